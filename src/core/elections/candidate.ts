@@ -284,7 +284,9 @@ export class Candidate {
       if (!granted) this.#refused |= bit
       if (!granted && isLate) return
       // A voter that had refused reports that the lease ended early. Campaign soon, in turn with the other candidates.
-      const freeAtMs = granted ? nowMs : Math.max(nowMs, quorumFreeAtMs(this.#freeAtMs, this.#config.electing))
+      // A first answer is no such news: a voter that voted for a loser grants every pre-vote while the winner leads.
+      const hasEnded = granted && !isLate
+      const freeAtMs = hasEnded ? nowMs : Math.max(nowMs, quorumFreeAtMs(this.#freeAtMs, this.#config.electing))
       this.#dueAtMs = Math.min(this.#dueAtMs, freeAtMs + this.#delayMs(DELAY_SPAN_MS))
       return
     }

@@ -10,6 +10,7 @@
  * Ring: decisions.
  */
 import type { Leader } from './group.ts'
+import { EARLY_CHECK_SHARE } from './timing.ts'
 
 /** Another leader was elected, or the last one is gone. */
 export interface LeaderChange {
@@ -82,7 +83,7 @@ export class Observer {
   get wakeAtMs(): number {
     let wakeAtMs = Infinity
     for (let position = 0; position < this.#askedAtMs.length; position++) {
-      wakeAtMs = Math.min(wakeAtMs, this.#dueAtMs(position))
+      wakeAtMs = Math.min(wakeAtMs, this.#dueAtMs(position, this.#afterMs))
     }
     return wakeAtMs
   }
@@ -95,7 +96,7 @@ export class Observer {
   due(nowMs: number): number {
     let due = 0
     for (let position = 0; position < this.#askedAtMs.length; position++) {
-      if (nowMs < this.#dueAtMs(position)) continue
+      if (nowMs < this.#dueAtMs(position, this.#afterMs * (1 - EARLY_CHECK_SHARE))) continue
       this.#askedAtMs[position] = nowMs
       due |= 1 << position
     }
@@ -114,9 +115,9 @@ export class Observer {
   }
 
   /** Waits for an answer under way, since further requests would delay it. */
-  #dueAtMs(position: number): number {
+  #dueAtMs(position: number, afterMs: number): number {
     const askedAtMs = this.#askedAtMs[position] as number
     const heardAtMs = this.#heardAtMs[position] as number
-    return heardAtMs >= askedAtMs ? heardAtMs + this.#afterMs : askedAtMs + this.#everyMs
+    return heardAtMs >= askedAtMs ? heardAtMs + afterMs : askedAtMs + this.#everyMs
   }
 }

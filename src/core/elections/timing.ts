@@ -27,3 +27,5 @@ export const LOW_LEASE_SHARE: number = 1 / 4
 export const TURN_MS = 100
 /** How often an observer asks the voters. */
 export const CHECKS_PER_HEARTBEAT = 2
+/** An observer that is awake anyway asks this share of its interval early, so that it wakes once for all voters. */
+export const EARLY_CHECK_SHARE: number = 1 / 4

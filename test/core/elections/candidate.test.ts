@@ -137,6 +137,15 @@ describe('elections', () => {
     expect(seat.tick(seat.candidate.wakeAtMs)?.kind).toBe('pre-vote')
   })
 
+  test('one voter without a lease that answers after a quorum has refused: the candidate waits as long as before', () => {
+    const seat = new Seat()
+    seat.tick()
+    seat.hear([0, 1], { granted: false, leftMs: 900 })
+    const usualMs = seat.candidate.wakeAtMs
+    seat.hear([2, 2], {}, 10)
+    expect(seat.candidate.wakeAtMs).toBe(usualMs)
+  })
+
   test('a refused pre-vote with a shorter lease: the candidate waits that long if a quorum answers so, and not for one answer', () => {
     const seat = new Seat()
     seat.tick()
@@ -314,6 +323,13 @@ describe('observers', () => {
     expect(observer.due(0)).toBe(0b11)
     observer.heard(0, NOTHING, 30)
     expect([observer.wakeAtMs, observer.due(99), observer.due(100), observer.due(130)]).toEqual([100, 0, 0b10, 0b01])
+  })
+
+  test('voters that answered at nearly the same time: are asked again together', () => {
+    const observer = new Observer({ voters: 3, everyMs: 100 })
+    observer.due(0)
+    for (const position of [0, 1, 2]) observer.heard(position, NOTHING, 1 + position)
+    expect([observer.due(50), observer.due(100), observer.wakeAtMs]).toEqual([0, 0b111, 200])
   })
 
   test('an observer in a hurry: asks voters that answered again soon, and waits for the others', () => {
