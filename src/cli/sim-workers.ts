@@ -11,6 +11,8 @@ import { judgedRun, type Profile, type Verdict } from './sim-run.ts'
 const WORKER = 'QUORATE_SIM_WORKER'
 /** Seeds in one batch: about half a second of work. */
 const BATCH = 10
+/** In MiB. A run then mostly ends before the garbage collector copies its cluster. */
+const YOUNG_MEMORY = '--max-semi-space-size=64'
 
 interface Errand {
   readonly first: number
@@ -68,7 +70,7 @@ function employ(
   take: (verdicts: readonly Verdict[]) => Errand | undefined,
 ): Promise<void> {
   if (begin === undefined) return Promise.resolve()
-  const execArgv = process.execArgv.filter((arg) => !arg.startsWith('--inspect'))
+  const execArgv = [YOUNG_MEMORY, ...process.execArgv.filter((arg) => !arg.startsWith('--inspect'))]
   const child = fork(process.argv[1] as string, ['sim'], { execArgv, env: { ...process.env, [WORKER]: '1' } })
   children.push(child)
   return new Promise((resolve, reject) => {

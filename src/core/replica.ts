@@ -549,7 +549,8 @@ export class Replica {
   }
 
   #pong({ sentAt }: Ping, from: Address, now: Now, step: Step): void {
-    step.send(from, { kind: 'pong', sentAt, clock: this.messageAge.clockAt(now), ...this.#config.life })
+    const { incarnation, run } = this.#config.life
+    step.send(from, { kind: 'pong', sentAt, clock: this.messageAge.clockAt(now), incarnation, run })
   }
 
   #register(request: Prepare | Accept | Amend | Inquire, from: Address, step: Step): void {

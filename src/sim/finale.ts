@@ -44,7 +44,6 @@ const TRIES = 10
 /** If the quorums can be all replicas, one that recovers is needed. With a leader, renewals of its lease must arrive as well, and this network can lose a quarter of all messages. */
 const TRIES_LED = 40
 const PAUSE_MS = 1000
-const SLICE_MS = 500
 /** Enough for some sessions with repeated requests. */
 const CATCH_UP_MS_MAX = 30_000
 /** All others take keys over, one after the other. */
@@ -112,18 +111,15 @@ export class Finale {
   /** A member is added, and leaves, only when all others have recovered. */
   #waitForMember(): void {
     const { adding, around } = this.#parts
-    const { simulator } = around
-    const endUs = simulator.nowUs + (adding?.isLeaving === true ? DEPARTURE_MS_MAX : CATCH_UP_MS_MAX) * 1000
-    const isPending = (): boolean => adding?.isPending === true
-    while (isPending() && simulator.nowUs < endUs) simulator.runFor(SLICE_MS)
+    const spanMsMax = adding?.isLeaving === true ? DEPARTURE_MS_MAX : CATCH_UP_MS_MAX
+    around.simulator.runWhile(() => adding?.isPending === true, spanMsMax)
     if (adding?.isLeaving === true) this.problems.push('after healing, the added member has not left')
   }
 
   /** Waits until all replicas have recovered. */
   #catchUp(working: readonly Host[]): void {
     const { simulator } = this.#parts.around
-    const endUs = simulator.nowUs + CATCH_UP_MS_MAX * 1000
-    while (working.some(({ isLost }) => isLost) && simulator.nowUs < endUs) simulator.runFor(SLICE_MS)
+    simulator.runWhile(() => working.some(({ isLost }) => isLost), CATCH_UP_MS_MAX)
     for (const { config, isLost } of working) {
       if (isLost) this.problems.push(`${config.name} has not caught up after healing`)
     }
@@ -134,10 +130,9 @@ export class Finale {
   /** Waits until all hints are delivered. */
   #handOver(working: readonly Host[]): void {
     const { simulator } = this.#parts.around
-    const endUs = simulator.nowUs + HANDOFF_MS_MAX * 1000
     const kept = (): readonly string[] =>
       working.flatMap(({ config }) => (config.disk?.hints() ?? []).map((hint) => `${config.name} for ${hint}`))
-    while (kept().length > 0 && simulator.nowUs < endUs) simulator.runFor(SLICE_MS)
+    simulator.runWhile(() => kept().length > 0, HANDOFF_MS_MAX)
     for (const hint of kept()) this.problems.push(`after healing, a hint was not handed over: ${hint}`)
   }
 
@@ -166,8 +161,7 @@ export class Finale {
   /** Waits until all calls have ended. */
   #work(): void {
     const { simulator } = this.#parts.around
-    const endUs = simulator.nowUs + this.#workMsMax * 1000
-    while (this.#underWay > 0 && simulator.nowUs < endUs) simulator.runFor(SLICE_MS)
+    simulator.runWhile(() => this.#underWay > 0, this.#workMsMax)
     if (this.#underWay > 0) this.problems.push(`after healing, ${this.#underWay} calls never ended`)
   }
 

@@ -57,7 +57,7 @@ import { UNWRITTEN } from '../core/registers/register-state.ts'
 import type { SimDisk } from './disk.ts'
 import type { HostConfig } from './host-config.ts'
 import type { Endpoint, Letter, Parcel } from './network.ts'
-import { takePlainly, type PlainSurroundings } from './plain-requests.ts'
+import { takePlainly } from './plain-requests.ts'
 
 /** What a member is asked to store of one that is to go. */
 export type Removal = 'removing' | 'removed' | Departure
@@ -127,6 +127,9 @@ export class Process {
   /** What this process knows of the members. */
   readonly #membership: Membership
   readonly #additions: Additions
+  /** By host: what it told last. */
+  readonly #toldSuccessions: (readonly Succession[])[] = []
+  readonly #toldAdditions: (readonly Addition[])[] = []
   /** Only where it is broken. */
   #timer: TimerReaper | undefined
 
@@ -174,7 +177,7 @@ export class Process {
     for (const write of own) this.#fencing.wrote(write)
     const isJoining = !hasJoined(this.#additions.stageOf(index))
     const about = { index, life: lifeOfReplica, membership, isJoining }
-    this.#replica = new Replica({ ...about, records, own, options, antiEntropy })
+    this.#replica = new Replica({ records, own, options, antiEntropy, ...about })
     this.#effects = new ReplicaEffects({
       journal: this.#journalOf(disk),
       deliver: (to, message) => this.#transmit(to, message),
@@ -221,8 +224,9 @@ export class Process {
   receive(parcel: Parcel, now: Now): void {
     const { host, life, succession = 0 } = parcel.from
     const { breakage, places } = this.#config
-    this.succeed(parcel.known, now)
-    this.enlarge(parcel.members, now)
+    // Senders tell the same lists with every message, until they have news.
+    if (parcel.known !== this.#toldSuccessions[host]) this.succeed((this.#toldSuccessions[host] = parcel.known), now)
+    if (parcel.members !== this.#toldAdditions[host]) this.enlarge((this.#toldAdditions[host] = parcel.members), now)
     const message = forgetful(breakage, parcel.message)
     const members = this.#membership.members.length
     const peer = places.replicaAt(host)
@@ -272,6 +276,8 @@ export class Process {
   /** Learns of members that are added, and calls back once they are on disk. */
   enlarge(told: readonly Addition[], now: Now, done?: () => void): void {
     for (const advance of told.length === 0 ? [] : this.#additions.learn(told)) {
+      // Successions of a member that was unknown were passed over.
+      this.#toldSuccessions.length = 0
       this.coordinator.advanced(advance, now, this.#step)
       this.#absorb()
       this.#act((replica, step) => {
@@ -306,7 +312,7 @@ export class Process {
     }
     if (this.#config.breakage === 'alter-unrefused') message = withPresentName(message, this.#replica)
     this.#act((replica, step) => {
-      if (peer !== undefined && this.#takesPlainly(message, { replica, from, now, step })) return
+      if (peer !== undefined && this.#takesPlainly(message, replica, from, now, step)) return
       this.#isAsked = message.kind === 'prepare' || message.kind === 'accept' || message.kind === 'amend'
       replica.receive(message, from, now, step, peer)
       if (message.kind === 'accept' || message.kind === 'amend') this.#fencing.answered(message, step.messages)
@@ -315,9 +321,10 @@ export class Process {
   }
 
   /** Like a host of production, which does so with requests from other processes. */
-  #takesPlainly(message: ToReplica, around: Omit<PlainSurroundings, 'disk'>): boolean {
+  #takesPlainly(message: ToReplica, replica: Replica, from: Address, now: Now, step: Step): boolean {
     const { disk, plainly, breakage } = this.#config
-    return plainly && disk !== undefined && breakage === undefined && takePlainly(message, { ...around, disk })
+    if (!plainly || disk === undefined || breakage !== undefined) return false
+    return takePlainly(message, { replica, disk, from, now, step })
   }
 
   call(ticket: Ticket, call: Call, now: Now): void {

@@ -328,7 +328,7 @@ class Run {
     const accounts = clients.filter((client) => client instanceof TransferClient)
     const working = hosts.filter(({ config }) => config.disk === undefined || plan.core.includes(config.index))
     for (const client of accounts) client.audit(working)
-    if (accounts.length > 0) simulator.runFor(AUDIT_MS)
+    simulator.runWhile(() => accounts.some(({ isAudited }) => !isAudited), AUDIT_MS)
     leadership?.checkLed(plan)
     const guarantees = this.#guarantees()
     const kept = { keepsWrites: this.#promises.wipes === 0 }
@@ -445,8 +445,8 @@ class Run {
     const { membership, options, keyspace } = cluster
     const random = this.#streams.hosts.fork()
     return new Host({
-      ...plan,
       index,
+      ...plan,
       address: index,
       places: this.#places,
       successions: [],

@@ -29,6 +29,9 @@ class Callback extends SimEvent {
   }
 }
 
+/** How often `runWhile` checks its condition. */
+const SLICE_MS = 500
+
 export class Simulator {
   /** Microseconds since the run began. */
   nowUs = 0
@@ -88,6 +91,12 @@ export class Simulator {
 
   runFor(spanMs: number): void {
     this.runUntil(this.nowUs + Math.ceil(spanMs * 1000))
+  }
+
+  /** Runs while something is pending, and no longer than the span. */
+  runWhile(isPending: () => boolean, spanMsMax: number): void {
+    const endUs = this.nowUs + spanMsMax * 1000
+    while (isPending() && this.nowUs < endUs) this.runFor(SLICE_MS)
   }
 
   #up(event: SimEvent): void {

@@ -31,6 +31,8 @@ function bytesOf(amount: number): Uint8Array {
 export class TransferClient extends ClientBase {
   /** What was wrong with the sum or the count. */
   readonly problems: string[] = []
+  /** Whether `audit` has compared the counter. */
+  isAudited = false
   readonly #keys: readonly string[]
   readonly #counter: string
   #acknowledged = 0
@@ -108,6 +110,7 @@ export class TransferClient extends ClientBase {
   }
 
   #compare(count: number): void {
+    this.isAudited = true
     const most = this.#acknowledged + this.#inDoubt
     if (count >= this.#acknowledged && count <= most) return
     this.problems.push(`${this.#counter} is ${count}: expected ${this.#acknowledged} to ${most} transfers`)

@@ -82,6 +82,8 @@ export class Watcher {
   /** Answers to what was asked before the application moved on are not its own any more. */
   #stay = 0
   #isBusy = false
+  /** Keys that are still to be compared at the end. */
+  #uncompared = 0
 
   constructor(parts: WatcherParts) {
     this.#parts = parts
@@ -93,7 +95,12 @@ export class Watcher {
 
   /** Compares what it knows with what reads show. */
   finish(): void {
+    this.#uncompared = this.#parts.keys.length
     for (const key of this.#parts.keys) this.#compare(key, READ_TRIES)
+  }
+
+  get isComparing(): boolean {
+    return this.#uncompared > 0
   }
 
   #compare(key: string, triesLeft: number): void {
@@ -105,6 +112,7 @@ export class Watcher {
         else this.problems.push(`a watcher could not read ${key} at the end`)
         return
       }
+      this.#uncompared--
       const [told, there] = [this.#known.get(key)?.values ?? '', this.#valuesOf(found)]
       if (told !== there)
         this.problems.push(`a watcher was told ${told || 'nothing'} for ${key}, which has ${there || 'nothing'}`)
@@ -291,7 +299,7 @@ export function finishWatchers(watchers: readonly Watcher[], simulator: Simulato
   if (watchers.length === 0) return
   simulator.runFor(SETTLE_MS)
   for (const watcher of watchers) watcher.finish()
-  simulator.runFor(SETTLE_MS)
+  simulator.runWhile(() => watchers.some(({ isComparing }) => isComparing), SETTLE_MS)
 }
 
 function mannerOf(host: Host): Manner {

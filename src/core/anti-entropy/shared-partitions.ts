@@ -7,7 +7,7 @@
  */
 import { append } from '../base/append.ts'
 import { foundersOf, type Member, type Membership } from '../cluster/membership.ts'
-import { Placement, withoutLeaving } from '../cluster/placement.ts'
+import { PARTITIONS, Placement, withoutLeaving } from '../cluster/placement.ts'
 import { POSITIONS_MAX } from '../quorum/quorum.ts'
 
 /** Added to n for keyspaces with a leader, once their keys are on other members than those of keyspaces with the same n. */
@@ -57,12 +57,13 @@ export class SharedPartitions {
 
   #work(copies: number): Map<number, readonly number[]> {
     const byPeer = new Map<number, number[]>()
-    const { lists } = placementFor(copies, this.#membership)
-    const others = this.#otherMembers.map((members) => placementFor(copies, { ...this.#membership, members }).lists)
-    for (const { partition, replicas } of lists) {
-      const holders = new Set([...replicas, ...others.flatMap((other) => other[partition]?.replicas ?? [])])
-      if (!holders.has(this.#self)) continue
-      for (const peer of holders) append(byPeer, peer, partition)
+    const placements = [this.#members, ...this.#otherMembers].map((members) => {
+      return placementFor(copies, { ...this.#membership, members })
+    })
+    for (let partition = 0; partition < PARTITIONS; partition++) {
+      const holders = placements.reduce((all, placement) => all | placement.holdersOf(partition), 0)
+      if (!(holders & (1 << this.#self))) continue
+      for (let peer = 0; peer < this.#members.length; peer++) if (holders & (1 << peer)) append(byPeer, peer, partition)
     }
     return byPeer
   }

@@ -102,7 +102,8 @@ export class Additions {
 
   /** `joined` for a member that the cluster began with. */
   stageOf(member: number): Progress {
-    return this.#known[member - this.#membership.founders]?.stage ?? 'joined'
+    const at = member - this.#membership.founders
+    return at < 0 ? 'joined' : (this.#known[at]?.stage ?? 'joined')
   }
 
   /** Whether the member itself can still go on: not if it is being removed. */
@@ -129,8 +130,9 @@ export class Additions {
       if (reached.length > 0) known[at] = addition
       for (const stage of reached) advances.push({ member: founders + at, stage })
     }
+    if (advances.length === 0) return advances
     this.#known = known
-    if (advances.length > 0) this.#renew()
+    this.#renew()
     return advances
   }
 

@@ -58,12 +58,12 @@ export class Placement {
 
   /** The lists of all partitions. */
   get lists(): readonly PreferenceList[] {
-    return Array.from({ length: PARTITIONS }, (_, partition) => this.#list(partition))
+    return Array.from({ length: PARTITIONS }, (_, partition) => this.listAt(partition))
   }
 
   /** One list for each distinct set of replicas. */
   get distinct(): readonly PreferenceList[] {
-    if (this.#n >= placedIn(this.#membership).length) return [this.#list(0)]
+    if (this.#n >= placedIn(this.#membership).length) return [this.listAt(0)]
     const seen = new Map<string, PreferenceList>()
     for (const list of this.lists) {
       const { replicas, opening = 0 } = list
@@ -74,11 +74,21 @@ export class Placement {
     return [...seen.values()]
   }
 
-  listOf(key: string): PreferenceList {
-    return this.#list(partitionOf(key))
+  /** The members that hold a partition, as a set. It takes less work than the list. */
+  holdersOf(partition: number): number {
+    const ranked = this.#rankingNow(partition)
+    let holders = 0
+    for (let position = 0; position < Math.min(this.#n, ranked.length); position++) {
+      holders |= 1 << (ranked[position] as number)
+    }
+    return holders
   }
 
-  #list(partition: number): PreferenceList {
+  listOf(key: string): PreferenceList {
+    return this.listAt(partitionOf(key))
+  }
+
+  listAt(partition: number): PreferenceList {
     const { members } = this.#membership
     if (members !== this.#members) {
       this.#members = members
@@ -94,13 +104,15 @@ export class Placement {
     const replicas = this.#shared(ranked.slice(0, this.#n), opening)
     const zones = replicas.map((index) => members[index]?.zone ?? '')
     const fallbacks = ranked.slice(this.#n)
-    return { partition, replicas, zones, fallbacks, ...(opening !== 0 && { opening }) }
+    return opening === 0
+      ? { partition, replicas, zones, fallbacks }
+      : { partition, replicas, zones, fallbacks, opening }
   }
 
   /** Without a member that leaves, once others take its keys over. */
   #rankingNow(partition: number): readonly number[] {
     const { members } = this.#membership
-    const hasMoved = members.some(({ leaves = 0 }) => hasReached(leaves, 'placed'))
+    const hasMoved = members.some(({ leaves }) => leaves !== undefined && hasReached(leaves, 'placed'))
     return rankingOf(hasMoved ? withoutLeaving(members) : members, partition)
   }
 
@@ -117,7 +129,7 @@ export class Placement {
   }
 
   #shared(order: readonly number[], opening: number): readonly number[] {
-    const name = `${order.join()} ${opening}`
+    const name = String.fromCharCode(Math.clz32(opening), ...order)
     const shared = this.#orders.get(name) ?? order
     this.#orders.set(name, shared)
     return shared
@@ -138,38 +150,44 @@ export function withoutLeaving(members: readonly Member[]): readonly Member[] {
   return staying
 }
 
-/** The same for every keyspace. */
-const RANKINGS = new WeakMap<readonly Member[], (readonly number[] | undefined)[]>()
+type Rankings = (readonly number[] | undefined)[]
+
+/** By partition. They are the same for every keyspace, and in all stages of a change in which the same members have keys. */
+const RANKINGS = new WeakMap<readonly Member[], Rankings>()
+const RANKINGS_BY_TEXT = new Map<string, Rankings>()
+const RANKINGS_MAX = 64
 
 function rankingOf(members: readonly Member[], partition: number): readonly number[] {
-  let rankings = RANKINGS.get(members)
-  if (rankings === undefined) RANKINGS.set(members, (rankings = []))
+  const rankings = RANKINGS.get(members) ?? rankingsOf(members)
   return (rankings[partition] ??= rank(members, partition))
+}
+
+function rankingsOf(members: readonly Member[]): Rankings {
+  const text = JSON.stringify(members.map(({ id, zone, isJoining }) => (isJoining === true ? [] : [id, zone])))
+  const rankings = RANKINGS_BY_TEXT.get(text) ?? []
+  if (RANKINGS_BY_TEXT.size >= RANKINGS_MAX) RANKINGS_BY_TEXT.clear()
+  RANKINGS_BY_TEXT.set(text, rankings)
+  RANKINGS.set(members, rankings)
+  return rankings
 }
 
 /** Ranks all members with keys. For any n, the first n are the replicas. */
 function rank(members: readonly Member[], partition: number): readonly number[] {
-  const rest = members.flatMap(({ id, zone, isJoining }, index) => {
-    return isJoining === true ? [] : [{ index, zone, score: hashString(id, partition + 1) }]
-  })
-  rest.sort((a, b) => b.score - a.score || a.index - b.index)
-  const copies = new Map<string, number>()
+  const scores = members.map(({ id }) => hashString(id, partition + 1))
+  // By member: how many of its zone are ranked. `Infinity` for one that is ranked itself, or has no keys.
+  const copies = members.map(({ isJoining }): number => (isJoining === true ? Infinity : 0))
   const ranked: number[] = []
-  while (rest.length > 0) {
+  for (;;) {
     let best = 0
-    for (let at = 1; at < rest.length; at++) if (copiesIn(copies, rest[at]) < copiesIn(copies, rest[best])) best = at
-    const chosen = rest.splice(best, 1)[0] as Candidate
-    ranked.push(chosen.index)
-    copies.set(chosen.zone, copiesIn(copies, chosen) + 1)
+    for (let index = 1; index < members.length; index++) {
+      const fewer = (copies[best] as number) - (copies[index] as number)
+      if (fewer > 0 || (fewer === 0 && (scores[index] as number) > (scores[best] as number))) best = index
+    }
+    if (!Number.isFinite(copies[best])) return ranked
+    ranked.push(best)
+    copies[best] = Infinity
+    for (let index = 0; index < members.length; index++) {
+      if (members[index]?.zone === members[best]?.zone) (copies[index] as number)++
+    }
   }
-  return ranked
-}
-
-interface Candidate {
-  readonly index: number
-  readonly zone: string
-}
-
-function copiesIn(copies: ReadonlyMap<string, number>, candidate: Candidate | undefined): number {
-  return copies.get(candidate?.zone ?? '') ?? 0
 }

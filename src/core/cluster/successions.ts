@@ -40,6 +40,7 @@ const DRAWN = 2 ** 32
 export class Successions {
   readonly #membership: Membership
   readonly #known = new Map<number, Succession>()
+  #all: readonly Succession[] = []
 
   constructor(membership: Membership, stored: readonly Succession[] = []) {
     this.#membership = membership
@@ -47,7 +48,7 @@ export class Successions {
   }
 
   get all(): readonly Succession[] {
-    return [...this.#known.values()]
+    return this.#all
   }
 
   /** The number of the replica's latest process; 0 for the first. */
@@ -69,6 +70,7 @@ export class Successions {
       this.#known.set(replica, succession)
       changed.push(replica)
     }
+    if (changed.length > 0) this.#all = [...this.#known.values()]
     return changed
   }
 

@@ -121,7 +121,7 @@ export class Seats {
     const settings = { proposer, holder, ...quorums, leaseMs, drift, fences, above, random }
     const candidate = this.#config.candidate?.(settings) ?? new Candidate(settings)
     const named = { group, tag, list, proposer, holder, leaseMs }
-    const seat: Seat = { ...named, candidate, asked: [], told: undefined, refusal: undefined, isLow: false }
+    const seat: Seat = { candidate, ...named, asked: [], told: undefined, refusal: undefined, isLow: false }
     this.#seats.add(seat)
     this.#tick(seat, now, step)
     return seat
@@ -253,8 +253,8 @@ export class Seats {
 
   #carryOut(seat: Seat, now: Now, step: Step): void {
     const { asks, events } = this.#agenda
-    for (const ask of asks.splice(0)) this.#request(seat, ask, step)
-    for (const event of events.splice(0)) {
+    for (let ask = asks.shift(); ask !== undefined; ask = asks.shift()) this.#request(seat, ask, step)
+    for (let event = events.shift(); event !== undefined; event = events.shift()) {
       if (seat.tag !== undefined) step.replies.push(new Reply(seat.tag, event))
     }
     this.#tellLeader(seat, now, step)
@@ -265,16 +265,16 @@ export class Seats {
   #request(seat: Seat, { kind, generation, acts, attempt }: Ask, step: Step): void {
     const id = this.#number(seat, { seat, watch: undefined, attempt })
     const { group, proposer, holder, leaseMs } = seat
-    const where = { id, round: 0, group, proposer }
+    const round = 0
     switch (kind) {
       case 'pre-vote':
-        return this.#send(seat, { kind, ...where }, step)
+        return this.#send(seat, { kind, id, round, group, proposer }, step)
       case 'vote':
-        return this.#send(seat, { kind, ...where, generation, holder, leaseMs }, step)
+        return this.#send(seat, { kind, id, round, group, proposer, generation, holder, leaseMs }, step)
       case 'renew':
-        return this.#send(seat, { kind, ...where, generation, holder, leaseMs, acts }, step)
+        return this.#send(seat, { kind, id, round, group, proposer, generation, holder, leaseMs, acts }, step)
       case 'resign':
-        return this.#send(seat, { kind, ...where, generation }, step)
+        return this.#send(seat, { kind, id, round, group, proposer, generation }, step)
     }
   }
 

@@ -55,6 +55,8 @@ interface Waiter {
 
 /** What is kept in memory of a group. */
 interface Group {
+  /** Of its record. */
+  readonly key: string
   readonly voter: Voter
   waiters: Waiter[]
   /** The record that was read last, and its content. */
@@ -145,8 +147,8 @@ export class ElectionVoter {
 
   /** The stored record of a group. Parsed again only if it has changed. */
   #recordOf(group: string): GroupRecord | undefined {
-    const stored = this.#config.read(groupKey(group))
     const known = this.#groups.get(group)
+    const stored = this.#config.read(known?.key ?? groupKey(group))
     if (known !== undefined && known.stored === stored) return known.record
     const record = recordToGroup(stored)
     if (known !== undefined) {
@@ -166,7 +168,8 @@ export class ElectionVoter {
     const nowMs = now.monoMs
     this.runs(nowMs)
     const { group } = request
-    if (!this.#voters.has(group, this.#config.index)) return { code: 'no-elector', detail: group }
+    const isVoter = this.#groups.has(group) || this.#voters.has(group, this.#config.index)
+    if (!isVoter) return { code: 'no-elector', detail: group }
     // Always read, so that a damaged record is reported and not taken for a missing one.
     const record = atLeast(this.#recordOf(group), this.#floor)
     const binds = request.kind !== 'look' && request.kind !== 'resign'
@@ -278,6 +281,7 @@ export class ElectionVoter {
     const drift = this.#config.options.clockDriftMax
     const waitMs = record === undefined ? 0 : voterMs(record.leaseMs, drift)
     const group = {
+      key: groupKey(name),
       voter: new Voter({ drift, nowMs: this.#startedAtMs ?? 0, waitMs }),
       waiters: [],
       stored: undefined,

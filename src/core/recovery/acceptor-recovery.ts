@@ -204,7 +204,7 @@ export class AcceptorRecovery {
   }
 
   /** What this acceptor reports to a member that announced itself. */
-  tell(told: Pick<AcceptorTold, 'abstains' | 'kept' | 'lives'>): AcceptorTold {
+  tell({ abstains, kept, lives }: Pick<AcceptorTold, 'abstains' | 'kept' | 'lives'>): AcceptorTold {
     const { index, life, floor } = this.#config
     const { revision, forgottenAt } = floor.erased
     const births: number[] = []
@@ -212,7 +212,7 @@ export class AcceptorRecovery {
       const [member, birth] = [this.#births[i] as number, this.#births[i + 1] as number]
       births.push(member, birth, member === index ? life.incarnation : (this.#incarnations.get(member) ?? 0))
     }
-    return { ...told, births, bound: this.#bound, revision, forgottenAt }
+    return { abstains, kept, lives, births, bound: this.#bound, revision, forgottenAt }
   }
 
   /**
@@ -351,7 +351,11 @@ export class AcceptorQuorum {
 
   /** The CP keyspaces in which this replica does not vote. */
   abstains(mayVote: (definition: KeyspaceDefinition) => boolean): readonly number[] {
-    return this.#registers.flatMap(([fingerprint, definition]) => (mayVote(definition) ? [] : [fingerprint]))
+    const abstains: number[] = []
+    this.#config.keyspaces.definitions.forEach((definition, fingerprint) => {
+      if (definition.mode === 'cp' && !mayVote(definition)) abstains.push(fingerprint)
+    })
+    return abstains
   }
 
   get #registers(): readonly (readonly [fingerprint: number, KeyspaceDefinition])[] {
@@ -372,7 +376,7 @@ export class AcceptorQuorum {
   }
 
   get isCompleteForAll(): boolean {
-    return this.#registers.every(([, definition]) => this.isComplete(definition))
+    return this.abstains((definition) => this.isComplete(definition)).length === 0
   }
 
   /** Whether another session with this member would extend the recovery quorum. */

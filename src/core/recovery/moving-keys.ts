@@ -44,13 +44,15 @@ export class MovingKeys {
     const gaining = Array.from({ length: PARTITIONS }, () => 0)
     for (const definition of definitions) {
       if (definition.leader === true) continue
-      const { lists } = placementOf(definition, membership)
-      for (const before of placementOf(definition, earlier).lists) {
-        const [had, have] = [setOf(before), setOf(lists[before.partition] as PreferenceList)]
-        const part = { definition, before, losing: had & ~have, gaining: have & ~had }
-        gaining[before.partition] = (gaining[before.partition] as number) | part.gaining
+      const [former, present] = [placementOf(definition, earlier), placementOf(definition, membership)]
+      for (let partition = 0; partition < PARTITIONS; partition++) {
+        const [had, have] = [former.holdersOf(partition), present.holdersOf(partition)]
+        if ((have & ~had) === 0) continue
+        gaining[partition] = (gaining[partition] as number) | (have & ~had)
         const name = `${definition.name} ${had} ${have}`
-        if (part.gaining !== 0 && !parts.has(name)) parts.set(name, { ...part, ...quorumsOf(part, earlier) })
+        if (parts.has(name)) continue
+        const part = { definition, before: former.listAt(partition), losing: had & ~have, gaining: have & ~had }
+        parts.set(name, { ...part, ...quorumsOf(part, earlier) })
       }
     }
     this.#parts = [...parts.values()]
@@ -113,10 +115,6 @@ function quorumsOf(
       .flatMap((pair) => anywhere(pair[side], layout))
       .map((expression) => compile(expression, { names: layout.replicas }))
   return { reads: compiled('read'), writes: compiled('write') }
-}
-
-function setOf({ replicas }: PreferenceList): number {
-  return replicas.reduce((set, replica) => set | (1 << replica), 0)
 }
 
 /** A set of partitions, to tell quickly whether it has that of a key. */

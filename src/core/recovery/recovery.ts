@@ -304,14 +304,10 @@ export class Recovery {
     const before = this.#history.of(peer)
     const hadAnother = before.hadAnother === true || (before.bootCounter > 0 && before.incarnation !== to)
     this.#history.remember(peer, { incarnation: to, run, bootCounter }, step)
-    if (remembered.lacksDefinitions(announce.known, definitionsHash())) sendDefinitions(peer, step)
+    const known = definitionsHash()
+    if (remembered.lacksDefinitions(announce.known, known)) sendDefinitions(peer, step)
     const { isInSync: whole } = this
-    const about = {
-      incarnation: life.incarnation,
-      whole,
-      remembers: whole || !this.#isFirstContact,
-      known: definitionsHash(),
-    }
+    const { incarnation } = life
     const recalls = voter.recalls && this.whyClosed === undefined
     const abstains = this.#acceptorQuorum.abstains((definition) => this.mayVote(definition))
     const { births } = acceptorRecovery
@@ -321,9 +317,22 @@ export class Recovery {
     const acceptor = acceptorRecovery.tell({
       abstains,
       kept,
-      lives: this.#history.list({ ...life, bootCounter: this.#self.bootCounter }),
+      lives: this.#history.list({ incarnation, run: life.run, bootCounter: this.#self.bootCounter }),
     })
-    step.send(from, { kind: 'acquainted', id, to, before, ...about, hadAnother, recalls, voted: voter.voted, acceptor })
+    step.send(from, {
+      kind: 'acquainted',
+      id,
+      to,
+      before,
+      incarnation,
+      whole,
+      remembers: whole || !this.#isFirstContact,
+      known,
+      hadAnother,
+      recalls,
+      voted: voter.voted,
+      acceptor,
+    })
   }
 
   /** Another replica reported what it knows of this one. Late and duplicate answers are ignored. */
@@ -340,7 +349,8 @@ export class Recovery {
     const { hasMet, past } = this.#self
     const isFirst = this.#self.isFirst || (past.length === 0 && this.#haveAll((other) => other.knowsNoOther))
     if (!hasMet || isFirst !== this.#self.isFirst) this.#keep({ ...this.#self, hasMet: true, isFirst }, step)
-    this.#config.voter.heard(index, { ...answer, hadAnother: answer.hadAnother || past.length > 0 }, step)
+    const { voter } = this.#config
+    if (!voter.recalls) voter.heard(index, { ...answer, hadAnother: answer.hadAnother || past.length > 0 }, step)
     if (this.#acceptorQuorum.answered(answer, index, step)) {
       this.#history.learn(answer.acceptor.lives, step)
       this.recordsChanged()
@@ -495,10 +505,11 @@ export class Recovery {
     if (isBehind && this.#hasRecovered(now.monoMs)) return this.#endRecovery(step)
     const nowMs = now.monoMs
     const counts = nowMs >= this.#countsAtMs
-    const wanted = this.#peers.flatMap((peer, index) => {
-      if (index === this.#config.index || peer.isPending) return []
-      if (!isBehind) return counts && this.#acceptorQuorum.wants(index) ? [index] : []
-      return (counts ? peer.hasSentAll : peer.sequence > this.#ignoredSessions) ? [] : [index]
+    const wanted: number[] = []
+    this.#peers.forEach((peer, index) => {
+      if (index === this.#config.index || peer.isPending) return
+      const hasSent = counts ? peer.hasSentAll : peer.sequence > this.#ignoredSessions
+      if (isBehind ? !hasSent : counts && this.#acceptorQuorum.wants(index)) wanted.push(index)
     })
     this.#config.hastenSessions(wanted, nowMs)
     if (!counts) step.wakeAt = Math.min(step.wakeAt, this.#countsAtMs)

@@ -149,6 +149,7 @@ export class Keyspaces {
 
   /** Names whose last keyspace was dropped, and how many were. */
   get dropped(): readonly DroppedName[] {
+    if (this.#drops.size === 0) return []
     return [...this.#drops].flatMap(([name, drops]) => (this.#byName.has(name) ? [] : [{ name, drops }]))
   }
 
