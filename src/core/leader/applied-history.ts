@@ -28,7 +28,7 @@ export class AppliedHistory {
     after: RegisterState,
     applied: readonly { readonly op: number; readonly at: number; readonly revision: number }[],
   ): void {
-    if (before.forgottenAt === after.forgottenAt) return
+    // `forgottenAt` does not tell whether any was dropped: operations are not applied in the order in which they began.
     const { operations } = before
     for (let i = operations.length - 3; i >= 0 && revisionOf(after, operations[i] as number) === undefined; i -= 3) {
       this.#note(operations[i] as number, operations[i + 1] as number, operations[i + 2] as number)

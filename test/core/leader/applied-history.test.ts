@@ -38,6 +38,13 @@ describe('history of applied operations', () => {
     expect(decide(state, retry(5, known)).verdict.kind).toBe('applied')
   })
 
+  test('an operation that was applied after one that began later: its retry is recognised all the same', () => {
+    const history = new AppliedHistory()
+    const known = history.of(() => 0)
+    const state = changed(history, UNWRITTEN, [2, 1, ...ops(3, 400)])
+    expect(decide(state, retry(1, known)).verdict).toEqual({ kind: 'repeated', revision: 2 })
+  })
+
   test("operations forgotten before this leader's term, or while the key's state is unknown: stay forgotten", () => {
     const history = new AppliedHistory()
     const before = changed(new AppliedHistory(), UNWRITTEN, ops(1, 200))
