@@ -9,6 +9,7 @@
  */
 import { QuorateError } from './base/errors.ts'
 import type { Random } from './base/random.ts'
+import { RecentMap } from './base/recent-map.ts'
 import type { CausalContext } from './causality/causal-context.ts'
 import { Keyspace } from './requests/keyspace.ts'
 import { requestFingerprint } from './protocol/keyspace-definition.ts'
@@ -90,8 +91,8 @@ export class Coordinator {
   /** How long the last of them waited; 0 if none waits. */
   #heldMs = 0
   readonly #opened = new OpenedKeyspaces()
-  /** By the id of a call: that of the operation which has taken its place (`#renew`). */
-  readonly #renewed = new Map<number, number>()
+  /** By the id of a call: that of the operation which has taken its place, for `cancel`. Ended calls do no harm here. */
+  readonly #renewed: RecentMap<number, number>
   /** Only where there is a replica that may keep hints. */
   readonly #handoff: Handoff | undefined
   /** Where this process stands in elections. */
@@ -105,6 +106,7 @@ export class Coordinator {
   constructor(config: CoordinatorConfig) {
     const { options, local } = config
     this.#config = config
+    this.#renewed = new RecentMap(options.inFlightMax)
     this.#peers = new Peers(config)
     this.#window = new CallWindow({ ...options, local, replicas: config.membership.members.length })
     this.seats = new Seats(config)
@@ -444,14 +446,7 @@ export class Coordinator {
     if (!operation.leave() || call === undefined) return
     const id = this.call({ ...call, timeoutMs: operation.deadlineMs - now.monoMs }, now, step)
     const formerId = operation.plainId === 0 ? operation.id : operation.plainId
-    if (id !== 0) this.#noteRenewed(formerId, id)
-  }
-
-  /** Whoever cancels the call names the first operation. Entries of calls that have ended do no harm. */
-  #noteRenewed(formerId: number, id: number): void {
-    const [oldest] = this.#renewed.keys()
-    if (this.#renewed.size >= this.#config.options.inFlightMax) this.#renewed.delete(oldest as number)
-    this.#renewed.set(formerId, id)
+    if (id !== 0) this.#renewed.set(formerId, id)
   }
 
   /** The application no longer waits. What was sent may still happen: the outcome says so. */

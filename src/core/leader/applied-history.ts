@@ -4,6 +4,7 @@
  *
  * Ring: decisions.
  */
+import { RecentMap } from '../base/recent-map.ts'
 import type { RegisterState } from '../protocol/record.ts'
 import type { OperationHistory } from '../registers/change.ts'
 import { revisionOf } from '../registers/register-state.ts'
@@ -13,7 +14,7 @@ const REMEMBERED_MAX = 65_536
 
 export class AppliedHistory {
   /** When each operation began and the revision that it made, in the order in which the states dropped them. */
-  readonly #dropped = new Map<number, readonly [at: number, revision: number]>()
+  readonly #dropped = new RecentMap<number, readonly [at: number, revision: number]>(REMEMBERED_MAX)
   /** When the latest operation began that is no longer remembered. */
   #floor = 0
 
@@ -48,12 +49,7 @@ export class AppliedHistory {
   }
 
   #note(op: number, at: number, revision: number): void {
-    this.#dropped.set(op, [at, revision])
-    if (this.#dropped.size <= REMEMBERED_MAX) return
-    for (const [oldest, [oldestAt]] of this.#dropped) {
-      this.#dropped.delete(oldest)
-      this.#floor = Math.max(this.#floor, oldestAt)
-      break
-    }
+    const evicted = this.#dropped.set(op, [at, revision])
+    if (evicted !== undefined) this.#floor = Math.max(this.#floor, evicted[0])
   }
 }

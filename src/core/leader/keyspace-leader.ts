@@ -53,6 +53,8 @@ export class KeyspaceLeader implements RoundRunner {
   #steps = 0
   #bytes = 0
   readonly #table = new Map<string, LedEntry>()
+  /** Stays at the entry that an eviction looks at next (base/recent-map.ts says why). */
+  #oldest: Iterator<LedEntry> | undefined
   readonly #history = new AppliedHistory()
   /** Operations of which a retry was served. If an earlier attempt arrives afterwards, it is a retry as well. */
   readonly #retried = new Retried()
@@ -177,6 +179,7 @@ export class KeyspaceLeader implements RoundRunner {
   #startTerm(generation: number, now: Now, step: Step): void {
     const entries = [...this.#table.values()]
     this.#table.clear()
+    this.#oldest = undefined
     this.#history.clear()
     this.#bytes = 0
     this.#steps = 0
@@ -298,9 +301,10 @@ export class KeyspaceLeader implements RoundRunner {
 
   /** Evicts a key that was not used recently. Its state is read again when needed. */
   #evict(): void {
-    let checks = 0
-    for (const [key, entry] of this.#table) {
-      if (checks++ >= EVICTION_CHECKS_MAX) return
+    for (let checks = 0; checks < EVICTION_CHECKS_MAX && this.#table.size > 0; checks++) {
+      this.#oldest ??= this.#table.values()
+      const entry = this.#oldest.next().value as LedEntry
+      const { key } = entry
       this.#table.delete(key)
       if (!entry.isUsed && !entry.isBusy && entry.waiting.length === 0) {
         this.#bytes -= entry.bytes

@@ -6,6 +6,7 @@
  * (plain-ids.ts).
  * Ring: decisions.
  */
+import { RecentMap } from '../base/recent-map.ts'
 import { PLAIN_IDS } from '../protocol/plain-ids.ts'
 import type { Address } from '../protocol/step.ts'
 
@@ -51,23 +52,17 @@ const RETRIED_MAX = 65_536
  * refused as such, so nothing of this has to be on disk.
  */
 export class Retried {
-  readonly #stamps = new Map<number, number>()
+  readonly #stamps = new RecentMap<number, number>(RETRIED_MAX)
   /** The highest stamp that was forgotten. */
   #floor = 0
 
   note({ op, at }: { readonly op: number; readonly at: number }): void {
-    this.#stamps.set(op, at)
-    if (this.#stamps.size <= RETRIED_MAX) return
-    for (const [oldest, stamp] of this.#stamps) {
-      this.#stamps.delete(oldest)
-      this.#floor = Math.max(this.#floor, stamp)
-      break
-    }
+    this.#floor = Math.max(this.#floor, this.#stamps.set(op, at) ?? 0)
   }
 
   /** Whether a retry of this operation was, or may have been, minted. */
   has({ op, at }: { readonly op: number; readonly at: number }): boolean {
-    return this.#stamps.has(op) || at <= this.#floor
+    return this.#stamps.get(op) !== undefined || at <= this.#floor
   }
 }
 
@@ -79,15 +74,10 @@ const CHANGES_MAX = 16_384
  * replaced by more writes than its record remembers before its answer has arrived and it is repeated.
  */
 export class RecentChanges {
-  readonly #changes = new Map<number, { readonly key: string; readonly counter: number }>()
+  readonly #changes = new RecentMap<number, { readonly key: string; readonly counter: number }>(CHANGES_MAX)
 
   note({ op, key }: { readonly op: number; readonly key: string }, counter: number): void {
     this.#changes.set(op, { key, counter })
-    if (this.#changes.size <= CHANGES_MAX) return
-    for (const oldest of this.#changes.keys()) {
-      this.#changes.delete(oldest)
-      break
-    }
   }
 
   /** The counter of the change's dot; `undefined` if it is not known. */
