@@ -70,6 +70,7 @@ const READ_KEYS = 64
 const CHANGED_MAX = 100_000
 /** Keys whose last state is known without `remembers`, so that it is not told again. */
 const RECENT_MAX = 65_536
+const FORGOTTEN_AT_ONCE = 1_024
 
 export class Follower {
   /** Keys whose last told state is known, and its version. */
@@ -261,8 +262,16 @@ export class Follower {
     if (isListed && !isKey && version === 0) return this.#told.delete(key)
     this.#told.delete(key)
     this.#told.set(key, version)
-    if (!remembers && this.#told.size > RECENT_MAX) this.#told.delete(this.#told.keys().next().value as string)
+    if (!remembers && this.#told.size > RECENT_MAX) this.#forgetOldest()
     return true
+  }
+
+  /** Many at once, since finding the oldest takes long after deletions (base/recent-map.ts). */
+  #forgetOldest(): void {
+    for (const key of this.#told.keys()) {
+      if (this.#told.size <= RECENT_MAX - FORGOTTEN_AT_ONCE) return
+      this.#told.delete(key)
+    }
   }
 }
 
