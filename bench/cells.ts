@@ -1,17 +1,21 @@
 /**
  * The calls whose speed is promised: what each one does, on 10,000 keys with values of 128 bytes.
  */
-import type { ApKeyspace, Client, Entry, Node, Session } from '../src/index.ts'
+import type { ApKeyspace, Client, CpKeyspace, Node, Session } from '../src/index.ts'
 import { countdown, type Operation } from './load.ts'
 
-const KEYS = 10_000
+export const KEYS = 10_000
 export const VALUE = 'v'.repeat(128)
 export const IN_FLIGHT = 512
 
-const NAMES = Array.from({ length: KEYS }, (_, index) => `key-${String(index).padStart(8, '0')}`)
+const NAMES = Array.from({ length: KEYS }, (_, index) => keyNamed(index))
 
 /** A prime far from the number in flight, so that neighbouring calls go to different partitions. */
-const STRIDE = 7919
+export const STRIDE = 7919
+
+export function keyNamed(index: number): string {
+  return `key-${String(index).padStart(8, '0')}`
+}
 
 export function keyAt(index: number): string {
   return NAMES[index % KEYS] as string
@@ -30,17 +34,21 @@ export function siblingsOf(store: Client | Node): ApKeyspace<string> {
   return store.keyspace<string>('siblings', { mode: 'ap', conflicts: 'siblings', r: 2, w: 2 })
 }
 
+export function registersOf(store: Client | Node): CpKeyspace<string> {
+  return store.keyspace<string>('registers', { mode: 'cp', n: 3 })
+}
+
 /** Gives every key its value. */
-export async function fill(keyspace: ApKeyspace<string>): Promise<void> {
+export async function fill(keyspace: ApKeyspace<string> | CpKeyspace<string>): Promise<void> {
   await countdown((index) => keyspace.put(keyAt(index), VALUE), { count: KEYS, inFlight: IN_FLIGHT })
 }
 
-export function putOf(keyspace: ApKeyspace<string>): Operation {
+export function putOf(keyspace: ApKeyspace<string> | CpKeyspace<string>): Operation {
   return (worker, turn) => keyspace.put(keyFor(worker, turn), VALUE)
 }
 
 /** Looks at the value as well: decoding it is a part of reading. */
-export function getOf(keyspace: ApKeyspace<string>): Operation {
+export function getOf(keyspace: ApKeyspace<string> | CpKeyspace<string>): Operation {
   return (worker, turn) => keyspace.get(keyFor(worker, turn)).then(look)
 }
 
@@ -66,6 +74,6 @@ export function addOf(store: Client | Node): Operation {
   return (worker, turn) => counter.add(keyAt(worker * each + (turn % each)))
 }
 
-function look(entry: Entry<string>): void {
+function look(entry: { readonly value: string | undefined }): void {
   if (entry.value === undefined) throw new Error('a key that was written has no value')
 }

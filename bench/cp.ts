@@ -5,10 +5,10 @@
  * program is installed.
  */
 import type { Client, CpKeyspace } from '../src/index.ts'
-import { fill, getOf, IN_FLIGHT, keyFor, lwwOf, putOf, VALUE } from './cells.ts'
+import { fill, getOf, IN_FLIGHT, keyFor, lwwOf, putOf, registersOf, VALUE } from './cells.ts'
 import { startCluster, type Cluster } from '../src/bench/cluster.ts'
 import { EtcdCluster } from './etcd.ts'
-import { countdown, throughput, type Operation } from './load.ts'
+import { throughput, type Operation } from './load.ts'
 import { ledOf, measureLeaders } from './leader.ts'
 import type { Progress } from '../src/bench/progress.ts'
 import {
@@ -118,17 +118,14 @@ class TestBed {
     const [lww, lwwRead] = [lwwOf(client), lwwOf(reader)]
     const [registers, registersRead] = [registersOf(client), registersOf(reader)]
     const led = ledOf(client)
-    for (const keyspace of [lww, lwwRead]) await fill(keyspace)
-    for (const keyspace of [registers, registersRead, led]) {
-      await countdown((index) => keyspace.put(keyFor(index, 0), VALUE), { count: 10_000, inFlight: IN_FLIGHT })
-    }
+    for (const keyspace of [lww, lwwRead, registers, registersRead, led]) await fill(keyspace)
     const counters = await TestBed.#counters(memory, reader)
     const operations: Partial<Record<CellName, Operation>> = {
       put: putOf(lww),
-      write: (worker, turn) => registers.put(keyFor(worker, turn), VALUE),
-      led: (worker, turn) => led.put(keyFor(worker, turn), VALUE),
+      write: putOf(registers),
+      led: putOf(led),
       get: getOf(lwwRead),
-      read: (worker, turn) => registersRead.get(keyFor(worker, turn)).then(look),
+      read: getOf(registersRead),
       ...(etcd !== undefined && { etcdPut: etcd.put(keyFor, VALUE), etcdGet: etcd.get(keyFor) }),
       ...counters.operations,
     }
@@ -168,16 +165,8 @@ class TestBed {
   }
 }
 
-function registersOf(store: Client): CpKeyspace<string> {
-  return store.keyspace<string>('registers', { mode: 'cp', n: 3 })
-}
-
 function countersOf(store: Client): CpKeyspace<number> {
   return store.keyspace<number>('counters', { mode: 'cp', n: 3 })
-}
-
-function look({ value }: { readonly value: unknown }): void {
-  if (value === undefined) throw new Error('a key that was written has no value')
 }
 
 function section(figures: Figures, { hasEtcd, etcdNote, failures }: TestBed): Section {
@@ -218,7 +207,7 @@ function rowsOf(figures: Figures, hasEtcd: boolean): Row[] {
     rate('led', 'put', 0.8),
     ...(hasEtcd ? [rate('led', 'etcdPut', 8)] : []),
     rate('read', 'get', 0.8),
-    ...(hasEtcd ? [rate('read', 'etcdGet', 20)] : []),
+    ...(hasEtcd ? [rate('read', 'etcdGet', 25)] : []),
     counted('together'),
     counted('apart'),
   ]

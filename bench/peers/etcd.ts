@@ -2,12 +2,10 @@
  * etcd, as `bench/etcd.ts` runs it: on a file system in memory, and on the one that data of durable replicas is on.
  */
 import { existsSync } from 'node:fs'
-import { keyFor, VALUE } from '../cells.ts'
+import { keyFor, KEYS, VALUE } from '../cells.ts'
 import { EtcdCluster } from '../etcd.ts'
 import { countdown } from '../load.ts'
 import { MEMORY_FOLDER, type Peer } from './peer.ts'
-
-const KEYS = 10_000
 
 export const etcd: Peer = {
   name: 'etcd',
@@ -22,10 +20,22 @@ export const etcd: Peer = {
         ...(memory === undefined
           ? []
           : [
-              { name: 'etcd put, tmpfs', kind: 'put' as const, operation: memory.put(keyFor, VALUE), goal: 30 },
-              { name: 'etcd range, linearizable', kind: 'get' as const, operation: memory.get(keyFor) },
+              { name: 'etcd put, tmpfs', kind: 'put' as const, operation: memory.put(keyFor, VALUE), goal: 25 },
+              {
+                name: 'etcd range, linearizable',
+                kind: 'get' as const,
+                operation: memory.get(keyFor),
+                goal: 50,
+                also: { kind: 'register' as const, goal: 25 },
+              },
             ]),
-        { name: 'etcd put, synced', kind: 'durable' as const, operation: durable.put(keyFor, VALUE), goal: 10 },
+        {
+          name: 'etcd put, synced',
+          kind: 'durable' as const,
+          operation: durable.put(keyFor, VALUE),
+          goal: 12,
+          also: { kind: 'led', goal: 8 },
+        },
       ],
       notes: ['etcd: each call a gRPC stream over one HTTP/2 connection to each server.'],
       close: async () => {

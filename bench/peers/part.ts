@@ -18,12 +18,13 @@ import {
   type Section,
 } from '../../src/bench/section.ts'
 import { median, medianRatio } from '../statistics.ts'
+import { besideItself } from './itself.ts'
 import type { PeerCell } from './peer.ts'
-import { OURS } from './quorate.ts'
+import { OURS, quorate, quorateCp } from './quorate.ts'
 import { within } from './server.ts'
 import type { StartedStore, StoreQuestion } from './store-process.ts'
 
-const OURSELVES = 'quorate'
+const OURSELVES: readonly string[] = [quorate.name, quorateCp.name]
 const PEERS: readonly string[] = ['Redis', 'NATS KV', 'etcd', 'ZooKeeper']
 /** Nobody takes so long for one cell who still works. */
 const STUCK_MS = 60_000
@@ -34,14 +35,16 @@ export const peers: Part = {
   name: 'peers',
   about: 'stores of others beside this one, where their programs are installed: with --peers',
   run: async (scale, progress) => {
-    progress.part('peers', PEERS.length + 3)
+    progress.part('peers', PEERS.length + OURSELVES.length + roundsOf(scale) + 4)
+    const sections: Section[] = []
     const bed = new TestBed()
     try {
       await bed.open(progress)
-      return [await measure(bed, scale, progress)]
+      sections.push(await measure(bed, scale, progress))
     } finally {
       await bed.close()
     }
+    return [...sections, await besideItself(scale, progress)]
   },
 }
 
@@ -58,19 +61,19 @@ class TestBed {
   readonly #stores: Child[] = []
 
   async open(progress: Progress): Promise<void> {
-    for (const name of [...PEERS, OURSELVES]) {
+    for (const name of [...PEERS, ...OURSELVES]) {
       progress.step(`starting ${name}`)
       const store = new Child({ module: 'store-process', beside: import.meta.url, name, hasServers: true })
       try {
         const started = (await store.ask({ kind: 'start', name } satisfies StoreQuestion)) as StartedStore
         const ask = (question: StoreQuestion): Promise<number> => store.ask(question) as Promise<number>
         const cells = started?.cells.map((cell) => ({ ...cell, ask })) ?? []
-        ;(name === OURSELVES ? this.ours : this.cells).push(...cells)
+        ;(OURSELVES.includes(name) ? this.ours : this.cells).push(...cells)
         this.notes.push(...(started?.notes ?? [`${name} is left out: it is not installed here.`]))
         this.#stores.push(store)
       } catch (error) {
         await store.stop()
-        if (name === OURSELVES) throw error
+        if (OURSELVES.includes(name)) throw error
         this.failures.push(`${name} is left out: ${(error as Error).message}`)
       }
     }
@@ -87,8 +90,12 @@ interface Rounds {
   readonly aloneUs: number[]
 }
 
+function roundsOf({ quick }: Pick<Scale, 'quick'>): number {
+  return quick ? 3 : 9
+}
+
 async function measure(bed: TestBed, { quick }: Scale, progress: Progress): Promise<Section> {
-  const rounds = quick ? 3 : 9
+  const rounds = roundsOf({ quick })
   const all = [...bed.ours, ...bed.cells]
   const figures = new Map(all.map(({ name }): [string, Rounds] => [name, { many: [], aloneUs: [] }]))
   const failed = new Map<string, string>()
@@ -130,7 +137,8 @@ function sectionOf(
   { cells, notes, failures }: Pick<TestBed, 'cells' | 'notes' | 'failures'>,
   figures: ReadonlyMap<string, Rounds>,
 ): Section {
-  const rows = cells.map(({ name, kind, goal }): Row => {
+  const compared = cells.flatMap((cell) => (cell.also === undefined ? [cell] : [cell, { ...cell, ...cell.also }]))
+  const rows = compared.map(({ name, kind, goal }): Row => {
     const of = (figures.get(OURS[kind]) as Rounds).many
     const to = (figures.get(name) as Rounds).many
     const shown = {
@@ -154,8 +162,22 @@ function sectionOf(
     part: 'peers',
     title: `Beside other stores: three servers each, values of 128 bytes, ${IN_FLIGHT} in flight`,
     columns: GOAL_COLUMNS,
-    rows: [...rows, ...alone],
+    rows: [...rows, ...cells.flatMap((cell) => aloneRows(cell, figures)), ...alone],
     notes: ['Ratios are medians of the ratios of each round. ioredis, with automatic pipelines for GET.', ...notes],
     failures,
   }
+}
+
+function aloneRows({ name, kind, aloneGoal }: Cell, figures: ReadonlyMap<string, Rounds>): Row[] {
+  if (aloneGoal === undefined) return []
+  const of = (figures.get(OURS[kind]) as Rounds).aloneUs
+  const to = (figures.get(name) as Rounds).aloneUs
+  const row = goalRow({
+    name: `${OURS[kind]}, 1 in flight, p50 (against ${name})`,
+    measured: span(median(of)),
+    against: span(median(to)),
+    goal: { ratio: medianRatio({ of, to }), relation: 'at most', bound: aloneGoal },
+    figures: { aloneUs: of, againstUs: to },
+  })
+  return [row]
 }

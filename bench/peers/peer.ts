@@ -3,7 +3,7 @@
  */
 import type { Operation } from '../load.ts'
 
-export type Kind = 'put' | 'get' | 'durable'
+export type Kind = 'put' | 'get' | 'durable' | 'led' | 'register'
 
 export interface PeerCell {
   readonly name: string
@@ -12,6 +12,10 @@ export interface PeerCell {
   readonly operation: Operation
   /** How many times as fast ours has to be; nothing for a row without a goal. */
   readonly goal?: number
+  /** A further operation of ours that gives the same guarantees, and its goal. */
+  readonly also?: { readonly kind: Kind; readonly goal: number }
+  /** How many times as long ours may take with one call in flight. */
+  readonly aloneGoal?: number
 }
 
 export interface RunningPeer {

@@ -28,8 +28,8 @@ function runningOf(memory: RedisSet, durable: RedisSet): RunningPeer {
   return {
     cells: [
       { name: 'Redis SET, one WAIT a pipeline', kind: 'put', operation: memory.putInPipelines(), goal: 1.5 },
-      { name: 'Redis SET + WAIT each', kind: 'put', operation: memory.putEach(), goal: 4 },
-      { name: 'Redis GET, primary', kind: 'get', operation: memory.get(), goal: 1.5 },
+      { name: 'Redis SET + WAIT each', kind: 'put', operation: memory.putEach(), goal: 4, aloneGoal: 1.1 },
+      { name: 'Redis GET, primary', kind: 'get', operation: memory.get(), goal: 3 },
       {
         name: 'Redis SET, appendfsync always, one WAIT a pipeline',
         kind: 'durable',

@@ -8,11 +8,11 @@ import { oneByOne, throughput } from '../load.ts'
 import { etcd } from './etcd.ts'
 import { nats } from './nats.ts'
 import type { Peer, PeerCell, RunningPeer } from './peer.ts'
-import { quorate } from './quorate.ts'
+import { quorate, quorateCp } from './quorate.ts'
 import { redis } from './redis.ts'
 import { zookeeper } from './zookeeper.ts'
 
-const STORES: readonly Peer[] = [quorate, redis, nats, etcd, zookeeper]
+const STORES: readonly Peer[] = [quorate, quorateCp, redis, nats, etcd, zookeeper]
 
 export type StoreQuestion =
   | { readonly kind: 'start'; readonly name: string }
@@ -30,11 +30,7 @@ let running: RunningPeer | undefined
 
 async function start(name: string): Promise<StartedStore> {
   running = await STORES.find((store) => store.name === name)?.start()
-  const cells = running?.cells.map(({ name: cell, kind, goal }) => ({
-    name: cell,
-    kind,
-    ...(goal !== undefined && { goal }),
-  }))
+  const cells = running?.cells.map(({ operation: _operation, ...cell }) => cell)
   return running && cells && { cells, notes: running.notes }
 }
 

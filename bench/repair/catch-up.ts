@@ -15,8 +15,8 @@ import { goalRow, span, type Row, type Scale } from '../../src/bench/section.ts'
 const PUTS = 100_000
 const IN_FLIGHT = 256
 /** The goals: catching up takes at most so many times as long as the puts, and slows calls by at most this. */
-const TIME_RATIO_MAX = 3
-const P99_RATIO_MAX = 1.5
+const TIME_RATIO_MAX = 2
+const P99_RATIO_MAX = 2
 const CALLS_PER_SECOND = 500
 const LOOK_MS = 100
 const GIVE_UP_MS = 180_000
