@@ -211,7 +211,9 @@ export class Operations {
     const list = keyspace.listOf(key)
     if (call.kind === 'look') {
       const { stale: isStale, isReader = false } = call
-      if (keyspace.isLed && !isStale) return new LedOperation({ keyspace, key, list, times, ...LOOK }, leaders)
+      if (keyspace.isLed && !isStale) {
+        return new LedOperation({ keyspace, key, list, times, change: READ, op: 0, at: 0, isRetry: false }, leaders)
+      }
       return new RegisterRead({ keyspace, key, list, times, isStale, isReader, patience: random.fraction() }, proposer)
     }
     const { operation, token } = call
@@ -298,7 +300,7 @@ function listOver(replicas: readonly number[], members: readonly Member[]): Pref
   return { partition: -1, replicas, zones: replicas.map((index) => members[index]?.zone ?? ''), fallbacks: [] }
 }
 
-const LOOK = { change: { kind: 'read' }, op: 0, at: 0, isRetry: false } as const
+const READ = { kind: 'read' } as const
 
 /**
  * When a value ends whose write has this stamp: the same for each retry, unless the clock was further ahead than

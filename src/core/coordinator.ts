@@ -144,6 +144,7 @@ export class Coordinator {
       local: campaigns ? local : -1,
       options,
       seats: this.seats,
+      inFlight: () => this.#inFlight.all(),
     })
     this.#operations = new Operations({
       ...config,

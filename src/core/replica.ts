@@ -10,12 +10,10 @@
  * Ring: machines.
  */
 import { clockContext, EMPTY_CONTEXT, type CausalContext } from './causality/causal-context.ts'
-import { stampOf } from './causality/hybrid-time.ts'
 import { digestLww, isNewer, type Stamp } from './causality/lww-record.ts'
 import { ABSENT, digestOf } from './causality/merge.ts'
 import { HANDOFF_IDS } from './hints/handoff.ts'
 import type { ElectionRequest } from './protocol/election-message.ts'
-import { groupName } from './elections/group.ts'
 import { ChangeLog } from './base/change-log.ts'
 import { isJournalKey } from './protocol/journal-key.ts'
 import { definitionFingerprint, type KeyspaceDefinition } from './protocol/keyspace-definition.ts'
@@ -64,6 +62,7 @@ import { AntiEntropy, TREE_SCAN, type RequestedSessions, type AntiEntropySetting
 import { MessageAge } from './reaping/message-age.ts'
 import { ErasedFloor } from './reaping/erased-floor.ts'
 import { isOwnScan, type ScannedPage } from './own-scans.ts'
+import { PlainRules } from './plain-rules.ts'
 import { Reaper } from './reaping/reaper.ts'
 import type { Found } from './anti-entropy/record-lookup.ts'
 import { WatchedKeyspaces } from './watch/watched-keyspaces.ts'
@@ -105,6 +104,8 @@ export class Replica {
   readonly #relocation: Relocation | undefined
   /** Tells watchers which keys have changed. */
   readonly watched: WatchedKeyspaces
+  /** Which requests the host may carry out itself. */
+  readonly plain: PlainRules
   readonly #config: ReplicaConfig
   readonly #dotAssigner: DotAssigner
   readonly #merger: RecordMerger
@@ -156,6 +157,7 @@ export class Replica {
       isFull,
     })
     const recovery = (this.recovery = antiEntropy && this.#recoveryOf(config))
+    this.plain = this.#plainRules()
     for (const write of own) this.#load(write)
     this.#eraser.loaded(definitions)
     if (antiEntropy === undefined || recovery === undefined) return
@@ -189,6 +191,20 @@ export class Replica {
       behind: (definition, step) => this.recovery?.recover(definition, step),
       revises: (before, step) => this.recovery?.redefined(before, step),
       dropped: (definition, step) => this.#forget(definition, step),
+    })
+  }
+
+  #plainRules(): PlainRules {
+    const { records, options } = this.#config
+    return new PlainRules({
+      replica: this,
+      records,
+      options,
+      keyspaces: this.#keyspaces,
+      erasedFloor: this.#erasedFloor,
+      acceptorRecovery: this.#acceptorRecovery,
+      voter: this.#voter,
+      isServing: (definition) => this.#isServing(definition),
     })
   }
 
@@ -316,40 +332,6 @@ export class Replica {
     step.dependsOnAll = true
   }
 
-  /**
-   * The highest timestamp up to which writes of this keyspace are *plain*: a value of an `lww` keyspace that replaces an
-   * older value is stored and acknowledged, with nothing more to check. -1 if writes of the keyspace need more.
-   *
-   * A host that can do so without objects carries out plain writes itself and reports each with `wrotePlainly`. It gives
-   * all others to `receive`, and the result is the same for both ways.
-   *
-   * @param asOf as in the write
-   */
-  plainWritesUpTo(keyspace: number, asOf: number, now: Now): number {
-    if (!this.#storesPlainly(asOf, now) || this.readsPlainly(keyspace, now) !== 'lww') return -1
-    return stampOf(now.wallMs + this.#config.options.driftMsMax)
-  }
-
-  #storesPlainly(asOf: number | undefined, now: Now): boolean {
-    const isTooOld = asOf !== undefined && this.messageAge.isTooOld(asOf, now)
-    return !isTooOld && this.#config.records.full !== true && this.antiEntropy?.maintenance.complete !== false
-  }
-
-  /**
-   * Whether plain writes of this keyspace are stored and acknowledged with nothing more to check: with siblings, a value
-   * that has seen the one version of its key.
-   *
-   * @param asOf as in the write; `undefined` for one that asks for its dot
-   */
-  takesSiblingsPlainly(keyspace: number, { asOf }: { readonly asOf: number | undefined }, now: Now): boolean {
-    const definition = this.#keyspaces.definitionOf(keyspace)
-    const isAsked = asOf === undefined
-    if (definition?.conflicts !== 'siblings' || (isAsked && definition.type !== undefined)) return false
-    if (!this.#isServing(definition) || !this.#storesPlainly(asOf, now)) return false
-    this.antiEntropy?.clientServed(now.monoMs)
-    return true
-  }
-
   /** Whether this request for a dot has not come before. It will have, from now on. */
   isNewMint(request: Pick<Mint, 'id' | 'op' | 'at'>, from: Address): boolean {
     return this.#dotAssigner.isNew(request, from)
@@ -357,32 +339,6 @@ export class Replica {
 
   get life(): Life {
     return this.#config.life
-  }
-
-  /** A plain write up to this timestamp is not for the host if its key has no record: it may have been deleted since. */
-  get plainlyErasedUpTo(): number {
-    return this.#erasedFloor.newestOf('lww')
-  }
-
-  /** Of which kind the records of this keyspace are, if each read is answered with the record as it is, or with its digest. */
-  readsPlainly(keyspace: number, now: Now): 'lww' | 'siblings' | undefined {
-    const definition = this.#keyspaces.definitionOf(keyspace)
-    if (definition === undefined || definition.conflicts === 'registers' || !this.#isServing(definition))
-      return undefined
-    this.antiEntropy?.clientServed(now.monoMs)
-    return definition.conflicts
-  }
-
-  /**
-   * Whether each read of this keyspace's registers under the recovery epochs that are known here (`births`) is answered with
-   * what was accepted: then the lowest counter of a ballot for which that holds, else -1.
-   */
-  plainInquiriesFrom(keyspace: number): number {
-    const definition = this.#keyspaces.definitionOf(keyspace)
-    if (definition?.mode !== 'cp' || this.recovery?.whyClosed !== undefined) return -1
-    if (this.recovery?.missing !== undefined) return -1
-    if (this.recovery !== undefined && !this.recovery.mayVote(definition)) return -1
-    return definition.leader === true ? 0 : this.#acceptorRecovery.ballotFloor.counter
   }
 
   /** The recovery epochs of acceptors that are known here. */
@@ -564,7 +520,7 @@ export class Replica {
     const isLed = definition.leader === true
     if (request.kind === 'inquire') return this.#registers.inquire(request, isLed, from, step)
     if (this.#config.records.full === true) return this.#refuse(request, 'storage-full', '', from, step)
-    const floor = isLed ? this.#voter.floorOf(groupName('keyspace', definition.name)) : undefined
+    const floor = isLed ? this.#voter.floorOf(definition.name) : undefined
     if (request.kind === 'prepare') this.#registers.prepare(request, floor, from, step)
     else if (request.kind === 'accept') this.#registers.accept(request, floor, from, step)
     else if (!this.#registers.amend(request, floor, from, step)) this.#refuse(request, 'other-state', '', from, step)

@@ -1,6 +1,7 @@
 /** A request where it stands in its frame, and who sent it. */
-import type { Minted } from '../core/protocol/message.ts'
+import type { Accepted, Minted } from '../core/protocol/message.ts'
 import type { Address } from '../core/protocol/step.ts'
+import type { ByteWriter } from './codec/bytes.ts'
 import type { Outbox } from './outbox.ts'
 import type { EncodedRequest } from './storage/storage.ts'
 
@@ -12,7 +13,7 @@ const NO_BYTES = Buffer.alloc(0)
 export interface WrittenTo {
   addWritten(id: number, round: number): void
   /** Takes another answer about a write until it is on disk. Left out where nothing waits for one. */
-  hold?(answer: Minted): void
+  hold?(answer: Minted | Accepted): void
 }
 
 /** Who sent the requests of a frame, and where the answers go. */
@@ -52,6 +53,13 @@ export class PlainRequest implements EncodedRequest {
     this.keyStart = at
     this.keyEnd = at + size
     return size > 0 && size <= sizeBytesMax && this.keyEnd < length
+  }
+
+  /** Empties the writer, and begins a record with the key. */
+  beginRecord(writer: ByteWriter): ByteWriter {
+    writer.reset()
+    writer.rawFrom(this.bytes, this.view, { start: this.keyStart - TEXT_LENGTH_BYTES, end: this.keyEnd })
+    return writer
   }
 
   /** Lets go of the frame. */

@@ -4,7 +4,7 @@
  *
  * The general way makes objects of a message, its record and its answer, and gives them from machine to machine; that
  * takes two to three times as long as the work. Here the replica is asked once for all requests of a frame that have
- * keyspace and clock in common (`Replica.plainWritesUpTo`). Whatever is not plain is left in the frame, and goes the
+ * keyspace and clock in common (core/plain-rules.ts). Whatever is not plain is left in the frame, and goes the
  * general way: other messages, keys outside ASCII, deletes, values that expire, late writes, and bytes that no
  * other process of quorate would have written. Both ways leave the same answers, records and hash trees.
  */
@@ -16,10 +16,11 @@ import type { Replica } from '../core/replica.ts'
 import type { Door } from './access/door.ts'
 import type { ByteReader } from './codec/bytes.ts'
 import { KIND, WRITE_FLAGS, type MessageLimits } from './codec/message-codec.ts'
+import { AMEND_KIND } from './codec/message-tables.ts'
 import { DOTTED_KINDS, LWW_LAYOUT } from './codec/record-codec.ts'
 import { endOfValue, isContent, isWholeNumber } from './codec/sole-sibling.ts'
 import { LookAhead } from './look-ahead.ts'
-import { endOfInquiry, PlainInquiries } from './plain-inquiries.ts'
+import { PlainRegisters } from './plain-registers.ts'
 import { PlainRequest, type Asker } from './plain-request.ts'
 import { endOfMint, PlainSiblings } from './plain-siblings.ts'
 import type { EncodedRecords } from './storage/storage.ts'
@@ -38,7 +39,7 @@ export class PlainRequests {
   readonly #request = new PlainRequest()
   readonly #ahead = new LookAhead()
   readonly #siblings: PlainSiblings
-  readonly #inquiries: PlainInquiries
+  readonly #registers: PlainRegisters
   /** For a client with rights of its own. Requests for keyspaces of which it may use only a part go the general way. */
   #door: Door | undefined
   /** What the last write and the last read had in common with those that follow them in the frame. */
@@ -54,9 +55,8 @@ export class PlainRequests {
     this.#replica = replica
     this.#records = records
     this.#limits = limits
-    const { siblings } = records
-    this.#inquiries = new PlainInquiries(replica, records)
-    this.#siblings = new PlainSiblings({ replica, records, siblings, limits })
+    this.#registers = new PlainRegisters(replica, records, limits)
+    this.#siblings = new PlainSiblings(replica, records, limits)
   }
 
   /** Carries out the plain requests that follow each other in the frame, and leaves the reader behind them. */
@@ -64,7 +64,7 @@ export class PlainRequests {
     // What was true of the replica before other messages may not be true after them.
     this.#writesTo = this.#notesOf = this.#readsFrom = -1
     this.#siblings.begin()
-    this.#inquiries.begin()
+    this.#registers.begin()
     this.#ahead.clear()
     const request = this.#request
     request.bytes = reader.buffer
@@ -89,7 +89,7 @@ export class PlainRequests {
     const { bytes, view } = request
     ahead.clear()
     const kind = bytes[start]
-    const isWrite = kind === KIND.write || kind === KIND.mint
+    const isWrite = kind === KIND.write || kind === KIND.mint || kind === AMEND_KIND
     if (!isWrite && kind !== KIND.read && kind !== KIND.inquire) return
     const { keyspaceAt, keyAt } = kind === KIND.write ? WRITE : READ
     if (start + keyAt > bytes.length) return
@@ -100,8 +100,7 @@ export class PlainRequests {
       const isSame = view.getFloat64(at + keyspaceAt, true) === named
       if (!isSame || !request.hasKey(at + keyAt, this.#limits.keyBytesMax)) break
       if (!ahead.add(at, bytes, request, keyspace)) break
-      if (isWrite) at = this.#endOfWrite(kind, request.keyEnd)
-      else at = kind === KIND.read ? request.keyEnd + 1 : endOfInquiry(request)
+      at = this.#endOf(kind, request.keyEnd)
     }
     const { places, count } = ahead
     if (count < 2) return
@@ -109,9 +108,11 @@ export class PlainRequests {
     if (isWrite) ahead.read += this.#replica.touch(keyspace, places, count)
   }
 
-  /** Where the next message begins, if this one is a plain write. */
-  #endOfWrite(kind: number, keyEnd: number): number {
+  /** Where the next message begins, if this one is plain. */
+  #endOf(kind: number, keyEnd: number): number {
     const { bytes, view } = this.#request
+    if (kind === KIND.read) return keyEnd + 1
+    if (kind === KIND.inquire || kind === AMEND_KIND) return this.#registers.endOf(kind, this.#request)
     if (kind === KIND.mint) return endOfMint(bytes, view, keyEnd)
     if (bytes[keyEnd + 1] === DOTTED_KINDS.travelling) return this.#siblings.endOfRecord(bytes, view, keyEnd + 1)
     const end = endOfValue(bytes, view, keyEnd + 1 + LWW_LAYOUT.markAt, bytes.length)
@@ -123,8 +124,8 @@ export class PlainRequests {
     const kind = this.#request.bytes[start]
     if (kind === KIND.write) return this.#write(start, asker, now)
     if (kind === KIND.read) return this.#read(start, asker, now)
-    if (kind === KIND.inquire) return this.#inquire(start, asker)
-    return kind === KIND.mint ? this.#mint(start, asker, now) : -1
+    if (kind === KIND.inquire) return this.#inquire(start, asker, now)
+    return kind === KIND.mint || kind === AMEND_KIND ? this.#change(start, asker, now) : -1
   }
 
   #write(start: number, asker: Asker, now: Now): number {
@@ -143,7 +144,7 @@ export class PlainRequests {
     const asOf = view.getFloat64(start + WRITE.asOfAt, true)
     if (keyspace !== this.#writesTo || asOf !== this.#asOf) {
       const isAllowed = this.#mayWrite(keyspace)
-      this.#upTo = isAllowed && isWholeNumber(asOf) ? this.#replica.plainWritesUpTo(keyspace, asOf, now) : -1
+      this.#upTo = isAllowed && isWholeNumber(asOf) ? this.#replica.plain.writesUpTo(keyspace, asOf, now) : -1
       this.#writesTo = keyspace
       this.#asOf = asOf
     }
@@ -154,7 +155,7 @@ export class PlainRequests {
     if (!isSound || at > this.#upTo || !this.#hasPlace(start, keyspace)) return -1
     let before = this.#records.replaceOlder(keyspace, request)
     if (before < 0) {
-      const isNew = at > this.#replica.plainlyErasedUpTo && this.#records.addNew(keyspace, request)
+      const isNew = at > this.#replica.plain.erasedUpTo && this.#records.addNew(keyspace, request)
       if (!isNew) return -1
       before = ABSENT
     }
@@ -179,15 +180,19 @@ export class PlainRequests {
     return request.recordEnd
   }
 
-  #mint(start: number, asker: Asker, now: Now): number {
+  /** A request whose record is built from the one that is stored: a `mint` or an `amend`. */
+  #change(start: number, asker: Asker, now: Now): number {
     const request = this.#request
     const { bytes, view } = request
     if (!request.hasKey(start + READ.keyAt, this.#limits.keyBytesMax)) return -1
     const keyspace = (request.keyspace = this.#replica.recordsOf(view.getFloat64(start + READ.keyspaceAt, true)))
     request.id = view.getFloat64(start + ID_AT, true)
     request.round = bytes[start + ROUND_AT] as number
-    if (!this.#mayWrite(keyspace) || !this.#hasPlace(start, keyspace)) return -1
-    const end = this.#siblings.mint(request, asker, now)
+    const isMint = bytes[start] === KIND.mint
+    // Leaders are members, which have no door.
+    const isAllowed = isMint ? this.#mayWrite(keyspace) : this.#door === undefined
+    if (!isAllowed || !isWholeNumber(request.id) || !this.#hasPlace(start, keyspace)) return -1
+    const end = isMint ? this.#siblings.mint(request, asker, now) : this.#registers.amend(request, asker, now)
     if (end >= 0) this.#noteChange(keyspace)
     return end
   }
@@ -210,14 +215,14 @@ export class PlainRequests {
     if (this.#isNoted) this.#replica.noteChangeIn(keyspace, bytes, keyStart, keyEnd)
   }
 
-  #inquire(start: number, { outbox }: Asker): number {
+  #inquire(start: number, { outbox }: Asker, now: Now): number {
     const request = this.#request
     const { view } = request
     if (!request.hasKey(start + READ.keyAt, this.#limits.keyBytesMax)) return -1
     const keyspace = (request.keyspace = this.#replica.recordsOf(view.getFloat64(start + READ.keyspaceAt, true)))
     const isAllowed = this.#door === undefined || this.#door.rightsIn(keyspace)?.readsAll === true
     if (!isAllowed || !isWholeNumber(view.getFloat64(start + ID_AT, true))) return -1
-    return this.#hasPlace(start, keyspace) ? this.#inquiries.answer(start, request, outbox) : -1
+    return this.#hasPlace(start, keyspace) ? this.#registers.inquire(start, request, outbox, now) : -1
   }
 
   #read(start: number, { outbox }: Asker, now: Now): number {
@@ -228,7 +233,7 @@ export class PlainRequests {
     const keyspace = this.#replica.recordsOf(view.getFloat64(start + READ.keyspaceAt, true))
     if (keyspace !== this.#readsFrom) {
       const isAllowed = this.#door === undefined || this.#door.rightsIn(keyspace)?.readsAll === true
-      this.#readable = isAllowed ? this.#replica.readsPlainly(keyspace, now) : undefined
+      this.#readable = isAllowed ? this.#replica.plain.reads(keyspace, now) : undefined
       this.#readsFrom = keyspace
     }
     if (this.#readable === undefined || digestOnly > 1 || !isWholeNumber(view.getFloat64(start + ID_AT, true)))

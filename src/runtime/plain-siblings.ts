@@ -24,7 +24,7 @@ import {
   writeMinted,
 } from './codec/sole-sibling.ts'
 import type { Asker, PlainRequest } from './plain-request.ts'
-import type { EncodedRecords, EncodedSiblings } from './storage/storage.ts'
+import type { EncodedRecords } from './storage/storage.ts'
 
 /** What stands behind the key of a request for a dot, before the context. */
 const MINT = { incarnationAt: 0, runAt: 8, opAt: 16, atAt: 24, vectorAt: 34 } as const
@@ -38,7 +38,6 @@ const COUNTER_MAX = 2 ** 40
 export class PlainSiblings {
   readonly #replica: Replica
   readonly #records: EncodedRecords
-  readonly #siblings: EncodedSiblings
   readonly #limits: MessageLimits
   /** What the request brings, and what is stored. */
   readonly #given = new SoleSibling()
@@ -56,20 +55,9 @@ export class PlainSiblings {
   #mintsFor = -1
   #takesMints = false
 
-  constructor({
-    replica,
-    records,
-    siblings,
-    limits,
-  }: {
-    readonly replica: Replica
-    readonly records: EncodedRecords
-    readonly siblings: EncodedSiblings
-    readonly limits: MessageLimits
-  }) {
+  constructor(replica: Replica, records: EncodedRecords, limits: MessageLimits) {
     this.#replica = replica
     this.#records = records
-    this.#siblings = siblings
     this.#limits = limits
   }
 
@@ -85,8 +73,8 @@ export class PlainSiblings {
     { writer, digestOnly }: { readonly writer: ByteWriter; readonly digestOnly: boolean },
   ): boolean {
     const held = this.#held
-    const record = this.#siblings.findSole(keyspace, request, held)
-    if (record < 0 || !this.#siblings.isStored(record)) return false
+    const record = this.#records.findInPlace(keyspace, request, held)
+    if (record < 0 || !this.#records.isStored(record)) return false
     writer.float64(held.digest())
     writer.uint8(digestOnly ? 0 : 1)
     if (digestOnly) return true
@@ -110,26 +98,26 @@ export class PlainSiblings {
     const { actor } = given
     if (actor === incarnation) return false
     if (keyspace !== this.#writesTo || asOf !== this.#asOf) {
-      this.#takesWrites = isWholeNumber(asOf) && this.#replica.takesSiblingsPlainly(keyspace, { asOf }, now)
+      this.#takesWrites = isWholeNumber(asOf) && this.#replica.plain.takesSiblings(keyspace, { asOf }, now)
       this.#writesTo = keyspace
       this.#asOf = asOf
     }
     if (!this.#takesWrites) return false
     request.recordEnd = given.end
     const held = this.#held
-    const record = this.#siblings.findSole(keyspace, request, held)
+    const record = this.#records.findInPlace(keyspace, request, held)
     let before = ABSENT
     if (record >= 0) {
       if (!given.covers(held) || held.seenUpTo(actor) >= given.counter) return false
       before = held.digest()
-      if (!held.isKept && held.actor !== incarnation) this.#siblings.replaceSole(record, request)
+      if (!held.isKept && held.actor !== incarnation) this.#records.replaceInPlace(record, request)
       else {
         if (!this.#isNewest()) return false
-        const built = this.#copyKey(request)
+        const built = request.beginRecord(this.#built)
         const recordAt = built.length
         built.rawFrom(bytes, view, { start: recordStart, end: given.end })
         this.#writeReplaced(recordAt)
-        this.#siblings.rewriteSole(record, built)
+        this.#records.rewriteInPlace(record, built)
       }
     } else if (!this.#records.addNew(keyspace, request)) return false
     this.#replica.wrotePlainly(keyspace, before, given.digest())
@@ -161,15 +149,15 @@ export class PlainSiblings {
     const op = view.getFloat64(keyEnd + MINT.opAt, true)
     const at = view.getFloat64(keyEnd + MINT.atAt, true)
     const { id, keyspace } = request
-    if (!isForThisLife || !isWholeNumber(op) || !isWholeNumber(at) || !isWholeNumber(id)) return -1
+    if (!isForThisLife || !isWholeNumber(op) || !isWholeNumber(at)) return -1
     if (keyspace !== this.#mintsFor) {
-      this.#takesMints = this.#replica.takesSiblingsPlainly(keyspace, { asOf: undefined }, now)
+      this.#takesMints = this.#replica.plain.takesSiblings(keyspace, { asOf: undefined }, now)
       this.#mintsFor = keyspace
     }
     if (!this.#takesMints) return -1
 
     const held = this.#held
-    const record = this.#siblings.findSole(keyspace, request, held)
+    const record = this.#records.findInPlace(keyspace, request, held)
     if (record < 0 || this.#hasHad(op) || !this.#isNewest()) return -1
     const context = this.#context
     context.view = view
@@ -185,24 +173,16 @@ export class PlainSiblings {
 
     const counter = seen + 1
     const before = held.digest()
-    const built = this.#copyKey(request)
+    const built = request.beginRecord(this.#built)
     const recordAt = built.length
     const content = { bytes, view, start: markAt, end: flagsAt }
     writeMinted(built, { vector, actor, counter, op, at, content })
     this.#answer(request, { actor, counter, recordAt: hasSeen ? -1 : recordAt }, asker)
     const after = digestOfSole(vector, actor, counter)
     this.#writeReplaced(recordAt)
-    this.#siblings.rewriteSole(record, built)
+    this.#records.rewriteInPlace(record, built)
     this.#replica.wrotePlainly(keyspace, before, after)
     return flagsAt + 1
-  }
-
-  /** Begins a record that is written for this key. */
-  #copyKey({ bytes, view, keyStart, keyEnd }: PlainRequest): ByteWriter {
-    const built = this.#built
-    built.reset()
-    built.rawFrom(bytes, view, { start: keyStart - COUNT_BYTES, end: keyEnd })
-    return built
   }
 
   /** Whether the stored record knows this operation, or has no dot of this replica yet. */

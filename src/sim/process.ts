@@ -312,9 +312,9 @@ export class Process {
     }
     if (this.#config.breakage === 'alter-unrefused') message = withPresentName(message, this.#replica)
     this.#act((replica, step) => {
-      if (peer !== undefined && this.#takesPlainly(message, replica, from, now, step)) return
       this.#isAsked = message.kind === 'prepare' || message.kind === 'accept' || message.kind === 'amend'
-      replica.receive(message, from, now, step, peer)
+      const isTaken = peer !== undefined && this.#takesPlainly(message, replica, from, now, step)
+      if (!isTaken) replica.receive(message, from, now, step, peer)
       if (message.kind === 'accept' || message.kind === 'amend') this.#fencing.answered(message, step.messages)
       this.#isAsked = false
     }, message)

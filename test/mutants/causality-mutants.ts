@@ -43,8 +43,8 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
   {
     name: 'gap-closed-by-vector',
     file: 'core/causality/causal-context.ts',
-    before: 'if (counter === upTo + 1) seen =',
-    after: 'if (counter > upTo) seen =',
+    before: 'if (from > upTo + 1) return false',
+    after: 'if (from < 0) return false',
     breaks: 'a context does not claim writes between those that it has seen',
     tests: CONTEXT,
   },
@@ -59,8 +59,8 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
   {
     name: 'single-dots-unseen',
     file: 'core/causality/causal-context.ts',
-    before: 'if (cloud[i] === dot.actor && cloud[i + 1] === dot.counter) return true',
-    after: 'if (cloud[i] === dot.actor && cloud[i + 1] === dot.counter) return false',
+    before: ' || cloudHas(context.cloud, dot.actor, dot.counter)',
+    after: '',
     breaks: 'a context knows the writes that it has seen beyond a gap',
     tests: CONTEXT,
   },
@@ -99,8 +99,8 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
   {
     name: 'made-up-context-accepted',
     file: 'core/causality/dotted-record.ts',
-    before: 'counter > LAG_MAX && counter > highestSeen',
-    after: 'counter < 0 && counter > highestSeen',
+    before: 'counter > LAG_MAX && counter >',
+    after: 'counter < 0 && counter >',
     breaks: 'a context cannot use up the counters of a key',
     tests: REPLICA,
   },
@@ -115,8 +115,8 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
   {
     name: 'replayed-request-taken',
     file: 'core/requests/replay-guard.ts',
-    before: "if (id <= sender.floor) return 'ancient'\n",
-    after: '',
+    before: 'if (id <= last) return',
+    after: 'if (id === last) return',
     breaks: 'a copy of an old request is not carried out',
     tests: ['core/requests/replay-guard.test.ts'],
   },
@@ -195,7 +195,7 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
   {
     name: 'erased-timestamp-forgotten',
     file: 'core/reaping/erased-floor.ts',
-    before: 'return at <= this.#newest[kind]',
+    before: 'return at <= this.newestOf(kind)',
     after: 'return at < 0',
     breaks: 'a late retry does not bring back a deleted key',
     tests: REAPER,

@@ -62,8 +62,8 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
   {
     name: 'promise-not-stored',
     file: 'core/registers/acceptor.ts',
-    before: "return { kind: 'changed', record: { ...record, promised: ballot } }",
-    after: "return { kind: 'same', record }",
+    before: "  const { accepted, state } = record\n  return { kind: 'changed',",
+    after: "  const { accepted, state } = record\n  return { kind: 'same',",
     breaks: 'an acceptor stores a promise before it answers',
     tests: ACCEPTOR,
   },
@@ -126,8 +126,8 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
   {
     name: 'round-ends-after-promises',
     file: 'core/registers/proposal.ts',
-    before: 'this.decided.length === 0 || state === led?.known',
-    after: 'this.decided.length === 0 || state === found',
+    before: '(state === led?.known && led.rebuild === undefined)',
+    after: 'state === found',
     breaks: 'a round that changes nothing has its state accepted as well',
     tests: STORIES,
   },
@@ -190,8 +190,8 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
   {
     name: 'recovered-without-promises',
     file: 'core/recovery/acceptor-recovery.ts',
-    before: 'floorAt(bound + 1)',
-    after: 'NO_BALLOT',
+    before: 'return bound + 1',
+    after: 'return 0',
     breaks: 'a recovered acceptor promises nothing below what it may have promised',
     tests: ['core/recovery/acceptor-recovery.test.ts'],
   },

@@ -12,9 +12,10 @@ import {
 } from '../../src/core/causality/causal-context.ts'
 import { stampOf } from '../../src/core/causality/hybrid-time.ts'
 import { membershipOf, type Membership } from '../../src/core/cluster/membership.ts'
+import { groupName } from '../../src/core/elections/group.ts'
 import { FEATURES } from '../../src/core/protocol/features.ts'
 import { definitionFingerprint, type KeyspaceDefinition } from '../../src/core/protocol/keyspace-definition.ts'
-import type { Message } from '../../src/core/protocol/message.ts'
+import type { Amend, Message } from '../../src/core/protocol/message.ts'
 import { resolveCore } from '../../src/core/protocol/options.ts'
 import type { LwwRecord } from '../../src/core/protocol/record.ts'
 import { Replica } from '../../src/core/replica.ts'
@@ -61,7 +62,8 @@ const REGISTERS: KeyspaceDefinition = {
   write: '1',
   conflicts: 'registers',
 }
-const KEYSPACES = [LWW, SIBLINGS, REGISTERS].map(definitionFingerprint).toSpliced(2, 0, 12_345)
+const LED: KeyspaceDefinition = { ...REGISTERS, name: 'led', leader: true }
+const KEYSPACES = [LWW, SIBLINGS, REGISTERS, LED].map(definitionFingerprint).toSpliced(2, 0, 12_345)
 
 function inMemory(): Storage {
   return new MemoryStorage({ identity: { clusterId: 'c', replicaId: 'a', incarnation: LIFE.incarnation } })
@@ -113,7 +115,9 @@ class Side {
       replica,
       storage,
       plain: isQuick ? new PlainRequests(replica, storage.encoded, LIMITS) : undefined,
-      deliver: (_, message) => this.#outbox.add(message as Message),
+      deliver: (to, message) => {
+        if (to === CLIENT) this.#outbox.add(message as Message)
+      },
       resume: () => this.#now,
       settle: () => {},
       onNotice: () => {},
@@ -586,4 +590,80 @@ test('a value that is not on disk yet: is told to nobody', async () => {
   expect(side.quick).toBe(quick + 1)
   expect(side.sent.length).toBe(before + 2)
   await side.storage.close()
+})
+
+const LED_KEY = { keyspace: KEYSPACES[4] as number, key: 'a', round: 0, births: [] }
+
+/** The change with which a leader makes this revision, in the step of the same number. */
+function amendOf(revision: number): Amend {
+  const value = Buffer.from('v'.repeat(revision % 7))
+  const added = {
+    value,
+    revision,
+    operations: [100 + revision, 9, revision],
+    forgottenAt: 2,
+    proposers: [4, 1],
+    token: 3,
+  }
+  const made = { counter: 1, proposer: 4, step: revision }
+  const after = { ...made, step: revision - 1 }
+  return { kind: 'amend', id: revision, ...LED_KEY, ballot: made, after, keeps: revision - 1, state: added }
+}
+
+const LED_BEGINNING = { bytes: frameOf([open(LED), { ...amendOf(1), kind: 'accept' }]), atMs: 0 }
+
+/** What may come in the place of a leader's next change. */
+const DEVIATIONS: readonly ((next: Amend) => Message[])[] = [
+  (next) => [next, next],
+  (next) => [{ ...next, keeps: next.keeps + 1 }, next],
+  (next) => [{ ...next, keeps: 0 }],
+  (next) => [{ ...next, births: [0, 5] }, next],
+  (next) => [{ ...next, ballot: next.after }, next],
+  (next) => [{ ...next, ballot: { ...next.ballot, step: 0 } }, next],
+  (next) => [{ ...next, after: { ...next.after, proposer: 3 } }, next],
+  (next) => [{ ...next, key: 'b' }, next],
+  (next) => [{ ...next, state: { ...next.state, value: null } }],
+  (next) => [{ ...next, state: { ...next.state, expires: START_MS + 50 } }],
+  (next) => [{ ...next, state: { ...next.state, revision: 0, operations: [] } }, next],
+  (next) => [next, { ...next, kind: 'inquire', digest: false }],
+  (next) => [{ ...next, kind: 'inquire', digest: false }, next],
+  (next) => [{ ...next, kind: 'prepare' }, next],
+  (next) => [{ ...next, kind: 'prepare', ballot: { ...next.ballot, counter: 2 } }, next],
+  (next) => {
+    const successor = { group: groupName('keyspace', LED.name), proposer: 5, generation: 2, holder: 'b', leaseMs: 99 }
+    return [{ kind: 'vote', id: 1, round: 0, ...successor }, next, next]
+  },
+]
+
+test.for([
+  ['in memory', inMemory, 100],
+  ['on disk', async () => openIn(await newDirectory()), 8],
+  ['on disk, with room for one record', async () => openIn(await newDirectory(), { cacheBytesMax: 1_000 }), 4],
+] as const)('changes of a leader, some of them out of turn, %s: both ways agree', async ([, openStorage, numRuns]) => {
+  const deviations = fc.array(fc.option(fc.constantFrom(...DEVIATIONS), { freq: 2 }), { minLength: 8, maxLength: 16 })
+  let quick = 0
+  await holdsAsync(
+    fc.asyncProperty(deviations, async (all) => {
+      const sent = all.map((deviate, i) => ({ bytes: frameOf(deviate?.(amendOf(2 + i)) ?? [amendOf(2 + i)]), atMs: i }))
+      quick += await compare([LED_BEGINNING, ...sent], openStorage)
+    }),
+    { numRuns },
+  )
+  expect(quick).toBeGreaterThan(3 * numRuns)
+})
+
+test('changes of a leader that keep all operations: go the quick way until the list is full, and are refused then', async () => {
+  const sent = Array.from({ length: 135 }, (_, i) => ({ bytes: frameOf([amendOf(2 + i)]), atMs: i }))
+  // 127 of them, and the values that `compare` begins with.
+  expect(await compare([LED_BEGINNING, ...sent])).toBe(128)
+})
+
+test('a change of a leader in which one byte is another, or that is cut off: is taken or refused alike', async () => {
+  const bytes = frameOf([amendOf(2)])
+  expect(await compare([LED_BEGINNING, { bytes, atMs: 1 }])).toBe(2)
+  for (let at = HEAD_BYTES; at < bytes.length; at++) {
+    const flipped = [1, 0xff].map((flip) => Buffer.from(bytes.with(at, (bytes[at] as number) ^ flip)))
+    for (const changed of [...flipped, bytes.subarray(0, at)])
+      await compare([LED_BEGINNING, { bytes: changed, atMs: 1 }])
+  }
 })

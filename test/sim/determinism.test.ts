@@ -26,6 +26,11 @@ test('determinism: messages that cannot be changed give the same run, so nobody 
 
 test('determinism: the quick way of plain requests gives the same run as the general one', () => {
   const quick = vi.spyOn(Replica.prototype, 'wrotePlainly')
+  for (const seed of [1, 2, 3]) {
+    const options = { seed, keyspace: { mode: 'cp', leader: true } } as const
+    expect(simulate({ ...options, plainly: false }).traceHash).toBe(simulate(options).traceHash)
+  }
+  expect(quick.mock.calls.length, 'changes of leaders').toBeGreaterThan(10)
   for (const seed of SEEDS) {
     const options = { seed, keyspace: { conflicts: 'lww' } } as const
     quick.mockClear()

@@ -18,6 +18,7 @@ const KEY_BYTES_MAX = 128
 const ENTRIES_PLACED = 64
 /** Of a string in UTF-8. */
 const BYTES_PER_CHARACTER = 3
+const ASCII_MAX = 0x7f
 
 /** One key, or all keys that begin with some bytes. */
 export interface KeyRange {
@@ -64,7 +65,12 @@ export class ChangeLog {
   /** Returns the key's hash (`hashOfKey`). */
   note(keyspace: number, key: string): number {
     const start = this.#makeRoom(key.length * BYTES_PER_CHARACTER)
-    const { written } = encoder.encodeInto(key, this.#bytes.subarray(start))
+    const bytes = this.#bytes
+    let written = 0
+    // Most keys are short and ASCII, for which a call of the encoder costs more than the copy.
+    for (; written < key.length && key.charCodeAt(written) <= ASCII_MAX; written++)
+      bytes[start + written] = key.charCodeAt(written)
+    if (written < key.length) written = encoder.encodeInto(key, bytes.subarray(start)).written
     return this.#add(keyspace, start + written, hashOfKey(this.#bytes, start, start + written))
   }
 

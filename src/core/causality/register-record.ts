@@ -18,7 +18,7 @@ export function mergeRegisters(a: RegisterRecord, b: RegisterRecord): RegisterRe
 }
 
 /** A hash of the accepted ballot, which identifies the state. 0 if nothing was accepted, as for a missing record. */
-export function digestRegister({ accepted }: RegisterRecord): number {
+export function digestRegister({ accepted }: Pick<RegisterRecord, 'accepted'>): number {
   if (compareBallots(accepted, NO_BALLOT) === 0) return 0
   const digest = new Digest()
   digest.add(accepted.counter)

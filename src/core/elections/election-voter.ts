@@ -16,6 +16,7 @@ import {
   ballotFloor,
   Voters,
   groupKey,
+  groupName,
   groupOfKey,
   groupToRecord,
   readFloor,
@@ -135,14 +136,19 @@ export class ElectionVoter {
     this.#recovery = undefined
   }
 
-  /** What the vote for a leader promises for every key of the keyspace. */
-  floorOf(group: string): Ballot {
-    let floor = this.#floors.get(group)
+  /** What the vote for a leader promises for every key of the keyspace with this name. */
+  floorOf(keyspace: string): Ballot {
+    let floor = this.#floors.get(keyspace)
     if (floor === undefined) {
-      floor = ballotFloor(atLeast(this.#recordOf(group), this.#floor))
-      this.#floors.set(group, floor)
+      floor = ballotFloor(atLeast(this.#recordOf(groupName('keyspace', keyspace)), this.#floor))
+      this.#floors.set(keyspace, floor)
     }
     return floor
+  }
+
+  /** The same, if no record has to be read for it, which could be damaged. */
+  knownFloorOf(keyspace: string): Ballot | undefined {
+    return this.#floors.get(keyspace)
   }
 
   /** The stored record of a group. Parsed again only if it has changed. */
@@ -224,7 +230,7 @@ export class ElectionVoter {
       // The lease stays granted in memory. It only delays other candidates.
       if (this.#config.isFull()) return { code: 'storage-full', detail: '' }
       this.#recorded.add(group)
-      this.#floors.delete(group)
+      this.#floors.clear()
       this.#voted = Math.max(this.#voted, generation)
       writeOwn(groupKey(group), groupToRecord(ruling.write), at.step)
       const { holder } = ruling.write

@@ -16,13 +16,14 @@ import { isJournalKey } from '../protocol/journal-key.ts'
 import { LedEntry, type LedCall } from './led-entry.ts'
 import { Transactions } from './transactions.ts'
 import type { Ballot } from '../base/ballot.ts'
+import { ValueCopier } from '../base/value-copier.ts'
 import { visibleIn, type Visible } from '../registers/change.ts'
 import type { Seat } from '../elections/campaigns.ts'
 import type { Keyspace } from '../requests/keyspace.ts'
 import type { Decided, Proposable, Proposal, ProposalEnd, RoundRunner } from '../registers/proposal.ts'
 import type { RegisterState } from '../protocol/record.ts'
 import { Retried } from '../requests/replay-guard.ts'
-import { isExpired } from '../registers/register-state.ts'
+import { isExpired, withValueCopy } from '../registers/register-state.ts'
 import type { Now, Step } from '../protocol/step.ts'
 
 export interface KeyspaceLeaderHost {
@@ -43,8 +44,6 @@ const TABLE_BYTES_MAX = 67_108_864
 const EVICTION_CHECKS_MAX = 16
 const ENTRY_BYTES = 200
 const BYTES_PER_NUMBER = 8
-/** A value that is a view into a larger buffer than this is copied, so that the buffer can be freed. */
-const VIEWED_BYTES_MAX = 16_384
 
 export class KeyspaceLeader implements RoundRunner {
   readonly #host: KeyspaceLeaderHost
@@ -55,6 +54,7 @@ export class KeyspaceLeader implements RoundRunner {
   readonly #table = new Map<string, LedEntry>()
   /** Stays at the entry that an eviction looks at next (base/recent-map.ts says why). */
   #oldest: Iterator<LedEntry> | undefined
+  readonly #copier = new ValueCopier()
   readonly #history = new AppliedHistory()
   /** Operations of which a retry was served. If an earlier attempt arrives afterwards, it is a retry as well. */
   readonly #retried = new Retried()
@@ -107,7 +107,9 @@ export class KeyspaceLeader implements RoundRunner {
       return call.told({ kind: 'read', now: visibleIn(entry.state) }, undefined, now, step)
     }
     if (call.isRetry) call.attempt.history = this.#history.of(() => entry.forgottenAt)
-    entry.waiting.push(call)
+    // An empty list would grow to room for seventeen.
+    if (entry.waiting.length === 0) entry.waiting = [call]
+    else entry.waiting.push(call)
     if (!entry.isBusy) this.#begin(entry, now, step)
   }
 
@@ -280,10 +282,15 @@ export class KeyspaceLeader implements RoundRunner {
   #setState(entry: LedEntry, state: RegisterState | undefined): void {
     const bytes = state === undefined ? 0 : (state.value?.length ?? 0) + BYTES_PER_NUMBER * state.operations.length
     this.#bytes += bytes - entry.bytes
-    entry.state = state === undefined ? undefined : withoutSharedBuffer(state)
+    entry.state = state === undefined ? undefined : this.#withOwnValue(state)
     if (state === undefined) entry.forgottenAt = undefined
     entry.accepted = undefined
     entry.bytes = bytes
+  }
+
+  /** A value that came in a frame would keep all of it. */
+  #withOwnValue(state: RegisterState): RegisterState {
+    return state.value === null ? state : withValueCopy(state, this.#copier.copy(state.value))
   }
 
   #entryOf(key: string): LedEntry {
@@ -327,14 +334,10 @@ interface Applied {
 }
 
 function appliedIn(decided: readonly Decided[]): Applied[] {
-  return decided.flatMap(({ operation: { attempt }, verdict }) => {
-    const { op, at } = attempt
-    return verdict.kind === 'applied' ? [{ op, at, revision: verdict.now.revision }] : []
-  })
-}
-
-function withoutSharedBuffer(state: RegisterState): RegisterState {
-  const { value } = state
-  const isView = value !== null && value.buffer.byteLength > Math.max(VIEWED_BYTES_MAX, 2 * value.length)
-  return isView ? { ...state, value: new Uint8Array(value) } : state
+  const applied: Applied[] = []
+  for (const { operation, verdict } of decided) {
+    const { op, at } = operation.attempt
+    if (verdict.kind === 'applied') applied.push({ op, at, revision: verdict.now.revision })
+  }
+  return applied
 }

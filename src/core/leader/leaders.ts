@@ -18,6 +18,7 @@ import { definitionFingerprint, type KeyspaceDefinition } from '../protocol/keys
 import type { Stuck } from '../protocol/message.ts'
 import type { Keyspace } from '../requests/keyspace.ts'
 import { LeaderRound, LedOperation, UNAVAILABLE, type LeaderSearch } from './led-operation.ts'
+import type { Operation } from '../requests/operation.ts'
 import type { Turn } from '../requests/turn.ts'
 import type { Peers } from '../cluster/peers.ts'
 import type { Proposal } from '../registers/proposal.ts'
@@ -39,6 +40,7 @@ export interface LeadersHost {
   readonly random: Random
   readonly seats: Seats
   readonly peers: Peers
+  inFlight(): readonly Operation[]
   keyspaceOf(definition: KeyspaceDefinition): Keyspace
   run(operation: Proposal | LedOperation, now: Now, step: Step): void
   drop(round: Proposal): void
@@ -55,6 +57,7 @@ interface LedKeyspace {
   readonly watch: Watch
   readonly seat: Seat | undefined
   readonly lead: KeyspaceLeader | undefined
+  readonly calls: RemoteCallHost
   /** Leaders up to this term have said that they no longer lead. */
   overIn: number
   /** The leader that the last of them named. */
@@ -62,7 +65,6 @@ interface LedKeyspace {
   /** The term of the leader that `check` saw last. */
   knownIn: number
   readonly waiting: Set<LedOperation>
-  readonly sent: Set<LedOperation>
 }
 
 export class Leaders implements LeaderSearch {
@@ -124,7 +126,7 @@ export class Leaders implements LeaderSearch {
       this.#host.turn(operation, (turn) => turn.end(error), now, step)
       return
     }
-    led.sent.delete(operation)
+    operation.serial = 0
     operation.awaitLeader()
     if (led.lead?.leads(now.monoMs) === true) this.#serveHere(led.lead, operation, now, step)
     else if (led.waiting.size > 0 || !this.#sendsAtOnce(led, operation, now, step)) {
@@ -135,19 +137,17 @@ export class Leaders implements LeaderSearch {
 
   /** The operation has ended. Returns whether a caller waits for the result. */
   left(operation: LedOperation): boolean {
-    const led = this.#led.get(operation.plan.keyspace.fingerprint)
     operation.isOver = true
-    led?.waiting.delete(operation)
-    led?.sent.delete(operation)
+    if (operation.stage === 'waiting') this.#led.get(operation.plan.keyspace.fingerprint)?.waiting.delete(operation)
     return !this.#repairs.ended(operation)
   }
 
   /** The process to which the operation was sent has answered. */
   answered(operation: LedOperation, result: SubmitResult): void {
+    operation.serial = 0
+    if (result.kind !== 'not-leader') return
     const led = this.#led.get(operation.plan.keyspace.fingerprint)
     if (led === undefined) return
-    led.sent.delete(operation)
-    if (result.kind !== 'not-leader') return
     const { isOver, leader } = result
     if (isOver) led.overIn = Math.max(led.overIn, operation.sentIn)
     if (leader !== undefined && leader.generation > (led.hint?.generation ?? 0)) led.hint = leader
@@ -174,8 +174,7 @@ export class Leaders implements LeaderSearch {
       step.send(from, { kind: 'submitted', id, round, result: { kind: 'overloaded' } })
     } else {
       this.#remote++
-      const leader = (nowMs: number): Leader | undefined => leaderOf(led, nowMs)
-      led.lead.serve(new RemoteCall(request, from, { leader, ended: () => this.#remote-- }), now, step)
+      led.lead.serve(new RemoteCall(request, from, led.calls), now, step)
     }
   }
 
@@ -215,11 +214,20 @@ export class Leaders implements LeaderSearch {
       const { generation = 0 } = leaderOf(led, now.monoMs) ?? {}
       if (generation > led.knownIn) {
         led.knownIn = generation
-        const earlier = [...led.sent].filter(({ sentIn }) => sentIn < generation)
+        const earlier = this.#sentFor(led).filter(({ sentIn }) => sentIn < generation)
         for (const operation of earlier) this.enqueue(operation, now, step)
       }
       this.#dispatch(led, now, step)
     }
+  }
+
+  /** Operations that wait for the answer of a leader, in the order in which they were sent. */
+  #sentFor({ keyspace }: LedKeyspace): readonly LedOperation[] {
+    const all = this.#host.inFlight().filter((operation) => operation instanceof LedOperation)
+    const sent = all.filter(
+      ({ serial, keyspaceFingerprint }) => serial > 0 && keyspaceFingerprint === keyspace.fingerprint,
+    )
+    return sent.toSorted((one, other) => one.serial - other.serial)
   }
 
   /** The keyspace was dropped, and calls from here have ended. */
@@ -248,7 +256,8 @@ export class Leaders implements LeaderSearch {
     const seat = local < 0 ? undefined : seats.open(plan, now, step)
     const lead = seat && new KeyspaceLeader({ keyspace, seat, ...this.#leaderHost })
     const shared = { overIn: 0, hint: undefined, knownIn: 0, waiting: new Set<LedOperation>() }
-    const led: LedKeyspace = { keyspace, watch, seat, lead, ...shared, sent: new Set<LedOperation>() }
+    const calls: RemoteCallHost = { leader: (nowMs) => leaderOf(led, nowMs), ended: () => this.#remote-- }
+    const led: LedKeyspace = { keyspace, watch, seat, lead, ...shared, calls }
     this.#led.set(keyspace.fingerprint, led)
     this.#wanted.delete(keyspace.fingerprint)
     return led
@@ -304,7 +313,6 @@ export class Leaders implements LeaderSearch {
   ): void {
     if (now.monoMs < operation.notBeforeMs) return
     led.waiting.delete(operation)
-    led.sent.add(operation)
     operation.submit({ leader, to, serial: ++this.#serial }, step)
   }
 

@@ -47,6 +47,8 @@ export class LedOperation extends RegisterWrite {
   stage: 'waiting' | 'sent' | 'local' = 'waiting'
   /** The term of the leader that it was sent to last. */
   sentIn = 0
+  /** The number of the request that waits for the leader's answer; 0 if none does. */
+  serial = 0
   /** It is not sent again before this time. */
   notBeforeMs = 0
   /** The last known leader. */
@@ -195,9 +197,10 @@ export class LedOperation extends RegisterWrite {
     this.#position = this.list.replicas.indexOf(to)
     this.asked |= 1 << this.#position
     this.sentIn = generation
+    this.serial = serial
     const { others } = this.plan
     const asked = this.#nextRequest()
-    const wish = others === undefined ? asked : { ...asked, others }
+    const wish = others === undefined ? asked : { others, ...asked }
     this.#isAttempt = wish.kind !== 'read'
     if (this.#isAttempt) this.#unanswered++
     const { id, round, key, keyspaceFingerprint: keyspace } = this
@@ -228,7 +231,8 @@ export class LedOperation extends RegisterWrite {
       this.#computeValue(told.now, by, turn)
       return
     }
-    const verdict: Verdict = told.kind === 'applied' ? { ...told, now: { ...told.now, value: this.#value } } : told
+    const verdict: Verdict =
+      told.kind === 'applied' ? { kind: 'applied', now: { value: this.#value, revision: told.now.revision } } : told
     this.#unanswered = 0
     if (this.#isUpdate && told.kind === 'repeated') {
       super.proposed({ kind: 'applied', now: { value: this.#appliedValue(told.revision), revision: 0 } }, undefined)
@@ -278,9 +282,11 @@ export class LedOperation extends RegisterWrite {
         return { kind: 'read', isFresh: change.isFresh === true }
       case 'cancel':
         return { kind: 'cancel' }
-      case 'set':
-        super.proposed({ kind: 'applied', now: { value: change.value, revision: 0 } }, undefined)
-        return { ...change, isUpdate: change.isUpdate === true }
+      case 'set': {
+        const { value, ifRevision, expires, isUpdate = false } = change
+        super.proposed({ kind: 'applied', now: { value, revision: 0 } }, undefined)
+        return { kind: 'set', value, ifRevision, expires, isUpdate }
+      }
       case 'restore':
         super.proposed({ kind: 'applied', now: { value: change.value, revision: 0 } }, undefined)
         return change
@@ -359,7 +365,11 @@ export class LeaderRound implements Round {
     return new Receipt({
       list,
       names: view.names,
-      ...LEADER_ONLY,
+      level: 'linearizable',
+      strict: true,
+      sloppy: false,
+      settled: true,
+      standIns: NOBODY,
       quorum: this.quorum,
       asked: this.asked,
       current: this.answered,

@@ -43,7 +43,8 @@ export function prepare(record: RegisterRecord, ballot: Ballot, floor: Ballot = 
   const promised = promisedBy(record, floor)
   if (compareBallots(ballot, promised) < 0) return { kind: 'preempted', promised }
   if (isSameBallot(ballot, record.promised)) return { kind: 'same', record }
-  return { kind: 'changed', record: { ...record, promised: ballot } }
+  const { accepted, state } = record
+  return { kind: 'changed', record: { kind: 'register', promised: ballot, accepted, state } }
 }
 
 /** Phase 2: accepts the proposal unless a higher ballot was promised. Accepting a ballot also promises it. */

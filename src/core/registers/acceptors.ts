@@ -11,7 +11,7 @@ import { accept, EMPTY_REGISTER, isStuck, prepare, takeOver, type Transition } f
 import type { KeyspaceDefinition } from '../protocol/keyspace-definition.ts'
 import type { Accept, Amend, Inquire, Prepare } from '../protocol/message.ts'
 import type { RecordWrite, RegisterRecord, StoredRecord } from '../protocol/record.ts'
-import { withKept } from './register-state.ts'
+import { canKeep, withKept } from './register-state.ts'
 import type { AcceptorRecovery } from '../recovery/acceptor-recovery.ts'
 import type { Address, Step } from '../protocol/step.ts'
 
@@ -51,12 +51,12 @@ export class ReplicaRegisters {
 
   /** `accept` of a state that is told by what it adds to the accepted one. Returns false if that is another one. */
   amend(request: Amend, led: Ballot | undefined, from: Address, step: Step): boolean {
-    const { id, round, keyspace, key, births, ballot, after, keeps } = request
+    const { id, round, keyspace, key, births, ballot, after, keeps, state: added } = request
     const { accepted, state: before } = this.#held(keyspace, key)
     const hasIt = isSameBallot(accepted, ballot)
-    const isNext = isSameBallot(accepted, after) && before.operations.length >= 3 * keeps
+    const isNext = isSameBallot(accepted, after) && canKeep(added, before, keeps)
     if (!hasIt && !isNext) return false
-    const state = hasIt ? before : withKept(request.state, before, keeps)
+    const state = hasIt ? before : withKept(added, before, keeps)
     this.accept({ kind: 'accept', id, round, keyspace, key, births, ballot, state }, led, from, step)
     return true
   }

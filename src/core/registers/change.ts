@@ -174,10 +174,10 @@ export function decide(state: RegisterState, attempt: Attempt): Decision {
     if (ifRevision !== undefined && ifRevision !== now.revision) {
       return { state, verdict: { kind: 'condition-failed', now } }
     }
-    return applied(state, value, { ...attempt, expires: change.expires })
+    return applied(state, value, attempt, change.expires)
   }
   try {
-    return applied(state, change.change(now), { ...attempt, expires: updatedExpiry(change, now) })
+    return applied(state, change.change(now), attempt, updatedExpiry(change, now))
   } catch (error) {
     return { state, verdict: { kind: 'threw', error } }
   }
@@ -204,7 +204,12 @@ function restored(state: RegisterState, change: RestoreChange, { at, token = 0 }
   return { state: next, verdict: { kind: 'applied', now: visibleIn(next) } }
 }
 
-function applied(state: RegisterState, value: Uint8Array | null, by: Parameters<typeof withChange>[2]): Decision {
-  const next = withChange(state, value, by)
+function applied(
+  state: RegisterState,
+  value: Uint8Array | null,
+  { op, at, token }: Attempt,
+  expires: number | undefined,
+): Decision {
+  const next = withChange(state, value, { op, at, token, expires })
   return { state: next, verdict: { kind: 'applied', now: visibleIn(next) } }
 }

@@ -27,9 +27,14 @@ export class KeyQueue<Waiting extends Queued> {
   /** Creates the next round. It takes the operations that wait when it knows the state. */
   nextRound(plan: Omit<ProposalPlan, 'key' | 'waiting' | 'times'>, nowMs: number): Proposal {
     const { keyspace, list, ballot, led, runner } = plan
-    const waiting = (): readonly Waiting[] => this.waiting.filter(({ isOver }) => !isOver).slice(0, BATCH_MAX)
+    const waiting = (): readonly Waiting[] => this.#batch
     const times = { nowMs, timeoutMs: Infinity }
     return (this.round = new Proposal({ keyspace, key: this.key, list, times, ballot, waiting, led, runner }))
+  }
+
+  get #batch(): readonly Waiting[] {
+    const isWhole = this.waiting.length <= BATCH_MAX && !this.waiting.some(({ isOver }) => isOver)
+    return isWhole ? this.waiting : this.waiting.filter(({ isOver }) => !isOver).slice(0, BATCH_MAX)
   }
 
   /** Frees the queue for the next round. False if this round is not the one under way. */

@@ -298,13 +298,16 @@ export class Proposal extends Operation {
   /** Sends the request of the current phase. */
   #send(positions: number, turn: Turn): void {
     const { id, round, ballot, state, keyspaceFingerprint: keyspace } = this
-    const where = { id, round, keyspace, key: this.plan.key, births: this.#births }
-    if (!this.#isAccepting) return turn.send(positions, { kind: 'prepare', ...where, ballot })
+    const { key } = this.plan
+    const births = this.#births
+    if (!this.#isAccepting) return turn.send(positions, { kind: 'prepare', id, round, keyspace, key, births, ballot })
     const addition = this.#addition
     const whole = addition === undefined ? positions : positions & this.#others
-    if (whole !== 0) turn.send(whole, { kind: 'accept', ...where, ballot, state })
+    if (whole !== 0) turn.send(whole, { kind: 'accept', id, round, keyspace, key, births, ballot, state })
     if (addition !== undefined && whole !== positions) {
-      turn.send(positions & ~whole, { kind: 'amend', ...where, ballot, ...addition })
+      const { after, keeps, state: added } = addition
+      const amend: Amend = { kind: 'amend', id, round, keyspace, key, births, ballot, after, keeps, state: added }
+      turn.send(positions & ~whole, amend)
     }
   }
 

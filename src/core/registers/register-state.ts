@@ -88,7 +88,7 @@ export function proposedBy(state: RegisterState, { proposer, counter }: Ballot):
   for (let i = 0; i < proposers.length && next.length < 2 * PROPOSERS_MAX; i += 2) {
     if (proposers[i] !== proposer) next.push(proposers[i] as number, proposers[i + 1] as number)
   }
-  return { ...state, proposers: next }
+  return stateOf(state, state, next)
 }
 
 /** The rounds in which one proposer proposed an operation, or a state that contains it. */
@@ -109,8 +109,8 @@ export function withRound(
   revision: number,
   before: ProposedRounds | undefined,
 ): ProposedRounds {
-  const rounds = [...(before?.rounds ?? []), counter, revision].slice(-2 * ROUNDS_MAX)
-  return { proposer, rounds, since: before?.since ?? counter }
+  if (before === undefined) return { proposer, rounds: [counter, revision], since: counter }
+  return { proposer, rounds: [...before.rounds, counter, revision].slice(-2 * ROUNDS_MAX), since: before.since }
 }
 
 /**
@@ -143,7 +143,7 @@ export function withChange(
   const revision = state.revision + 1
   const token = by.token ?? state.token
   const { expires } = by
-  return { value, expires, revision, proposers: state.proposers, token, ...listing(state, { ...by, revision }) }
+  return stateOf({ value, expires, revision, token }, listing(state, by, revision), state.proposers)
 }
 
 /** Whether the value has expired and is still to be deleted, by a clock that shows this time. */
@@ -162,7 +162,7 @@ export function withoutExpired(state: RegisterState, wallMs: number): RegisterSt
 
 /** The state in which the operation is cancelled: it can never be applied. The value stays the same. */
 export function withCancellation(state: RegisterState, against: OperationStamp): RegisterState {
-  return { ...state, ...listing(state, { ...against, revision: 0 }) }
+  return stateOf(state, listing(state, against, 0), state.proposers)
 }
 
 /** What transactions have changed in one register. */
@@ -176,7 +176,7 @@ export function withJournaled(state: RegisterState, { applied, ...change }: Jour
   let list: OperationList = state
   for (let i = 0; i < applied.length; i += 3) {
     const [op, at, revision] = applied.slice(i, i + 3) as [number, number, number]
-    list = listing(list, { op, at, revision })
+    list = listing(list, { op, at }, revision)
   }
   const { operations, forgottenAt } = list
   return { ...state, ...change, operations, forgottenAt }
@@ -199,20 +199,42 @@ export function keptFrom(before: RegisterState, { operations }: RegisterState): 
 
 /** The state without those operations, and the state again from both. */
 export function withoutKept(state: RegisterState, kept: number): RegisterState {
-  return { ...state, operations: state.operations.slice(0, state.operations.length - 3 * kept) }
+  return withOperations(state, state.operations.slice(0, state.operations.length - 3 * kept))
 }
 
 export function withKept(state: RegisterState, before: RegisterState, kept: number): RegisterState {
-  return { ...state, operations: [...state.operations, ...before.operations.slice(0, 3 * kept)] }
+  return withOperations(state, state.operations.concat(before.operations.slice(0, 3 * kept)))
+}
+
+/** Whether `withKept` makes a valid state of these. */
+export function canKeep(state: RegisterState, before: RegisterState, kept: number): boolean {
+  const fits = state.operations.length + 3 * kept <= 3 * REMEMBERED_MAX
+  return fits && before.operations.length >= 3 * kept && state.revision >= before.revision
+}
+
+function withOperations(state: RegisterState, operations: readonly number[]): RegisterState {
+  return stateOf(state, { operations, forgottenAt: state.forgottenAt }, state.proposers)
+}
+
+/** The same state with a copy of its value. */
+export function withValueCopy(state: RegisterState, value: Uint8Array): RegisterState {
+  const { expires, revision, token } = state
+  return stateOf({ value, expires, revision, token }, state, state.proposers)
+}
+
+/** Field by field, so that all states have one hidden class. */
+function stateOf(
+  { value, expires, revision, token }: Pick<RegisterState, 'value' | 'expires' | 'revision' | 'token'>,
+  { operations, forgottenAt }: OperationList,
+  proposers: readonly number[],
+): RegisterState {
+  return { value, expires, revision, token, operations, forgottenAt, proposers }
 }
 
 type OperationList = Pick<RegisterState, 'operations' | 'forgottenAt'>
 
-function listing(
-  before: OperationList,
-  { op, at, revision }: OperationStamp & { readonly revision: number },
-): OperationList {
-  const operations = [op, at, revision, ...before.operations]
+function listing(before: OperationList, { op, at }: OperationStamp, revision: number): OperationList {
+  const operations = [op, at, revision].concat(before.operations)
   let { forgottenAt } = before
   let length = operations.length
   while (length > 3 * REMEMBERED_MIN) {
@@ -221,6 +243,6 @@ function listing(
     forgottenAt = Math.max(forgottenAt, oldestAt)
     length -= 3
   }
-  operations.length = length
+  while (operations.length > length) operations.pop()
   return { operations, forgottenAt }
 }

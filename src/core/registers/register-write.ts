@@ -60,14 +60,13 @@ export class RegisterWrite extends RegisterOperation {
 
   constructor(plan: RegisterWritePlan, rounds: Rounds) {
     super(plan, rounds)
-    const { change, op, at, isRetry, token } = plan
-    this.#attempt = { change, op, at, isRetry, token }
-    this.kind = kindOf(change)
+    this.#attempt = plan
+    this.kind = kindOf(plan.change)
   }
 
   override get attempt(): Attempt {
-    const attempt = { ...this.#attempt, proposed: this.#proposed }
-    return this.#isForgotten ? { ...attempt, isRetry: true } : attempt
+    const { change, op, at, isRetry, token } = this.#attempt
+    return { change, op, at, isRetry: isRetry || this.#isForgotten, token, proposed: this.#proposed }
   }
 
   override get hedgeMsMin(): number {
@@ -145,7 +144,8 @@ export class RegisterWrite extends RegisterOperation {
   }
 
   #result(now: Omit<Visible, 'value'> & Pick<RegisterResult, 'value'>, round: Round, view: View): RegisterResult {
-    return { kind: 'register', ...now, receipt: round.receipt(this, view) }
+    const { value, revision, expires } = now
+    return { kind: 'register', value, revision, expires, receipt: round.receipt(this, view) }
   }
 
   #staleToken(highest: number): QuorateError {

@@ -305,7 +305,7 @@ export class ByteReader {
 }
 
 /** Up to here four bytes at a time are faster than a view of them and one copy. */
-const FEW_BYTES = 512
+const FEW_BYTES = 40
 
 /** Both ends are given with a view over the same memory. */
 export function copy(
@@ -316,7 +316,8 @@ export function copy(
 ): void {
   const { at, size } = to
   if (size > FEW_BYTES) {
-    to.bytes.set(bytes.subarray(from, from + size), at)
+    // The `subarray` of a buffer takes twice as long.
+    to.bytes.set(new Uint8Array(view.buffer, view.byteOffset + from, size), at)
     return
   }
   let done = 0

@@ -43,6 +43,7 @@ import {
   type Refusing,
   type WireMessage,
 } from './message-tables.ts'
+import { readKey } from './protocol-fields.ts'
 import { readContext, readRecord, writeContext, writeRecord } from './record-codec.ts'
 import { readBallot, readBirths, readState, writeBallot, writeState } from './register-codec.ts'
 import { readAuthor, readExpiry, readMark, readValue, writeContent, type RecordLimits } from './value-bytes.ts'
@@ -370,14 +371,23 @@ function readMint(reader: ByteReader, limits: MessageLimits, { id, round }: Head
   if (flags >> 1 >= REPLACES.length) throw new Malformed(`unknown flags ${flags} in a request for a dot`)
   const again = (flags & 1) !== 0
   const replaces = flags < 2 ? undefined : REPLACES[flags >> 1]
-  const who = { keyspace, key, incarnation, run }
-  return { kind: 'mint', id, round, ...who, op, at, by, context, value, expires, again, replaces }
-}
-
-function readKey(reader: ByteReader, limits: MessageLimits): string {
-  const key = reader.text(limits.keyBytesMax)
-  if (key === '') throw new Malformed('a key is empty')
-  return key
+  return {
+    kind: 'mint',
+    id,
+    round,
+    keyspace,
+    key,
+    incarnation,
+    run,
+    op,
+    at,
+    by,
+    context,
+    value,
+    expires,
+    again,
+    replaces,
+  }
 }
 
 function writeOptional(writer: ByteWriter, record: StoredRecord | undefined): void {

@@ -12,15 +12,12 @@ import type { AdvertisedAddress } from '../../core/cluster/addresses.ts'
 import { STAGES, type Addition } from '../../core/cluster/additions.ts'
 import { OBJECTIONS, type Succeed, type Succeeded } from '../../core/cluster/succession-request.ts'
 import type { Succession } from '../../core/cluster/successions.ts'
-import { GENERATION_MAX, type Leader } from '../../core/elections/group.ts'
 import { isDrops, type KeyspaceDefinition } from '../../core/protocol/keyspace-definition.ts'
 import type { KeyChange, Message } from '../../core/protocol/message.ts'
 import type { RecordWrite } from '../../core/protocol/record.ts'
 import { REFUSALS } from '../../core/protocol/refusal.ts'
-import { TRANSACTION_KEYS_MAX, type SubmitResult, type Told, type Wish } from '../../core/protocol/submit-message.ts'
 import { POSITIONS_MAX } from '../../core/quorum/quorum.ts'
 import { REAPED_MAX, type HeldKey } from '../../core/reaping/message.ts'
-import type { Visible } from '../../core/registers/change.ts'
 import { Malformed, type ByteReader, type ByteWriter } from './bytes.ts'
 import { DEFINITION_BYTES_MAX, readDefinition, writeDefinition } from './definition-codec.ts'
 import {
@@ -35,22 +32,16 @@ import {
   uint16,
   uint32,
   uint8,
-  union,
   whole,
   type Field,
   type MessageLimits,
   type Table,
 } from './fields.ts'
 import { readRecord, writeRecord } from './record-codec.ts'
-import {
-  readBallot,
-  readBirths,
-  readExpiring,
-  readState,
-  writeBallot,
-  writeExpiring,
-  writeState,
-} from './register-codec.ts'
+import { HOLDER_BYTES_MAX, keyText, leader, replicas, someKey, term } from './protocol-fields.ts'
+import { readBallot, readBirths, writeBallot } from './register-codec.ts'
+import { accept, accepted, amend, prepare, promised } from './round-codec.ts'
+import { submit, submitted } from './submit-codec.ts'
 
 /**
  * Sent ahead of a pong while the replica refuses anything, and once more when it no longer does. Only to processes that
@@ -140,7 +131,6 @@ export type TabledMessage = Exclude<WireMessage, { readonly kind: PackedKind }>
 
 const DETAIL_BYTES_MAX = 1024
 const GROUP_BYTES_MAX = 300
-const HOLDER_BYTES_MAX = 1_024
 const ID_BYTES_MAX = 64
 /** What a replica can advertise at most. */
 export const URL_BYTES_MAX = 512
@@ -156,11 +146,7 @@ const HEAD = { id: whole, round: uint8 }
 const LIFE = { incarnation: whole, run: whole }
 
 const time = only(float64, Number.isFinite, () => 'a time is not a number')
-const keyText: Field<string> = {
-  write: (writer, key) => writer.text(key),
-  read: (reader, { keyBytesMax }) => reader.text(keyBytesMax),
-}
-const KEY = { keyspace: whole, key: only(keyText, isFilled, () => 'a key is empty') }
+const KEY = { keyspace: whole, key: someKey }
 const record = fields<RecordWrite>({ ...KEY, record: { write: writeRecord, read: readRecord } })
 
 const definition = { write: writeDefinition, read: readDefinition }
@@ -184,7 +170,6 @@ const RANGE_OF_KEYS = {
 }
 
 const ballot = { write: writeBallot, read: readBallot }
-const state = { write: writeState, read: readState }
 const births: Field<readonly number[]> = { write: (writer, value) => writer.numbers(value), read: readBirths }
 
 function isFilled(words: string): boolean {
@@ -200,31 +185,7 @@ function span(leastMs: number): Field<number> {
   return only(float64, isAllowed, () => 'a duration is negative, or too long')
 }
 
-/** From `least` to the highest term. */
-function term(least: number, flaw: string): Field<number> {
-  return only(
-    whole,
-    (number) => number >= least && number <= GENERATION_MAX,
-    (number) => `${number} is ${flaw}`,
-  )
-}
-
 const candidate = term(1, 'neither a proposer nor a generation')
-const generation = term(1, 'not a generation')
-
-function leader(itsGeneration: Field<number>): Field<Leader | undefined> {
-  return {
-    write: (writer, led) => {
-      writer.text(led?.id ?? '')
-      if (led !== undefined) itsGeneration.write(writer, led.generation)
-    },
-    read: (reader, limits, earlier) => {
-      const id = reader.text(HOLDER_BYTES_MAX)
-      return id === '' ? undefined : { id, generation: itsGeneration.read(reader, limits, earlier) }
-    },
-  }
-}
-
 const CANDIDACY = {
   ...HEAD,
   group: name(GROUP_BYTES_MAX),
@@ -301,84 +262,6 @@ const acceptor = fields<Extract<Message, { kind: 'acquainted' }>['acceptor']>({
   forgottenAt: whole,
 })
 
-const WISHES = oneOf(['read', 'set', 'cancel', 'transact', 'restore'], (index) => `unknown value ${index} for \`wish\``)
-/** What a set says beside its value. */
-const HAS_CONDITION = 1
-const IS_UPDATE = 2
-
-/** The further keys of a transaction, which stand ahead of what is asked. */
-const otherKeys = list(
-  only(
-    uint8,
-    (count) => count < TRANSACTION_KEYS_MAX,
-    (count) => `${count + 1} keys are too many for a transaction`,
-  ),
-  KEY.key,
-)
-
-const wish: Field<Wish> = {
-  write: (writer, asked) => {
-    if (asked.others !== undefined) {
-      WISHES.write(writer, 'transact')
-      otherKeys.write(writer, asked.others)
-    }
-    WISHES.write(writer, asked.kind)
-    if (asked.kind === 'read') flag.write(writer, asked.isFresh)
-    if (asked.kind === 'restore') visible.write(writer, asked)
-    if (asked.kind !== 'set') return
-    const { ifRevision, isUpdate } = asked
-    writer.uint8((ifRevision === undefined ? 0 : HAS_CONDITION) | (isUpdate ? IS_UPDATE : 0))
-    if (ifRevision !== undefined) writer.float64(ifRevision)
-    writeExpiring(writer, asked)
-  },
-  read: (reader, limits, earlier) => {
-    let kind = WISHES.read(reader, limits, earlier)
-    const others = kind === 'transact' ? { others: otherKeys.read(reader, limits, earlier) } : undefined
-    if (others !== undefined) kind = WISHES.read(reader, limits, earlier)
-    if (kind === 'transact') throw new Malformed('a transaction contains another one')
-    if (kind === 'read') return { kind, isFresh: reader.flag(), ...others }
-    if (kind === 'cancel') return { kind, ...others }
-    if (kind === 'restore') {
-      if (others !== undefined) throw new Malformed('a transaction restores nothing')
-      return { kind, ...visible.read(reader, limits, earlier) }
-    }
-    const flags = reader.uint8()
-    if (flags > (HAS_CONDITION | IS_UPDATE)) throw new Malformed(`unknown flags ${flags} in a change`)
-    const ifRevision = flags & HAS_CONDITION ? reader.whole() : undefined
-    const isUpdate = (flags & IS_UPDATE) !== 0
-    return { kind, ...readExpiring(reader, limits), ifRevision, isUpdate, ...others }
-  },
-}
-
-const visible: Field<Visible> = {
-  write: (writer, seen) => {
-    writer.float64(seen.revision)
-    writeExpiring(writer, seen)
-  },
-  read: (reader, limits) => ({ revision: reader.whole(), ...readExpiring(reader, limits) }),
-}
-const told = union<Told>('told', {
-  applied: { now: fields({ revision: whole }) },
-  read: { now: visible },
-  'condition-failed': { now: visible },
-  repeated: { revision: whole },
-  cancelled: {},
-  forgotten: {},
-  'stale-token': { highest: whole },
-  'too-large': { sizeBytes: whole },
-})
-const replicas = only(
-  uint32,
-  (positions) => positions < 2 ** POSITIONS_MAX,
-  (positions) => `${positions} names unknown replicas`,
-)
-const result = union<SubmitResult>('result', {
-  told: { by: replicas, told },
-  'not-leader': { isOver: flag, mayLand: flag, leader: leader(generation) },
-  unavailable: { mayLand: flag },
-  overloaded: {},
-})
-
 const DROPS = {
   ...HEAD,
   name: text(DEFINITION_BYTES_MAX),
@@ -404,7 +287,10 @@ const addition = fields<Addition>({
 })
 const ADDITIONS = { additions: list(uint8, addition) }
 
-type TableOf<Kind> = Table<Extract<TabledMessage, { readonly kind: Kind }>>
+/** A table, or one field that is the whole message. */
+type TableOf<Kind, Of = Extract<TabledMessage, { readonly kind: Kind }>> = Table<Of> | Field<Of>
+
+export const AMEND_KIND = 55
 
 /** Requests have odd numbers and answers even ones, so that a link carries each in one direction only. */
 const MESSAGES: { readonly [Kind in TabledMessage['kind']]: readonly [number, TableOf<Kind>] } = {
@@ -467,11 +353,11 @@ const MESSAGES: { readonly [Kind in TabledMessage['kind']]: readonly [number, Ta
   agreed: [44, { id: whole, heldMs: list(reapCount, heldMs) }],
   reap: [45, { id: whole, entries: heldKeys }],
 
-  promised: [48, { ...HEAD, accepted: ballot, state }],
-  prepare: [49, { ...HEAD, ...KEY, births, ballot }],
-  accepted: [50, HEAD],
-  accept: [51, { ...HEAD, ...KEY, births, ballot, state }],
-  amend: [55, { ...HEAD, ...KEY, births, ballot, after: ballot, keeps: uint8, state }],
+  promised: [48, promised],
+  prepare: [49, prepare],
+  accepted: [50, accepted],
+  accept: [51, accept],
+  amend: [AMEND_KIND, amend],
   preempted: [54, { ...HEAD, promised: ballot }],
   outdated: [56, { ...HEAD, births }],
 
@@ -485,21 +371,8 @@ const MESSAGES: { readonly [Kind in TabledMessage['kind']]: readonly [number, Ta
   renew: [71, { ...CANDIDACY, acts: flag }],
   resign: [73, { ...HEAD, group: CANDIDACY.group, proposer: candidate, generation: candidate }],
 
-  submit: [
-    75,
-    {
-      ...HEAD,
-      ...KEY,
-      generation,
-      serial: whole,
-      op: whole,
-      at: whole,
-      token: term(0, 'not a fencing token'),
-      isRetry: flag,
-      wish,
-    },
-  ],
-  submitted: [76, { ...HEAD, result }],
+  submit: [75, submit],
+  submitted: [76, submitted],
 
   announce: [81, { id: whole, ...LIFE, bootCounter: whole, known: whole, birth: whole }],
   acquainted: [
@@ -579,7 +452,8 @@ interface Codec {
 const BY_KIND = new Map<string, Codec>()
 const BY_NUMBER = new Map<number, Codec>()
 for (const [kind, [number, table]] of Object.entries(MESSAGES)) {
-  const codec = { number, message: fields(table as Table<Record<string, unknown>>, kind) }
+  const message = 'write' in table ? table : fields(table as Table<Record<string, unknown>>, kind)
+  const codec: Codec = { number, message }
   BY_KIND.set(kind, codec)
   BY_NUMBER.set(number, codec)
 }

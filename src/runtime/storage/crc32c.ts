@@ -7,36 +7,30 @@
 const POLYNOMIAL = 0x82f63b78
 const STEP = 8
 
-/** Table `s` gives the effect of a byte that `s` more bytes follow in the same step. */
-const TABLES: readonly Int32Array[] = makeTables()
-const [T0, T1, T2, T3, T4, T5, T6, T7] = TABLES as [
-  Int32Array,
-  Int32Array,
-  Int32Array,
-  Int32Array,
-  Int32Array,
-  Int32Array,
-  Int32Array,
-  Int32Array,
-]
+/** One behind the other. Table `s` gives the effect of a byte that `s` more bytes follow in the same step. */
+const TABLES: Int32Array = makeTables()
+const T0 = TABLES.subarray(0, 256)
 
 /** Of the bytes from `start` up to, not including, `end`. */
 export function crc32c(bytes: Uint8Array, { start, end }: { readonly start: number; readonly end: number }): number {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
+  const tables = TABLES
   let crc = -1
   let at = start
   for (; at + STEP <= end; at += STEP) {
-    crc ^= byte(bytes, at) | (byte(bytes, at + 1) << 8) | (byte(bytes, at + 2) << 16) | (byte(bytes, at + 3) << 24)
+    const low = crc ^ view.getInt32(at, true)
+    const high = view.getInt32(at + 4, true)
     crc =
-      byte(T7, crc & 0xff) ^
-      byte(T6, (crc >>> 8) & 0xff) ^
-      byte(T5, (crc >>> 16) & 0xff) ^
-      byte(T4, crc >>> 24) ^
-      byte(T3, byte(bytes, at + 4)) ^
-      byte(T2, byte(bytes, at + 5)) ^
-      byte(T1, byte(bytes, at + 6)) ^
-      byte(T0, byte(bytes, at + 7))
+      (tables[0x300 | (high & 0xff)] as number) ^
+      (tables[0x200 | ((high >>> 8) & 0xff)] as number) ^
+      (tables[0x100 | ((high >>> 16) & 0xff)] as number) ^
+      (tables[high >>> 24] as number) ^
+      (tables[0x700 | (low & 0xff)] as number) ^
+      (tables[0x600 | ((low >>> 8) & 0xff)] as number) ^
+      (tables[0x500 | ((low >>> 16) & 0xff)] as number) ^
+      (tables[0x400 | (low >>> 24)] as number)
   }
-  for (; at < end; at++) crc = (crc >>> 8) ^ byte(T0, (crc ^ byte(bytes, at)) & 0xff)
+  for (; at < end; at++) crc = (crc >>> 8) ^ (tables[(crc ^ view.getUint8(at)) & 0xff] as number)
   return (crc ^ -1) >>> 0
 }
 
@@ -67,8 +61,8 @@ export function isOneByteOff(
   let difference = (crc ^ unmask(stored)) | 0
   for (let at = end; at > start; at--) {
     const added = BY_HIGH_BYTE[difference >>> 24] as number
-    if (byte(T0, added) === difference) return true
-    difference = ((difference ^ byte(T0, added)) << 8) | added
+    if (T0[added] === difference) return true
+    difference = ((difference ^ (T0[added] as number)) << 8) | added
   }
   return false
 }
@@ -78,23 +72,12 @@ const BY_HIGH_BYTE: readonly number[] = Array.from({ length: 256 }, (_, high) =>
   T0.findIndex((effect) => effect >>> 24 === high),
 )
 
-function byte(bytes: Uint8Array | Int32Array, at: number): number {
-  return bytes[at] as number
-}
-
-function makeTables(): readonly Int32Array[] {
-  const tables = Array.from({ length: STEP }, () => new Int32Array(256))
-  const first = tables[0] as Int32Array
-  for (let i = 0; i < 256; i++) {
-    let crc = i
+function makeTables(): Int32Array {
+  const tables = new Int32Array(STEP * 256)
+  for (let i = 0; i < tables.length; i++) {
+    let crc = tables[i - 256] ?? i
     for (let bit = 0; bit < 8; bit++) crc = (crc >>> 1) ^ ((crc & 1) === 0 ? 0 : POLYNOMIAL)
-    first[i] = crc
-  }
-  for (let s = 1; s < STEP; s++) {
-    for (let i = 0; i < 256; i++) {
-      const before = byte(tables[s - 1] as Int32Array, i)
-      ;(tables[s] as Int32Array)[i] = (before >>> 8) ^ byte(first, before & 0xff)
-    }
+    tables[i] = crc
   }
   return tables
 }

@@ -144,7 +144,7 @@ class LevelStorage implements Storage {
     this.#assertOpen()
     const keys = this.#table.keysOf(change.keyspace)
     const { key, record } = change
-    this.#places.note(change)
+    if (record === undefined || keys.all.get(key)?.hasRecord !== true) this.#places.note(change)
     if (record !== undefined) this.#deadRuns.wrote(change.keyspace, key, diesAt(record))
     const known = this.#table.stage(keys, key, record === undefined ? undefined : this.#copier.copy(record))
     this.#commits.add(known).put(change, known)

@@ -13,10 +13,9 @@ import { diesAt } from '../../core/causality/tombstone.ts'
 import type { RecordChange, RecordWrite, StoredRecord } from '../../core/protocol/record.ts'
 import { lookIn, takeNamed, type Found, type RecordIndex } from '../../core/anti-entropy/record-lookup.ts'
 import { ByteReader, ByteWriter } from '../codec/bytes.ts'
-import { LWW_LAYOUT, readKept, RECORD_LIMITS, REGISTER_LAYOUT, writeKept } from '../codec/record-codec.ts'
-import type { SoleSibling } from '../codec/sole-sibling.ts'
+import { LWW_LAYOUT, readKept, RECORD_LIMITS, writeKept } from '../codec/record-codec.ts'
 import { DeadRuns } from './dead-runs.ts'
-import { copyLww, recordAt, replaceOlder } from './encoded-records.ts'
+import { copyLww, copyRegister, recordAt, replaceOlder } from './encoded-records.ts'
 import { KeyTable, merged } from './key-table.ts'
 import { scanLive } from './live-pages.ts'
 import { RecordArena, TEXT_LENGTH_BYTES } from './record-arena.ts'
@@ -25,7 +24,7 @@ import { SortedKeys } from './sorted-keys.ts'
 import type {
   EncodedRecords,
   EncodedRequest,
-  EncodedSiblings,
+  RecordView,
   LiveRange,
   LiveResult,
   LookRequest,
@@ -46,7 +45,7 @@ interface Keyspace {
   readonly sorted: SortedKeys
 }
 
-export class MemoryStorage implements Storage, EncodedRecords, EncodedSiblings {
+export class MemoryStorage implements Storage, EncodedRecords {
   readonly identity: StorageIdentity
   readonly durable = false
   /** Nothing ever waits for a disk. */
@@ -110,41 +109,25 @@ export class MemoryStorage implements Storage, EncodedRecords, EncodedSiblings {
     to: { readonly writer: ByteWriter; readonly digestOnly: boolean; readonly counterMin: number },
   ): boolean {
     const record = this.#known(keyspace)?.table.findEncoded(read)
-    if (record === undefined) return false
-    const arena = this.#arena
-    const start = recordAt(read)
-    const { kindAt, kind, acceptedAt, stateAt } = REGISTER_LAYOUT
-    if (arena.uint8At(record, start + kindAt) !== kind) return false
-    if (arena.float64At(record, start + acceptedAt) < to.counterMin) return false
-    const { writer, digestOnly } = to
-    for (const _ of ['promised', 'accepted']) {
-      for (let at = acceptedAt; at < stateAt; at += 8) writer.float64(arena.float64At(record, start + at))
-    }
-    writer.uint8(digestOnly ? 0 : 1)
-    if (!digestOnly) arena.copyRest(record, start + stateAt, writer)
-    return true
+    return record !== undefined && copyRegister(this.#arena, record, read, to)
   }
 
-  get siblings(): EncodedSiblings {
-    return this
-  }
-
-  findSole(keyspace: number, request: EncodedRequest, into: SoleSibling): number {
+  findInPlace(keyspace: number, request: EncodedRequest, into: RecordView): number {
     const record = this.#known(keyspace)?.table.findEncoded(request)
     if (record === undefined) return -1
-    return this.#arena.readSole(record, recordAt(request), into) ? record : -1
+    return this.#arena.readInPlace(record, recordAt(request), into) ? record : -1
   }
 
   isStored(): boolean {
     return true
   }
 
-  replaceSole(record: number, write: EncodedRequest): void {
+  replaceInPlace(record: number, write: EncodedRequest): void {
     this.#decoded.forget(record)
     this.#arena.replaceFrom(record, write)
   }
 
-  rewriteSole(record: number, written: ByteWriter): void {
+  rewriteInPlace(record: number, written: ByteWriter): void {
     this.#decoded.forget(record)
     this.#arena.replace(record, written)
   }

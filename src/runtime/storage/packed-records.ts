@@ -2,16 +2,13 @@
  * Plain requests for records in front of a disk (`EncodedRecords`): a record with one version is packed, and the next write
  * of its key replaces it where it lies.
  */
-import { isSameBallot } from '../../core/base/ballot.ts'
 import { ByteWriter } from '../codec/bytes.ts'
-import { writeBallot, writeState } from '../codec/register-codec.ts'
-import type { SoleSibling } from '../codec/sole-sibling.ts'
 import type { LogBatch } from './commit-log.ts'
-import { copyLww, recordAt, replaceOlder } from './encoded-records.ts'
+import { copyLww, copyRegister, recordAt, replaceOlder } from './encoded-records.ts'
 import type { GroupCommit } from './group-commit.ts'
 import { TEXT_LENGTH_BYTES } from './record-arena.ts'
 import type { Known, RecordTable } from './record-table.ts'
-import type { EncodedRecords, EncodedRequest, EncodedSiblings } from './storage.ts'
+import type { EncodedRecords, EncodedRequest, RecordView } from './storage.ts'
 
 export interface PackedRecordsParts {
   readonly table: RecordTable
@@ -22,7 +19,7 @@ export interface PackedRecordsParts {
   readonly added: (keyspace: number, key: string) => void
 }
 
-export class PackedRecords implements EncodedRecords, EncodedSiblings {
+export class PackedRecords implements EncodedRecords {
   readonly #parts: PackedRecordsParts
   readonly #writer = new ByteWriter()
 
@@ -57,16 +54,8 @@ export class PackedRecords implements EncodedRecords, EncodedSiblings {
     read: EncodedRequest,
     to: { readonly writer: ByteWriter; readonly digestOnly: boolean; readonly counterMin: number },
   ): boolean {
-    const known = this.#knownOf(id, read)
-    const record = known?.unpacked
-    if (known === undefined || record?.kind !== 'register' || known.waiting > 0) return false
-    const { promised, accepted, state } = record
-    if (!isSameBallot(promised, accepted) || accepted.counter < to.counterMin) return false
-    writeBallot(to.writer, promised)
-    writeBallot(to.writer, accepted)
-    to.writer.uint8(to.digestOnly ? 0 : 1)
-    if (!to.digestOnly) writeState(to.writer, state)
-    return true
+    const known = this.#packedOf(id, read)
+    return known?.waiting === 0 && copyRegister(known.among.arena, known.packed, read, to)
   }
 
   addNew(id: number, write: EncodedRequest): boolean {
@@ -82,27 +71,23 @@ export class PackedRecords implements EncodedRecords, EncodedSiblings {
     return true
   }
 
-  get siblings(): EncodedSiblings {
-    return this
-  }
-
-  findSole(id: number, request: EncodedRequest, into: SoleSibling): number {
+  findInPlace(id: number, request: EncodedRequest, into: RecordView): number {
     const known = this.#packedOf(id, request) ?? this.#loaded(id, request)
     if (known === undefined || !this.#parts.table.pack(known)) return -1
-    return known.among.arena.readSole(known.packed, recordAt(request), into) ? known.packed : -1
+    return known.among.arena.readInPlace(known.packed, recordAt(request), into) ? known.packed : -1
   }
 
   isStored(record: number): boolean {
     return this.#parts.table.owner(record).waiting === 0
   }
 
-  replaceSole(record: number, write: EncodedRequest): void {
+  replaceInPlace(record: number, write: EncodedRequest): void {
     const known = this.#parts.table.owner(record)
     known.among.arena.replaceFrom(record, write)
     this.#replaced(known, write)
   }
 
-  rewriteSole(record: number, written: ByteWriter): void {
+  rewriteInPlace(record: number, written: ByteWriter): void {
     const known = this.#parts.table.owner(record)
     known.among.arena.replace(record, written)
     this.#parts.table.stagedPacked(known)

@@ -5,15 +5,14 @@
  * A `Buffer` for each record would cost more than the record: about a hundred bytes of object, and a block of memory
  * that lives as long as its longest-lived neighbour. Here a record costs 16 bytes beyond its own. Blocks are written
  * from front to back and not written again, so a view that a reader still holds keeps its bytes whatever happens
- * here; only bytes of which no view was ever given make room for others of the same size. When too much of the blocks is
+ * here; only bytes of which no view was ever given make room for others of about the same size. When too much of the blocks is
  * garbage, the emptiest block is copied out and left to the collector.
  *
  * The caller's duty: forget a number that it has removed; keep views only while they are needed, because each keeps its
  * whole block; and drop views that are kept for longer when `moved` names their record.
  */
 import { copy, type ByteWriter } from '../codec/bytes.ts'
-import type { SoleSibling } from '../codec/sole-sibling.ts'
-import type { EncodedRequest } from './storage.ts'
+import type { EncodedRequest, RecordView } from './storage.ts'
 
 /** Large enough that the block itself costs nothing, small enough that copying one out is not noticed. A power of two. */
 const BLOCK_BYTES = 256 * 1024
@@ -30,6 +29,8 @@ const SIZE_AT = 4
 /** Beside the size: a view of the record was given. */
 const VIEWED = 0x8000_0000
 const SIZE = 0x7fff_ffff
+/** Beside the number: the record has the room of its size class (`classOf`). What it does not fill counts as garbage. */
+const ROOMY = 0x8000_0000
 
 /** Before a text that `ByteWriter.text` wrote: its length. */
 export const TEXT_LENGTH_BYTES = 2
@@ -78,7 +79,7 @@ export class RecordArena {
       larger.set(this.#places)
       this.#places = larger
     }
-    this.#store(record, written)
+    this.#store(record, written, false)
     return record
   }
 
@@ -87,13 +88,8 @@ export class RecordArena {
     const place = this.#places[record] as number
     const block = this.#blockAt(place)
     const start = offsetOf(place)
-    // Not so for one that was viewed.
-    const isAlike = block.view.getUint32(start + SIZE_AT, true) === written.length
-    if (isAlike) {
-      written.copyTo(block.bytes, block.view, start + HEADER_BYTES)
-      return
-    }
-    this.#store(record, written)
+    if (this.#resize(block, start, written.length)) return written.copyTo(block.bytes, block.view, start + HEADER_BYTES)
+    this.#store(record, written, sizeAt(block, start) !== written.length)
     this.#release(place)
     this.#tidy()
   }
@@ -106,7 +102,7 @@ export class RecordArena {
     const start = offsetOf(place)
     const textSize = TEXT_LENGTH_BYTES + keyEnd - keyStart
     const size = recordEnd - recordStart
-    if (block.view.getUint32(start + SIZE_AT, true) === textSize + size) {
+    if (this.#resize(block, start, textSize + size)) {
       copy(bytes, view, recordStart, {
         bytes: block.bytes,
         view: block.view,
@@ -115,7 +111,7 @@ export class RecordArena {
       })
       return
     }
-    const { block: next, at } = this.#claim(record, textSize + size)
+    const { block: next, at } = this.#claim(record, textSize + size, sizeAt(block, start) !== textSize + size)
     copy(bytes, view, keyStart - TEXT_LENGTH_BYTES, { bytes: next.bytes, view: next.view, at, size: textSize })
     copy(bytes, view, recordStart, { bytes: next.bytes, view: next.view, at: at + textSize, size })
     this.#release(place)
@@ -132,7 +128,7 @@ export class RecordArena {
   }
 
   /** Looks at what follows the text. */
-  readSole(record: number, textBytes: number, into: SoleSibling): boolean {
+  readInPlace(record: number, textBytes: number, into: RecordView): boolean {
     const place = this.#places[record] as number
     const block = this.#blockAt(place)
     const start = offsetOf(place) + HEADER_BYTES
@@ -248,28 +244,42 @@ export class RecordArena {
     return { bytes, start, end: start + view.getUint16(at, true) }
   }
 
-  #store(record: number, written: ByteWriter): void {
-    const { block, at } = this.#claim(record, written.length)
+  #store(record: number, written: ByteWriter, varies: boolean): void {
+    const { block, at } = this.#claim(record, written.length, varies)
     written.copyTo(block.bytes, block.view, at)
   }
 
-  /** Gives a record new room for so many bytes, which the caller fills from `at` on. */
-  #claim(record: number, sizeBytes: number): { readonly block: Block; readonly at: number } {
-    const size = HEADER_BYTES + sizeBytes
+  /** Gives a record new room for so many bytes, which the caller fills from `at` on. One whose size varies gets some more. */
+  #claim(record: number, sizeBytes: number, varies: boolean): { readonly block: Block; readonly at: number } {
+    const isRoomy = varies && sizeBytes < OWN_BLOCK_BYTES
+    const size = HEADER_BYTES + (isRoomy ? classOf(sizeBytes) : sizeBytes)
     const number = this.#room(size)
     const block = this.#blocks[number] as Block
     const start = block.used
-    block.view.setUint32(start, record, true)
+    block.view.setUint32(start, isRoomy ? record | ROOMY : record, true)
     block.view.setUint32(start + SIZE_AT, sizeBytes, true)
     this.#took(block, size)
     this.#places[record] = number * BLOCK_BYTES + start
     return { block, at: start + HEADER_BYTES }
   }
 
-  #took(block: Block, size: number): void {
-    block.used += size
+  /** A record with its header stands at the end of the block, and has so much room. */
+  #took(block: Block, room: number): void {
+    const size = HEADER_BYTES + sizeAt(block, block.used)
+    block.used += room
     block.live += size
     this.#liveBytes += size
+  }
+
+  /** Gives the record this size, if it can be overwritten where it lies. */
+  #resize(block: Block, start: number, sizeBytes: number): boolean {
+    const before = block.view.getUint32(start + SIZE_AT, true)
+    if (before === sizeBytes) return true
+    if (before & VIEWED || !isRoomyAt(block, start) || classOf(before) !== classOf(sizeBytes)) return false
+    block.view.setUint32(start + SIZE_AT, sizeBytes, true)
+    block.live += sizeBytes - before
+    this.#liveBytes += sizeBytes - before
+    return true
   }
 
   /** The number of a block with this much room at its end. */
@@ -333,8 +343,8 @@ export class RecordArena {
     const block = this.#blocks[number]
     if (block === undefined) return
     for (let at = 0; at < block.used;) {
-      const record = block.view.getUint32(at, true)
-      const size = HEADER_BYTES + sizeAt(block, at)
+      const record = block.view.getUint32(at, true) & ~ROOMY
+      const size = HEADER_BYTES + roomAt(block, at)
       if (this.#places[record] === number * BLOCK_BYTES + at) this.#move(record, block.bytes.subarray(at, at + size))
       at += size
     }
@@ -361,4 +371,18 @@ function offsetOf(place: number): number {
 /** The size of the record whose header is here. */
 function sizeAt({ view }: Block, start: number): number {
   return view.getUint32(start + SIZE_AT, true) & SIZE
+}
+
+function isRoomyAt({ view }: Block, start: number): boolean {
+  return (view.getUint32(start, true) & ROOMY) !== 0
+}
+
+function roomAt(block: Block, start: number): number {
+  return isRoomyAt(block, start) ? classOf(sizeAt(block, start)) : sizeAt(block, start)
+}
+
+/** Rounds a size up, by less than a quarter: there are four classes from one power of two to the next. */
+function classOf(sizeBytes: number): number {
+  const spare = (1 << Math.max(0, 29 - Math.clz32(sizeBytes))) - 1
+  return (sizeBytes + spare) & ~spare
 }

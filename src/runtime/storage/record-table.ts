@@ -192,8 +192,7 @@ export class RecordTable {
   pack(known: Known): boolean {
     const { packed, unpacked, key } = known
     if (packed >= 0) return true
-    const isSole = unpacked?.kind === 'lww' || (unpacked?.kind === 'dotted' && unpacked.siblings.length === 1)
-    if (!isSole) return false
+    if (unpacked === undefined || (unpacked.kind === 'dotted' && unpacked.siblings.length !== 1)) return false
     this.#writer.reset()
     this.#writer.text(key)
     writeKept(this.#writer, unpacked)
@@ -303,7 +302,7 @@ function sizeOfEntry(key: string, record: StoredRecord | undefined): number {
   if (record.kind === 'register') {
     const { state } = record
     const numbers = state.operations.length + state.proposers.length
-    return sizeBytes + REGISTER_BYTES + NUMBER_BYTES * numbers + sizeOfValue(state)
+    return sizeBytes + REGISTER_BYTES + Float64Array.BYTES_PER_ELEMENT * numbers + sizeOfValue(state)
   }
   const { context, siblings, replaced } = record
   const numbers = context.vector.length + context.cloud.length + replaced.length

@@ -9,7 +9,6 @@ import type { Stamp } from '../../core/causality/lww-record.ts'
 import type { RecordChange, RecordWrite, StoredRecord } from '../../core/protocol/record.ts'
 import type { Found, Look, NamedLookup } from '../../core/anti-entropy/record-lookup.ts'
 import type { ByteWriter } from '../codec/bytes.ts'
-import type { SoleSibling } from '../codec/sole-sibling.ts'
 
 /** Whose data this is. A replica that lost its data comes back as another incarnation. */
 export interface StorageIdentity {
@@ -85,7 +84,7 @@ export interface EncodedRequest {
  * Requests for `lww` records that a storage can carry out as they stand in a frame. Nothing is done for a key that is not in
  * memory. Where the storage has a disk, a write waits for a commit, and a record that does is not copied.
  */
-export interface EncodedRecords {
+export interface EncodedRecords extends RecordsInPlace {
   /** Reads something of the records with these places (`hashPlaceIn`), if there are any. */
   touch?(keyspace: number, places: Int32Array, count: number): number
   /**
@@ -111,22 +110,27 @@ export interface EncodedRecords {
     read: EncodedRequest,
     to: { readonly writer: ByteWriter; readonly digestOnly: boolean; readonly counterMin: number },
   ): boolean
-  readonly siblings: EncodedSiblings
+}
+
+/** Looks at records of one form where they stand. */
+export interface RecordView {
+  /** Looks at the record that begins at `start`. Returns false if it has another form, or does not end by `end`. */
+  read(bytes: Uint8Array, view: DataView, start: number, end: number): boolean
 }
 
 /**
- * Requests for dotted records that a storage can carry out as they stand in a frame. Records are named by numbers, which
+ * Requests for dotted records and registers that a storage can carry out as they stand in a frame. Records are named by numbers, which
  * are good until something else is asked for.
  */
-export interface EncodedSiblings {
-  /** Looks at the record of a key. Returns its number, or -1 if there is none or it is another one than `SoleSibling`. */
-  findSole(keyspace: number, request: EncodedRequest, into: SoleSibling): number
+interface RecordsInPlace {
+  /** Looks at the record of a key. Returns its number, or -1 if there is none or it has another form. */
+  findInPlace(keyspace: number, request: EncodedRequest, into: RecordView): number
   /** Whether the record waits for no commit. */
   isStored(record: number): boolean
   /** Puts the record of a write in the place of this one. */
-  replaceSole(record: number, write: EncodedRequest): void
+  replaceInPlace(record: number, write: EncodedRequest): void
   /** The same for a key and a record that were written for it. */
-  rewriteSole(record: number, written: ByteWriter): void
+  rewriteInPlace(record: number, written: ByteWriter): void
 }
 
 export interface Storage {

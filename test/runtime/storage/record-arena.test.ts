@@ -41,6 +41,19 @@ describe('record arena', () => {
     )
   })
 
+  it('records whose sizes vary a little: are overwritten where they lie, unless a reader has a view', () => {
+    let moves = 0
+    const arena = new RecordArena(() => moves++)
+    const records = Array.from({ length: 100 }, (_, i) => arena.add(written(bytesFor(i, 600))))
+    for (let size = 513; size <= 640; size++) {
+      for (const record of records) arena.replace(record, written(bytesFor(record, size)))
+      expect([arena.heldBytes, moves]).toEqual([BLOCK_BYTES, 0])
+    }
+    const views = records.map((record) => arena.view(record))
+    for (const record of records) arena.replace(record, written(bytesFor(-1, 630)))
+    for (const record of records) expect(views[record]?.equals(bytesFor(record, 640))).toBe(true)
+  })
+
   it('any adds, replacements and removals: keep the memory promised, and numbers are used again', () => {
     const step = fc.record({ kind: fc.constantFrom('add', 'replace', 'remove'), pick: fc.nat(), size: fc.nat(20_000) })
     holds(
@@ -93,13 +106,13 @@ describe('record arena', () => {
     // Each block keeps something small that stays, so that none becomes free by itself.
     for (let i = 1; !moved.has(stays); i++) {
       expect(i).toBeLessThan(10_000)
-      arena.replace(changes, written(bytesFor(i, 1000 + (i % 2))))
+      arena.replace(changes, written(bytesFor(i, 1000 + 200 * (i % 2))))
       if (i % 100 === 0) arena.add(written(bytesFor(i, 100)))
     }
     expect(moved.has(changes)).toBe(false)
     expect(arena.view(stays).buffer).not.toBe(view.buffer)
     expect(arena.view(stays).equals(bytesFor(-1, 100))).toBe(true)
-    for (let i = 0; i < 2000; i++) arena.replace(changes, written(bytesFor(i, 1000 + (i % 2))))
+    for (let i = 0; i < 2000; i++) arena.replace(changes, written(bytesFor(i, 1000 + 200 * (i % 2))))
     expect(view.equals(bytesFor(-1, 100))).toBe(true)
   })
 

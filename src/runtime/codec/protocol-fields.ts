@@ -1,0 +1,51 @@
+/** Fields that messages of several kinds have: keys, terms, leaders and sets of replicas. */
+import { GENERATION_MAX, type Leader } from '../../core/elections/group.ts'
+import { POSITIONS_MAX } from '../../core/quorum/quorum.ts'
+import { Malformed, type ByteReader } from './bytes.ts'
+import { only, uint32, whole, type Field, type MessageLimits } from './fields.ts'
+
+export const HOLDER_BYTES_MAX = 1_024
+
+export function readKey(reader: ByteReader, limits: MessageLimits): string {
+  const key = reader.text(limits.keyBytesMax)
+  if (key === '') throw new Malformed('a key is empty')
+  return key
+}
+
+export const someKey: Field<string> = { write: (writer, key) => writer.text(key), read: readKey }
+
+/** A key or a prefix, which may be empty. */
+export const keyText: Field<string> = {
+  write: (writer, key) => writer.text(key),
+  read: (reader, { keyBytesMax }) => reader.text(keyBytesMax),
+}
+
+/** From `least` to the highest term. */
+export function term(least: number, flaw: string): Field<number> {
+  return only(
+    whole,
+    (number) => number >= least && number <= GENERATION_MAX,
+    (number) => `${number} is ${flaw}`,
+  )
+}
+
+export const generation: Field<number> = term(1, 'not a generation')
+
+export function leader(itsGeneration: Field<number>): Field<Leader | undefined> {
+  return {
+    write: (writer, led) => {
+      writer.text(led?.id ?? '')
+      if (led !== undefined) itsGeneration.write(writer, led.generation)
+    },
+    read: (reader, limits, earlier) => {
+      const id = reader.text(HOLDER_BYTES_MAX)
+      return id === '' ? undefined : { id, generation: itsGeneration.read(reader, limits, earlier) }
+    },
+  }
+}
+
+export const replicas: Field<number> = only(
+  uint32,
+  (positions) => positions < 2 ** POSITIONS_MAX,
+  (positions) => `${positions} names unknown replicas`,
+)

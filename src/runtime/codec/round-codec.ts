@@ -1,0 +1,82 @@
+/**
+ * The messages of a Paxos round as bytes. Every change of a register takes several, so they are packed by hand: fields are
+ * read in the order in which they stand here. The bytes never change (message-tables.ts).
+ */
+import type { Accept, Accepted, Amend, Prepare, Promised } from '../../core/protocol/message.ts'
+import type { ByteWriter } from './bytes.ts'
+import type { Field } from './fields.ts'
+import { readKey } from './protocol-fields.ts'
+import { readBallot, readBirths, readState, writeBallot, writeState } from './register-codec.ts'
+
+/** What all requests of a round begin with. */
+function writeRequest(writer: ByteWriter, { id, round, keyspace, key, births, ballot }: Omit<Prepare, 'kind'>): void {
+  writer.float64(id)
+  writer.uint8(round)
+  writer.float64(keyspace)
+  writer.text(key)
+  writer.numbers(births)
+  writeBallot(writer, ballot)
+}
+
+export const prepare: Field<Prepare> = {
+  write: writeRequest,
+  read: (reader, limits) => ({
+    kind: 'prepare',
+    id: reader.whole(),
+    round: reader.uint8(),
+    keyspace: reader.whole(),
+    key: readKey(reader, limits),
+    births: readBirths(reader),
+    ballot: readBallot(reader),
+  }),
+}
+
+export const promised: Field<Promised> = {
+  write: (writer, message) => {
+    writer.float64(message.id)
+    writer.uint8(message.round)
+    writeBallot(writer, message.accepted)
+    writeState(writer, message.state)
+  },
+  read: (reader, limits) => ({
+    kind: 'promised',
+    id: reader.whole(),
+    round: reader.uint8(),
+    accepted: readBallot(reader),
+    state: readState(reader, limits),
+  }),
+}
+
+export const accept: Field<Accept> = {
+  write: (writer, message) => {
+    writeRequest(writer, message)
+    writeState(writer, message.state)
+  },
+  read: (reader, limits, earlier) => {
+    const { id, round, keyspace, key, births, ballot } = prepare.read(reader, limits, earlier)
+    return { kind: 'accept', id, round, keyspace, key, births, ballot, state: readState(reader, limits) }
+  },
+}
+
+export const amend: Field<Amend> = {
+  write: (writer, message) => {
+    writeRequest(writer, message)
+    writeBallot(writer, message.after)
+    writer.uint8(message.keeps)
+    writeState(writer, message.state)
+  },
+  read: (reader, limits, earlier) => {
+    const { id, round, keyspace, key, births, ballot } = prepare.read(reader, limits, earlier)
+    const after = readBallot(reader)
+    const keeps = reader.uint8()
+    return { kind: 'amend', id, round, keyspace, key, births, ballot, after, keeps, state: readState(reader, limits) }
+  },
+}
+
+export const accepted: Field<Accepted> = {
+  write: (writer, { id, round }) => {
+    writer.float64(id)
+    writer.uint8(round)
+  },
+  read: (reader) => ({ kind: 'accepted', id: reader.whole(), round: reader.uint8() }),
+}

@@ -1,0 +1,161 @@
+/**
+ * Calls for the leader of a keyspace, and its answers, as bytes.
+ *
+ * What every call has is packed by hand, and rare answers by tables. The bytes never change (message-tables.ts).
+ */
+import {
+  TRANSACTION_KEYS_MAX,
+  type Submit,
+  type SubmitResult,
+  type Submitted,
+  type Told,
+  type Wish,
+} from '../../core/protocol/submit-message.ts'
+import type { Visible } from '../../core/registers/change.ts'
+import { Malformed } from './bytes.ts'
+import { fields, flag, list, oneOf, only, uint8, union, whole, type Field } from './fields.ts'
+import { generation, leader, readKey, replicas, someKey, term } from './protocol-fields.ts'
+import { readExpiring, writeExpiring } from './register-codec.ts'
+
+const WISHES = oneOf(['read', 'set', 'cancel', 'transact', 'restore'], (index) => `unknown value ${index} for \`wish\``)
+/** What a set says beside its value. */
+const HAS_CONDITION = 1
+const IS_UPDATE = 2
+
+/** The further keys of a transaction, which stand ahead of what is asked. */
+const otherKeys = list(
+  only(
+    uint8,
+    (count) => count < TRANSACTION_KEYS_MAX,
+    (count) => `${count + 1} keys are too many for a transaction`,
+  ),
+  someKey,
+)
+
+const wish: Field<Wish> = {
+  write: (writer, asked) => {
+    if (asked.others !== undefined) {
+      WISHES.write(writer, 'transact')
+      otherKeys.write(writer, asked.others)
+    }
+    WISHES.write(writer, asked.kind)
+    if (asked.kind === 'read') flag.write(writer, asked.isFresh)
+    if (asked.kind === 'restore') visible.write(writer, asked)
+    if (asked.kind !== 'set') return
+    const { ifRevision, isUpdate } = asked
+    writer.uint8((ifRevision === undefined ? 0 : HAS_CONDITION) | (isUpdate ? IS_UPDATE : 0))
+    if (ifRevision !== undefined) writer.float64(ifRevision)
+    writeExpiring(writer, asked)
+  },
+  read: (reader, limits, earlier) => {
+    let kind = WISHES.read(reader, limits, earlier)
+    const others = kind === 'transact' ? otherKeys.read(reader, limits, earlier) : undefined
+    if (others !== undefined) kind = WISHES.read(reader, limits, earlier)
+    if (kind === 'transact') throw new Malformed('a transaction contains another one')
+    if (kind === 'read') return { kind, isFresh: reader.flag(), others }
+    if (kind === 'cancel') return { kind, others }
+    if (kind === 'restore') {
+      if (others !== undefined) throw new Malformed('a transaction restores nothing')
+      return { kind, ...visible.read(reader, limits, earlier) }
+    }
+    const flags = reader.uint8()
+    if (flags > (HAS_CONDITION | IS_UPDATE)) throw new Malformed(`unknown flags ${flags} in a change`)
+    const ifRevision = flags & HAS_CONDITION ? reader.whole() : undefined
+    const isUpdate = (flags & IS_UPDATE) !== 0
+    const { value, expires } = readExpiring(reader, limits)
+    return { kind, value, expires, ifRevision, isUpdate, others }
+  },
+}
+
+const visible: Field<Visible> = {
+  write: (writer, seen) => {
+    writer.float64(seen.revision)
+    writeExpiring(writer, seen)
+  },
+  read: (reader, limits) => ({ revision: reader.whole(), ...readExpiring(reader, limits) }),
+}
+const told = union<Told>('told', {
+  applied: { now: fields({ revision: whole }) },
+  read: { now: visible },
+  'condition-failed': { now: visible },
+  repeated: { revision: whole },
+  cancelled: {},
+  forgotten: {},
+  'stale-token': { highest: whole },
+  'too-large': { sizeBytes: whole },
+})
+const result = union<SubmitResult>('result', {
+  told: { by: replicas, told },
+  'not-leader': { isOver: flag, mayLand: flag, leader: leader(generation) },
+  unavailable: { mayLand: flag },
+  overloaded: {},
+})
+
+/** The places of `told` and `applied` in their unions. */
+const TOLD = 0
+const APPLIED = 0
+
+const token = term(0, 'not a fencing token')
+
+export const submit: Field<Submit> = {
+  write: (writer, message) => {
+    writer.float64(message.id)
+    writer.uint8(message.round)
+    writer.float64(message.keyspace)
+    writer.text(message.key)
+    writer.float64(message.generation)
+    writer.float64(message.serial)
+    writer.float64(message.op)
+    writer.float64(message.at)
+    writer.float64(message.token)
+    flag.write(writer, message.isRetry)
+    wish.write(writer, message.wish)
+  },
+  read: (reader, limits, earlier) => ({
+    kind: 'submit',
+    id: reader.whole(),
+    round: reader.uint8(),
+    keyspace: reader.whole(),
+    key: readKey(reader, limits),
+    generation: generation.read(reader, limits, earlier),
+    serial: reader.whole(),
+    op: reader.whole(),
+    at: reader.whole(),
+    token: token.read(reader, limits, earlier),
+    isRetry: reader.flag(),
+    wish: wish.read(reader, limits, earlier),
+  }),
+}
+
+/** The bytes of `result`, with less work for a change that was applied. */
+const usualResult: Field<SubmitResult> = {
+  write: (writer, given) => {
+    if (given.kind !== 'told' || given.told.kind !== 'applied') return result.write(writer, given)
+    writer.uint8(TOLD)
+    writer.uint32(given.by)
+    writer.uint8(APPLIED)
+    writer.float64(given.told.now.revision)
+  },
+  read: (reader, limits, earlier) => {
+    if (reader.peek() !== TOLD) return result.read(reader, limits, earlier)
+    reader.uint8()
+    const by = replicas.read(reader, limits, earlier)
+    if (reader.peek() !== APPLIED) return { kind: 'told', by, told: told.read(reader, limits, earlier) }
+    reader.uint8()
+    return { kind: 'told', by, told: { kind: 'applied', now: { revision: reader.whole() } } }
+  },
+}
+
+export const submitted: Field<Submitted> = {
+  write: (writer, message) => {
+    writer.float64(message.id)
+    writer.uint8(message.round)
+    usualResult.write(writer, message.result)
+  },
+  read: (reader, limits, earlier) => ({
+    kind: 'submitted',
+    id: reader.whole(),
+    round: reader.uint8(),
+    result: usualResult.read(reader, limits, earlier),
+  }),
+}
