@@ -16,6 +16,8 @@ export class LookAhead {
   /** What was read from there. It means nothing, but a compiler may leave out loads whose results go nowhere. */
   read = 0
   readonly #starts = new Int32Array(AHEAD)
+  /** Of all these requests. */
+  #keyspace = -1
   #count = 0
   #next = 0
 
@@ -23,9 +25,10 @@ export class LookAhead {
     return this.#count
   }
 
-  /** Whether the next requests have to be looked at. */
-  get isOver(): boolean {
-    return this.#next === this.#count
+  /** Passes over requests before this one, which went the general way. Returns whether any are left. */
+  goTo(start: number): boolean {
+    while (this.#next < this.#count && (this.#starts[this.#next] as number) < start) this.#next++
+    return this.#next < this.#count
   }
 
   clear(): void {
@@ -42,14 +45,15 @@ export class LookAhead {
     const number = this.#count
     if (number === AHEAD || !hashPlaceIn(bytes, key, keyspace, this.places, 2 * number)) return false
     this.#starts[number] = start
+    this.#keyspace = keyspace
     this.#count++
     return true
   }
 
   /** Takes the place of a request's key over, as if it had just been computed. Returns false if it is not known. */
-  takePlace(start: number): boolean {
+  takePlace(start: number, keyspace: number): boolean {
     const number = this.#next
-    if (number === this.#count || this.#starts[number] !== start) return false
+    if (number === this.#count || this.#starts[number] !== start || keyspace !== this.#keyspace) return false
     this.#next++
     usePlace(this.places[2 * number] as number, this.places[2 * number + 1] as number)
     return true

@@ -65,15 +65,16 @@ export class PlainRequests {
     this.#writesTo = this.#notesOf = this.#readsFrom = -1
     this.#siblings.begin()
     this.#registers.begin()
-    this.#ahead.clear()
     const request = this.#request
+    // Each reader has a view of its own. Within a frame, what was looked at once is not looked at again.
+    if (request.view !== reader.view) this.#ahead.clear()
     request.bytes = reader.buffer
     request.view = reader.view
     this.#door = asker.outbox.door
     const { length } = reader.buffer
     let { at } = reader
     while (at < length) {
-      if (this.#ahead.isOver) this.#lookAhead(at)
+      if (!this.#ahead.goTo(at)) this.#lookAhead(at)
       const next = this.#carryOut(at, asker, now)
       if (next < 0) break
       at = next
@@ -203,7 +204,7 @@ export class PlainRequests {
 
   /** Computes the place of the key, if that was not done ahead. Returns false for a key that is not ASCII. */
   #hasPlace(start: number, keyspace: number): boolean {
-    return this.#ahead.takePlace(start) || findPlaceIn(this.#request.bytes, this.#request, keyspace)
+    return this.#ahead.takePlace(start, keyspace) || findPlaceIn(this.#request.bytes, this.#request, keyspace)
   }
 
   #noteChange(keyspace: number): void {

@@ -1,6 +1,6 @@
 /** The quick way of a frame and the general one: the same answers, records and hash trees, whatever the frame holds. */
 import fc from 'fast-check'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { HashTrees } from '../../src/core/anti-entropy/hash-tree.ts'
 import { Random } from '../../src/core/base/random.ts'
 import {
@@ -590,6 +590,16 @@ test('a value that is not on disk yet: is told to nobody', async () => {
   expect(side.quick).toBe(quick + 1)
   expect(side.sent.length).toBe(before + 2)
   await side.storage.close()
+})
+
+test('a frame of requests that all go the general way: each is looked ahead for once', () => {
+  const side = new Side(inMemory(), ALONE, { isQuick: true })
+  side.frame(frameOf([open(LWW)]), 0)
+  const touch = vi.spyOn(side.storage.encoded, 'touch')
+  const absent = { kind: 'read', round: 0, keyspace: KEYSPACES[0] as number, key: 'a', digest: false } as const
+  side.frame(frameOf(Array.from({ length: 100 }, (_, id) => ({ id, ...absent }))), 1)
+  expect(side.quick).toBe(0)
+  expect(touch.mock.calls.reduce((sum, call) => sum + call[2], 0)).toBe(100)
 })
 
 const LED_KEY = { keyspace: KEYSPACES[4] as number, key: 'a', round: 0, births: [] }

@@ -6,8 +6,8 @@
  * Ring: values.
  */
 
-/** Longer lists are not worth a copy of this. */
-const BLANK: readonly number[] = Array.from({ length: 64 }, () => -0.5)
+/** As long as the operations of a register. Longer lists are rare. */
+const BLANK: readonly number[] = Array.from({ length: 384 }, () => -0.5)
 
 /** So many numbers below zero, to be filled in. */
 export function blankNumbers(length: number): number[] {

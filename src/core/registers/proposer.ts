@@ -48,7 +48,7 @@ class Queue extends KeyQueue<RegisterOperation> {
 export class Proposer implements Rounds, RoundRunner {
   readonly #host: ProposerHost
   /** By keyspace and key. A queue exists while operations wait in it. */
-  readonly #queues = new Map<string, Queue>()
+  readonly #queues = new Map<number, Map<string, Queue>>()
   readonly #pausing = new Set<Queue>()
   readonly #repairs = new RegisterRepairs()
   readonly #keyspaces = new Map<number, Keyspace>()
@@ -67,9 +67,10 @@ export class Proposer implements Rounds, RoundRunner {
 
   /** Adds the operation to its key's queue. */
   enqueue(operation: RegisterOperation, now: Now, step: Step): void {
-    const name = nameOf(operation)
-    let queue = this.#queues.get(name)
-    if (queue === undefined) this.#queues.set(name, (queue = new Queue(operation.plan)))
+    const { plan } = operation
+    const queues = this.#queuesOf(plan)
+    let queue = queues.get(plan.key)
+    if (queue === undefined) queues.set(plan.key, (queue = new Queue(plan)))
     queue.waiting.push(operation)
     operation.isQueued = true
     operation.proposal = queue.round
@@ -87,15 +88,21 @@ export class Proposer implements Rounds, RoundRunner {
   }
 
   #dequeue(operation: RegisterOperation): void {
-    const name = nameOf(operation)
-    const queue = this.#queues.get(name)
+    const queues = this.#queuesOf(operation.plan)
+    const queue = queues.get(operation.plan.key)
     const place = queue?.waiting.indexOf(operation) ?? -1
     if (queue === undefined || place < 0) return
     queue.waiting.splice(place, 1)
     if (queue.waiting.length > 0) return
     if (queue.round !== undefined) this.#host.drop(queue.round)
     this.#pausing.delete(queue)
-    this.#queues.delete(name)
+    queues.delete(queue.key)
+  }
+
+  #queuesOf({ keyspace: { fingerprint } }: RegisterPlan): Map<string, Queue> {
+    let queues = this.#queues.get(fingerprint)
+    if (queues === undefined) this.#queues.set(fingerprint, (queues = new Map<string, Queue>()))
+    return queues
   }
 
   /** Repairs a register that an acceptor reported as stuck. */
@@ -105,7 +112,7 @@ export class Proposer implements Rounds, RoundRunner {
     const { random } = this.#host
     const times = { nowMs: now.monoMs, timeoutMs: keyspace.timeoutMs }
     const plan = { keyspace, key, list: keyspace.listOf(key), times }
-    if (this.#repairs.isFull || this.#queues.has(nameOf({ plan }))) return
+    if (this.#repairs.isFull || this.#queuesOf(plan).has(key)) return
     const read = { change: FRESH_READ, op: random.identity(), at: 0, isRetry: false }
     const operation = new RegisterWrite({ ...plan, ...read }, this)
     this.#repairs.run(operation, () => this.#host.run(operation, now, step))
@@ -129,7 +136,7 @@ export class Proposer implements Rounds, RoundRunner {
   }
 
   ended(proposal: Proposal, { end }: ProposalEnd, now: Now, step: Step): void {
-    const queue = this.#queues.get(nameOf(proposal))
+    const queue = this.#queuesOf(proposal.plan).get(proposal.plan.key)
     if (queue?.ended(proposal) !== true) return
     this.#ballotSource.observe(proposal.preemptedBy)
     if (end === 'preempted') this.#backOff(queue, proposal, now, step)
@@ -177,8 +184,4 @@ export class Proposer implements Rounds, RoundRunner {
   get #ballotSource(): BallotSource {
     return (this.#ballots ??= this.#host.ballots(this.#host.random.identity()))
   }
-}
-
-function nameOf({ plan }: { readonly plan: RegisterPlan }): string {
-  return `${plan.keyspace.fingerprint} ${plan.key}`
 }
