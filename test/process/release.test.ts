@@ -31,6 +31,7 @@ const { connect: connectReleased, openNode: openReleased } = (await import(
 )) as { readonly connect: typeof connect; readonly openNode: typeof openNode }
 
 let cluster: Cluster | undefined
+let repeats = 0
 
 afterAll(async () => {
   await cluster?.close()
@@ -44,7 +45,7 @@ class Load {
   readonly #name: string
   readonly failures: unknown[] = []
   /** By keyspace, the keys that were acknowledged. */
-  readonly written: Record<Kind, string[]> = { siblings: [], lww: [], registers: [] }
+  readonly written: Record<Kind, string[]> = { siblings: [], lww: [], registers: [], led: [] }
   #isOver = false
   readonly #work: Promise<unknown>
 
@@ -79,7 +80,7 @@ class Load {
   }
 }
 
-const KINDS = ['siblings', 'lww', 'registers'] as const
+const KINDS = ['siblings', 'lww', 'registers', 'led'] as const
 type Kind = (typeof KINDS)[number]
 
 /**
@@ -95,6 +96,7 @@ async function repeated<T>(call: (options?: { readonly operation: string }) => P
       const { retry, operation } = error as Partial<QuorateError>
       const isFinal = retry !== 'safe' && retry !== 'same-operation'
       if (isFinal || left === 0) throw error
+      repeats++
       if (retry === 'same-operation' && operation !== undefined) options = { operation }
       await new Promise((resolve) => setTimeout(resolve, PAUSE_MS))
     }
@@ -106,6 +108,7 @@ const PAUSE_MS = 500
 
 function put(client: Client, kind: Kind, key: string): Promise<unknown> {
   return repeated<unknown>((options) => {
+    if (kind === 'led') return client.keyspace<string>(kind, { mode: 'cp', leader: true }).put(key, key, options)
     if (kind === 'registers') return client.keyspace<string>(kind, { mode: 'cp' }).put(key, key, options)
     return client.keyspace<string>(kind, { mode: 'ap', conflicts: kind }).put(key, key, options)
   })
@@ -113,13 +116,16 @@ function put(client: Client, kind: Kind, key: string): Promise<unknown> {
 
 async function get(client: Client, kind: Kind, key: string): Promise<string | undefined> {
   const found = await repeated<{ readonly value: string | undefined }>(() => {
+    if (kind === 'led') return client.keyspace<string>(kind, { mode: 'cp', leader: true }).get(key)
     if (kind === 'registers') return client.keyspace<string>(kind, { mode: 'cp' }).get(key)
     return client.keyspace<string>(kind, { mode: 'ap', conflicts: kind }).get(key)
   })
   return found.value
 }
 
-test('a rolling upgrade from the last release: every call gets done, and everything acknowledged is there', async () => {
+test('a rolling upgrade from the last release: every call gets done, and everything acknowledged is there', async ({
+  annotate,
+}) => {
   cluster = await Cluster.start({ main: path.join(released, 'cli', 'main.js'), ids: IDS })
   const clients = [await cluster.client('old', {}, connectReleased), await cluster.client('new')] as const
   const loads = clients.map((client, i) => new Load(client, `client-${i}`))
@@ -139,6 +145,8 @@ test('a rolling upgrade from the last release: every call gets done, and everyth
     await goesOn()
   }
   for (const load of loads) await load.end()
+  const keys = loads.flatMap(({ written }) => Object.values(written).flat())
+  await annotate(`${keys.length} keys written and read; ${repeats} calls had to be repeated`)
   expect(loads.flatMap(({ failures }) => failures)).toEqual([])
   for (const client of clients) {
     for (const { written } of loads) {

@@ -9,6 +9,7 @@ import { createServer, connect as dial, type AddressInfo, type Server, type Sock
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { connect, type Client, type ReplicatedMap } from '../../../src/index.ts'
+import { LatencyRecorder, type Latencies } from '../../../src/bench/latency-recorder.ts'
 import type { Output } from '../../../src/cli/output.ts'
 import { until } from '../../patience.ts'
 import { buildCli } from '../built-cli.ts'
@@ -61,7 +62,7 @@ class Relay {
 /** Clients that write rising numbers and read them back. */
 class Load {
   calls = 0
-  longestMs = 0
+  #times = new LatencyRecorder()
   readonly failures: string[] = []
   readonly #acknowledged = new Map<string, number>()
   readonly #maps: readonly ReplicatedMap<number>[]
@@ -97,7 +98,14 @@ class Load {
     } catch (error) {
       this.failures.push(String(error))
     }
-    this.longestMs = Math.max(this.longestMs, Math.round(performance.now() - beganAtMs))
+    this.#times.record((performance.now() - beganAtMs) * 1_000)
+  }
+
+  /** How long calls took since this was asked last. */
+  takeTimes(): Latencies {
+    const times = this.#times.summary()
+    this.#times = new LatencyRecorder()
+    return times
   }
 
   #check(at: number, key: string, found: number | undefined): void {
@@ -119,6 +127,10 @@ async function inParts(keys: number, make: (key: number) => Promise<unknown>): P
   for (let from = 0; from < keys; from += AT_ONCE) {
     await Promise.all(Array.from({ length: Math.min(AT_ONCE, keys - from) }, (_, at) => make(from + at)))
   }
+}
+
+function timesText({ p99Us, maxUs }: Latencies): string {
+  return `p99 ${Math.round(p99Us / 1_000)} ms, longest call ${Math.round(maxUs / 1_000)} ms`
 }
 
 export async function grow(keys: number, output: Output): Promise<void> {
@@ -145,10 +157,12 @@ export async function grow(keys: number, output: Output): Promise<void> {
     await inParts(keys, (key) => pages.set(`k${key}`, VALUE))
     const load = new Load([client.map<number>('carts'), client.map<number>('accounts', { mode: 'cp' })])
     await until(() => load.calls > 1_000)
-    const quiet = { calls: load.calls, longestMs: load.longestMs }
-    load.longestMs = 0
+    // The first calls wait for keyspaces to open and for code to be compiled.
+    load.takeTimes()
+    await until(() => load.calls > 6_000)
+    const quiet = load.takeTimes()
 
-    output.remark(`${keys} keys are written; longest call ${quiet.longestMs} ms`)
+    output.remark(`${keys} keys are written; ${timesText(quiet)}`)
     const startedAtMs = performance.now()
     const url = `ws://127.0.0.1:${await relay(port, 'sent')}`
     await client.addMember('d', { url, timeoutMs: 60_000 })
@@ -162,9 +176,8 @@ export async function grow(keys: number, output: Output): Promise<void> {
     while (!isWhole()) await new Promise((resolve) => setTimeout(resolve, 50))
     const seconds = (performance.now() - startedAtMs) / 1_000
     const bytes = relays.reduce((sum, one) => sum + one.bytes, 0)
-    const joined = { calls: load.calls, longestMs: load.longestMs }
-    load.longestMs = 0
-    output.remark(`joined after ${seconds.toFixed(1)} s; longest call ${joined.longestMs} ms`)
+    const joining = load.takeTimes()
+    output.remark(`joined after ${seconds.toFixed(1)} s; ${timesText(joining)}`)
     const leavesAtMs = performance.now()
     await client.removeMember('d')
     const leftSeconds = (performance.now() - leavesAtMs) / 1_000
@@ -173,15 +186,26 @@ export async function grow(keys: number, output: Output): Promise<void> {
     await inParts(keys, async (key) => {
       if ((await pages.get(`k${key}`)) !== VALUE) lost++
     })
-    const { calls, longestMs: leftMs, failures } = load
-    const times = { longestMs: joined.longestMs, leftMs, quietMs: quiet.longestMs }
-    const result = { keys, seconds, leftSeconds, bytes, calls, ...times, failures: failures.length, lost }
+    const { calls, failures } = load
+    const leaving = load.takeTimes()
+    const result = {
+      keys,
+      seconds,
+      leftSeconds,
+      bytes,
+      calls,
+      quiet,
+      joining,
+      leaving,
+      failures: failures.length,
+      lost,
+    }
     output.tell(
       result,
       `joined after ${seconds.toFixed(1)} s; received ${(bytes / 1e6).toFixed(1)} MB for three of four of ${keys} keys with 100 ` +
-        `bytes each; left after ${leftSeconds.toFixed(1)} s\n${calls} calls, ${failures.length} failed; the longest took ` +
-        `${quiet.longestMs} ms before, ${joined.longestMs} ms while it joined, and ${leftMs} ms while it left\n${lost} of the keys ` +
-        `are lost`,
+        `bytes each; left after ${leftSeconds.toFixed(1)} s\n${calls} calls, ${failures.length} failed\n` +
+        `before: ${timesText(quiet)}\nwhile it joined: ${timesText(joining)}\nwhile it left: ${timesText(leaving)}\n` +
+        `${lost} of the keys are lost`,
     )
     for (const failure of failures.slice(0, 10)) output.fail(failure)
     if (lost > 0 || failures.length > 0) process.exitCode = 1
