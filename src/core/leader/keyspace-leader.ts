@@ -99,6 +99,7 @@ export class KeyspaceLeader implements RoundRunner {
     if (!this.check(now, step)) return call.failed('not-leader', now, step)
     const { change } = call.attempt
     if (change.kind !== 'read' && this.#isCancelled(call)) return call.told({ kind: 'cancelled' }, undefined, now, step)
+    if (this.#isFull) this.#makeRoom(call)
     if (call.others !== undefined) return this.#serveTransaction(call, call.others, now, step)
     const entry = this.#entryOf(call.key)
     if (change.kind === 'read' && change.isFresh === true && !entry.isBusy) this.#setState(entry, undefined)
@@ -231,7 +232,7 @@ export class KeyspaceLeader implements RoundRunner {
   #won(entry: LedEntry, round: Proposal, now: Now, step: Step): void {
     const { decided } = round
     if (round.isAccepting) {
-      if (entry.state !== undefined) this.#history.changed(entry.state, round.state, appliedIn(decided))
+      if (entry.state !== undefined) this.#history.changed(entry.state, round.state, appliedIn(round))
       this.#setState(entry, round.state)
       entry.accepted = round.ballot
       // Operations that a backup included are unknown to this leader.
@@ -302,8 +303,17 @@ export class KeyspaceLeader implements RoundRunner {
   #add(key: string): LedEntry {
     const entry = new LedEntry(key)
     this.#table.set(key, entry)
-    if (this.#table.size > ENTRIES_MAX || this.#bytes + this.#table.size * ENTRY_BYTES > TABLE_BYTES_MAX) this.#evict()
     return entry
+  }
+
+  get #isFull(): boolean {
+    return this.#table.size > ENTRIES_MAX || this.#bytes + this.#table.size * ENTRY_BYTES > TABLE_BYTES_MAX
+  }
+
+  /** Evicts before the call takes its entries, so none of these goes. Up to two for each new key, so the table shrinks again. */
+  #makeRoom({ key, others = [] }: LedCall): void {
+    const added = [key, ...others].filter((one) => !this.#table.has(one))
+    for (let left = 2 * added.length; left > 0 && this.#isFull; left--) this.#evict()
   }
 
   /** Evicts a key that was not used recently. Its state is read again when needed. */
@@ -313,7 +323,7 @@ export class KeyspaceLeader implements RoundRunner {
       const entry = this.#oldest.next().value as LedEntry
       const { key } = entry
       this.#table.delete(key)
-      if (!entry.isUsed && !entry.isBusy && entry.waiting.length === 0) {
+      if (!entry.isUsed && !entry.isBusy && entry.waiting.length === 0 && !this.#transactions.waitsFor(key)) {
         this.#bytes -= entry.bytes
         return
       }
@@ -333,11 +343,12 @@ interface Applied {
   readonly revision: number
 }
 
-function appliedIn(decided: readonly Decided[]): Applied[] {
+/** The operation that each new state of a round lists first. */
+function appliedIn({ passed }: Proposal): Applied[] {
   const applied: Applied[] = []
-  for (const { operation, verdict } of decided) {
-    const { op, at } = operation.attempt
-    if (verdict.kind === 'applied') applied.push({ op, at, revision: verdict.now.revision })
+  for (let i = 1; i < passed.length; i++) {
+    const [op, at = 0, revision = 0] = (passed[i] as RegisterState).operations
+    if (op !== undefined) applied.push({ op, at, revision })
   }
   return applied
 }

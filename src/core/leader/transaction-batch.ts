@@ -32,6 +32,7 @@ export class TransactionBatch {
   readonly changed: Map<LedEntry, Changed> = new Map()
   /** All keys of its transactions. */
   readonly used: Set<LedEntry> = new Set()
+  readonly #passed = new Map<LedEntry, RegisterState[]>()
   readonly #sizeBytesMax: number
   #sizeBytes = 0
 
@@ -49,7 +50,7 @@ export class TransactionBatch {
     const { attempt } = call
     const before = entries.map((entry) => this.changed.get(entry)?.state ?? (entry.state as RegisterState))
     const joined = joinStates(before, attempt)
-    const { state, verdict } = decide(joined, attempt)
+    const { state, verdict } = decide(joined, attempt, this.#passedBy(entries[0] as LedEntry))
     const sizeBytes = entries.reduce((sum, { key }) => sum + CHANGE_BYTES + KEY_FACTOR * key.length, sizeOf(state))
     if (Math.max(sizeBytes, sizeOf(joined)) > this.#sizeBytesMax) {
       this.decided.push({ operation: call, verdict: { kind: 'too-large', sizeBytes } })
@@ -71,9 +72,17 @@ export class TransactionBatch {
     return encodeEntry({ ballot: this.ballot, changes })
   }
 
+  /** The state of a key before the batch, and each since. Every key of a transaction lists it, so one of them tells. */
+  #passedBy(entry: LedEntry): RegisterState[] {
+    let passed = this.#passed.get(entry)
+    if (passed === undefined) this.#passed.set(entry, (passed = [entry.state as RegisterState]))
+    return passed
+  }
+
   #change(entry: LedEntry, state: RegisterState, { op, at }: { readonly op: number; readonly at: number }): void {
     const { value, expires, revision, token } = state
     const applied = [...(this.changed.get(entry)?.change.applied ?? []), op, at, revision]
+    this.#passedBy(entry).push(state)
     this.changed.set(entry, { state, change: { value, expires, revision, token, applied } })
   }
 }

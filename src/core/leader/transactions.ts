@@ -89,6 +89,11 @@ export class Transactions {
     return this.#unwritten.size > 0
   }
 
+  /** Whether a transaction waits for the key. It holds the key's entry, which therefore has to stay. */
+  waitsFor(key: string): boolean {
+    return this.#queues.has(key)
+  }
+
   /** For a round of the key that is about to begin: adds the changes that the register may lack. */
   rebuilder(key: string): ((found: RegisterState, accepted: Ballot) => RegisterState) | undefined {
     const unwritten = this.#unwritten.get(key)

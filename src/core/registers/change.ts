@@ -143,8 +143,25 @@ export function updatedExpiry(change: Change & { readonly kind: 'update' }, repl
   return change.keepsExpiry === true && replaced.revision > 0 ? replaced.expires : change.expires
 }
 
-/** Applies the operation to this state. */
-export function decide(state: RegisterState, attempt: Attempt): Decision {
+/**
+ * What a leader remembers, for a retry in the middle of a round. Its history has only what chosen states have dropped, and
+ * the operations before the retry can have dropped more.
+ */
+function duringRound(history: OperationHistory, passed: readonly RegisterState[]): OperationHistory {
+  // Every change but a restore lists its operation.
+  const isRestored = passed.some(({ operations }, i) => i > 0 && operations.length === 0)
+  return {
+    revisionOf: (op) => passed.reduce((found, state) => found ?? revisionOf(state, op), history.revisionOf(op)),
+    completeFrom: isRestored ? Infinity : history.completeFrom,
+  }
+}
+
+/**
+ * Applies the operation to this state.
+ *
+ * @param passed the state with which the round began, and each that it has made since
+ */
+export function decide(state: RegisterState, attempt: Attempt, passed: readonly RegisterState[] = []): Decision {
   const { change, op } = attempt
   if (change.kind === 'read') return { state, verdict: { kind: 'read', now: visibleIn(state) } }
   if (change.kind === 'journal') {
@@ -152,7 +169,7 @@ export function decide(state: RegisterState, attempt: Attempt): Decision {
     return { state: next, verdict: { kind: 'applied', now: visibleIn(next) } }
   }
   if (change.kind === 'restore') return restored(state, change, attempt)
-  const { history } = attempt
+  const history = attempt.history && duringRound(attempt.history, passed)
   const revision = revisionOf(state, op) ?? history?.revisionOf(op)
   if (revision === 0) return { state, verdict: { kind: 'cancelled' } }
   if (revision !== undefined) return { state, verdict: { kind: 'repeated', revision } }

@@ -104,6 +104,8 @@ export class Proposal extends Operation {
   state: RegisterState = UNWRITTEN
   /** The operations that this round serves, from phase 2 on. */
   decided: readonly Decided[] = []
+  /** The state that it found, and each that an operation made of it. */
+  passed: readonly RegisterState[] = []
   /** The highest ballot that preempted this round. */
   preemptedBy: Ballot = NO_BALLOT
   /** The recovery epochs that were known when the round began. Answers count only under these. */
@@ -328,14 +330,17 @@ export class Proposal extends Operation {
   #decide(found: RegisterState, turn: Turn): void {
     const { led } = this.plan
     let state = withoutExpired(found, turn.wallMs)
+    const passed = [state]
+    this.passed = passed
     let refused: Map<number, Verdict> | undefined
     this.decided = this.plan.waiting().map((operation) => {
       const { attempt } = operation
       // Where a leader is awaited, several attempts of one operation come together. If one has failed for good, so have all.
       const known = attempt.change.kind === 'set' ? refused?.get(attempt.op) : undefined
       if (known !== undefined) return { operation, verdict: known }
-      const decision = decide(state, attempt)
+      const decision = decide(state, attempt, passed)
       if (isRefusedForGood(attempt, decision.verdict)) (refused ??= new Map()).set(attempt.op, decision.verdict)
+      if (decision.state !== state) passed.push(decision.state)
       state = decision.state
       operation.proposed(decision.verdict, { ballot: this.ballot, revision: state.revision })
       return { operation, verdict: decision.verdict }

@@ -71,9 +71,11 @@ export function revisionOf({ operations }: RegisterState, op: number): number | 
   return undefined
 }
 
-/** When the last applied operation began, or a forgotten one if that is later. 0 if there was none. */
+/** When the latest of its operations began, forgotten ones included. That need not be the last one applied. 0 without any. */
 export function newestOf({ operations, forgottenAt }: RegisterState): number {
-  return Math.max(operations[1] ?? 0, forgottenAt)
+  let newest = forgottenAt
+  for (let i = 1; i < operations.length; i += 3) newest = Math.max(newest, operations[i] as number)
+  return newest
 }
 
 /** Whether an operation that is not in the list may have been dropped from it. */

@@ -41,3 +41,9 @@ test('a retry of an operation that the backup may include: its outcome is unknow
   expect(decide(state, attempt(set, 60, { isRetry: true })).verdict).toEqual({ kind: 'forgotten' })
   expect(decide(state, attempt(set, 60)).verdict).toMatchObject({ kind: 'applied', now: { revision: 6 } })
 })
+
+test('a retry of a replaced operation whose clock was ahead of all later ones: its outcome is unknown', () => {
+  const ahead = attempt({ kind: 'set', value: NEW, ifRevision: undefined }, 900)
+  const state = restored(withChange(decide(UNWRITTEN, ahead).state, NEW, { op: 2, at: 60 }))
+  expect(decide(state, { ...ahead, isRetry: true }).verdict).toEqual({ kind: 'forgotten' })
+})
