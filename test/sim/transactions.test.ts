@@ -5,7 +5,8 @@
 import { expect, test } from 'vitest'
 import { simulate, type Breakage, type Fault, type SimulationRun } from '../../src/sim/index.ts'
 
-const SEEDS_MAX = 12
+/** One run in twenty has a crash between a commit and the writes of its keys. The first of these seeds is known to. */
+const SEEDS = { first: 30, last: 130 }
 const WORKLOAD = {
   transfers: true,
   operations: 1_500,
@@ -34,7 +35,7 @@ test.for([1, 2, 3])('seed %i, whatever is drawn: the sum never changes', (seed) 
 
 test('leaders that crash: leave every transaction whole, and without their journal they do not', () => {
   let caughtAt: number | undefined
-  for (let seed = 1; seed <= SEEDS_MAX && caughtAt === undefined; seed++) {
+  for (let seed = SEEDS.first; seed <= SEEDS.last && caughtAt === undefined; seed++) {
     if (crashed(seed, 'journal-forgotten').problems.length > 0) caughtAt = seed
   }
   expect(caughtAt).toBeDefined()
