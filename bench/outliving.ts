@@ -9,11 +9,12 @@ import { Session, type HeapProfiler } from 'node:inspector/promises'
 import { startCluster } from '../src/bench/cluster.ts'
 import { bytes, goalRow, type Row } from '../src/bench/section.ts'
 import { fill, getOf, IN_FLIGHT, keyAt, keyFor, lwwOf, putOf, VALUE } from './cells.ts'
-import { countdown, throughput, type Operation } from './load.ts'
+import { countdown, type Operation } from './load.ts'
 
 const BURSTS = 30
 const BURST = 4_000
-const FOR_MS = 500
+/** Young objects that no collection has seen at the end count as well, so the calls are as many on every machine. */
+const CALLS = 150_000
 /** One object in so many bytes is sampled. */
 const INTERVAL = 4_096
 /** Of a call that ends well, next to nothing is left. */
@@ -51,9 +52,9 @@ async function rowOf(name: string, operation: Operation): Promise<Row> {
       samplingInterval: INTERVAL,
       includeObjectsCollectedByMajorGC: true,
     })
-    const { perSecond } = await throughput(operation, { inFlight: IN_FLIGHT, warmMs: 0, forMs: FOR_MS })
+    await countdown((index) => operation(index, 0), { count: CALLS, inFlight: IN_FLIGHT })
     const { profile } = await session.post('HeapProfiler.stopSampling')
-    const value = sizeOf(profile.head) / ((perSecond * FOR_MS) / 1_000)
+    const value = sizeOf(profile.head) / CALLS
     const against = keyAt(0).length + VALUE.length
     return goalRow({
       name: `bytes that outlive a ${name}, against its record`,
