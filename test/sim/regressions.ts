@@ -414,4 +414,29 @@ export const REGRESSIONS: readonly Regression[] = [
     options: { nemesis: { permanent: false, adds: true, leaves: false } },
     showed: 'the simulator judged by a level that names a replica which no longer had the key',
   },
+  {
+    seed: 4100147,
+    mode: 'cp',
+    options: { drops: true, keyspace: { mode: 'cp', leader: true } },
+    showed:
+      'unconfirmed options after a drop gave a replica another hash of definitions for good, and an acceptor never recovered',
+  },
+  {
+    seed: 4101110,
+    mode: 'cp',
+    options: { drops: true, keyspace: { mode: 'cp', leader: false } },
+    showed: 'the same, without a leader',
+  },
+  {
+    seed: 4101894,
+    mode: 'cp',
+    options: { drops: true, keyspace: { mode: 'cp', leader: false } },
+    showed: 'the same, with such options on both other replicas',
+  },
+  {
+    seed: 4104183,
+    mode: 'cp',
+    options: { drops: true, keyspace: { mode: 'cp', leader: true } },
+    showed: 'the same, with seven replicas',
+  },
 ]

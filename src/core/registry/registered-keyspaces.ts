@@ -147,10 +147,15 @@ export class Keyspaces {
     else if (dropped !== undefined) this.#drops.set(dropped.name, dropped.drops)
   }
 
-  /** Names whose last keyspace was dropped, and how many were. */
+  /**
+   * Names whose last keyspace was dropped, and how many were. Unconfirmed options are no keyspace yet: the other replicas may
+   * never hear of them, and have to arrive at the same list.
+   */
   get dropped(): readonly DroppedName[] {
     if (this.#drops.size === 0) return []
-    return [...this.#drops].flatMap(([name, drops]) => (this.#byName.has(name) ? [] : [{ name, drops }]))
+    return [...this.#drops].flatMap(([name, drops]) =>
+      this.#byName.get(name)?.confirmed === true ? [] : [{ name, drops }],
+    )
   }
 
   /** How many keyspaces of this name were dropped. */

@@ -61,6 +61,15 @@ describe('registry', () => {
     expect(keyspaces.open(open(AGAIN), step)).toMatchObject({ definition: AGAIN })
   })
 
+  test('options after a drop: the name counts as dropped until they are confirmed, as on a replica without them', () => {
+    const { keyspaces, step } = registry()
+    keyspaces.drop(DROP, step)
+    keyspaces.open(open(AGAIN, false), step)
+    expect(keyspaces.dropped).toEqual([{ name: 'carts', drops: 1 }])
+    keyspaces.open(open(AGAIN), step)
+    expect(keyspaces.dropped).toEqual([])
+  })
+
   test('a drop is told to the others once, and to the coordinator beside it', () => {
     const { keyspaces, step } = registry()
     keyspaces.open(open(CARTS), step)
