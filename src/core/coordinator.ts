@@ -499,7 +499,8 @@ export class Coordinator {
     if (answer.kind === 'dropped' || answer.kind === 'opened' || answer.kind === 'revised')
       this.#defined(answer, now, step)
     if (answer.kind === 'led') {
-      this.leaders.registered(answer.definition)
+      // The message has waited for the disk, and another replica may have told of a drop meanwhile.
+      if (!this.hasDropped(answer)) this.leaders.registered(answer.definition)
       step.wakeAt = Math.min(step.wakeAt, now.monoMs)
       return
     }

@@ -330,3 +330,30 @@ test('opening a keyspace: answers count for two seconds, since a replica could l
   expect(opened(0, 1).replies).toEqual([])
   expect(opened(1, 1).replies).toMatchObject([{ tag: 'open', result: { definition } }])
 })
+
+describe('a keyspace with a leader that the replica of the process has registered', () => {
+  const definition = {
+    name: 'jobs',
+    mode: 'cp',
+    n: 3,
+    read: '2',
+    write: '2',
+    conflicts: 'registers',
+    leader: true,
+  } as const
+
+  test.for([
+    { drops: 0, isLookedFor: true },
+    { drops: 1, isLookedFor: false },
+  ])('after $drops drops that others have told of: its election is joined: $isLookedFor', ({ drops, isLookedFor }) => {
+    const bench = new Bench()
+    const { coordinator } = bench
+    const { messages } = bench.step((now, step) => {
+      coordinator.receive({ kind: 'dropped', id: 0, round: 0, name: 'jobs', drops }, 1, now, step)
+      coordinator.receive({ kind: 'led', id: 0, round: 0, definition }, 0, now, step)
+      coordinator.tick(now, step)
+      coordinator.tick(now, step)
+    })
+    expect(messages.some((message) => 'group' in message)).toBe(isLookedFor)
+  })
+})

@@ -439,4 +439,10 @@ export const REGRESSIONS: readonly Regression[] = [
     options: { drops: true, keyspace: { mode: 'cp', leader: true } },
     showed: 'the same, with seven replicas',
   },
+  {
+    seed: 4104871,
+    mode: 'cp',
+    options: { drops: true, keyspace: { mode: 'cp', leader: true } },
+    showed: 'a node that had heard of a drop before its own replica became the leader of the dropped keyspace',
+  },
 ]
