@@ -194,9 +194,10 @@ export class Process {
     return this.#fencing.problems
   }
 
-  /** Whether its replica has everything that it should have, and votes on registers. */
+  /** Whether its replica has everything that it should have, and votes on registers with their present quorums. */
   get isWhole(): boolean {
-    const { definition } = this.#config.keyspace
+    const { definition: first } = this.#config.keyspace
+    const definition = this.#replica?.registered(first.name) ?? first
     const { recovery } = this.#replica ?? {}
     return recovery === undefined || (recovery.isInSync && (definition.mode !== 'cp' || recovery.mayVote(definition)))
   }

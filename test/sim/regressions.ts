@@ -445,4 +445,28 @@ export const REGRESSIONS: readonly Regression[] = [
     options: { drops: true, keyspace: { mode: 'cp', leader: true } },
     showed: 'a node that had heard of a drop before its own replica became the leader of the dropped keyspace',
   },
+  {
+    seed: 4103902,
+    mode: 'cp',
+    options: {
+      replicas: 5,
+      keyspace: { mode: 'cp', n: 5, r: 3, w: 3, repair: 'blocking', sloppy: false },
+      alters: true,
+      nemesis: { permanent: false },
+      watchers: 0,
+    },
+    showed: 'the simulator took a second disk before the first acceptor voted again with the changed quorums',
+  },
+  {
+    seed: 4104527,
+    mode: 'cp',
+    options: {
+      replicas: 5,
+      keyspace: { mode: 'cp', n: 5, r: 3, w: 3, repair: 'blocking', sloppy: false },
+      alters: true,
+      nemesis: { permanent: false },
+      watchers: 0,
+    },
+    showed: 'the same, while the quorums were changing',
+  },
 ]
