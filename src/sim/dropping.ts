@@ -139,12 +139,16 @@ export class Dropping {
     const value = `${definition.drops ?? 0}.${key}`
     const bytes = this.#parts.texts.bytesOf(value)
     const change = { kind: 'set', value: bytes, ifRevision: undefined } as const
+    let isWrite = true
     const make: CallMaker = ({ coordinator, tag }) => {
       const call = { tag, keyspace: this.#keyspaceOf(coordinator, definition), key, timeoutMs: TIMEOUT_MS }
+      // Decided when the process runs: its clock can jump during a pause.
+      isWrite = mayWrite(host, definition)
+      if (!isWrite) return { ...call, kind: 'get' }
       return definition.mode === 'cp' ? { ...call, kind: 'change', change } : { ...call, kind: 'put', value: bytes }
     }
     this.#call(host, make, (result) => {
-      if (isResult(result)) this.#written.push({ definition, key, value })
+      if (isWrite && isResult(result)) this.#written.push({ definition, key, value })
     })
   }
 
@@ -255,6 +259,11 @@ export class Dropping {
       })
     })
   }
+}
+
+/** `lww` keyspaces guarantee nothing for a writer whose clock is wrong by more than `driftMsMax`. */
+function mayWrite({ config: { clock, options } }: Host, { conflicts }: KeyspaceDefinition): boolean {
+  return conflicts !== 'lww' || clock.offsetMsMax <= options.driftMsMax
 }
 
 function valuesIn({ value }: RegisterResult): readonly string[] {

@@ -469,4 +469,10 @@ export const REGRESSIONS: readonly Regression[] = [
     },
     showed: 'the same, while the quorums were changing',
   },
+  {
+    seed: 4101652,
+    options: { drops: true, keyspace: { mode: 'ap', leader: false } },
+    showed:
+      'the simulator wrote to an lww keyspace with a clock that was an hour ahead, and expected its hints to be delivered',
+  },
 ]
