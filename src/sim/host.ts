@@ -380,7 +380,8 @@ export class Host implements Receiver {
     const tookMs = Math.min(delayMs(random, flushMs) * this.diskSlowness, FLUSH_MS_MAX)
     if (this.#armed === 'flush') {
       simulator.after(tookMs * random.fraction(), () => {
-        if (this.#process === process) this.crash()
+        // A slow flush can outlast the fault, and nothing would start the process again.
+        if (this.#process === process && this.#armed !== undefined) this.crash()
       })
     }
     simulator.after(tookMs, () => this.#flushed(process, disk))

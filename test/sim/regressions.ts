@@ -475,4 +475,16 @@ export const REGRESSIONS: readonly Regression[] = [
     showed:
       'the simulator wrote to an lww keyspace with a clock that was an hour ahead, and expected its hints to be delivered',
   },
+  {
+    seed: 4100164,
+    mode: 'cp',
+    options: { keyspace: { mode: 'cp', leader: false } },
+    showed: 'the simulator let a process crash in a slow flush after healing, and never started it again',
+  },
+  {
+    seed: 4100164,
+    mode: 'cp',
+    options: { keyspace: { mode: 'cp', leader: false }, watchers: 2 },
+    showed: 'the same, with watchers',
+  },
 ]
