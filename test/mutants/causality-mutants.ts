@@ -241,6 +241,14 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
     tests: DATATYPES,
   },
   {
+    name: 'replaced-write-told-nothing',
+    file: 'core/ap/beside.ts',
+    before: ': addsOnlyLater(write, written, held)',
+    after: ': true',
+    breaks: "a map's write hears of older values also where a later write has replaced it",
+    tests: ['core/ap/beside.test.ts'],
+  },
+  {
     name: 'repeated-change-forgotten',
     file: 'core/ap/dot-assigner.ts',
     before: ' ?? this.#dotOfChange(request)',

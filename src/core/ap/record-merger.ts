@@ -5,22 +5,15 @@
  * Ring: machines.
  */
 import { QuorateError } from '../base/errors.ts'
-import {
-  covers,
-  EMPTY_CONTEXT,
-  highestSeen,
-  sameContext,
-  withDot,
-  type CausalContext,
-} from '../causality/causal-context.ts'
-import { EMPTY_RECORD, isSameDot, mergeAt } from '../causality/dotted-record.ts'
+import { highestSeen, sameContext, type CausalContext } from '../causality/causal-context.ts'
+import { EMPTY_RECORD, mergeAt } from '../causality/dotted-record.ts'
 import { stampOf, wallOf } from '../causality/hybrid-time.ts'
 import { isNewer, type Stamp } from '../causality/lww-record.ts'
 import { HANDOFF_IDS } from '../hints/handoff.ts'
 import type { KeyspaceDefinition } from '../protocol/keyspace-definition.ts'
 import type { Life, Write } from '../protocol/message.ts'
 import type { ResolvedCore } from '../protocol/options.ts'
-import type { DottedRecord, LwwRecord, RecordChange, RecordWrite, Sibling, StoredRecord } from '../protocol/record.ts'
+import type { DottedRecord, LwwRecord, RecordChange, RecordWrite, StoredRecord } from '../protocol/record.ts'
 import type { Records } from '../protocol/storage-view.ts'
 import type { Refusal } from '../protocol/refusal.ts'
 import type { ErasedFloor } from '../reaping/erased-floor.ts'
@@ -28,6 +21,7 @@ import type { HintStore, HintedWrite } from '../hints/hint-store.ts'
 import type { ReplicaRegisters } from '../registers/acceptors.ts'
 import type { Recovery } from '../recovery/recovery.ts'
 import type { Now, Step } from '../protocol/step.ts'
+import { besideChange, besideValue } from './beside.ts'
 
 /** A write of a coordinator, a hint, or a record from anti-entropy. */
 export type Mergeable = RecordWrite & Partial<Pick<Write, 'owner' | 'repairs' | 'id'>>
@@ -185,39 +179,6 @@ export function wrongKind({ conflicts, type }: KeyspaceDefinition): Refusal {
     code: 'wrong-kind',
     detail: `the keyspace keeps ${type === undefined ? conflicts : `values of type ${type}`}`,
   }
-}
-
-/**
- * The siblings that the write did not replace, with all that they have replaced: other replicas may still have it. If a
- * newer write has replaced this one since, later siblings have most likely seen it and do not count. The context is that of
- * all siblings, so then the others count without what they have replaced.
- */
-function besideValue({ siblings: [written] }: DottedRecord, held: DottedRecord): CausalContext | undefined {
-  if (written === undefined) return undefined
-  const isReplaced = !holds(held, written)
-  let beside: CausalContext | undefined
-  let hasLater = false
-  for (const sibling of held.siblings) {
-    const isLater = isReplaced && sibling.at > written.at
-    hasLater ||= isLater
-    if (isLater || isSameDot(sibling, written)) continue
-    beside = withDot(beside ?? EMPTY_CONTEXT, sibling)
-  }
-  return beside === undefined || hasLater ? beside : held.context
-}
-
-/**
- * The same for a change in a keyspace with a type. A later change keeps what it has merged, so it counts if it has seen
- * anything that this one has not: a removal may have missed an addition that the later change includes.
- */
-function besideChange(change: DottedRecord, held: DottedRecord): CausalContext | undefined {
-  const [written] = change.siblings
-  const isAlone = written === undefined || (held.siblings.length === 1 && holds(held, written))
-  return isAlone || covers(change.context, held.context) ? undefined : held.context
-}
-
-function holds({ siblings }: DottedRecord, written: Sibling): boolean {
-  return siblings.some((sibling) => isSameDot(sibling, written))
 }
 
 function isDotted(record: StoredRecord | Stamp | undefined): record is DottedRecord {
