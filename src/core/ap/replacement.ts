@@ -11,6 +11,7 @@
  *
  * Where a write quorum holds no read quorum (w < r), and where a replica of the key is of the first release, the map reads
  * first: a read quorum meets every write. So it does after replicas took the write that are recovering, and cannot tell.
+ * A sloppy quorum holds no read quorum, so a second write after one asks again, and a third may follow.
  * Writes at levels that reads need not meet promise nothing, and take one round trip.
  * Ring: decisions.
  */
@@ -40,6 +41,8 @@ export class Replacement {
   readonly #plan: ReplacementPlan
   #seen: CausalContext
   #hasWritten = false
+  /** Whether a read quorum has reported what it holds, so that the next write misses nothing. */
+  #isInformed = false
 
   constructor(plan: ReplacementPlan) {
     this.#plan = plan
@@ -54,16 +57,20 @@ export class Replacement {
   /** The read that comes first ended. */
   got({ record }: Pick<GetResult, 'record'>): ReplacementStep {
     this.#seen = joinContexts(this.#seen, contextOf(record))
+    this.#isInformed = true
     return this.#put('seen')
   }
 
   put(result: PutResult): ReplacementStep {
     const { beside, receipt, isTold = true } = result
     const isAlone = isTold && beside === undefined && receipt.superseded === undefined
-    if (isAlone || this.#hasWritten || !this.#plan.write.strict) return { kind: 'done', result }
+    const isLast = this.#hasWritten && (this.#isInformed || receipt.sloppy)
+    if (isAlone || isLast || !this.#plan.write.strict) return { kind: 'done', result }
     this.#hasWritten = true
+    this.#isInformed = isTold && !receipt.sloppy
     this.#seen = joinContexts(result.context, beside ?? EMPTY_CONTEXT)
-    return isTold ? this.#put('seen') : { kind: 'get' }
+    if (!isTold) return { kind: 'get' }
+    return this.#put(this.#isInformed ? 'seen' : 'held')
   }
 
   #put(replaces: Replaces): ReplacementStep {

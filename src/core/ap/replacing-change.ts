@@ -37,6 +37,7 @@ export class ReplacingChange {
   }
 
   got({ record }: Pick<GetResult, 'record'>): ChangeStep {
+    this.#replacement.got({ record })
     return this.#put(record)
   }
 
