@@ -58,11 +58,12 @@ export class MonotonicReads {
       this.#there.learn(key.write(id))
     }
     for (const id of this.#leftOut.get(read) ?? []) {
-      const { restamped, replaces, ackRank } = key.write(id)
+      const { restamped, replaces, strictAckRank } = key.write(id)
       // The last writer may win a second time with a second stamp.
       if (index.conflicts === 'lww' && restamped) continue
-      // A write that replaces may be stored a second time before it is acknowledged.
-      if (replaces && ackRank > read.startRank) continue
+      // A write that replaces may be stored a second time before it is acknowledged. Reads can miss that copy for
+      // longer if the acknowledgement was not strict.
+      if (replaces && strictAckRank > read.startRank) continue
       this.#gone.add(id)
       this.#witness.set(id, read)
     }

@@ -10,9 +10,11 @@ export interface WriteOptions {
   /** True when left out. */
   readonly strict?: boolean
   readonly op?: string
+  /** As the writes of a map do. */
+  readonly replaces?: boolean
 }
 
-export type GetOptions = Omit<WriteOptions, 'op' | 'saw'>
+export type GetOptions = Omit<WriteOptions, 'op' | 'saw' | 'replaces'>
 
 /** An operation under way. `answer` is what a get shows. */
 export interface Started {

@@ -1,6 +1,7 @@
 /** Judges of strict reads: they see what was acknowledged before, and with blocking repair what was read before. */
 import { checkMonotonic, checkStrictRegular } from '../../src/check/index.ts'
 import { caseTable } from './case-table.ts'
+import type { Recorder } from './recorder.ts'
 
 const LWW = { conflicts: 'lww', skewMs: 0 } as const
 
@@ -304,3 +305,18 @@ caseTable(
   ],
   LWW,
 )
+
+/** A map's write that is read and replaced before it ends, and then shows again, since it was stored twice. */
+function storedTwice(strict: boolean): (tell: Recorder) => void {
+  return (tell) => {
+    const set = tell.startPut('v1', { replaces: true, strict })
+    tell.get(['v1']).put('v2', { saw: ['v1'] })
+    set.ok()
+    tell.get(['v2']).get(['v1', 'v2'])
+  }
+}
+
+caseTable('monotonic reads, writes of maps', checkMonotonic, [
+  ['a second copy that shows late after a sloppy acknowledgement passes', [], storedTwice(false)],
+  ['a second copy that shows late after a strict acknowledgement is caught', ['risen'], storedTwice(true)],
+])
