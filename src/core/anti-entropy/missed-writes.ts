@@ -74,8 +74,11 @@ interface Lane {
   batches: Batch[]
   isLooking: boolean
   offer: Trade | undefined
+  /** The keys of the offer. */
+  names: KeyName[]
   /** When its records were read. */
   sinceMs: number
+  /** Offers since the peer last took one. */
   attempts: number
   dueAtMs: number
 }
@@ -149,9 +152,9 @@ export class MissedWrites {
     }
     for (const back of this.#returns.values()) {
       for (const lane of back.lanes) {
-        if (lane.isLooking) continue
+        if (lane.isLooking || nowMs < lane.dueAtMs) continue
         if (lane.offer === undefined) this.#continue(back, lane, now, step)
-        else if (nowMs >= lane.dueAtMs) this.#send(back, lane, now, step)
+        else this.#send(back, lane, now, step)
       }
     }
     step.wakeAt = Math.min(step.wakeAt, nowMs + heartbeatMs)
@@ -161,13 +164,18 @@ export class MissedWrites {
   answered(answer: ExchangeAnswer, peer: number, now: Now, step: Step): boolean {
     const back = this.#returns.get(peer)
     const lane = back?.lanes.find(({ offer }) => offer?.id === answer.id)
-    if (back === undefined || lane === undefined) return false
+    if (back === undefined || lane?.offer === undefined) return false
+    const { copies } = lane.offer
+    lane.offer = undefined
     if (answer.kind === 'traded') {
       back.rounds++
-      lane.offer = undefined
+      lane.attempts = 0
+      lane.dueAtMs = -Infinity
       this.#continue(back, lane, now, step)
     } else {
-      // The peer has just started, and its clock is not known yet.
+      // The peer has just started, and its clock is not known yet; or the records were read too long ago
+      // (reaping/message-age.ts). Those would never be taken, so they are read again.
+      lane.batches.unshift({ copies, names: lane.names })
       lane.dueAtMs = now.monoMs + DECLINED_HEARTBEATS * this.#host.heartbeatMs
       step.wakeAt = Math.min(step.wakeAt, lane.dueAtMs)
     }
@@ -198,7 +206,7 @@ export class MissedWrites {
     if (spans.length === 0) return
     this.#host.sendDefinitions(peer, step)
     const lanes = Array.from({ length: LANES }, (): Lane => {
-      const nothing = { current: [], batches: [], isLooking: false, offer: undefined }
+      const nothing = { current: [], batches: [], isLooking: false, offer: undefined, names: [] }
       return { ...nothing, sinceMs: 0, attempts: 0, dueAtMs: -Infinity }
     })
     this.#returns.set(peer, { peer, spans, lanes, nextAtMs: -Infinity, offered: 0, sentBytes: 0, rounds: 0 })
@@ -219,13 +227,13 @@ export class MissedWrites {
       if (this.#returns.get(back.peer) !== back) return
       lane.isLooking = false
       if (found?.kind !== 'records') return this.#end(back, then)
-      batch.names = batch.names.slice(Math.max(1, found.done))
+      lane.names = batch.names.slice(0, Math.max(1, found.done))
+      batch.names = batch.names.slice(lane.names.length)
       if (batch.names.length === 0) lane.batches.shift()
       if (found.records.length === 0) return this.#continue(back, lane, at, then)
       back.offered += found.records.length
       const what = { copies: batch.copies, offered: found.records, wanted: [], skip: 0, asOf: 0 }
       lane.offer = { kind: 'trade', id: this.#host.nextId(), ...what }
-      lane.attempts = 0
       lane.dueAtMs = Math.max(back.nextAtMs, at.monoMs)
       back.nextAtMs = this.#host.pace(messageSizeBytes(lane.offer), lane.dueAtMs)
       if (lane.dueAtMs <= at.monoMs) this.#send(back, lane, at, then)

@@ -33,7 +33,7 @@ class Bench {
       heartbeatMs: HEARTBEAT_MS,
       usable: (replica) => this.usable.has(replica),
       breaksOf: () => this.breaks,
-      asOf: () => this.nowMs,
+      asOf: (_, sinceMs) => sinceMs,
       sendDefinitions: () => {},
       nextId: () => ++this.#id,
       pace: (_, nowMs) => nowMs,
@@ -136,8 +136,46 @@ test('a peer that declines, since it has just started: is asked again with what 
   const [offer] = bench.back() as Trade[]
   expect(bench.answer(offer as Trade, 'declined')).toEqual([])
   const [again] = bench.tick(HEARTBEAT_MS / 2) as Trade[]
-  expect(again).toEqual({ ...offer, asOf: bench.nowMs })
+  expect(again).toMatchObject({ offered: offer?.offered, asOf: bench.nowMs })
   expect(bench.bring([again as Trade])).toHaveLength(3)
+})
+
+test('a peer that declines records which have become too old: is offered them as they are read then', () => {
+  const bench = new Bench()
+  bench.usable.delete(1)
+  bench.leave()
+  const keys = bench.change('away', 3)
+  const [lost] = bench.back() as Trade[]
+  const [repeated] = bench.tick(10 * HEARTBEAT_MS) as Trade[]
+  expect(repeated).toEqual(lost)
+  bench.answer(repeated as Trade, 'declined')
+  const [fresh] = bench.tick(HEARTBEAT_MS / 2) as Trade[]
+  expect(fresh?.asOf).toBe(bench.nowMs)
+  expect(bench.bring([fresh as Trade])).toEqual(keys)
+})
+
+test('a peer that declines everything: is asked 30 times, and then left to exchanges', () => {
+  const bench = new Bench()
+  bench.usable.delete(1)
+  bench.leave()
+  bench.change('away', 3)
+  let offers = 0
+  for (let [offer] = bench.back(); offer !== undefined && offers < 100; [offer] = bench.tick(HEARTBEAT_MS / 2)) {
+    offers++
+    expect([...bench.answer(offer as Trade, 'declined'), ...bench.tick(1)]).toEqual([])
+  }
+  expect([offers, bench.missed.isBringing(PEER)]).toEqual([30, false])
+})
+
+test('a peer that declines and leaves: gets those records when it is back', () => {
+  const bench = new Bench()
+  bench.usable.delete(1)
+  bench.leave()
+  const keys = bench.change('away', 3)
+  for (let i = 0; i < 6; i++) bench.tick(HEARTBEAT_MS)
+  bench.answer(bench.back()[0] as Trade, 'declined')
+  bench.leave()
+  expect(bench.bring()).toEqual(keys)
 })
 
 test('a peer that was away between two ticks: is brought what changed meanwhile', () => {
