@@ -187,7 +187,7 @@ export class Replica {
       keyspacesMax: options.keyspacesMax,
       redefined: () => this.antiEntropy?.redefined(),
       mayForget: (definition, confirmed) => this.recovery?.mayLackWrites(definition, confirmed) === true,
-      mayRegister: () => this.recovery?.mayRegister !== false,
+      mayRegister: (definition) => this.recovery?.mayRegister(definition) !== false,
       behind: (definition, step) => this.recovery?.recover(definition, step),
       revises: (before, step) => this.recovery?.redefined(before, step),
       dropped: (definition, step) => this.#forget(definition, step),

@@ -119,6 +119,14 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
     tests: RECOVERY,
   },
   {
+    name: 'lost-registration-replaced',
+    file: 'core/recovery/recovery.ts',
+    before: 'if (!this.#registrations.allows(definition)) return false\n',
+    after: '',
+    breaks: 'a replica that lost its data registers no other options than those that it may have registered before',
+    tests: RECOVERY,
+  },
+  {
     name: 'newer-hint-dropped',
     file: 'core/hints/hint-store.ts',
     before: 'if (digest !== undefined && digestOf(record) !== digest) return\n',

@@ -487,4 +487,16 @@ export const REGRESSIONS: readonly Regression[] = [
     options: { keyspace: { mode: 'cp', leader: false }, watchers: 2 },
     showed: 'the same, with watchers',
   },
+  {
+    seed: 4010473,
+    options: {
+      replicas: 3,
+      keyspace: { n: 3, r: 2, w: 2, sloppy: false },
+      workload: { durationMs: 40_000 },
+      nemesis: { replaced: 3, permanent: false, adds: true, removes: true, leaves: false },
+      datatypes: true,
+      watchers: 1,
+    },
+    showed: 'a replica lost its disk with options that no replica had stored as confirmed, and then registered others',
+  },
 ]

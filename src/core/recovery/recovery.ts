@@ -22,13 +22,14 @@
 import { RecoveryQuorums } from './recovery-quorum.ts'
 import { type KeyspaceDefinition, definitionFingerprint, VOTE_MS } from '../protocol/keyspace-definition.ts'
 import { type BootRecord, NEW_SELF, type SelfRecord, readSelf, withPast, writeSelf } from './boot-counter.ts'
-import type { Acquainted, Announce, Life } from '../protocol/message.ts'
+import type { Announce, Life } from '../protocol/message.ts'
 import type { Standing } from '../protocol/notice.ts'
 import { PeerProgress, COMPLETE, membersWhere } from './peer-progress.ts'
 import { type Membership, nameIn } from '../cluster/membership.ts'
 import { count, majorityOf } from '../quorum/quorum.ts'
 import type { RecordWrite } from '../protocol/record.ts'
 import { Gathering } from './gathering.ts'
+import { LostRegistrations, type AcquaintedWithRegistrations } from './lost-registrations.ts'
 import { MemberHistory } from './member-history.ts'
 import type { MovingKeys, PartitionSet } from './moving-keys.ts'
 import type { Address, Now, Step } from '../protocol/step.ts'
@@ -56,6 +57,7 @@ export class Recovery {
   readonly #peers: PeerProgress[]
   /** The known incarnations of the other members. */
   readonly #history: MemberHistory
+  readonly #registrations: LostRegistrations
   readonly #quorums: RecoveryQuorums
   readonly #acceptorQuorum: AcceptorQuorum
   #self: SelfRecord = NEW_SELF
@@ -93,6 +95,7 @@ export class Recovery {
     this.#config = config
     this.#isJoining = config.isJoining === true
     this.#history = new MemberHistory(config)
+    this.#registrations = new LostRegistrations(config)
     this.#peers = members.map(() => new PeerProgress())
     this.#quorums = new RecoveryQuorums(config.membership, config.index)
     this.#acceptorQuorum = new AcceptorQuorum({ ...config, peers: this.#peers, quorums: this.#quorums })
@@ -138,7 +141,7 @@ export class Recovery {
   /** Loads one of the replica's own records at start. Returns false if it is about something else. */
   load(write: RecordWrite): boolean {
     const self = readSelf(write)
-    if (self === undefined) return this.#history.load(write)
+    if (self === undefined) return this.#history.load(write) || this.#registrations.load(write)
     this.#self = self
     this.#isFirstContact = !self.hasMet
     this.#beganEmpty = false
@@ -255,15 +258,16 @@ export class Recovery {
 
   /**
    * Whether this replica may be among the first to register the options of a keyspace. An earlier incarnation may have registered
-   * others. So its answer must not count any more (registry/open.ts), and what was confirmed with it must be known here: others
-   * that have a member in common with each majority know just the same keyspaces.
+   * others. So its answer must not count any more (registry/open.ts), and the others must have told what it may have registered
+   * (lost-registrations.ts). Earlier releases do not tell, but their hash shows whether they have confirmed anything else.
    */
-  get mayRegister(): boolean {
+  mayRegister(definition: KeyspaceDefinition): boolean {
     const { past, isRecovering } = this.#self
+    if (!this.#registrations.allows(definition)) return false
     if (this.#isAlone || past.length === 0 || !isRecovering) return true
     const known = this.#config.definitionsHash()
     const agreeing = membersWhere(this.#peers, (peer) => peer.answeredId > 0 && peer.known === known)
-    return this.#isForgotten && count(agreeing) >= majorityOf(this.#peers.length)
+    return this.#isForgotten && this.#registrations.isComplete && count(agreeing) >= majorityOf(this.#peers.length)
   }
 
   #isFirstLife(definition: KeyspaceDefinition): boolean {
@@ -319,6 +323,9 @@ export class Recovery {
       kept,
       lives: this.#history.list({ incarnation, run: life.run, bootCounter: this.#self.bootCounter }),
     })
+    // Only a replica that has lost its data has a recovery epoch.
+    const registrations =
+      announce.birth > 0 ? this.#registrations.report({ hasConfirmed: announce.known === known }) : []
     step.send(from, {
       kind: 'acquainted',
       id,
@@ -332,11 +339,12 @@ export class Recovery {
       recalls,
       voted: voter.voted,
       acceptor,
+      ...(registrations.length > 0 && { registrations }),
     })
   }
 
   /** Another replica reported what it knows of this one. Late and duplicate answers are ignored. */
-  answered(answer: Acquainted, index: number, now: Now, step: Step): void {
+  answered(answer: AcquaintedWithRegistrations, index: number, now: Now, step: Step): void {
     const peer = this.#peers[index]
     const { incarnation } = this.#config.life
     if (peer === undefined || this.#isOlderCopy || answer.to !== incarnation || !peer.isNext(answer)) return
@@ -344,6 +352,7 @@ export class Recovery {
     if (!this.#compare(answer.before, index, step)) return
     peer.answered(answer, { incarnation, birth: this.#config.acceptorRecovery.birth, nowMs: now.monoMs })
     this.#gathering?.answered(answer, index, { incarnation, nowMs: now.monoMs })
+    this.#registrations.answered(answer, { member: index, isRecovering: this.#self.isRecovering }, step)
     this.#isOpen ||= answer.remembers
     this.#hasMet = true
     const { hasMet, past } = this.#self
@@ -447,6 +456,8 @@ export class Recovery {
     this.#isForgotten ||= nowMs - this.#beganAtMs > FORGOTTEN_MS
     if (this.#self.past.length > 0 && this.#config.acceptorRecovery.birth === 0)
       this.#acceptorQuorum.begin(this.#self.bootCounter, step)
+    if (this.#isForgotten && this.#self.isRecovering && !this.#registrations.isAsking)
+      this.#registrations.askAfter(this.askAnew())
     this.#newUntilMs ??= nowMs + NEW_BEATS * this.#config.options.heartbeatMs
     this.#isNew &&= nowMs < this.#newUntilMs
     if (this.#isTouched && nowMs >= this.#raiseAtMs) {
@@ -520,7 +531,8 @@ export class Recovery {
       inSync: membersWhere(this.#peers, ({ coverage }) => coverage === COMPLETE),
       all: membersWhere(this.#peers, ({ coverage }) => coverage > 0),
     }
-    if (this.#self.isRecovering && (!this.#isForgotten || !this.#knowsKeyspaces(nowMs))) return false
+    const knowsOptions = this.#isForgotten && this.#registrations.isComplete
+    if (this.#self.isRecovering && (!knowsOptions || !this.#knowsKeyspaces(nowMs))) return false
     return this.#config.keyspaces.recovering.every((definition) => this.#quorums.of(definition).isRecovered(sessions))
   }
 

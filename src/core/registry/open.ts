@@ -6,8 +6,9 @@
  * other replicas about it, and later openings need only one replica that knows the confirmed definition, also in a
  * minority partition. A confirmed definition replaces an unconfirmed one.
  *
- * Answers count for `VOTE_MS`. A replica that may have lost what it registered refuses for longer than that, and is asked again
- * (`Recovery.mayRegister`). So no replica counts twice, once for each of two definitions.
+ * Answers count for `VOTE_MS`. A replica that may have lost what it registered refuses for longer than that, and after that
+ * registers only what agrees with the others (`Recovery.mayRegister`). So no replica counts twice, once for each of two
+ * definitions.
  *
  * If keyspaces of the name were dropped, the definition says how many. Definitions from before count for nothing.
  * Ring: decisions.

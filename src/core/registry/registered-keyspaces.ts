@@ -61,7 +61,7 @@ export interface KeyspacesConfig {
   /** Whether acknowledged writes may be missing in a keyspace that is new to this replica. */
   readonly mayForget: (definition: KeyspaceDefinition, confirmed: boolean) => boolean
   /** Whether this replica may register a definition that no majority is known to have registered. */
-  readonly mayRegister: () => boolean
+  readonly mayRegister: (definition: KeyspaceDefinition) => boolean
   /** A keyspace has to be recovered. */
   readonly behind: (definition: KeyspaceDefinition, step: Step) => void
   /** The options of a keyspace are about to change. */
@@ -243,7 +243,7 @@ export class Keyspaces {
       const detail = `keyspacesMax (${keyspacesMax}) is reached: use a registered keyspace, or raise the limit`
       return { code: 'too-many-keyspaces', detail }
     }
-    if (registered === undefined && definition !== undefined && !confirmed && !this.#config.mayRegister()) {
+    if (registered === undefined && definition !== undefined && !confirmed && !this.#config.mayRegister(definition)) {
       return { code: 'catching-up', detail: 'it may have registered other options before it lost its data' }
     }
     if (definition !== undefined && definition.name === name && takes({ definition, confirmed }, registered)) {

@@ -22,6 +22,7 @@ import { membershipOf } from '../../../src/core/cluster/membership.ts'
 import type { RecordChange, RecordWrite, Sibling, StoredRecord } from '../../../src/core/protocol/record.ts'
 import { OWN_KEYSPACE } from '../../../src/core/protocol/own-records.ts'
 import { Replica } from '../../../src/core/replica.ts'
+import type { AcquaintedWithRegistrations } from '../../../src/core/recovery/lost-registrations.ts'
 import type { Recovery } from '../../../src/core/recovery/recovery.ts'
 import { Step, type Now } from '../../../src/core/protocol/step.ts'
 
@@ -113,7 +114,7 @@ class Bench {
   }
 
   /** Peer 1 or 2 answers the last question that it was asked. */
-  told(peer: number, before: BootRecord, answer: Partial<Acquainted> = {}): void {
+  told(peer: number, before: BootRecord, answer: Partial<AcquaintedWithRegistrations> = {}): void {
     const asked = this.sent.filter((message): message is Announce => message.kind === 'announce')
     const id = Math.max(...asked.map((message) => message.id)) - (2 - peer)
     const about = {
@@ -200,8 +201,9 @@ function dataOf(bootCounter: number): RecordWrite {
   return writtenBy((step) => writeSelf(self, step))
 }
 
-function registers(bench: Bench): boolean {
-  const [answer] = bench.act((now, step) => bench.replica.receive({ ...OPEN, confirmed: false }, 9, now, step))
+function registers(bench: Bench, definition = CARTS): boolean {
+  const request = { ...OPEN, name: definition.name, definition, confirmed: false }
+  const [answer] = bench.act((now, step) => bench.replica.receive(request, 9, now, step))
   return answer?.kind !== 'refused'
 }
 
@@ -277,6 +279,83 @@ describe('a replica without data', () => {
     bench.told(2, { incarnation: 5, run: 1, bootCounter: 1 })
     expect(bench.standing.stateOf(CARTS)).toBe('catching-up')
     expect(bench.notices).toContainEqual(expect.objectContaining({ kind: 'standing', standing: 'catching-up' }))
+  })
+})
+
+describe('options that a replica may have registered before it lost its data', () => {
+  const before = { incarnation: 5, run: 1, bootCounter: 40 }
+  const OTHER = { ...CARTS, read: '1', write: '3' }
+
+  /** What a replica tells another one that has lost its data. */
+  function reportOf(bench: Bench, known = 0): Partial<AcquaintedWithRegistrations> {
+    const announce = { kind: 'announce', id: 1, incarnation: 9, run: 1, bootCounter: 2, known, birth: 2 } as const
+    const answers = bench.act((now, step) => bench.replica.receive(announce, 1, now, step, 1))
+    const { registrations = [] } = answers.at(-1) as AcquaintedWithRegistrations
+    return { registrations }
+  }
+
+  function holding(definition: KeyspaceDefinition): Partial<AcquaintedWithRegistrations> {
+    const bench = new Bench()
+    bench.told(1, NONE)
+    registers(bench, definition)
+    return reportOf(bench)
+  }
+
+  /** Has recovered, with these answers of the two others. */
+  function recovered(...answers: readonly Partial<AcquaintedWithRegistrations>[]): Bench {
+    const bench = new Bench()
+    bench.told(1, before)
+    bench.tick(2_600)
+    for (const peer of [1, 2]) bench.told(peer, before, answers[peer - 1])
+    expect(bench.self?.isRecovering).toBe(false)
+    return bench
+  }
+
+  test('another replica has them unconfirmed: only these are registered, also after a restart', () => {
+    const bench = recovered({}, holding(CARTS))
+    const restarted = new Bench(bench.own)
+    restarted.told(1, NONE)
+    for (const one of [bench, restarted]) {
+      const offered = [OTHER, { ...OTHER, name: 'orders' }, CARTS]
+      expect(offered.map((definition) => registers(one, definition))).toEqual([false, true, true])
+    }
+  })
+
+  test('the others have different ones: neither is registered, until one is confirmed', () => {
+    const bench = recovered(holding(OTHER), holding(CARTS))
+    expect([registers(bench, OTHER), registers(bench, CARTS)]).toEqual([false, false])
+    bench.open(true)
+    expect(bench.replica.registered('carts')).toEqual(CARTS)
+    bench.tick(1_000)
+    bench.told(1, NONE)
+    expect(bench.own.map(({ key }) => key)).not.toContain('/registrations')
+  })
+
+  test('the name is dropped: any options are registered for the next keyspace', () => {
+    const bench = recovered(holding(CARTS))
+    bench.act((now, step) => bench.replica.receive({ ...OPEN, kind: 'drop', drops: 1 }, 9, now, step))
+    expect(registers(bench, { ...OTHER, drops: 1 })).toBe(true)
+  })
+
+  test('the replica that had them loses its data as well: it is told by the first one', () => {
+    expect(registers(recovered(reportOf(recovered(holding(CARTS)))), OTHER)).toBe(false)
+  })
+
+  test('confirmed ones: are reported only to a replica that has not the same', () => {
+    const bench = new Bench()
+    bench.open(true)
+    expect(reportOf(bench, ID)).toEqual({ registrations: [] })
+    expect(registers(recovered(reportOf(bench)), OTHER)).toBe(false)
+  })
+
+  test('answers from the time in which an opening could count the lost registration: are not enough', () => {
+    const bench = new Bench()
+    for (const peer of [1, 2]) bench.told(peer, before)
+    bench.tick(2_600)
+    bench.told(1, before)
+    expect([registers(bench), bench.self?.isRecovering]).toEqual([false, true])
+    bench.told(2, before)
+    expect([bench.self?.isRecovering, registers(bench)]).toEqual([false, true])
   })
 })
 

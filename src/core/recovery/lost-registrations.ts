@@ -1,0 +1,126 @@
+/**
+ * The options of keyspaces that this replica may have registered before it lost its data.
+ *
+ * A majority that has registered a definition makes it the keyspace's, even if no replica ever stores that it is confirmed
+ * (registry/open.ts). A replica that forgets its part in that majority could form another one for other options. So it asks
+ * the others what they have registered, and for these names registers nothing else until it hears of a confirmed definition
+ * or a drop. If the answers differ for a name, it cannot tell which one it had, and registers neither.
+ *
+ * Answers count if they were asked for after the last opening that could count the lost registration, since the rest of that
+ * majority has stored its part by then. They are enough if they come from replicas that are in sync and meet every majority
+ * without this one, or from all. Replicas pass on what they have learned in this way, so it survives disks that are lost one
+ * after the other.
+ * Ring: machines.
+ */
+import { fingerprint } from '../base/hash.ts'
+import type { Membership } from '../cluster/membership.ts'
+import { definitionFingerprint, type KeyspaceDefinition } from '../protocol/keyspace-definition.ts'
+import type { Acquainted } from '../protocol/message.ts'
+import { numbersIn, numbersRecord, writeOwn } from '../protocol/own-records.ts'
+import type { RecordWrite } from '../protocol/record.ts'
+import type { Step } from '../protocol/step.ts'
+import { count, majorityOf } from '../quorum/quorum.ts'
+import type { Keyspaces } from '../registry/registered-keyspaces.ts'
+
+export interface LostRegistrationsConfig {
+  /** The index of this replica. */
+  readonly index: number
+  readonly membership: Membership
+  readonly keyspaces: Pick<Keyspaces, 'all' | 'dropped'>
+}
+
+/** An answer with what `LostRegistrations.report` has returned. Omitted if that is nothing, and by earlier releases. */
+export type AcquaintedWithRegistrations = Acquainted & { readonly registrations?: readonly number[] }
+
+/** The hash of a keyspace's name, how many of that name were dropped before, and the fingerprint of its definition. */
+type Registration = readonly [name: number, drops: number, keyspace: number]
+
+const OWN_KEY = '/registrations'
+const SIZE = 3
+
+export class LostRegistrations {
+  readonly #config: LostRegistrationsConfig
+  #possible: readonly Registration[] = []
+  /** Answers to announcements up to this id do not count. */
+  #ignoredId = Infinity
+  /** The members whose answer has counted, and those of them that were in sync. */
+  #heard = 0
+  #heardInSync = 0
+
+  constructor(config: LostRegistrationsConfig) {
+    this.#config = config
+  }
+
+  /** Loads one of the replica's own records at start. Returns false if it is about something else. */
+  load({ key, record }: RecordWrite): boolean {
+    if (key !== OWN_KEY || record.kind !== 'lww') return false
+    this.#possible = registrationsIn(numbersIn(record))
+    return true
+  }
+
+  get isAsking(): boolean {
+    return this.#ignoredId < Infinity
+  }
+
+  /** No opening counts a lost registration any more. `lastId` is that of the last announcement so far. */
+  askAfter(lastId: number): void {
+    this.#ignoredId = lastId
+  }
+
+  /** Whether enough replicas have told. Majorities are those of the members that the cluster began with. */
+  get isComplete(): boolean {
+    const { index, membership } = this.#config
+    const { founders, members } = membership
+    if (index >= founders || count(this.#heardInSync) > founders - majorityOf(founders)) return true
+    return members.every(({ isRemoved }, member) => {
+      return member >= founders || member === index || isRemoved === true || (this.#heard & (1 << member)) !== 0
+    })
+  }
+
+  /** Whether no other options can have been registered here for the keyspace. */
+  allows(definition: KeyspaceDefinition): boolean {
+    const [name, drops, keyspace] = registrationOf(definition)
+    return this.#possible.every((other) => other[0] !== name || other[1] !== drops || other[2] === keyspace)
+  }
+
+  /** What another replica that has lost its data may have registered. It needs no confirmed definitions if it has the same. */
+  report({ hasConfirmed }: { readonly hasConfirmed: boolean }): readonly number[] {
+    const told = this.#config.keyspaces.all().filter(({ confirmed }) => !confirmed || !hasConfirmed)
+    return [...told.map(({ definition }) => registrationOf(definition)), ...this.#possible].flat()
+  }
+
+  /** A member has answered an announcement. What it reports is taken only during a recovery. */
+  answered(answer: AcquaintedWithRegistrations, from: { member: number; isRecovering: boolean }, step: Step): void {
+    const { member, isRecovering } = from
+    const counts = isRecovering && answer.id > this.#ignoredId && member < this.#config.membership.founders
+    const told = counts && !this.isComplete ? registrationsIn(answer.registrations ?? []) : []
+    if (counts) this.#heard |= 1 << member
+    if (counts && answer.whole) this.#heardInSync |= 1 << member
+    if (told.length === 0 && this.#possible.length === 0) return
+    const distinct = new Map([...this.#possible, ...told].map((registration) => [String(registration), registration]))
+    const possible = this.#undecided([...distinct.values()])
+    if (String(possible) === String(this.#possible)) return
+    this.#possible = possible
+    writeOwn(OWN_KEY, possible.length === 0 ? undefined : numbersRecord(1, possible.flat()), step)
+  }
+
+  /** Leaves out keyspaces that are known to be confirmed or dropped. */
+  #undecided(registrations: readonly Registration[]): readonly Registration[] {
+    const { keyspaces } = this.#config
+    const decided = new Map(keyspaces.dropped.map(({ name, drops }) => [fingerprint(name), drops]))
+    for (const { definition, confirmed } of keyspaces.all()) {
+      if (confirmed) decided.set(fingerprint(definition.name), (definition.drops ?? 0) + 1)
+    }
+    return registrations.filter(([name, drops]) => drops >= (decided.get(name) ?? 0))
+  }
+}
+
+function registrationOf(definition: KeyspaceDefinition): Registration {
+  return [fingerprint(definition.name), definition.drops ?? 0, definitionFingerprint(definition)]
+}
+
+function registrationsIn(numbers: readonly number[]): readonly Registration[] {
+  return Array.from({ length: Math.floor(numbers.length / SIZE) }, (_, at) => {
+    return numbers.slice(at * SIZE, (at + 1) * SIZE) as [number, number, number]
+  })
+}
