@@ -43,6 +43,7 @@ import type { Advance } from './cluster/additions.ts'
 import type { Births } from './cluster/births.ts'
 import { departureStep } from './cluster/departure.ts'
 import type { Membership } from './cluster/membership.ts'
+import { staysOnFounders } from './cluster/placement.ts'
 import type { RecordChange, RecordWrite, StoredRecord } from './protocol/record.ts'
 import type { Records } from './protocol/storage-view.ts'
 import { HintStore } from './hints/hint-store.ts'
@@ -715,7 +716,10 @@ export class Replica {
     const isAcceptor = definition.mode === 'cp'
     const { missing } = this.recovery
     const { key } = request
-    const isMissing = missing !== undefined && definition.leader !== true && (key === undefined || missing.hasKey(key))
+    const isMissing =
+      missing !== undefined &&
+      !staysOnFounders(definition, this.#config.membership) &&
+      (key === undefined || missing.hasKey(key))
     const isWhole = isAcceptor ? this.recovery.mayVote(definition) : this.recovery.stateOf(definition) === 'serving'
     if (isWhole && !isMissing) return true
     if (this.recovery.isNew) return false

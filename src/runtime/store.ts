@@ -24,6 +24,7 @@ import {
   type TypedKeyspaceOptions,
 } from '../core/protocol/options.ts'
 import { alteredDefinition, type AlterOptions } from '../core/protocol/alter-options.ts'
+import { firstStep } from '../core/registry/revision-steps.ts'
 import { proveQuorums } from '../core/requests/prove-quorums.ts'
 import { definitionFingerprint, definitionText, type KeyspaceDefinition } from '../core/protocol/keyspace-definition.ts'
 import { groupName, Voters } from '../core/elections/group.ts'
@@ -378,7 +379,8 @@ export abstract class Store {
     }
     const wanted = checked(() => {
       const definition = alteredDefinition(present, options, membership)
-      proveQuorums({ definition }, membership)
+      // The keys stay where they are, which can be elsewhere than those of a new keyspace with these options.
+      proveQuorums({ definition: firstStep(present, definition) }, membership)
       return definition
     })
     const definition = await alter({ coordinator, config: { engine, limits }, present, wanted }, how)

@@ -156,9 +156,44 @@ test('a member that cannot be added: refused with the reason, and nothing change
   expect(await refusal('a', { url: cluster.urlOf('d') })).toMatch(/INVALID_OPTION .*a is a member already/)
   expect(await refusal('d', { url: cluster.urlOf('b') })).toMatch(/INVALID_OPTION .*the address of replica b/)
   expect(await refusal('d', { url: 'http://x' })).toMatch(/INVALID_OPTION url/)
-  await client.map('named', { quorums: { read: '2 of (a, b, c)', write: '2 of (a, b, c)' } }).set('k', 1)
+  // Its keys would move, since it was created with counts.
+  await client.map('named').set('k', 1)
+  await client.alterKeyspace('named', { write: '2 of (a, b, c)' }, { timeoutMs: PATIENTLY.timeout })
   expect(await refusal('d', { url: cluster.urlOf('d') })).toMatch(/INVALID_OPTION .*quorums of keyspace named name/)
   expect(client.members()).toHaveLength(3)
+})
+
+test('quorums that name replicas: their keys stay on these while a member is added and leaves', async () => {
+  const cluster = await Cluster.start()
+  const client = await cluster.client()
+  const patiently = { timeoutMs: PATIENTLY.timeout }
+  const names = ['carts', 'accounts', 'spread']
+  const maps = [
+    client.map<number>('carts', { write: 'a and (b or c)' }),
+    client.map<number>('accounts', { mode: 'cp', phase2: '2 of (a, b, c)' }),
+    client.map<number>('spread'),
+  ]
+  const writeAndRead = async (value: number): Promise<void> => {
+    const read = await Promise.all(maps.flatMap((map) => KEYS.map((key) => map.get(key))))
+    expect(new Set(read)).toEqual(new Set([value === 1 ? undefined : value - 1]))
+    await Promise.all(maps.flatMap((map) => KEYS.map((key) => map.set(key, value))))
+  }
+  await writeAndRead(1)
+  await client.addMember('d', { url: cluster.urlOf('d'), ...patiently })
+  const added = await cluster.start('d')
+  await until(() => isWhole(added) && client.members().every(({ joins }) => joins === undefined))
+  await writeAndRead(2)
+
+  // Other quorums move no keys either, and have to fit the replicas that have them.
+  await client.alterKeyspace('carts', { r: 2, w: 2 }, patiently)
+  const unfit = await errorOf(client.alterKeyspace('spread', { write: '2 of (a, b, c)' }, patiently))
+  expect(unfit.message).toMatch(/does not fit every key/)
+  await writeAndRead(3)
+  const isOnAdded = (name: string): boolean => KEYS.some((key) => added.copy(name, key)?.values.length === 1)
+  expect(names.filter(isOnAdded)).toEqual(['spread'])
+
+  await client.removeMember('d', patiently)
+  await writeAndRead(4)
 })
 
 test('a member that is removed while it copies: it stops, and another one can be added', async () => {

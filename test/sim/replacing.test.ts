@@ -1,6 +1,8 @@
 /** Replicas that get another process while the first one still runs, among all other faults. */
 import { expect, test } from 'vitest'
 import { judgedRun } from '../../src/cli/sim-run.ts'
+import { simulate } from '../../src/sim/index.ts'
+import { faultsOf } from './judge.ts'
 
 /** With a member that is added beside: siblings, registers with a leader, and registers. */
 const ADDING = [545, 546, 547]
@@ -22,4 +24,13 @@ test('a member is added beside: every promise holds', () => {
   const runs = ADDING.map((seed) => judgedRun({ seed, profile: 'members', breakage: undefined }))
   expect(runs.flatMap(({ verdict: { seed, violations } }) => violations.map((one) => `${seed}: ${one}`))).toEqual([])
   expect(runs.map(({ run }) => run?.stats.added)).toEqual(ADDING.map(() => 1))
+})
+
+test.for([
+  { mode: 'ap', write: 'a and (b or c)' },
+  { mode: 'cp', write: '2 of (a, b, c)' },
+] as const)('a member is added beside quorums that name replicas, mode $mode: every promise holds', (keyspace) => {
+  const run = simulate({ seed: 548, replicas: 3, keyspace, nemesis: { permanent: false, adds: true } })
+  expect(faultsOf(run)).toEqual([])
+  expect(run.stats.added).toBe(1)
 })

@@ -7,23 +7,24 @@
  */
 import { append } from '../base/append.ts'
 import { foundersOf, type Member, type Membership } from '../cluster/membership.ts'
-import { PARTITIONS, Placement, withoutLeaving } from '../cluster/placement.ts'
+import { PARTITIONS, Placement, staysOnFounders, withoutLeaving } from '../cluster/placement.ts'
+import type { KeyspaceDefinition } from '../protocol/keyspace-definition.ts'
 import { POSITIONS_MAX } from '../quorum/quorum.ts'
 
-/** Added to n for keyspaces with a leader, once their keys are on other members than those of keyspaces with the same n. */
-const LED = POSITIONS_MAX + 1
+/** Added to n for keyspaces that stay on the first members, once other keyspaces with the same n have keys elsewhere. */
+const ON_FOUNDERS = POSITIONS_MAX + 1
 
 /** Which hash tree has the records of a keyspace: keyspaces with the same number have their keys on the same members. */
-export function treeNumberOf(
-  { n, leader }: { readonly n: number; readonly leader?: boolean },
-  { members, founders }: Membership,
-): number {
-  return leader === true && members.length > founders ? n + LED : n
+export function treeNumberOf(definition: KeyspaceDefinition, membership: Membership): number {
+  const hasAdded = membership.members.length > membership.founders
+  return hasAdded && staysOnFounders(definition, membership) ? definition.n + ON_FOUNDERS : definition.n
 }
 
 /** The placement that such a number stands for. */
 export function placementFor(copies: number, membership: Membership): Placement {
-  return copies > LED ? new Placement(foundersOf(membership), copies - LED) : new Placement(membership, copies)
+  return copies > ON_FOUNDERS
+    ? new Placement(foundersOf(membership), copies - ON_FOUNDERS)
+    : new Placement(membership, copies)
 }
 
 export class SharedPartitions {
@@ -46,7 +47,7 @@ export class SharedPartitions {
    */
   of(copies: number, { peer }: { readonly peer: number }): readonly number[] {
     const { members } = this.#membership
-    const n = copies > LED ? copies - LED : copies
+    const n = copies > ON_FOUNDERS ? copies - ON_FOUNDERS : copies
     if (!Number.isInteger(n) || n < 1 || n > members.length || peer === this.#self) return []
     if (this.#members !== members) this.#known.clear()
     this.#members = members

@@ -68,7 +68,7 @@ export function membershipOf(members: readonly Member[]): Membership {
 
 const FOUNDERS = new WeakMap<Membership, Membership>()
 
-/** The members that the cluster began with. They vote in elections, and store keyspaces with a leader. */
+/** The members that the cluster began with. They vote in elections, and some keyspaces stay on them (placement.ts). */
 export function foundersOf(membership: Membership): Membership {
   let founders = FOUNDERS.get(membership)
   if (founders === undefined) {

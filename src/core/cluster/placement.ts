@@ -8,6 +8,7 @@
  * Ring: values.
  */
 import { hashString } from '../base/hash.ts'
+import { wasNamed, type KeyspaceDefinition } from '../protocol/keyspace-definition.ts'
 import { hasReached } from './departure.ts'
 import { foundersOf, placedIn, type Member, type Membership } from './membership.ts'
 
@@ -34,12 +35,17 @@ export function partitionOf(key: string): number {
   return hashString(key) % PARTITIONS
 }
 
-/** Which members hold the keys of a keyspace: all may, or with a leader those that the cluster began with. */
-export function placementOf(
-  { n, leader }: { readonly n: number; readonly leader?: boolean },
-  membership: Membership,
-): Placement {
-  return new Placement(leader === true ? foundersOf(membership) : membership, n)
+/**
+ * Whether the keys of a keyspace stay on the members that the cluster began with, whichever are added. Those elect a leader, and
+ * quorums that name them would not fit keys on other members.
+ */
+export function staysOnFounders(definition: KeyspaceDefinition, { founders }: Membership): boolean {
+  return definition.leader === true || (definition.n <= founders && wasNamed(definition))
+}
+
+/** Which members hold the keys of a keyspace. */
+export function placementOf(definition: KeyspaceDefinition, membership: Membership): Placement {
+  return new Placement(staysOnFounders(definition, membership) ? foundersOf(membership) : membership, definition.n)
 }
 
 export class Placement {

@@ -15,7 +15,7 @@ import type { KeyspaceDefinition } from '../protocol/keyspace-definition.ts'
 import type { DropHint, Scan } from '../protocol/message.ts'
 import type { ResolvedCore } from '../protocol/options.ts'
 import type { Member, Membership } from '../cluster/membership.ts'
-import { Placement } from '../cluster/placement.ts'
+import { placementOf } from '../cluster/placement.ts'
 import { writeOwn } from '../protocol/own-records.ts'
 import type { RecordWrite, StoredRecord } from '../protocol/record.ts'
 import type { Refusal } from '../protocol/refusal.ts'
@@ -160,7 +160,7 @@ export class HintStore {
   ): boolean {
     const { index, incarnation, membership } = this.#config
     if (record?.kind === 'dotted' && highestSeen(record.context, incarnation) > 0) return true
-    if (new Placement(membership, definition.n).listOf(key).replicas.includes(index)) return true
+    if (placementOf(definition, membership).listOf(key).replicas.includes(index)) return true
     return membership.members.some(
       ({ id }, other) => other !== owner && this.#sizeIn(hintKey(id, { keyspace, key })) > 0,
     )

@@ -8,7 +8,7 @@
 import { fingerprint } from '../base/hash.ts'
 import { DATATYPES, type Datatype } from '../datatypes/datatype.ts'
 import { POSITIONS_MAX } from '../quorum/quorum.ts'
-import { isQuorumText } from '../quorum/quorum-text.ts'
+import { isQuorumText, namesReplicas } from '../quorum/quorum-text.ts'
 import { parseRevision, revisionFields, type QuorumPair, type Revision } from './revision.ts'
 
 /** How long after the question a replica's answer counts that it has registered a definition (registry/open.ts). */
@@ -82,6 +82,17 @@ export function optionsFingerprint(definition: KeyspaceDefinition): number {
 /** The quorums that calls use by default: those of the options, and while these are changed the ones from before. */
 export function quorumPairs({ read, write, revised }: KeyspaceDefinition): readonly QuorumPair[] {
   return revised?.before === undefined ? [{ read, write }] : [{ read, write }, revised.before]
+}
+
+const NAMED = new WeakMap<KeyspaceDefinition, boolean>()
+
+/** Whether the quorums that the keyspace was created with name replicas. No change of its options alters this. */
+export function wasNamed(definition: KeyspaceDefinition): boolean {
+  const { read, write, revised } = definition
+  if (revised !== undefined) return revised.wasNamed === true
+  let isNamed = NAMED.get(definition)
+  if (isNamed === undefined) NAMED.set(definition, (isNamed = namesReplicas(read) || namesReplicas(write)))
+  return isNamed
 }
 
 /**

@@ -23,6 +23,8 @@ export interface Revision {
   readonly before?: QuorumPair
   /** Whether fallback replicas may have stored hints, though `sloppy` is off now. Omitted if not. */
   readonly hadHints?: true
+  /** Whether the quorums of the first definition named replicas, which decides where the keys are. Omitted if not. */
+  readonly wasNamed?: true
 }
 
 export interface QuorumPair {
@@ -31,6 +33,9 @@ export interface QuorumPair {
 }
 
 const STEPS = 3
+/** Bits of one field of the text. */
+const HAD_HINTS = 1
+const WAS_NAMED = 2
 
 /** Which step of a change a definition is; 0 if no change is under way. */
 export function stepOf(revision: Revision | undefined): number {
@@ -44,18 +49,25 @@ export function isLater(one: { readonly revised?: Revision }, other: { readonly 
 
 /** As it stands at the end of a definition's text. */
 export function revisionFields(revision: Revision): readonly unknown[] {
-  const { number, origin, after, former, before, hadHints = false } = revision
-  const fields = [number, origin, after, former, hadHints ? 1 : 0]
+  const { number, origin, after, former, before, hadHints = false, wasNamed = false } = revision
+  const fields = [number, origin, after, former, (hadHints ? HAD_HINTS : 0) | (wasNamed ? WAS_NAMED : 0)]
   return before === undefined ? fields : [...fields, before.read, before.write]
 }
 
 /** Parses the output of `revisionFields`. `isQuorum` tells whether a text is one. Returns `undefined` for anything else. */
 export function parseRevision(fields: unknown, isQuorum: (text: string) => boolean): Revision | undefined {
   if (!Array.isArray(fields)) return undefined
-  const [number, origin, after, former, hints, read, write, ...more] = fields as readonly unknown[]
+  const [number, origin, after, former, flags, read, write, ...more] = fields as readonly unknown[]
   if (!isPositive(number) || !isPositive(origin) || !isPositive(after) || !isPositive(former)) return undefined
-  if ((hints !== 0 && hints !== 1) || more.length > 0) return undefined
-  const revision: Revision = { number, origin, after, former, ...(hints === 1 && { hadHints: true }) }
+  if (typeof flags !== 'number' || flags !== (flags & (HAD_HINTS | WAS_NAMED)) || more.length > 0) return undefined
+  const revision: Revision = {
+    number,
+    origin,
+    after,
+    former,
+    ...((flags & HAD_HINTS) !== 0 && { hadHints: true }),
+    ...((flags & WAS_NAMED) !== 0 && { wasNamed: true }),
+  }
   if (fields.length === 5) return stepOf(revision) === 0 ? revision : undefined
   if (stepOf(revision) === 0 || typeof read !== 'string' || typeof write !== 'string') return undefined
   return isQuorum(read) && isQuorum(write) ? { ...revision, before: { read, write } } : undefined

@@ -9,8 +9,8 @@
  * Ring: values.
  */
 import { QuorateError } from '../base/errors.ts'
-import type { Membership } from '../cluster/membership.ts'
-import { placementOf, type PreferenceList } from '../cluster/placement.ts'
+import { foundersOf, type Membership } from '../cluster/membership.ts'
+import { Placement, placementOf, type PreferenceList } from '../cluster/placement.ts'
 import { quorumPairs, type KeyspaceDefinition } from '../protocol/keyspace-definition.ts'
 import type { QuorumPair } from '../protocol/revision.ts'
 import { compile } from '../quorum/compile.ts'
@@ -32,21 +32,21 @@ export interface SuccessionAsked {
 
 /** Whether so many members know of a succession that the earlier process completes no quorum without them. */
 export function isSuccessionKnown({ membership, voters, definitions, replica, informed }: SuccessionAsked): boolean {
-  const holds = (
-    placed: { readonly n: number; readonly leader?: boolean },
-    quorumsOf: (list: PreferenceList) => readonly Quorum[],
-  ): boolean => {
-    const { n } = placed
-    const lists = placementOf(placed, membership).distinct.filter(({ replicas }) => replicas.includes(replica))
+  const holds = (placement: Placement, quorumsOf: (list: PreferenceList) => readonly Quorum[]): boolean => {
+    const lists = placement.distinct.filter(({ replicas }) => replicas.includes(replica))
     return lists.every((list) => {
       const self = 1 << list.replicas.indexOf(replica)
       const others = positionsOf(list, informed) & ~self
-      return [majority(n), ...quorumsOf(list)].every((quorum) => quorum.met(self) || intersects(quorum, others, list))
+      return [majority(list.replicas.length), ...quorumsOf(list)].every(
+        (quorum) => quorum.met(self) || intersects(quorum, others, list),
+      )
     })
   }
-  if (!holds({ n: voters, leader: true }, () => [])) return false
+  if (!holds(new Placement(foundersOf(membership), voters), () => [])) return false
   return [...definitions].every((definition) =>
-    holds(definition, (list) => quorumPairs(definition).flatMap((pair) => strictQuorums(pair, list, membership))),
+    holds(placementOf(definition, membership), (list) =>
+      quorumPairs(definition).flatMap((pair) => strictQuorums(pair, list, membership)),
+    ),
   )
 }
 

@@ -11,6 +11,7 @@ import {
   definitionText,
   optionsFingerprint,
   requestFingerprint,
+  wasNamed,
   type KeyspaceDefinition,
 } from '../protocol/keyspace-definition.ts'
 import { stepOf, type QuorumPair, type Revision } from '../protocol/revision.ts'
@@ -47,7 +48,8 @@ export function stepAfter(
   return { ...present, revised: step === 1 && before !== undefined ? { ...next, before } : next }
 }
 
-function firstStep(present: KeyspaceDefinition, wanted: KeyspaceDefinition): KeyspaceDefinition {
+/** The definition with which a change begins. */
+export function firstStep(present: KeyspaceDefinition, wanted: KeyspaceDefinition): KeyspaceDefinition {
   const { read, write, drops, sloppy, revised } = present
   const hadHints = sloppy === true || revised?.hadHints === true
   return {
@@ -59,6 +61,7 @@ function firstStep(present: KeyspaceDefinition, wanted: KeyspaceDefinition): Key
       former: optionsFingerprint(present),
       before: { read, write },
       ...(hadHints && { hadHints }),
+      ...(wasNamed(present) && { wasNamed: true }),
     },
   }
 }

@@ -6,7 +6,13 @@
  * Ring: values.
  */
 import { nameIn, placedIn, type Member, type Membership } from '../cluster/membership.ts'
-import { placementOf, withoutLeaving, type Placement, type PreferenceList } from '../cluster/placement.ts'
+import {
+  placementOf,
+  staysOnFounders,
+  withoutLeaving,
+  type Placement,
+  type PreferenceList,
+} from '../cluster/placement.ts'
 import type { KeyspaceDefinition } from '../protocol/keyspace-definition.ts'
 import { stepOf } from '../protocol/revision.ts'
 import { namesReplicas } from '../quorum/quorum-text.ts'
@@ -17,10 +23,9 @@ export function whyNotAdded(
   membership: Membership,
   member: Pick<Member, 'id' | 'zone'>,
 ): string | undefined {
-  const { name, read, write, leader, revised } = definition
+  const { name, read, write, revised } = definition
   if (stepOf(revised) !== 0) return isChanging(name)
-  // Those keys stay where they are.
-  if (leader === true || (isCount(read) && isCount(write))) return undefined
+  if (staysOnFounders(definition, membership) || (isCount(read) && isCount(write))) return undefined
   if (namesReplicas(read) || namesReplicas(write)) {
     return `the quorums of keyspace ${name} name replicas, and would not fit keys on ${member.id}`
   }
@@ -31,9 +36,9 @@ export function whyNotAdded(
 
 /** Why the member with this index cannot leave while there is this keyspace; `undefined` if it can. */
 export function whyNotLeft(definition: KeyspaceDefinition, membership: Membership, member: number): string | undefined {
-  const { name, n, read, write, leader, revised } = definition
+  const { name, n, read, write, revised } = definition
   if (stepOf(revised) !== 0) return isChanging(name)
-  if (leader === true) return undefined
+  if (staysOnFounders(definition, membership)) return undefined
   const members = membership.members.map((one, index) => (index === member ? { ...one, leaves: 0 } : one))
   const later = { ...membership, members: withoutLeaving(members) }
   const { length } = placedIn(later)

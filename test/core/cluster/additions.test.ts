@@ -7,6 +7,7 @@ import { DEPARTURES, departureStep, LOST_DEPARTURES } from '../../../src/core/cl
 import { Placement, placementOf, type PreferenceList } from '../../../src/core/cluster/placement.ts'
 import type { RecordWrite } from '../../../src/core/protocol/record.ts'
 import { holds } from '../../property.ts'
+import { resolveKeyspace } from '../../../src/core/protocol/options.ts'
 
 const FIRST = ['b', 'c', 'd'].map((id) => ({ id, zone: '' }))
 /** Sorts before all others. */
@@ -16,7 +17,7 @@ test('a member that is added: the others keep their indexes, and keys move once 
   const membership = membershipOf(FIRST)
   const { epoch } = membership
   const placement = new Placement(membership, 2)
-  const led = placementOf({ n: 3, leader: true }, membership)
+  const led = placementOf(resolveKeyspace('led', { mode: 'cp', leader: true }, membership).definition, membership)
   const before = placement.lists.map(({ replicas }) => replicas)
   const ledBefore = led.lists.map(({ replicas }) => replicas)
   const additions = new Additions(membership)
