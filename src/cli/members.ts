@@ -15,7 +15,7 @@ export const membersCommand: Command = {
   options: {
     add: { value: 'ID', help: 'add a replica with this new id; it is started afterwards' },
     zone: { value: 'NAME', help: 'zone of the added replica, if the others have zones' },
-    remove: { value: 'ID', help: 'remove an added replica, whose keys the others take over first' },
+    remove: { value: 'ID', help: 'remove a replica, whose keys the others take over first' },
     replace: { value: 'ID', help: 'refuse the process of this replica from now on, and expect another one' },
     process: { value: 'NAME', help: 'name of the new process, which no process of the cluster has had' },
     url: { value: 'URL', help: 'where the new process will be reached: its --advertise' },
@@ -23,6 +23,7 @@ export const membersCommand: Command = {
   },
   notes: `An added replica copies its share of the keys while calls go on, and the list shows how far it is. The other replicas and
 clients keep their options. One that is removed hands its keys over and then stops; one that is lost can be removed as well.
+A cluster never has fewer replicas than it began with: to remove one of these, add another one first.
 
 After a replacement, start the new process without data: quorate serve --id ID --process NAME --advertise URL and
 the other options of the replica. quorate serve alone does the same; this command is for a machine that is lost before

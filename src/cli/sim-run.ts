@@ -54,13 +54,15 @@ function membersSetting(seed: number): Omit<SimulateOptions, 'seed'> {
   const majority = (replicas + 1) / 2
   const keyspace = { n: replicas, r: majority, w: majority, sloppy: false }
   // In some blocks of 16 seeds a member is added as well, may be removed while it copies, or leaves once it has joined.
+  // Or one of the first members leaves then.
   const block = Math.floor(seed / 16) % 8
   const nemesis = {
     replaced: 3,
     permanent: false,
-    adds: block % 4 === 2 || block === 4,
+    adds: block >= 2 && block <= 6,
     removes: block === 6,
     leaves: block === 4,
+    voterLeaves: block === 3 || block === 5,
   }
   const durationMs = 40_000
   const hasMore = seed % 16 >= 8
@@ -72,9 +74,10 @@ function membersSetting(seed: number): Omit<SimulateOptions, 'seed'> {
   return { ...around, keyspace: { ...keyspace, mode: 'cp', leader }, workload }
 }
 
-/** In every eighth run of a common profile a member is added, and in half of these it leaves again. */
+/** In every eighth run of a common profile a member is added, and in three of four of these it or a voter leaves. */
 function changingMembers(seed: number): Pick<SimulateOptions, 'nemesis'> {
-  return seed % 8 === 5 ? { nemesis: { permanent: false, adds: true, leaves: seed % 16 === 5 } } : {}
+  const nemesis = { permanent: false, adds: true, leaves: seed % 16 === 5, voterLeaves: seed % 32 === 13 }
+  return seed % 8 === 5 ? { nemesis } : {}
 }
 
 /** Majorities at first, and reads that repair what they return, whatever the quorums are later. */

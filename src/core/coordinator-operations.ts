@@ -32,7 +32,8 @@ import { Restore } from './ap/restore.ts'
 import { LiveScan } from './ap/live-scan.ts'
 import { Scan } from './ap/scan.ts'
 import type { ResolvedCore } from './protocol/options.ts'
-import { foundersOf, type Member, type Membership } from './cluster/membership.ts'
+import type { Member, Membership } from './cluster/membership.ts'
+import { isOpeningVoter, votersOf } from './cluster/voters.ts'
 import type { PreferenceList } from './cluster/placement.ts'
 import type { Quorum } from './quorum/quorum.ts'
 import { choose } from './quorum/tally.ts'
@@ -55,26 +56,47 @@ export interface OperationsConfig {
 
 export class Operations {
   readonly #config: OperationsConfig
-  /** Those that the cluster began with. */
-  readonly #founders: PreferenceList
+  #voters: PreferenceList
   #everybody: PreferenceList
-  /** Of which members `#everybody` is. */
+  #placed: PreferenceList
+  /** Of which members these are. */
   #members: readonly Member[]
 
   constructor(config: OperationsConfig) {
     const { membership } = config
     this.#config = config
-    this.#founders = wholeListOf(foundersOf(membership))
     this.#members = membership.members
+    this.#voters = voterListOf(membership)
     this.#everybody = wholeListOf(membership)
+    this.#placed = withKeysOf(membership)
   }
 
   /** All members, as if they were one preference list. Their positions are their indexes. */
   get everybody(): PreferenceList {
-    const { membership } = this.#config
-    if (membership.members !== this.#members) this.#everybody = wholeListOf(membership)
-    this.#members = membership.members
+    this.#renewLists()
     return this.#everybody
+  }
+
+  /** The same for the voters. It is another object only if they have changed. */
+  get voters(): PreferenceList {
+    this.#renewLists()
+    return this.#voters
+  }
+
+  get #withKeys(): PreferenceList {
+    this.#renewLists()
+    return this.#placed
+  }
+
+  #renewLists(): void {
+    const { membership } = this.#config
+    if (membership.members === this.#members) return
+    this.#members = membership.members
+    this.#everybody = wholeListOf(membership)
+    this.#placed = withKeysOf(membership)
+    const voters = voterListOf(membership)
+    const isSame = voters.opening === this.#voters.opening && voters.replicas.join() === this.#voters.replicas.join()
+    if (!isSame) this.#voters = voters
   }
 
   /**
@@ -127,27 +149,28 @@ export class Operations {
         const plan = { keyspace, list: this.everybody, level, prefix, after, limit, times }
         return call.isLive === true ? new LiveScan(plan, now.wallMs) : new Scan(plan)
       }
+      default:
+        return this.#ofRegistry(call, nowMs)
+    }
+  }
+
+  /** Other members learn definitions from the voters, so that majorities stay the same. */
+  #ofRegistry(call: Extract<Call, { kind: 'open' | 'drop' | 'enumerate' | 'alter' }>, nowMs: number): Operation {
+    const times = { nowMs, timeoutMs: call.timeoutMs ?? this.#config.options.timeoutMs }
+    switch (call.kind) {
       case 'open': {
         const { name, definition } = call
-        const times = { nowMs, timeoutMs: call.timeoutMs ?? this.#config.options.timeoutMs }
-        // Those that were added learn definitions from the others, so that majorities stay the same.
-        return new Open({ name, definition, drops: this.#config.dropsOf(name), list: this.#founders, times })
+        return new Open({ name, definition, drops: this.#config.dropsOf(name), list: this.voters, times })
       }
-      case 'drop': {
-        const times = { nowMs, timeoutMs: call.timeoutMs ?? this.#config.options.timeoutMs }
-        const { founders } = this.#config.membership
-        return new DropKeyspace({ name: call.name, list: withKeysOf(this.#config.membership), founders, times })
-      }
-      case 'enumerate': {
-        const times = { nowMs, timeoutMs: call.timeoutMs ?? this.#config.options.timeoutMs }
-        return new EnumerateKeyspaces({ list: this.#founders, times })
-      }
+      case 'drop':
+        return new DropKeyspace({ name: call.name, list: this.#withKeys, voters: this.voters, times })
+      case 'enumerate':
+        return new EnumerateKeyspaces({ list: this.voters, times })
       case 'alter': {
-        const times = { nowMs, timeoutMs: call.timeoutMs ?? this.#config.options.timeoutMs }
         const { present, wanted, isCopied } = call
         this.#checkMembers(present)
         const nonce = this.#config.random.uint32()
-        return new AlterKeyspace({ present, wanted, isCopied, nonce, list: this.everybody, times })
+        return new AlterKeyspace({ present, wanted, isCopied, nonce, list: this.#withKeys, times })
       }
     }
   }
@@ -288,7 +311,14 @@ function wholeListOf({ members }: Membership): PreferenceList {
   return listOver([...members.keys()].slice(0, last + 1), members)
 }
 
-/** Only members with keys. Those that the cluster began with are the first. */
+function voterListOf(membership: Membership): PreferenceList {
+  const { members } = membership
+  const list = listOver(votersOf(membership), members)
+  const position = list.replicas.findIndex((voter) => isOpeningVoter(voter, members))
+  return position < 0 ? list : { ...list, opening: 1 << position }
+}
+
+/** Only members with keys. */
 function withKeysOf({ members }: Membership): PreferenceList {
   return listOver(
     [...members.keys()].filter((index) => members[index]?.isJoining !== true),

@@ -43,6 +43,7 @@ import type { ResolvedCore, ResolvedKeyspace } from './protocol/options.ts'
 import type { Advance } from './cluster/additions.ts'
 import { departureStep } from './cluster/departure.ts'
 import { nameIn, type Membership } from './cluster/membership.ts'
+import { isFullVoter } from './cluster/voters.ts'
 import { placementOf, type PreferenceList } from './cluster/placement.ts'
 import type { Level } from './quorum/level.ts'
 import { Reply, type Address, type Now, type Step } from './protocol/step.ts'
@@ -136,12 +137,11 @@ export class Coordinator {
     }
     const ballots = config.ballots ?? ((proposer: number) => new BallotSource(proposer))
     this.#proposer = new Proposer({ ...host, ballots })
-    // Members that were added do not store these keyspaces.
-    const campaigns = local < config.membership.founders
     this.leaders = new Leaders({
       ...host,
       name: config.name,
-      local: campaigns ? local : -1,
+      local,
+      campaigns: () => isFullVoter(local, config.membership),
       options,
       seats: this.seats,
       inFlight: () => this.#inFlight.all(),
@@ -623,6 +623,8 @@ export class Coordinator {
   advanced({ member, stage: reached }: Advance, now: Now, step: Step): void {
     // To calls it is the same whether keys move to a new member or to an heir.
     const stage = departureStep(reached) ?? reached
+    this.seats.membersChanged()
+    this.leaders.membersChanged(now, step)
     if (stage === 'known') {
       this.#peers.add(nameIn(this.#config.membership, member))
       this.#window.add()
@@ -648,6 +650,10 @@ export class Coordinator {
   #displace(operation: Operation, now: Now, step: Step): void {
     if (!this.#inFlight.has(operation)) return
     const { call, list } = operation
+    if (operation.kind === 'open') {
+      operation.list = this.#operations.voters
+      if (operation.list === list) return
+    }
     if (call === undefined || call.kind === 'look' || call.kind === 'change') {
       return this.#giveTurn(operation, (turn) => operation.displaced(turn), now, step)
     }

@@ -43,7 +43,6 @@ import type { Advance } from './cluster/additions.ts'
 import type { Births } from './cluster/births.ts'
 import { departureStep } from './cluster/departure.ts'
 import type { Membership } from './cluster/membership.ts'
-import { staysOnFounders } from './cluster/placement.ts'
 import type { RecordChange, RecordWrite, StoredRecord } from './protocol/record.ts'
 import type { Records } from './protocol/storage-view.ts'
 import { HintStore } from './hints/hint-store.ts'
@@ -239,6 +238,7 @@ export class Replica {
   /** A member that is added or leaves has reached a stage (cluster/additions.ts). The membership has it already. */
   membersChanged(step: Step): void {
     this.#hints.membersChanged()
+    this.#voter.membersChanged()
     this.antiEntropy?.membersChanged()
     this.recovery?.membersChanged(step)
     this.#relocation?.membersChanged()
@@ -714,12 +714,7 @@ export class Replica {
   ): boolean {
     if (this.recovery === undefined) return true
     const isAcceptor = definition.mode === 'cp'
-    const { missing } = this.recovery
-    const { key } = request
-    const isMissing =
-      missing !== undefined &&
-      !staysOnFounders(definition, this.#config.membership) &&
-      (key === undefined || missing.hasKey(key))
+    const isMissing = this.recovery.lacks(definition, request.key)
     const isWhole = isAcceptor ? this.recovery.mayVote(definition) : this.recovery.stateOf(definition) === 'serving'
     if (isWhole && !isMissing) return true
     if (this.recovery.isNew) return false

@@ -6,9 +6,17 @@
  */
 import { setTimeout as delay } from 'node:timers/promises'
 import { invalid, QuorateError } from '../core/base/errors.ts'
-import { hasJoined, isBefore, isRemoval, type Addition, type Progress } from '../core/cluster/additions.ts'
+import {
+  hasJoined,
+  isBefore,
+  isRemoval,
+  type Addition,
+  type Additions,
+  type Progress,
+} from '../core/cluster/additions.ts'
 import { LOST_DEPARTURES, stepsOf } from '../core/cluster/departure.ts'
 import { checkId, indexOf, nameIn, type Membership } from '../core/cluster/membership.ts'
+import { heirFor } from '../core/cluster/voters.ts'
 import { checkFields, checkTimeout } from '../core/protocol/options.ts'
 import type { CallOptions } from './call-options.ts'
 import type { Admit, Admitted } from './codec/message-tables.ts'
@@ -77,11 +85,11 @@ export async function admitted(addition: Addition, endsAtMs: number, plan: Addin
   await askAll(addition, true, plan, endsAtMs)
 }
 
-/** Throws `QUORATE_INVALID_OPTION` for a member that cannot be removed. */
+/** Gives the member with its heir, if it is a voter. Throws `QUORATE_INVALID_OPTION` if there is no such member. */
 export function checkRemoval(
   id: string,
   options: CallOptions,
-  { membership, additions }: { readonly membership: Membership; readonly additions: readonly Addition[] },
+  { membership, additions }: { readonly membership: Membership; readonly additions: Additions },
 ): Addition {
   checkFields(options, CALL_FIELDS, 'a removal')
   checkId(id, 'the id of a replica')
@@ -89,12 +97,9 @@ export function checkRemoval(
   if (options.timeoutMs !== undefined) checkTimeout(options.timeoutMs)
   const member = indexOf(membership, id)
   if (member < 0) throw invalid(`${id} is no replica of this cluster`)
-  const addition = additions[member - membership.founders]
-  if (addition !== undefined) return addition
-  throw invalid(
-    `replica ${id} is one of the first members, which vote in elections and stay: to give up its machine, have another process ` +
-      `take its place with replaceMember`,
-  )
+  const addition = additions.of(member)
+  const heir = addition.stage === 'joined' ? heirFor(member, membership) : -1
+  return heir < 0 ? addition : { ...addition, heir }
 }
 
 export interface RemovalPlan extends Omit<AddingPlan, 'dial'> {

@@ -1,7 +1,7 @@
 /**
  * A map over an AP keyspace: threads causal contexts by itself.
  *
- * `core/operation/replacement.ts` says how a write replaces what was acknowledged before it. Updates of one key take turns
+ * `core/ap/replacement.ts` says how a write replaces what was acknowledged before it. Updates of one key take turns
  * in this process; those of other processes meet at the replica that assigns their dots, which refuses all but the first.
  */
 import { setTimeout as pause } from 'node:timers/promises'

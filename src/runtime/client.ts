@@ -5,12 +5,14 @@ import { randomBytes } from 'node:crypto'
 import { invalid, QuorateError } from '../core/base/errors.ts'
 import { checkFields, CORE_FIELDS, resolveCore, type CoreOptions } from '../core/protocol/options.ts'
 import { checkId, membershipOf } from '../core/cluster/membership.ts'
+import { membersInstead } from './introduce.ts'
 import { CLUSTER_ID, pickCore, urlOf, type Peer } from './node.ts'
 import { Store, type StoreParts } from './store.ts'
 import { checkAddresses, checkClusterId } from './transport/address.ts'
 import { checkCertificates, type Certificates } from './transport/certificates.ts'
 import type { TransportLimits } from './transport/transport.ts'
-import { drawIdentity, Wiring } from './wiring.ts'
+import { webSockets } from './transport/web-sockets.ts'
+import { drawIdentity, messageLimits, Wiring } from './wiring.ts'
 
 export interface ClientOptions extends CoreOptions {
   /** The addresses of all replicas by id, with their zones. */
@@ -117,7 +119,16 @@ export async function connect(options: ClientOptions): Promise<Client> {
   try {
     for (const [name, peer] of replicas) wiring.dial(name, urlOf(peer))
     wiring.dialAdded()
-    await wiring.opening(reachable(client, wiring, limits.timeoutMs))
+    const peers = Object.fromEntries(replicas.map(([name, peer]) => [name, urlOf(peer)]))
+    await wiring.opening(
+      reachable(client, wiring, limits.timeoutMs).catch(async (error: unknown) => {
+        const links = { secret, encrypt, tls: () => tls, limits: transport, faults: undefined, network: webSockets }
+        wiring.engine.learnAdditions(
+          await membersInstead(error, { identity, peers, messages: messageLimits(limits), ...links }),
+        )
+        await reachable(client, wiring, limits.timeoutMs)
+      }),
+    )
     return client
   } catch (error) {
     await client.close()
@@ -132,7 +143,7 @@ async function reachable(client: Client, wiring: Wiring, timeoutMs: number): Pro
     const up = states.filter((state) => state === 'reachable').length
     const waitedMs = performance.now() - startedAt
     if (up === states.length || (up > states.length / 2 && waitedMs > GRACE_MS)) return
-    const problems = states.flatMap((_, index) => wiring.problem(index) ?? [])
+    const { problems } = wiring
     const refused = problems.filter(({ code }) => code !== 'QUORATE_UNAVAILABLE').length
     if (waitedMs > timeoutMs || up + refused === states.length) {
       if (up > 0) return

@@ -111,7 +111,7 @@ export class Duties {
         continue
       }
       if (!coordinator.peers.usable(member, nowMs)) return `it cannot reach ${id}`
-      if (this.#of(member, nowMs) !== 0) return `${id} recovers lost data, or its disk is full`
+      if (this.#of(member, nowMs) !== 0) return `${id} recovers lost data or votes, or its disk is full`
     }
     return undefined
   }

@@ -7,11 +7,12 @@
 import { Additions, isBefore, isRemoval, type Addition, type Advance } from '../core/cluster/additions.ts'
 import { hasReached, isLostAt, stepsOf } from '../core/cluster/departure.ts'
 import { indexOf, type Membership } from '../core/cluster/membership.ts'
+import { heirFor } from '../core/cluster/voters.ts'
 import { FEATURES } from '../core/protocol/features.ts'
 import type { KeyspaceDefinition } from '../core/protocol/keyspace-definition.ts'
 import type { Advanced, AdvanceRequest } from '../core/protocol/message.ts'
 import { POSITIONS_MAX } from '../core/quorum/quorum.ts'
-import { whyNotAdded, whyNotLeft } from '../core/requests/addable.ts'
+import { whyNotAdded, whyNotLeft, whyVoterStays } from '../core/requests/addable.ts'
 import type { Admit, Admitted } from './codec/message-tables.ts'
 import type { Outbox } from './outbox.ts'
 import { CLOSE } from './transport/close-codes.ts'
@@ -59,12 +60,16 @@ export class MemberKeeper {
     if (link === undefined || all.length === 0) return true
     if ((link.features & FEATURES.additions) === 0) {
       // Those that were removed are no concern of an earlier version.
-      if (all.every(({ stage }) => stage === 'removed')) return true
+      if (all.every(({ stage, heir }) => stage === 'removed' && heir === undefined)) return true
       link.close(CLOSE.otherEpoch, 'a member was added, and this version cannot know it; upgrade it')
       return false
     }
     if ((link.features & FEATURES.departures) === 0 && all.some(({ stage }) => stepsOf(stage) >= 0)) {
       link.close(CLOSE.otherEpoch, 'a member is leaving, and this version cannot know it; upgrade it')
+      return false
+    }
+    if ((link.features & FEATURES.heirs) === 0 && all.some(({ heir }) => heir !== undefined)) {
+      link.close(CLOSE.otherEpoch, 'a voter has left, and this version cannot know it; upgrade it')
       return false
     }
     this.#tell(outbox, isDialed)
@@ -81,9 +86,9 @@ export class MemberKeeper {
     }
     for (const advance of advances) onAdvance(advance)
     const changed = new Set(advances.map(({ member }) => member))
-    for (const member of changed) keep(member, known.all[member - membership.founders] as Addition, () => {})
-    const last = known.all.at(-1)
-    if (done !== undefined && last !== undefined) keep(membership.members.length - 1, last, done)
+    for (const member of changed) keep(member, known.of(member), () => {})
+    const last = membership.members.length - 1
+    if (done !== undefined && last >= membership.founders) keep(last, known.of(last), done)
   }
 
   /** Asks a member to admit another one. */
@@ -129,9 +134,9 @@ export class MemberKeeper {
     const refusal = this.#refusalOf(addition, member)
     const said: Admitted = { kind: 'admitted', id, ...refusal }
     if (!binds || refusal.why !== '') return answer(said)
-    const { known } = this.#config
-    const isKnown = known.all.some((other) => other.id === addition.id)
-    this.learn(isKnown ? known.advanced({ member, stage }) : [...known.all, addition], () => {
+    const { known, membership } = this.#config
+    const isKnown = indexOf(membership, addition.id) >= 0
+    this.learn(isKnown ? known.advanced({ ...addition, member }) : [...known.all, addition], () => {
       const isReady = this.#config.isReadyFor({ member, stage })
       answer(isReady ? said : { ...said, why: 'it gathers the keys that it takes over' })
     })
@@ -159,19 +164,24 @@ export class MemberKeeper {
    * Its keys can only go to members that have what they should have. One that is gone for good cannot ask for the stages itself, so
    * somebody else does, beginning with the second.
    */
-  #whyNotLeaving({ id, stage }: Addition, member: number): Refusal {
+  #whyNotLeaving({ id, stage, heir = -1 }: Addition, member: number): Refusal {
     const { membership, known, definitions, obstacle } = this.#config
     if (indexOf(membership, id) !== member) return { why: 'it knows other members', isFinal: false }
     const present = known.stageOf(member)
     if (stepsOf(present) >= 0 || present === 'removed') return AGREED
     const pending = this.#pendingChange()
     if (pending !== undefined) return pending
+    const stays = whyVoterStays(membership, member)
+    if (stays !== undefined) return { why: stays, isFinal: true }
+    if (heir !== heirFor(member, membership)) return { why: 'it knows other members', isFinal: false }
     for (const definition of definitions()) {
       const why = whyNotLeft(definition, membership, member)
       if (why !== undefined) return { why, isFinal: true }
     }
     const isAbsent = isLostAt(stepsOf(stage))
-    const why = this.#olderProcess(FEATURES.departures, 'that a member leaves') ?? obstacle(isAbsent ? member : -1)
+    const why =
+      this.#olderProcess(heir < 0 ? FEATURES.departures : FEATURES.heirs, 'that a member leaves') ??
+      obstacle(isAbsent ? member : -1)
     return why === undefined ? AGREED : { why, isFinal: false }
   }
 
@@ -190,7 +200,7 @@ export class MemberKeeper {
     if (before?.stage === 'removing')
       return { why: `${id} is being removed: finish that, and choose another id`, isFinal: true }
     if (before?.stage === 'removed') return { why: `${id} was removed before: choose another id`, isFinal: true }
-    if (before !== undefined && indexOf(membership, id) === member) {
+    if (before !== undefined && indexOf(membership, id) === member && member >= membership.founders) {
       if (before.url === url && before.zone === zone) return AGREED
       return { why: `${id} was added with the address ${before.url}`, isFinal: true }
     }

@@ -50,7 +50,7 @@ import { checkAdvertised } from './transport/advertised.ts'
 import { checkCertificates, type Certificates } from './transport/certificates.ts'
 import type { LinkFaults } from './transport/faults.ts'
 import type { LinkIdentity, Network, TransportLimits } from './transport/transport.ts'
-import { introduce } from './introduce.ts'
+import { introduce, wasRemoved } from './introduce.ts'
 import { placeFor } from './succeed.ts'
 import { webSockets } from './transport/web-sockets.ts'
 import { drawIdentity, messageLimits, Wiring, type WiringConfig } from './wiring.ts'
@@ -719,6 +719,7 @@ async function identityOf(
   const { storage, membership, limits, faults, network = webSockets, place } = around
   const additions = options.joins === true ? await additionsFor(options, around) : readAdditions(storage.own())
   new Additions(membership).learn(additions)
+  if (additions.some((one) => one.id === options.id && one.stage === 'removed')) throw wasRemoved(options.id)
   const {
     id,
     clusterId = CLUSTER_ID,

@@ -513,13 +513,16 @@ export abstract class Store {
   }
 
   /**
-   * Removes a member that was added, while calls go on. The others take its keys over; then its process stops, and the promise
-   * resolves. `members()` tells how far it is. Its id is not used again. One that cannot be reached is removed as well: what only it
-   * had acknowledged is lost, which is nothing with `w` of 2 or more.
+   * Removes a member while calls go on. The others take its keys over; then its process stops, and the promise resolves.
+   * `members()` tells how far it is. Its id is not used again. One that cannot be reached is removed as well: what only it had
+   * acknowledged is lost, which is nothing with `w` of 2 or more.
    *
-   * All other members have to agree. Throws `QUORATE_INVALID_OPTION` for one of the first members, whose place another process can
-   * take with `replaceMember`, and if the quorums of a keyspace would no longer meet. Throws `QUORATE_UNAVAILABLE` with the reasons
-   * of the members that do not agree now; repeat the call then. Also throws `QUORATE_TIMEOUT` if `timeoutMs` is given and over,
+   * A cluster keeps as many voters as it began with, so one of them leaves only once a member was added that takes its position.
+   * That member votes after `leaseMsMax`.
+   *
+   * All other members have to agree. Throws `QUORATE_INVALID_OPTION` for a voter whose position no member can take, and if the
+   * quorums of a keyspace would no longer meet. Throws `QUORATE_UNAVAILABLE` with the reasons of the members that do not agree
+   * now; repeat the call then. Also throws `QUORATE_TIMEOUT` if `timeoutMs` is given and over,
    * `QUORATE_ABORTED` and `QUORATE_CLOSED`: what has begun goes on by itself.
    */
   async removeMember(id: string, options: CallOptions = {}): Promise<void> {

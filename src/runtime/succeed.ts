@@ -13,6 +13,7 @@ import { readSuccessions, Successions, type Succession } from '../core/cluster/s
 import { FEATURES } from '../core/protocol/features.ts'
 import { ByteReader } from './codec/bytes.ts'
 import { readAnswer, readFrameHead, type MessageLimits } from './codec/message-codec.ts'
+import { membersInstead } from './introduce.ts'
 import { Outbox } from './outbox.ts'
 import type { Storage } from './storage/storage.ts'
 import { advertisedProblem } from './transport/advertised.ts'
@@ -82,11 +83,18 @@ function contactsOf(
   const learn = (told: readonly Addition[]): void => {
     additions.learn(told)
     for (const { id, url, stage } of additions.all) {
-      if (stage !== 'removed' && id !== identity.id && !contacts.some(({ dialer }) => dialer.remoteId === id))
+      if (
+        stage !== 'removed' &&
+        url !== '' &&
+        id !== identity.id &&
+        !contacts.some(({ dialer }) => dialer.remoteId === id)
+      )
         contact(id, url)
     }
   }
-  for (const [id, url] of Object.entries(peers)) contact(id, url)
+  for (const [id, url] of Object.entries(peers)) {
+    if (additions.stageOf(indexOf(membership, id)) !== 'removed') contact(id, url)
+  }
   learn([])
   return contacts
 }
@@ -244,5 +252,7 @@ export async function placeFor(
     throw invalid(`replica ${id} has no \`peers\`, so nothing can replace its process`)
   if (url === undefined)
     throw invalid('a process that replaces another one needs `advertise`, so that the others find it')
-  return succeed({ ...plan, url })
+  return succeed({ ...plan, url }).catch(async (error: unknown) => {
+    return succeed({ ...plan, url, additions: await membersInstead(error, plan) })
+  })
 }

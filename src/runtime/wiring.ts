@@ -183,13 +183,13 @@ export class Wiring {
   #keepKnown(): void {
     for (const succession of this.#successions.all) this.engine.keepSuccession(succession)
     for (const address of this.#addresses.all) this.engine.keepAddress(address)
-    const { founders } = this.#config.membership
-    this.#additions.all.forEach((addition, at) => this.engine.keepAddition(founders + at, addition))
+    for (const addition of this.#additions.all)
+      this.engine.keepAddition(indexOf(this.#config.membership, addition.id), addition)
   }
 
   /** A member that is being added has reached a stage. */
   #advanced({ member, stage }: Advance): void {
-    const { id, url } = this.#additions.all[member - this.#config.membership.founders] as Addition
+    const { id, url } = this.#additions.of(member)
     if (stepsOf(stage) <= 0) this.#tell({ kind: 'member', replica: id, stage: nameOfStage(stage) })
     if (stage === 'known' && this.#isOpen) this.dial(id, url)
     if (stage !== 'removed') return
@@ -202,8 +202,8 @@ export class Wiring {
   dialAdded(): void {
     const { identity, storage } = this.#config
     this.#isOpen = true
-    for (const { id, url, stage } of this.#additions.all) {
-      if (stage !== 'removed' && (storage === undefined || id !== identity.id)) this.dial(id, url)
+    for (const { id, url } of this.#additions.all) {
+      if (url !== '' && (storage === undefined || id !== identity.id)) this.dial(id, url)
     }
   }
 
@@ -422,10 +422,11 @@ export class Wiring {
     })
   }
 
-  /** Keeps a link to a replica. */
+  /** Keeps a link to a replica, unless it was removed. */
   dial(id: string, url: string): void {
     const { identity, secret, encrypt, faults, transport, membership, network = webSockets } = this.#config
     const index = indexOf(membership, id)
+    if (this.#additions.stageOf(index) === 'removed') return
     this.#addresses.configure(id, url)
     const dialer = network.dial({
       url,
@@ -463,9 +464,9 @@ export class Wiring {
     }
   }
 
-  /** Why there is no link to a replica. */
-  problem(index: number): QuorateError | undefined {
-    return this.#dialers.get(index)?.problem
+  /** Why there are no links to some replicas, in the order of these. */
+  get problems(): readonly QuorateError[] {
+    return this.#config.membership.members.flatMap((_, index) => this.#dialers.get(index)?.problem ?? [])
   }
 
   /** Has the members give the place of a replica to another process, which begins later. */
@@ -537,14 +538,15 @@ export class Wiring {
   removing(id: string, options: CallOptions): MemberChange {
     this.engine.granted.checkMembership(`removing ${id}`)
     const { membership } = this.#config
-    const check = (): Addition => checkRemoval(id, options, { membership, additions: this.#additions.all })
+    const check = (): Addition => checkRemoval(id, options, { membership, additions: this.#additions })
     check()
     return async (at) => {
       const { heartbeatMs } = this.#config.limits
       const isAbsent = !(await this.#reaches(indexOf(membership, id), at.endsAtMs))
       const plan = { ...this.#changing(`removing ${id}`, options, at), isAbsent, heartbeatMs }
-      const stage = await removed(check(), at.endsAtMs, plan)
-      this.engine.learnAdditions(this.#additions.advanced({ member: indexOf(membership, id), stage }))
+      const leaver = check()
+      const stage = await removed(leaver, at.endsAtMs, plan)
+      this.engine.learnAdditions(this.#additions.advanced({ ...leaver, member: indexOf(membership, id), stage }))
     }
   }
 

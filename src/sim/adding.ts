@@ -4,11 +4,11 @@
  * All members store that it is known before the process begins, as in production (runtime/members.ts). What follows is up to
  * the new replica itself (core/recovery/joining.ts).
  */
-import { isBefore, type Addition } from '../core/cluster/additions.ts'
+import { Additions, isBefore, type Addition } from '../core/cluster/additions.ts'
 import { LOST_DEPARTURES } from '../core/cluster/departure.ts'
 import type { Random } from '../core/base/random.ts'
 import type { Membership } from '../core/cluster/membership.ts'
-import { whyNotAdded } from '../core/requests/addable.ts'
+import { whyNotAdded, whyNotLeft, whyVoterStays } from '../core/requests/addable.ts'
 import type { ClusterPlan, HostPlan } from './cluster-plan.ts'
 import type { Host } from './host.ts'
 import type { Replacing } from './replacing.ts'
@@ -25,8 +25,9 @@ export interface AddingParts {
   readonly atMs: number
   /** How long after its start it is to be removed again, if no keys are placed there by then. */
   readonly removedAfterMs: number | undefined
-  /** Whether it leaves once it has joined, and whether its process is lost for good before. */
-  readonly leaves: boolean
+  /** The index of the member that leaves once it has joined: its own, or that of a voter whose heir it is. */
+  readonly leaver: number | undefined
+  /** Whether the process of that member is lost for good before. */
   readonly isLostFirst: boolean
 }
 
@@ -38,7 +39,7 @@ export class Adding {
   readonly #parts: AddingParts
   readonly #agreed = new Set<Host>()
   #mayLeave: boolean
-  /** Whether it is still to leave, having joined or not. */
+  /** Whether a member is still to leave. */
   #leaves: boolean
   /** The members that have stored that it leaves, or the present stage. */
   readonly #informed = new Set<number>()
@@ -49,15 +50,20 @@ export class Adding {
   constructor(parts: AddingParts) {
     this.#parts = parts
     this.#mayLeave = parts.removedAfterMs !== undefined
-    this.#leaves = parts.leaves
+    this.#leaves = parts.leaver !== undefined
   }
 
   start(): void {
     this.#parts.simulator.after(this.#parts.atMs, () => this.#ask())
   }
 
-  get addition(): Addition {
-    return additionOf(this.#parts.host.config)
+  /** The members as they are once it `isOver`. */
+  get additions(): readonly Addition[] {
+    const { host, hosts, leaver = -1 } = this.#parts
+    const added = { ...additionOf(host.config), stage: 'joined' } as const
+    const left = hosts[leaver]
+    if (left?.hasLeft !== true) return [added]
+    return [added, { ...additionOf(left.config), stage: 'removed', heir: host.config.index }]
   }
 
   /** Whether the process of the new member has yet to start, or it has yet to be decided whether it stays. */
@@ -65,7 +71,7 @@ export class Adding {
     return this.#parts.host.isWaiting || this.#mayLeave || this.#leaves
   }
 
-  /** Whether it has still to leave, though it could. */
+  /** Whether a member has still to leave, though it could. */
   get isLeaving(): boolean {
     return this.#leaves
   }
@@ -89,7 +95,7 @@ export class Adding {
       host.startAnew()
       const { removedAfterMs } = this.#parts
       if (removedAfterMs !== undefined) simulator.after(removedAfterMs, () => this.#remove('removing', members))
-      if (this.#leaves) this.#leave(members)
+      if (this.#parts.leaver !== undefined) this.#leave(this.#parts.leaver)
       return
     }
     for (const member of members) {
@@ -105,14 +111,14 @@ export class Adding {
    * All others store that it leaves. The rest is up to its replica, whose process ends when it learns that it was removed. One that
    * was lost for good asks for nothing, so here somebody else does.
    */
-  #leave(members: readonly Host[]): void {
+  #leave(index: number): void {
     if (!this.#leaves) return
     const { simulator, random, host, hosts, replacing, isLostFirst } = this.#parts
-    const { index } = host.config
-    simulator.after(2 * ASK_MS, () => this.#leave(members))
-    const present = hosts[index] ?? host
+    simulator.after(2 * ASK_MS, () => this.#leave(index))
+    const members = hosts.filter(({ config }) => config.disk !== undefined && config.index !== index)
+    const [present, added] = [hosts[index] as Host, hosts[host.config.index] as Host]
     let hasJoined = this.#isLost
-    present.use((process) => (hasJoined = process.hasJoined))
+    added.use((process) => (hasJoined = process.hasJoined))
     const next = this.#isLost ? LOST_STAGES[this.#stagesLeft] : 'leaving'
     if (present.wasRemoved || next === undefined) {
       this.#leaves = present.isMissed = false
@@ -120,6 +126,7 @@ export class Adding {
     }
     const hasBegun = this.#isLost || this.#informed.size > 0
     if (!this.#leaves || next === undefined || !hasJoined || (!hasBegun && !replacing.isPossible)) return
+    if (added !== present) added.isHeir = true
     if (isLostFirst && !this.#isLost) {
       this.#isLost = present.isMissed = true
       present.leave()
@@ -182,6 +189,15 @@ const ADDED = 'new'
 
 export function canBeAdded({ keyspace, membership }: ClusterPlan): boolean {
   return whyNotAdded(keyspace.definition, membership, { id: ADDED, zone: zoneOf(membership) }) === undefined
+}
+
+/** The first members that can leave once the new one has joined. */
+export function votersThatCanLeave({ keyspace, membership: first }: ClusterPlan): readonly number[] {
+  const membership = { ...first }
+  new Additions(membership).learn([{ id: ADDED, zone: zoneOf(first), url: '', stage: 'joined' }])
+  return [...first.members.keys()].filter((voter) => {
+    return (whyVoterStays(membership, voter) ?? whyNotLeft(keyspace.definition, membership, voter)) === undefined
+  })
 }
 
 /** The plan with a host for the new member, behind those of the other replicas. */

@@ -113,7 +113,7 @@ export class Finale {
     const { adding, around } = this.#parts
     const spanMsMax = adding?.isLeaving === true ? DEPARTURE_MS_MAX : CATCH_UP_MS_MAX
     around.simulator.runWhile(() => adding?.isPending === true, spanMsMax)
-    if (adding?.isLeaving === true) this.problems.push('after healing, the added member has not left')
+    if (adding?.isLeaving === true) this.problems.push('after healing, a member has not left')
   }
 
   /** Waits until all replicas have recovered. */
@@ -124,7 +124,7 @@ export class Finale {
       if (isLost) this.problems.push(`${config.name} has not caught up after healing`)
     }
     const { adding, promises } = this.#parts
-    if (adding?.isOver === true) promises.added(adding.addition)
+    if (adding?.isOver === true) promises.added(adding.additions)
   }
 
   /** Waits until all hints are delivered. */

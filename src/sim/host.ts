@@ -94,6 +94,8 @@ export class Host implements Receiver {
   #wasRemoved = false
   /** Whether its replica was lost for good and is still a member. */
   isMissed = false
+  /** Whether it takes the position of a voter that leaves. */
+  isHeir = false
 
   constructor(config: HostConfig) {
     this.config = config
@@ -151,10 +153,10 @@ export class Host implements Receiver {
     return keyspace.definition.mode === 'cp' && disk !== undefined && !this.#hasVoted
   }
 
-  /** Whether its disk was lost and it does not vote in elections yet. */
+  /** Whether its disk was lost, or it is an heir, and it does not vote in elections yet. */
   get votesAreLost(): boolean {
     if (this.#process?.votes === true) this.#votesAreLost = false
-    return this.#votesAreLost
+    return this.#votesAreLost || (this.isHeir && this.#process?.isVoter !== true)
   }
 
   /** The number of calls without a result that began before a moment. */

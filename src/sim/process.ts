@@ -20,6 +20,7 @@ import {
 import { hasReached, stepsOf, type Departure } from '../core/cluster/departure.ts'
 import type { Membership } from '../core/cluster/membership.ts'
 import { readSuccessions, Successions, writeSuccession, type Succession } from '../core/cluster/successions.ts'
+import { heirFor, isFullVoter } from '../core/cluster/voters.ts'
 import type { Seats } from '../core/elections/campaigns.ts'
 import {
   isToCoordinator,
@@ -222,6 +223,11 @@ export class Process {
     return this.#replica?.votes === true
   }
 
+  /** Whether it does so as one of the voters. */
+  get isVoter(): boolean {
+    return this.votes && isFullVoter(this.#config.index, this.#membership)
+  }
+
   receive(parcel: Parcel, now: Now): void {
     const { host, life, succession = 0 } = parcel.from
     const { breakage, places } = this.#config
@@ -283,8 +289,7 @@ export class Process {
       this.#absorb()
       this.#act((replica, step) => {
         replica.membersChanged(step)
-        const addition = this.#additions.all[advance.member - this.#membership.founders] as Addition
-        writeAddition(advance.member, addition, step)
+        writeAddition(advance.member, this.#additions.of(advance.member), step)
       })
     }
     if (done !== undefined) this.#config.disk?.commit(done)
@@ -297,7 +302,10 @@ export class Process {
     const present = this.#additions.stageOf(member)
     const isLeaving = stepsOf(stage) >= 0 || hasReached(stepsOf(present), 'joined')
     const isTold = isLeaving ? hasJoined(present) : isBefore(present, 'placed')
-    const told = isTold ? this.#additions.advanced({ member, stage }) : []
+    const heir = heirFor(member, this.#membership)
+    // So has one that does not know the heir of a voter.
+    if (present === 'joined' && heir < 0 && member < this.#membership.founders) return
+    const told = isTold ? this.#additions.advanced({ member, stage, ...(heir >= 0 && { heir }) }) : []
     this.enlarge(told, now, () => {
       if (this.#replica?.isReadyFor({ member, stage }) === true) done(this.#additions.stageOf(member))
     })

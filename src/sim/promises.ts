@@ -93,8 +93,8 @@ export class Promises {
   }
 
   /** A member was added, and keys have other replicas now. */
-  added(addition: Addition): void {
-    new Additions(this.#membership).learn([{ ...addition, stage: 'joined' }])
+  added(additions: readonly Addition[]): void {
+    new Additions(this.#membership).learn(additions)
   }
 
   /** The replicas that hold a key. */

@@ -142,6 +142,7 @@ export class Replacing {
     const own = { additions, address, disk, random: random.fork(), clock: new NodeClock(0), successions: [succession] }
     const successor = new Host({ ...host.config, ...own })
     successor.watcher = host.watcher
+    successor.isHeir = host.isHeir
     this.former.push(host)
     hosts[index] = successor
     network.join(successor)

@@ -10,7 +10,7 @@ import { Random } from '../core/base/random.ts'
 import { voterCount } from '../core/elections/group.ts'
 import { majorityOf } from '../core/quorum/quorum.ts'
 import { Altering } from './altering.ts'
-import { Adding, additionOf, canBeAdded, withAdded } from './adding.ts'
+import { Adding, additionOf, canBeAdded, votersThatCanLeave, withAdded } from './adding.ts'
 import type { Breakage } from './breakage.ts'
 import { Texts, type CallerSurroundings } from './caller.ts'
 import { Changes } from './changes.ts'
@@ -80,6 +80,8 @@ export interface SimulateOptions {
     readonly removes?: boolean
     /** Whether it leaves again once it has joined. False by default. */
     readonly leaves?: boolean
+    /** Whether one of the first members leaves then, if the quorums allow it. False by default. */
+    readonly voterLeaves?: boolean
   }
   /** A deliberate fault, which the checkers have to find. */
   readonly breakage?: Breakage
@@ -274,11 +276,14 @@ class Run {
     this.#adding = isAdded ? this.#addingOf(cluster) : undefined
   }
 
-  #addingOf({ membership, keyspace }: ClusterPlan): Adding {
+  #addingOf(cluster: ClusterPlan): Adding {
+    const { membership, keyspace } = cluster
+    const { leaves, voterLeaves } = this.#options.nemesis ?? {}
     const { writeLevels } = this.#drawn.workload
     const random = this.#streams.adding
     const host = this.#hosts[membership.members.length] as Host
     const atMs = random.below(Math.ceil(this.#drawn.workload.durationMs / 2))
+    const leavers = voterLeaves === true ? votersThatCanLeave(cluster) : leaves === true ? [host.config.index] : []
     return new Adding({
       simulator: this.#simulator,
       random,
@@ -287,7 +292,7 @@ class Run {
       replacing: this.#replacing,
       atMs,
       removedAfterMs: this.#options.nemesis?.removes === true ? random.below(REMOVED_MS_MAX) : undefined,
-      leaves: this.#options.nemesis?.leaves === true,
+      leaver: leavers.length > 1 ? random.pick(leavers) : leavers[0],
       // Where a key cannot lose a replica, nobody has what the lost one knew.
       isLostFirst: this.#options.seed % 3 === 0 && this.#lossesMax({ keyspace, writeLevels }) > 0,
     })

@@ -1,97 +1,11 @@
 /** A member is added to a cluster that runs. */
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import path from 'node:path'
 import { afterEach, expect, test } from 'vitest'
-import { connect, openNode, type Client, type Node, type NodeOptions } from '../../src/index.ts'
+import type { Client, Node } from '../../src/index.ts'
 import { PATIENTLY, until } from '../patience.ts'
-import { freePorts } from '../process/ports.ts'
 import { errorOf } from './clusters.ts'
+import { closeAll, Cluster, FIRST, isWhole, KEYS, lasting, open, stopAll } from './growing-cluster.ts'
 
-const TIMES = { heartbeatMs: 500, timeoutMs: 1_000, transport: { backoffMsMax: 100 } } as const
-const FIRST = ['a', 'b', 'c'] as const
-const KEYS = Array.from({ length: 60 }, (_, at) => `k${at}`)
-
-const open = new Set<Node | Client>()
-let folder: string | undefined
-
-afterEach(async () => {
-  await Promise.all([...open].map((store) => store.close()))
-  open.clear()
-  if (folder !== undefined) rmSync(folder, { recursive: true, force: true })
-  folder = undefined
-})
-
-/** Three replicas on disk, whose options never change, and room for two more. */
-class Cluster {
-  readonly replicas: Readonly<Record<string, string>>
-  readonly #ports: readonly number[]
-  readonly #folder: string
-
-  private constructor(ports: readonly number[], at: string) {
-    this.#ports = ports
-    this.#folder = at
-    this.replicas = Object.fromEntries(FIRST.map((id) => [id, this.urlOf(id)]))
-  }
-
-  static async start(): Promise<Cluster> {
-    folder = mkdtempSync(path.join(tmpdir(), 'quorate-adding-'))
-    const cluster = new Cluster(await freePorts(5), folder)
-    await cluster.startAll(FIRST)
-    return cluster
-  }
-
-  urlOf(id: string): string {
-    return `ws://127.0.0.1:${this.#ports['abcde'.indexOf(id)] ?? 0}`
-  }
-
-  async startAll(ids: readonly string[]): Promise<readonly Node[]> {
-    const nodes = await Promise.all(ids.map((id) => this.start(id)))
-    await until(() => nodes.every(isWhole))
-    return nodes
-  }
-
-  async start(id: string, more: Partial<NodeOptions> = {}): Promise<Node> {
-    const { [id]: _own, ...peers } = this.replicas
-    const port = Number(new URL(this.urlOf(id)).port)
-    const joins = !(FIRST as readonly string[]).includes(id)
-    const about = { id, peers, joins, listen: { port }, advertise: this.urlOf(id) }
-    const node = await openNode({ ...about, dataDir: path.join(this.#folder, more.process ?? id), ...TIMES, ...more })
-    open.add(node)
-    return node
-  }
-
-  async client(): Promise<Client> {
-    const client = await connect({ replicas: this.replicas, ...TIMES, timeoutMs: PATIENTLY.timeout })
-    open.add(client)
-    return client
-  }
-}
-
-function isWhole(node: Node): boolean {
-  const { refuses, standing } = node.status()
-  return refuses.length === 0 && standing === 'serving' && node.members().every(({ joins }) => joins === undefined)
-}
-
-/**
- * Repeats a call that took so long that its key had other replicas meanwhile: only on a machine that stood still for the time of
- * a call. All other errors are thrown.
- */
-async function lasting<T>(call: () => Promise<T>): Promise<T> {
-  for (;;) {
-    try {
-      return await call()
-    } catch (error) {
-      if (!String(error).includes('the members have changed meanwhile')) throw error
-    }
-  }
-}
-
-async function stopAll(): Promise<void> {
-  const stores = [...open]
-  open.clear()
-  await Promise.all(stores.map((store) => store.close()))
-}
+afterEach(closeAll)
 
 test('a fourth member: takes its share of the keys while calls go on, and stays after restarts', async () => {
   const cluster = await Cluster.start()
@@ -219,7 +133,7 @@ test('a member that is removed while it copies: it stops, and another one can be
   }
   expect(await refusal(client.removeMember('x'))).toMatch(/INVALID_OPTION x is no replica/)
   expect(await refusal(client.removeMember('a'))).toMatch(
-    /INVALID_OPTION replica a is one of the first members.*replaceMember/,
+    /INVALID_OPTION a cannot be removed: it is one of 3 voters.*add one first.*replaceMember/,
   )
   expect(await refusal(client.addMember('d', { url: cluster.urlOf('d'), ...patiently }))).toMatch(
     /d was removed before/,

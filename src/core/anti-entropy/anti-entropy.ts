@@ -33,7 +33,7 @@ import type { Recovery } from '../recovery/recovery.ts'
 import type { ExchangeSummary } from '../protocol/notice.ts'
 import type { ResolvedCore } from '../protocol/options.ts'
 import type { Membership } from '../cluster/membership.ts'
-import { staysOnFounders } from '../cluster/placement.ts'
+import { staysOnVoters } from '../cluster/placement.ts'
 import type { RecordWrite } from '../protocol/record.ts'
 import type { MessageAge } from '../reaping/message-age.ts'
 import type { Address, LookEffect, Now, Step } from '../protocol/step.ts'
@@ -257,8 +257,8 @@ export class AntiEntropy {
     if (length === this.#members) return
     for (let peer = this.#members; peer < length; peer++) if (peer !== index) this.#schedule.add(peer)
     this.#members = length
-    // From the first addition on, keyspaces that stay on the first members have a tree of their own.
-    if ([...definitions.values()].some((definition) => staysOnFounders(definition, membership))) this.redefined()
+    // From the first addition on, keyspaces that stay on the voters have a tree of their own.
+    if ([...definitions.values()].some((definition) => staysOnVoters(definition, membership))) this.redefined()
   }
 
   /**

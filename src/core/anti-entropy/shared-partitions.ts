@@ -6,24 +6,24 @@
  * Ring: values.
  */
 import { append } from '../base/append.ts'
-import { foundersOf, type Member, type Membership } from '../cluster/membership.ts'
-import { PARTITIONS, Placement, staysOnFounders, withoutLeaving } from '../cluster/placement.ts'
+import type { Member, Membership } from '../cluster/membership.ts'
+import { PARTITIONS, Placement, staysOnVoters, withoutLeaving } from '../cluster/placement.ts'
 import type { KeyspaceDefinition } from '../protocol/keyspace-definition.ts'
 import { POSITIONS_MAX } from '../quorum/quorum.ts'
 
-/** Added to n for keyspaces that stay on the first members, once other keyspaces with the same n have keys elsewhere. */
-const ON_FOUNDERS = POSITIONS_MAX + 1
+/** Added to n for keyspaces that stay on the voters, once other keyspaces with the same n have keys elsewhere. */
+const ON_VOTERS = POSITIONS_MAX + 1
 
 /** Which hash tree has the records of a keyspace: keyspaces with the same number have their keys on the same members. */
 export function treeNumberOf(definition: KeyspaceDefinition, membership: Membership): number {
   const hasAdded = membership.members.length > membership.founders
-  return hasAdded && staysOnFounders(definition, membership) ? definition.n + ON_FOUNDERS : definition.n
+  return hasAdded && staysOnVoters(definition, membership) ? definition.n + ON_VOTERS : definition.n
 }
 
 /** The placement that such a number stands for. */
 export function placementFor(copies: number, membership: Membership): Placement {
-  return copies > ON_FOUNDERS
-    ? new Placement(foundersOf(membership), copies - ON_FOUNDERS)
+  return copies > ON_VOTERS
+    ? new Placement(membership, copies - ON_VOTERS, 'voters')
     : new Placement(membership, copies)
 }
 
@@ -47,7 +47,7 @@ export class SharedPartitions {
    */
   of(copies: number, { peer }: { readonly peer: number }): readonly number[] {
     const { members } = this.#membership
-    const n = copies > ON_FOUNDERS ? copies - ON_FOUNDERS : copies
+    const n = copies > ON_VOTERS ? copies - ON_VOTERS : copies
     if (!Number.isInteger(n) || n < 1 || n > members.length || peer === this.#self) return []
     if (this.#members !== members) this.#known.clear()
     this.#members = members

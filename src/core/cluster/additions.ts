@@ -16,7 +16,7 @@
  * one has done so before, the others hear of it, and the member stays. When all are `removing`, none can be `placed` any more, and
  * it is `removed`. It keeps its index, which no other member gets.
  *
- * One that has joined can leave again: departure.ts.
+ * One that has joined can leave again: departure.ts. So can one that the cluster began with, which is listed from then on.
  * Ring: decisions.
  */
 import { OWN_KEYSPACE, writeOwn, type Writes } from '../protocol/own-records.ts'
@@ -43,11 +43,13 @@ const RANKS = new Map<Progress, number>([
   ['removed', Infinity],
 ])
 
-/** A member that was added. */
+/** A member that was added, or one of the first members that leaves. */
 export interface Addition extends Pick<Member, 'id' | 'zone'> {
-  /** Where it could be reached at first. */
+  /** Where it could be reached at first. Empty for one of the first members. */
   readonly url: string
   readonly stage: Progress
+  /** If it is a voter that leaves, or has left: the index of the member that takes its position. */
+  readonly heir?: number
 }
 
 /** A member has reached a stage. */
@@ -88,22 +90,28 @@ function stagesBetween(before: Progress | undefined, stage: Progress): readonly 
 /** Keeps the list of members of one process up to date. */
 export class Additions {
   readonly #membership: Membership
-  #known: readonly Addition[] = []
+  /** By index. */
+  readonly #known = new Map<number, Addition>()
+  #all: readonly Addition[] = []
 
   constructor(membership: Membership, stored: readonly Addition[] = []) {
     this.#membership = membership
     this.learn(stored)
   }
 
-  /** In the order of their indexes. */
+  /** Those that were added, in the order of their indexes, and behind them the first members that leave. */
   get all(): readonly Addition[] {
-    return this.#known
+    return this.#all
   }
 
-  /** `joined` for a member that the cluster began with. */
+  /** What is known of a member. One that the cluster began with has `joined`, until it leaves. */
+  of(member: number): Addition {
+    const { id = '', zone = '' } = this.#membership.members[member] ?? {}
+    return this.#known.get(member) ?? { id, zone, url: '', stage: 'joined' }
+  }
+
   stageOf(member: number): Progress {
-    const at = member - this.#membership.founders
-    return at < 0 ? 'joined' : (this.#known[at]?.stage ?? 'joined')
+    return this.#known.get(member)?.stage ?? 'joined'
   }
 
   /** Whether the member itself can still go on: not if it is being removed. */
@@ -111,49 +119,60 @@ export class Additions {
     return !isRemoval(this.stageOf(member))
   }
 
-  /** The list in which a member has reached this stage. */
-  advanced({ member, stage }: Advance): readonly Addition[] {
-    const at = member - this.#membership.founders
-    return this.#known.map((addition, other) => (other === at ? { ...addition, stage } : addition))
+  /** The list in which a member has reached this stage. A voter that begins to leave needs an `heir`. */
+  advanced({ member, stage, heir }: Advance & Pick<Addition, 'heir'>): readonly Addition[] {
+    if (member >= this.#membership.members.length) return this.#all
+    const later = { ...(heir !== undefined && { heir }), ...this.of(member), stage }
+    return this.#known.has(member) ? this.#all.map((one) => (one.id === later.id ? later : one)) : [...this.#all, later]
   }
 
   /** Takes over what another process told. Returns each stage that a member has reached since, in order. */
   learn(told: readonly Addition[]): readonly Advance[] {
     const { founders } = this.#membership
     const advances: Advance[] = []
-    const known = [...this.#known]
-    for (const [at, addition] of told.entries()) {
-      const before = known[at]
-      // Of two members that are added at one time, only one is stored by all others.
-      if (before !== undefined && before.id !== addition.id) break
-      const reached = stagesBetween(before?.stage, addition.stage)
-      if (reached.length > 0) known[at] = addition
-      for (const stage of reached) advances.push({ member: founders + at, stage })
+    const first = this.#membership.members.slice(0, founders).map(({ id }) => id)
+    const added = told.filter(({ id }) => !first.includes(id))
+    // Of two members that are added at one time, only one is stored by all others.
+    const other = added.findIndex(({ id }, at) => (this.#known.get(founders + at)?.id ?? id) !== id)
+    if (other >= 0) added.length = other
+    for (const addition of [...added, ...told.filter(({ id }) => first.includes(id))]) {
+      const { id, stage, heir } = addition
+      const member = first.includes(id) ? first.indexOf(id) : founders + added.indexOf(addition)
+      // A voter leaves only with an heir, which was added after it.
+      if (heir === undefined ? member < founders : heir <= member || heir >= founders + added.length) break
+      const reached = stagesBetween(member < founders ? this.stageOf(member) : this.#known.get(member)?.stage, stage)
+      if (reached.length > 0) this.#known.set(member, addition)
+      for (const one of reached) advances.push({ member, stage: one })
     }
-    if (advances.length === 0) return advances
-    this.#known = known
-    this.#renew()
+    if (advances.length > 0) this.#renew()
     return advances
   }
 
   #renew(): void {
     const { members, founders } = this.#membership
-    const added = this.#known.map(({ id, zone, stage }): Member => {
-      if (stage === 'removed') return { id, zone, isJoining: true, isRemoved: true }
-      if (isBefore(stage, 'placed')) return { id, zone, isJoining: true }
-      if (isBefore(stage, 'joined')) return { id, zone, isOpening: true }
-      const leaves = stepsOf(stage)
-      return leaves < 0 ? { id, zone } : { id, zone, leaves }
-    })
-    this.#membership.members = [...members.slice(0, founders), ...added]
+    const known = [...this.#known].toSorted(([one], [other]) => one - other)
+    const later = members.slice(0, founders)
+    for (const [member, addition] of known) later[member] = memberOf(addition)
+    const firstLast = known.toSorted(([one], [other]) => Number(one < founders) - Number(other < founders))
+    this.#all = firstLast.map(([, addition]) => addition)
+    this.#membership.members = later
   }
+}
+
+function memberOf({ id, zone, stage, heir }: Addition): Member {
+  const member = heir === undefined ? { id, zone } : { id, zone, heir }
+  if (stage === 'removed') return { ...member, isJoining: true, isRemoved: true }
+  if (isBefore(stage, 'placed')) return { id, zone, isJoining: true }
+  if (isBefore(stage, 'joined')) return { id, zone, isOpening: true }
+  const leaves = stepsOf(stage)
+  return leaves < 0 ? member : { ...member, leaves }
 }
 
 const KEY_PREFIX = '/member/'
 
 /** Stores an addition among the replica's own records. `member` is its index. */
-export function writeAddition(member: number, { id, zone, url, stage }: Addition, step: Writes): void {
-  const value = new TextEncoder().encode([id, zone, url].join('\n'))
+export function writeAddition(member: number, { id, zone, url, stage, heir }: Addition, step: Writes): void {
+  const value = new TextEncoder().encode([id, zone, url, ...(heir === undefined ? [] : [heir])].join('\n'))
   writeOwn(KEY_PREFIX + member, { kind: 'lww', op: 1, at: STAGES.indexOf(stage), value }, step)
 }
 
@@ -161,9 +180,10 @@ export function writeAddition(member: number, { id, zone, url, stage }: Addition
 export function readAdditions(own: readonly RecordWrite[]): readonly Addition[] {
   const read = own.flatMap(({ keyspace, key, record }) => {
     if (keyspace !== OWN_KEYSPACE || !key.startsWith(KEY_PREFIX) || record.kind !== 'lww') return []
-    const [id = '', zone = '', url = ''] = new TextDecoder().decode(record.value ?? undefined).split('\n')
+    const [id = '', zone = '', url = '', heir] = new TextDecoder().decode(record.value ?? undefined).split('\n')
     const member = Number(key.slice(KEY_PREFIX.length))
-    return [{ member, addition: { id, zone, url, stage: STAGES[record.at] ?? 'known' } }]
+    const stage = STAGES[record.at] ?? 'known'
+    return [{ member, addition: { id, zone, url, stage, ...(heir !== undefined && { heir: Number(heir) }) } }]
   })
   return read.toSorted((one, other) => one.member - other.member).map(({ addition }) => addition)
 }

@@ -1,5 +1,5 @@
 /**
- * How a member that was added leaves the cluster again: others take its keys over.
+ * How a member leaves the cluster: others take its keys over.
  *
  * For each key that it holds, one other member is the *heir*: the next on the preference list. To these keys it is as if the heir
  * was added (additions.ts):
@@ -10,6 +10,8 @@
  * 4. `gathering`: nothing is written any more without the present replicas, so the heirs gather what they may lack.
  * 5. `joined`: the heirs serve these keys.
  * 6. `emptied`: all hints for the member are delivered, and then it is removed.
+ *
+ * A voter also has one heir for its position, which takes over the keyspaces that stay on the voters in the same steps (voters.ts).
  *
  * One that was lost for good goes from `placed` to `joined`, with numbers of its own: nobody waits for what only it has known.
  * Ring: values.

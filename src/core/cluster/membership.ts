@@ -22,13 +22,15 @@ export interface Member {
   readonly isRemoved?: true
   /** How many steps it has taken to leave the cluster (departure.ts). Until it is removed it holds keys. */
   readonly leaves?: number
+  /** If it is a voter that leaves, or has left: the index of the member that takes its place (voters.ts). */
+  readonly heir?: number
 }
 
 /** What one process knows of the members. */
 export interface Membership {
   /** By index. Replaced by another list when a member is added, so whatever was derived from it can be derived anew. */
   members: readonly Member[]
-  /** How many members the cluster began with. */
+  /** How many members the cluster began with. It always has as many voters (voters.ts). */
   readonly founders: number
   /** Identifies these. Nodes with different ones refuse each other's connections. */
   readonly epoch: number
@@ -64,19 +66,6 @@ export function membershipOf(members: readonly Member[]): Membership {
   }
   const epoch = fingerprint(JSON.stringify(sorted.map(({ id, zone }) => [id, zone])))
   return { members: sorted, founders: sorted.length, epoch }
-}
-
-const FOUNDERS = new WeakMap<Membership, Membership>()
-
-/** The members that the cluster began with. They vote in elections, and some keyspaces stay on them (placement.ts). */
-export function foundersOf(membership: Membership): Membership {
-  let founders = FOUNDERS.get(membership)
-  if (founders === undefined) {
-    const { members, founders: length } = membership
-    founders = { ...membership, members: members.length === length ? members : members.slice(0, length) }
-    FOUNDERS.set(membership, founders)
-  }
-  return founders
 }
 
 /** The members with keys. */

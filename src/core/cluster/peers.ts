@@ -115,6 +115,7 @@ export class Peers {
     this.names = membership.members.map(({ id }) => id)
     this.roundTrips = new RoundTrips()
     this.#lives = this.names.map((_, index) => (index === local ? life : undefined))
+    for (const [index, { isRemoved }] of membership.members.entries()) if (isRemoved === true) this.remove(index)
     this.#clocks = this.names.map(() => 0)
     this.#features = this.names.map(() => ALL_FEATURES)
     this.#local = local
@@ -138,7 +139,7 @@ export class Peers {
     this.#detector.add()
   }
 
-  /** A member was removed that had never served. Nothing waits for its incarnation. */
+  /** A member was removed. Nothing waits for its incarnation. */
   remove(replica: number): void {
     this.#lives[replica] = { incarnation: 0, run: 0 }
   }

@@ -10,7 +10,8 @@
 import { hashString } from '../base/hash.ts'
 import { wasNamed, type KeyspaceDefinition } from '../protocol/keyspace-definition.ts'
 import { hasReached } from './departure.ts'
-import { foundersOf, placedIn, type Member, type Membership } from './membership.ts'
+import { placedIn, type Member, type Membership } from './membership.ts'
+import { isOpeningVoter, votersOf } from './voters.ts'
 
 export const PARTITIONS = 256
 
@@ -36,30 +37,34 @@ export function partitionOf(key: string): number {
 }
 
 /**
- * Whether the keys of a keyspace stay on the members that the cluster began with, whichever are added. Those elect a leader, and
- * quorums that name them would not fit keys on other members.
+ * Whether the keys of a keyspace stay on the voters, whichever members are added. Those elect a leader, and quorums that name
+ * them would not fit keys on other members.
  */
-export function staysOnFounders(definition: KeyspaceDefinition, { founders }: Membership): boolean {
+export function staysOnVoters(definition: KeyspaceDefinition, { founders }: Membership): boolean {
   return definition.leader === true || (definition.n <= founders && wasNamed(definition))
 }
 
 /** Which members hold the keys of a keyspace. */
 export function placementOf(definition: KeyspaceDefinition, membership: Membership): Placement {
-  return new Placement(staysOnFounders(definition, membership) ? foundersOf(membership) : membership, definition.n)
+  return new Placement(membership, definition.n, staysOnVoters(definition, membership) ? 'voters' : 'members')
 }
 
 export class Placement {
   readonly #membership: Membership
   readonly #n: number
+  /** If only voters hold keys: the members that the cluster began with, which are ranked in their place. */
+  readonly #founders: readonly Member[] | undefined
   /** Of which members the lists are. */
   #members: readonly Member[]
   #lists: (PreferenceList | undefined)[] = []
   readonly #orders = new Map<string, readonly number[]>()
 
-  constructor(membership: Membership, n: number) {
+  constructor(membership: Membership, n: number, among: 'members' | 'voters' = 'members') {
     this.#membership = membership
     this.#members = membership.members
     this.#n = n
+    if (among === 'members') return
+    this.#founders = membership.members.slice(0, membership.founders).map(({ id, zone }) => ({ id, zone }))
   }
 
   /** The lists of all partitions. */
@@ -69,7 +74,7 @@ export class Placement {
 
   /** One list for each distinct set of replicas. */
   get distinct(): readonly PreferenceList[] {
-    if (this.#n >= placedIn(this.#membership).length) return [this.listAt(0)]
+    if (this.#n >= (this.#founders ?? placedIn(this.#membership)).length) return [this.listAt(0)]
     const seen = new Map<string, PreferenceList>()
     for (const list of this.lists) {
       const { replicas, opening = 0 } = list
@@ -118,6 +123,10 @@ export class Placement {
   /** Without a member that leaves, once others take its keys over. */
   #rankingNow(partition: number): readonly number[] {
     const { members } = this.#membership
+    if (this.#founders !== undefined) {
+      const voters = votersOf(this.#membership)
+      return rankingOf(this.#founders, partition).map((position) => voters[position] as number)
+    }
     const hasMoved = members.some(({ leaves }) => leaves !== undefined && hasReached(leaves, 'placed'))
     return rankingOf(hasMoved ? withoutLeaving(members) : members, partition)
   }
@@ -125,8 +134,12 @@ export class Placement {
   /** The position of the replica that takes the partition over now, as a set. */
   #openingOf(ranked: readonly number[], partition: number): number {
     const { members } = this.#membership
-    const isOpening = ranked.findIndex((index) => members[index]?.isOpening === true)
-    if (isOpening >= 0) return isOpening < this.#n ? 1 << isOpening : 0
+    const isOfVoters = this.#founders !== undefined
+    const opening = ranked.findIndex((index) =>
+      isOfVoters ? isOpeningVoter(index, members) : members[index]?.isOpening === true,
+    )
+    if (opening >= 0) return opening < this.#n ? 1 << opening : 0
+    if (isOfVoters) return 0
     const leaving = members.find(({ leaves = 0 }) => hasReached(leaves, 'placed'))
     if (leaving === undefined || hasReached(leaving.leaves as number, 'joined')) return 0
     const before = new Set(rankingOf(members, partition).slice(0, this.#n))
@@ -149,7 +162,7 @@ export function withoutLeaving(members: readonly Member[]): readonly Member[] {
   let staying = STAYING.get(members)
   if (staying === undefined) {
     staying = members.map(({ id, zone, leaves, ...rest }) => {
-      return leaves === undefined ? { id, zone, ...rest } : { id, zone, isJoining: true, isRemoved: true }
+      return leaves === undefined ? { id, zone, ...rest } : { id, zone, ...rest, isJoining: true, isRemoved: true }
     })
     STAYING.set(members, staying)
   }

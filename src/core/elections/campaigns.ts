@@ -53,7 +53,7 @@ export interface SeatPlan {
 interface Participant {
   readonly group: string
   readonly tag: unknown
-  readonly list: PreferenceList
+  list: PreferenceList
   /** Ids of the latest requests. */
   readonly asked: number[]
   told: Leader | undefined
@@ -101,6 +101,11 @@ export class Seats {
   /** The number of seats and observers. */
   get size(): number {
     return this.#seats.size + this.#watches.size
+  }
+
+  /** Whether another seat or observer can be opened. */
+  get hasRoom(): boolean {
+    return this.size < this.#config.options.seatsMax
   }
 
   /** The seats, without observers. */
@@ -186,6 +191,17 @@ export class Seats {
     }
   }
 
+  /** A voter may have left. Its heir has its position, and what it has granted no longer counts beside later answers. */
+  membersChanged(): void {
+    for (const participant of [...this.#seats, ...this.#watches]) {
+      const before = participant.list.replicas
+      participant.list = this.#voters.listOf(participant.group)
+      for (const [position, voter] of participant.list.replicas.entries()) {
+        if (voter !== before[position] && 'candidate' in participant) participant.candidate.forget(position)
+      }
+    }
+  }
+
   tick(now: Now, step: Step): void {
     // An exception in one seat must not keep the others from renewing their leases.
     const thrown: unknown[] = []
@@ -215,8 +231,8 @@ export class Seats {
   }
 
   #checkRoom(): void {
+    if (this.hasRoom) return
     const { seatsMax } = this.#config.options
-    if (this.size < seatsMax) return
     const message = `${seatsMax} seats, locks and observers are open already: close some, or raise seatsMax`
     throw new QuorateError('QUORATE_OVERLOADED', message, { retry: 'safe' })
   }

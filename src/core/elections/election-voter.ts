@@ -29,6 +29,7 @@ import { TURN_MS } from './timing.ts'
 import { VoteRecovery } from './vote-recovery.ts'
 import type { ResolvedCore } from '../protocol/options.ts'
 import type { Membership } from '../cluster/membership.ts'
+import { predecessorOf, votersOf } from '../cluster/voters.ts'
 import { writeOwn } from '../protocol/own-records.ts'
 import type { RecordWrite, StoredRecord } from '../protocol/record.ts'
 import type { Refusal } from '../protocol/refusal.ts'
@@ -79,6 +80,9 @@ export class ElectionVoter {
   #recovery: VoteRecovery | undefined
   /** It votes only in terms above this, in all groups. */
   #floor = 0
+  #hasFloor = false
+  /** For an heir: since when it knows that its predecessor is removed. */
+  inheritedAtMs: number | undefined
   #voted = 0
   /** Results of `floorOf`, which every change in a keyspace with a leader needs. */
   readonly #floors = new Map<string, Ballot>()
@@ -91,6 +95,20 @@ export class ElectionVoter {
     const waitMs = voterMs(options.leaseMsMax, options.clockDriftMax)
     const isVoter = members > 1 && index < members
     this.#recovery = asksOthers && isVoter ? new VoteRecovery({ members, waitMs }) : undefined
+    this.membersChanged()
+  }
+
+  /** A member that was added may have the position of a voter now, and none of its votes. */
+  membersChanged(): void {
+    const { membership, options, index } = this.#config
+    if (index < membership.founders || this.#hasFloor || !votersOf(membership).includes(index)) return
+    const waitMs = voterMs(options.leaseMsMax, options.clockDriftMax)
+    this.#recovery ??= new VoteRecovery({ members: membership.founders, waitMs })
+  }
+
+  /** Whether it is the heir of a voter, and does not vote yet. */
+  get inherits(): boolean {
+    return this.#recovery !== undefined && this.#config.index >= this.#config.membership.founders
   }
 
   /** Loads one of the replica's own records. Returns false if it is not about votes. */
@@ -118,13 +136,17 @@ export class ElectionVoter {
   /** Another member is being asked for votes, with this request id. */
   asks(id: number, nowMs: number): void {
     this.runs(nowMs)
-    this.#recovery?.asks(id, nowMs - (this.#startedAtMs ?? nowMs))
+    const { index, membership } = this.#config
+    const { inherits } = this
+    if (inherits && predecessorOf(index, membership.members) < 0) this.inheritedAtMs ??= nowMs
+    this.#recovery?.asks(id, nowMs - ((inherits ? this.inheritedAtMs : this.#startedAtMs) ?? nowMs))
   }
 
   /** The member has answered. */
   heard(member: number, answer: Recollection & { readonly id: number }, step: Step): void {
-    const isVoter = member < this.#config.membership.founders
-    const floor = isVoter ? this.#recovery?.heard(member, answer.id, answer) : undefined
+    const position = votersOf(this.#config.membership).indexOf(member)
+    const recollection = this.inherits ? { ...answer, hadAnother: true } : answer
+    const floor = position < 0 ? undefined : this.#recovery?.heard(position, answer.id, recollection)
     if (floor === undefined) return
     this.#recalled(Math.max(floor, this.#floor))
     writeFloor(this.#floor, step)
@@ -132,6 +154,7 @@ export class ElectionVoter {
 
   #recalled(floor: number): void {
     this.#floor = floor
+    this.#hasFloor = true
     this.#floors.clear()
     this.#recovery = undefined
   }

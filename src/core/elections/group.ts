@@ -3,8 +3,8 @@
  *
  * One leader at a time is elected for each group. Its voters are the first replicas, up to five, on the preference list
  * of its name. For the leader of a keyspace all members vote, because all of them have its keys. Every process computes
- * the same voters, so any two quorums of them meet. Members that were added do not vote, so the voters of a group never
- * change.
+ * the same voters, so any two quorums of them meet. A member that was added votes only in the place of one that has left
+ * (cluster/voters.ts).
  *
  * A voter stores the highest term in which it voted, the candidate that got the vote, and the last known leader, which
  * the next one may have to fence.
@@ -12,7 +12,7 @@
  * Ring: values.
  */
 import { NO_BALLOT, type Ballot } from '../base/ballot.ts'
-import { foundersOf, type Membership } from '../cluster/membership.ts'
+import type { Membership } from '../cluster/membership.ts'
 import { Placement, type PreferenceList } from '../cluster/placement.ts'
 import { writeOwn, type Writes } from '../protocol/own-records.ts'
 import type { LwwRecord, RecordWrite, StoredRecord } from '../protocol/record.ts'
@@ -70,8 +70,8 @@ export class Voters {
 
   constructor(membership: Membership) {
     const { founders } = membership
-    this.#firstReplicas = new Placement(foundersOf(membership), voterCount(founders))
-    this.#allMembers = new Placement(foundersOf(membership), founders)
+    this.#firstReplicas = new Placement(membership, voterCount(founders), 'voters')
+    this.#allMembers = new Placement(membership, founders, 'voters')
   }
 
   listOf(group: string): PreferenceList {

@@ -13,6 +13,9 @@
  *   answered. The floor lies above all these terms, with a gap for terms that no member remembers because a majority
  *   lost its votes or clocks were off by more than their bound.
  *
+ * The heir of a voter that has left is in the same situation as a later incarnation (cluster/voters.ts). Its wait begins once its
+ * predecessor is removed: by then every quorum has a voter that tells candidates of the change.
+ *
  * Not all members have to answer. Suppose that a leader was elected with a lost vote. Its quorum is a majority m of the
  * group's voters, so m - 1 of the others voted for it. If at most m - 2 members have not answered, one of these voters
  * has, and reported this term or a higher one: it remembers its votes, or has a floor above them.
@@ -54,9 +57,9 @@ export class VoteRecovery {
     if (sinceStartMs >= this.#waitMs && this.#countsFrom === Infinity) this.#countsFrom = id
   }
 
-  /** A member has answered the request with this id. Returns the floor once enough have answered. */
-  heard(member: number, id: number, { voted, recalls, hadAnother }: Recollection): number | undefined {
-    const bit = 1 << member
+  /** The voter at this position has answered the request with this id. Returns the floor once enough have answered. */
+  heard(position: number, id: number, { voted, recalls, hadAnother }: Recollection): number | undefined {
+    const bit = 1 << position
     this.#heard |= bit
     this.#hadAnother ||= hadAnother
     this.#highest = Math.max(this.#highest, voted)

@@ -2,7 +2,7 @@
  * The coordinator's half of keyspaces with a leader: finds the leader, sends calls to it, and serves calls if this
  * process leads.
  *
- * A process with a replica campaigns for every such keyspace that it knows; a client only observes. A call waits,
+ * A voter campaigns for every such keyspace that it knows; other processes only observe. A call waits,
  * within its timeout, until a leader is known. If the leader does not answer, the call goes to its successor.
  *
  * Ring: machines.
@@ -21,6 +21,7 @@ import { LeaderRound, LedOperation, UNAVAILABLE, type LeaderSearch } from './led
 import type { Operation } from '../requests/operation.ts'
 import type { Turn } from '../requests/turn.ts'
 import type { Peers } from '../cluster/peers.ts'
+import type { PreferenceList } from '../cluster/placement.ts'
 import type { Proposal } from '../registers/proposal.ts'
 import { BothQuorums } from '../quorum/both-quorums.ts'
 import { phasesOf } from '../registers/register-operation.ts'
@@ -36,6 +37,8 @@ export interface LeadersHost {
   readonly name: string
   /** The index of the replica in this process, or -1. */
   readonly local: number
+  /** Whether that replica is a voter, and has the keys of these keyspaces. */
+  readonly campaigns: () => boolean
   readonly options: Pick<ResolvedCore, 'heartbeatMs' | 'leaseMsMax' | 'inFlightMax' | 'valueBytesMax'>
   readonly random: Random
   readonly seats: Seats
@@ -55,8 +58,8 @@ const LEASE_HEARTBEATS = 3
 interface LedKeyspace {
   readonly keyspace: Keyspace
   readonly watch: Watch
-  readonly seat: Seat | undefined
-  readonly lead: KeyspaceLeader | undefined
+  seat: Seat | undefined
+  lead: KeyspaceLeader | undefined
   readonly calls: RemoteCallHost
   /** Leaders up to this term have said that they no longer lead. */
   overIn: number
@@ -230,6 +233,27 @@ export class Leaders implements LeaderSearch {
     return sent.toSorted((one, other) => one.serial - other.serial)
   }
 
+  /** A voter may have left: it resigns, its heir campaigns, and calls that were sent to it go to the next leader. */
+  membersChanged(now: Now, step: Step): void {
+    const { seats, campaigns } = this.#host
+    const deserted = this.#host
+      .inFlight()
+      .filter((operation) => operation instanceof LedOperation)
+      .filter((operation) => operation.relist())
+    for (const led of this.#led.values()) {
+      const { seat, lead, keyspace } = led
+      if (seat === undefined) {
+        // If the limit on seats is reached, the other voters campaign.
+        if (seats.hasRoom) Object.assign(led, this.#campaignFor(keyspace, now, step))
+      } else if (!campaigns()) {
+        led.seat = led.lead = undefined
+        seats.close(seat, now, step)
+        lead?.close(now, step)
+      }
+    }
+    for (const operation of deserted) this.enqueue(operation, now, step)
+  }
+
   /** The keyspace was dropped, and calls from here have ended. */
   dropped(fingerprint: number, now: Now, step: Step): void {
     this.#wanted.delete(fingerprint)
@@ -248,13 +272,8 @@ export class Leaders implements LeaderSearch {
   #open(keyspace: Keyspace, now: Now, step: Step): LedKeyspace {
     const known = this.#led.get(keyspace.fingerprint)
     if (known !== undefined) return known
-    const { seats, local, name: holder, options } = this.#host
-    const group = groupName('keyspace', keyspace.name)
-    const watch = seats.watch({ tag: undefined, group }, now, step)
-    const leaseMs = Math.min(LEASE_HEARTBEATS * options.heartbeatMs, options.leaseMsMax)
-    const plan = { tag: undefined, group, holder, leaseMs, fences: false, quorums: quorumsOf(keyspace) }
-    const seat = local < 0 ? undefined : seats.open(plan, now, step)
-    const lead = seat && new KeyspaceLeader({ keyspace, seat, ...this.#leaderHost })
+    const watch = this.#host.seats.watch({ tag: undefined, group: groupName('keyspace', keyspace.name) }, now, step)
+    const { seat, lead } = this.#campaignFor(keyspace, now, step)
     const shared = { overIn: 0, hint: undefined, knownIn: 0, waiting: new Set<LedOperation>() }
     const calls: RemoteCallHost = { leader: (nowMs) => leaderOf(led, nowMs), ended: () => this.#remote-- }
     const led: LedKeyspace = { keyspace, watch, seat, lead, ...shared, calls }
@@ -263,16 +282,35 @@ export class Leaders implements LeaderSearch {
     return led
   }
 
+  #campaignFor(keyspace: Keyspace, now: Now, step: Step): Pick<LedKeyspace, 'seat' | 'lead'> {
+    const { seats, campaigns, name: holder, options } = this.#host
+    if (!campaigns()) return { seat: undefined, lead: undefined }
+    const group = groupName('keyspace', keyspace.name)
+    const leaseMs = Math.min(LEASE_HEARTBEATS * options.heartbeatMs, options.leaseMsMax)
+    const seat = seats.open(
+      { tag: undefined, group, holder, leaseMs, fences: false, quorums: quorumsOf(keyspace) },
+      now,
+      step,
+    )
+    return { seat, lead: new KeyspaceLeader({ keyspace, seat, ...this.#leaderHost }) }
+  }
+
   /** Sends the operation immediately in the usual case: a leader is known and reachable. */
   #sendsAtOnce(led: LedKeyspace, operation: LedOperation, now: Now, step: Step): boolean {
     const leader = leaderOf(led, now.monoMs)
     if (leader === undefined || now.monoMs < operation.notBeforeMs) return false
     const { peers, local } = this.#host
-    const to = peers.names.indexOf(leader.id)
+    const to = this.#indexOf(leader, operation.list)
     if (to < 0 || to === local || !peers.usable(to, now.monoMs)) return false
     operation.leader = leader
     this.#send(led, operation, { leader, to }, now, step)
     return true
+  }
+
+  /** The index of the leader's replica; -1 if it is no voter any more. */
+  #indexOf({ id }: Leader, { replicas }: PreferenceList): number {
+    const index = this.#host.peers.names.indexOf(id)
+    return replicas.includes(index) ? index : -1
   }
 
   /** Sends all waiting operations to the leader, if it is known and reachable. */
@@ -282,9 +320,9 @@ export class Leaders implements LeaderSearch {
     const { lead, keyspace, waiting, watch } = led
     const isHere = lead?.leads(now.monoMs) === true
     const leader = leaderOf(led, now.monoMs)
-    const to = leader === undefined ? -1 : peers.names.indexOf(leader.id)
-    const isThere = to >= 0 && to !== local && peers.usable(to, now.monoMs)
     const list = keyspace.listOf('')
+    const to = leader === undefined ? -1 : this.#indexOf(leader, list)
+    const isThere = to >= 0 && to !== local && peers.usable(to, now.monoMs)
     const { phase1, phase2 } = phasesOf(keyspace, list)
     const { usable, expected } = peers.view(list, now.monoMs)
     const reaches = phase1.met(usable) && phase2.met(usable)

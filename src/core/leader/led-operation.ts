@@ -161,8 +161,15 @@ export class LedOperation extends RegisterWrite {
     this.lost(position, turn)
   }
 
-  /** The members that store keyspaces with a leader stay. */
+  /** Only the leader's rounds count replicas. */
   override displaced(): void {}
+
+  /** Takes the present list of voters. Returns whether it was sent to one that has left, whose answer no longer comes here. */
+  relist(): boolean {
+    const before = this.list.replicas[this.#position]
+    this.list = this.plan.keyspace.listOf(this.key)
+    return this.stage === 'sent' && this.list.replicas[this.#position] !== before
+  }
 
   override hedge(turn: Turn): void {
     if (this.stage === 'sent') turn.queue()

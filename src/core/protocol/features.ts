@@ -47,6 +47,8 @@ export const FEATURES = {
   listings: 524_288,
   /** Contexts with runs of dots (causality/dot-cloud.ts). */
   dotRuns: 1_048_576,
+  /** Voters that leave: `members` and `admit` with an heir. */
+  heirs: 2_097_152,
 } as const
 
 /**

@@ -25,7 +25,7 @@ import type { KeyspaceDefinition } from '../protocol/keyspace-definition.ts'
 import type { Scan } from '../protocol/message.ts'
 import type { ResolvedCore } from '../protocol/options.ts'
 import type { Membership } from '../cluster/membership.ts'
-import { placementOf, staysOnFounders, type Placement } from '../cluster/placement.ts'
+import { placementOf, staysOnVoters, type Placement } from '../cluster/placement.ts'
 import type { RecordChange, RecordWrite, StoredRecord } from '../protocol/record.ts'
 import { ScanCursor, type RecordPage } from '../protocol/scan-cursor.ts'
 import { ExpiredRegisters } from './expired-registers.ts'
@@ -241,7 +241,12 @@ export class Reaper {
     const replicas = list.filter((replica) => replica !== index)
     const { members, founders } = membership
     const hadHints = definition.sloppy === true || definition.revised?.hadHints === true
-    const hasOthers = hadHints || (members.length > founders && !staysOnFounders(definition, membership))
+    // The heir of a voter copies keys before it is on their list.
+    const mayMove =
+      members.length > founders &&
+      (!staysOnVoters(definition, membership) ||
+        members.some(({ heir, leaves }) => heir !== undefined && leaves !== undefined))
+    const hasOthers = hadHints || mayMove
     const isOther = (member: number): boolean => !list.includes(member) && members[member]?.isRemoved !== true
     const others = hasOthers ? members.map((_, member) => member).filter(isOther) : []
     if (![...replicas, ...others].every((peer) => usable(peer, now.monoMs))) return 'later'

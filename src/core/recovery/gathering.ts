@@ -7,9 +7,10 @@
  * Ring: decisions.
  */
 import type { Membership } from '../cluster/membership.ts'
+import { settledVoters } from '../cluster/voters.ts'
 import { definitionFingerprint } from '../protocol/keyspace-definition.ts'
 import type { AcceptorTold, Acquainted } from '../protocol/message.ts'
-import { count, firstPositions, majorityOf } from '../quorum/quorum.ts'
+import { count, majorityOf } from '../quorum/quorum.ts'
 import type { MovingKeys } from './moving-keys.ts'
 import { COMPLETE, membersWhere, PeerProgress } from './peer-progress.ts'
 
@@ -75,12 +76,11 @@ export class Gathering {
     return hasAll && this.#knowsKeyspaces ? told.map(([, acceptor]) => acceptor) : undefined
   }
 
-  /** Each keyspace is confirmed by a majority of the first members. */
+  /** Each keyspace is confirmed by a majority of the voters. */
   get #knowsKeyspaces(): boolean {
     const { index, membership, definitionsHash } = this.#config
     const known = definitionsHash()
-    const own = index < membership.founders ? 1 << index : 0
-    const agreeing = own | membersWhere(this.#peers, (peer) => peer.known === known)
-    return count(agreeing & firstPositions(membership.founders)) >= majorityOf(membership.founders)
+    const agreeing = (1 << index) | membersWhere(this.#peers, (peer) => peer.known === known)
+    return count(agreeing & settledVoters(membership)) >= majorityOf(membership.founders)
   }
 }

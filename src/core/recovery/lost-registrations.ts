@@ -9,17 +9,18 @@
  * Answers count if they were asked for after the last opening that could count the lost registration, since the rest of that
  * majority has stored its part by then. They are enough if they come from replicas that are in sync and meet every majority
  * without this one, or from all. Replicas pass on what they have learned in this way, so it survives disks that are lost one
- * after the other.
+ * after the other. The heir of a voter learns in the same way what its predecessor may have registered.
  * Ring: machines.
  */
 import { fingerprint } from '../base/hash.ts'
 import type { Membership } from '../cluster/membership.ts'
+import { votersOf } from '../cluster/voters.ts'
 import { definitionFingerprint, type KeyspaceDefinition } from '../protocol/keyspace-definition.ts'
 import type { Acquainted } from '../protocol/message.ts'
 import { numbersIn, numbersRecord, writeOwn } from '../protocol/own-records.ts'
 import type { RecordWrite } from '../protocol/record.ts'
 import type { Step } from '../protocol/step.ts'
-import { count, majorityOf } from '../quorum/quorum.ts'
+import { majorityOf } from '../quorum/quorum.ts'
 import type { Keyspaces } from '../registry/registered-keyspaces.ts'
 
 export interface LostRegistrationsConfig {
@@ -65,16 +66,16 @@ export class LostRegistrations {
   /** No opening counts a lost registration any more. `lastId` is that of the last announcement so far. */
   askAfter(lastId: number): void {
     this.#ignoredId = lastId
+    this.#heard = this.#heardInSync = 0
   }
 
-  /** Whether enough replicas have told. Majorities are those of the members that the cluster began with. */
+  /** Whether enough replicas have told. Majorities are those of the voters. */
   get isComplete(): boolean {
     const { index, membership } = this.#config
-    const { founders, members } = membership
-    if (index >= founders || count(this.#heardInSync) > founders - majorityOf(founders)) return true
-    return members.every(({ isRemoved }, member) => {
-      return member >= founders || member === index || isRemoved === true || (this.#heard & (1 << member)) !== 0
-    })
+    const voters = votersOf(membership)
+    const inSync = voters.filter((voter) => this.#heardInSync & (1 << voter)).length
+    if (!voters.includes(index) || inSync > voters.length - majorityOf(voters.length)) return true
+    return voters.every((voter) => voter === index || (this.#heard & (1 << voter)) !== 0)
   }
 
   /** Whether no other options can have been registered here for the keyspace. */
@@ -92,7 +93,7 @@ export class LostRegistrations {
   /** A member has answered an announcement. What it reports is taken only during a recovery. */
   answered(answer: AcquaintedWithRegistrations, from: { member: number; isRecovering: boolean }, step: Step): void {
     const { member, isRecovering } = from
-    const counts = isRecovering && answer.id > this.#ignoredId && member < this.#config.membership.founders
+    const counts = isRecovering && answer.id > this.#ignoredId && votersOf(this.#config.membership).includes(member)
     const told = counts && !this.isComplete ? registrationsIn(answer.registrations ?? []) : []
     if (counts) this.#heard |= 1 << member
     if (counts && answer.whole) this.#heardInSync |= 1 << member

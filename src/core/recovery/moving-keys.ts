@@ -7,7 +7,7 @@
  * Ring: values.
  */
 import { isLostAt } from '../cluster/departure.ts'
-import { partitionOf, placementOf, PARTITIONS, staysOnFounders, type PreferenceList } from '../cluster/placement.ts'
+import { partitionOf, placementOf, PARTITIONS, type PreferenceList } from '../cluster/placement.ts'
 import type { Member, Membership } from '../cluster/membership.ts'
 import { quorumPairs, type KeyspaceDefinition } from '../protocol/keyspace-definition.ts'
 import { compile } from '../quorum/compile.ts'
@@ -43,7 +43,6 @@ export class MovingKeys {
     const parts = new Map<string, Part>()
     const gaining = Array.from({ length: PARTITIONS }, () => 0)
     for (const definition of definitions) {
-      if (staysOnFounders(definition, membership)) continue
       const [former, present] = [placementOf(definition, earlier), placementOf(definition, membership)]
       for (let partition = 0; partition < PARTITIONS; partition++) {
         const [had, have] = [former.holdersOf(partition), present.holdersOf(partition)]

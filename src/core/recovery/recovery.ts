@@ -26,7 +26,9 @@ import type { Announce, Life } from '../protocol/message.ts'
 import type { Standing } from '../protocol/notice.ts'
 import { PeerProgress, COMPLETE, membersWhere } from './peer-progress.ts'
 import { type Membership, nameIn } from '../cluster/membership.ts'
-import { count, majorityOf } from '../quorum/quorum.ts'
+import { staysOnVoters } from '../cluster/placement.ts'
+import { predecessorOf, votersOf } from '../cluster/voters.ts'
+import { majorityOf } from '../quorum/quorum.ts'
 import type { RecordWrite } from '../protocol/record.ts'
 import { Gathering } from './gathering.ts'
 import { LostRegistrations, type AcquaintedWithRegistrations } from './lost-registrations.ts'
@@ -74,6 +76,8 @@ export class Recovery {
   #beganAtMs: number | undefined
   /** Whether nobody counts the options that an earlier incarnation may have registered. */
   #isForgotten = false
+  /** The same for a voter whose heir this replica is. */
+  #asksAsHeir = false
   /** Until then the replica counts as new. */
   #newUntilMs: number | undefined
   #isNew = true
@@ -232,6 +236,14 @@ export class Recovery {
     return definition.read !== '1' && definition.write !== '1'
   }
 
+  /** Whether it may lack this key, or any if none is given, because it has yet to take it over from a member that leaves. */
+  lacks(definition: KeyspaceDefinition, key: string | undefined): boolean {
+    const { missing } = this
+    if (missing === undefined || (key !== undefined && !missing.hasKey(key))) return false
+    const { index, membership } = this.#config
+    return !staysOnVoters(definition, membership) || predecessorOf(index, membership.members) >= 0
+  }
+
   /** The state of a registered keyspace. */
   stateOf(definition: KeyspaceDefinition): Standing {
     const isSafe = this.whyClosed === undefined && !this.#self.isRecovering
@@ -242,6 +254,7 @@ export class Recovery {
   mayVote(definition: KeyspaceDefinition): boolean {
     const { isFirst, past } = this.#self
     if (this.stateOf(definition) !== 'serving') return false
+    if (definition.leader === true && this.#config.voter.inherits) return false
     if (past.length === 0) return isFirst || this.#isAlone
     return (definition.leader !== true || this.#config.voter.recalls) && this.#acceptorQuorum.isComplete(definition)
   }
@@ -264,10 +277,17 @@ export class Recovery {
   mayRegister(definition: KeyspaceDefinition): boolean {
     const { past, isRecovering } = this.#self
     if (!this.#registrations.allows(definition)) return false
+    if (this.#config.voter.inherits) return false
     if (this.#isAlone || past.length === 0 || !isRecovering) return true
     const known = this.#config.definitionsHash()
     const agreeing = membersWhere(this.#peers, (peer) => peer.answeredId > 0 && peer.known === known)
-    return this.#isForgotten && this.#registrations.isComplete && count(agreeing) >= majorityOf(this.#peers.length)
+    return this.#isForgotten && this.#registrations.isComplete && this.#isMajority(agreeing)
+  }
+
+  /** Whether these members are a majority of the voters, which register keyspaces. */
+  #isMajority(members: number): boolean {
+    const voters = votersOf(this.#config.membership)
+    return voters.filter((voter) => members & (1 << voter)).length >= majorityOf(voters.length)
   }
 
   #isFirstLife(definition: KeyspaceDefinition): boolean {
@@ -300,7 +320,7 @@ export class Recovery {
 
   /** Another replica announced its incarnation. */
   announced(announce: Announce, asker: { readonly from: Address; readonly peer: number }, step: Step): void {
-    const { index, life, definitionsHash, sendDefinitions, voter, acceptorRecovery } = this.#config
+    const { index, membership, life, definitionsHash, sendDefinitions, voter, acceptorRecovery } = this.#config
     const { peer, from } = asker
     const remembered = this.#peers[peer]
     if (remembered === undefined || peer === index) return
@@ -324,8 +344,8 @@ export class Recovery {
       lives: this.#history.list({ incarnation, run: life.run, bootCounter: this.#self.bootCounter }),
     })
     // Only a replica that has lost its data has a recovery epoch.
-    const registrations =
-      announce.birth > 0 ? this.#registrations.report({ hasConfirmed: announce.known === known }) : []
+    const mayLack = announce.birth > 0 || (peer >= membership.founders && votersOf(membership).includes(peer))
+    const registrations = mayLack ? this.#registrations.report({ hasConfirmed: announce.known === known }) : []
     step.send(from, {
       kind: 'acquainted',
       id,
@@ -352,20 +372,30 @@ export class Recovery {
     if (!this.#compare(answer.before, index, step)) return
     peer.answered(answer, { incarnation, birth: this.#config.acceptorRecovery.birth, nowMs: now.monoMs })
     this.#gathering?.answered(answer, index, { incarnation, nowMs: now.monoMs })
-    this.#registrations.answered(answer, { member: index, isRecovering: this.#self.isRecovering }, step)
+    const { voter } = this.#config
+    this.#registrations.answered(
+      answer,
+      { member: index, isRecovering: this.#self.isRecovering || voter.inherits },
+      step,
+    )
     this.#isOpen ||= answer.remembers
     this.#hasMet = true
     const { hasMet, past } = this.#self
     const isFirst = this.#self.isFirst || (past.length === 0 && this.#haveAll((other) => other.knowsNoOther))
     if (!hasMet || isFirst !== this.#self.isFirst) this.#keep({ ...this.#self, hasMet: true, isFirst }, step)
-    const { voter } = this.#config
-    if (!voter.recalls) voter.heard(index, { ...answer, hadAnother: answer.hadAnother || past.length > 0 }, step)
+    const counts = !voter.recalls && (!voter.inherits || this.#knowsRegistry(answer))
+    if (counts) voter.heard(index, { ...answer, hadAnother: answer.hadAnother || past.length > 0 }, step)
     if (this.#acceptorQuorum.answered(answer, index, step)) {
       this.#history.learn(answer.acceptor.lives, step)
       this.recordsChanged()
       if (!this.#lacksAcceptorQuorum) this.#reportServing('it votes in CP keyspaces again', step)
     }
     this.#continueRecovery(now, step)
+  }
+
+  /** An heir also registers keyspaces once it votes, so it has to know what the voters have registered. */
+  #knowsRegistry({ known }: AcquaintedWithRegistrations): boolean {
+    return this.#asksAsHeir && this.#registrations.isComplete && known === this.#config.definitionsHash()
   }
 
   /**
@@ -458,6 +488,10 @@ export class Recovery {
       this.#acceptorQuorum.begin(this.#self.bootCounter, step)
     if (this.#isForgotten && this.#self.isRecovering && !this.#registrations.isAsking)
       this.#registrations.askAfter(this.askAnew())
+    if (!this.#asksAsHeir && nowMs - (this.#config.voter.inheritedAtMs ?? nowMs) > FORGOTTEN_MS) {
+      this.#asksAsHeir = true
+      this.#registrations.askAfter(this.askAnew())
+    }
     this.#newUntilMs ??= nowMs + NEW_BEATS * this.#config.options.heartbeatMs
     this.#isNew &&= nowMs < this.#newUntilMs
     if (this.#isTouched && nowMs >= this.#raiseAtMs) {
@@ -543,7 +577,7 @@ export class Recovery {
   #knowsKeyspaces(nowMs: number): boolean {
     const known = this.#config.definitionsHash()
     const agreeing = membersWhere(this.#peers, (peer) => peer.isInSync && peer.known === known)
-    if (count(agreeing) >= majorityOf(this.#peers.length)) return true
+    if (this.#isMajority(agreeing)) return true
     return nowMs >= this.#countsAtMs && this.#haveAll(({ answeredId }) => answeredId > 0)
   }
 
@@ -591,7 +625,7 @@ export interface RecoveryConfig {
   readonly options: Pick<ResolvedCore, 'heartbeatMs' | 'timeoutMs'>
   readonly keyspaces: Keyspaces
   /** Votes of elections are recovered with the same messages. */
-  readonly voter: Pick<ElectionVoter, 'recalls' | 'voted' | 'asks' | 'heard'>
+  readonly voter: Pick<ElectionVoter, 'recalls' | 'inherits' | 'inheritedAtMs' | 'voted' | 'asks' | 'heard'>
   readonly acceptorRecovery: AcceptorRecovery
   /** A hash of the definitions that are confirmed here. */
   readonly definitionsHash: () => number

@@ -9,7 +9,7 @@
  * Ring: values.
  */
 import { QuorateError } from '../base/errors.ts'
-import { foundersOf, type Membership } from '../cluster/membership.ts'
+import type { Membership } from '../cluster/membership.ts'
 import { Placement, placementOf, type PreferenceList } from '../cluster/placement.ts'
 import { quorumPairs, type KeyspaceDefinition } from '../protocol/keyspace-definition.ts'
 import type { QuorumPair } from '../protocol/revision.ts'
@@ -42,7 +42,7 @@ export function isSuccessionKnown({ membership, voters, definitions, replica, in
       )
     })
   }
-  if (!holds(new Placement(foundersOf(membership), voters), () => [])) return false
+  if (!holds(new Placement(membership, voters, 'voters'), () => [])) return false
   return [...definitions].every((definition) =>
     holds(placementOf(definition, membership), (list) =>
       quorumPairs(definition).flatMap((pair) => strictQuorums(pair, list, membership)),

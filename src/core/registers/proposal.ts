@@ -184,9 +184,10 @@ export class Proposal extends Operation {
     return this.#isAccepting
   }
 
-  /** The next round asks the present replicas. Those of a keyspace with a leader stay. */
+  /** The next round asks the present replicas. Those of a keyspace with a leader mostly stay. */
   override displaced(turn: Turn): void {
-    if (this.plan.led === undefined) this.#end('outdated', turn)
+    const { led, keyspace, key } = this.plan
+    if (led === undefined || keyspace.listOf(key).replicas !== this.list.replicas) this.#end('outdated', turn)
   }
 
   #promised(position: number, { accepted, state }: Promised, turn: Turn): void {

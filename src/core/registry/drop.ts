@@ -28,8 +28,8 @@ export interface DropPlan {
   readonly name: string
   /** All members as one preference list. */
   readonly list: PreferenceList
-  /** How many of them the cluster began with, the first ones. Majorities are theirs. */
-  readonly founders: number
+  /** The voters among them. Majorities are theirs. */
+  readonly voters: PreferenceList
   readonly times: { readonly nowMs: number; readonly timeoutMs: number }
 }
 
@@ -46,9 +46,13 @@ export class DropKeyspace extends Operation {
 
   constructor(plan: DropPlan) {
     super(plan.list, plan.times)
-    const { founders } = plan
+    const { replicas, opening = 0 } = plan.voters
+    const counted = replicas.reduce(
+      (set, voter, at) => (opening & (1 << at) ? set : set | (1 << plan.list.replicas.indexOf(voter))),
+      0,
+    )
     this.plan = plan
-    this.quorum = new CountQuorum(majorityOf(founders), firstPositions(founders))
+    this.quorum = new CountQuorum(majorityOf(replicas.length), counted)
   }
 
   override get keyspaceName(): string {

@@ -20,7 +20,7 @@ export interface EnumerateResult {
 }
 
 export interface EnumeratePlan {
-  /** The first members as one preference list. */
+  /** The voters as one preference list. */
   readonly list: PreferenceList
   readonly times: { readonly nowMs: number; readonly timeoutMs: number }
 }

@@ -35,7 +35,7 @@ export interface OpenPlan {
   readonly definition: KeyspaceDefinition | undefined
   /** How many keyspaces of this name were dropped, as far as this process has heard. None if omitted. */
   readonly drops?: number
-  /** All members as one preference list. */
+  /** The voters as one preference list. */
   readonly list: PreferenceList
   readonly times: { readonly nowMs: number; readonly timeoutMs: number }
 }
@@ -140,7 +140,11 @@ export class Open extends Operation {
     return 'none'
   }
 
-  override displaced(): void {}
+  /** Called with the present voters in `list`. The answers of one that has left count for nothing beside later ones. */
+  override displaced(turn: Turn): void {
+    this.asked = this.failed = this.refusedForGood = 0
+    this.#startOver(this.#drops, turn)
+  }
 
   /** Replicas that know the definition that most of them do: the others answered and do not agree. */
   protected override get counted(): number {

@@ -8,11 +8,12 @@
 import { nameIn, placedIn, type Member, type Membership } from '../cluster/membership.ts'
 import {
   placementOf,
-  staysOnFounders,
+  staysOnVoters,
   withoutLeaving,
   type Placement,
   type PreferenceList,
 } from '../cluster/placement.ts'
+import { heirFor, VOTERS_MIN, votersOf } from '../cluster/voters.ts'
 import type { KeyspaceDefinition } from '../protocol/keyspace-definition.ts'
 import { stepOf } from '../protocol/revision.ts'
 import { namesReplicas } from '../quorum/quorum-text.ts'
@@ -25,7 +26,7 @@ export function whyNotAdded(
 ): string | undefined {
   const { name, read, write, revised } = definition
   if (stepOf(revised) !== 0) return isChanging(name)
-  if (staysOnFounders(definition, membership) || (isCount(read) && isCount(write))) return undefined
+  if (staysOnVoters(definition, membership) || (isCount(read) && isCount(write))) return undefined
   if (namesReplicas(read) || namesReplicas(write)) {
     return `the quorums of keyspace ${name} name replicas, and would not fit keys on ${member.id}`
   }
@@ -38,7 +39,11 @@ export function whyNotAdded(
 export function whyNotLeft(definition: KeyspaceDefinition, membership: Membership, member: number): string | undefined {
   const { name, n, read, write, revised } = definition
   if (stepOf(revised) !== 0) return isChanging(name)
-  if (staysOnFounders(definition, membership)) return undefined
+  if (staysOnVoters(definition, membership)) {
+    // The heir of a voter is in its zone.
+    const isNamed = votersOf(membership).includes(member) && (namesReplicas(read) || namesReplicas(write))
+    return isNamed ? `the quorums of keyspace ${name} name replicas: change them to counts or zones first` : undefined
+  }
   const members = membership.members.map((one, index) => (index === member ? { ...one, leaves: 0 } : one))
   const later = { ...membership, members: withoutLeaving(members) }
   const { length } = placedIn(later)
@@ -51,6 +56,18 @@ export function whyNotLeft(definition: KeyspaceDefinition, membership: Membershi
   return keepsZones(placementOf(definition, membership), placementOf(definition, later))
     ? undefined
     : `the quorums of keyspace ${name} (${read}, ${write}) would no longer meet: keys would move to other zones`
+}
+
+/** Why this member cannot leave whatever the keyspaces are; `undefined` if it can. */
+export function whyVoterStays(membership: Membership, member: number): string | undefined {
+  const { members, founders } = membership
+  if (!votersOf(membership).includes(member)) return undefined
+  const replace = 'have another process take its place with replaceMember'
+  if (founders < VOTERS_MIN) return `it is a voter, and the cluster began with fewer than ${VOTERS_MIN}: ${replace}`
+  if (heirFor(member, membership) >= 0) return undefined
+  const { zone } = members[member] as Member
+  const where = zone === '' ? '' : ` in zone ${zone}`
+  return `it is one of ${founders} voters, and no other member${where} can take its place: add one first, or ${replace}`
 }
 
 function isChanging(name: string): string {

@@ -9,7 +9,7 @@ import type { Random } from '../base/random.ts'
 import { quorumPairs, requestFingerprint, type KeyspaceDefinition } from '../protocol/keyspace-definition.ts'
 import type { Repair, ResolvedKeyspace } from '../protocol/options.ts'
 import type { Member, Membership } from '../cluster/membership.ts'
-import { placementOf, type Placement, type PreferenceList } from '../cluster/placement.ts'
+import { partitionOf, placementOf, type Placement, type PreferenceList } from '../cluster/placement.ts'
 import { and, type Expression } from '../quorum/expression.ts'
 import { findDisjoint, implies } from '../quorum/intersect.ts'
 import { ANY, type Level } from '../quorum/level.ts'
@@ -65,7 +65,7 @@ export class Keyspace {
   readonly #resolved: ResolvedKeyspace
   readonly #placement: Placement
   /** All keys of a keyspace with a leader have one list, in the order of its electors. */
-  readonly #ledOn: PreferenceList | undefined
+  readonly #ledPartition: number | undefined
   readonly #owner: KeyspaceOwner
   /** Whether a side is an expression by default. */
   readonly #isNamed: boolean
@@ -95,7 +95,7 @@ export class Keyspace {
     this.#isNamed = quorumPairs(resolved.definition).some(({ read, write }) => !isLevel(read) || !isLevel(write))
     this.#placement = placementOf(resolved.definition, owner.membership)
     this.#owner = owner
-    if (this.isLed) this.#ledOn = this.#placement.listOf(groupName('keyspace', this.name))
+    if (this.isLed) this.#ledPartition = partitionOf(groupName('keyspace', this.name))
   }
 
   /** Whether one elected node serves all keys. */
@@ -123,7 +123,7 @@ export class Keyspace {
   }
 
   listOf(key: string): PreferenceList {
-    return this.#ledOn ?? this.#placement.listOf(key)
+    return this.#placement.listAt(this.#ledPartition ?? partitionOf(key))
   }
 
   lists(): readonly PreferenceList[] {

@@ -81,7 +81,7 @@ export abstract class Operation {
   round = 0
   /** Milliseconds until each position's first answer. */
   readonly tookMs: number[]
-  readonly list: PreferenceList
+  list: PreferenceList
   /** Why positions refused. Created with the first refusal. */
   refusals: Map<number, string> | undefined = undefined
   /** By index of the replica: why there is no link to it. The coordinator updates the array in place. */

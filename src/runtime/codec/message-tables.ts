@@ -278,13 +278,31 @@ const succession = fields<Succession>({
 })
 const SUCCESSIONS = { successions: list(uint8, succession) }
 
-const stage = oneOf(STAGES, (index) => `unknown stage ${index} of a member`)
-const addition = fields<Addition>({
+const unknownStage = (index: number): string => `unknown stage ${index} of a member`
+const stage = oneOf(STAGES, unknownStage)
+const named = fields<Omit<Addition, 'stage' | 'heir'>>({
   id: name(ID_BYTES_MAX),
   zone: text(ID_BYTES_MAX),
   url: text(URL_BYTES_MAX),
-  stage,
 })
+/** In place of the stage: an heir follows, and then the stage. */
+const HAS_HEIR = 255
+const addition: Field<Addition> = {
+  write: (writer, value) => {
+    named.write(writer, value)
+    if (value.heir !== undefined) for (const byte of [HAS_HEIR, value.heir]) uint8.write(writer, byte)
+    stage.write(writer, value.stage)
+  },
+  read: (reader, limits) => {
+    const member = named.read(reader, limits, {})
+    const first = uint8.read(reader, limits, {})
+    if (first === HAS_HEIR)
+      return { ...member, heir: uint8.read(reader, limits, {}), stage: stage.read(reader, limits, {}) }
+    const known = STAGES[first]
+    if (known === undefined) throw new Malformed(unknownStage(first))
+    return { ...member, stage: known }
+  },
+}
 const ADDITIONS = { additions: list(uint8, addition) }
 
 /** A table, or one field that is the whole message. */

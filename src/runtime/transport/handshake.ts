@@ -30,6 +30,9 @@ import {
 import { keyIdOf } from './key-id.ts'
 import { ANYBODY, type ClientSecret, type LinkIdentity } from './transport.ts'
 
+/** How the reason begins if another replica answers than was dialed. */
+export const OTHER_REPLICA = 'the replica at this address is'
+
 /** What to do after a frame. After `done` or `refused` the handshake is over and takes no more frames. */
 export type HandshakeStep =
   | { readonly kind: 'send'; readonly frame: Uint8Array }
@@ -105,7 +108,7 @@ export class DialerHandshake implements Handshake {
       const reason = 'the process at this address is no replica yet'
       return { closeCode: CLOSE.otherReplica, errorCode: 'QUORATE_UNAVAILABLE', reason }
     }
-    const reason = `the replica at this address is ${JSON.stringify(identity.id)}; compare the addresses of the replicas`
+    const reason = `${OTHER_REPLICA} ${JSON.stringify(identity.id)}; compare the addresses of the replicas`
     return { ...refusalFor(CLOSE.otherReplica), reason }
   }
 }

@@ -91,7 +91,7 @@ describe('steps', () => {
       [1, 2, 3, 4, 0],
       [3, 2, 3, 4, 0, '1', '1'],
       [1, 2, 3, 4, 0, '1', '9'],
-      [1, 2, 3, 4, 2, '1', '1'],
+      [1, 2, 3, 4, 4, '1', '1'],
       [0, 2, 3, 4, 0],
     ]
     for (const fields of bad) expect(parseDefinition(text(fields))).toBeUndefined()

@@ -119,7 +119,7 @@ describe('the call that drops', () => {
       },
       end: (result: unknown) => ended.push(result),
     } as unknown as Turn
-    const call = new DropKeyspace({ name: 'carts', list, founders: 3, times: { nowMs: 0, timeoutMs: 1 } })
+    const call = new DropKeyspace({ name: 'carts', list, voters: list, times: { nowMs: 0, timeoutMs: 1 } })
     call.begin(turn)
     return { call, turn, asked, ended }
   }
