@@ -386,6 +386,44 @@ export const REGRESSIONS: readonly Regression[] = [
       'a new process of a replica registered other options of a keyspace than the earlier one, and two were confirmed',
   },
   {
+    seed: 4118014,
+    showed:
+      "a map's write was replaced before it reached a replica, which then kept quiet about an older value beside it",
+  },
+  {
+    seed: 4110813,
+    options: { nemesis: { permanent: false, adds: true, leaves: false } },
+    showed: 'the same, where the older value had a later timestamp than the write that had to replace it',
+  },
+  {
+    seed: 4104750,
+    options: { datatypes: true },
+    showed: "the checker expected strict reads to find the second copy of a map's write that a hint had completed",
+  },
+  {
+    seed: 4104054,
+    options: { replicas: 5, keyspace: { sloppy: true } },
+    showed: 'the same, with a quorum in each zone',
+  },
+  {
+    seed: 4100130,
+    showed: 'missed writes that had become too old were offered 30 times, and nothing was compared with that replica',
+  },
+  { seed: 4100130, options: { datatypes: true }, showed: 'the same, with counters and sets' },
+  { seed: 4110810, showed: 'the same, among five replicas' },
+  {
+    seed: 4012784,
+    options: {
+      replicas: 3,
+      keyspace: { n: 3, r: 2, w: 2, sloppy: false },
+      workload: { operations: 20, durationMs: 30_000 },
+      nemesis: { replaced: 3, permanent: false, adds: false, removes: false, leaves: false },
+      leadership: {},
+      watchers: 0,
+    },
+    showed: 'the same, after the first offer was lost',
+  },
+  {
     seed: 5157,
     options: { nemesis: { permanent: false, adds: true, leaves: true } },
     showed: 'a hint for a member that was lost and removed went to nobody',
