@@ -101,6 +101,17 @@ export async function countdown(
   await Promise.all(Array.from({ length: options.inFlight }, (_, worker) => work(worker)))
 }
 
+/** Every worker makes so many calls, however long that takes. */
+export async function inTurns(
+  operation: Operation,
+  options: { readonly turns: number; readonly inFlight: number },
+): Promise<void> {
+  const work = async (worker: number): Promise<void> => {
+    for (let turn = 0; turn < options.turns; turn++) await operation(worker, turn)
+  }
+  await Promise.all(Array.from({ length: options.inFlight }, (_, worker) => work(worker)))
+}
+
 const PATIENCE_MS = 300_000
 const AGAIN_MS = 1_000
 

@@ -1,10 +1,10 @@
 /**
- * This store beside itself: what siblings cost, a hundred times the keys, and a replica that has been away.
+ * This store beside itself: a hundred times the keys, and a replica that has been away.
  */
 import { startCluster, type Cluster } from '../../src/bench/cluster.ts'
 import type { Progress } from '../../src/bench/progress.ts'
-import { GOAL_COLUMNS, goalRow, perSecond, span, type Row, type Scale, type Section } from '../../src/bench/section.ts'
-import { IN_FLIGHT, KEYS, keyNamed, lwwOf, putOf, siblingPutOf, siblingsOf, STRIDE, VALUE } from '../cells.ts'
+import { GOAL_COLUMNS, goalRow, span, type Row, type Scale, type Section } from '../../src/bench/section.ts'
+import { IN_FLIGHT, KEYS, keyNamed, lwwOf, STRIDE, VALUE } from '../cells.ts'
 import { countdown, throughput, type Operation } from '../load.ts'
 import { catchUp } from '../repair/catch-up.ts'
 import { median, medianRatio } from '../statistics.ts'
@@ -12,46 +12,37 @@ import { median, medianRatio } from '../statistics.ts'
 /** Runs for so long, and gives a figure. */
 type Measure = (forMs: number) => Promise<number>
 
+export function roundsOf({ quick }: Pick<Scale, 'quick'>): number {
+  return quick ? 3 : 9
+}
+
+/** What cannot be measured is told, and the other rows stay. */
 export async function besideItself(scale: Scale, progress: Progress): Promise<Section> {
-  progress.step('many keys')
-  const rows = [await manyKeys(scale)]
-  progress.step('siblings')
-  rows.push(await siblings(scale), ...(await catchUp(scale, progress)))
-  const notes = ['Processor time is that of the client and the three replicas together. Catching up is measured once.']
-  return { part: 'peers', title: 'Beside itself', columns: GOAL_COLUMNS, rows, notes }
+  const rows: Row[] = []
+  const failures: string[] = []
+  const attempt = async (what: string, measure: () => Promise<Row | Row[]>): Promise<void> => {
+    progress.tell(what)
+    try {
+      rows.push(...[await measure()].flat())
+    } catch (error) {
+      failures.push(`The rows of ${what} are left out: ${(error as Error).message}`)
+    }
+  }
+  await attempt('many keys', () => manyKeys(scale))
+  await attempt('catching up', () => catchUp(scale, progress, scale.quick ? 1 : roundsOf(scale)))
+  const notes = ['Processor time is that of the three replicas together.']
+  return { part: 'peers', title: 'Beside itself', columns: GOAL_COLUMNS, rows, notes, failures }
 }
 
 async function inPairs(one: Measure, other: Measure, { quick }: Scale): Promise<{ of: number[]; to: number[] }> {
   const forMs = quick ? 300 : 1000
-  for (const warm of [one, other]) await warm(4 * forMs)
+  for (const warm of [one, other]) await warm(3 * forMs)
   const figures = { of: [] as number[], to: [] as number[] }
-  for (let round = 0; round < (quick ? 3 : 9); round++) {
+  for (let round = 0; round < roundsOf({ quick }); round++) {
     figures.of.push(await one(forMs))
     figures.to.push(await other(forMs))
   }
   return figures
-}
-
-function rateOf(operation: Operation): Measure {
-  return async (forMs) => (await throughput(operation, { inFlight: IN_FLIGHT, warmMs: forMs / 10, forMs })).perSecond
-}
-
-async function siblings(scale: Scale): Promise<Row> {
-  const cluster = await startCluster({ storage: 'memory' })
-  try {
-    const client = await cluster.client()
-    const put = siblingPutOf(siblingsOf(client), () => client.session())
-    const figures = await inPairs(rateOf(put), rateOf(putOf(lwwOf(client))), scale)
-    return goalRow({
-      name: 'put with siblings (against lww)',
-      measured: perSecond(median(figures.of)),
-      against: perSecond(median(figures.to)),
-      goal: { ratio: medianRatio(figures), relation: 'at least', bound: 0.6 },
-      figures,
-    })
-  } finally {
-    await cluster.close()
-  }
 }
 
 async function manyKeys(scale: Scale): Promise<Row> {
@@ -71,15 +62,16 @@ async function manyKeys(scale: Scale): Promise<Row> {
   }
 }
 
-/** Fills the cluster. The figure is in microseconds, for puts all over the keys. */
+/** Fills the cluster. The figure is for puts all over the keys, in microseconds of the replicas, which alone hold them. */
 async function putCost(cluster: Cluster, keys: number): Promise<Measure> {
   const keyspace = lwwOf(await cluster.client())
-  await countdown((index) => keyspace.put(keyNamed(index), VALUE), { count: keys, inFlight: IN_FLIGHT })
+  const count = Math.max(keys, 10 * KEYS)
+  await countdown((index) => keyspace.put(keyNamed(index % keys), VALUE), { count, inFlight: IN_FLIGHT })
   let puts = 0
   const put: Operation = () => keyspace.put(keyNamed((puts++ * STRIDE) % keys), VALUE)
   return async (forMs) => {
     const [putsBefore, beforeUs] = [puts, await cluster.cpuUs()]
-    const { cpuUsPerCall } = await throughput(put, { inFlight: IN_FLIGHT, warmMs: 0, forMs })
-    return cpuUsPerCall + ((await cluster.cpuUs()) - beforeUs) / (puts - putsBefore)
+    await throughput(put, { inFlight: IN_FLIGHT, warmMs: 0, forMs })
+    return ((await cluster.cpuUs()) - beforeUs) / (puts - putsBefore)
   }
 }

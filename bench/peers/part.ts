@@ -2,7 +2,7 @@
  * This store beside others, in one run: the same keys and values, the same durability, in turn, each store with one client
  * in a process of its own.
  *
- * Every round measures every cell once, one after another, and a ratio is the median of its rounds.
+ * Every round measures every cell once, those that are compared one after another, and a ratio is the median of its rounds.
  */
 import { IN_FLIGHT } from '../cells.ts'
 import { Child } from '../../src/bench/child.ts'
@@ -18,24 +18,28 @@ import {
   type Section,
 } from '../../src/bench/section.ts'
 import { median, medianRatio } from '../statistics.ts'
-import { besideItself } from './itself.ts'
-import type { PeerCell } from './peer.ts'
-import { OURS, quorate, quorateCp } from './quorate.ts'
+import { besideItself, roundsOf } from './itself.ts'
+import type { Kind, PeerCell } from './peer.ts'
+import { OURS, quorate, quorateCp, quorateSiblings } from './quorate.ts'
 import { within } from './server.ts'
 import type { StartedStore, StoreQuestion } from './store-process.ts'
 
-const OURSELVES: readonly string[] = [quorate.name, quorateCp.name]
+const OURSELVES: readonly string[] = [quorate.name, quorateSiblings.name, quorateCp.name]
 const PEERS: readonly string[] = ['Redis', 'NATS KV', 'etcd', 'ZooKeeper']
 /** Nobody takes so long for one cell who still works. */
 const STUCK_MS = 60_000
 /** While the others have their turn, a client's heap shrinks and some of its compiled code is dropped. */
 const WARM_MS = 500
+/** What is compared is measured within seconds, and what keeps the disk busy afterwards comes last. */
+const ORDER: readonly Kind[] = ['siblings', 'put', 'get', 'register', 'durable', 'led']
+/** Our own `lww` put is what siblings are compared with. */
+const SIBLINGS = { name: OURS.put, kind: 'siblings', goal: 0.6 } as const
 
 export const peers: Part = {
   name: 'peers',
   about: 'stores of others beside this one, where their programs are installed: with --peers',
   run: async (scale, progress) => {
-    progress.part('peers', PEERS.length + OURSELVES.length + roundsOf(scale) + 4)
+    progress.part('peers', 0)
     const sections: Section[] = []
     const bed = new TestBed()
     try {
@@ -62,7 +66,7 @@ class TestBed {
 
   async open(progress: Progress): Promise<void> {
     for (const name of [...PEERS, ...OURSELVES]) {
-      progress.step(`starting ${name}`)
+      progress.tell(`starting ${name}`)
       const store = new Child({ module: 'store-process', beside: import.meta.url, name, hasServers: true })
       try {
         const started = (await store.ask({ kind: 'start', name } satisfies StoreQuestion)) as StartedStore
@@ -90,13 +94,9 @@ interface Rounds {
   readonly aloneUs: number[]
 }
 
-function roundsOf({ quick }: Pick<Scale, 'quick'>): number {
-  return quick ? 3 : 9
-}
-
 async function measure(bed: TestBed, { quick }: Scale, progress: Progress): Promise<Section> {
   const rounds = roundsOf({ quick })
-  const all = [...bed.ours, ...bed.cells]
+  const all = [...bed.ours, ...bed.cells].toSorted((a, b) => ORDER.indexOf(a.kind) - ORDER.indexOf(b.kind))
   const figures = new Map(all.map(({ name }): [string, Rounds] => [name, { many: [], aloneUs: [] }]))
   const failed = new Map<string, string>()
   /** A peer that fails now is left out; the others go on. */
@@ -110,14 +110,14 @@ async function measure(bed: TestBed, { quick }: Scale, progress: Progress): Prom
     }
   }
   // Clients in JavaScript become faster for seconds, with each path that is compiled anew.
-  progress.step('warming up')
+  progress.tell('warming up')
   for (const cell of all) {
     await attempt(cell, async () => {
       await cell.ask({ kind: 'many', cell: cell.name, warmMs: 0, forMs: quick ? 300 : 3000 })
     })
   }
   for (let round = 0; round < rounds; round++) {
-    progress.step(`round ${round + 1} of ${rounds}`)
+    progress.tell(`round ${round + 1} of ${rounds}`)
     for (const cell of all) {
       const of = figures.get(cell.name) as Rounds
       await attempt(cell, async () => {
@@ -138,7 +138,7 @@ function sectionOf(
   figures: ReadonlyMap<string, Rounds>,
 ): Section {
   const compared = cells.flatMap((cell) => (cell.also === undefined ? [cell] : [cell, { ...cell, ...cell.also }]))
-  const rows = compared.map(({ name, kind, goal }): Row => {
+  const rows = [...compared, SIBLINGS].map(({ name, kind, goal }): Row => {
     const of = (figures.get(OURS[kind]) as Rounds).many
     const to = (figures.get(name) as Rounds).many
     const shown = {

@@ -3,7 +3,7 @@
  */
 import type { Operation } from '../load.ts'
 
-export type Kind = 'put' | 'get' | 'durable' | 'led' | 'register'
+export type Kind = 'put' | 'siblings' | 'get' | 'durable' | 'led' | 'register'
 
 export interface PeerCell {
   readonly name: string

@@ -8,11 +8,11 @@ import { oneByOne, throughput } from '../load.ts'
 import { etcd } from './etcd.ts'
 import { nats } from './nats.ts'
 import type { Peer, PeerCell, RunningPeer } from './peer.ts'
-import { quorate, quorateCp } from './quorate.ts'
+import { quorate, quorateCp, quorateSiblings } from './quorate.ts'
 import { redis } from './redis.ts'
 import { zookeeper } from './zookeeper.ts'
 
-const STORES: readonly Peer[] = [quorate, quorateCp, redis, nats, etcd, zookeeper]
+const STORES: readonly Peer[] = [quorate, quorateSiblings, quorateCp, redis, nats, etcd, zookeeper]
 
 export type StoreQuestion =
   | { readonly kind: 'start'; readonly name: string }

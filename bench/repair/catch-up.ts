@@ -11,6 +11,7 @@ import type { Latencies } from '../../src/bench/latency-recorder.ts'
 import { countdown, paced, type Operation } from '../load.ts'
 import type { Progress } from '../../src/bench/progress.ts'
 import { goalRow, span, type Row, type Scale } from '../../src/bench/section.ts'
+import { median, medianRatio } from '../statistics.ts'
 
 const PUTS = 100_000
 const IN_FLIGHT = 256
@@ -40,10 +41,16 @@ export interface CaughtUp {
   readonly during: readonly Latencies[]
 }
 
-export async function catchUp({ quick }: Scale, progress: Progress): Promise<Row[]> {
+/** Each round has a new cluster, and its own puts and quiet calls to be compared with. */
+export async function catchUp({ quick }: Scale, progress: Progress, rounds = 1): Promise<Row[]> {
   const puts = quick ? PUTS / 10 : PUTS
   progress.step(`a replica that was down for ${puts} puts`)
-  return rowsOf(await measureCatchUp({ puts, quietMs: quick ? 1_500 : 5_000 }))
+  const measured: CaughtUp[] = []
+  for (let round = 0; round < rounds; round++) {
+    if (rounds > 1) progress.tell(`catching up, round ${round + 1} of ${rounds}`)
+    measured.push(await measureCatchUp({ puts, quietMs: quick ? 1_500 : 4_000 }))
+  }
+  return rowsOf(puts, measured)
 }
 
 export async function measureCatchUp({ keys = 0, puts, isWiped = false, quietMs }: Absence): Promise<CaughtUp> {
@@ -96,22 +103,26 @@ async function caughtUp(
   return performance.now() - startedAt
 }
 
-function rowsOf({ puts, putMs, ms, before, during }: CaughtUp): Row[] {
-  const worst = Math.max(...during.map(({ p99Us }) => p99Us))
+function rowsOf(puts: number, rounds: readonly CaughtUp[]): Row[] {
+  const times = { of: rounds.map(({ ms }) => ms), to: rounds.map(({ putMs }) => putMs) }
+  const tails = {
+    of: rounds.map(({ during }) => Math.max(...during.map(({ p99Us }) => p99Us))),
+    to: rounds.map(({ before }) => before.p99Us),
+  }
   return [
     goalRow({
       name: `caught up after ${puts} puts`,
-      measured: span(ms * 1_000),
-      against: span(putMs * 1_000),
-      goal: { ratio: ms / putMs, relation: 'at most', bound: TIME_RATIO_MAX },
-      figures: { puts, putMs, catchUpMs: ms },
+      measured: span(median(times.of) * 1_000),
+      against: span(median(times.to) * 1_000),
+      goal: { ratio: medianRatio(times), relation: 'at most', bound: TIME_RATIO_MAX },
+      figures: { puts, putMs: times.to, catchUpMs: times.of },
     }),
     goalRow({
       name: `p99 of calls meanwhile, the worst two seconds, ${CALLS_PER_SECOND} a second`,
-      measured: span(worst),
-      against: span(before.p99Us),
-      goal: { ratio: worst / before.p99Us, relation: 'at most', bound: P99_RATIO_MAX },
-      figures: { before, during },
+      measured: span(median(tails.of)),
+      against: span(median(tails.to)),
+      goal: { ratio: medianRatio(tails), relation: 'at most', bound: P99_RATIO_MAX },
+      figures: { before: rounds.map(({ before }) => before), during: rounds.map(({ during }) => during) },
     }),
   ]
 }
