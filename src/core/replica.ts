@@ -26,6 +26,7 @@ import type {
   Inquire,
   Life,
   Mint,
+  Open,
   Ping,
   Prepare,
   Read,
@@ -93,6 +94,9 @@ export interface ReplicaConfig {
 
 type ReplicaChange = (change: RecordChange, before: StoredRecord | Stamp | undefined, step: Step) => void
 
+/** Further ones are answered when they are repeated. */
+const EARLY_OPENINGS_MAX = 256
+
 export class Replica {
   readonly antiEntropy: AntiEntropy | undefined
   /** Its clock is reported in pongs. */
@@ -117,6 +121,8 @@ export class Replica {
   readonly #acceptorRecovery: AcceptorRecovery
   readonly #voter: ElectionVoter
   readonly #registers: ReplicaRegisters
+  /** Openings that were refused before the replica knew whether it has lost data. */
+  readonly #earlyOpenings: { readonly request: Open; readonly from: Address }[] = []
 
   constructor(config: ReplicaConfig) {
     const { index, membership, options, records, own, antiEntropy, life } = config
@@ -320,6 +326,7 @@ export class Replica {
         break
       case 'acquainted':
         this.recovery?.answered(message, peer, now, step)
+        this.#resumeOpenings(step)
         break
       case 'advance':
         // The host has answered it.
@@ -660,6 +667,17 @@ export class Replica {
     if (request.kind === 'drop' && request.id === 0) return
     if ('kind' in answer) step.send(from, answer)
     else this.#refuse(request, answer.code, answer.detail, from, step)
+    const isEarly = request.kind === 'open' && 'code' in answer && this.recovery?.isUncertain === true
+    if (isEarly && this.#earlyOpenings.length < EARLY_OPENINGS_MAX) this.#earlyOpenings.push({ request, from })
+  }
+
+  /** Answers openings again that came too early, so that those in a new cluster do not wait for their next attempt. */
+  #resumeOpenings(step: Step): void {
+    if (this.#earlyOpenings.length === 0 || this.recovery?.isUncertain === true) return
+    for (const { request, from } of this.#earlyOpenings.splice(0)) {
+      const answer = this.#keyspaces.open(request, step)
+      if ('kind' in answer) step.send(from, answer)
+    }
   }
 
   /** A keyspace is no longer registered. */

@@ -127,6 +127,14 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
     tests: RECOVERY,
   },
   {
+    name: 'registers-before-asking',
+    file: 'core/recovery/recovery.ts',
+    before: 'if (this.isUncertain) return false\n',
+    after: '',
+    breaks: 'a replica registers no new options before it knows whether it has lost data',
+    tests: RECOVERY,
+  },
+  {
     name: 'newer-hint-dropped',
     file: 'core/hints/hint-store.ts',
     before: 'if (digest !== undefined && digestOf(record) !== digest) return\n',

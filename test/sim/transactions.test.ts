@@ -5,8 +5,8 @@
 import { expect, test } from 'vitest'
 import { simulate, type Breakage, type Fault, type SimulationRun } from '../../src/sim/index.ts'
 
-/** One run in twenty has a crash between a commit and the writes of its keys. The first of these seeds is known to. */
-const SEEDS = { first: 30, last: 130 }
+/** About one run in fifty has a crash between a commit and the writes of its keys. The first of these seeds is known to. */
+const SEEDS = { first: 146, last: 346 }
 const WORKLOAD = {
   transfers: true,
   operations: 1_500,

@@ -270,12 +270,23 @@ export class Recovery {
   }
 
   /**
+   * Whether too few have answered yet to tell if data was lost. Without data these are the rest of a majority, which a new
+   * keyspace needs anyway.
+   */
+  get isUncertain(): boolean {
+    if (this.whyClosed !== undefined) return true
+    if (!this.#isFirstContact || this.#self.past.length > 0) return false
+    return !this.#isMajority(membersWhere(this.#peers, (peer) => peer.knowsNoOther) | (1 << this.#config.index))
+  }
+
+  /**
    * Whether this replica may be among the first to register the options of a keyspace. An earlier incarnation may have registered
    * others. So its answer must not count any more (registry/open.ts), and the others must have told what it may have registered
    * (lost-registrations.ts). Earlier releases do not tell, but their hash shows whether they have confirmed anything else.
    */
   mayRegister(definition: KeyspaceDefinition): boolean {
     const { past, isRecovering } = this.#self
+    if (this.isUncertain) return false
     if (!this.#registrations.allows(definition)) return false
     if (this.#config.voter.inherits) return false
     if (this.#isAlone || past.length === 0 || !isRecovering) return true

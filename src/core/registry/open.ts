@@ -16,10 +16,11 @@
 import { QuorateError, type Outcome } from '../base/errors.ts'
 import { FEATURES } from '../protocol/features.ts'
 import { afterDrops, definitionText, VOTE_MS, type KeyspaceDefinition } from '../protocol/keyspace-definition.ts'
+import type { RefusalCode } from '../protocol/refusal.ts'
 import type { PreferenceList } from '../cluster/placement.ts'
 import { CountQuorum, count, firstPositions, majorityOf, type Quorum } from '../quorum/quorum.ts'
-import type { View } from '../cluster/peers.ts'
-import { Operation, type OperationAnswer } from '../requests/operation.ts'
+import type { Names, View } from '../cluster/peers.ts'
+import { Operation, type Failure, type OperationAnswer } from '../requests/operation.ts'
 import type { Turn } from '../requests/turn.ts'
 import { fits } from './revision-steps.ts'
 
@@ -63,6 +64,8 @@ export class Open extends Operation {
   #told = 0
   /** When the present round of questions began. */
   #askedAtMs = -Infinity
+  /** The position of the replica in this process, if it has refused until it hears from others. */
+  #waitsHere: number | undefined
 
   constructor(plan: OpenPlan) {
     super(plan.list, plan.times)
@@ -148,12 +151,22 @@ export class Open extends Operation {
 
   /** Replicas that know the definition that most of them do: the others answered and do not agree. */
   protected override get counted(): number {
+    if (this.#heard.size === 0 && this.#waitsHere !== undefined) return 1 << this.#waitsHere
     const agreeing = new Map<string, number>()
     for (const [position, { definition }] of this.#heard) {
       const text = textOfDefinition(definition)
       agreeing.set(text, (agreeing.get(text) ?? 0) | (1 << position))
     }
     return [...agreeing.values()].reduce((most, positions) => (count(positions) > count(most) ? positions : most), 0)
+  }
+
+  /** If no other replica has answered, that is the cause, and the refusal of the one in this process only follows from it. */
+  override error(failure: Failure, names: Names): QuorateError {
+    if (this.#heard.size === 0 && this.#waitsHere !== undefined) {
+      this.refusals?.delete(this.#waitsHere)
+      this.answered |= 1 << this.#waitsHere
+    }
+    return super.error(failure, names)
   }
 
   override waitingFor(): string {
@@ -177,6 +190,13 @@ export class Open extends Operation {
     const isPending = ((this.asked & ~this.failed) | turn.view.expected) & ~this.answered & ~refusing
     if (refusing === 0 || isPending !== 0 || this.quorum.met(allPositions & ~refusing)) return
     this.outOfReach('too few replicas can answer: opening a keyspace needs a majority', turn)
+  }
+
+  /** A replica refuses while it has not heard from others, so it may be the last one for which the call has waited. */
+  override refused(position: number, code: RefusalCode, turn: Turn): void {
+    if (code === 'catching-up' && position === turn.view.local) this.#waitsHere = position
+    this.lost(position, turn)
+    if (turn.result === undefined) this.barred(turn)
   }
 
   override lost(position: number, turn: Turn): void {
@@ -220,6 +240,7 @@ export class Open extends Operation {
     const isLate = turn.monoMs - this.#askedAtMs > VOTE_MS
     if (isLate && !registered.confirmed) return this.#startOver(this.#drops, turn)
     this.answered |= 1 << position
+    this.refusals?.delete(position)
     this.#heard.set(position, registered)
     const settled = this.#settled()
     if (settled === undefined) {

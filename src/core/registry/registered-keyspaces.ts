@@ -244,7 +244,7 @@ export class Keyspaces {
       return { code: 'too-many-keyspaces', detail }
     }
     if (registered === undefined && definition !== undefined && !confirmed && !this.#config.mayRegister(definition)) {
-      return { code: 'catching-up', detail: 'it may have registered other options before it lost its data' }
+      return { code: 'catching-up', detail: 'it cannot rule out that it has registered other options and lost them' }
     }
     if (definition !== undefined && definition.name === name && takes({ definition, confirmed }, registered)) {
       const wrong = this.#whyNoDefinition(definition)

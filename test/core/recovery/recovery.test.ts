@@ -127,7 +127,7 @@ class Bench {
       acceptor: ACCEPTOR,
       ...answer,
     }
-    this.act((now, step) => this.standing.answered({ kind: 'acquainted', id, before, ...about }, peer, now, step))
+    this.act((now, step) => this.replica.receive({ kind: 'acquainted', id, before, ...about }, peer, now, step, peer))
   }
 
   refusal(kind: 'read' | 'write' | 'mint'): string | undefined {
@@ -231,7 +231,16 @@ describe('a replica without data', () => {
       return registers(bench)
     }
     expect([after(2_400), after(2_600)]).toEqual([false, true])
-    expect(registers(new Bench())).toBe(true)
+  })
+
+  test.for([
+    { knows: 'no earlier incarnation', before: NONE, again: [{ kind: 'opened', definition: CARTS }] },
+    { knows: 'an earlier incarnation', before: { incarnation: 5, run: 1, bootCounter: 40 }, again: [] },
+  ])('refuses new options before it has heard of others, and then one knows $knows', ({ before, again }) => {
+    const bench = new Bench()
+    expect(registers(bench)).toBe(false)
+    for (const peer of [1, 2]) bench.told(peer, before)
+    expect(bench.sent.filter(({ kind }) => kind === 'opened')).toMatchObject(again)
   })
 
   test('that had data once: goes on above its bootCounter, and takes no part in reads', () => {
@@ -446,8 +455,9 @@ describe('an acceptor', () => {
   })
 
   test('with an earlier incarnation: its recovery quorum stays complete when another keyspace comes', () => {
-    const bench = openTo(new Bench([lostOnce()]), false)
-    exchangeWithBoth(bench, bench.keeping())
+    const bench = new Bench([lostOnce()])
+    bench.told(1, NONE)
+    exchangeWithBoth(openTo(bench, false), bench.keeping())
     const { birth } = bench
     const later = { ...open, name: 'later', definition: { ...accounts, name: 'later' } }
     bench.act((now, step) => bench.replica.receive({ ...later, confirmed: true }, 1_000, now, step))
@@ -469,6 +479,13 @@ describe('an acceptor', () => {
 })
 
 describe('a replica that starts over data', () => {
+  test('registers no new options before it knows that its data is no older copy', () => {
+    const bench = new Bench([dataOf(10)])
+    expect(registers(bench)).toBe(false)
+    bench.told(1, { ...LIFE, bootCounter: 5 })
+    expect(registers(bench)).toBe(true)
+  })
+
   test('takes no request before a replica that would know of a later state has answered', () => {
     const bench = new Bench([dataOf(4)])
     bench.open(false)
