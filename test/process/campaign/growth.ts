@@ -8,19 +8,18 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { createServer, connect as dial, type AddressInfo, type Server, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
-import { connect, type Client, type ReplicatedMap } from '../../../src/index.ts'
-import { LatencyRecorder, type Latencies } from '../../../src/bench/latency-recorder.ts'
+import { connect, type Client } from '../../../src/index.ts'
+import type { Latencies } from '../../../src/bench/latency-recorder.ts'
 import type { Output } from '../../../src/cli/output.ts'
 import { until } from '../../patience.ts'
 import { buildCli } from '../built-cli.ts'
 import { freePorts } from '../ports.ts'
 import { allReachable, killAll, Replica, urlsOf } from '../replica.ts'
+import { RisingLoad } from '../rising-load.ts'
 
 const FIRST = ['a', 'b', 'c'] as const
 const VALUE = 'x'.repeat(100)
 const AT_ONCE = 500
-const WRITERS = 8
-const PAUSE_MS = 5
 
 /** Passes connections on to a port. */
 class Relay {
@@ -59,70 +58,6 @@ class Relay {
   }
 }
 
-/** Clients that write rising numbers and read them back. */
-class Load {
-  calls = 0
-  #times = new LatencyRecorder()
-  readonly failures: string[] = []
-  readonly #acknowledged = new Map<string, number>()
-  readonly #maps: readonly ReplicatedMap<number>[]
-  readonly #writers: readonly Promise<void>[]
-  #isOver = false
-
-  constructor(maps: readonly ReplicatedMap<number>[]) {
-    this.#maps = maps
-    this.#writers = maps.flatMap((map, at) =>
-      Array.from({ length: WRITERS }, (_, key) => this.#write(map, at, `w${key}`)),
-    )
-  }
-
-  async #write(map: ReplicatedMap<number>, at: number, key: string): Promise<void> {
-    for (let value = 1; !this.#isOver; value++) {
-      await this.#call(
-        () => map.set(key, value),
-        () => this.#acknowledged.set(`${at} ${key}`, value),
-      )
-      await this.#call(
-        () => map.get(key),
-        (found) => this.#check(at, key, found),
-      )
-      await new Promise((resolve) => setTimeout(resolve, PAUSE_MS))
-    }
-  }
-
-  async #call<T>(make: () => Promise<T>, done: (result: T) => void): Promise<void> {
-    const beganAtMs = performance.now()
-    this.calls++
-    try {
-      done(await make())
-    } catch (error) {
-      this.failures.push(String(error))
-    }
-    this.#times.record((performance.now() - beganAtMs) * 1_000)
-  }
-
-  /** How long calls took since this was asked last. */
-  takeTimes(): Latencies {
-    const times = this.#times.summary()
-    this.#times = new LatencyRecorder()
-    return times
-  }
-
-  #check(at: number, key: string, found: number | undefined): void {
-    const least = this.#acknowledged.get(`${at} ${key}`) ?? 0
-    if ((found ?? 0) < least) this.failures.push(`${key} is ${found}, and ${least} was acknowledged`)
-  }
-
-  /** Ends, and reads everything once more. */
-  async end(): Promise<void> {
-    this.#isOver = true
-    await Promise.all(this.#writers)
-    for (const [at, map] of this.#maps.entries()) {
-      for (let key = 0; key < WRITERS; key++) this.#check(at, `w${key}`, await map.get(`w${key}`))
-    }
-  }
-}
-
 async function inParts(keys: number, make: (key: number) => Promise<unknown>): Promise<void> {
   for (let from = 0; from < keys; from += AT_ONCE) {
     await Promise.all(Array.from({ length: Math.min(AT_ONCE, keys - from) }, (_, at) => make(from + at)))
@@ -155,7 +90,7 @@ export async function grow(keys: number, output: Output): Promise<void> {
     await allReachable(client)
     const pages = client.map<string>('pages')
     await inParts(keys, (key) => pages.set(`k${key}`, VALUE))
-    const load = new Load([client.map<number>('carts'), client.map<number>('accounts', { mode: 'cp' })])
+    const load = new RisingLoad([client.map<number>('carts'), client.map<number>('accounts', { mode: 'cp' })])
     await until(() => load.calls > 1_000)
     // The first calls wait for keyspaces to open and for code to be compiled.
     load.takeTimes()
