@@ -31,7 +31,8 @@ const { connect: connectReleased, openNode: openReleased } = (await import(
 )) as { readonly connect: typeof connect; readonly openNode: typeof openNode }
 
 let cluster: Cluster | undefined
-let repeats = 0
+/** The errors after which a call was repeated. */
+const repeats: string[] = []
 
 afterAll(async () => {
   await cluster?.close()
@@ -83,21 +84,14 @@ class Load {
 const KINDS = ['siblings', 'lww', 'registers', 'led'] as const
 type Kind = (typeof KINDS)[number]
 
-/**
- * Does what errors say. A replica of the last release can close with a write in its hands of which it tells nobody, and on a
- * starved machine heartbeats of the others can fail meanwhile.
- */
-async function repeated<T>(call: (options?: { readonly operation: string }) => Promise<T>): Promise<T> {
-  let options: { readonly operation: string } | undefined
+/** On a starved machine heartbeats can fail while a replica is away, and a call is then refused before anything is sent. */
+async function repeated<T>(call: () => Promise<T>): Promise<T> {
   for (let left = REPEATS_MAX; ; left--) {
     try {
-      return await call(options)
+      return await call()
     } catch (error) {
-      const { retry, operation } = error as Partial<QuorateError>
-      const isFinal = retry !== 'safe' && retry !== 'same-operation'
-      if (isFinal || left === 0) throw error
-      repeats++
-      if (retry === 'same-operation' && operation !== undefined) options = { operation }
+      if ((error as Partial<QuorateError>).retry !== 'safe' || left === 0) throw error
+      repeats.push(String(error))
       await new Promise((resolve) => setTimeout(resolve, PAUSE_MS))
     }
   }
@@ -107,10 +101,10 @@ const REPEATS_MAX = 20
 const PAUSE_MS = 500
 
 function put(client: Client, kind: Kind, key: string): Promise<unknown> {
-  return repeated<unknown>((options) => {
-    if (kind === 'led') return client.keyspace<string>(kind, { mode: 'cp', leader: true }).put(key, key, options)
-    if (kind === 'registers') return client.keyspace<string>(kind, { mode: 'cp' }).put(key, key, options)
-    return client.keyspace<string>(kind, { mode: 'ap', conflicts: kind }).put(key, key, options)
+  return repeated<unknown>(() => {
+    if (kind === 'led') return client.keyspace<string>(kind, { mode: 'cp', leader: true }).put(key, key)
+    if (kind === 'registers') return client.keyspace<string>(kind, { mode: 'cp' }).put(key, key)
+    return client.keyspace<string>(kind, { mode: 'ap', conflicts: kind }).put(key, key)
   })
 }
 
@@ -127,7 +121,9 @@ test('a rolling upgrade from the last release: every call gets done, and everyth
   annotate,
 }) => {
   cluster = await Cluster.start({ main: path.join(released, 'cli', 'main.js'), ids: IDS })
-  const clients = [await cluster.client('old', {}, connectReleased), await cluster.client('new')] as const
+  // Longer than a restart.
+  const patient = { timeoutMs: 60_000 }
+  const clients = [await cluster.client('old', patient, connectReleased), await cluster.client('new', patient)] as const
   const loads = clients.map((client, i) => new Load(client, `client-${i}`))
   const goesOn = async (): Promise<void> => {
     const before = loads.map(({ count }) => count)
@@ -146,7 +142,7 @@ test('a rolling upgrade from the last release: every call gets done, and everyth
   }
   for (const load of loads) await load.end()
   const keys = loads.flatMap(({ written }) => Object.values(written).flat())
-  await annotate(`${keys.length} keys written and read; ${repeats} calls had to be repeated`)
+  await annotate(`${keys.length} keys written and read; ${repeats.length} calls failed. ${repeats.join(' ')}`)
   expect(loads.flatMap(({ failures }) => failures)).toEqual([])
   for (const client of clients) {
     for (const { written } of loads) {

@@ -184,9 +184,13 @@ export class Put extends Operation {
     if (this.#record !== undefined) this.#useFallbacks(turn)
   }
 
-  /** Only the coordinating replica knows whether the write happened. Nobody can say when it is back. */
+  /**
+   * Only the coordinating replica knows whether the write happened. Nobody can say when it is back. But the first release also
+   * leaves requests unanswered when it is stopped for an upgrade, so there a write that cannot go elsewhere waits for the restart.
+   */
   override deserted(position: number, turn: Turn): void {
     if (this.#record !== undefined || position !== this.#coordinating) return
+    if (this.plan.replaces === undefined && !turn.knows(position, FEATURES.replaces)) return
     this.fail({ code: 'QUORATE_UNAVAILABLE', why: GONE }, turn)
   }
 
