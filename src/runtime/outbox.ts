@@ -67,7 +67,8 @@ export class Outbox {
       for (let id = first; id < first + count; id++) this.addWritten(id, round)
       return
     }
-    const understood = isAboutKeyspace(message) ? understoodBy(this.link?.features ?? ALL_FEATURES, message) : message
+    const features = this.link?.features ?? ALL_FEATURES
+    const understood = isAboutKeyspace(message) ? understoodBy(features, message) : inFormFor(features, message)
     if (understood === undefined) return
     const writer = this.begin()
     try {
@@ -172,6 +173,13 @@ export class Outbox {
     this.#lastStart = 0
     this.#afterJoined = -1
   }
+}
+
+/** An earlier version knows `acquainted` only without `registrations`. */
+function inFormFor(features: number, message: WireMessage): WireMessage {
+  if (message.kind !== 'acquainted' || (features & FEATURES.registrations) !== 0) return message
+  const { registrations: _, ...earlier } = message
+  return earlier
 }
 
 type AboutKeyspace = Open | Opened | Drop | Dropped

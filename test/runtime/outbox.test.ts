@@ -146,3 +146,30 @@ test('a name that was dropped before: an earlier version is told nothing of it, 
   const refused = { kind: 'refused', ...head, code: 'bad-definition', detail }
   expect(asked.sent()).toEqual([refused, refused])
 })
+
+test('what a replica may have registered before a loss: an earlier version gets the answer without it', () => {
+  const acceptor = { abstains: [], kept: 0, births: [], lives: [], bound: 0, revision: 0, forgottenAt: 0 }
+  const before = { incarnation: 3, run: 4, bootCounter: 5 }
+  const flags = { whole: true, remembers: true, recalls: true, hadAnother: false }
+  const plain = {
+    kind: 'acquainted',
+    id: 1,
+    to: 2,
+    before,
+    known: 6,
+    incarnation: 7,
+    voted: 8,
+    ...flags,
+    acceptor,
+  } as const
+  const message = { ...plain, registrations: [2 ** 51, 0, 9] }
+  const older = boxed({ features: ALL_FEATURES & ~FEATURES.registrations, read: readAnswer as never })
+  const newer = boxed({ read: readAnswer as never })
+  for (const { outbox } of [older, newer]) {
+    outbox.add(message)
+    outbox.add(plain)
+    outbox.flush()
+  }
+  expect(older.sent()).toEqual([plain, plain])
+  expect(newer.sent()).toEqual([message, plain])
+})

@@ -49,6 +49,8 @@ export const FEATURES = {
   dotRuns: 1_048_576,
   /** Voters that leave: `members` and `admit` with an heir. */
   heirs: 2_097_152,
+  /** `acquainted` with `registrations`. */
+  registrations: 4_194_304,
 } as const
 
 /**

@@ -440,6 +440,11 @@ export interface Acquainted extends Recollection {
   /** A hash of the definitions that are confirmed at the sender. */
   readonly known: number
   readonly acceptor: AcceptorTold
+  /**
+   * For a receiver that has lost its data, or is an heir: the options of keyspaces that it may have registered, three numbers for each
+   * (recovery/lost-registrations.ts). Omitted if there are none, and by earlier releases.
+   */
+  readonly registrations?: readonly number[]
 }
 
 /**

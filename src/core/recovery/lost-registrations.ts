@@ -30,9 +30,6 @@ export interface LostRegistrationsConfig {
   readonly keyspaces: Pick<Keyspaces, 'all' | 'dropped'>
 }
 
-/** An answer with what `LostRegistrations.report` has returned. Omitted if that is nothing, and by earlier releases. */
-export type AcquaintedWithRegistrations = Acquainted & { readonly registrations?: readonly number[] }
-
 /** The hash of a keyspace's name, how many of that name were dropped before, and the fingerprint of its definition. */
 type Registration = readonly [name: number, drops: number, keyspace: number]
 
@@ -91,7 +88,7 @@ export class LostRegistrations {
   }
 
   /** A member has answered an announcement. What it reports is taken only during a recovery. */
-  answered(answer: AcquaintedWithRegistrations, from: { member: number; isRecovering: boolean }, step: Step): void {
+  answered(answer: Acquainted, from: { member: number; isRecovering: boolean }, step: Step): void {
     const { member, isRecovering } = from
     const counts = isRecovering && answer.id > this.#ignoredId && votersOf(this.#config.membership).includes(member)
     const told = counts && !this.isComplete ? registrationsIn(answer.registrations ?? []) : []

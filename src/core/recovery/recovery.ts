@@ -22,7 +22,7 @@
 import { RecoveryQuorums } from './recovery-quorum.ts'
 import { type KeyspaceDefinition, definitionFingerprint, VOTE_MS } from '../protocol/keyspace-definition.ts'
 import { type BootRecord, NEW_SELF, type SelfRecord, readSelf, withPast, writeSelf } from './boot-counter.ts'
-import type { Announce, Life } from '../protocol/message.ts'
+import type { Acquainted, Announce, Life } from '../protocol/message.ts'
 import type { Standing } from '../protocol/notice.ts'
 import { PeerProgress, COMPLETE, membersWhere } from './peer-progress.ts'
 import { type Membership, nameIn } from '../cluster/membership.ts'
@@ -31,7 +31,7 @@ import { predecessorOf, votersOf } from '../cluster/voters.ts'
 import { majorityOf } from '../quorum/quorum.ts'
 import type { RecordWrite } from '../protocol/record.ts'
 import { Gathering } from './gathering.ts'
-import { LostRegistrations, type AcquaintedWithRegistrations } from './lost-registrations.ts'
+import { LostRegistrations } from './lost-registrations.ts'
 import { MemberHistory } from './member-history.ts'
 import type { MovingKeys, PartitionSet } from './moving-keys.ts'
 import type { Address, Now, Step } from '../protocol/step.ts'
@@ -375,7 +375,7 @@ export class Recovery {
   }
 
   /** Another replica reported what it knows of this one. Late and duplicate answers are ignored. */
-  answered(answer: AcquaintedWithRegistrations, index: number, now: Now, step: Step): void {
+  answered(answer: Acquainted, index: number, now: Now, step: Step): void {
     const peer = this.#peers[index]
     const { incarnation } = this.#config.life
     if (peer === undefined || this.#isOlderCopy || answer.to !== incarnation || !peer.isNext(answer)) return
@@ -405,7 +405,7 @@ export class Recovery {
   }
 
   /** An heir also registers keyspaces once it votes, so it has to know what the voters have registered. */
-  #knowsRegistry({ known }: AcquaintedWithRegistrations): boolean {
+  #knowsRegistry({ known }: Acquainted): boolean {
     return this.#asksAsHeir && this.#registrations.isComplete && known === this.#config.definitionsHash()
   }
 

@@ -13,7 +13,7 @@ import { STAGES, type Addition } from '../../core/cluster/additions.ts'
 import { OBJECTIONS, type Succeed, type Succeeded } from '../../core/cluster/succession-request.ts'
 import type { Succession } from '../../core/cluster/successions.ts'
 import { isDrops, type KeyspaceDefinition } from '../../core/protocol/keyspace-definition.ts'
-import type { KeyChange, Message } from '../../core/protocol/message.ts'
+import type { Acquainted, KeyChange, Message } from '../../core/protocol/message.ts'
 import type { RecordWrite } from '../../core/protocol/record.ts'
 import { REFUSALS } from '../../core/protocol/refusal.ts'
 import { POSITIONS_MAX } from '../../core/quorum/quorum.ts'
@@ -262,6 +262,20 @@ const acceptor = fields<Extract<Message, { kind: 'acquainted' }>['acceptor']>({
   forgottenAt: whole,
 })
 
+const ACQUAINTED: Table<Omit<Acquainted, 'registrations'>> = {
+  id: whole,
+  before: fields({ ...LIFE, bootCounter: whole }),
+  known: whole,
+  to: whole,
+  incarnation: whole,
+  whole: flag,
+  remembers: flag,
+  voted: whole,
+  recalls: flag,
+  hadAnother: flag,
+  acceptor,
+}
+
 const DROPS = {
   ...HEAD,
   name: text(DEFINITION_BYTES_MAX),
@@ -393,22 +407,7 @@ const MESSAGES: { readonly [Kind in TabledMessage['kind']]: readonly [number, Ta
   submitted: [76, submitted],
 
   announce: [81, { id: whole, ...LIFE, bootCounter: whole, known: whole, birth: whole }],
-  acquainted: [
-    82,
-    {
-      id: whole,
-      before: fields({ ...LIFE, bootCounter: whole }),
-      known: whole,
-      to: whole,
-      incarnation: whole,
-      whole: flag,
-      remembers: flag,
-      voted: whole,
-      recalls: flag,
-      hadAnother: flag,
-      acceptor,
-    },
-  ],
+  acquainted: [82, fields<Omit<Acquainted, 'registrations'>>(ACQUAINTED, 'acquainted')],
   refusing: [84, { duties: uint8 }],
   advertise: [85, ADDRESS],
   addresses: [86, { addresses: list(uint8, fields<AdvertisedAddress>({ id: name(ID_BYTES_MAX), ...ADDRESS })) }],
@@ -476,8 +475,16 @@ for (const [kind, [number, table]] of Object.entries(MESSAGES)) {
   BY_NUMBER.set(number, codec)
 }
 
+/** `acquainted` with `registrations` has a number of its own. */
+const WITH_REGISTRATIONS: Codec = {
+  number: 114,
+  message: fields<Required<Acquainted>>({ ...ACQUAINTED, registrations: list(uint32, whole) }, 'acquainted'),
+}
+BY_NUMBER.set(WITH_REGISTRATIONS.number, WITH_REGISTRATIONS)
+
 export function writeTabled(writer: ByteWriter, message: TabledMessage): void {
-  const codec = BY_KIND.get(message.kind) as Codec
+  const hasRegistrations = message.kind === 'acquainted' && message.registrations !== undefined
+  const codec = hasRegistrations ? WITH_REGISTRATIONS : (BY_KIND.get(message.kind) as Codec)
   writer.uint8(codec.number)
   codec.message.write(writer, message)
 }

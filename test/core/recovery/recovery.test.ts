@@ -22,7 +22,6 @@ import { membershipOf } from '../../../src/core/cluster/membership.ts'
 import type { RecordChange, RecordWrite, Sibling, StoredRecord } from '../../../src/core/protocol/record.ts'
 import { OWN_KEYSPACE } from '../../../src/core/protocol/own-records.ts'
 import { Replica } from '../../../src/core/replica.ts'
-import type { AcquaintedWithRegistrations } from '../../../src/core/recovery/lost-registrations.ts'
 import type { Recovery } from '../../../src/core/recovery/recovery.ts'
 import { Step, type Now } from '../../../src/core/protocol/step.ts'
 
@@ -114,7 +113,7 @@ class Bench {
   }
 
   /** Peer 1 or 2 answers the last question that it was asked. */
-  told(peer: number, before: BootRecord, answer: Partial<AcquaintedWithRegistrations> = {}): void {
+  told(peer: number, before: BootRecord, answer: Partial<Acquainted> = {}): void {
     const asked = this.sent.filter((message): message is Announce => message.kind === 'announce')
     const id = Math.max(...asked.map((message) => message.id)) - (2 - peer)
     const about = {
@@ -296,14 +295,14 @@ describe('options that a replica may have registered before it lost its data', (
   const OTHER = { ...CARTS, read: '1', write: '3' }
 
   /** What a replica tells another one that has lost its data. */
-  function reportOf(bench: Bench, known = 0): Partial<AcquaintedWithRegistrations> {
+  function reportOf(bench: Bench, known = 0): Partial<Acquainted> {
     const announce = { kind: 'announce', id: 1, incarnation: 9, run: 1, bootCounter: 2, known, birth: 2 } as const
     const answers = bench.act((now, step) => bench.replica.receive(announce, 1, now, step, 1))
-    const { registrations = [] } = answers.at(-1) as AcquaintedWithRegistrations
+    const { registrations = [] } = answers.at(-1) as Acquainted
     return { registrations }
   }
 
-  function holding(definition: KeyspaceDefinition): Partial<AcquaintedWithRegistrations> {
+  function holding(definition: KeyspaceDefinition): Partial<Acquainted> {
     const bench = new Bench()
     bench.told(1, NONE)
     registers(bench, definition)
@@ -311,7 +310,7 @@ describe('options that a replica may have registered before it lost its data', (
   }
 
   /** Has recovered, with these answers of the two others. */
-  function recovered(...answers: readonly Partial<AcquaintedWithRegistrations>[]): Bench {
+  function recovered(...answers: readonly Partial<Acquainted>[]): Bench {
     const bench = new Bench()
     bench.told(1, before)
     bench.tick(2_600)
