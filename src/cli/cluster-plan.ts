@@ -79,7 +79,8 @@ export function plannedNext(plan: ClusterPlan): PlannedReplica {
 export function planWithout(plan: ClusterPlan, id: string): ClusterPlan {
   const replica = plan.replicas.find((one) => one.id === id)
   if (replica === undefined) throw invalid(`there is no replica ${JSON.stringify(id)}`)
-  if (!replica.joins) throw invalid(`replica ${id} is one of the first, which stay: remove one that was added`)
+  if (!replica.joins)
+    throw invalid(`replica ${id} is one of the first, which the page needs: remove one that was added`)
   return { ...plan, replicas: plan.replicas.filter((one) => one !== replica), removed: [...plan.removed, id] }
 }
 

@@ -32,7 +32,7 @@ import { Restore } from './ap/restore.ts'
 import { LiveScan } from './ap/live-scan.ts'
 import { Scan } from './ap/scan.ts'
 import type { ResolvedCore } from './protocol/options.ts'
-import type { Member, Membership } from './cluster/membership.ts'
+import { isChangingMember, type Member, type Membership } from './cluster/membership.ts'
 import { isOpeningVoter, votersOf } from './cluster/voters.ts'
 import type { PreferenceList } from './cluster/placement.ts'
 import type { Quorum } from './quorum/quorum.ts'
@@ -178,9 +178,7 @@ export class Operations {
   /** Keys would have other replicas while their quorums change. */
   #checkMembers({ name }: KeyspaceDefinition): void {
     const { members } = this.#config.membership
-    const changing = members.find(({ isJoining, isOpening, isRemoved, leaves }) => {
-      return ((isJoining || isOpening) && !isRemoved) || leaves !== undefined
-    })
+    const changing = members.find(isChangingMember)
     if (changing === undefined) return
     const change = changing.leaves === undefined ? 'added' : 'removed'
     const message = `alter ${name}: ${changing.id} is being ${change}; nothing was sent: wait until that is done`

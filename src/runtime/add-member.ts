@@ -14,7 +14,7 @@ import {
   type Additions,
   type Progress,
 } from '../core/cluster/additions.ts'
-import { LOST_DEPARTURES, stepsOf } from '../core/cluster/departure.ts'
+import { isLostAt, LOST_DEPARTURES, stepsOf } from '../core/cluster/departure.ts'
 import { checkId, indexOf, nameIn, type Membership } from '../core/cluster/membership.ts'
 import { heirFor } from '../core/cluster/voters.ts'
 import { checkFields, checkTimeout } from '../core/protocol/options.ts'
@@ -121,10 +121,12 @@ export async function removed(addition: Addition, endsAtMs: number, plan: Remova
     return 'removed'
   }
   if (!hasJoined(stage)) throw unavailable(`keys are moving to ${id}: remove it once it serves`)
-  const [first, ...others] = plan.isAbsent ? LOST_DEPARTURES : (['leaving'] as const)
+  // One that was given up does nothing for its departure, even if it returns.
+  const isLost = plan.isAbsent || isLostAt(stepsOf(stage))
+  const [first, ...others] = isLost ? LOST_DEPARTURES : (['leaving'] as const)
   if (stepsOf(stage) < 0) await askAll({ ...addition, stage: first as Progress }, false, plan, endsAtMs)
   await askAll({ ...addition, stage: first as Progress }, true, plan, endsAtMs)
-  if (!plan.isAbsent) return 'leaving'
+  if (!isLost) return 'leaving'
   // Most calls that were begun before end by themselves in this time.
   await delay(plan.heartbeatMs)
   for (const next of [...others, 'removed' as const]) await askAll({ ...addition, stage: next }, true, plan, endsAtMs)

@@ -96,6 +96,18 @@ export class Duties {
   }
 
   /**
+   * Whether a replica refuses anything that it gets back from the others, so that none of them may be replaced. Not the heir of a voter
+   * that only waits to vote: it needs the answers of all voters, so one that is gone has to be replaced first.
+   */
+  recovers(replica: number, membership: Membership, nowMs: number): boolean {
+    const refused = this.#of(replica, nowMs)
+    const mayBeHeir = replica >= membership.founders && (refused & ~CP_VOTES) === LEADER_VOTES
+    // Others cannot tell whether it refuses registers as well, but it has to agree itself.
+    const isWhole = replica !== this.#localIndex || this.local?.replica.recovery?.isWhole === true
+    return refused !== 0 && !(mayBeHeir && isWhole)
+  }
+
+  /**
    * Why no keys can move to other members now: all of them have to serve.
    * @param absent the index of one that must not be there, or -1
    */

@@ -183,6 +183,7 @@ export class Engine {
       outboxes: this.#outboxes,
       definitions: () => this.#replica?.keyspaces().map(({ definition }) => definition) ?? [],
       local: this.#localIndex,
+      hasPlaces: config.keepsPlacesMs !== undefined,
       obstacle: (absent) => this.duties.whyNoMove(config, this.#frameNow.monoMs, absent),
       isReadyFor: (reached) => this.#replica?.isReadyFor(reached) !== false,
       // Ends the turn, and flushes.
@@ -437,9 +438,9 @@ export class Engine {
   #stateFor(replica: number): { readonly runs: boolean; readonly recovering: string | undefined } {
     const { coordinator, membership } = this.#config
     const { monoMs } = this.#frameNow
-    const recovering = membership.members.find((_, index) => {
-      return index !== replica && this.duties.refusedBy(index, monoMs).length > 0
-    })
+    const recovering = membership.members.find(
+      (_, index) => index !== replica && this.duties.recovers(index, membership, monoMs),
+    )
     return { runs: coordinator.peers.usable(replica, monoMs), recovering: recovering?.id }
   }
 

@@ -25,6 +25,8 @@ export interface MemberKeeperConfig {
   readonly definitions: () => Iterable<KeyspaceDefinition>
   /** The index of the replica in this process; -1 for a client. */
   readonly local: number
+  /** Whether processes without ids take the places of the first members (discovery/). */
+  readonly hasPlaces: boolean
   /** Sends what waits in the outboxes. */
   readonly flush: () => void
   /** Why no keys can move now, as far as this process sees. `absent` is a member that must not be there, or -1. */
@@ -173,6 +175,12 @@ export class MemberKeeper {
     if (pending !== undefined) return pending
     const stays = whyVoterStays(membership, member)
     if (stays !== undefined) return { why: stays, isFinal: true }
+    if (heir >= 0 && this.#config.hasPlaces) {
+      return {
+        why: 'processes without ids take the places of the first members: stop its process instead',
+        isFinal: true,
+      }
+    }
     if (heir !== heirFor(member, membership)) return { why: 'it knows other members', isFinal: false }
     for (const definition of definitions()) {
       const why = whyNotLeft(definition, membership, member)

@@ -307,7 +307,9 @@ export class Node extends Store {
   override health(): Health {
     const { members } = this.#membership
     const bytes = this.#wiring.replica?.hintBytes ?? []
-    const hintBytes = Object.fromEntries(members.map(({ id }, index) => [id, bytes[index] ?? 0]))
+    const hintBytes = Object.fromEntries(
+      members.flatMap(({ id, isRemoved }, index) => (isRemoved ? [] : [[id, bytes[index] ?? 0]])),
+    )
     delete hintBytes[this.id]
     return { ...super.health(), hintBytes }
   }

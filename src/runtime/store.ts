@@ -556,7 +556,8 @@ export abstract class Store {
 
   /**
    * The latest round trips that were measured to each replica, at most 1,024 writes and as many reads of each, of a few of the
-   * calls; replicas are numbered in the order of `status().replicas`. It goes on filling. For `latenciesFrom` of `quorate/predict`:
+   * calls. Replicas are numbered in the order of `status().replicas`, where those that were removed keep their numbers. It goes on
+   * filling. For `latenciesFrom` of `quorate/predict`:
    *
    * ```ts
    * const latencies = latenciesFrom(node.latencies(), [0, 1, 2])
@@ -607,8 +608,11 @@ export abstract class Store {
     const { coordinator, engine, membership } = this.#parts
     if (!engine.takesCalls) return [{ code: 'closing', message: 'this process is closing, and accepts no more calls' }]
     if (keyspaces.length === 0) {
-      const { length: members } = membership.members
-      const reached = membership.members.filter((_, index) => coordinator.peers.usable(index, nowMs)).length
+      const present = membership.members.flatMap(({ isRemoved }, index) => (isRemoved === true ? [] : [index]))
+      const [members, reached] = [
+        present.length,
+        present.filter((index) => coordinator.peers.usable(index, nowMs)).length,
+      ]
       if (reached >= majorityOf(members)) return []
       return [{ code: 'no-quorum', message: `${reached} of ${members} replicas can be reached: no majority` }]
     }

@@ -347,4 +347,12 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
     breaks: 'an heir knows the keyspaces of the other voters before it registers any',
     tests: ['core/elections/heirs.test.ts'],
   },
+  {
+    name: 'leaver-recovers-nothing',
+    file: 'core/recovery/recovery-quorum.ts',
+    before: ', ...listsHandedOver(definition, membership, self)]',
+    after: ']',
+    breaks: 'a replica recovers the keys that others still gather from it',
+    tests: ['core/elections/heirs.test.ts'],
+  },
 ]

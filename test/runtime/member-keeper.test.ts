@@ -25,6 +25,7 @@ function member(): { readonly ask: (change: Change) => string; readonly known: A
     definitions: () => [],
     local: LOCAL,
     flush: () => {},
+    hasPlaces: false,
     obstacle: () => undefined,
     isReadyFor: () => true,
     keep: (_member, _addition, done) => done(),

@@ -103,6 +103,20 @@ test('a first member that is lost for good: its heir has everything, also when a
   expect(await tokenOf(client)).toBeGreaterThan(token)
 })
 
+test('another voter is lost before the heir votes: it can be replaced, and locks go on', async () => {
+  const cluster = await Cluster.start()
+  const client = await cluster.client()
+  const heir = await add(cluster, client, 'd')
+  const token = await tokenOf(client)
+  await client.removeMember('a', PATIENT)
+  await cluster.nodes.get('c')?.close()
+  await until(() => heir.members().find(({ id }) => id === 'c')?.state !== 'reachable')
+  const successor = await cluster.start('c', { process: 'c-2' })
+  await until(() => isWhole(heir) && isWhole(successor))
+  expect(await tokenOf(client)).toBeGreaterThan(token)
+  expect(client.health().ready).toBe(true)
+})
+
 test('a voter that cannot leave: refused with the reason, and nothing changes', async () => {
   const cluster = await Cluster.start()
   const client = await cluster.client()

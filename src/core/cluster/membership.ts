@@ -68,6 +68,11 @@ export function membershipOf(members: readonly Member[]): Membership {
   return { members: sorted, founders: sorted.length, epoch }
 }
 
+/** Whether it is being added or removed. */
+export function isChangingMember({ isJoining, isOpening, isRemoved, leaves }: Member): boolean {
+  return ((isJoining === true || isOpening === true) && isRemoved !== true) || leaves !== undefined
+}
+
 /** The members with keys. */
 export function placedIn({ members }: Membership): readonly Member[] {
   return members.filter(({ isJoining }) => isJoining !== true)

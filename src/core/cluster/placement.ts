@@ -169,6 +169,14 @@ export function withoutLeaving(members: readonly Member[]): readonly Member[] {
   return staying
 }
 
+/** The members as they are to keys that have not moved. */
+export function earlierMembers(members: readonly Member[]): readonly Member[] {
+  return members.map(({ isOpening, leaves, ...member }) => {
+    if (isOpening === true) return { ...member, isJoining: true }
+    return leaves === undefined ? member : { ...member, leaves: 0 }
+  })
+}
+
 type Rankings = (readonly number[] | undefined)[]
 
 /** By partition. They are the same for every keyspace, and in all stages of a change in which the same members have keys. */

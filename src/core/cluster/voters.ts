@@ -42,6 +42,10 @@ export function predecessorOf(member: number, members: readonly Member[]): numbe
   return members.findIndex(({ heir, leaves }) => heir === member && leaves !== undefined)
 }
 
+export function isVoterLeaving(members: readonly Member[]): boolean {
+  return members.some(({ heir, leaves }) => heir !== undefined && leaves !== undefined)
+}
+
 /** Whether a voter does not answer yet, since it has yet to gather what its predecessor has. */
 export function isOpeningVoter(voter: number, members: readonly Member[]): boolean {
   const leaves = members[predecessorOf(voter, members)]?.leaves

@@ -163,8 +163,8 @@ function resolveRegisters(name: string, options: CpKeyspaceOptions, cluster: Clu
   const needsFence = oneOf('requireFence', options.requireFence ?? false, [true, false])
   const { members, founders = members.length } = cluster
   if (isLed && options.n !== undefined && options.n !== founders) {
-    const which = founders === members.length ? `all ${founders}` : `the first ${founders}`
-    throw invalid(`n is ${shown(options.n)}: with a leader, ${which} members store every key; leave n out`)
+    const which = founders === members.length ? `all ${founders} members` : `the ${founders} voters`
+    throw invalid(`n is ${shown(options.n)}: with a leader, ${which} store every key; leave n out`)
   }
   const definition: KeyspaceDefinition = {
     name,

@@ -26,6 +26,7 @@ import type { Scan } from '../protocol/message.ts'
 import type { ResolvedCore } from '../protocol/options.ts'
 import type { Membership } from '../cluster/membership.ts'
 import { placementOf, staysOnVoters, type Placement } from '../cluster/placement.ts'
+import { isVoterLeaving } from '../cluster/voters.ts'
 import type { RecordChange, RecordWrite, StoredRecord } from '../protocol/record.ts'
 import { ScanCursor, type RecordPage } from '../protocol/scan-cursor.ts'
 import { ExpiredRegisters } from './expired-registers.ts'
@@ -242,10 +243,7 @@ export class Reaper {
     const { members, founders } = membership
     const hadHints = definition.sloppy === true || definition.revised?.hadHints === true
     // The heir of a voter copies keys before it is on their list.
-    const mayMove =
-      members.length > founders &&
-      (!staysOnVoters(definition, membership) ||
-        members.some(({ heir, leaves }) => heir !== undefined && leaves !== undefined))
+    const mayMove = members.length > founders && (!staysOnVoters(definition, membership) || isVoterLeaving(members))
     const hasOthers = hadHints || mayMove
     const isOther = (member: number): boolean => !list.includes(member) && members[member]?.isRemoved !== true
     const others = hasOthers ? members.map((_, member) => member).filter(isOther) : []

@@ -7,13 +7,11 @@
  * Ring: values.
  */
 import { isLostAt } from '../cluster/departure.ts'
-import { partitionOf, placementOf, PARTITIONS, type PreferenceList } from '../cluster/placement.ts'
-import type { Member, Membership } from '../cluster/membership.ts'
-import { quorumPairs, type KeyspaceDefinition } from '../protocol/keyspace-definition.ts'
-import { compile } from '../quorum/compile.ts'
+import { earlierMembers, partitionOf, placementOf, PARTITIONS, type PreferenceList } from '../cluster/placement.ts'
+import type { Membership } from '../cluster/membership.ts'
+import type { KeyspaceDefinition } from '../protocol/keyspace-definition.ts'
 import { firstPositions, type Quorum } from '../quorum/quorum.ts'
-import { anywhere, layoutOf } from '../requests/prove-quorums.ts'
-import { intersects, positionsOf, type Sessions } from './recovery-quorum.ts'
+import { intersects, positionsOf, quorumsOn, type Sessions } from './recovery-quorum.ts'
 
 /** Keys of a keyspace whose replicas were, and are, the same. */
 interface Part {
@@ -51,7 +49,7 @@ export class MovingKeys {
         const name = `${definition.name} ${had} ${have}`
         if (parts.has(name)) continue
         const part = { definition, before: former.listAt(partition), losing: had & ~have, gaining: have & ~had }
-        parts.set(name, { ...part, ...quorumsOf(part, earlier) })
+        parts.set(name, { ...part, ...quorumsOn(part.before, definition, earlier) })
       }
     }
     this.#parts = [...parts.values()]
@@ -94,26 +92,6 @@ export class MovingKeys {
   gainedBy(member: number): readonly number[] {
     return this.#gaining.flatMap((members, partition) => (members & (1 << member) ? [partition] : []))
   }
-}
-
-/** The members as they are to keys that have not moved. */
-function earlierMembers(members: readonly Member[]): readonly Member[] {
-  return members.map(({ isOpening, leaves, ...member }) => {
-    if (isOpening === true) return { ...member, isJoining: true }
-    return leaves === undefined ? member : { ...member, leaves: 0 }
-  })
-}
-
-function quorumsOf(
-  { definition, before }: Pick<Part, 'definition' | 'before'>,
-  membership: Membership,
-): Pick<Part, 'reads' | 'writes'> {
-  const layout = layoutOf(before, membership, '')
-  const compiled = (side: 'read' | 'write'): Quorum[] =>
-    quorumPairs(definition)
-      .flatMap((pair) => anywhere(pair[side], layout))
-      .map((expression) => compile(expression, { names: layout.replicas }))
-  return { reads: compiled('read'), writes: compiled('write') }
 }
 
 /** A set of partitions, to tell quickly whether it has that of a key. */

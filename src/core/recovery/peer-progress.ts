@@ -29,6 +29,8 @@ export class PeerProgress {
   /** Whether the peer knows no other incarnation of this replica. */
   knowsNoOther = false
   isInSync = false
+  /** Whether the peer has its votes for leaders, or needs none. */
+  recalls = false
   /** The hash of the definitions that the peer knows to be confirmed. */
   known = 0
   /** What the sessions with the peer have covered. */
@@ -80,6 +82,7 @@ export class PeerProgress {
     if (mayJoinQuorum) this.#joinableSinceMs = Math.min(this.#joinableSinceMs, self.nowMs)
     this.#incarnation = incarnation
     this.isInSync = whole
+    this.recalls = answer.recalls
     this.known = known
     const pending = this.#pending
     if (pending === undefined || answer.id < pending.afterId) return

@@ -13,9 +13,9 @@
  * Ring: values.
  */
 import { quorumPairs, type KeyspaceDefinition } from '../protocol/keyspace-definition.ts'
-import { anywhere, layoutOf } from '../requests/prove-quorums.ts'
-import type { Membership } from '../cluster/membership.ts'
-import { placementOf, type PreferenceList } from '../cluster/placement.ts'
+import { fitting, layoutOf } from '../requests/prove-quorums.ts'
+import { isChangingMember, type Membership } from '../cluster/membership.ts'
+import { earlierMembers, PARTITIONS, placementOf, type PreferenceList } from '../cluster/placement.ts'
 import { compile } from '../quorum/compile.ts'
 import { count, firstPositions, type Quorum } from '../quorum/quorum.ts'
 
@@ -42,13 +42,8 @@ export class RecoveryQuorum {
 
   constructor(definition: KeyspaceDefinition, membership: Membership, self: number) {
     const lists = placementOf(definition, membership).distinct.filter(({ replicas }) => replicas.includes(self))
-    this.#parts = lists.map((list) => {
-      const layout = layoutOf(list, membership, '')
-      const quorums = (side: 'read' | 'write'): Quorum[] =>
-        quorumPairs(definition)
-          .flatMap((pair) => anywhere(pair[side], layout))
-          .map((text) => compile(text, { names: layout.replicas }))
-      return { list, position: list.replicas.indexOf(self), reads: quorums('read'), writes: quorums('write') }
+    this.#parts = [...lists, ...listsHandedOver(definition, membership, self)].map((list) => {
+      return { list, position: list.replicas.indexOf(self), ...quorumsOn(list, definition, membership) }
     })
   }
 
@@ -87,6 +82,37 @@ export class RecoveryQuorum {
       return isMajority && [...reads, ...writes].every((quorum) => intersects(quorum, others, list))
     })
   }
+}
+
+/** The earlier lists of keys that move away from this replica now. Their new replicas still gather from it. */
+function listsHandedOver(
+  definition: KeyspaceDefinition,
+  membership: Membership,
+  self: number,
+): readonly PreferenceList[] {
+  if (!membership.members.some(isChangingMember)) return []
+  const present = placementOf(definition, membership)
+  const earlier = placementOf(definition, { ...membership, members: earlierMembers(membership.members) })
+  const lists = new Map<number, PreferenceList>()
+  for (let partition = 0; partition < PARTITIONS; partition++) {
+    const had = earlier.holdersOf(partition)
+    if (had & ~present.holdersOf(partition) & (1 << self) && !lists.has(had)) lists.set(had, earlier.listAt(partition))
+  }
+  return [...lists.values()]
+}
+
+/** The quorums of a keyspace on one list, as seen from each zone. */
+export function quorumsOn(
+  list: PreferenceList,
+  definition: KeyspaceDefinition,
+  membership: Membership,
+): Pick<Part, 'reads' | 'writes'> {
+  const layout = layoutOf(list, membership, '')
+  const quorums = (side: 'read' | 'write'): Quorum[] =>
+    quorumPairs(definition)
+      .flatMap((pair) => fitting(pair[side], layout))
+      .map((expression) => compile(expression, { names: layout.replicas }))
+  return { reads: quorums('read'), writes: quorums('write') }
 }
 
 /** The rules by keyspace definition. */

@@ -27,7 +27,7 @@ import type { Standing } from '../protocol/notice.ts'
 import { PeerProgress, COMPLETE, membersWhere } from './peer-progress.ts'
 import { type Membership, nameIn } from '../cluster/membership.ts'
 import { staysOnVoters } from '../cluster/placement.ts'
-import { predecessorOf, votersOf } from '../cluster/voters.ts'
+import { isVoterLeaving, predecessorOf, votersOf } from '../cluster/voters.ts'
 import { majorityOf } from '../quorum/quorum.ts'
 import type { RecordWrite } from '../protocol/record.ts'
 import { Gathering } from './gathering.ts'
@@ -216,12 +216,15 @@ export class Recovery {
   }
 
   /**
-   * Whether all other members have what they should have, and vote, as far as they have told. Keyspaces with a leader do not
-   * matter to a member that was added, and those in which one replica is a quorum never take back one that lost its disk. One
-   * that it has not heard of is not confirmed, and may never be.
+   * Whether all other members have what they should have, and vote, as far as they have told. Elections and keyspaces with a leader
+   * matter only if a voter leaves. Keyspaces in which one replica is a quorum never take back one that lost its disk. One that it
+   * has not heard of is not confirmed, and may never be.
    */
   get othersAreWhole(): boolean {
-    return this.#haveAll(({ isInSync, abstains }) => isInSync && !abstains.some((keyspace) => this.#matters(keyspace)))
+    const { members } = this.#config.membership
+    return this.#haveAll(({ isInSync, recalls, abstains }) => {
+      return isInSync && (recalls || !isVoterLeaving(members)) && !abstains.some((keyspace) => this.#matters(keyspace))
+    })
   }
 
   /** The same for this replica. */
@@ -232,7 +235,8 @@ export class Recovery {
 
   #matters(keyspace: number): boolean {
     const definition = this.#config.keyspaces.definitions.get(keyspace)
-    if (definition === undefined || definition.leader === true) return false
+    if (definition === undefined) return false
+    if (definition.leader === true && !isVoterLeaving(this.#config.membership.members)) return false
     return definition.read !== '1' && definition.write !== '1'
   }
 
@@ -592,7 +596,7 @@ export class Recovery {
     return nowMs >= this.#countsAtMs && this.#haveAll(({ answeredId }) => answeredId > 0)
   }
 
-  /** Whether a condition holds for all other replicas. One that was removed has never known anything. */
+  /** Whether a condition holds for all other replicas. One that was removed has handed over what it knew. */
   #haveAll(have: (peer: PeerProgress) => boolean): boolean {
     const { membership, index } = this.#config
     return this.#peers.every((peer, member) => {

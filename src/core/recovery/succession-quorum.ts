@@ -16,7 +16,7 @@ import type { QuorumPair } from '../protocol/revision.ts'
 import { compile } from '../quorum/compile.ts'
 import { findDisjoint, type Sides } from '../quorum/intersect.ts'
 import { CountQuorum, firstPositions, majorityOf, type Quorum } from '../quorum/quorum.ts'
-import { anywhere, layoutOf } from '../requests/prove-quorums.ts'
+import { fitting, layoutOf } from '../requests/prove-quorums.ts'
 import { intersects, positionsOf } from './recovery-quorum.ts'
 
 export interface SuccessionAsked {
@@ -57,7 +57,7 @@ function majority(n: number): Quorum {
 /** None if reads of the keyspace can miss writes anyway. */
 function strictQuorums({ read, write }: QuorumPair, list: PreferenceList, membership: Membership): Quorum[] {
   const layout = layoutOf(list, membership, '')
-  const [reads, writes] = [anywhere(read, layout), anywhere(write, layout)]
+  const [reads, writes] = [fitting(read, layout), fitting(write, layout)]
   const isStrict = reads.every((one) => writes.every((other) => meet({ reads: one, writes: other })))
   return isStrict ? [...reads, ...writes].map((text) => compile(text, { names: layout.replicas })) : []
 }

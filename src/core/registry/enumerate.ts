@@ -1,7 +1,7 @@
 /**
  * Lists the keyspaces of a cluster, the coordinator's half.
  *
- * Each keyspace is confirmed by a majority of the first members, so what a majority of them tells is complete.
+ * Each keyspace is confirmed by a majority of the voters, so what a majority of them tells is complete.
  * Ring: decisions.
  */
 import type { Outcome } from '../base/errors.ts'

@@ -5,8 +5,9 @@
  * replica in common that stayed. The same holds for quorums over zones, if each zone keeps its number of replicas.
  * Ring: values.
  */
-import { nameIn, placedIn, type Member, type Membership } from '../cluster/membership.ts'
+import { isChangingMember, nameIn, placedIn, type Member, type Membership } from '../cluster/membership.ts'
 import {
+  earlierMembers,
   placementOf,
   staysOnVoters,
   withoutLeaving,
@@ -42,7 +43,7 @@ export function whyNotLeft(definition: KeyspaceDefinition, membership: Membershi
   if (staysOnVoters(definition, membership)) {
     // The heir of a voter is in its zone.
     const isNamed = votersOf(membership).includes(member) && (namesReplicas(read) || namesReplicas(write))
-    return isNamed ? `the quorums of keyspace ${name} name replicas: change them to counts or zones first` : undefined
+    return isNamed ? `the quorums of keyspace ${name} name replicas: use counts or zones` : undefined
   }
   const members = membership.members.map((one, index) => (index === member ? { ...one, leaves: 0 } : one))
   const later = { ...membership, members: withoutLeaving(members) }
@@ -56,6 +57,18 @@ export function whyNotLeft(definition: KeyspaceDefinition, membership: Membershi
   return keepsZones(placementOf(definition, membership), placementOf(definition, later))
     ? undefined
     : `the quorums of keyspace ${name} (${read}, ${write}) would no longer meet: keys would move to other zones`
+}
+
+/** Why there cannot be such a keyspace during the change of the members that is under way; `undefined` if there can. */
+export function whyNotDuringChange(definition: KeyspaceDefinition, membership: Membership): string | undefined {
+  const member = membership.members.findIndex(isChangingMember)
+  const changing = membership.members[member]
+  if (changing === undefined || stepOf(definition.revised) !== 0) return undefined
+  const before = { ...membership, members: earlierMembers(membership.members) }
+  const { id, zone, leaves } = changing
+  const why =
+    leaves === undefined ? whyNotAdded(definition, before, { id, zone }) : whyNotLeft(definition, before, member)
+  return why && `${id} is being ${leaves === undefined ? 'added' : 'removed'}, and ${why}`
 }
 
 /** Why this member cannot leave whatever the keyspaces are; `undefined` if it can. */

@@ -14,6 +14,7 @@ import { meets, type Expression } from '../quorum/expression.ts'
 import { disjointError, findDisjoint, type Disjoint } from '../quorum/intersect.ts'
 import { dependsOnPlace, type Layout } from '../quorum/level.ts'
 import { isFixed, isLevel, namesReplicas, quorumExpression, unfit } from '../quorum/quorum-text.ts'
+import { whyNotDuringChange } from './addable.ts'
 
 /**
  * Throws `QUORATE_INVALID_OPTION` for quorums that some key's replicas cannot form, `QUORATE_QUORUMS_DISJOINT` for
@@ -54,9 +55,11 @@ export function checkQuorums(definition: KeyspaceDefinition, membership: Members
   if (n > length) throw invalid(`n is ${n}, and there are ${length} replicas`)
   const { founders } = membership
   if (definition.leader === true && n !== founders) {
-    const which = founders === length ? `all ${length}` : `the first ${founders}`
-    throw invalid(`n is ${n}: with a leader, ${which} members store every key`)
+    const which = founders === length ? `all ${length} members` : `the ${founders} voters`
+    throw invalid(`n is ${n}: with a leader, ${which} store every key`)
   }
+  const why = whyNotDuringChange(definition, membership)
+  if (why !== undefined) throw invalid(why)
   const expressions = [read, write].filter((text) => !isLevel(text))
   if (expressions.length === 0) return
   for (const layout of layoutsOf(definition, membership)) {
@@ -74,6 +77,19 @@ export function checkQuorums(definition: KeyspaceDefinition, membership: Members
 export function anywhere(text: string, layout: Layout): readonly Expression[] {
   if (!dependsOnPlace(text)) return [quorumExpression(text, layout)]
   return [...new Set(layout.zones)].map((zone) => quorumExpression(text, { ...layout, zone }))
+}
+
+/**
+ * The same, and nothing if it names a replica that is not there. That takes a keyspace that was created just when the members began
+ * to change. No call can use it, and it must not stop replicas or hold others up.
+ */
+export function fitting(text: string, layout: Layout): readonly Expression[] {
+  try {
+    return anywhere(text, layout)
+  } catch (error) {
+    if (error instanceof QuorateError) return []
+    throw error
+  }
 }
 
 /** The ids and zones of a list, as the coordinator in `zone` sees it. */

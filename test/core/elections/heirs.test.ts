@@ -13,7 +13,9 @@ import { resolveCore, resolveKeyspace } from '../../../src/core/protocol/options
 import type { StoredRecord } from '../../../src/core/protocol/record.ts'
 import { Step, type Now } from '../../../src/core/protocol/step.ts'
 import { MovingKeys } from '../../../src/core/recovery/moving-keys.ts'
+import { RecoveryQuorum } from '../../../src/core/recovery/recovery-quorum.ts'
 import { Replica } from '../../../src/core/replica.ts'
+import { matching } from '../matching.ts'
 
 const [A, B, C, D] = [0, 1, 2, 3]
 const CLIENT = 1_024
@@ -217,6 +219,53 @@ test('keys of a keyspace with a leader: the heir has the position of the voter, 
   expect([1 << B, (1 << A) | (1 << B), (1 << B) | (1 << C)].map(hasGathered)).toEqual([false, true, true])
   world.leaves(departureAt('joined'))
   expect(placement.listAt(0).opening).toBeUndefined()
+})
+
+test('a voter that loses its disk after its keys have moved: is no source for the heir until it has recovered them', () => {
+  const world = new World()
+  world.leaves(departureAt('gathering'))
+  for (const definition of [LED, resolveKeyspace('carts', { mode: 'ap' }, world.membership).definition]) {
+    const quorum = new RecoveryQuorum(definition, world.membership, A)
+    const recovers = (from: number): boolean[] => [
+      quorum.isRecovered({ inSync: from, all: from }),
+      quorum.isAcceptorQuorum(from),
+    ]
+    expect([(1 << C) | (1 << D), (1 << B) | (1 << C) | (1 << D)].map(recovers)).toEqual([
+      [false, false],
+      [true, true],
+    ])
+  }
+})
+
+test('a voter that has lost its votes: holds up the departure of another one', () => {
+  const world = new World()
+  world.leaves(departureAt('leaving'))
+  const asked = world.replicas[A]?.recovery
+  asked?.askAnew()
+  world.run(200)
+  expect(asked?.othersAreWhole).toBe(true)
+  const voter = world.replicas[B] as Replica
+  const receive = voter.receive.bind(voter)
+  voter.receive = (...[message, from, now, step, peer]): void => {
+    receive(message, from, now, step, peer)
+    for (const answer of step.messages) if (answer.kind === 'acquainted') Object.assign(answer, { recalls: false })
+  }
+  asked?.askAnew()
+  world.run(200)
+  expect(asked?.othersAreWhole).toBe(false)
+})
+
+test('quorums that name replicas while a voter leaves: are refused, and stop no replica that has them already', () => {
+  const world = new World()
+  const { definition } = resolveKeyspace('named', { mode: 'cp', phase2: '2 of (a, b, c)' }, world.membership)
+  const open = { kind: 'open', id: 1, round: 0, name: 'named', definition, confirmed: false } as const
+  world.ask(B, open, CLIENT)
+  world.leaves(departureAt('leaving'))
+  expect(world.ask(C, open, CLIENT)).toMatchObject([
+    [CLIENT, { code: 'bad-definition', detail: matching('a is being removed') }],
+  ])
+  world.leaves('removed')
+  expect(new RecoveryQuorum(definition, world.membership, B).coversWrites(1 << C)).toBe(true)
 })
 
 test('heirs: are in the zone of the voter, and hand its position on when they leave', () => {
