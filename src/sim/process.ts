@@ -362,6 +362,8 @@ export class Process {
   }
 
   linked(link: { readonly replica: number; readonly up: boolean }, now: Now): void {
+    // A process dials no member that it has yet to hear of.
+    if (link.replica >= this.#membership.members.length) return
     this.coordinator.linked(link.replica, link.up, now, this.#step)
     this.#absorb()
   }

@@ -49,10 +49,10 @@ test('an addition on the command line: is listed, and taken back', async () => {
   expect(await members('--add', 'd', '--remove', 'd')).toMatchObject({ code: 2 })
   expect(await members('--add', 'd', '--url', url)).toMatchObject({ code: 0 })
   expect((await members()).stdout).toMatch(/\nd {2}d .* copying/)
-  expect((await members('--remove', 'a')).stderr).toMatch(/replica a is one of the first members/)
   const { code, stdout } = await members('--remove', 'd', '--json')
   expect({ code, told: JSON.parse(stdout) as unknown }).toEqual({ code: 0, told: { removed: 'd' } })
   expect((await members()).stdout).not.toMatch(/\nd /)
+  expect((await members('--remove', 'a')).stderr).toMatch(/a cannot be removed: it is one of 3 voters.*add one first/)
 })
 
 test('a replacement on the command line: needs a name and an address, and a process that has stopped', async () => {

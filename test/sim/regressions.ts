@@ -537,4 +537,16 @@ export const REGRESSIONS: readonly Regression[] = [
     },
     showed: 'a replica lost its disk with options that no replica had stored as confirmed, and then registered others',
   },
+  {
+    seed: 4005466,
+    mode: 'cp',
+    options: {
+      replicas: 3,
+      keyspace: { mode: 'cp', leader: true, n: 3, r: 2, w: 2, sloppy: false },
+      workload: { durationMs: 40_000, transfers: true },
+      nemesis: { replaced: 3, permanent: false, adds: true, voterLeaves: true },
+      watchers: 1,
+    },
+    showed: 'the simulator broke a link to a member before it was added, which then counted as broken all the time',
+  },
 ]
