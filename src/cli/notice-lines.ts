@@ -51,7 +51,9 @@ function textOf(notice: Notice): string | undefined {
     case 'replaced':
       return `replica ${notice.replica} was replaced: its process is now ${notice.successor}, at ${notice.url}`
     case 'member':
-      return `member ${notice.replica}, which is being added: ${notice.stage}`
+      return notice.stage === 'leaving' || notice.stage.startsWith('remov')
+        ? `member ${notice.replica}: ${notice.stage}`
+        : `member ${notice.replica}, which is being added: ${notice.stage}`
     case 'damaged':
       return `a record is damaged on this disk: ${notice.keyspace} ${JSON.stringify(notice.key)}`
     case 'altered':

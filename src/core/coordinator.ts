@@ -643,7 +643,7 @@ export class Coordinator {
       for (const operation of this.#inFlight.all()) {
         if (operation.list.opening !== undefined) this.#displace(operation, now, step)
       }
-    } else if (stage === 'removed') this.#peers.remove(member)
+    } else if (stage === 'removed') this.#peers.remove(member, step)
   }
 
   /** Keys have moved. What asked the earlier replicas of its key begins anew, or goes on in its own way. */

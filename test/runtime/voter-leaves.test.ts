@@ -94,8 +94,14 @@ test('a first member that is lost for good: its heir has everything, also when a
   const heir = await add(cluster, client, 'd')
   await Promise.all(mapsOf(client).flatMap((map) => KEYS.map((key) => map.set(key, 1))))
   const token = await tokenOf(client)
+  const broken: string[] = []
+  client.observe((notice) => {
+    if (notice.kind === 'partition') broken.splice(0, Infinity, ...notice.links.map(({ replica }) => replica))
+  })
   await cluster.nodes.get('b')?.close()
+  await until(() => broken.includes('b'))
   await client.removeMember('b', PATIENT)
+  expect(broken).not.toContain('b')
   await until(() => isWhole(heir))
   await cluster.nodes.get('a')?.close()
   expect(idsOf(client)).toBe('acd')

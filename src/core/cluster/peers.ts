@@ -115,7 +115,6 @@ export class Peers {
     this.names = membership.members.map(({ id }) => id)
     this.roundTrips = new RoundTrips()
     this.#lives = this.names.map((_, index) => (index === local ? life : undefined))
-    for (const [index, { isRemoved }] of membership.members.entries()) if (isRemoved === true) this.remove(index)
     this.#clocks = this.names.map(() => 0)
     this.#features = this.names.map(() => ALL_FEATURES)
     this.#local = local
@@ -125,6 +124,7 @@ export class Peers {
     this.absences = this.names.map(() => undefined)
     this.#breaks = this.names.map(() => 0)
     this.#lackedAtMs = this.names.map(() => -Infinity)
+    for (const [index, { isRemoved }] of membership.members.entries()) if (isRemoved === true) this.remove(index)
   }
 
   /** A member was added. */
@@ -139,9 +139,11 @@ export class Peers {
     this.#detector.add()
   }
 
-  /** A member was removed. Nothing waits for its incarnation. */
-  remove(replica: number): void {
+  /** A member was removed. Nothing waits for its incarnation, and its absence is not reported. */
+  remove(replica: number, step?: Step): void {
     this.#lives[replica] = { incarnation: 0, run: 0 }
+    this.#outlook.remove(replica)
+    step?.notices.push(...this.#outlook.look(this.#states))
   }
 
   /** The reachable replicas of a list. Updated once a millisecond. */
@@ -384,6 +386,7 @@ export class Peers {
     if (state === before) return
     this.#states[replica] = state
     this.#changedAtMs = nowMs
+    if (this.#membership.members[replica]?.isRemoved === true) return
     step.notices.push({ kind: 'reachability', replica: this.names[replica] as string, state, before })
     step.notices.push(...this.#outlook.look(this.#states))
   }

@@ -13,11 +13,17 @@ export class ReachabilityNotices {
   readonly #names: readonly string[]
   /** Replicas that have been reached before. Others are not reported as broken. */
   readonly #known = new Set<number>()
+  readonly #removed = new Set<number>()
   #hasQuorum = false
   #told = ''
 
   constructor(names: readonly string[]) {
     this.#names = names
+  }
+
+  /** A member was removed: it counts for nothing from the next look on. */
+  remove(replica: number): void {
+    this.#removed.add(replica)
   }
 
   /** A replica's state has changed. Returns the notices that follow. */
@@ -26,6 +32,7 @@ export class ReachabilityNotices {
     const links: BrokenLink[] = []
     let reached = 0
     for (const [replica, state] of states.entries()) {
+      if (this.#removed.has(replica)) continue
       if (state === 'reachable' || state === 'late') {
         reached++
         this.#known.add(replica)
@@ -33,7 +40,7 @@ export class ReachabilityNotices {
         links.push({ replica: this.#names[replica] as string, broken: state === 'one-way' ? 'there' : 'both' })
       }
     }
-    const { length: members } = states
+    const members = states.length - this.#removed.size
     const hasQuorum = reached >= majorityOf(members)
     if (hasQuorum !== this.#hasQuorum) {
       this.#hasQuorum = hasQuorum

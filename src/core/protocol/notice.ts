@@ -31,7 +31,10 @@ export type Notice =
   | { readonly kind: 'moved'; readonly replica: string; readonly url: string }
   /** A replica was replaced: it has another process now. Its earlier process is refused. */
   | { readonly kind: 'replaced'; readonly replica: string; readonly successor: string; readonly url: string }
-  /** A member that is being added has reached a stage: `known`, `placed`, `closed`, and at last `joined`. */
+  /**
+   * A member that is being added has reached a stage: `known`, `placed`, `closed`, and at last `joined`. One that goes is `leaving`
+   * or `removing`, and then `removed`.
+   */
   | { readonly kind: 'member'; readonly replica: string; readonly stage: Stage }
   /**
    * An anti-entropy session that this replica began has ended. Reported if it found differences, failed, or was

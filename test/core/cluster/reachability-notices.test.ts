@@ -38,6 +38,15 @@ describe('reachability notices', () => {
     ])
   })
 
+  test('members that were removed: are no broken links, and no part of the majority', () => {
+    const outlook = new ReachabilityNotices(['a', 'b', 'c', 'd'])
+    outlook.look(['reachable', 'reachable', 'reachable', 'reachable'])
+    outlook.remove(0)
+    expect(outlook.look(['unreachable', 'unreachable', 'reachable', 'reachable'])).toEqual([
+      { kind: 'partition', links: [{ replica: 'b', broken: 'both' }] },
+    ])
+  })
+
   test('a state that changes within what works: is not told', () => {
     const [, second] = told(['reachable', 'reachable', 'reachable'], ['reachable', 'late', 'reachable'])
     expect(second).toEqual([])
