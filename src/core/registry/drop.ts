@@ -16,6 +16,9 @@ import { CountQuorum, firstPositions, majorityOf, type Quorum } from '../quorum/
 import { Operation, type OperationAnswer } from '../requests/operation.ts'
 import type { Turn } from '../requests/turn.ts'
 
+/** How long a drop waits for all that can be reached. A replica that is only the slowest is not to be reported as away. */
+const STRAGGLER_MS = 1_000
+
 export interface DropResult {
   readonly kind: 'drop'
   /** Whether there was a keyspace. */
@@ -121,7 +124,8 @@ export class DropKeyspace extends Operation {
 
   /** A majority is enough if the others take long. */
   override hedge(turn: Turn): void {
-    if (this.#isTold) this.#endIfStored(turn, 0)
+    const hasWaited = turn.monoMs - this.startedAtMs >= Math.min(STRAGGLER_MS, this.timeoutMs / 4)
+    if (this.#isTold && hasWaited) this.#endIfStored(turn, 0)
     if (turn.result !== undefined) return
     const positions = turn.view.usable & ~this.answered
     this.asked |= positions

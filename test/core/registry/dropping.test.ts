@@ -119,7 +119,7 @@ describe('the call that drops', () => {
       },
       end: (result: unknown) => ended.push(result),
     } as unknown as Turn
-    const call = new DropKeyspace({ name: 'carts', list, voters: list, times: { nowMs: 0, timeoutMs: 1 } })
+    const call = new DropKeyspace({ name: 'carts', list, voters: list, times: { nowMs: 0, timeoutMs: 5_000 } })
     call.begin(turn)
     return { call, turn, asked, ended }
   }
@@ -137,6 +137,16 @@ describe('the call that drops', () => {
     for (const position of [0, 1]) call.receive(position, { ...HEAD, round: 1, kind: 'dropped', drops: 3 }, turn)
     expect(ended).toEqual([])
     call.lost(2, turn)
+    expect(ended).toEqual([{ kind: 'drop', isDropped: true, waiting: [2] }])
+  })
+
+  test('a replica that can be reached and is slow: is waited for a second, and only then reported', () => {
+    const { call, turn, ended } = begun()
+    for (const position of [0, 1]) call.receive(position, opened(0), turn)
+    for (const position of [0, 1]) call.receive(position, { ...HEAD, round: 1, kind: 'dropped', drops: 1 }, turn)
+    call.hedge(Object.assign(turn, { monoMs: 999 }))
+    expect(ended).toEqual([])
+    call.hedge(Object.assign(turn, { monoMs: 1_000 }))
     expect(ended).toEqual([{ kind: 'drop', isDropped: true, waiting: [2] }])
   })
 
