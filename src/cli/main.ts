@@ -4,65 +4,46 @@
  */
 import { readFileSync } from 'node:fs'
 import { QuorateError } from '../core/base/errors.ts'
-import { backupCommand } from './backup.ts'
-import { benchCommand } from './bench.ts'
-import { checkCommand } from './check.ts'
 import { helpOf, Input, type Command } from './command.ts'
-import { alterCommand } from './alter.ts'
-import { dropCommand } from './drop.ts'
-import { keyspacesCommand } from './keyspaces.ts'
-import { exportCommand } from './export.ts'
 import { failureOf, UsageError } from './failure.ts'
-import { importCommand } from './import.ts'
-import { deleteCommand, getCommand, putCommand, scanCommand, setCommand } from './key-commands.ts'
-import { membersCommand } from './members.ts'
 import { Output } from './output.ts'
-import { predictCommand } from './predict.ts'
-import { quorumsCommand } from './quorums.ts'
-import { recoverCommand } from './recover.ts'
-import { repairCommand } from './repair.ts'
-import { restoreCommand } from './restore.ts'
-import { serveCommand } from './serve.ts'
-import { simCommand } from './sim.ts'
-import { startCommand } from './start.ts'
-import { statusCommand } from './status.ts'
 import { suggestion } from './suggestion.ts'
-import { watchCommand } from './watch.ts'
-import { addCommand, removeCommand } from './typed-commands.ts'
 
 const LINGER_MS = 500
 
-const COMMANDS: readonly Command[] = [
-  startCommand,
-  serveCommand,
-  getCommand,
-  setCommand,
-  putCommand,
-  deleteCommand,
-  keyspacesCommand,
-  alterCommand,
-  dropCommand,
-  scanCommand,
-  watchCommand,
-  addCommand,
-  removeCommand,
-  exportCommand,
-  importCommand,
-  backupCommand,
-  restoreCommand,
-  recoverCommand,
-  statusCommand,
-  membersCommand,
-  repairCommand,
-  simCommand,
-  benchCommand,
-  checkCommand,
-  quorumsCommand,
-  predictCommand,
-]
+/** In the order of `--help`. Only the one that runs is loaded, since loading is most of what a short command takes. */
+const COMMANDS = new Map<string, () => Promise<Command>>([
+  ['start', async () => (await import('./start.ts')).startCommand],
+  ['serve', async () => (await import('./serve.ts')).serveCommand],
+  ['get', async () => (await import('./key-commands.ts')).getCommand],
+  ['set', async () => (await import('./key-commands.ts')).setCommand],
+  ['put', async () => (await import('./key-commands.ts')).putCommand],
+  ['delete', async () => (await import('./key-commands.ts')).deleteCommand],
+  ['keyspaces', async () => (await import('./keyspaces.ts')).keyspacesCommand],
+  ['alter', async () => (await import('./alter.ts')).alterCommand],
+  ['drop', async () => (await import('./drop.ts')).dropCommand],
+  ['scan', async () => (await import('./key-commands.ts')).scanCommand],
+  ['watch', async () => (await import('./watch.ts')).watchCommand],
+  ['add', async () => (await import('./typed-commands.ts')).addCommand],
+  ['remove', async () => (await import('./typed-commands.ts')).removeCommand],
+  ['export', async () => (await import('./export.ts')).exportCommand],
+  ['import', async () => (await import('./import.ts')).importCommand],
+  ['backup', async () => (await import('./backup.ts')).backupCommand],
+  ['restore', async () => (await import('./restore.ts')).restoreCommand],
+  ['recover', async () => (await import('./recover.ts')).recoverCommand],
+  ['status', async () => (await import('./status.ts')).statusCommand],
+  ['members', async () => (await import('./members.ts')).membersCommand],
+  ['repair', async () => (await import('./repair.ts')).repairCommand],
+  ['sim', async () => (await import('./sim.ts')).simCommand],
+  ['bench', async () => (await import('./bench.ts')).benchCommand],
+  ['check', async () => (await import('./check.ts')).checkCommand],
+  ['quorums', async () => (await import('./quorums.ts')).quorumsCommand],
+  ['predict', async () => (await import('./predict.ts')).predictCommand],
+])
 
-function overview(): string {
-  const rows = COMMANDS.map(({ name, positionals, summary }) => {
+async function overview(): Promise<string> {
+  const commands = await Promise.all([...COMMANDS.values()].map((load) => load()))
+  const rows = commands.map(({ name, positionals, summary }) => {
     return `  ${[name, ...positionals].join(' ').padEnd(26)} ${summary}`
   })
   return `quorate ${version()}: a tunable-quorum replicated key-value store
@@ -82,15 +63,12 @@ function version(): string {
   }
 }
 
-function commandOf(name: string | undefined): Command {
+function commandOf(name: string | undefined): Promise<Command> {
   if (name === undefined)
     throw new UsageError('no command is given. Begin with quorate start; quorate --help lists all commands.')
-  const command = COMMANDS.find((known) => known.name === name)
-  if (command !== undefined) return command
-  const near = suggestion(
-    name,
-    COMMANDS.map((known) => known.name),
-  )
+  const load = COMMANDS.get(name)
+  if (load !== undefined) return load()
+  const near = suggestion(name, [...COMMANDS.keys()])
   const hint = near === undefined ? 'quorate --help lists them.' : `Did you mean quorate ${near}?`
   throw new UsageError(`unknown command ${JSON.stringify(name)}. ${hint}`)
 }
@@ -105,18 +83,20 @@ async function run(args: readonly string[], output: Output): Promise<void> {
   if (name === '--version' || name === '-v') return output.tell({ version: version() }, version())
   if (name === '--help' || name === '-h' || name === 'help') {
     const asked = rest.find((arg) => arg !== '--json')
-    const text = asked === undefined ? overview() : helpOf(commandOf(asked))
+    const text = asked === undefined ? await overview() : helpOf(await commandOf(asked))
     return output.tell({ help: text }, text)
   }
-  const command = commandOf(name)
+  const command = await commandOf(name)
   const input = new Input(command, rest)
   if (input.flag('help')) return output.tell({ help: helpOf(command) }, helpOf(command))
   await command.run(input, output)
 }
 
-function takesOperation(args: readonly string[]): boolean {
-  const [name] = wordsOf(args)
-  return COMMANDS.find((command) => command.name === name)?.options['operation'] !== undefined
+async function takesOperation(args: readonly string[]): Promise<boolean> {
+  const [name = ''] = wordsOf(args)
+  // The failure that is being told may be that it cannot be loaded.
+  const command = await COMMANDS.get(name)?.().catch(() => undefined)
+  return command?.options['operation'] !== undefined
 }
 
 async function main(): Promise<void> {
@@ -129,7 +109,7 @@ async function main(): Promise<void> {
   try {
     await run(args, output)
   } catch (error) {
-    const failure = failureOf(error, { onTerminal: stderr.isTTY, takesOperation: takesOperation(args) })
+    const failure = failureOf(error, { onTerminal: stderr.isTTY, takesOperation: await takesOperation(args) })
     if (json) output.tell(failure.data, '')
     output.fail(failure.line)
     process.exitCode = failure.exitCode
