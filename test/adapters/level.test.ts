@@ -6,12 +6,13 @@ import { afterAll, describe, expect, test } from 'vitest'
 import { middleOf, textBefore } from '../../src/adapters/key-range.ts'
 import { QuorateLevel } from '../../src/adapters/level.ts'
 import { startLocalCluster } from '../../src/index.ts'
+import { PATIENT_CALLS } from '../patience.ts'
 import { tape } from './tape.ts'
 
 const suite = createRequire(import.meta.url)('abstract-level/test') as (options: object) => void
 
 /** Here, since the suite opens a database before the first test. */
-const cluster = await startLocalCluster({ replicas: 3, keyspacesMax: 4_096 })
+const cluster = await startLocalCluster({ replicas: 3, keyspacesMax: 4_096, ...PATIENT_CALLS })
 let databases = 0
 
 afterAll(() => cluster.close())

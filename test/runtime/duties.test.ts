@@ -50,7 +50,9 @@ test('full disks: status, metrics, notices and margins tell it, here and elsewhe
   full.mockReturnValue(false)
   await until(() => notices.some((notice) => notice.kind === 'storage' && notice.state === 'writable'))
   expect(node.status().refuses).toEqual([])
-  await until(() => store.health().ready)
+  // Ready means a quorum: the third replica may tell later.
+  await until(() => Object.values(store.status().replicas).every(({ refuses }) => refuses.length === 0))
+  expect(store.health().ready).toBe(true)
   expect(marginsOf(store, 'ap')).toMatchObject({ read: 1, write: 1 })
   await ap.put('x', 3)
 })

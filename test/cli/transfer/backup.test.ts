@@ -8,6 +8,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { backupCommand } from '../../../src/cli/backup.ts'
 import { restoreCommand } from '../../../src/cli/restore.ts'
 import { startLocalCluster, type Elected, type LocalCluster, type Store } from '../../../src/index.ts'
+import { PATIENT_CALLS } from '../../patience.ts'
 import { fileOf } from './files.ts'
 import { runCommand, type Ran } from './run-command.ts'
 
@@ -37,7 +38,10 @@ function keyspacesOf(store: Store) {
 }
 
 beforeAll(async () => {
-  ;[old, next] = await Promise.all([startLocalCluster({ replicas: 3 }), startLocalCluster({ replicas: 3 })])
+  ;[old, next] = await Promise.all([
+    startLocalCluster({ replicas: 3, ...PATIENT_CALLS }),
+    startLocalCluster({ replicas: 3, ...PATIENT_CALLS }),
+  ])
   const { carts, notes, likes, stock, orders } = keyspacesOf(old.store)
   await carts.put('alice', 'milk')
   await carts.put('alice', 'tea')

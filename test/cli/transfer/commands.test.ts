@@ -8,13 +8,14 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { exportCommand } from '../../../src/cli/export.ts'
 import { importCommand } from '../../../src/cli/import.ts'
 import { startLocalCluster, type LocalCluster } from '../../../src/index.ts'
+import { PATIENT_CALLS } from '../../patience.ts'
 import { fileOf } from './files.ts'
 import { runCommand, type Ran } from './run-command.ts'
 
 let cluster: LocalCluster
 
 beforeAll(async () => {
-  cluster = await startLocalCluster({ replicas: 3 })
+  cluster = await startLocalCluster({ replicas: 3, ...PATIENT_CALLS })
 })
 
 afterAll(() => cluster.close())

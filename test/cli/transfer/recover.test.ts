@@ -8,6 +8,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { recoverCommand } from '../../../src/cli/recover.ts'
 import { restoreCommand } from '../../../src/cli/restore.ts'
 import { startLocalCluster, type LocalCluster, type Store } from '../../../src/index.ts'
+import { PATIENT_CALLS } from '../../patience.ts'
 import { fileOf } from './files.ts'
 import { runCommand, type Ran } from './run-command.ts'
 
@@ -33,7 +34,7 @@ function recover(file: string, ...ids: readonly string[]): Promise<Ran> {
 }
 
 beforeAll(async () => {
-  const old = await startLocalCluster({ replicas: 3, dataDir })
+  const old = await startLocalCluster({ replicas: 3, dataDir, ...PATIENT_CALLS })
   const { carts, notes, likes, stock, orders } = mapsOf(old.store)
   await notes.setMany(Array.from({ length: ENTRIES }, (_, i) => [`note-${i}`, `text ${i}`] as const))
   await carts.set('alice', ['milk', 'tea'])
@@ -47,7 +48,7 @@ beforeAll(async () => {
   // At once: the registers may lack what the journal has.
   await Promise.all(['a', 'b', 'c'].map((id) => old.kill(id)))
   await old.close()
-  next = await startLocalCluster({ replicas: 3 })
+  next = await startLocalCluster({ replicas: 3, ...PATIENT_CALLS })
 })
 
 afterAll(() => next.close())
