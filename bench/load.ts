@@ -70,14 +70,15 @@ export async function oneByOne(
  */
 export async function paced(
   operation: Operation,
-  options: { readonly perSecond: number; readonly forMs: number },
+  options: { readonly perSecond: number; readonly forMs: number; readonly signal?: AbortSignal },
 ): Promise<Latencies> {
-  const { perSecond, forMs } = options
+  const { perSecond, forMs, signal } = options
   const recorder = new LatencyRecorder()
   const calls = Math.round((forMs / 1000) * perSecond)
   const running: Promise<void>[] = []
   const startedAt = performance.now()
   for (let turn = 0; turn < calls;) {
+    if (turn > 0 && signal?.aborted === true) break
     const due = Math.min(calls, Math.floor(((performance.now() - startedAt) / 1000) * perSecond))
     for (; turn < due; turn++) {
       const dueAt = startedAt + (turn / perSecond) * 1000

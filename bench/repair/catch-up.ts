@@ -3,8 +3,10 @@
  * notice of that.
  *
  * It is killed and comes back with its data on disk, or without. Nobody reads to repair it: the time is from its start
- * until it holds every key itself.
+ * until it holds every key itself. Looking at a key costs the replica more than taking it, so only a sample is looked at
+ * while it catches up, and all keys once the sample is there.
  */
+import { setTimeout as sleep } from 'node:timers/promises'
 import { fill, keyAt, lwwOf, VALUE } from '../cells.ts'
 import { seesAll, startCluster, type Cluster } from '../../src/bench/cluster.ts'
 import type { Latencies } from '../../src/bench/latency-recorder.ts'
@@ -20,6 +22,7 @@ const TIME_RATIO_MAX = 2
 const P99_RATIO_MAX = 2
 const CALLS_PER_SECOND = 500
 const LOOK_MS = 100
+const SAMPLE_STRIDE = 31
 const GIVE_UP_MS = 180_000
 const DOWN = 'a'
 
@@ -69,14 +72,18 @@ export async function measureCatchUp({ keys = 0, puts, isWiped = false, quietMs 
     const putMs = performance.now() - putAt
     const startedAt = performance.now()
     await cluster.restart(DOWN, { isWiped })
-    const caught = caughtUp(cluster, { 'missed-': puts, 'held-': isWiped ? keys : 0 }, startedAt)
+    const counts = { 'missed-': puts, 'held-': isWiped ? keys : 0 }
+    const sampled = new AbortController()
+    const looking = caughtUp(cluster, counts, SAMPLE_STRIDE).finally(() => sampled.abort())
     const during: Latencies[] = []
-    const state = { isOver: false }
-    const waiting = caught.then(() => (state.isOver = true))
-    do during.push(await paced(call, { perSecond: CALLS_PER_SECOND, forMs: 2_000 }))
-    while (!state.isOver)
-    await waiting
-    const ms = await caught
+    const calls = async (): Promise<void> => {
+      const { signal } = sampled
+      do during.push(await paced(call, { perSecond: CALLS_PER_SECOND, forMs: 2_000, signal }))
+      while (!signal.aborted)
+    }
+    await Promise.all([looking, calls()])
+    await sleep(LOOK_MS)
+    const ms = (await caughtUp(cluster, counts, 1)) - startedAt
     await seesAll(client)
     return { puts, putMs, ms, before, during }
   } finally {
@@ -84,23 +91,20 @@ export async function measureCatchUp({ keys = 0, puts, isWiped = false, quietMs 
   }
 }
 
-/** After how many milliseconds the replica holds so many numbered keys of each prefix. */
-async function caughtUp(
-  cluster: Cluster,
-  counts: Readonly<Record<string, number>>,
-  startedAt: number,
-): Promise<number> {
+/** When the look began that found the replica to hold so many numbered keys of each prefix, of which it tries one in `stride`. */
+async function caughtUp(cluster: Cluster, counts: Readonly<Record<string, number>>, stride: number): Promise<number> {
+  let lookedAt = performance.now()
+  const giveUpAt = lookedAt + GIVE_UP_MS
   for (const [prefix, count] of Object.entries(counts)) {
     for (let from = 0; from < count;) {
-      from += (await cluster.ask(DOWN, { kind: 'holds', keyspace: 'lww', prefix, from })) as number
+      from = (await cluster.ask(DOWN, { kind: 'holds', keyspace: 'lww', prefix, from, stride })) as number
       if (from >= count) break
-      if (performance.now() - startedAt > GIVE_UP_MS) {
-        throw new Error(`a replica that was down has not caught up after ${GIVE_UP_MS} ms`)
-      }
-      await new Promise((resolve) => setTimeout(resolve, LOOK_MS))
+      if (lookedAt > giveUpAt) throw new Error(`a replica that was down has not caught up after ${GIVE_UP_MS} ms`)
+      await sleep(LOOK_MS)
+      lookedAt = performance.now()
     }
   }
-  return performance.now() - startedAt
+  return lookedAt
 }
 
 function rowsOf(puts: number, rounds: readonly CaughtUp[]): Row[] {

@@ -28,6 +28,15 @@ export interface OpenReplica {
   readonly exchangeMs?: number
 }
 
+/** Asks for the first of the numbers `from`, `from + stride`, … whose key the replica lacks. Nothing arrives while it looks. */
+interface Holds {
+  readonly kind: 'holds'
+  readonly keyspace: string
+  readonly prefix: string
+  readonly from: number
+  readonly stride: number
+}
+
 export type ReplicaQuestion =
   | OpenReplica
   | { readonly kind: 'dial'; readonly urls: Readonly<Record<string, string>> }
@@ -37,8 +46,7 @@ export type ReplicaQuestion =
   | { readonly kind: 'memory' }
   | { readonly kind: 'resources' }
   | { readonly kind: 'cpu' }
-  /** How many of these numbered keys, beginning with `from`, the replica holds without a gap. */
-  | { readonly kind: 'holds'; readonly keyspace: string; readonly prefix: string; readonly from: number }
+  | Holds
   | { readonly kind: 'hint-bytes'; readonly owner: string }
 
 const faults = new LinkFaults()
@@ -73,10 +81,10 @@ async function answer(question: ReplicaQuestion): Promise<unknown> {
       return user + system
     }
     case 'holds': {
-      const { keyspace, prefix, from } = question
+      const { keyspace, prefix, from, stride } = question
       let end = from
-      while ((node?.copy(keyspace, `${prefix}${end}`)?.values.length ?? 0) > 0) end++
-      return end - from
+      while ((node?.copy(keyspace, `${prefix}${end}`)?.values.length ?? 0) > 0) end += stride
+      return end
     }
     case 'hint-bytes':
       return node?.health().hintBytes?.[question.owner]
