@@ -1,5 +1,5 @@
 /**
- * Replica processes killed with SIGKILL at random moments during writes, forty times: nothing that was acknowledged
+ * Replica processes killed with SIGKILL at random moments during writes, forty times or more: nothing that was acknowledged
  * is missing afterwards, and nothing is there that nobody wrote.
  *
  * Sixteen writers work on two keyspaces, one of each kind, at write level two of three. In every round one, two or all
@@ -27,6 +27,8 @@ import { allReachable, killAll, Replica, urlsOf, type Ended } from './replica.ts
 import { Writer } from './writer.ts'
 
 const KILLS = Number(process.env['KILLS'] ?? 40)
+/** In each keyspace, so that the judges have something to look at. */
+const CALLS_OK_MIN = 15 * KILLS
 const WRITERS = 16
 const CALLS_A_BURST = 8
 const SEED = Number(process.env['KILL_SEED'] ?? Date.now() % 1_000_000)
@@ -58,10 +60,12 @@ test('SIGKILLs during writes: every acknowledged write is there, and nothing els
   const siblings = new Historian()
   const stamped = new Historian()
   const writers = makeWriters(client, { siblings, stamped, random })
-  for (let kills = 0; kills < KILLS;) {
+  // The longer restarts take, the fewer calls succeed in a round. Then there are more rounds.
+  const isEnough = (): boolean => [siblings, stamped].every(({ counts }) => counts.ok > CALLS_OK_MIN)
+  for (let kills = 0; kills < KILLS || !isEnough();) {
     await allReachable(client)
     const bursts = Promise.all(writers.map((writer) => writer.burst(CALLS_A_BURST)))
-    const victims = drawVictims(random, KILLS - kills)
+    const victims = drawVictims(random, Math.max(1, KILLS - kills))
     await sleep(random.fraction() * 20)
     await Promise.all(victims.map((id) => cluster.kill(id)))
     kills += victims.length
@@ -88,7 +92,6 @@ test('SIGKILLs during writes: every acknowledged write is there, and nothing els
     expect(verdict.violations.slice(0, 3)).toEqual([])
     const judges = ['noInvented', 'noLostWrites', 'strictRegular', 'monotonic', 'converged'] as const
     expect(judges.filter((judge) => (verdict.judges[judge]?.checked ?? 0) < 50)).toEqual([])
-    expect(ok).toBeGreaterThan(15 * KILLS)
     expect(fail + info).toBeGreaterThan(0)
   }
   const times = cluster.restartMs.toSorted((a, b) => a - b)
