@@ -193,6 +193,7 @@ export class Caller {
       key,
       value,
       saw: follows?.values,
+      sawEarly: follows?.early,
       replaces: true,
       op: undefined,
     } as const

@@ -6,6 +6,8 @@ import type { Guarantee, ApLine } from '../../src/check/index.ts'
 export interface WriteOptions {
   readonly key?: string
   readonly saw?: readonly string[]
+  /** Those of `saw` whose read need not have held their last copy. */
+  readonly sawEarly?: readonly string[]
   readonly session?: string
   /** True when left out. */
   readonly strict?: boolean
@@ -14,7 +16,7 @@ export interface WriteOptions {
   readonly replaces?: boolean
 }
 
-export type GetOptions = Omit<WriteOptions, 'op' | 'saw' | 'replaces'>
+export type GetOptions = Omit<WriteOptions, 'op' | 'saw' | 'sawEarly' | 'replaces'>
 
 /** An operation under way. `answer` is what a get shows. */
 export interface Started {

@@ -549,4 +549,8 @@ export const REGRESSIONS: readonly Regression[] = [
     },
     showed: 'the simulator broke a link to a member before it was added, which then counted as broken all the time',
   },
+  {
+    seed: 4120412,
+    showed: "the checker held a map's write that was under way to what it replaces once it is acknowledged",
+  },
 ]
