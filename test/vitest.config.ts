@@ -6,13 +6,18 @@ import { defineConfig } from 'vitest/config'
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
 
 const TESTS = fileURLToPath(new URL('.', import.meta.url))
+const filesIn = (...folders: string[]): string[] => folders.map((folder) => `test/${folder}/**/*.test.ts`)
+
+/** Files that only compute leave nothing behind. They share a thread, and what it has loaded and compiled. */
+const CORE = filesIn('core', 'scenario')
+const MODELS = filesIn('check', 'quorum', 'predict', 'sim')
+const LIBRARY = ['test/runtime/*.test.ts']
+/** Coverage is that of the tests of the core and of the library. What only a simulation or a process reaches does not count. */
+const COUNTED = { COUNTS_COVERAGE: 'true' }
 /**
  * The order of the folders. First those with real processes and links, which mostly wait: side by side they leave each
  * other time. Then what only computes, from long to short, so that no long file runs alone in the end.
  */
-const COMPUTING = ['core', 'scenario', 'check', 'quorum', 'predict', 'sim'].map(
-  (folder) => `test/${folder}/**/*.test.ts`,
-)
 const ORDER = ['process', 'explorer', 'cli', 'examples', 'maelstrom-node', 'runtime', 'dashboard', 'sim', 'predict']
 
 class ByFolder extends BaseSequencer {
@@ -29,9 +34,13 @@ export default defineConfig({
   test: {
     root: fileURLToPath(new URL('..', import.meta.url)),
     projects: [
-      { extends: true, test: { name: 'apart', include: ['test/**/*.test.ts'], exclude: COMPUTING } },
-      // Files that leave nothing behind share a thread, and what it has loaded and compiled.
-      { extends: true, test: { name: 'together', include: COMPUTING, isolate: false } },
+      {
+        extends: true,
+        test: { name: 'apart', include: ['test/**/*.test.ts'], exclude: [...CORE, ...MODELS, ...LIBRARY] },
+      },
+      { extends: true, test: { name: 'library', include: LIBRARY, env: COUNTED } },
+      { extends: true, test: { name: 'core', include: CORE, isolate: false, env: COUNTED } },
+      { extends: true, test: { name: 'models', include: MODELS, isolate: false } },
     ],
     globalSetup: ['test/run/start.ts'],
     setupFiles: ['test/run/thread.ts'],
@@ -43,7 +52,8 @@ export default defineConfig({
     // More than there are processors, for those that wait.
     maxWorkers: Math.ceil(1.5 * availableParallelism()),
     coverage: {
-      provider: 'v8',
+      provider: 'custom',
+      customProviderModule: 'test/run/coverage.ts',
       include: ['src/core/**/*.ts'],
       reporter: ['text-summary', 'html'],
       reportOnFailure: true,
