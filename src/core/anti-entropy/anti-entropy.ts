@@ -450,6 +450,7 @@ export class AntiEntropy {
       attemptsMax: ATTEMPTS_MAX,
       asOf: (sinceMs, nowMs) => this.#setting.asOf(peer, sinceMs, nowMs),
       ageMsMax: this.#owner.messageAge.ageMsMax,
+      isServing: (nowMs) => this.#isServing(nowMs),
       pace: (sizeBytes, nowMs) => this.#pace(sizeBytes, nowMs),
     })
     const at = { peer, sequence: ++this.#sequence, beganAtMs, wakeAtMs: Infinity }

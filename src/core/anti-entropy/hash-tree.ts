@@ -49,7 +49,7 @@ export function shortHash(digest: number, salt: number): number {
   const short = new Digest()
   short.add(digest)
   short.add(salt)
-  return short.value() % 2 ** 32
+  return short.value() >>> 0
 }
 
 /** Records of one partition with positions from `from` up to, but not including, `to`. */
@@ -117,8 +117,8 @@ export function isNode(node: number): boolean {
 /** The range of places below a node. */
 export function rangeOf(node: number): PlaceRange {
   const below = bitsOf(node) - PARTITION_BITS
-  const width = 2 ** (POSITION_BITS - below)
-  const from = (node & (2 ** below - 1)) * width
+  const width = 2 ** POSITION_BITS / (1 << below)
+  const from = (node & ((1 << below) - 1)) * width
   return { partition: (node >>> below) & (PARTITIONS - 1), from, to: from + width }
 }
 
@@ -230,15 +230,18 @@ export class HashTree {
   /** The hashes of a node's children. The caller checks `hasChildren` first. */
   childSums(node: number): number[] {
     const first = firstChild(node)
-    return Array.from({ length: CHILDREN }, (_, i) => this.#part(first + i).sum)
+    const sums: number[] = []
+    for (let child = first; child < first + CHILDREN; child++) sums.push(this.#part(child).sum)
+    return sums
   }
 
   #part(node: number): Part {
-    const below = Math.min(bitsOf(node) - PARTITION_BITS, this.#leafBits)
-    const prefix = (node >>> Math.max(0, bitsOf(node) - PARTITION_BITS - this.#leafBits)) & (2 ** below - 1)
-    const partition = rangeOf(node).partition
+    const depth = bitsOf(node) - PARTITION_BITS
+    const below = Math.min(depth, this.#leafBits)
+    const prefix = (node >>> (depth - below)) & ((1 << below) - 1)
+    const partition = (node >>> depth) & (PARTITIONS - 1)
     if (below === 0) return { sum: this.#roots[partition] as number, count: this.#counts[partition] as number }
-    const width = 2 ** (this.#leafBits - below)
+    const width = 1 << (this.#leafBits - below)
     const first = (partition << this.#leafBits) + prefix * width
     let sum = 0
     let count = 0

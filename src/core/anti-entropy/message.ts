@@ -267,12 +267,28 @@ function isSoundDiffering(answer: Differing, question: Question, shared: Shared)
   } else {
     return false
   }
-  const within = (range: PlaceRange): boolean => asked.some((outer) => contains(outer, range))
+  const within = isInOneOf(asked)
   return lists.every((list) => isInOrder(list) && within(list)) && left.every((range) => within(range))
 }
 
-function contains(outer: PlaceRange, { partition, from, to }: PlaceRange): boolean {
-  return partition === outer.partition && from >= outer.from && from < to && to <= outer.to
+/** A question and its answer can each have thousands of ranges, so these are searched in order. */
+function isInOneOf(ranges: readonly PlaceRange[]): (range: PlaceRange) => boolean {
+  const sorted = ranges.toSorted((a, b) => a.partition - b.partition || a.from - b.from)
+  // How far each one reaches, or an earlier one of its partition.
+  const reach = new Float64Array(sorted.length)
+  sorted.forEach(({ partition, to }, i) => {
+    reach[i] = sorted[i - 1]?.partition === partition ? Math.max(to, reach[i - 1] as number) : to
+  })
+  return ({ partition, from, to }) => {
+    let [low, high] = [0, sorted.length]
+    while (low < high) {
+      const middle = (low + high) >> 1
+      const other = sorted[middle] as PlaceRange
+      if ((other.partition - partition || other.from - from) <= 0) low = middle + 1
+      else high = middle
+    }
+    return sorted[low - 1]?.partition === partition && from < to && to <= (reach[low - 1] as number)
+  }
 }
 
 function isInOrder({ from, to, entries }: RangeList): boolean {

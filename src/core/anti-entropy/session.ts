@@ -75,6 +75,8 @@ export interface SessionConfig {
   readonly asOf: (sinceMs: number, nowMs: number) => number
   /** Records are refused if their answer takes longer than this. */
   readonly ageMsMax: number
+  /** Whether clients are being served; never, if left out. */
+  readonly isServing?: (nowMs: number) => boolean
   /** When the next request may be sent, given the bytes of the last round trip. This is the rate limit. */
   readonly pace: (sizeBytes: number, nowMs: number) => number
 }
@@ -93,6 +95,8 @@ interface Listed {
 
 /** The search pauses once this many places wait for transfer. */
 const TRANSFERS_ENOUGH = 4_096
+/** While clients are served: both replicas compare all nodes of a message at once, and calls wait meanwhile. */
+const NODES_SERVING = 128
 
 export class AntiEntropySession {
   readonly progress: SessionProgress = {
@@ -236,10 +240,10 @@ export class AntiEntropySession {
     } else if (this.#transfers.length > 0) {
       this.#transfer(nowMs, step)
     } else if (this.#ranges.length > 0) {
-      const { copies, all } = lastOf(this.#ranges, nodesIn(this.#config.limits))
+      const { copies, all } = lastOf(this.#ranges, this.#nodesAt(nowMs))
       this.#ask({ kind: 'list', id: this.#config.nextId(), copies, ranges: all }, nowMs, step)
     } else if (this.#nodes.length > 0) {
-      const { copies, all } = lastOf(this.#nodes, nodesIn(this.#config.limits))
+      const { copies, all } = lastOf(this.#nodes, this.#nodesAt(nowMs))
       const tree = this.#config.hashTrees.treeOf(copies)
       const id = this.#config.nextId()
       const hashes = all.flatMap((node) => tree.childSums(node).map((sum) => shortHash(sum, id)))
@@ -247,6 +251,12 @@ export class AntiEntropySession {
     } else {
       this.#end('done', step)
     }
+  }
+
+  /** How many nodes or ranges one request names. */
+  #nodesAt(nowMs: number): number {
+    const { limits, isServing } = this.#config
+    return Math.min(nodesIn(limits), isServing?.(nowMs) === true ? NODES_SERVING : Infinity)
   }
 
   #transfer(nowMs: number, step: SessionStep): void {

@@ -76,6 +76,7 @@ export interface Talk {
   /** Called between any two events: writes that come meanwhile. */
   readonly meanwhile?: () => void
   readonly pace?: (sizeBytes: number, nowMs: number) => number
+  readonly isServing?: boolean
 }
 
 export interface Said {
@@ -92,7 +93,8 @@ type Message = Question | ExchangeAnswer
 let ids = 0
 
 /** One exchange from beginning to end, over a link that loses, doubles and reorders. */
-export function talk({ asks, answers, indexes: [self, peer], limits, network, meanwhile, pace }: Talk): Said {
+export function talk({ asks, answers, indexes: [self, peer], limits, ...how }: Talk): Said {
+  const { network, meanwhile, pace, isServing = false } = how
   const responder = new SessionResponder({
     hashTrees: answers.hashTrees,
     sharing: new SharedPartitions(MEMBERSHIP, peer),
@@ -110,6 +112,7 @@ export function talk({ asks, answers, indexes: [self, peer], limits, network, me
     ageMsMax: Infinity,
     timeoutMs: 100,
     attemptsMax: 40,
+    isServing: () => isServing,
     pace: pace ?? ((_, nowMs) => nowMs),
   })
   const asked: Question[] = []

@@ -5,9 +5,19 @@ import { Random } from '../../../src/core/base/random.ts'
 import { ABSENT } from '../../../src/core/causality/merge.ts'
 import { placeOf } from '../../../src/core/anti-entropy/hash-tree.ts'
 import type { SessionLimits } from '../../../src/core/anti-entropy/session-responder.ts'
+import { SharedPartitions } from '../../../src/core/anti-entropy/shared-partitions.ts'
 import { holds } from '../../property.ts'
 import { drawStores } from './any-stores.ts'
-import { LWW, ModelReplica, RIGHT, sharedState, SIBLINGS, talk, type TreeMaintenance } from './model-replica.ts'
+import {
+  LWW,
+  MEMBERSHIP,
+  ModelReplica,
+  RIGHT,
+  sharedState,
+  SIBLINGS,
+  talk,
+  type TreeMaintenance,
+} from './model-replica.ts'
 
 const PAIR = [1, 3] as const
 const WIDE: SessionLimits = { sizeBytesMax: 65_536, entriesMax: 4_096 }
@@ -175,4 +185,24 @@ describe('session: errors in maintaining the hash trees are caught', () => {
     expect(converges(RIGHT)).toBe(true)
     expect(converges(WRONG[name] as TreeMaintenance)).toBe(false)
   })
+})
+
+test('session: while clients are served it names fewer places at a time, and gives the same merge', () => {
+  const shared = new Set(new SharedPartitions(MEMBERSHIP, PAIR[0]).of(3, { peer: PAIR[1] }).slice(0, 30))
+  const { one: drawn } = drawStores(new Random(1), { count: 24_000, equal: 1, generation: 0 })
+  const writes = drawn.filter((write) => write.keyspace === SIBLINGS && shared.has(placeOf(write).partition))
+  const [quiet, serving] = [false, true].map((isServing) => {
+    const [asks, answers] = [new ModelReplica(), new ModelReplica()]
+    for (const [i, write] of writes.entries()) (i % 2 === 0 ? answers : asks).merge(write)
+    const limits = { ...WIDE, entriesMax: 16 }
+    const { outcome, questions } = talk({ asks, answers, indexes: PAIR, limits, isServing })
+    expect(outcome).toBe('done')
+    expect(answers.records).toEqual(asks.records)
+    expect(asks.records.size).toBe(writes.length)
+    const ranges = questions.map((question) => (question.kind === 'list' ? question.ranges.length : 0))
+    const nodes = questions.map((question) => (question.kind === 'descend' ? question.nodes.length : 0))
+    return Math.max(...ranges, ...nodes)
+  })
+  expect(quiet).toBeGreaterThan(128)
+  expect(serving).toBe(128)
 })
