@@ -395,12 +395,14 @@ describe('help', () => {
     const names = [...stdout.matchAll(/^ {2}([a-z]+) /gm)].map(([, name = '']) => name)
     expect(names).toEqual(expect.arrayContaining(['start', 'serve', 'get', 'put', 'delete', 'scan', 'status']))
     // Each is a process of its own.
-    for (const help of await Promise.all(names.map((name) => quorate([name, '--help'])))) {
+    const helps = await Promise.all(names.map((name) => quorate([name, '--help'])))
+    expect(helps.map((help) => /^quorate ([a-z]+)/.exec(help.stdout)?.[1])).toEqual(names)
+    for (const help of helps) {
       expect(help).toMatchObject({ code: 0, stderr: '' })
       expect(help.stdout).toMatch(/^quorate [a-z]+[^]*Options:[^]*--json[^]*Examples:/)
       expect(help.stdout.split('\n').filter((line) => line.length > 130 && !line.startsWith(' '))).toEqual([])
     }
-  }, 20_000)
+  })
 
   test('-h, -v, and --json before the command: as usual', async () => {
     const [help, helpOfGet, version] = await Promise.all([quorate(['-h']), quorate(['get', '-h']), quorate(['-v'])])

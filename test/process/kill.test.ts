@@ -63,6 +63,7 @@ test('SIGKILLs during writes: every acknowledged write is there, and nothing els
   // The longer restarts take, the fewer calls succeed in a round. Then there are more rounds.
   const isEnough = (): boolean => [siblings, stamped].every(({ counts }) => counts.ok > CALLS_OK_MIN)
   for (let kills = 0; kills < KILLS || !isEnough();) {
+    expect(kills, `fewer than ${CALLS_OK_MIN} calls succeed`).toBeLessThan(3 * Math.max(KILLS, 40))
     await allReachable(client)
     const bursts = Promise.all(writers.map((writer) => writer.burst(CALLS_A_BURST)))
     const victims = drawVictims(random, Math.max(1, KILLS - kills))
