@@ -210,7 +210,13 @@ export class Caller {
         return done({ kind: 'ok', seen, operation: undefined, why: '' })
       }
       const make: CallMaker = ({ coordinator, keyspace, tag }) => {
-        replacement ??= coordinator.replacement({ keyspace, key, level }, follows?.context)
+        try {
+          replacement ??= coordinator.replacement({ keyspace, key, level }, follows?.context)
+        } catch (error) {
+          if (!(error instanceof QuorateError)) throw error
+          // A level can name a replica that has given the key to a new member. This put is refused for the same reason.
+          return { kind: 'put', tag, keyspace, key, level, value: bytes, timeoutMs }
+        }
         const next = step ?? replacement.begin()
         if (next.kind !== 'put') return { kind: 'get', tag, keyspace, key, timeoutMs }
         const { context, replaces } = next

@@ -553,4 +553,9 @@ export const REGRESSIONS: readonly Regression[] = [
     seed: 4120412,
     showed: "the checker held a map's write that was under way to what it replaces once it is acknowledged",
   },
+  {
+    seed: 4130621,
+    options: { nemesis: { permanent: false, adds: true, leaves: false, voterLeaves: true } },
+    showed: "the simulator threw where a map's write is refused: its level named a replica that no longer had the key",
+  },
 ]
