@@ -4,8 +4,8 @@
  * What is compared is a row's goal where it has one, which is a ratio itself and so stands on another machine or a busy
  * one; else the median time of a piece, or the 99th percentile of a simulated cell, which is the same everywhere.
  */
-import type { Row, Section } from '../src/bench/section.ts'
-import { median } from './statistics.ts'
+import type { Row, Section } from '../src/tools/bench/report/section.ts'
+import { median } from './harness/statistics.ts'
 
 /** As `--json` wrote it; nothing else in it is trusted. */
 export interface EarlierRun {

@@ -10,8 +10,8 @@ import {
   type BenchOption,
   type BenchPlan,
   type GivenOptions,
-} from '../src/bench/options.ts'
-import type { Part } from '../src/bench/section.ts'
+} from '../src/tools/bench/report/options.ts'
+import type { Part } from '../src/tools/bench/report/section.ts'
 
 export interface BenchOptions {
   readonly plan: BenchPlan

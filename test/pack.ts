@@ -143,7 +143,7 @@ async function useClone(folder: string): Promise<void> {
   const source = `git+${pathToFileURL(ROOT).href.replace(/\/$/, '')}`
   const options = { cwd: folder, timeout: TIMEOUT_MS }
   await promisify(execFile)('npm', [...INSTALL, '--allow-git=all', source], options)
-  for (const file of ['dist/index.d.ts', 'dist/dashboard/page/index.html']) {
+  for (const file of ['dist/index.d.ts', 'dist/http/dashboard/page/index.html']) {
     if (!existsSync(path.join(folder, 'node_modules/quorate', file)))
       throw new Error(`a clone is built without ${file}`)
   }

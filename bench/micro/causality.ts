@@ -1,9 +1,9 @@
 /**
  * Minting, merging and joining: what causality costs a put and a read.
  */
-import { joinContexts, withDot } from '../../src/core/causality/causal-context.ts'
-import { deltaOf, EMPTY_RECORD, mergeAt, mergeDotted, mint } from '../../src/core/causality/dotted-record.ts'
-import { digestOf, mergeRecords } from '../../src/core/causality/merge.ts'
+import { joinContexts, withDot } from '../../src/core/model/records/causal-context.ts'
+import { deltaOf, EMPTY_RECORD, mergeAt, mergeDotted, mint } from '../../src/core/model/records/dotted-record.ts'
+import { digestOf, mergeRecords } from '../../src/core/model/records/merge.ts'
 import { ACTOR, AT, LWW, OP, SETTLED, VALUE, type Task } from './tasks.ts'
 
 const BLIND = { op: OP + 1, at: AT + 1, value: VALUE, context: EMPTY_RECORD.context }

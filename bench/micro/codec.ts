@@ -4,7 +4,7 @@
 import type { Answer, Message, Request } from '../../src/core/protocol/message.ts'
 import { ByteReader, ByteWriter } from '../../src/runtime/codec/bytes.ts'
 import { readAnswer, readRequest, writeMessage, type MessageLimits } from '../../src/runtime/codec/message-codec.ts'
-import { decodeValue, encodeValue } from '../../src/runtime/value-codec.ts'
+import { decodeValue, encodeValue } from '../../src/api/values/value-codec.ts'
 import { ACTOR, AT, BY, KEY, LWW, OP, SETTLED, VALUE, type Task } from './tasks.ts'
 
 const LIMITS: MessageLimits = { keyBytesMax: 1024, valueBytesMax: 2 ** 20, entriesMax: 4096, pageEntriesMax: 1024 }

@@ -2,17 +2,17 @@
  * Whole calls through the machines, without sockets, frames or disks: what the core alone costs for a put and a get with
  * three replicas, all messages included.
  */
-import { Coordinator } from '../../src/core/coordinator.ts'
+import { Coordinator } from '../../src/core/coordinator/coordinator.ts'
 import type { Call } from '../../src/core/requests/coordinator-calls.ts'
 import type { Answer, Message, Request } from '../../src/core/protocol/message.ts'
 import type { Keyspace } from '../../src/core/requests/keyspace.ts'
 import { Random } from '../../src/core/base/random.ts'
-import { resolveCore, resolveKeyspace, type Conflicts } from '../../src/core/protocol/options.ts'
-import { membershipOf } from '../../src/core/cluster/membership.ts'
-import type { StoredRecord } from '../../src/core/protocol/record.ts'
-import { Replica } from '../../src/core/replica.ts'
+import { resolveCore, resolveKeyspace, type Conflicts } from '../../src/core/model/options/options.ts'
+import { membershipOf } from '../../src/core/model/membership/membership.ts'
+import type { StoredRecord } from '../../src/core/model/records/record.ts'
+import { Replica } from '../../src/core/replica/replica.ts'
 import { Step } from '../../src/core/protocol/step.ts'
-import { CLIENT_ID } from '../frame-sizes.ts'
+import { CLIENT_ID } from '../harness/frame-sizes.ts'
 import { VALUE, type Task } from './tasks.ts'
 
 const IDS = ['a', 'b', 'c'] as const

@@ -1,7 +1,7 @@
 /**
  * Prediction: what a trial costs, and the drawing of random delays that it mostly consists of.
  */
-import { LatencySamples, predict, profiles, Trials } from '../../src/predict/index.ts'
+import { LatencySamples, predict, profiles, Trials } from '../../src/tools/predict/index.ts'
 import type { Task } from './tasks.ts'
 
 const TRIALS = 10_000

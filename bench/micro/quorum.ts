@@ -1,14 +1,14 @@
 /**
  * The decisions of every answer: does this set of replicas form a quorum, and where does a key live?
  */
-import { membershipOf } from '../../src/core/cluster/membership.ts'
-import { Placement } from '../../src/core/cluster/placement.ts'
-import { compile } from '../../src/core/quorum/compile.ts'
-import { findDisjoint } from '../../src/core/quorum/intersect.ts'
-import { CountQuorum, firstPositions, type Quorum } from '../../src/core/quorum/quorum.ts'
-import { choose, tally } from '../../src/core/quorum/tally.ts'
-import { counts, explicit, grid, tree, weighted, zones } from '../../src/quorum/systems.ts'
-import type { QuorumSystem } from '../../src/quorum/quorum-system.ts'
+import { membershipOf } from '../../src/core/model/membership/membership.ts'
+import { Placement } from '../../src/core/model/membership/placement.ts'
+import { compile } from '../../src/core/model/quorum/compile.ts'
+import { findDisjoint } from '../../src/core/model/quorum/intersect.ts'
+import { CountQuorum, firstPositions, type Quorum } from '../../src/core/model/quorum/quorum.ts'
+import { choose, tally } from '../../src/core/model/quorum/tally.ts'
+import { counts, explicit, grid, tree, weighted, zones } from '../../src/tools/quorum-systems/systems.ts'
+import type { QuorumSystem } from '../../src/tools/quorum-systems/quorum-system.ts'
 import { KEY, type Task } from './tasks.ts'
 
 const MAJORITY = new CountQuorum(2, firstPositions(3))

@@ -1,12 +1,12 @@
 /**
  * The simulator and the judges: how many whole histories there are in a second.
  */
-import { HistoryIndex } from '../../src/check/history-index.ts'
-import { checkApHistory } from '../../src/check/ap-history.ts'
-import { measureStaleness } from '../../src/check/staleness.ts'
-import { simulate } from '../../src/sim/index.ts'
-import { play } from '../../src/bench/matrix/run.ts'
-import { cellNamed } from '../../src/bench/matrix/selection.ts'
+import { HistoryIndex } from '../../src/tools/check/ap/history-index.ts'
+import { checkApHistory } from '../../src/tools/check/ap/ap-history.ts'
+import { measureStaleness } from '../../src/tools/check/ap/staleness.ts'
+import { simulate } from '../../src/tools/sim/index.ts'
+import { play } from '../../src/tools/bench/matrix/run.ts'
+import { cellNamed } from '../../src/tools/bench/matrix/selection.ts'
 import type { Task } from './tasks.ts'
 
 const CELL = cellNamed('n3-r2-w2/LAN/healthy/ycsb-a', [])

@@ -1,11 +1,11 @@
 /**
  * Two promises of speed that no other system is needed for, by processor time, which stands on a busy machine as well.
  */
-import { predict, profiles } from '../../src/predict/index.ts'
-import { play } from '../../src/bench/matrix/run.ts'
-import { cellNamed } from '../../src/bench/matrix/selection.ts'
-import { GOAL_COLUMNS, goalRow, type Section } from '../../src/bench/section.ts'
-import { median } from '../statistics.ts'
+import { predict, profiles } from '../../src/tools/predict/index.ts'
+import { play } from '../../src/tools/bench/matrix/run.ts'
+import { cellNamed } from '../../src/tools/bench/matrix/selection.ts'
+import { GOAL_COLUMNS, goalRow, type Section } from '../../src/tools/bench/report/section.ts'
+import { median } from '../harness/statistics.ts'
 
 const TRIALS = 1_000_000
 const TRIALS_SECONDS_MAX = 2

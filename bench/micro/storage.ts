@@ -1,8 +1,8 @@
 /**
  * Records in memory, and the table in which answers find their calls.
  */
-import { RoundTrips } from '../../src/core/cluster/round-trips.ts'
-import { MemoryStorage } from '../../src/runtime/storage/memory-storage.ts'
+import { RoundTrips } from '../../src/core/peers/round-trips.ts'
+import { MemoryStorage } from '../../src/runtime/storage/memory/memory-storage.ts'
 import { AT, BY, LWW, OP, SETTLED, VALUE, type Task } from './tasks.ts'
 
 const KEYS = 10_000

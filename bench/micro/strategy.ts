@@ -1,7 +1,7 @@
 /**
  * The analysis of quorum systems: seldom run, but a person waits for it.
  */
-import { grid, majority } from '../../src/quorum/index.ts'
+import { grid, majority } from '../../src/tools/quorum-systems/index.ts'
 import type { Task } from './tasks.ts'
 
 const GRID = grid([

@@ -1,8 +1,8 @@
 /**
  * What a micro-benchmark is, and the pieces that several of them measure on.
  */
-import type { StoredRecord } from '../../src/core/protocol/record.ts'
-import { CLIENT_ID } from '../frame-sizes.ts'
+import type { StoredRecord } from '../../src/core/model/records/record.ts'
+import { CLIENT_ID } from '../harness/frame-sizes.ts'
 
 export interface Task {
   readonly name: string

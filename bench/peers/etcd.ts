@@ -1,10 +1,11 @@
 /**
- * etcd, as `bench/etcd.ts` runs it: on a file system in memory, and on the one that data of durable replicas is on.
+ * etcd, as `bench/harness/etcd.ts` runs it: on a file system in memory, and on the one that data of durable replicas is
+ * on.
  */
 import { existsSync } from 'node:fs'
-import { keyFor, KEYS, VALUE } from '../cells.ts'
-import { EtcdCluster } from '../etcd.ts'
-import { countdown } from '../load.ts'
+import { keyFor, KEYS, VALUE } from '../harness/cells.ts'
+import { EtcdCluster } from '../harness/etcd.ts'
+import { countdown } from '../harness/load.ts'
 import { MEMORY_FOLDER, type Peer } from './peer.ts'
 
 export const etcd: Peer = {

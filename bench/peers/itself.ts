@@ -1,13 +1,20 @@
 /**
  * This store beside itself: a hundred times the keys, and a replica that has been away.
  */
-import { startCluster, type Cluster } from '../../src/bench/cluster.ts'
-import type { Progress } from '../../src/bench/progress.ts'
-import { GOAL_COLUMNS, goalRow, span, type Row, type Scale, type Section } from '../../src/bench/section.ts'
-import { IN_FLIGHT, KEYS, keyNamed, lwwOf, STRIDE, VALUE } from '../cells.ts'
-import { countdown, throughput, type Operation } from '../load.ts'
+import { startCluster, type Cluster } from '../../src/tools/bench/harness/cluster.ts'
+import type { Progress } from '../../src/tools/bench/report/progress.ts'
+import {
+  GOAL_COLUMNS,
+  goalRow,
+  span,
+  type Row,
+  type Scale,
+  type Section,
+} from '../../src/tools/bench/report/section.ts'
+import { IN_FLIGHT, KEYS, keyNamed, lwwOf, STRIDE, VALUE } from '../harness/cells.ts'
+import { countdown, throughput, type Operation } from '../harness/load.ts'
 import { catchUp } from '../repair/catch-up.ts'
-import { median, medianRatio } from '../statistics.ts'
+import { median, medianRatio } from '../harness/statistics.ts'
 
 /** Runs for so long, and gives a figure. */
 type Measure = (forMs: number) => Promise<number>

@@ -4,9 +4,9 @@
  *
  * Every round measures every cell once, those that are compared one after another, and a ratio is the median of its rounds.
  */
-import { IN_FLIGHT } from '../cells.ts'
-import { Child } from '../../src/bench/child.ts'
-import type { Progress } from '../../src/bench/progress.ts'
+import { IN_FLIGHT } from '../harness/cells.ts'
+import { Child } from '../../src/tools/bench/harness/child.ts'
+import type { Progress } from '../../src/tools/bench/report/progress.ts'
 import {
   GOAL_COLUMNS,
   goalRow,
@@ -16,8 +16,8 @@ import {
   type Row,
   type Scale,
   type Section,
-} from '../../src/bench/section.ts'
-import { median, medianRatio } from '../statistics.ts'
+} from '../../src/tools/bench/report/section.ts'
+import { median, medianRatio } from '../harness/statistics.ts'
 import { besideItself, roundsOf } from './itself.ts'
 import type { Kind, PeerCell } from './peer.ts'
 import { OURS, quorate, quorateCp, quorateSiblings } from './quorate.ts'

@@ -1,7 +1,7 @@
 /**
  * What another store gives to be measured: operations, each with what it is to be compared with.
  */
-import type { Operation } from '../load.ts'
+import type { Operation } from '../harness/load.ts'
 
 export type Kind = 'put' | 'siblings' | 'get' | 'durable' | 'led' | 'register'
 

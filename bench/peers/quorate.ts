@@ -1,8 +1,8 @@
 /** This store as one among the others: AP keyspaces in memory and on disk, siblings, and CP keyspaces on disk. */
-import { startCluster } from '../../src/bench/cluster.ts'
-import { fill, getOf, IN_FLIGHT, KEYS, lwwOf, putOf, registersOf, siblingPutOf, siblingsOf } from '../cells.ts'
-import { ledOf } from '../leader.ts'
-import { inTurns, patiently, type Operation } from '../load.ts'
+import { startCluster } from '../../src/tools/bench/harness/cluster.ts'
+import { fill, getOf, IN_FLIGHT, KEYS, lwwOf, putOf, registersOf, siblingPutOf, siblingsOf } from '../harness/cells.ts'
+import { ledOf } from '../parts/leader.ts'
+import { inTurns, patiently, type Operation } from '../harness/load.ts'
 import type { Kind, Peer, PeerCell } from './peer.ts'
 
 /** What its cells are called. */

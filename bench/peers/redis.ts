@@ -2,9 +2,9 @@
  * Redis: a primary and two replicas, through ioredis. `WAIT 1` makes a write wait for one replica, so two of three have it.
  */
 import { Redis } from 'ioredis'
-import { removeDirectory, temporaryDirectory } from '../../src/bench/cluster.ts'
-import { keyFor, VALUE } from '../cells.ts'
-import type { Operation } from '../load.ts'
+import { removeDirectory, temporaryDirectory } from '../../src/tools/bench/harness/cluster.ts'
+import { keyFor, VALUE } from '../harness/cells.ts'
+import type { Operation } from '../harness/load.ts'
 import type { Peer, RunningPeer } from './peer.ts'
 import { freePorts, programNamed, Server } from './server.ts'
 

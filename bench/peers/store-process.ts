@@ -2,9 +2,9 @@
  * One store with its servers and its client, in a process of its own: what one client leaves to the garbage collector does
  * not slow down another.
  */
-import { answerQuestions } from '../../src/bench/child.ts'
-import { IN_FLIGHT } from '../cells.ts'
-import { oneByOne, throughput } from '../load.ts'
+import { answerQuestions } from '../../src/tools/bench/harness/child.ts'
+import { IN_FLIGHT } from '../harness/cells.ts'
+import { oneByOne, throughput } from '../harness/load.ts'
 import { etcd } from './etcd.ts'
 import { nats } from './nats.ts'
 import type { Peer, PeerCell, RunningPeer } from './peer.ts'

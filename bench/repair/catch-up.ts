@@ -7,13 +7,13 @@
  * while it catches up, and all keys once the sample is there.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { fill, keyAt, lwwOf, VALUE } from '../cells.ts'
-import { seesAll, startCluster, type Cluster } from '../../src/bench/cluster.ts'
-import type { Latencies } from '../../src/bench/latency-recorder.ts'
-import { countdown, paced, type Operation } from '../load.ts'
-import type { Progress } from '../../src/bench/progress.ts'
-import { goalRow, span, type Row, type Scale } from '../../src/bench/section.ts'
-import { median, medianRatio } from '../statistics.ts'
+import { fill, keyAt, lwwOf, VALUE } from '../harness/cells.ts'
+import { seesAll, startCluster, type Cluster } from '../../src/tools/bench/harness/cluster.ts'
+import type { Latencies } from '../../src/tools/bench/harness/latency-recorder.ts'
+import { countdown, paced, type Operation } from '../harness/load.ts'
+import type { Progress } from '../../src/tools/bench/report/progress.ts'
+import { goalRow, span, type Row, type Scale } from '../../src/tools/bench/report/section.ts'
+import { median, medianRatio } from '../harness/statistics.ts'
 
 const PUTS = 100_000
 const IN_FLIGHT = 256

@@ -1,10 +1,10 @@
 /**
  * One exchange between two replicas over a link that loses nothing, counted.
  */
-import { membershipOf } from '../../src/core/cluster/membership.ts'
+import { membershipOf } from '../../src/core/model/membership/membership.ts'
 import { AntiEntropySession, SessionStep, type SessionProgress } from '../../src/core/anti-entropy/session.ts'
 import { SESSION_LIMITS, SessionResponder } from '../../src/core/anti-entropy/session-responder.ts'
-import { lookIn } from '../../src/core/anti-entropy/record-lookup.ts'
+import { lookIn } from '../../src/core/model/hash-tree/record-lookup.ts'
 import { SharedPartitions } from '../../src/core/anti-entropy/shared-partitions.ts'
 import type { VastReplica } from './vast-replica.ts'
 

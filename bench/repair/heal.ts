@@ -6,9 +6,9 @@
  * others the bytes are counted on the same places: ranges of equal counts find all that differs first and trade it then;
  * *everything* streams every record one way and gets those back that are newer.
  */
-import { recordSizeBytes } from '../../src/core/anti-entropy/message.ts'
-import type { StoredRecord } from '../../src/core/protocol/record.ts'
-import type { Chart, Series } from '../../src/bench/chart.ts'
+import { recordSizeBytes } from '../../src/core/model/hash-tree/session-message.ts'
+import type { StoredRecord } from '../../src/core/model/records/record.ts'
+import type { Chart, Series } from '../../src/tools/bench/report/chart.ts'
 import { placesOf, rangeMessages } from './alternatives.ts'
 import { converse } from './converse.ts'
 import { equalPair, spread, type VastKeys } from './vast-replica.ts'

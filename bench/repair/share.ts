@@ -4,12 +4,12 @@
  * Throughput of three processes and a client on few cores is noisy; the processor time that the replicas use for a put is
  * less so, and stands beside it.
  */
-import { fill, IN_FLIGHT, lwwOf, putOf, siblingPutOf, siblingsOf } from '../cells.ts'
-import { startCluster, type Cluster } from '../../src/bench/cluster.ts'
-import { throughput, type Operation } from '../load.ts'
-import type { Progress } from '../../src/bench/progress.ts'
-import { goalRow, perSecond, type Row, type Scale } from '../../src/bench/section.ts'
-import { median, medianRatio } from '../statistics.ts'
+import { fill, IN_FLIGHT, lwwOf, putOf, siblingPutOf, siblingsOf } from '../harness/cells.ts'
+import { startCluster, type Cluster } from '../../src/tools/bench/harness/cluster.ts'
+import { throughput, type Operation } from '../harness/load.ts'
+import type { Progress } from '../../src/tools/bench/report/progress.ts'
+import { goalRow, perSecond, type Row, type Scale } from '../../src/tools/bench/report/section.ts'
+import { median, medianRatio } from '../harness/statistics.ts'
 
 /** The share of puts that keeping the digests may cost. */
 const SHARE_MAX = 0.05

@@ -2,20 +2,20 @@
  * What the upkeep of the tree costs a put, beside all that a replica in memory does for it: taking the message apart,
  * merging, storing, and the answer. Sockets and the coordinator are left out, so the share of a real put is smaller.
  */
-import { digestOf } from '../../src/core/causality/merge.ts'
-import { membershipOf } from '../../src/core/cluster/membership.ts'
+import { digestOf } from '../../src/core/model/records/merge.ts'
+import { membershipOf } from '../../src/core/model/membership/membership.ts'
 import type { Message, Request } from '../../src/core/protocol/message.ts'
-import { definitionFingerprint, type KeyspaceDefinition } from '../../src/core/protocol/keyspace-definition.ts'
-import { resolveCore } from '../../src/core/protocol/options.ts'
-import type { StoredRecord } from '../../src/core/protocol/record.ts'
-import { Replica } from '../../src/core/replica.ts'
+import { definitionFingerprint, type KeyspaceDefinition } from '../../src/core/model/options/keyspace-definition.ts'
+import { resolveCore } from '../../src/core/model/options/options.ts'
+import type { StoredRecord } from '../../src/core/model/records/record.ts'
+import { Replica } from '../../src/core/replica/replica.ts'
 import { Step } from '../../src/core/protocol/step.ts'
-import { HashTrees } from '../../src/core/anti-entropy/hash-tree.ts'
+import { HashTrees } from '../../src/core/model/hash-tree/hash-tree.ts'
 import { ByteReader, ByteWriter } from '../../src/runtime/codec/bytes.ts'
 import { readRequest, writeMessage, type MessageLimits } from '../../src/runtime/codec/message-codec.ts'
-import { MemoryStorage } from '../../src/runtime/storage/memory-storage.ts'
+import { MemoryStorage } from '../../src/runtime/storage/memory/memory-storage.ts'
 import { LWW, SETTLED } from '../micro/tasks.ts'
-import { median } from '../statistics.ts'
+import { median } from '../harness/statistics.ts'
 
 const LIMITS: MessageLimits = { keyBytesMax: 1024, valueBytesMax: 2 ** 20, entriesMax: 4096, pageEntriesMax: 1024 }
 const KEYS = 10_000

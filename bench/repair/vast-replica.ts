@@ -1,12 +1,12 @@
 /**
  * Two replicas of a million records in little memory: keys and records follow from a number, and only versions are kept.
  */
-import { digestOf } from '../../src/core/causality/merge.ts'
-import type { RecordWrite, StoredRecord } from '../../src/core/protocol/record.ts'
-import { HashTrees, placeOf, type PlaceRange } from '../../src/core/anti-entropy/hash-tree.ts'
-import { recordSizeBytes } from '../../src/core/anti-entropy/message.ts'
-import type { RecordIndex } from '../../src/core/anti-entropy/record-lookup.ts'
-import { CLIENT_ID } from '../frame-sizes.ts'
+import { digestOf } from '../../src/core/model/records/merge.ts'
+import type { RecordWrite, StoredRecord } from '../../src/core/model/records/record.ts'
+import { HashTrees, placeOf, type PlaceRange } from '../../src/core/model/hash-tree/hash-tree.ts'
+import { recordSizeBytes } from '../../src/core/model/hash-tree/session-message.ts'
+import type { RecordIndex } from '../../src/core/model/hash-tree/record-lookup.ts'
+import { CLIENT_ID } from '../harness/frame-sizes.ts'
 
 const KEYSPACE = 77
 const PARTITIONS = 256

@@ -2,13 +2,13 @@
  * Replicas that need time for each message and take them in order, and processes whose callers never pause, in virtual
  * time: what a load does to both, the same in every run.
  */
-import { ABSENT } from '../../src/core/causality/merge.ts'
-import { membershipOf } from '../../src/core/cluster/membership.ts'
-import { Coordinator } from '../../src/core/coordinator.ts'
+import { ABSENT } from '../../src/core/model/records/merge.ts'
+import { membershipOf } from '../../src/core/model/membership/membership.ts'
+import { Coordinator } from '../../src/core/coordinator/coordinator.ts'
 import { Random } from '../../src/core/base/random.ts'
 import type { QuorateError } from '../../src/core/base/errors.ts'
 import type { Answer, LocalMessage } from '../../src/core/protocol/message.ts'
-import { resolveCore, resolveKeyspace, type CoreOptions } from '../../src/core/protocol/options.ts'
+import { resolveCore, resolveKeyspace, type CoreOptions } from '../../src/core/model/options/options.ts'
 import { Step } from '../../src/core/protocol/step.ts'
 import type { Keyspace } from '../../src/core/requests/keyspace.ts'
 

@@ -6,11 +6,11 @@
  */
 import { Agent, get } from 'node:http'
 import { connect, QuorateError, type Client } from '../../src/index.ts'
-import { answerQuestions } from '../../src/bench/child.ts'
-import { seesAll } from '../../src/bench/cluster.ts'
-import { heldBytes } from '../../src/bench/heap.ts'
-import { keyFor, lwwOf, VALUE } from '../cells.ts'
-import { countdown } from '../load.ts'
+import { answerQuestions } from '../../src/tools/bench/harness/child.ts'
+import { seesAll } from '../../src/tools/bench/harness/cluster.ts'
+import { heldBytes } from '../../src/tools/bench/harness/heap.ts'
+import { keyFor, lwwOf, VALUE } from '../harness/cells.ts'
+import { countdown } from '../harness/load.ts'
 
 export type ClientQuestion =
   | { readonly kind: 'connect'; readonly urls: Readonly<Record<string, string>>; readonly clients: number }

@@ -1,8 +1,8 @@
 /**
  * Growth by counts, the same on every machine.
  */
-import { bytes, GOAL_COLUMNS, goalRow, type Row, type Section } from '../../src/bench/section.ts'
-import { MemoryStorage } from '../../src/runtime/storage/memory-storage.ts'
+import { bytes, GOAL_COLUMNS, goalRow, type Row, type Section } from '../../src/tools/bench/report/section.ts'
+import { MemoryStorage } from '../../src/runtime/storage/memory/memory-storage.ts'
 import type { LiveResult, ScanRange, ScanResult } from '../../src/runtime/storage/storage.ts'
 import { converse } from '../repair/converse.ts'
 import { equalPair, spread, VastKeys } from '../repair/vast-replica.ts'

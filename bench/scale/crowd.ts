@@ -1,8 +1,8 @@
 /**
  * Many calls and many clients at once, from several processes.
  */
-import { Child } from '../../src/bench/child.ts'
-import { startCluster, type Cluster } from '../../src/bench/cluster.ts'
+import { Child } from '../../src/tools/bench/harness/child.ts'
+import { startCluster, type Cluster } from '../../src/tools/bench/harness/cluster.ts'
 import type { ClientQuestion, Ended } from './client-process.ts'
 
 const PROCESSES = 4

@@ -1,9 +1,9 @@
 /**
  * Hinted handoff: writes for a replica that is down, and how fast it gets them once it is back.
  */
-import { countdown } from '../load.ts'
-import { IN_FLIGHT, VALUE } from '../cells.ts'
-import { startCluster } from '../../src/bench/cluster.ts'
+import { countdown } from '../harness/load.ts'
+import { IN_FLIGHT, VALUE } from '../harness/cells.ts'
+import { startCluster } from '../../src/tools/bench/harness/cluster.ts'
 
 const DOWN = 'a'
 const LOOK_MS = 20

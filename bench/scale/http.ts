@@ -4,12 +4,12 @@
  */
 import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { Child } from '../../src/bench/child.ts'
-import { startCluster } from '../../src/bench/cluster.ts'
-import { startHttp } from '../../src/dashboard/http-server.ts'
-import { fill, getOf, keyAt, lwwOf } from '../cells.ts'
-import { countdown } from '../load.ts'
-import { median } from '../statistics.ts'
+import { Child } from '../../src/tools/bench/harness/child.ts'
+import { startCluster } from '../../src/tools/bench/harness/cluster.ts'
+import { startHttp } from '../../src/http/http-server.ts'
+import { fill, getOf, keyAt, lwwOf } from '../harness/cells.ts'
+import { countdown } from '../harness/load.ts'
+import { median } from '../harness/statistics.ts'
 import type { ClientQuestion } from './client-process.ts'
 
 const ROUNDS = 5

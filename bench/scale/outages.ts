@@ -1,8 +1,8 @@
 /**
  * What replicas that were gone do to callers without patience.
  */
-import { seesAll, startCluster } from '../../src/bench/cluster.ts'
-import { lwwOf, VALUE } from '../cells.ts'
+import { seesAll, startCluster } from '../../src/tools/bench/harness/cluster.ts'
+import { lwwOf, VALUE } from '../harness/cells.ts'
 
 const AWAY_MS = 9_000
 

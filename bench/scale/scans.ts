@@ -1,10 +1,10 @@
 /**
  * A queue in a keyspace: its first key stands behind those that were deleted.
  */
-import { countdown } from '../load.ts'
-import { IN_FLIGHT, lwwOf, VALUE } from '../cells.ts'
-import { startCluster } from '../../src/bench/cluster.ts'
-import { median } from '../statistics.ts'
+import { countdown } from '../harness/load.ts'
+import { IN_FLIGHT, lwwOf, VALUE } from '../harness/cells.ts'
+import { startCluster } from '../../src/tools/bench/harness/cluster.ts'
+import { median } from '../harness/statistics.ts'
 
 const ROUNDS = 5
 

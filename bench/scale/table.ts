@@ -1,7 +1,7 @@
 /**
  * What is measured at the usual size and at ten times it, and how much it grows.
  */
-import type { Row } from '../../src/bench/section.ts'
+import type { Row } from '../../src/tools/bench/report/section.ts'
 
 export const SCALE_COLUMNS = ['', 'usual size', 'ten times', 'growth'] as const
 export const TIMES = 10

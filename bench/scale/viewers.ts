@@ -2,12 +2,12 @@
  * Viewers of `/events` that read nothing, while every call is an event.
  */
 import { connect, type Socket } from 'node:net'
-import { startCluster } from '../../src/bench/cluster.ts'
-import { heldBytesNow } from '../../src/bench/heap.ts'
-import type { Latencies } from '../../src/bench/latency-recorder.ts'
-import { startHttp } from '../../src/dashboard/http-server.ts'
-import { lwwOf, VALUE } from '../cells.ts'
-import { paced, type Operation } from '../load.ts'
+import { startCluster } from '../../src/tools/bench/harness/cluster.ts'
+import { heldBytesNow } from '../../src/tools/bench/harness/heap.ts'
+import type { Latencies } from '../../src/tools/bench/harness/latency-recorder.ts'
+import { startHttp } from '../../src/http/http-server.ts'
+import { lwwOf, VALUE } from '../harness/cells.ts'
+import { paced, type Operation } from '../harness/load.ts'
 
 const CALLS = { perSecond: 500, forMs: 5_000 }
 

@@ -9,7 +9,7 @@
  */
 import { readdirSync, readFileSync } from 'node:fs'
 import path from 'node:path'
-import { resolveCore } from '../../src/core/protocol/options.ts'
+import { resolveCore } from '../../src/core/model/options/options.ts'
 import { resolveLimits } from '../../src/runtime/transport/limits.ts'
 import { membersOf, ROOT, signatureOf, SourceFile, type Declaration, type Syntax } from './source-file.ts'
 

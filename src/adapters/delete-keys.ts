@@ -1,7 +1,7 @@
 /**
  * Deletes the keys of a map that have a prefix.
  */
-import type { ReplicatedMap } from '../runtime/map.ts'
+import type { ReplicatedMap } from '../api/maps/map.ts'
 
 const AT_ONCE = 512
 

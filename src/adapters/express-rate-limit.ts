@@ -1,7 +1,7 @@
 /**
  * Counts of requests for express-rate-limit, `rateLimit({ limit: 100, store: new QuorateRateLimit(hits) })`.
  */
-import type { CpKeyspace } from '../runtime/cp-keyspace.ts'
+import type { CpKeyspace } from '../api/keyspaces/cp-keyspace.ts'
 
 /** What is stored for each client. */
 export interface Hits {

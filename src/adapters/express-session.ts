@@ -4,7 +4,7 @@
  */
 import type { EventEmitter } from 'node:events'
 import { errorFrom } from '../core/base/shape.ts'
-import type { ReplicatedMap } from '../runtime/map.ts'
+import type { ReplicatedMap } from '../api/maps/map.ts'
 import { deleteKeys } from './delete-keys.ts'
 
 /** As much of a session as decides how long it stays. */

@@ -3,7 +3,7 @@
  *
  * For Keyv 5 and 6, which give the time to live in milliseconds.
  */
-import type { ReplicatedMap } from '../runtime/map.ts'
+import type { ReplicatedMap } from '../api/maps/map.ts'
 import { deleteKeys } from './delete-keys.ts'
 
 export interface KeyvItem {

@@ -5,7 +5,7 @@
  * iterators take little memory however large the map is.
  */
 import { AbstractIterator, AbstractLevel, type AbstractDatabaseOptions } from 'abstract-level'
-import type { ReplicatedMap } from '../runtime/map.ts'
+import type { ReplicatedMap } from '../api/maps/map.ts'
 import {
   keyOfText,
   middleOf,

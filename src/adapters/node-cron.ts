@@ -4,7 +4,7 @@
  */
 import { randomUUID } from 'node:crypto'
 import { QuorateError } from '../core/base/errors.ts'
-import type { Store } from '../runtime/store.ts'
+import type { Store } from '../api/node/store.ts'
 
 /** As node-cron 4.4.1 and later ask it. */
 export interface QuorateCoordinator {

@@ -1,7 +1,7 @@
 /**
  * A replicated map as a driver of unstorage, `createStorage({ driver: quorateDriver(store.map('files')) })`.
  */
-import type { ReplicatedMap } from '../runtime/map.ts'
+import type { ReplicatedMap } from '../api/maps/map.ts'
 import { deleteKeys } from './delete-keys.ts'
 
 export interface ItemOptions {

@@ -1,8 +1,8 @@
 /**
  * The replica's side of the host: storage before answers.
  *
- * `core/replica-effects.ts` has the order of staging, flushing and answering. One flush is asked for at the end of a
- * turn, and the storage joins those that arrive while one is under way.
+ * `core/replica/replica-effects.ts` has the order of staging, flushing and answering. One flush is asked for at the end
+ * of a turn, and the storage joins those that arrive while one is under way.
  *
  * When the machine throws, what it had appended decides. Writes of half a turn can neither be stored, since they belong
  * together, nor dropped, since the machine already counts on them: the replica stops. Without any, nothing was promised,
@@ -12,19 +12,19 @@
  */
 import { QuorateError } from '../core/base/errors.ts'
 import { errorFrom } from '../core/base/shape.ts'
-import { definitionFingerprint } from '../core/protocol/keyspace-definition.ts'
+import { definitionFingerprint } from '../core/model/options/keyspace-definition.ts'
 import { isExchangeAnswer, isQuestion, type LocalMessage, type ToReplica } from '../core/protocol/message.ts'
 import type { Notice } from '../core/protocol/notice.ts'
-import { isOwnScan } from '../core/own-scans.ts'
-import type { Replica } from '../core/replica.ts'
+import { isOwnScan } from '../core/replica/own-scans.ts'
+import type { Replica } from '../core/replica/replica.ts'
 import type { RefusalCode } from '../core/protocol/refusal.ts'
 import { TREE_SCAN, type RequestedSessions } from '../core/anti-entropy/anti-entropy.ts'
 import type { Address, LookEffect, Now, ScanEffect, Step } from '../core/protocol/step.ts'
-import { ReplicaEffects } from '../core/replica-effects.ts'
+import { ReplicaEffects } from '../core/replica/replica-effects.ts'
 import type { ByteReader } from './codec/bytes.ts'
-import type { Outbox } from './outbox.ts'
-import type { WrittenTo } from './plain-request.ts'
-import type { PlainRequests } from './plain-requests.ts'
+import type { Outbox } from './links/outbox.ts'
+import type { WrittenTo } from './fast-path/frame-request.ts'
+import type { PlainRequests } from './fast-path/fast-requests.ts'
 import type { Storage } from './storage/storage.ts'
 
 export interface ReplicaHostConfig {

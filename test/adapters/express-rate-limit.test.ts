@@ -9,7 +9,7 @@ import { rateLimit, type Store } from 'express-rate-limit'
 import { expect, test } from 'vitest'
 import { QuorateRateLimit, type Hits } from '../../src/adapters/express-rate-limit.ts'
 import { connect, type Client } from '../../src/index.ts'
-import { sharedCluster } from '../runtime/clusters.ts'
+import { sharedCluster } from '../api/clusters.ts'
 
 const cluster = sharedCluster({ replicas: 3 })
 

@@ -9,7 +9,7 @@ import express from 'express'
 import session, { type SessionData } from 'express-session'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { quorateSessions } from '../../src/adapters/express-session.ts'
-import { sharedCluster } from '../runtime/clusters.ts'
+import { sharedCluster } from '../api/clusters.ts'
 
 const cluster = sharedCluster({ replicas: 3 })
 const servers: Server[] = []

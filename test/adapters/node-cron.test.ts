@@ -6,7 +6,7 @@ import { afterEach, expect, test } from 'vitest'
 import { quorateCoordinator } from '../../src/adapters/node-cron.ts'
 import { connect, type Client } from '../../src/index.ts'
 import { until } from '../patience.ts'
-import { errorOf, ownClusters, sharedCluster } from '../runtime/clusters.ts'
+import { errorOf, ownClusters, sharedCluster } from '../api/clusters.ts'
 
 const cluster = sharedCluster({ replicas: 3 })
 const startDivided = ownClusters({ replicas: 3, heartbeatMs: 200 })

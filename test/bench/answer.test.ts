@@ -1,13 +1,13 @@
 /** What the report says first: the answer, the list of comparisons, and the pictures of settings against each other. */
 import { describe, expect, it } from 'vitest'
-import { answerSection } from '../../src/bench/matrix/answer.ts'
-import { matrixSections } from '../../src/bench/matrix/part.ts'
-import { frontPlots } from '../../src/bench/matrix/pictures.ts'
-import { play } from '../../src/bench/matrix/run.ts'
-import { cellsOf } from '../../src/bench/matrix/selection.ts'
-import { Tally, type CellResult } from '../../src/bench/matrix/tally.ts'
-import { renderSections } from '../../src/bench/report.ts'
-import type { MatrixOptions, Section } from '../../src/bench/section.ts'
+import { answerSection } from '../../src/tools/bench/matrix/answer.ts'
+import { matrixSections } from '../../src/tools/bench/matrix/part.ts'
+import { frontPlots } from '../../src/tools/bench/matrix/pictures.ts'
+import { play } from '../../src/tools/bench/matrix/run.ts'
+import { cellsOf } from '../../src/tools/bench/matrix/selection.ts'
+import { Tally, type CellResult } from '../../src/tools/bench/matrix/tally.ts'
+import { renderSections } from '../../src/tools/bench/report/report.ts'
+import type { MatrixOptions, Section } from '../../src/tools/bench/report/section.ts'
 
 const COLUMNS_MAX = 100
 const CONDITIONS = { runs: 1, seed: 1 } as const

@@ -1,7 +1,7 @@
 /** The recorder of the benchmark against a sorted list. */
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { LatencyRecorder } from '../../src/bench/latency-recorder.ts'
+import { LatencyRecorder } from '../../src/tools/bench/harness/latency-recorder.ts'
 import { holds } from '../property.ts'
 
 const spansUs = fc.array(fc.double({ min: 0, max: 60_000_000, noNaN: true }), { minLength: 1, maxLength: 300 })

@@ -5,12 +5,12 @@ import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { chromium, type Browser } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { htmlReport } from '../../src/bench/html.ts'
-import { cellColumns, cellDetails, cellRow } from '../../src/bench/matrix/cell-row.ts'
-import { distributionPlots, frontPlots, timelinePlots } from '../../src/bench/matrix/pictures.ts'
-import { play } from '../../src/bench/matrix/run.ts'
-import { cellNamed } from '../../src/bench/matrix/selection.ts'
-import { Tally, type CellResult } from '../../src/bench/matrix/tally.ts'
+import { htmlReport } from '../../src/tools/bench/report/html.ts'
+import { cellColumns, cellDetails, cellRow } from '../../src/tools/bench/matrix/cell-row.ts'
+import { distributionPlots, frontPlots, timelinePlots } from '../../src/tools/bench/matrix/pictures.ts'
+import { play } from '../../src/tools/bench/matrix/run.ts'
+import { cellNamed } from '../../src/tools/bench/matrix/selection.ts'
+import { Tally, type CellResult } from '../../src/tools/bench/matrix/tally.ts'
 
 const PROGRAM = ['/usr/bin/chromium', '/usr/bin/chromium-browser', '/usr/bin/google-chrome'].find(existsSync)
 const FLAGS = ['--no-sandbox', '--disable-gpu', '--disable-quic', '--no-first-run', '--disable-background-networking']

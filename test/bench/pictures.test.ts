@@ -2,9 +2,9 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { changesBetween, compareSection, figureOf, gateFailures, isEarlierRun } from '../../bench/compare.ts'
-import { paretoFront, project, tickText, type Plot } from '../../src/bench/plot.ts'
-import { plotSvg } from '../../src/bench/plot-svg.ts'
-import { GOAL_COLUMNS, goalRow, type Row, type Section } from '../../src/bench/section.ts'
+import { paretoFront, project, tickText, type Plot } from '../../src/tools/bench/report/plot.ts'
+import { plotSvg } from '../../src/tools/bench/report/plot-svg.ts'
+import { GOAL_COLUMNS, goalRow, type Row, type Section } from '../../src/tools/bench/report/section.ts'
 import { holds } from '../property.ts'
 
 describe('axes', () => {

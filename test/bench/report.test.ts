@@ -1,9 +1,9 @@
 /** The benchmark's command line and its report. */
 import { describe, expect, it } from 'vitest'
 import { helpText, parseOptions } from '../../bench/options.ts'
-import { UsageError } from '../../src/bench/options.ts'
-import { renderEnd, renderSections } from '../../src/bench/report.ts'
-import { GOAL_COLUMNS, goalRow, type Part, type Section } from '../../src/bench/section.ts'
+import { UsageError } from '../../src/tools/bench/report/options.ts'
+import { renderEnd, renderSections } from '../../src/tools/bench/report/report.ts'
+import { GOAL_COLUMNS, goalRow, type Part, type Section } from '../../src/tools/bench/report/section.ts'
 
 const partNamed = (name: string, byDefault = false): Part => {
   return { name, about: `about ${name}`, run: () => Promise.resolve([]), ...(byDefault && { byDefault }) }

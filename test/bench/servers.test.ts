@@ -2,7 +2,7 @@
 import { tmpdir } from 'node:os'
 import { describe, expect, it } from 'vitest'
 import { runningServers, Server, within } from '../../bench/peers/server.ts'
-import { throughput } from '../../bench/load.ts'
+import { throughput } from '../../bench/harness/load.ts'
 
 function serverThat(script: string): Server {
   return new Server(process.execPath, ['-e', script], { name: 'fake', cwd: tmpdir() })

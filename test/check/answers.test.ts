@@ -1,5 +1,5 @@
 /** Judges of single answers: nothing made up, nothing twice, nothing beside its own successor. */
-import { checkNoDominated, checkNoInvented } from '../../src/check/index.ts'
+import { checkNoDominated, checkNoInvented } from '../../src/tools/check/index.ts'
 import { caseTable } from './case-table.ts'
 import type { Recorder, Started } from './recorder.ts'
 

@@ -1,6 +1,6 @@
 /** All judges together: which are asked, and what they say. */
 import { expect, test } from 'vitest'
-import { checkApHistory, checkConverged, HistoryIndex } from '../../src/check/index.ts'
+import { checkApHistory, checkConverged, HistoryIndex } from '../../src/tools/check/index.ts'
 import { told } from './recorder.ts'
 
 const history = told((tell) => {

@@ -4,7 +4,7 @@
  * A story that passes must have been judged, or it proves nothing; `nothing` marks those with nothing to judge.
  */
 import { expect, test } from 'vitest'
-import type { History, JudgeOptions, Verdict } from '../../src/check/index.ts'
+import type { History, JudgeOptions, Verdict } from '../../src/tools/check/index.ts'
 import { told, type Recorder } from './recorder.ts'
 
 export type Story = (tell: Recorder) => void

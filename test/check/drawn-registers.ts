@@ -2,7 +2,7 @@
  * Histories of one register, drawn: operations take effect on a real value, at a moment between their start and their
  * end, and some of the answers are made up.
  */
-import type { RegisterLine, RegisterValue } from '../../src/check/index.ts'
+import type { RegisterLine, RegisterValue } from '../../src/tools/check/index.ts'
 import type { Choices } from './choices.ts'
 
 export interface DrawnOptions {

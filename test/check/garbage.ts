@@ -2,7 +2,7 @@
  * Histories that no store stands behind: answers are drawn, near the truth or far from it, so that about half of all
  * promises are broken. Judges are compared on them with slower judges.
  */
-import type { Guarantee, ApLine } from '../../src/check/index.ts'
+import type { Guarantee, ApLine } from '../../src/tools/check/index.ts'
 import type { Choices } from './choices.ts'
 
 interface Running {

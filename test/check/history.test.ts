@@ -1,7 +1,13 @@
 /** Histories as text, and histories that no recorder may write. */
 import { array, constant, constantFrom, nat, oneof, property, record, string, type Arbitrary } from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { checkLinearizable, HistoryIndex, parseHistory, printHistory, type HistoryLine } from '../../src/check/index.ts'
+import {
+  checkLinearizable,
+  HistoryIndex,
+  parseHistory,
+  printHistory,
+  type HistoryLine,
+} from '../../src/tools/check/index.ts'
 import { holds } from '../property.ts'
 import { told, type Recorder } from './recorder.ts'
 

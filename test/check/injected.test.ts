@@ -1,6 +1,6 @@
 /** One fault put into the history of a store that does right: the judge whose matter it is must catch every one. */
 import { expect, test } from 'vitest'
-import { checkApHistory, type ApLine, type JudgeName } from '../../src/check/index.ts'
+import { checkApHistory, type ApLine, type JudgeName } from '../../src/tools/check/index.ts'
 import { Choices } from './choices.ts'
 import { ModelStore } from './model-store.ts'
 

@@ -1,6 +1,6 @@
 /** Histories of Jepsen and Knossos: read as they are written, judged as registers, and refused with line and cause. */
 import { describe, expect, test } from 'vitest'
-import { parseEdn, type Edn } from '../../src/check/edn.ts'
+import { parseEdn, type Edn } from '../../src/tools/check/history/edn.ts'
 import {
   checkLinearizable,
   drawViolation,
@@ -8,7 +8,7 @@ import {
   parseHistory,
   parseJepsen,
   type RegisterValue,
-} from '../../src/check/index.ts'
+} from '../../src/tools/check/index.ts'
 
 describe('EDN', () => {
   test.for<[string, Edn]>([

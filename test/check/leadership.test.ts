@@ -1,7 +1,7 @@
 /** Leaders, locks and tokens: for every rule, histories that keep it and histories that break it. */
 import { boolean, constantFrom, integer, property, record, array } from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { checkApHistory, checkLeadership, checkLinearizable, type LeadershipLine } from '../../src/check/index.ts'
+import { checkApHistory, checkLeadership, checkLinearizable, type LeadershipLine } from '../../src/tools/check/index.ts'
 import { holds } from '../property.ts'
 
 const elected = (node: string, term: number, time: number): LeadershipLine => ({

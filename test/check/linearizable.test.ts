@@ -1,7 +1,7 @@
 /** Registers that are linearizable, and that are not: stories, and drawn histories beside a slower, dumber judge. */
 import { property } from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { checkApHistory, checkLinearizable, checkSettled, type RegisterLine } from '../../src/check/index.ts'
+import { checkApHistory, checkLinearizable, checkSettled, type RegisterLine } from '../../src/tools/check/index.ts'
 import { holds } from '../property.ts'
 import { Choices, decisions } from './choices.ts'
 import { DrawnRegister } from './drawn-registers.ts'

@@ -1,5 +1,5 @@
 /** Judges of the end: no acknowledged write is lost, and what was overwritten or deleted stays away. */
-import { checkConverged, checkNoLostWrites, checkNoResurrection } from '../../src/check/index.ts'
+import { checkConverged, checkNoLostWrites, checkNoResurrection } from '../../src/tools/check/index.ts'
 import { caseTable } from './case-table.ts'
 
 const LWW = { conflicts: 'lww', skewMs: 0 } as const

@@ -5,7 +5,7 @@
  * that it replaces. There is nothing clever to get wrong: a judge that accuses it is wrong itself, and a flaw that no
  * judge finds shows a blind judge. Every message between coordinator and replica may come late, twice or never.
  */
-import type { ApLine } from '../../src/check/index.ts'
+import type { ApLine } from '../../src/tools/check/index.ts'
 import type { Choices } from './choices.ts'
 
 export type Flaw =

@@ -11,7 +11,7 @@ import {
   printHistory,
   type ApVerdict,
   type JudgeName,
-} from '../../src/check/index.ts'
+} from '../../src/tools/check/index.ts'
 import { holds } from '../property.ts'
 import { Choices, decisions, type Decisions } from './choices.ts'
 import { MODEL_SKEW_MS, ModelStore, type Flaw, type ModelOptions } from './model-store.ts'

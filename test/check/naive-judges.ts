@@ -4,7 +4,7 @@
  *
  * They understand histories whose lines stand in order of time and whose writes are not retried.
  */
-import type { Guarantee, ApLine } from '../../src/check/index.ts'
+import type { Guarantee, ApLine } from '../../src/tools/check/index.ts'
 
 interface Put {
   readonly value: string

@@ -3,7 +3,7 @@
  * judge, understands histories whose lines stand in order of time and whose operations are not retried, and is fit for
  * some ten operations.
  */
-import type { RegisterLine } from '../../src/check/index.ts'
+import type { RegisterLine } from '../../src/tools/check/index.ts'
 
 interface Step {
   readonly begins: number

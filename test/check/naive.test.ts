@@ -10,7 +10,7 @@ import {
   checkSessions,
   checkStrictRegular,
   measureStaleness,
-} from '../../src/check/index.ts'
+} from '../../src/tools/check/index.ts'
 import { holds } from '../property.ts'
 import type { Judge } from './case-table.ts'
 import { Choices, decisions } from './choices.ts'

@@ -1,7 +1,7 @@
 /**
  * Writes histories by hand: each call is one operation, or one end of it, and a millisecond passes with every line.
  */
-import type { Guarantee, ApLine } from '../../src/check/index.ts'
+import type { Guarantee, ApLine } from '../../src/tools/check/index.ts'
 
 export interface WriteOptions {
   readonly key?: string

@@ -1,6 +1,6 @@
 /** Writes histories of registers by hand: each call is one operation, or one end of it, by a process of its own. */
-import type { RegisterInvoke } from '../../src/check/pairs.ts'
-import type { RegisterLine, RegisterValue } from '../../src/check/index.ts'
+import type { RegisterInvoke } from '../../src/tools/check/history/pairs.ts'
+import type { RegisterLine, RegisterValue } from '../../src/tools/check/index.ts'
 
 export interface RegisterOptions {
   readonly key?: string

@@ -1,6 +1,6 @@
 /** Judges of session guarantees, each with what it must let pass and what it must catch. */
 import { expect, test } from 'vitest'
-import { checkSessions } from '../../src/check/index.ts'
+import { checkSessions } from '../../src/tools/check/index.ts'
 import { caseTable } from './case-table.ts'
 import { told } from './recorder.ts'
 

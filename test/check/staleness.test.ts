@@ -1,6 +1,6 @@
 /** Staleness in versions and time, by hand. */
 import { describe, expect, test } from 'vitest'
-import { measureStaleness, type JudgeOptions, type Staleness } from '../../src/check/index.ts'
+import { measureStaleness, type JudgeOptions, type Staleness } from '../../src/tools/check/index.ts'
 import type { Story } from './case-table.ts'
 import { told } from './recorder.ts'
 

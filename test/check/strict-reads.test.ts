@@ -1,5 +1,5 @@
 /** Judges of strict reads: they see what was acknowledged before, and with blocking repair what was read before. */
-import { checkMonotonic, checkStrictRegular } from '../../src/check/index.ts'
+import { checkMonotonic, checkStrictRegular } from '../../src/tools/check/index.ts'
 import { caseTable } from './case-table.ts'
 import type { Recorder } from './recorder.ts'
 

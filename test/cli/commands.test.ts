@@ -2,11 +2,11 @@
  * The commands of a client, and command lines that make no sense.
  */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { startLocalCluster, type LocalCluster } from '../../src/runtime/local-cluster.ts'
-import { prepareNode, type Node } from '../../src/runtime/node.ts'
-import { openNode } from '../../src/runtime/open.ts'
+import { startLocalCluster, type LocalCluster } from '../../src/api/local-cluster.ts'
+import { prepareNode, type Node } from '../../src/api/node/node.ts'
+import { openNode } from '../../src/api/open.ts'
 import { LinkFaults } from '../../src/runtime/transport/faults.ts'
-import { startHttp, type HttpSide } from '../../src/dashboard/http-server.ts'
+import { startHttp, type HttpSide } from '../../src/http/http-server.ts'
 import { quorate, quorateLines, type Run } from './harness.ts'
 
 let cluster: LocalCluster

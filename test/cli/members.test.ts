@@ -1,7 +1,7 @@
 /** `quorate members` against a real cluster. */
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { keyspacesCommand } from '../../src/cli/keyspaces.ts'
-import { membersCommand } from '../../src/cli/members.ts'
+import { keyspacesCommand } from '../../src/cli/keys/keyspaces.ts'
+import { membersCommand } from '../../src/cli/operate/members.ts'
 import { startLocalCluster, type LocalCluster, type ClusterMember } from '../../src/index.ts'
 import { until } from '../patience.ts'
 import { freePorts } from '../process/ports.ts'

@@ -4,7 +4,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { predict as predicted, profiles } from '../../src/predict/index.ts'
+import { predict as predicted, profiles } from '../../src/tools/predict/index.ts'
 import { freePlace, quorate, type Place, type Run } from './harness.ts'
 
 let place: Place | undefined

@@ -5,7 +5,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { checkApHistory, parseHistory } from '../../src/check/index.ts'
+import { checkApHistory, parseHistory } from '../../src/tools/check/index.ts'
 import { quorate, type Run } from './harness.ts'
 
 let folder: string

@@ -4,8 +4,8 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { compareKeys } from '../../src/core/base/key-order.ts'
-import { isDead } from '../../src/core/causality/tombstone.ts'
-import type { StoredRecord } from '../../src/core/protocol/record.ts'
+import { isDead } from '../../src/core/model/records/tombstone.ts'
+import type { StoredRecord } from '../../src/core/model/records/record.ts'
 import type { LiveRange, Storage } from '../../src/runtime/storage/storage.ts'
 import { committed, KEYSPACE } from './storage-model.ts'
 

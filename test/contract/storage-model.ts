@@ -3,7 +3,7 @@
  */
 import fc from 'fast-check'
 import { compareKeys } from '../../src/core/base/key-order.ts'
-import type { RecordWrite, StoredRecord, Version } from '../../src/core/protocol/record.ts'
+import type { RecordWrite, StoredRecord, Version } from '../../src/core/model/records/record.ts'
 import { ByteWriter } from '../../src/runtime/codec/bytes.ts'
 import { writeRecord } from '../../src/runtime/codec/record-codec.ts'
 import type { ScanRange, ScanResult, Storage } from '../../src/runtime/storage/storage.ts'

@@ -1,13 +1,13 @@
 /** Calls whose key gets another replica while they wait: they begin anew, as the same call. */
 import { expect, test } from 'vitest'
 import { Random } from '../../src/core/base/random.ts'
-import { Additions, type Progress } from '../../src/core/cluster/additions.ts'
-import { membershipOf } from '../../src/core/cluster/membership.ts'
-import { Coordinator } from '../../src/core/coordinator.ts'
+import { Additions, type Progress } from '../../src/core/model/membership/additions.ts'
+import { membershipOf } from '../../src/core/model/membership/membership.ts'
+import { Coordinator } from '../../src/core/coordinator/coordinator.ts'
 import type { Read, Write } from '../../src/core/protocol/message.ts'
-import { resolveCore, resolveKeyspace } from '../../src/core/protocol/options.ts'
+import { resolveCore, resolveKeyspace } from '../../src/core/model/options/options.ts'
 import { Step } from '../../src/core/protocol/step.ts'
-import type { Level } from '../../src/core/quorum/level.ts'
+import type { Level } from '../../src/core/model/quorum/level.ts'
 import type { Call } from '../../src/core/requests/coordinator-calls.ts'
 import type { Keyspace } from '../../src/core/requests/keyspace.ts'
 

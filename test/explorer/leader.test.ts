@@ -3,9 +3,9 @@
  * followed and fenced.
  */
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import type { ClusterState } from '../../src/dashboard/cluster-view.ts'
+import type { ClusterState } from '../../src/http/dashboard/cluster-view.ts'
 import { freePlace, Started, type Place } from '../cli/harness.ts'
-import { ask, type Said } from '../dashboard/harness.ts'
+import { ask, type Said } from '../http/harness.ts'
 import { until } from '../patience.ts'
 
 let place: Place

@@ -5,7 +5,7 @@ import { readdirSync } from 'node:fs'
 import { connect } from 'node:net'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { freePlace, Started, type Place } from '../cli/harness.ts'
-import { ask, type Said } from '../dashboard/harness.ts'
+import { ask, type Said } from '../http/harness.ts'
 import { until } from '../patience.ts'
 
 let place: Place
@@ -159,7 +159,7 @@ test('levers: a browser is given the page, a shell the commands', async () => {
   expect(page.headers['content-security-policy']).toContain("script-src 'self'")
   const parts = [...page.text.matchAll(/(?:src|href)="(page\/[^"]+)"/g)].map(([, part]) => `/${part}`)
   expect(parts).toHaveLength(3)
-  const modules = readdirSync(new URL('../../src/dashboard/page/', import.meta.url)).filter((name) =>
+  const modules = readdirSync(new URL('../../src/http/dashboard/page/', import.meta.url)).filter((name) =>
     name.endsWith('js'),
   )
   for (const part of [...parts, ...modules.map((name) => `/page/${name}`)]) {

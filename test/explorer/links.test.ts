@@ -3,7 +3,7 @@
  */
 import { createServer, connect, type AddressInfo, type Server, type Socket } from 'node:net'
 import { afterEach, beforeEach, expect, test } from 'vitest'
-import { Links } from '../../src/cli/links.ts'
+import { Links } from '../../src/cli/start/links.ts'
 import { userAgentOf } from '../../src/runtime/transport/user-agent.ts'
 import { until } from '../patience.ts'
 

@@ -4,7 +4,7 @@
  */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { ERROR, type Body } from './messages.ts'
-import { checkLinearizable, type RegisterLine } from '../../src/check/index.ts'
+import { checkLinearizable, type RegisterLine } from '../../src/tools/check/index.ts'
 import { Random } from '../../src/core/base/random.ts'
 import { Router } from './router.ts'
 

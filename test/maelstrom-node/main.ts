@@ -5,7 +5,7 @@
  */
 import { createInterface } from 'node:readline'
 import type { CpKeyspace } from '../../src/index.ts'
-import { prepareNode, type Node } from '../../src/runtime/node.ts'
+import { prepareNode, type Node } from '../../src/api/node/node.ts'
 import { serveLinKv } from './lin-kv.ts'
 import { MessageNetwork } from './message-network.ts'
 import { ERROR, parseMessage, RequestError, type Body, type Message } from './messages.ts'

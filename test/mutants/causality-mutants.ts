@@ -1,16 +1,16 @@
 /** No write is lost to one that has not seen it, none comes back, and no write counts twice. */
 import type { Mutant } from './mutant.ts'
 
-const CONTEXT = ['core/causality/causal-context.test.ts']
-const DOTTED = ['core/causality/dotted-record.test.ts']
-const REPLICA = ['core/replica.test.ts']
-const REAPER = ['core/reaping/reaper.test.ts']
-const DATATYPES = ['core/datatypes/datatype.test.ts']
+const CONTEXT = ['core/model/records/causal-context.test.ts']
+const DOTTED = ['core/model/records/dotted-record.test.ts']
+const REPLICA = ['core/replica/replica.test.ts']
+const REAPER = ['core/tombstones/reaper.test.ts']
+const DATATYPES = ['core/model/datatypes/datatype.test.ts']
 
 export const CAUSALITY_MUTANTS: readonly Mutant[] = [
   {
     name: 'concurrent-sibling-dropped',
-    file: 'core/causality/dotted-record.ts',
+    file: 'core/model/records/dotted-record.ts',
     before: 'holdsDot(b.siblings, sibling) || !hasDot(b.context, sibling)',
     after: 'holdsDot(b.siblings, sibling)',
     breaks: 'a merge keeps a write that the other side has not seen',
@@ -18,7 +18,7 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'replaced-sibling-revived',
-    file: 'core/causality/dotted-record.ts',
+    file: 'core/model/records/dotted-record.ts',
     before: '!holdsDot(a.siblings, sibling) && !hasDot(a.context, sibling)',
     after: '!holdsDot(a.siblings, sibling)',
     breaks: 'a merge does not bring back a write that was replaced',
@@ -26,7 +26,7 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'dot-reused',
-    file: 'core/causality/dotted-record.ts',
+    file: 'core/model/records/dotted-record.ts',
     before: 'Math.max(highestSeen(record.context, actor), highestSeen(context, actor))',
     after: 'highestSeen(context, actor)',
     breaks: 'each write of a key gets a dot of its own',
@@ -34,7 +34,7 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'replaced-write-forgotten',
-    file: 'core/causality/dotted-record.ts',
+    file: 'core/model/records/dotted-record.ts',
     before: 'sibling.actor === actor && !holdsDot(merged.siblings, sibling)',
     after: 'false as boolean',
     breaks: 'a replica recognises a retry of a write that was replaced',
@@ -42,7 +42,7 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'gap-closed-by-vector',
-    file: 'core/causality/causal-context.ts',
+    file: 'core/model/records/causal-context.ts',
     before: 'if (from > upTo + 1) return false',
     after: 'if (from < 0) return false',
     breaks: 'a context does not claim writes between those that it has seen',
@@ -50,7 +50,7 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'join-takes-left-counter',
-    file: 'core/causality/causal-context.ts',
+    file: 'core/model/records/causal-context.ts',
     before: 'Math.max(a[i + 1] as number, b[j + 1] as number)',
     after: 'a[i + 1] as number',
     breaks: 'two contexts together have seen what either has seen',
@@ -58,7 +58,7 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'single-dots-unseen',
-    file: 'core/causality/causal-context.ts',
+    file: 'core/model/records/causal-context.ts',
     before: ' || cloudHas(context.cloud, dot.actor, dot.counter)',
     after: '',
     breaks: 'a context knows the writes that it has seen beyond a gap',
@@ -66,19 +66,19 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'equal-stamps-undecided',
-    file: 'core/causality/lww-record.ts',
+    file: 'core/model/records/lww-record.ts',
     before: 'a.at > b.at || (a.at === b.at && a.op > b.op)',
     after: 'a.at >= b.at',
     breaks: 'of two writes with the same timestamp all replicas keep the same one',
-    tests: ['core/causality/lww-record.test.ts'],
+    tests: ['core/model/records/lww-record.test.ts'],
   },
   {
     name: 'clock-goes-back',
-    file: 'core/causality/hybrid-time.ts',
+    file: 'core/model/records/hybrid-time.ts',
     before: 'Math.max(this.#last + 1, stamp)',
     after: 'stamp',
     breaks: 'a later write of a process has a later timestamp',
-    tests: ['core/causality/hybrid-time.test.ts'],
+    tests: ['core/model/records/hybrid-time.test.ts'],
   },
   {
     name: 'retry-assigned-again',
@@ -98,7 +98,7 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'made-up-context-accepted',
-    file: 'core/causality/dotted-record.ts',
+    file: 'core/model/records/dotted-record.ts',
     before: 'counter > LAG_MAX && counter >',
     after: 'counter < 0 && counter >',
     breaks: 'a context cannot use up the counters of a key',
@@ -106,11 +106,11 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'context-of-another-key',
-    file: 'runtime/context-token.ts',
+    file: 'api/keyspaces/context-token.ts',
     before: "if (reader.uint32() !== placeHash(place)) throw new Malformed('it belongs to another key')",
     after: 'reader.uint32()',
     breaks: 'a context is accepted only for its own key',
-    tests: ['runtime/context-token.test.ts'],
+    tests: ['api/context-token.test.ts'],
   },
   {
     name: 'replayed-request-taken',
@@ -122,7 +122,7 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'removed-before-grace-period',
-    file: 'core/reaping/reaper.ts',
+    file: 'core/tombstones/reaper.ts',
     before: 'if (this.#held.heldMs(entry, now.monoMs) < this.#owner.options.horizonMs) continue\n',
     after: '',
     breaks: 'a replica removes a tombstone only after it has held it for the grace period',
@@ -130,7 +130,7 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'changed-record-still-held',
-    file: 'core/reaping/reaper.ts',
+    file: 'core/tombstones/reaper.ts',
     before: 'this.#held.changed(keyspace, key)\n',
     after: '',
     breaks: 'the grace period begins anew when a record changes',
@@ -138,7 +138,7 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'silent-replica-agrees',
-    file: 'core/reaping/reap-round.ts',
+    file: 'core/tombstones/reap-round.ts',
     before: 'silent.has(place) ? -1 : ',
     after: '',
     breaks: 'a tombstone stays while one replica of the key does not answer',
@@ -146,7 +146,7 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'living-record-removed',
-    file: 'core/reaping/reaper.ts',
+    file: 'core/tombstones/reaper.ts',
     before: 'digestOf(record) !== digest || !isDead(record, now.wallMs)) continue',
     after: 'digest === 0) continue',
     breaks: 'only the tombstone that all have agreed on is removed',
@@ -154,7 +154,7 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'erased-dots-forgotten',
-    file: 'core/reaping/erased-floor.ts',
+    file: 'core/tombstones/erased-floor.ts',
     before: 'dots = joinContexts(dots, highestOf(record))',
     after: 'dots = this.#dots',
     breaks: 'dots of removed records are not assigned again',
@@ -162,7 +162,7 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'erased-dots-lost-by-restart',
-    file: 'core/reaping/erased-floor.ts',
+    file: 'core/tombstones/erased-floor.ts',
     before: 'this.#dots = record.context\n',
     after: 'this.#dots = EMPTY_CONTEXT\n',
     breaks: 'dots of removed records are not assigned again after a restart',
@@ -194,7 +194,7 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'erased-timestamp-forgotten',
-    file: 'core/reaping/erased-floor.ts',
+    file: 'core/tombstones/erased-floor.ts',
     before: 'return at <= this.newestOf(kind)',
     after: 'return at < 0',
     breaks: 'a late retry does not bring back a deleted key',
@@ -210,7 +210,7 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'delayed-record-taken',
-    file: 'core/reaping/message-age.ts',
+    file: 'core/tombstones/message-age.ts',
     before: 'return ageMs < 0 || ageMs > this.ageMsMax',
     after: 'return ageMs < 0',
     breaks: 'a record that was under way for long is refused, since its key may have been deleted meanwhile',
@@ -218,7 +218,7 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'new-share-begins-at-zero',
-    file: 'core/datatypes/counter-state.ts',
+    file: 'core/model/datatypes/counter-state.ts',
     before: 'deletedTo: 2 * counter - 1,',
     after: 'deletedTo: 0,',
     breaks: 'a sum that begins after a delete is not reduced by the tombstone of the old one',
@@ -226,7 +226,7 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'read-not-merged',
-    file: 'core/datatypes/datatype.ts',
+    file: 'core/model/datatypes/datatype.ts',
     before: '[...statesOf(record.siblings), ...states]',
     after: 'statesOf(record.siblings)',
     breaks: 'a change that covers what its writer has read also stores it',
@@ -234,7 +234,7 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'removed-field-revived',
-    file: 'core/datatypes/field-state.ts',
+    file: 'core/model/datatypes/field-state.ts',
     before: 'order < 0 && !includes(b.seen, one as Field)',
     after: 'order < 0',
     breaks: 'a merge does not bring back a field that was removed',
@@ -242,11 +242,11 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'replaced-write-told-nothing',
-    file: 'core/ap/beside.ts',
+    file: 'core/ap/concurrent-versions.ts',
     before: ': addsOnlyLater(write, written, held)',
     after: ': true',
     breaks: "a map's write hears of older values also where a later write has replaced it",
-    tests: ['core/ap/beside.test.ts'],
+    tests: ['core/ap/concurrent-versions.test.ts'],
   },
   {
     name: 'repeated-change-forgotten',

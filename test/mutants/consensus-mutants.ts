@@ -1,19 +1,19 @@
 /** Two values are never chosen, two processes never lead, and a quorum is one. */
 import type { Mutant } from './mutant.ts'
 
-const TALLY = ['core/quorum/tally.test.ts']
-const ACCEPTOR = ['core/registers/acceptor.test.ts']
+const TALLY = ['core/model/quorum/tally.test.ts']
+const ACCEPTOR = ['core/model/paxos/acceptor.test.ts']
 const ORDERS = ['core/registers/every-order.test.ts']
 const STORIES = ['scenario/scenario.test.ts']
-const STATE = ['core/registers/register-state.test.ts']
-const VOTER = ['core/elections/voter.test.ts']
+const STATE = ['core/model/paxos/register-state.test.ts']
+const VOTER = ['core/model/leases/voter.test.ts']
 const VOTES = ['core/elections/votes.test.ts']
-const CANDIDATE = ['core/elections/candidate.test.ts']
+const CANDIDATE = ['core/model/leases/candidate.test.ts']
 
 export const CONSENSUS_MUTANTS: readonly Mutant[] = [
   {
     name: 'possible-answers-counted',
-    file: 'core/quorum/tally.ts',
+    file: 'core/model/quorum/tally.ts',
     before: 'quorum.met(sets.answered))',
     after: 'quorum.met(sets.answered | sets.possible))',
     breaks: 'an operation ends once a quorum has answered',
@@ -21,35 +21,35 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'one-answer-too-few',
-    file: 'core/quorum/quorum.ts',
+    file: 'core/model/quorum/quorum.ts',
     before: 'count(replicas & this.members) >= this.required',
     after: 'count(replicas & this.members) >= this.required - 1',
     breaks: 'a quorum has as many replicas as were asked for',
-    tests: ['core/quorum/quorum.test.ts'],
+    tests: ['core/model/quorum/quorum.test.ts'],
   },
   {
     name: 'strangers-counted',
-    file: 'core/quorum/quorum.ts',
+    file: 'core/model/quorum/quorum.ts',
     before: 'count(replicas & this.members) >= this.required',
     after: 'count(replicas) >= this.required',
     breaks: 'only the members of a quorum system count',
-    tests: ['core/quorum/quorum.test.ts'],
+    tests: ['core/model/quorum/quorum.test.ts'],
   },
   {
     name: 'half-is-a-majority',
-    file: 'core/quorum/quorum.ts',
+    file: 'core/model/quorum/quorum.ts',
     before: 'Math.floor(n / 2) + 1',
     after: 'Math.ceil(n / 2)',
     breaks: 'two majorities have a replica in common',
-    tests: ['core/quorum/quorum.test.ts', 'core/quorum/level.test.ts'],
+    tests: ['core/model/quorum/quorum.test.ts', 'core/model/quorum/level.test.ts'],
   },
   {
     name: 'disjoint-quorums-proved',
-    file: 'core/quorum/intersect.ts',
+    file: 'core/model/quorum/intersect.ts',
     before: 'read.required + write.required > count(read.ones)',
     after: 'read.required + write.required >= count(read.ones)',
     breaks: 'quorums that do not meet are refused',
-    tests: ['core/quorum/intersect.test.ts'],
+    tests: ['core/model/quorum/intersect.test.ts'],
   },
   {
     name: 'fallback-counts-twice',
@@ -61,7 +61,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'promise-not-stored',
-    file: 'core/registers/acceptor.ts',
+    file: 'core/model/paxos/acceptor.ts',
     before: "  const { accepted, state } = record\n  return { kind: 'changed',",
     after: "  const { accepted, state } = record\n  return { kind: 'same',",
     breaks: 'an acceptor stores a promise before it answers',
@@ -69,7 +69,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'promise-ignored',
-    file: 'core/registers/acceptor.ts',
+    file: 'core/model/paxos/acceptor.ts',
     before: 'return higherBallot(promised, floor)',
     after: 'return floor',
     breaks: 'an acceptor accepts nothing below its promise',
@@ -77,7 +77,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'ballot-floor-ignored',
-    file: 'core/registers/acceptor.ts',
+    file: 'core/model/paxos/acceptor.ts',
     before: 'return higherBallot(promised, floor)',
     after: 'return promised',
     breaks: 'a promise for all registers holds for each of them',
@@ -85,7 +85,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'accepted-without-promise',
-    file: 'core/registers/acceptor.ts',
+    file: 'core/model/paxos/acceptor.ts',
     before: "{ kind: 'register', promised: ballot, accepted: ballot, state }",
     after: "{ kind: 'register', promised: record.promised, accepted: ballot, state }",
     breaks: 'accepting a ballot also promises it',
@@ -93,7 +93,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'copy-taken-against-promise',
-    file: 'core/registers/acceptor.ts',
+    file: 'core/model/paxos/acceptor.ts',
     before: "taken.kind === 'preempted' ? record : taken.record",
     after: "taken.kind === 'preempted' ? { ...record, accepted: from.accepted, state: from.state } : taken.record",
     breaks: 'anti-entropy takes over nothing below a promise',
@@ -109,7 +109,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'ballot-counter-goes-back',
-    file: 'core/registers/ballot-source.ts',
+    file: 'core/model/paxos/ballot-source.ts',
     before: 'Math.max(this.counter, counter)',
     after: 'counter',
     breaks: 'a proposer uses a ballot once',
@@ -149,7 +149,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'operation-applied-twice',
-    file: 'core/registers/change.ts',
+    file: 'core/model/paxos/change.ts',
     before: "if (revision !== undefined) return { state, verdict: { kind: 'repeated', revision } }\n",
     after: '',
     breaks: 'an operation changes a register once, however often it is tried',
@@ -157,7 +157,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'condition-ignored',
-    file: 'core/registers/change.ts',
+    file: 'core/model/paxos/change.ts',
     before: 'ifRevision !== undefined && ifRevision !== now.revision',
     after: 'false as boolean',
     breaks: 'a conditional write checks the revision',
@@ -165,7 +165,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'stale-token-passes',
-    file: 'core/registers/fencing-token.ts',
+    file: 'core/model/paxos/fencing-token.ts',
     before: "if (number < highest) return 'fenced'\n",
     after: '',
     breaks: 'a write with an old fencing token is refused',
@@ -173,7 +173,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'token-lowered',
-    file: 'core/registers/register-state.ts',
+    file: 'core/model/paxos/register-state.ts',
     before: 'by.token ?? state.token',
     after: 'by.token ?? 0',
     breaks: 'a write without a fencing token does not let old tokens pass',
@@ -205,7 +205,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'two-votes-in-a-term',
-    file: 'core/elections/voter.ts',
+    file: 'core/model/leases/voter.ts',
     before: 'asked.generation < before || (asked.generation === before && !isAgain)',
     after: 'asked.generation < before',
     breaks: 'a voter votes for one candidate in a term',
@@ -213,7 +213,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'vote-not-stored',
-    file: 'core/elections/voter.ts',
+    file: 'core/model/leases/voter.ts',
     before: 'return { granted: true, write: this.#voted(asked, record) }',
     after: 'return { granted: true }',
     breaks: 'a voter stores its vote before it answers',
@@ -221,7 +221,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'vote-during-lease',
-    file: 'core/elections/voter.ts',
+    file: 'core/model/leases/voter.ts',
     before: 'proposer === record.proposer || nowMs >= this.#untilMs',
     after: 'proposer === record.proposer || nowMs >= -Infinity',
     breaks: 'a voter votes for no other candidate while the lease that it granted lasts',
@@ -245,7 +245,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'leader-ignores-drift',
-    file: 'core/elections/lease.ts',
+    file: 'core/model/leases/lease.ts',
     before: 'leaseMs * (1 - drift)',
     after: 'leaseMs',
     breaks: "a leader's lease ends before its voters vote again, whatever their clocks",
@@ -253,7 +253,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'voter-ignores-drift',
-    file: 'core/elections/lease.ts',
+    file: 'core/model/leases/lease.ts',
     before: 'leaseMs * (1 + drift)',
     after: 'leaseMs',
     breaks: "a voter's lease lasts longer than the leader's, whatever their clocks",
@@ -261,7 +261,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'lease-from-answer',
-    file: 'core/elections/candidate.ts',
+    file: 'core/model/leases/candidate.ts',
     before: 'this.countedFromMs({ sentAtMs, nowMs })',
     after: 'nowMs',
     breaks: 'a lease counts from when its renewal was sent',
@@ -269,7 +269,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'lead-outlives-lease',
-    file: 'core/elections/candidate.ts',
+    file: 'core/model/leases/candidate.ts',
     before: "return this.#role === 'leader' && nowMs < this.#leadsUntilMs",
     after: "return this.#role === 'leader'",
     breaks: 'a process that wakes from a pause does not lead after its lease',
@@ -277,7 +277,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'late-votes-counted',
-    file: 'core/elections/candidate.ts',
+    file: 'core/model/leases/candidate.ts',
     before: "if (this.#role === 'candidate' && nowMs >= this.#dueAtMs) this.#abandon(nowMs, agenda)\n",
     after: '',
     breaks: 'votes that arrive after the election timeout do not count',
@@ -285,7 +285,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'vote-does-not-fence',
-    file: 'core/elections/group.ts',
+    file: 'core/model/leases/group.ts',
     before: '{ counter: record.generation, proposer: record.proposer, step: 0 }',
     after: 'NO_BALLOT',
     breaks: 'a vote for a new leader refuses the ballots of the old one',

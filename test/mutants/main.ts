@@ -3,7 +3,7 @@
  */
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
-import { Output } from '../../src/cli/output.ts'
+import { Output } from '../../src/cli/terminal/output.ts'
 import { Laboratory, type Catch } from './laboratory.ts'
 import { mutated, type Mutant } from './mutant.ts'
 import { MUTANTS } from './mutants.ts'

@@ -2,7 +2,7 @@
 import type { Mutant } from './mutant.ts'
 
 const RECOVERY = ['core/recovery/recovery.test.ts']
-const REPLICA = ['core/replica.test.ts']
+const REPLICA = ['core/replica/replica.test.ts']
 
 export const RECOVERY_MUTANTS: readonly Mutant[] = [
   {
@@ -39,7 +39,7 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'change-raises-no-counter',
-    file: 'core/replica.ts',
+    file: 'core/replica/replica.ts',
     before: 'this.reaper?.changed(change)\n    this.recovery?.recordsChanged()',
     after: 'this.reaper?.changed(change)',
     breaks: 'the boot counter rises while a replica takes writes, so that an older copy is noticed',
@@ -47,7 +47,7 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'vote-raises-no-counter',
-    file: 'core/replica.ts',
+    file: 'core/replica/replica.ts',
     before: 'if (step.writes.length > before) this.recovery?.recordsChanged()\n',
     after: '',
     breaks: 'the boot counter rises when a replica votes, so that an older copy is noticed',
@@ -156,6 +156,6 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
     before: 'pass.refused++\n    if (isFinal',
     after: 'this.#drop(pass, flight.hint, flight.digest, step)\n    pass.refused++\n    if (isFinal',
     breaks: 'a hint is dropped only after its owner has stored the record',
-    tests: ['scenario/scenario.test.ts', 'runtime/sloppy.test.ts'],
+    tests: ['scenario/scenario.test.ts', 'api/sloppy.test.ts'],
   },
 ]

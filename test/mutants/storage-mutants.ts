@@ -1,17 +1,17 @@
 /** What is called durable is on the disk, and comes back as it was written. */
 import type { Mutant } from './mutant.ts'
 
-const EFFECTS = ['core/replica-effects.test.ts']
+const EFFECTS = ['core/replica/replica-effects.test.ts']
 const COMMITS = ['runtime/storage/group-commit.test.ts']
 const LEVEL = ['runtime/storage/level-storage.test.ts']
 const POWER_CUT = ['runtime/storage/power-cut.test.ts']
-const FENCES = ['runtime/fence-file.test.ts']
+const FENCES = ['api/fence-file.test.ts']
 const PLAIN = ['runtime/plain-requests.test.ts']
 
 export const STORAGE_MUTANTS: readonly Mutant[] = [
   {
     name: 'plain-change-of-deposed-leader',
-    file: 'runtime/plain-registers.ts',
+    file: 'runtime/fast-path/fast-registers.ts',
     before: ' || compareBallots(ballot, this.#floor) < 0',
     after: '',
     breaks: 'an acceptor that has voted for a successor refuses the old leader, whichever way its change takes',
@@ -19,7 +19,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'plain-change-of-other-state',
-    file: 'runtime/plain-registers.ts',
+    file: 'runtime/fast-path/fast-registers.ts',
     before: 'isSameBallot(accepted, ballotAt(view, at + AMEND.afterAt)) && ',
     after: '',
     breaks: 'a difference is applied only to the state that it was made from',
@@ -27,7 +27,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'plain-write-of-any-age',
-    file: 'core/plain-rules.ts',
+    file: 'core/fast-path/replica-rules.ts',
     before: '!isTooOld && records.full !== true',
     after: 'records.full !== true',
     breaks: 'a write that was under way for too long is refused, whichever way it takes',
@@ -35,7 +35,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'plain-read-while-recovering',
-    file: 'core/plain-rules.ts',
+    file: 'core/fast-path/replica-rules.ts',
     before: "=== 'registers' || !isServing(definition)",
     after: "=== 'registers'",
     breaks: 'a replica that may lack writes answers no reads, whichever way they take',
@@ -43,7 +43,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'plain-write-unhashed',
-    file: 'core/replica.ts',
+    file: 'core/replica/replica.ts',
     before: '    this.antiEntropy?.maintenance.noteLast(keyspace, before, after)\n',
     after: '',
     breaks: 'each write changes the hash tree, whichever way it takes',
@@ -51,7 +51,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'write-answered-early',
-    file: 'core/replica-effects.ts',
+    file: 'core/replica/replica-effects.ts',
     before: 'writes.length > 0 || ',
     after: '',
     breaks: 'the answer to a write leaves after the write is on disk',
@@ -59,7 +59,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'digests-answered-early',
-    file: 'core/replica-effects.ts',
+    file: 'core/replica/replica-effects.ts',
     before: ' || dependsOnAll ||',
     after: ' ||',
     breaks: 'a message that may speak of any record leaves after all of them are on disk',
@@ -67,7 +67,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'staged-record-shown',
-    file: 'core/replica-effects.ts',
+    file: 'core/replica/replica-effects.ts',
     before: '(READS.has(kind) && journal.touchedStaged)',
     after: 'false',
     breaks: 'a record that is not on disk yet is not shown',
@@ -75,7 +75,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'staged-vote-shown',
-    file: 'core/replica-effects.ts',
+    file: 'core/replica/replica-effects.ts',
     before: "  'vote',\n",
     after: '',
     breaks: 'a vote that is not on disk yet is not repeated',
@@ -83,7 +83,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'scan-answered-early',
-    file: 'core/replica-effects.ts',
+    file: 'core/replica/replica-effects.ts',
     before: '(message === undefined || ',
     after: 'message !== undefined &&\n      (',
     breaks: 'a page of a scan shows nothing that is not on disk yet',
@@ -91,7 +91,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'silent-write-unflushed',
-    file: 'core/replica-effects.ts',
+    file: 'core/replica/replica-effects.ts',
     before: 'held.to.length === 0 && !this.#isStaged',
     after: 'held.to.length === 0',
     breaks: 'writes that nobody waits for are flushed as well',
@@ -99,7 +99,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'released-before-commit',
-    file: 'core/replica-effects.ts',
+    file: 'core/replica/replica-effects.ts',
     before: 'this.#config.journal.commit((error) => this.#config.flushed(release, error))',
     after: 'release()\n    this.#config.journal.commit(() => {})',
     breaks: 'messages that wait leave after the flush',
@@ -123,7 +123,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'log-unsynced',
-    file: 'runtime/storage/commit-log-file.ts',
+    file: 'runtime/storage/disk/commit-log-file.ts',
     before: 'O_EXCL | (O_DSYNC ?? 0)',
     after: 'O_EXCL',
     breaks: 'the commit log is flushed before its changes are called durable',
@@ -131,7 +131,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'log-name-unsynced',
-    file: 'runtime/storage/commit-log-file.ts',
+    file: 'runtime/storage/disk/commit-log-file.ts',
     before: 'keepName(path)\n',
     after: '',
     breaks: 'the name of a new commit log is flushed before the log is used',
@@ -139,7 +139,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'checkpoint-unsynced',
-    file: 'runtime/storage/level-save.ts',
+    file: 'runtime/storage/disk/level-save.ts',
     before: 'await batch.write({ sync: true })\n}',
     after: 'await batch.write({ sync: false } as never)\n}',
     breaks: 'LevelDB has flushed the changes of a commit log before the log is deleted',
@@ -147,7 +147,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'log-deleted-before-newer-change',
-    file: 'runtime/storage/commit-log.ts',
+    file: 'runtime/storage/disk/commit-log.ts',
     before: 'await flush()\n',
     after: '',
     breaks: 'a commit log stays until the newer changes of its keys are durable',
@@ -155,7 +155,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'old-log-replayed',
-    file: 'runtime/storage/commit-log.ts',
+    file: 'runtime/storage/disk/commit-log.ts',
     before: 'log === undefined ? [] : await readLogs(directory, numbersFrom(log, numbers))',
     after: 'await readLogs(directory, numbers)',
     breaks: 'a commit log that LevelDB has taken over brings no older record back',
@@ -163,7 +163,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'identity-unsynced',
-    file: 'runtime/storage/level-directory.ts',
+    file: 'runtime/storage/disk/level-directory.ts',
     before: '{ sync: true }',
     after: '{ sync: false }',
     breaks: 'the identity of a data directory is flushed before it is used',
@@ -171,7 +171,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'commit-passes-flying-batch',
-    file: 'runtime/storage/group-commit.ts',
+    file: 'runtime/storage/disk/group-commit.ts',
     before: 'else if (this.#flying !== undefined) this.#flying.waiting.push(done)\n',
     after: '',
     breaks: 'a commit waits for the batch that is on its way to the disk',
@@ -179,7 +179,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'commit-joins-flying-batch',
-    file: 'runtime/storage/group-commit.ts',
+    file: 'runtime/storage/disk/group-commit.ts',
     before: 'this.#open.waiting.push(done)',
     after: '(this.#flying ?? this.#open).waiting.push(done)',
     breaks: 'a commit waits for the batch that has its writes, and not for the one before',
@@ -187,7 +187,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'failed-disk-goes-on',
-    file: 'runtime/storage/group-commit.ts',
+    file: 'runtime/storage/disk/group-commit.ts',
     before: 'this.#failure = failure\n',
     after: '',
     breaks: 'after a write that failed, no other is accepted',
@@ -195,7 +195,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'staged-counts-as-durable',
-    file: 'runtime/storage/level-storage.ts',
+    file: 'runtime/storage/disk/level-storage.ts',
     before: 'this.#touchedStaged = there !== undefined && there.waiting > 0',
     after: 'this.#touchedStaged = false',
     breaks: 'a read says whether its record is on disk',
@@ -203,7 +203,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'older-batch-settles-newer-write',
-    file: 'runtime/storage/record-table.ts',
+    file: 'runtime/storage/disk/record-cache.ts',
     before: 'known.waiting--\n',
     after: 'known.waiting = 0\n',
     breaks: 'a record counts as durable once its latest write is',
@@ -211,7 +211,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'staged-record-evicted',
-    file: 'runtime/storage/record-table.ts',
+    file: 'runtime/storage/disk/record-cache.ts',
     before: 'if (isNeeded(known)) continue\n',
     after: '',
     breaks: 'a record that is not on disk yet is not dropped from memory',
@@ -219,7 +219,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'checksum-ignored',
-    file: 'runtime/storage/level-format.ts',
+    file: 'runtime/storage/disk/level-format.ts',
     before: "if (crc32(value, crc32(key)) !== checksum) throw new Malformed('the checksum does not fit')\n",
     after: '',
     breaks: 'a record that was damaged on disk is not served',
@@ -227,7 +227,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'foreign-directory-used',
-    file: 'runtime/storage/level-directory.ts',
+    file: 'runtime/storage/disk/level-directory.ts',
     before: 'meta.clusterId !== clusterId || meta.replicaId !== replicaId',
     after: 'meta.clusterId !== clusterId',
     breaks: 'a replica does not use the data of another',
@@ -235,7 +235,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'token-unsynced',
-    file: 'runtime/fence-file.ts',
+    file: 'api/leadership/fence-file.ts',
     before: 'try {\n      this.#flush(descriptor)\n    } catch',
     after: 'try {\n    } catch',
     breaks: 'a fencing token passes once it is on disk',
@@ -243,7 +243,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'rewritten-tokens-unsynced',
-    file: 'runtime/fence-file.ts',
+    file: 'api/leadership/fence-file.ts',
     before: "lineOf(resource, token)).join(''), 0)\n        fsyncSync(descriptor)",
     after: "lineOf(resource, token)).join(''), 0)",
     breaks: 'a file of tokens that is written anew is flushed before it takes the place of the other',
@@ -251,7 +251,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'renamed-tokens-unsynced',
-    file: 'runtime/fence-file.ts',
+    file: 'api/leadership/fence-file.ts',
     before: 'renameSync(beside, this.#file)\n      syncFolder(path.dirname(this.#file))',
     after: 'renameSync(beside, this.#file)',
     breaks: 'the new name of a file of tokens is flushed',
@@ -259,7 +259,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'new-directory-unsynced',
-    file: 'runtime/storage/level-directory.ts',
+    file: 'runtime/storage/disk/level-directory.ts',
     before: 'await mkdir(directory)\n    keepName(directory)',
     after: 'await mkdir(directory)',
     breaks: 'the name of a new data directory is flushed',
@@ -267,7 +267,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'new-tokens-file-unsynced',
-    file: 'runtime/fence-file.ts',
+    file: 'api/leadership/fence-file.ts',
     before: 'this.#load(descriptor)))\n      syncFolder(path.dirname(this.#file))',
     after: 'this.#load(descriptor)))',
     breaks: 'the name of a new file of tokens is flushed',

@@ -3,8 +3,8 @@
  */
 import { describe, expect, test } from 'vitest'
 import { Random } from '../../src/core/base/random.ts'
-import { checkDistribution, Sampler, type Distribution } from '../../src/predict/distribution.ts'
-import { BLOCK_MAX, Uniforms } from '../../src/predict/uniforms.ts'
+import { checkDistribution, Sampler, type Distribution } from '../../src/tools/predict/distribution.ts'
+import { BLOCK_MAX, Uniforms } from '../../src/tools/predict/uniforms.ts'
 
 const BLOCK = 10_000
 const DRAWS = 20 * BLOCK

@@ -3,7 +3,7 @@
  */
 import { integer, property, tuple } from 'fast-check'
 import { expect, test } from 'vitest'
-import { kStaleness, predict, profiles } from '../../src/predict/index.ts'
+import { kStaleness, predict, profiles } from '../../src/tools/predict/index.ts'
 import { holds } from '../property.ts'
 
 /** The share of r-sized sets of n replicas that miss the first w. */

@@ -1,6 +1,6 @@
 /** Measured latencies as people have them: read with the right unit, or refused with the line and the cause. */
 import { describe, expect, test } from 'vitest'
-import { parseLatencies, type Latencies } from '../../src/predict/index.ts'
+import { parseLatencies, type Latencies } from '../../src/tools/predict/index.ts'
 
 /** The samples of the four legs, in milliseconds. */
 function legsIn(text: string): unknown {

@@ -3,7 +3,7 @@
  */
 import { expect, test } from 'vitest'
 import { Random } from '../../src/core/base/random.ts'
-import { LatencySamples, latenciesFrom, predict, type Distribution } from '../../src/predict/index.ts'
+import { LatencySamples, latenciesFrom, predict, type Distribution } from '../../src/tools/predict/index.ts'
 
 const MEANS = { w: 20, a: 10, r: 10, s: 10 } as const
 

@@ -2,7 +2,7 @@
  * Latencies as JSON: the forms that are understood, and a clear line for the others.
  */
 import { expect, test } from 'vitest'
-import { parseProfile, predict } from '../../src/predict/index.ts'
+import { parseProfile, predict } from '../../src/tools/predict/index.ts'
 
 const slow = { kind: 'exponential', lambda: 0.1 } as const
 const quick = { kind: 'constant', ms: 1 } as const

@@ -11,7 +11,7 @@ import {
   published,
   publishedTrials,
   Trials,
-} from '../../src/predict/index.ts'
+} from '../../src/tools/predict/index.ts'
 
 describe.for(profileNames)('%s', (name) => {
   const trials = publishedTrials(name, { trials: 400_000, seed: 2 })

@@ -3,7 +3,7 @@
  */
 import { constantFrom, double, property, record } from 'fast-check'
 import { expect, test } from 'vitest'
-import { predict, profiles, recommend, type Latencies } from '../../src/predict/index.ts'
+import { predict, profiles, recommend, type Latencies } from '../../src/tools/predict/index.ts'
 import { holds } from '../property.ts'
 
 const disk = { n: 3, latencies: profiles['LNKD-DISK'] } as const

@@ -3,7 +3,7 @@
  */
 import { array, constantFrom, double, integer, property, record } from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { predict, profiles, Trials, type Distribution, type Latencies } from '../../src/predict/index.ts'
+import { predict, profiles, Trials, type Distribution, type Latencies } from '../../src/tools/predict/index.ts'
 import { holds } from '../property.ts'
 import { naive } from './naive.ts'
 

@@ -4,8 +4,8 @@
  */
 import { afterAll, afterEach, describe, expect, test, vi } from 'vitest'
 import type { ApKeyspace, Client } from '../../src/index.ts'
-import { versionsOf } from '../../src/core/causality/merge.ts'
-import { decodeValue } from '../../src/runtime/value-codec.ts'
+import { versionsOf } from '../../src/core/model/records/merge.ts'
+import { decodeValue } from '../../src/api/values/value-codec.ts'
 import { sharedCli } from './built-cli.ts'
 import { Cluster, copies, gone, type Files } from './cluster.ts'
 import { killAll } from './replica.ts'

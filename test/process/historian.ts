@@ -1,8 +1,8 @@
 /**
- * Writes down what clients of real processes do, as a history for the judges in src/check.
+ * Writes down what clients of real processes do, as a history for the judges in src/tools/check.
  */
 import { QuorateError } from '../../src/core/base/errors.ts'
-import type { HistoryLine } from '../../src/check/index.ts'
+import type { HistoryLine } from '../../src/tools/check/index.ts'
 
 interface WriteStart {
   readonly process: number

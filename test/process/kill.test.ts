@@ -5,7 +5,7 @@
  * Sixteen writers work on two keyspaces, one of each kind, at write level two of three. In every round one, two or all
  * replicas are killed within 20 ms of a burst of writes and started again on what their disks have. Writes that failed
  * without a certain outcome are tried again under their operation, or left alone. In the end every key is read at level
- * all, the replicas are stopped, and their files are read. The judges of src/check look at the whole history.
+ * all, the replicas are stopped, and their files are read. The judges of src/tools/check look at the whole history.
  *
  * KILLS=100 kills more often. KILL_SEED draws other moments and victims; the processes' own timing is not replayed by it.
  */
@@ -13,13 +13,13 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { checkApHistory, printHistory, type HistoryLine } from '../../src/check/index.ts'
+import { checkApHistory, printHistory, type HistoryLine } from '../../src/tools/check/index.ts'
 import { Random } from '../../src/core/base/random.ts'
-import { definitionFingerprint } from '../../src/core/protocol/keyspace-definition.ts'
-import { versionsOf } from '../../src/core/causality/merge.ts'
-import { connect, type Client } from '../../src/runtime/client.ts'
-import { openLevelStorage } from '../../src/runtime/storage/level-storage.ts'
-import { decodeValue } from '../../src/runtime/value-codec.ts'
+import { definitionFingerprint } from '../../src/core/model/options/keyspace-definition.ts'
+import { versionsOf } from '../../src/core/model/records/merge.ts'
+import { connect, type Client } from '../../src/api/node/client.ts'
+import { openLevelStorage } from '../../src/runtime/storage/disk/level-storage.ts'
+import { decodeValue } from '../../src/api/values/value-codec.ts'
 import { sharedCli } from './built-cli.ts'
 import { Historian } from './historian.ts'
 import { freePorts } from './ports.ts'

@@ -3,7 +3,7 @@
  */
 import { spawn, type ChildProcess } from 'node:child_process'
 import { createInterface } from 'node:readline'
-import type { Store } from '../../src/runtime/store.ts'
+import type { Store } from '../../src/api/node/store.ts'
 
 export interface ReplicaOptions {
   readonly main: string

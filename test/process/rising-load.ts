@@ -1,6 +1,6 @@
 /** A light, steady load that counts failed calls and stale reads while members change. */
 import type { ReplicatedMap } from '../../src/index.ts'
-import { LatencyRecorder, type Latencies } from '../../src/bench/latency-recorder.ts'
+import { LatencyRecorder, type Latencies } from '../../src/tools/bench/harness/latency-recorder.ts'
 
 const WRITERS = 8
 const PAUSE_MS = 5

@@ -3,7 +3,7 @@
  * writers, with contexts threaded or not, and retries under the same operation.
  */
 import type { Random } from '../../src/core/base/random.ts'
-import type { ApKeyspace } from '../../src/runtime/ap-keyspace.ts'
+import type { ApKeyspace } from '../../src/api/keyspaces/ap-keyspace.ts'
 import type { Historian } from './historian.ts'
 
 export interface WriterOptions {

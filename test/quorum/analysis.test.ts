@@ -3,10 +3,16 @@
  */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { dual, namesOf, type Expression } from '../../src/core/quorum/expression.ts'
-import { availabilityOf, parseQuorums, QuorumSystem, type Capacity, type Strategy } from '../../src/quorum/index.ts'
-import { resilientMasks } from '../../src/quorum/resilient-quorums.ts'
-import { anyExpression, LETTERS, meetsAt, positionsIn, setsOf } from '../core/quorum/any-quorum.ts'
+import { dual, namesOf, type Expression } from '../../src/core/model/quorum/expression.ts'
+import {
+  availabilityOf,
+  parseQuorums,
+  QuorumSystem,
+  type Capacity,
+  type Strategy,
+} from '../../src/tools/quorum-systems/index.ts'
+import { resilientMasks } from '../../src/tools/quorum-systems/resilient-quorums.ts'
+import { anyExpression, LETTERS, meetsAt, positionsIn, setsOf } from '../core/model/quorum/any-quorum.ts'
 import { holds } from '../property.ts'
 
 const NODES = LETTERS.slice(0, 7)

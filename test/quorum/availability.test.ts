@@ -2,7 +2,7 @@
  * The two tables of every introduction to quorums.
  */
 import { expect, test } from 'vitest'
-import { availabilityTable, failureTable } from '../../src/quorum/index.ts'
+import { availabilityTable, failureTable } from '../../src/tools/quorum-systems/index.ts'
 
 test('failure table: 3 nodes survive 1, 5 survive 2, 7 survive 3, and an even size no more than the odd one below', () => {
   expect(failureTable([3, 5, 7, 4]).map(({ size, survives }) => [size, survives])).toEqual([

@@ -11,7 +11,7 @@ import {
   type ExplainOptions,
   type RecommendOptions,
   type StrategyOptions,
-} from '../../src/quorum/index.ts'
+} from '../../src/tools/quorum-systems/index.ts'
 
 const majority = parseQuorums({ write: '2 of (a, b, c)' })
 const names = (size: number): string => Array.from({ length: size }, (_, index) => `n${index}`).join(', ')

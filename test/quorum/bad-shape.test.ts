@@ -2,8 +2,8 @@
  * Values of a wrong shape, as callers without types hand them in: each is refused with words, at every way in.
  */
 import { describe, expect, test } from 'vitest'
-import * as quorums from '../../src/quorum/index.ts'
-import { parseQuorums, QuorumSystem } from '../../src/quorum/index.ts'
+import * as quorums from '../../src/tools/quorum-systems/index.ts'
+import { parseQuorums, QuorumSystem } from '../../src/tools/quorum-systems/index.ts'
 
 type Call = (...args: unknown[]) => unknown
 

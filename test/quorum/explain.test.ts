@@ -3,9 +3,9 @@
  */
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { dual } from '../../src/core/quorum/expression.ts'
-import { parseQuorums, QuorumSystem } from '../../src/quorum/index.ts'
-import { anyExpression, LETTERS, meetsAt, positionsIn, setsOf } from '../core/quorum/any-quorum.ts'
+import { dual } from '../../src/core/model/quorum/expression.ts'
+import { parseQuorums, QuorumSystem } from '../../src/tools/quorum-systems/index.ts'
+import { anyExpression, LETTERS, meetsAt, positionsIn, setsOf } from '../core/model/quorum/any-quorum.ts'
 import { holds } from '../property.ts'
 
 const mixed = parseQuorums({ write: '2 of (a, b, c) or 1 of (d, e)' })

@@ -1,9 +1,9 @@
 /** Systems from text: one side gives the other, both are proved, and text and system are inverse. */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { parseQuorums } from '../../src/quorum/parse-quorums.ts'
-import { QuorumSystem } from '../../src/quorum/quorum-system.ts'
-import { anyExpression } from '../core/quorum/any-quorum.ts'
+import { parseQuorums } from '../../src/tools/quorum-systems/parse-quorums.ts'
+import { QuorumSystem } from '../../src/tools/quorum-systems/quorum-system.ts'
+import { anyExpression } from '../core/model/quorum/any-quorum.ts'
 import { holds } from '../property.ts'
 
 test('one side: the other is its dual', () => {

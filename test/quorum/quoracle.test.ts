@@ -4,7 +4,7 @@
  * tests/. Each row says where its figure stands.
  */
 import { describe, expect, test } from 'vitest'
-import { figuresFor, parseQuorums, type Capacity, type StrategyOptions } from '../../src/quorum/index.ts'
+import { figuresFor, parseQuorums, type Capacity, type StrategyOptions } from '../../src/tools/quorum-systems/index.ts'
 
 const GRID = 'a and b and c or d and e and f'
 const SQUARE = 'a and b or c and d'

@@ -2,7 +2,7 @@
  * Recommendations: what is given fits, and when nothing does, that is said.
  */
 import { describe, expect, test } from 'vitest'
-import { parseQuorums, recommend, type RecommendOptions } from '../../src/quorum/index.ts'
+import { parseQuorums, recommend, type RecommendOptions } from '../../src/tools/quorum-systems/index.ts'
 
 const FIVE = ['a', 'b', 'c', 'd', 'e']
 const NINE = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h', 'i']

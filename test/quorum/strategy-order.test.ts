@@ -3,9 +3,9 @@
  */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { dual } from '../../src/core/quorum/expression.ts'
-import { grid, parseQuorums, QuorumSystem, type Strategy } from '../../src/quorum/index.ts'
-import { anyExpression, LETTERS } from '../core/quorum/any-quorum.ts'
+import { dual } from '../../src/core/model/quorum/expression.ts'
+import { grid, parseQuorums, QuorumSystem, type Strategy } from '../../src/tools/quorum-systems/index.ts'
+import { anyExpression, LETTERS } from '../core/model/quorum/any-quorum.ts'
 import { holds } from '../property.ts'
 
 /** Six orders of magnitude. */

@@ -1,10 +1,19 @@
 /** The systems by name: what they ask for, that they are proved, and what is refused. */
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { dual } from '../../src/core/quorum/expression.ts'
-import { implies } from '../../src/core/quorum/intersect.ts'
-import type { QuorumSystem } from '../../src/quorum/quorum-system.ts'
-import { counts, explicit, grid, majority, paths, tree, weighted, zones } from '../../src/quorum/systems.ts'
+import { dual } from '../../src/core/model/quorum/expression.ts'
+import { implies } from '../../src/core/model/quorum/intersect.ts'
+import type { QuorumSystem } from '../../src/tools/quorum-systems/quorum-system.ts'
+import {
+  counts,
+  explicit,
+  grid,
+  majority,
+  paths,
+  tree,
+  weighted,
+  zones,
+} from '../../src/tools/quorum-systems/systems.ts'
 import { holds } from '../property.ts'
 
 describe('what they ask for', () => {

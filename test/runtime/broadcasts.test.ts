@@ -2,10 +2,10 @@
 import { expect, test } from 'vitest'
 import type { Write } from '../../src/core/protocol/message.ts'
 import type { Broadcast } from '../../src/core/protocol/step.ts'
-import { Broadcasts } from '../../src/runtime/broadcasts.ts'
+import { Broadcasts } from '../../src/runtime/links/broadcasts.ts'
 import { ByteReader } from '../../src/runtime/codec/bytes.ts'
 import { readFrameHead, readRequest } from '../../src/runtime/codec/message-codec.ts'
-import { FRAME_BYTES, Outbox } from '../../src/runtime/outbox.ts'
+import { FRAME_BYTES, Outbox } from '../../src/runtime/links/outbox.ts'
 import type { Link } from '../../src/runtime/transport/transport.ts'
 
 const EPOCH = 3

@@ -3,11 +3,11 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
-import { metricsText } from '../../src/dashboard/prometheus.ts'
+import { metricsText } from '../../src/http/routes/prometheus.ts'
 import type { Notice, Store } from '../../src/index.ts'
-import { FreeSpace } from '../../src/runtime/storage/free-space.ts'
+import { FreeSpace } from '../../src/runtime/storage/disk/free-space.ts'
 import { until } from '../patience.ts'
-import { errorOf, ownClusters } from './clusters.ts'
+import { errorOf, ownClusters } from '../api/clusters.ts'
 
 const start = ownClusters({ heartbeatMs: 500, timeoutMs: 3_000 })
 afterEach(() => void vi.restoreAllMocks())

@@ -1,9 +1,9 @@
 /** What a member answers to those that change the members. */
 import { expect, test } from 'vitest'
-import { Additions, type Addition, type Stage } from '../../src/core/cluster/additions.ts'
-import { membershipOf } from '../../src/core/cluster/membership.ts'
+import { Additions, type Addition, type Stage } from '../../src/core/model/membership/additions.ts'
+import { membershipOf } from '../../src/core/model/membership/membership.ts'
 import type { Admitted } from '../../src/runtime/codec/message-tables.ts'
-import { MemberKeeper } from '../../src/runtime/member-keeper.ts'
+import { MemberKeeper } from '../../src/runtime/membership/member-keeper.ts'
 
 const LOCAL = 0
 

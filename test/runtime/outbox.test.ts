@@ -10,7 +10,7 @@ import {
   readRequest,
   type WireMessage,
 } from '../../src/runtime/codec/message-codec.ts'
-import { Outbox } from '../../src/runtime/outbox.ts'
+import { Outbox } from '../../src/runtime/links/outbox.ts'
 import type { Link } from '../../src/runtime/transport/transport.ts'
 
 const EPOCH = 3

@@ -1,7 +1,7 @@
 /** The quick way of a frame and the general one: the same answers, records and hash trees, whatever the frame holds. */
 import fc from 'fast-check'
 import { expect, test, vi } from 'vitest'
-import { HashTrees } from '../../src/core/anti-entropy/hash-tree.ts'
+import { HashTrees } from '../../src/core/model/hash-tree/hash-tree.ts'
 import { Random } from '../../src/core/base/random.ts'
 import {
   contextFromPairs,
@@ -9,22 +9,22 @@ import {
   seenUpTo,
   withDot,
   type CausalContext,
-} from '../../src/core/causality/causal-context.ts'
-import { stampOf } from '../../src/core/causality/hybrid-time.ts'
-import { membershipOf, type Membership } from '../../src/core/cluster/membership.ts'
-import { groupName } from '../../src/core/elections/group.ts'
+} from '../../src/core/model/records/causal-context.ts'
+import { stampOf } from '../../src/core/model/records/hybrid-time.ts'
+import { membershipOf, type Membership } from '../../src/core/model/membership/membership.ts'
+import { groupName } from '../../src/core/model/leases/group.ts'
 import { FEATURES } from '../../src/core/protocol/features.ts'
-import { definitionFingerprint, type KeyspaceDefinition } from '../../src/core/protocol/keyspace-definition.ts'
+import { definitionFingerprint, type KeyspaceDefinition } from '../../src/core/model/options/keyspace-definition.ts'
 import type { Amend, Message } from '../../src/core/protocol/message.ts'
-import { resolveCore } from '../../src/core/protocol/options.ts'
-import type { LwwRecord } from '../../src/core/protocol/record.ts'
-import { Replica } from '../../src/core/replica.ts'
+import { resolveCore } from '../../src/core/model/options/options.ts'
+import type { LwwRecord } from '../../src/core/model/records/record.ts'
+import { Replica } from '../../src/core/replica/replica.ts'
 import { ByteReader, ByteWriter, Malformed } from '../../src/runtime/codec/bytes.ts'
 import { readFrameHead, readRequest, writeFrameHead, writeMessage } from '../../src/runtime/codec/message-codec.ts'
-import { Outbox } from '../../src/runtime/outbox.ts'
-import { PlainRequests } from '../../src/runtime/plain-requests.ts'
+import { Outbox } from '../../src/runtime/links/outbox.ts'
+import { PlainRequests } from '../../src/runtime/fast-path/fast-requests.ts'
 import { ReplicaHost } from '../../src/runtime/replica-host.ts'
-import { MemoryStorage } from '../../src/runtime/storage/memory-storage.ts'
+import { MemoryStorage } from '../../src/runtime/storage/memory/memory-storage.ts'
 import type { Storage } from '../../src/runtime/storage/storage.ts'
 import type { Link } from '../../src/runtime/transport/transport.ts'
 import { committed } from '../contract/storage-model.ts'

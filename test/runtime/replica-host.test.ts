@@ -2,11 +2,11 @@
 import { expect, test, vi } from 'vitest'
 import type { QuorateError } from '../../src/core/base/errors.ts'
 import type { LocalMessage, Request } from '../../src/core/protocol/message.ts'
-import type { RecordWrite } from '../../src/core/protocol/record.ts'
-import type { Replica } from '../../src/core/replica.ts'
+import type { RecordWrite } from '../../src/core/model/records/record.ts'
+import type { Replica } from '../../src/core/replica/replica.ts'
 import type { Step } from '../../src/core/protocol/step.ts'
 import { ReplicaHost } from '../../src/runtime/replica-host.ts'
-import { MemoryStorage } from '../../src/runtime/storage/memory-storage.ts'
+import { MemoryStorage } from '../../src/runtime/storage/memory/memory-storage.ts'
 import type { Storage } from '../../src/runtime/storage/storage.ts'
 
 const NOW = { monoMs: 1, wallMs: 1 }

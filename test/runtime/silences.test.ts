@@ -1,6 +1,6 @@
 /** How long the place of a silent replica is kept for its process. */
 import { expect, test } from 'vitest'
-import { Silences } from '../../src/runtime/silences.ts'
+import { Silences } from '../../src/runtime/membership/vacancies.ts'
 
 test('the place of a replica: is free after a silence, and at once after a goodbye', () => {
   const silences = new Silences({ replicas: 2, freeAfterMs: 100, nowMs: 1_000 })

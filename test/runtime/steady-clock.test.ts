@@ -3,9 +3,9 @@ import { once } from 'node:events'
 import os from 'node:os'
 import fc from 'fast-check'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { SteadyClock, type SystemClocks } from '../../src/runtime/steady-clock.ts'
+import { SteadyClock, type SystemClocks } from '../../src/runtime/system/monotonic-clock.ts'
 import { holds } from '../property.ts'
-import { errorOf, ownClusters } from './clusters.ts'
+import { errorOf, ownClusters } from '../api/clusters.ts'
 
 const start = ownClusters({ heartbeatMs: 100 })
 

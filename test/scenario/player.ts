@@ -2,10 +2,10 @@
  * Plays a scenario script: each command moves the stage, and what the machines say of it is gathered line by line.
  */
 import { QuorateError } from '../../src/core/base/errors.ts'
-import { deltaOf, mint, EMPTY_RECORD } from '../../src/core/causality/dotted-record.ts'
-import { EMPTY_CONTEXT, type CausalContext } from '../../src/core/causality/causal-context.ts'
-import { contextOf } from '../../src/core/causality/merge.ts'
-import { stampOf } from '../../src/core/causality/hybrid-time.ts'
+import { deltaOf, mint, EMPTY_RECORD } from '../../src/core/model/records/dotted-record.ts'
+import { EMPTY_CONTEXT, type CausalContext } from '../../src/core/model/records/causal-context.ts'
+import { contextOf } from '../../src/core/model/records/merge.ts'
+import { stampOf } from '../../src/core/model/records/hybrid-time.ts'
 import type { Call } from '../../src/core/requests/coordinator-calls.ts'
 import type { Answer, Replaces } from '../../src/core/protocol/message.ts'
 import type { Keyspace } from '../../src/core/requests/keyspace.ts'
@@ -15,10 +15,10 @@ import {
   type KeyspaceOptions,
   type Repair,
   type ResolvedKeyspace,
-} from '../../src/core/protocol/options.ts'
-import { Placement } from '../../src/core/cluster/placement.ts'
-import type { Level } from '../../src/core/quorum/level.ts'
-import type { DottedRecord, LwwRecord, StoredRecord } from '../../src/core/protocol/record.ts'
+} from '../../src/core/model/options/options.ts'
+import { Placement } from '../../src/core/model/membership/placement.ts'
+import type { Level } from '../../src/core/model/quorum/level.ts'
+import type { DottedRecord, LwwRecord, StoredRecord } from '../../src/core/model/records/record.ts'
 import { REFUSALS, type RefusalCode } from '../../src/core/protocol/refusal.ts'
 import { Stage, type Ticket } from './stage.ts'
 import { Command } from './command.ts'

@@ -1,7 +1,7 @@
 /** How scenario scripts print messages about registers. Ballots are `1p`: a counter, and a letter for each proposer. */
 import { isSameBallot, NO_BALLOT, type Ballot } from '../../src/core/base/ballot.ts'
 import type { LocalMessage } from '../../src/core/protocol/message.ts'
-import type { RegisterRecord, RegisterState } from '../../src/core/protocol/record.ts'
+import type { RegisterRecord, RegisterState } from '../../src/core/model/records/record.ts'
 
 export type RegisterMessage = Extract<
   LocalMessage,

@@ -1,10 +1,10 @@
 /**
  * How scenario scripts print what elections are about.
  */
-import type { SeatEvent } from '../../src/core/elections/candidate.ts'
+import type { SeatEvent } from '../../src/core/model/leases/candidate.ts'
 import type { ElectionMessage } from '../../src/core/protocol/election-message.ts'
-import type { Leader } from '../../src/core/elections/group.ts'
-import type { LeaderChange } from '../../src/core/elections/observer.ts'
+import type { Leader } from '../../src/core/model/leases/group.ts'
+import type { LeaderChange } from '../../src/core/model/leases/observer.ts'
 
 export function seatText(event: SeatEvent | LeaderChange): string {
   switch (event.kind) {

@@ -5,13 +5,13 @@
  * Pings are answered behind the scenes for as long as a replica is awake. Records are kept in plain maps and are durable
  * at once: what happens between a write and its flush is the simulator's business.
  */
-import { NO_BIRTHS } from '../../src/core/cluster/births.ts'
+import { NO_BIRTHS } from '../../src/core/model/membership/recovery-epochs.ts'
 import { Random } from '../../src/core/base/random.ts'
-import { mergeRecords } from '../../src/core/causality/merge.ts'
-import { isDead } from '../../src/core/causality/tombstone.ts'
+import { mergeRecords } from '../../src/core/model/records/merge.ts'
+import { isDead } from '../../src/core/model/records/tombstone.ts'
 import { compareKeys } from '../../src/core/base/key-order.ts'
 import { NO_BOOT } from '../../src/core/recovery/boot-counter.ts'
-import { Coordinator } from '../../src/core/coordinator.ts'
+import { Coordinator } from '../../src/core/coordinator/coordinator.ts'
 import type {
   Answer,
   Errand,
@@ -24,10 +24,10 @@ import type {
   ToReplica,
 } from '../../src/core/protocol/message.ts'
 import type { OperationId } from '../../src/core/requests/operation-name.ts'
-import { resolveCore, type CoreOptions, type ResolvedCore } from '../../src/core/protocol/options.ts'
-import { membershipOf, type Membership } from '../../src/core/cluster/membership.ts'
-import type { RecordChange, RecordWrite, StoredRecord } from '../../src/core/protocol/record.ts'
-import { Replica } from '../../src/core/replica.ts'
+import { resolveCore, type CoreOptions, type ResolvedCore } from '../../src/core/model/options/options.ts'
+import { membershipOf, type Membership } from '../../src/core/model/membership/membership.ts'
+import type { RecordChange, RecordWrite, StoredRecord } from '../../src/core/model/records/record.ts'
+import { Replica } from '../../src/core/replica/replica.ts'
 import { Step, type Now } from '../../src/core/protocol/step.ts'
 import { Words, type CallResult } from './words.ts'
 

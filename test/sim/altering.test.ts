@@ -1,7 +1,7 @@
 /** The quorums of a keyspace change again and again while calls and faults go on. */
 import { expect, test } from 'vitest'
-import { judgedRun } from '../../src/cli/sim-run.ts'
-import { simulate, type SimulateOptions } from '../../src/sim/index.ts'
+import { judgedRun } from '../../src/cli/tools/sim-run.ts'
+import { simulate, type SimulateOptions } from '../../src/tools/sim/index.ts'
 import { faultsOf } from './judge.ts'
 
 /** Siblings or the last write, and registers. Regression seeds have more. */

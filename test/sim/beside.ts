@@ -2,7 +2,7 @@
  * Our own modes on the schedules of the wrong approaches: a schedule as faults, and which replicas may go on while it
  * lasts.
  */
-import type { Fault } from '../../src/sim/index.ts'
+import type { Fault } from '../../src/tools/sim/index.ts'
 import { SCHEDULE_MS, type Cut, type Schedule } from './schedules.ts'
 
 /** Nothing but the schedule happens to the network. */

@@ -1,6 +1,6 @@
 /** Last-writer-wins keys while wall clocks are ahead for a while, and after they have come back. */
 import { describe, expect, test } from 'vitest'
-import { simulate, type Fault, type HistoryLine, type SimulationRun } from '../../src/sim/index.ts'
+import { simulate, type Fault, type HistoryLine, type SimulationRun } from '../../src/tools/sim/index.ts'
 
 const HOUR_MS = 3_600_000
 const [AHEAD_MS, BACK_MS, END_MS] = [6_000, 9_000, 30_000]

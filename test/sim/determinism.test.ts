@@ -1,7 +1,7 @@
 /** One seed decides everything: run twice, it gives the same history and the same hash over all that happened. */
 import { expect, test, vi } from 'vitest'
-import { Replica } from '../../src/core/replica.ts'
-import { simulate } from '../../src/sim/index.ts'
+import { Replica } from '../../src/core/replica/replica.ts'
+import { simulate } from '../../src/tools/sim/index.ts'
 
 const SEEDS = Array.from({ length: 12 }, (_, i) => i + 1)
 /** One run of each. */

@@ -1,6 +1,6 @@
 /** Keyspaces that are dropped and created again, among all other faults. */
 import { expect, test } from 'vitest'
-import { judgedRun } from '../../src/cli/sim-run.ts'
+import { judgedRun } from '../../src/cli/tools/sim-run.ts'
 
 /** Siblings and last writes, and registers with a leader. Regression seeds have registers. */
 const SEEDS = [401, 403]

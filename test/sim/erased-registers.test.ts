@@ -1,8 +1,8 @@
 /** Registers that are deleted, erased and written again, in virtual time, with what acceptors remember and without. */
 import { expect, test, vi } from 'vitest'
-import { EMPTY_REGISTER } from '../../src/core/registers/acceptor.ts'
-import { ErasedFloor } from '../../src/core/reaping/erased-floor.ts'
-import { simulate } from '../../src/sim/index.ts'
+import { EMPTY_REGISTER } from '../../src/core/model/paxos/acceptor.ts'
+import { ErasedFloor } from '../../src/core/tombstones/erased-floor.ts'
+import { simulate } from '../../src/tools/sim/index.ts'
 import { faultsOf } from './judge.ts'
 
 const SEEDS_MAX = 400

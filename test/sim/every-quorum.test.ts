@@ -3,8 +3,8 @@
  * reads are found by the same judge.
  */
 import { expect, test } from 'vitest'
-import { checkStrictRegular } from '../../src/check/index.ts'
-import { simulate, type SimulationRun } from '../../src/sim/index.ts'
+import { checkStrictRegular } from '../../src/tools/check/index.ts'
+import { simulate, type SimulationRun } from '../../src/tools/sim/index.ts'
 import { faultsOf } from './judge.ts'
 
 const N_MAX = 5

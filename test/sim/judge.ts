@@ -6,8 +6,8 @@ import {
   checkSettled,
   type ApHistoryOptions,
   type JudgeName,
-} from '../../src/check/index.ts'
-import type { SimulationRun } from '../../src/sim/index.ts'
+} from '../../src/tools/check/index.ts'
+import type { SimulationRun } from '../../src/tools/sim/index.ts'
 
 /**
  * Those of AP histories, those of registers, and the run's own look: at the replicas before anybody reads, and at

@@ -3,7 +3,7 @@
  * faults of all kinds, histories are linearizable, and no acceptor takes anything of a leader before its vote.
  */
 import { describe, expect, test } from 'vitest'
-import { simulate, type SimulationRun } from '../../src/sim/index.ts'
+import { simulate, type SimulationRun } from '../../src/tools/sim/index.ts'
 import { DURATION_MS, nemesisOf } from './beside.ts'
 import { faultsOf } from './judge.ts'
 import { SCHEDULES } from './schedules.ts'

@@ -3,7 +3,7 @@
  * who can renew its lease, and an old leader's tokens that come to nothing.
  */
 import { describe, expect, test } from 'vitest'
-import { simulate, type SimulationRun } from '../../src/sim/index.ts'
+import { simulate, type SimulationRun } from '../../src/tools/sim/index.ts'
 import { connectedDuring, DURATION_MS, nemesisOf } from './beside.ts'
 import { leadershipFaultsOf } from './judge.ts'
 import { SCHEDULES, type Cut, type Schedule } from './schedules.ts'

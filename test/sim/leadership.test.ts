@@ -3,7 +3,7 @@
  * depose nobody, and elections that are run wrongly are caught.
  */
 import { describe, expect, test } from 'vitest'
-import { checkLeadership } from '../../src/check/index.ts'
+import { checkLeadership } from '../../src/tools/check/index.ts'
 import { FLOOR_GAP } from '../../src/core/elections/vote-recovery.ts'
 import {
   ELECTION_BREAKAGES,
@@ -12,7 +12,7 @@ import {
   type Fault,
   type SimulateOptions,
   type SimulationRun,
-} from '../../src/sim/index.ts'
+} from '../../src/tools/sim/index.ts'
 import { leadershipFaultsOf } from './judge.ts'
 
 const FIRST = 40_000

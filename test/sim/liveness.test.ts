@@ -2,7 +2,7 @@
  * A core that is spared in the end makes progress, whatever stays broken outside it; and a run notices when it does not.
  */
 import { describe, expect, test } from 'vitest'
-import { simulate, type Fault } from '../../src/sim/index.ts'
+import { simulate, type Fault } from '../../src/tools/sim/index.ts'
 
 const THREE = { replicas: 3, keyspace: { n: 3, r: 2, w: 2, conflicts: 'siblings' } } as const
 

@@ -5,11 +5,11 @@
  * A node answers for itself; which one may, and when, is what the models in wrong-approaches.ts differ in. Everything
  * else is done well enough for none of it to be to blame: without a partition the history is in order.
  */
-import type { HistoryLine } from '../../src/check/index.ts'
+import type { HistoryLine } from '../../src/tools/check/index.ts'
 import { Random } from '../../src/core/base/random.ts'
 import type { Message } from '../../src/core/protocol/message.ts'
-import { Network, type Parcel, type Receiver } from '../../src/sim/network.ts'
-import { Simulator } from '../../src/sim/simulator.ts'
+import { Network, type Parcel, type Receiver } from '../../src/tools/sim/world/network.ts'
+import { Simulator } from '../../src/tools/sim/world/simulator.ts'
 import { SCHEDULE_MS, type Schedule } from './schedules.ts'
 
 /** What nodes of a model say. They travel under names that the network knows, and it looks at nothing else. */

@@ -1,7 +1,7 @@
 /** Whatever is given of a run, the rest of it is drawn to fit: no seed fails because of what it drew. */
 import { expect, test } from 'vitest'
-import type { GivenKeyspace, SimulateOptions } from '../../src/sim/index.ts'
-import { simulate } from '../../src/sim/index.ts'
+import type { GivenKeyspace, SimulateOptions } from '../../src/tools/sim/index.ts'
+import { simulate } from '../../src/tools/sim/index.ts'
 
 const SEEDS = 12
 /** What is drawn shows when a run begins; how it goes on is for other tests. */

@@ -2,13 +2,13 @@
 import { describe, expect, test } from 'vitest'
 import { Random } from '../../src/core/base/random.ts'
 import type { Message } from '../../src/core/protocol/message.ts'
-import type { RecordChange, RecordWrite } from '../../src/core/protocol/record.ts'
-import { NodeClock } from '../../src/sim/clocks.ts'
-import { drawOneWay, drawPartial, drawPartition } from '../../src/sim/cut-shapes.ts'
-import { delayMs, exponential, pareto } from '../../src/sim/delays.ts'
-import { SimDisk } from '../../src/sim/disk.ts'
-import { Network, type NetworkConditions, type Parcel } from '../../src/sim/network.ts'
-import { Simulator } from '../../src/sim/simulator.ts'
+import type { RecordChange, RecordWrite } from '../../src/core/model/records/record.ts'
+import { NodeClock } from '../../src/tools/sim/world/clocks.ts'
+import { drawOneWay, drawPartial, drawPartition } from '../../src/tools/sim/plans/cut-shapes.ts'
+import { delayMs, exponential, pareto } from '../../src/tools/sim/world/delays.ts'
+import { SimDisk } from '../../src/tools/sim/world/disk.ts'
+import { Network, type NetworkConditions, type Parcel } from '../../src/tools/sim/world/network.ts'
+import { Simulator } from '../../src/tools/sim/world/simulator.ts'
 
 describe('simulator', () => {
   test('events run by time, and by order of scheduling within an instant', () => {

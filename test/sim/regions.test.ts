@@ -3,7 +3,7 @@
  * every read quorum meets every write quorum, and that remains so when a region is cut off.
  */
 import { describe, expect, test } from 'vitest'
-import { simulate, type Fault, type GivenKeyspace, type SimulationRun } from '../../src/sim/index.ts'
+import { simulate, type Fault, type GivenKeyspace, type SimulationRun } from '../../src/tools/sim/index.ts'
 import { faultsOf } from './judge.ts'
 
 const REGIONS = ['eu', 'us', 'asia'] as const

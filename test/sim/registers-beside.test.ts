@@ -3,7 +3,7 @@
  * has lost the majority answers nothing, and who has it goes on.
  */
 import { describe, expect, test } from 'vitest'
-import { simulate, type SimulationRun } from '../../src/sim/index.ts'
+import { simulate, type SimulationRun } from '../../src/tools/sim/index.ts'
 import { connectedDuring, DURATION_MS, nemesisOf } from './beside.ts'
 import { faultsOf } from './judge.ts'
 import { SCHEDULES, type Cut, type Schedule } from './schedules.ts'

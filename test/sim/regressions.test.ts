@@ -1,6 +1,6 @@
 /** Seeds that once failed. */
 import { expect, test } from 'vitest'
-import { simulate } from '../../src/sim/index.ts'
+import { simulate } from '../../src/tools/sim/index.ts'
 import { faultsOf } from './judge.ts'
 import { REGRESSIONS } from './regressions.ts'
 

@@ -1,4 +1,4 @@
-import type { SimulateOptions } from '../../src/sim/index.ts'
+import type { SimulateOptions } from '../../src/tools/sim/index.ts'
 
 /**
  * Seeds that once showed a fault, with what it was. They stay for good, also when a change of the simulator gives them

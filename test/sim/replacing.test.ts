@@ -1,7 +1,7 @@
 /** Replicas that get another process while the first one still runs, among all other faults. */
 import { expect, test } from 'vitest'
-import { judgedRun } from '../../src/cli/sim-run.ts'
-import { simulate } from '../../src/sim/index.ts'
+import { judgedRun } from '../../src/cli/tools/sim-run.ts'
+import { simulate } from '../../src/tools/sim/index.ts'
 import { faultsOf } from './judge.ts'
 
 /** With a member that is added beside: siblings, registers with a leader, and registers. */

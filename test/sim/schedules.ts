@@ -2,7 +2,7 @@
  * Partitions as people tell them: which links are cut, from when to when. One schedule serves both the wrong approaches
  * and our own modes.
  */
-import type { Link } from '../../src/sim/network.ts'
+import type { Link } from '../../src/tools/sim/world/network.ts'
 
 /** Links that carry nothing for a while. */
 export interface Cut {

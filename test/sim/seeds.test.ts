@@ -2,8 +2,8 @@
  * Many seeds, each judged by everything that was promised. `npm run sim -- --runs 5000` runs more of the same.
  */
 import { describe, expect, test } from 'vitest'
-import { checkApHistory } from '../../src/check/index.ts'
-import { FAULT_CLASSES, simulate, type SimulationRun } from '../../src/sim/index.ts'
+import { checkApHistory } from '../../src/tools/check/index.ts'
+import { FAULT_CLASSES, simulate, type SimulationRun } from '../../src/tools/sim/index.ts'
 import { apOptionsOf, faultsOf } from './judge.ts'
 
 const BLOCK = 50

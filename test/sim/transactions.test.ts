@@ -3,7 +3,7 @@
  * look at all keys has to find the same sum, and each acknowledged transfer is applied once.
  */
 import { expect, test } from 'vitest'
-import { simulate, type Breakage, type Fault, type SimulationRun } from '../../src/sim/index.ts'
+import { simulate, type Breakage, type Fault, type SimulationRun } from '../../src/tools/sim/index.ts'
 
 /** About one run in fifty has a crash between a commit and the writes of its keys. The first of these seeds is known to. */
 const SEEDS = { first: 146, last: 346 }

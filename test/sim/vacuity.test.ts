@@ -11,7 +11,7 @@ import {
   type Fault,
   type Link,
   type SimulateOptions,
-} from '../../src/sim/index.ts'
+} from '../../src/tools/sim/index.ts'
 import { accusersOf, type Accuser } from './judge.ts'
 
 interface Case {

@@ -1,6 +1,6 @@
 /** Watchers in simulated runs with faults of all kinds: they never go back, and know everything at the end. */
 import { expect, test } from 'vitest'
-import { simulate } from '../../src/sim/index.ts'
+import { simulate } from '../../src/tools/sim/index.ts'
 import { faultsOf } from './judge.ts'
 
 test.for([

@@ -4,7 +4,7 @@
  * schedules.
  */
 import { describe, expect, test } from 'vitest'
-import { checkLeadership, checkLinearizable, type HistoryLine } from '../../src/check/index.ts'
+import { checkLeadership, checkLinearizable, type HistoryLine } from '../../src/tools/check/index.ts'
 import { ModelCluster, type ModelNodeClass } from './model-cluster.ts'
 import { SCHEDULES, type Schedule } from './schedules.ts'
 import {

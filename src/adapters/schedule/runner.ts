@@ -11,8 +11,8 @@
  */
 import { randomUUID } from 'node:crypto'
 import { QuorateError, type ErrorCode } from '../../core/base/errors.ts'
-import type { CpKeyspace } from '../../runtime/cp-keyspace.ts'
-import type { Lock, LockOptions } from '../../runtime/lock.ts'
+import type { CpKeyspace } from '../../api/keyspaces/cp-keyspace.ts'
+import type { Lock, LockOptions } from '../../api/leadership/lock.ts'
 import { latestDue, type Timetable } from './timetable.ts'
 
 /** What is stored for each job. */

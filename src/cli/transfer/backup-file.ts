@@ -13,8 +13,8 @@ import {
   definitionText,
   parseDefinition,
   type KeyspaceDefinition,
-} from '../../core/protocol/keyspace-definition.ts'
-import type { KeyCopy, SavedKeyspace } from '../../runtime/backup.ts'
+} from '../../core/model/options/keyspace-definition.ts'
+import type { KeyCopy, SavedKeyspace } from '../../api/backup/backup.ts'
 import { ByteReader, ByteWriter, Malformed } from '../../runtime/codec/bytes.ts'
 import { readRecord, RECORD_LIMITS, writeRecord } from '../../runtime/codec/record-codec.ts'
 import type { Placed } from './batches.ts'

@@ -6,7 +6,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { QuorateError } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
-import { many } from '../../runtime/many.ts'
+import { many } from '../../api/calls/many.ts'
 import type { Incoming } from './incoming.ts'
 import { PAUSES_MS } from './pauses.ts'
 

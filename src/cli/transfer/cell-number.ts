@@ -3,7 +3,7 @@
  */
 import { invalid } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
-import { parseValue } from '../../dashboard/json-value.ts'
+import { parseValue } from '../../http/json/json-value.ts'
 
 export interface NumberStyle {
   /** How fractions are written, if it is known. */

@@ -6,7 +6,7 @@
 import { Parser, type CsvError } from 'csv-parse'
 import { QuorateError } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
-import { parseValue } from '../../dashboard/json-value.ts'
+import { parseValue } from '../../http/json/json-value.ts'
 import { numberOf, type NumberStyle } from './cell-number.ts'
 import { columnOf, KEY_COLUMN, REST_COLUMN, unguarded, VALUE_COLUMN, type Column } from './csv-cells.ts'
 import { entriesOf, faultAt, keyFrom, type Incoming, type ReadOptions } from './incoming.ts'

@@ -1,11 +1,11 @@
 /**
  * Entries as rows of a CSV file for spreadsheets: one column for each field that the first entries have.
  */
-import { valueText } from '../../dashboard/json-text.ts'
+import { valueText } from '../../http/json/json-text.ts'
 import { guarded, KEY_COLUMN, REST_COLUMN, titleOf, VALUE_COLUMN, type CellKind, type Column } from './csv-cells.ts'
 import { isJson } from './json-lines.ts'
 import type { Form, OutgoingVersion } from './outgoing.ts'
-import { entryCount } from './progress.ts'
+import { entryCount } from '../terminal/progress.ts'
 
 type Fields = Readonly<Record<string, unknown>>
 

@@ -3,7 +3,7 @@
  */
 import { QuorateError } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
-import { parseValue } from '../../dashboard/json-value.ts'
+import { parseValue } from '../../http/json/json-value.ts'
 import { faultAt } from './incoming.ts'
 
 /** The attributes of an item by name, as values of JavaScript. */

@@ -4,10 +4,10 @@
  * Each entry replaces what its key has, so entries that are written twice are the same as once: a failed or killed import
  * can simply be repeated.
  */
-import type { Level } from '../../core/quorum/level.ts'
-import type { ApKeyspace } from '../../runtime/ap-keyspace.ts'
-import type { PutOptions } from '../../runtime/call-options.ts'
-import type { MapSetOptions, ReplicatedMap } from '../../runtime/map.ts'
+import type { Level } from '../../core/model/quorum/level.ts'
+import type { ApKeyspace } from '../../api/keyspaces/ap-keyspace.ts'
+import type { PutOptions } from '../../api/calls/call-options.ts'
+import type { MapSetOptions, ReplicatedMap } from '../../api/maps/map.ts'
 import { Batches } from './batches.ts'
 import type { Incoming, IncomingVersion } from './incoming.ts'
 

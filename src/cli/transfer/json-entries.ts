@@ -3,8 +3,8 @@
  */
 import { QuorateError } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
-import { parseValue } from '../../dashboard/json-value.ts'
-import { decodeValue } from '../../runtime/value-codec.ts'
+import { parseValue } from '../../http/json/json-value.ts'
+import { decodeValue } from '../../api/values/value-codec.ts'
 import { entriesOf, faultAt, keyFrom, type Incoming, type IncomingVersion, type ReadOptions } from './incoming.ts'
 import { elementsOf, linesOf, type JsonText } from './json-elements.ts'
 import { itemOf } from './dynamo-item.ts'

@@ -4,7 +4,7 @@
  * `{"key":"alice","value":["milk"]}`. `expiresAt` is there for values that expire, `siblings` in place of `value` for several
  * versions, and `encoded` for what JSON cannot hold: the bytes that the store keeps, in base64.
  */
-import { encodeValue } from '../../runtime/value-codec.ts'
+import { encodeValue } from '../../api/values/value-codec.ts'
 import type { Form, OutgoingVersion } from './outgoing.ts'
 
 /** What was stored is not refused here, whatever the limit of the cluster is. */

@@ -3,10 +3,10 @@
  */
 import { setTimeout as pause } from 'node:timers/promises'
 import { QuorateError } from '../../core/base/errors.ts'
-import type { ApKeyspace } from '../../runtime/ap-keyspace.ts'
-import type { ScanOptions } from '../../runtime/call-options.ts'
-import type { CpKeyspace } from '../../runtime/cp-keyspace.ts'
-import type { VersionInfo } from '../../runtime/entry.ts'
+import type { ApKeyspace } from '../../api/keyspaces/ap-keyspace.ts'
+import type { ScanOptions } from '../../api/calls/call-options.ts'
+import type { CpKeyspace } from '../../api/keyspaces/cp-keyspace.ts'
+import type { VersionInfo } from '../../api/keyspaces/entry.ts'
 import { PAUSES_MS } from './pauses.ts'
 
 export interface Outgoing {

@@ -7,7 +7,7 @@ import { PassThrough, Readable } from 'node:stream'
 import { TextDecoder } from 'node:util'
 import { createGunzip } from 'node:zlib'
 import { invalid } from '../../core/base/errors.ts'
-import { encodingOf } from '../../dashboard/text-encoding.ts'
+import { encodingOf } from '../../http/json/text-encoding.ts'
 import { faultAt } from './incoming.ts'
 
 const CHUNK_BYTES = 256 * 1024

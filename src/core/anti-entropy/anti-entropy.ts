@@ -8,18 +8,17 @@
  * `Replica` calls `tick` after that of recovery, which can hasten sessions. The host carries out `looks` like `scans`,
  * after the writes of the same step are visible. No message leaves before all writes so far are durable, since the
  * hashes cover them (`Step.dependsOnAll`).
- * Ring: machines.
  */
 import type { ChangeLog } from '../base/change-log.ts'
 import { fingerprint } from '../base/hash.ts'
 import type { Random } from '../base/random.ts'
-import { addHashes, HashTrees } from './hash-tree.ts'
+import { addHashes, HashTrees } from '../model/hash-tree/hash-tree.ts'
 import { MissedWrites } from './missed-writes.ts'
 import { SESSION_LIMITS, SessionResponder, type Plan } from './session-responder.ts'
 import { AntiEntropySession, SessionStep, type SessionProgress } from './session.ts'
-import type { ExchangeAnswer, Question } from './message.ts'
+import type { ExchangeAnswer, Question } from '../model/hash-tree/session-message.ts'
 import { SessionSchedule } from './session-schedule.ts'
-import type { Found, Look, NamedLookup } from './record-lookup.ts'
+import type { Found, Look, NamedLookup } from '../model/hash-tree/record-lookup.ts'
 import { treeNumberOf, SharedPartitions } from './shared-partitions.ts'
 import { TreeMaintenance } from './tree-maintenance.ts'
 import {
@@ -27,15 +26,15 @@ import {
   requestFingerprint,
   type DroppedName,
   type KeyspaceDefinition,
-} from '../protocol/keyspace-definition.ts'
+} from '../model/options/keyspace-definition.ts'
 import type { Scan } from '../protocol/message.ts'
 import type { Recovery } from '../recovery/recovery.ts'
 import type { ExchangeSummary } from '../protocol/notice.ts'
-import type { ResolvedCore } from '../protocol/options.ts'
-import type { Membership } from '../cluster/membership.ts'
-import { staysOnVoters } from '../cluster/placement.ts'
-import type { RecordWrite } from '../protocol/record.ts'
-import type { MessageAge } from '../reaping/message-age.ts'
+import type { ResolvedCore } from '../model/options/options.ts'
+import type { Membership } from '../model/membership/membership.ts'
+import { staysOnVoters } from '../model/membership/placement.ts'
+import type { RecordWrite } from '../model/records/record.ts'
+import type { MessageAge } from '../tombstones/message-age.ts'
 import type { Address, LookEffect, Now, Step } from '../protocol/step.ts'
 
 /** What anti-entropy needs from the host. */

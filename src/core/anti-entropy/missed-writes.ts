@@ -7,17 +7,16 @@
  *
  * Of the replicas of a key that can be reached, one makes the offer. The log is in memory and holds a limited number of keys.
  * What it lacks, or was lost on the way, is found by the next exchange.
- * Ring: machines.
  */
 import type { ChangeLog } from '../base/change-log.ts'
-import type { Membership } from '../cluster/membership.ts'
-import type { PreferenceList } from '../cluster/placement.ts'
-import type { KeyspaceDefinition } from '../protocol/keyspace-definition.ts'
+import type { Membership } from '../model/membership/membership.ts'
+import type { PreferenceList } from '../model/membership/placement.ts'
+import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import type { Now, Step } from '../protocol/step.ts'
-import { partitionOf, type KeyName } from './hash-tree.ts'
+import { partitionOf, type KeyName } from '../model/hash-tree/hash-tree.ts'
 import { treeNumberOf, placementFor } from './shared-partitions.ts'
-import { messageSizeBytes, type ExchangeAnswer, type Trade } from './message.ts'
-import type { Found } from './record-lookup.ts'
+import { messageSizeBytes, type ExchangeAnswer, type Trade } from '../model/hash-tree/session-message.ts'
+import type { Found } from '../model/hash-tree/record-lookup.ts'
 
 export interface MissedWritesHost {
   /** The index of this replica. */
@@ -174,7 +173,7 @@ export class MissedWrites {
       this.#continue(back, lane, now, step)
     } else {
       // The peer has just started, and its clock is not known yet; or the records were read too long ago
-      // (reaping/message-age.ts). Those would never be taken, so they are read again.
+      // (tombstones/message-age.ts). Those would never be taken, so they are read again.
       lane.batches.unshift({ copies, names: lane.names })
       lane.dueAtMs = now.monoMs + DECLINED_HEARTBEATS * this.#host.heartbeatMs
       step.wakeAt = Math.min(step.wakeAt, lane.dueAtMs)

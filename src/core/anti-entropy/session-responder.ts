@@ -7,10 +7,9 @@
  *
  * The host carries out a plan in this order: merge the offered records with the checks of a write, carry out the
  * look-up, and send the answer once the writes are durable.
- * Ring: decisions.
  */
-import { digestOf } from '../causality/merge.ts'
-import type { RecordWrite } from '../protocol/record.ts'
+import { digestOf } from '../model/records/merge.ts'
+import type { RecordWrite } from '../model/records/record.ts'
 import {
   shortHash,
   CHILDREN,
@@ -19,10 +18,18 @@ import {
   type HashTrees,
   type HashTree,
   type PlaceRange,
-} from './hash-tree.ts'
-import { isSoundQuestion } from './message.ts'
-import type { Compare, Descend, Differing, ExchangeAnswer, List, Question, Trade } from './message.ts'
-import type { Found, FoundHashes, Look } from './record-lookup.ts'
+} from '../model/hash-tree/hash-tree.ts'
+import { isSoundQuestion } from '../model/hash-tree/session-message.ts'
+import type {
+  Compare,
+  Descend,
+  Differing,
+  ExchangeAnswer,
+  List,
+  Question,
+  Trade,
+} from '../model/hash-tree/session-message.ts'
+import type { Found, FoundHashes, Look } from '../model/hash-tree/record-lookup.ts'
 import type { SharedPartitions } from './shared-partitions.ts'
 
 export interface SessionLimits {

@@ -3,7 +3,6 @@
  *
  * Each peer is due once in a period, less a random part, which spreads the sessions of a cluster. A peer that becomes
  * reachable again is due within half a second, since it may have missed writes. Unreachable peers are left out.
- * Ring: decisions.
  */
 import type { Random } from '../base/random.ts'
 

@@ -12,15 +12,28 @@
  *
  * The host merges `merges` before the next call, carries out `look`, sends `question`, and calls `tick` by `wakeAt`.
  * After each call one of them is set, or `outcome` is.
- * Ring: decisions.
  */
-import type { RecordWrite } from '../protocol/record.ts'
-import { shortHash, CHILDREN, partitionNode, rangeOf, type HashTrees, type PlaceRange } from './hash-tree.ts'
-import { isSoundAnswer } from './message.ts'
-import { messageSizeBytes } from './message.ts'
-import type { Compared, Differing, ExchangeAnswer, Question, RangeList, Traded } from './message.ts'
+import type { RecordWrite } from '../model/records/record.ts'
+import {
+  shortHash,
+  CHILDREN,
+  partitionNode,
+  rangeOf,
+  type HashTrees,
+  type PlaceRange,
+} from '../model/hash-tree/hash-tree.ts'
+import { isSoundAnswer } from '../model/hash-tree/session-message.ts'
+import { messageSizeBytes } from '../model/hash-tree/session-message.ts'
+import type {
+  Compared,
+  Differing,
+  ExchangeAnswer,
+  Question,
+  RangeList,
+  Traded,
+} from '../model/hash-tree/session-message.ts'
 import { childrenThatDiffer, isSmall, nodesIn, type SessionLimits } from './session-responder.ts'
-import type { Found, FoundHashes, Look } from './record-lookup.ts'
+import type { Found, FoundHashes, Look } from '../model/hash-tree/record-lookup.ts'
 import type { SharedPartitions } from './shared-partitions.ts'
 import { TransferQueue } from './transfer-queue.ts'
 

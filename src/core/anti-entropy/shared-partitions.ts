@@ -3,13 +3,12 @@
  *
  * Both replicas derive them from the same membership, so they are not transmitted. A member that will hold a partition copies it
  * from those that hold it now.
- * Ring: values.
  */
 import { append } from '../base/append.ts'
-import type { Member, Membership } from '../cluster/membership.ts'
-import { PARTITIONS, Placement, staysOnVoters, withoutLeaving } from '../cluster/placement.ts'
-import type { KeyspaceDefinition } from '../protocol/keyspace-definition.ts'
-import { POSITIONS_MAX } from '../quorum/quorum.ts'
+import type { Member, Membership } from '../model/membership/membership.ts'
+import { PARTITIONS, Placement, staysOnVoters, withoutLeaving } from '../model/membership/placement.ts'
+import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
+import { POSITIONS_MAX } from '../model/quorum/quorum.ts'
 
 /** Added to n for keyspaces that stay on the voters, once other keyspaces with the same n have keys elsewhere. */
 const ON_VOTERS = POSITIONS_MAX + 1

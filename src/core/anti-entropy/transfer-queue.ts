@@ -3,9 +3,8 @@
  *
  * For each place this side offers its records, wants those of the peer, or both. If the records of one place do not
  * fit into a message, the next message continues within that place.
- * Ring: decisions.
  */
-import type { RangeList } from './message.ts'
+import type { RangeList } from '../model/hash-tree/session-message.ts'
 
 interface Entry {
   readonly copies: number

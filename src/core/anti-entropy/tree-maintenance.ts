@@ -9,13 +9,12 @@
  * - a key that the current page may contain is remembered, and replaces what the page says
  *
  * The caller reports each write with `note`, and requests a page only after earlier writes are visible to it.
- * Ring: decisions.
  */
-import { digestLww, type Stamp } from '../causality/lww-record.ts'
-import { ABSENT, digestOf } from '../causality/merge.ts'
-import type { RecordChange, StoredRecord } from '../protocol/record.ts'
-import { ScanCursor, type PageRequest, type RecordPage } from '../protocol/scan-cursor.ts'
-import type { HashTrees } from './hash-tree.ts'
+import { digestLww, type Stamp } from '../model/records/lww-record.ts'
+import { ABSENT, digestOf } from '../model/records/merge.ts'
+import type { RecordChange, StoredRecord } from '../model/records/record.ts'
+import { ScanCursor, type PageRequest, type RecordPage } from '../model/records/scan-cursor.ts'
+import type { HashTrees } from '../model/hash-tree/hash-tree.ts'
 
 export class TreeMaintenance {
   readonly #hashTrees: HashTrees

@@ -5,10 +5,9 @@
  * replica ever assigns the dot, so a write has one dot however often it is retried, and through whichever coordinator. The
  * price: if that replica stops, the outcome of writes on their way to it is unknown until it returns, and they end with that.
  * New writes choose among the replicas that can be reached.
- * Ring: decisions.
  */
-import type { PreferenceList } from '../cluster/placement.ts'
-import type { View } from '../cluster/peers.ts'
+import type { PreferenceList } from '../model/membership/placement.ts'
+import type { View } from '../peers/peers.ts'
 
 /**
  * The position of the coordinating replica for a new write: the replica in this process if it holds the key, otherwise

@@ -1,12 +1,11 @@
 /**
  * What both ways of scanning have in common: members are asked until a read quorum of every key's replicas has answered.
- * Ring: decisions.
  */
 import type { Outcome } from '../base/errors.ts'
-import type { PreferenceList } from '../cluster/placement.ts'
-import type { Level } from '../quorum/level.ts'
-import type { Quorum } from '../quorum/quorum.ts'
-import { choose } from '../quorum/tally.ts'
+import type { PreferenceList } from '../model/membership/placement.ts'
+import type { Level } from '../model/quorum/level.ts'
+import type { Quorum } from '../model/quorum/quorum.ts'
+import { choose } from '../model/quorum/tally.ts'
 import { CoverQuorum } from '../requests/cover-quorum.ts'
 import type { Keyspace } from '../requests/keyspace.ts'
 import { Operation } from '../requests/operation.ts'

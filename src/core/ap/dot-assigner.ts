@@ -3,9 +3,8 @@
  *
  * No dot is assigned twice, and no write gets two, however often and late its request arrives. Earlier requests are
  * recognised by the stored record, by the last requests of each sender, and by the floor of removed records.
- * Ring: machines.
  */
-import { hasDot, joinContexts, withAllUpTo, type CausalContext } from '../causality/causal-context.ts'
+import { hasDot, joinContexts, withAllUpTo, type CausalContext } from '../model/records/causal-context.ts'
 import {
   dotOf,
   EMPTY_RECORD,
@@ -14,14 +13,14 @@ import {
   mergeAt,
   mint,
   type Dot,
-} from '../causality/dotted-record.ts'
-import { mintChange, type Datatype } from '../datatypes/datatype.ts'
+} from '../model/records/dotted-record.ts'
+import { mintChange, type Datatype } from '../model/datatypes/datatype.ts'
 import type { Life, Mint, Minted } from '../protocol/message.ts'
-import type { ResolvedCore } from '../protocol/options.ts'
-import type { DottedRecord, RecordChange, StoredRecord } from '../protocol/record.ts'
+import type { ResolvedCore } from '../model/options/options.ts'
+import type { DottedRecord, RecordChange, StoredRecord } from '../model/records/record.ts'
 import type { Refusal } from '../protocol/refusal.ts'
 import { RecentChanges, ReplayGuard, Retried } from '../requests/replay-guard.ts'
-import type { ErasedFloor } from '../reaping/erased-floor.ts'
+import type { ErasedFloor } from '../tombstones/erased-floor.ts'
 import { whyOverBudget } from './sibling-budget.ts'
 import type { Address, Step } from '../protocol/step.ts'
 

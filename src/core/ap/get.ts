@@ -12,20 +12,19 @@
  *
  * Replicas refuse an `lww` record whose timestamp lies too far ahead of their clocks. If so many refuse it that no write
  * quorum can hold it, it was never acknowledged, and the read continues without it.
- * Ring: decisions.
  */
 import type { Outcome } from '../base/errors.ts'
-import { covers, type CausalContext } from '../causality/causal-context.ts'
-import { ABSENT, contextOf, digestOf, mergeRecords } from '../causality/merge.ts'
-import type { PreferenceList } from '../cluster/placement.ts'
+import { covers, type CausalContext } from '../model/records/causal-context.ts'
+import { ABSENT, contextOf, digestOf, mergeRecords } from '../model/records/merge.ts'
+import type { PreferenceList } from '../model/membership/placement.ts'
 import type { ReadAnswer } from '../protocol/message.ts'
-import type { Repair } from '../protocol/options.ts'
-import type { StoredRecord } from '../protocol/record.ts'
+import type { Repair } from '../model/options/options.ts'
+import type { StoredRecord } from '../model/records/record.ts'
 import type { RefusalCode } from '../protocol/refusal.ts'
-import { firstPositions, type Quorum } from '../quorum/quorum.ts'
-import { choose, tally } from '../quorum/tally.ts'
+import { firstPositions, type Quorum } from '../model/quorum/quorum.ts'
+import { choose, tally } from '../model/quorum/tally.ts'
 import type { Choice, Keyspace } from '../requests/keyspace.ts'
-import type { View } from '../cluster/peers.ts'
+import type { View } from '../peers/peers.ts'
 import { Operation, unknownFor, type OperationAnswer } from '../requests/operation.ts'
 import { NOBODY, Receipt } from '../requests/receipt.ts'
 import type { Turn } from '../requests/turn.ts'

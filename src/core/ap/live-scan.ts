@@ -7,13 +7,12 @@
  *
  * A replica of an earlier release lists deleted records as well. A retry after a lost answer asks the same again, and
  * nothing is written, so a coordinator that stops half-way leaves nothing behind.
- * Ring: decisions.
  */
 import { compareKeys } from '../base/key-order.ts'
-import { mergeRecords } from '../causality/merge.ts'
-import { isDead } from '../causality/tombstone.ts'
+import { mergeRecords } from '../model/records/merge.ts'
+import { isDead } from '../model/records/tombstone.ts'
 import { FEATURES } from '../protocol/features.ts'
-import type { RecordWrite, StoredRecord } from '../protocol/record.ts'
+import type { RecordWrite, StoredRecord } from '../model/records/record.ts'
 import type { OperationAnswer } from '../requests/operation.ts'
 import type { Turn } from '../requests/turn.ts'
 import { CoveringScan, type ScanPlan } from './covering-scan.ts'

@@ -11,7 +11,6 @@
  *
  * A replica refuses an `lww` write that would lose to a record whose timestamp lies far ahead of its clock, and reports
  * that timestamp. The write is then sent again with a later one.
- * Ring: decisions.
  */
 import type { Outcome, ReplicaSaid } from '../base/errors.ts'
 import {
@@ -24,21 +23,21 @@ import {
   withAllUpTo,
   withDot,
   type CausalContext,
-} from '../causality/causal-context.ts'
-import { deltaOf, isSameDot, type Dot } from '../causality/dotted-record.ts'
-import { isNewer, type Stamp } from '../causality/lww-record.ts'
-import { contextOf } from '../causality/merge.ts'
-import type { PreferenceList } from '../cluster/placement.ts'
+} from '../model/records/causal-context.ts'
+import { deltaOf, isSameDot, type Dot } from '../model/records/dotted-record.ts'
+import { isNewer, type Stamp } from '../model/records/lww-record.ts'
+import { contextOf } from '../model/records/merge.ts'
+import type { PreferenceList } from '../model/membership/placement.ts'
 import { Fallbacks } from '../hints/fallbacks.ts'
 import { FEATURES } from '../protocol/features.ts'
 import type { Life, Minted, Replaces } from '../protocol/message.ts'
-import type { DottedRecord, LwwRecord, StoredRecord } from '../protocol/record.ts'
+import type { DottedRecord, LwwRecord, StoredRecord } from '../model/records/record.ts'
 import type { RefusalCode } from '../protocol/refusal.ts'
-import { count, firstPositions, type Quorum } from '../quorum/quorum.ts'
-import { tally, type Tally } from '../quorum/tally.ts'
+import { count, firstPositions, type Quorum } from '../model/quorum/quorum.ts'
+import { tally, type Tally } from '../model/quorum/tally.ts'
 import type { Choice, Keyspace } from '../requests/keyspace.ts'
 import { operationName } from '../requests/operation-name.ts'
-import type { Names, View } from '../cluster/peers.ts'
+import type { Names, View } from '../peers/peers.ts'
 import { Operation, type Failure, type OperationAnswer } from '../requests/operation.ts'
 import { NOBODY, Receipt } from '../requests/receipt.ts'
 import type { Turn } from '../requests/turn.ts'
@@ -71,7 +70,7 @@ export interface PutPlan {
   readonly at: number
   /** For `lww`: the timestamp that the writer has seen, if `at` cannot follow it because it lies too far ahead; else 0. */
   readonly after: number
-  /** Identifies the writer (author.ts). */
+  /** Identifies the writer (records/author.ts). */
   readonly by: string
   /** For a retry: the incarnation of its coordinating replica, or 0 with `lww`. */
   readonly home: number | undefined
@@ -126,7 +125,7 @@ export class Put extends Operation {
     }
   }
 
-  /** Goes on with a plain call that has asked for a dot (plain-sibling-put.ts), and may have it. */
+  /** Goes on with a plain call that has asked for a dot (fast-path/fast-sibling-put.ts), and may have it. */
   resumeMint(from: {
     readonly position: number
     readonly life: Life

@@ -2,26 +2,25 @@
  * Merges received records into the stored ones: writes of coordinators, hints, and records from anti-entropy.
  *
  * A record is merged or refused with a reason. If merging changes nothing, nothing is written.
- * Ring: machines.
  */
 import { QuorateError } from '../base/errors.ts'
-import { highestSeen, sameContext, type CausalContext } from '../causality/causal-context.ts'
-import { EMPTY_RECORD, mergeAt } from '../causality/dotted-record.ts'
-import { stampOf, wallOf } from '../causality/hybrid-time.ts'
-import { isNewer, type Stamp } from '../causality/lww-record.ts'
+import { highestSeen, sameContext, type CausalContext } from '../model/records/causal-context.ts'
+import { EMPTY_RECORD, mergeAt } from '../model/records/dotted-record.ts'
+import { stampOf, wallOf } from '../model/records/hybrid-time.ts'
+import { isNewer, type Stamp } from '../model/records/lww-record.ts'
 import { HANDOFF_IDS } from '../hints/handoff.ts'
-import type { KeyspaceDefinition } from '../protocol/keyspace-definition.ts'
+import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import type { Life, Write } from '../protocol/message.ts'
-import type { ResolvedCore } from '../protocol/options.ts'
-import type { DottedRecord, LwwRecord, RecordChange, RecordWrite, StoredRecord } from '../protocol/record.ts'
-import type { Records } from '../protocol/storage-view.ts'
+import type { ResolvedCore } from '../model/options/options.ts'
+import type { DottedRecord, LwwRecord, RecordChange, RecordWrite, StoredRecord } from '../model/records/record.ts'
+import type { Records } from '../model/records/storage-view.ts'
 import type { Refusal } from '../protocol/refusal.ts'
-import type { ErasedFloor } from '../reaping/erased-floor.ts'
+import type { ErasedFloor } from '../tombstones/erased-floor.ts'
 import type { HintStore, HintedWrite } from '../hints/hint-store.ts'
 import type { ReplicaRegisters } from '../registers/acceptors.ts'
 import type { Recovery } from '../recovery/recovery.ts'
 import type { Now, Step } from '../protocol/step.ts'
-import { besideChange, besideValue } from './beside.ts'
+import { besideChange, besideValue } from './concurrent-versions.ts'
 
 /** A write of a coordinator, a hint, or a record from anti-entropy. */
 export type Mergeable = RecordWrite & Partial<Pick<Write, 'owner' | 'repairs' | 'id'>>

@@ -13,10 +13,9 @@
  * first: a read quorum meets every write. So it does after replicas took the write that are recovering, and cannot tell.
  * A sloppy quorum holds no read quorum, so a second write after one asks again, and a third may follow.
  * Writes at levels that reads need not meet promise nothing, and take one round trip.
- * Ring: decisions.
  */
-import { EMPTY_CONTEXT, joinContexts, type CausalContext } from '../causality/causal-context.ts'
-import { contextOf } from '../causality/merge.ts'
+import { EMPTY_CONTEXT, joinContexts, type CausalContext } from '../model/records/causal-context.ts'
+import { contextOf } from '../model/records/merge.ts'
 import type { Replaces } from '../protocol/message.ts'
 import type { GetResult } from './get.ts'
 import type { Choice } from '../requests/keyspace.ts'

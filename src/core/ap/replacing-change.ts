@@ -4,12 +4,11 @@
  *
  * Like a map's write (replacement.ts), it mostly needs one round trip: the replicas tell what they hold beside it. If there
  * is anything, the key is read, and the change is made again on what was read.
- * Ring: decisions.
  */
-import type { CausalContext } from '../causality/causal-context.ts'
-import { contextOf, versionsOf } from '../causality/merge.ts'
-import { encodeChange, type Change } from '../datatypes/datatype.ts'
-import type { StoredRecord } from '../protocol/record.ts'
+import type { CausalContext } from '../model/records/causal-context.ts'
+import { contextOf, versionsOf } from '../model/records/merge.ts'
+import { encodeChange, type Change } from '../model/datatypes/datatype.ts'
+import type { StoredRecord } from '../model/records/record.ts'
 import type { GetResult } from './get.ts'
 import type { PutResult } from './put.ts'
 import type { Replacement } from './replacement.ts'

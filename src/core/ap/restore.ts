@@ -9,12 +9,11 @@
  * it had also used, a second time. Therefore siblings whose coordinating replica still has its data are not restored: it
  * has them, or a write that replaced them, unless the key was removed. Replicas that have lost their disks, and those of
  * another cluster, have other incarnations.
- * Ring: decisions.
  */
 import type { Outcome } from '../base/errors.ts'
-import { hasDot } from '../causality/causal-context.ts'
-import { contextOf, mergeRecords } from '../causality/merge.ts'
-import type { DottedRecord, LwwRecord, StoredRecord } from '../protocol/record.ts'
+import { hasDot } from '../model/records/causal-context.ts'
+import { contextOf, mergeRecords } from '../model/records/merge.ts'
+import type { DottedRecord, LwwRecord, StoredRecord } from '../model/records/record.ts'
 import type { Turn } from '../requests/turn.ts'
 import { Get, type GetPlan } from './get.ts'
 

@@ -3,12 +3,11 @@
  *
  * Every key of the page has been answered for by a read quorum of its own replicas, so a scan at a strict level shows
  * every write that was acknowledged before it began. It does not repair, and two scans are not monotonic.
- * Ring: decisions.
  */
 import { compareKeys } from '../base/key-order.ts'
-import { mergeRecords } from '../causality/merge.ts'
-import { isJournalKey } from '../protocol/journal-key.ts'
-import type { RecordWrite, StoredRecord } from '../protocol/record.ts'
+import { mergeRecords } from '../model/records/merge.ts'
+import { isJournalKey } from '../model/records/journal-key.ts'
+import type { RecordWrite, StoredRecord } from '../model/records/record.ts'
 import type { OperationAnswer } from '../requests/operation.ts'
 import type { Turn } from '../requests/turn.ts'
 import { CoveringScan } from './covering-scan.ts'

@@ -4,11 +4,10 @@
  * Writers that read nothing would fill a key until no frame holds its record any more, and then nobody could read it,
  * repair it or replace it. Each replica of a key counts its own mints only: what several have taken while they were cut
  * off from each other is joined when they meet, so the bounds leave room for a few times as much.
- * Ring: decisions.
  */
-import { hasDot, type CausalContext } from '../causality/causal-context.ts'
-import type { ResolvedCore } from '../protocol/options.ts'
-import type { DottedRecord } from '../protocol/record.ts'
+import { hasDot, type CausalContext } from '../model/records/causal-context.ts'
+import type { ResolvedCore } from '../model/options/options.ts'
+import type { DottedRecord } from '../model/records/record.ts'
 
 /** A write that asks for a dot. */
 interface Asking {

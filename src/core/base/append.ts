@@ -1,7 +1,5 @@
 /**
  * Lists by key.
- *
- * Ring: values.
  */
 
 /** Appends an item to the list of a key. */

@@ -4,7 +4,6 @@
  * A ballot is unique. It consists of a counter, the identity of the proposer, which is drawn at each start of its
  * process, and a step, with which a leader numbers its changes under one promise (0 elsewhere). Ballots are compared in
  * this order of fields.
- * Ring: values.
  */
 
 export interface Ballot {

@@ -3,7 +3,6 @@
  *
  * Each key has one entry, at its last change. The log is in memory, and forgets the oldest keys when it is full. Keys are
  * kept as bytes, since busy replicas have them so, and few of them are ever told.
- * Ring: decisions.
  */
 
 /** Entries of all keyspaces together. With their keys they take some megabytes. */

@@ -4,7 +4,6 @@
  * Programs distinguish errors by `code` and `outcome`, never by the message. The three outcomes are disjoint, like
  * Aerospike's in-doubt flag combined with CouchDB's 202, since a caller must know whether a retry could apply a write
  * twice.
- * Ring: values.
  */
 
 /** Every code that quorate throws. Each has a heading in docs/errors.md. */

@@ -2,7 +2,6 @@
  * Hashes that are the same in all processes: for placement, and digests of records.
  *
  * Not for security: collisions are easy to construct. The mixing steps are those of MurmurHash3 (Austin Appleby).
- * Ring: values.
  */
 
 const C1 = 0xcc9e2d51

@@ -1,7 +1,5 @@
 /**
  * What `console.log` of Node.js shows of objects whose fields are getters. It would find them empty.
- *
- * Ring: values.
  */
 import { errorFrom } from './shape.ts'
 

@@ -1,7 +1,5 @@
 /**
  * Checks of invariants. A failure is a bug in quorate, never the result of invalid input.
- *
- * Ring: values.
  */
 
 /** Throws if `condition` is false. Not for checking input. */

@@ -2,7 +2,6 @@
  * The order of keys: by code point, like their UTF-8 bytes on disk.
  *
  * JavaScript's `<` compares UTF-16 code units, which puts U+E000..U+FFFF after the supplementary planes.
- * Ring: values.
  */
 
 /** Ranks surrogates above the rest of the basic plane, so that code units compare like code points. */

@@ -8,7 +8,6 @@
  * the published fits, and the sum of two legs is what was measured.
  *
  * If the legs are known, they can be added separately.
- * Ring: values.
  */
 import { invalid } from './errors.ts'
 

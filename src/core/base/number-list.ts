@@ -3,7 +3,6 @@
  *
  * A list that grows has room for 17 numbers from the first one on, and a context has two to six. V8 also keeps numbers in
  * place only in lists that had a fraction in them from the beginning.
- * Ring: values.
  */
 
 /** As long as the operations of a register. Longer lists are rare. */

@@ -2,7 +2,6 @@
  * Seeded random numbers, so that a run can be repeated from its seed.
  *
  * The algorithm is sfc32 ("Small Fast Counting", Chris Doty-Humphrey, PractRand): 128 bits of state, 32-bit steps.
- * Ring: values.
  */
 
 /** A stream of random numbers that depends only on its seed. */

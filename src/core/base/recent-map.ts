@@ -3,7 +3,6 @@
  *
  * A new iterator of a `Map` passes over all deleted entries before it finds the oldest one, so asking for one at each
  * eviction takes time in proportion to the limit. Here one iterator stays at the oldest key.
- * Ring: values.
  */
 export class RecentMap<Key, Value> {
   readonly #values = new Map<Key, Value>()

@@ -1,7 +1,5 @@
 /**
  * Checks the shape of arguments, and prints them for error messages.
- *
- * Ring: values.
  */
 import { invalid } from './errors.ts'
 

@@ -4,7 +4,6 @@
  * A value that arrives in a frame of a hundred kilobytes would keep all of it. Memory of its own costs a microsecond and
  * four hundred bytes; Node's shared pool would let one value keep eight kilobytes. So small values are copied into blocks
  * of one kilobyte, which is about what a record's objects take anyway.
- * Ring: values.
  */
 
 const BLOCK_BYTES = 1024

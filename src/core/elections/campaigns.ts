@@ -1,25 +1,23 @@
 /**
  * The coordinator's half of elections: the candidates and observers of this process.
  *
- * A *seat* is the public name for the campaign of this process in one group. The rules are in `candidate.ts`; this file
- * sends their requests to the voters, and passes the answers back. Events of a seat are replies with the tag that it
- * was opened with.
- *
- * Ring: machines.
+ * A *seat* is the public name for the campaign of this process in one group. The rules are in `leases/candidate.ts`;
+ * this file sends their requests to the voters, and passes the answers back. Events of a seat are replies with the tag
+ * that it was opened with.
  */
 import { QuorateError } from '../base/errors.ts'
 import type { Random } from '../base/random.ts'
-import { Candidate, SeatAgenda, type Ask, type CandidateConfig, type VoterAnswer } from './candidate.ts'
+import { Candidate, SeatAgenda, type Ask, type CandidateConfig, type VoterAnswer } from '../model/leases/candidate.ts'
 import type { ElectionRequest, Ruled } from '../protocol/election-message.ts'
-import { Voters, type Leader } from './group.ts'
-import { Observer } from './observer.ts'
+import { Voters, type Leader } from '../model/leases/group.ts'
+import { Observer } from '../model/leases/observer.ts'
 import type { Refused } from '../protocol/message.ts'
-import type { ResolvedCore } from '../protocol/options.ts'
-import type { Membership } from '../cluster/membership.ts'
-import type { PreferenceList } from '../cluster/placement.ts'
-import { CountQuorum, firstPositions, majorityOf, type Quorum } from '../quorum/quorum.ts'
+import type { ResolvedCore } from '../model/options/options.ts'
+import type { Membership } from '../model/membership/membership.ts'
+import type { PreferenceList } from '../model/membership/placement.ts'
+import { CountQuorum, firstPositions, majorityOf, type Quorum } from '../model/quorum/quorum.ts'
 import { Reply, type Now, type Step } from '../protocol/step.ts'
-import { CHECKS_PER_HEARTBEAT, LOW_LEASE_SHARE } from './timing.ts'
+import { CHECKS_PER_HEARTBEAT, LOW_LEASE_SHARE } from '../model/leases/timing.ts'
 
 /** Election requests have ids from here on. Requests of hinted handoff would need a century to reach them. */
 export const SEAT_IDS: number = 2 ** 52 + 2 ** 51

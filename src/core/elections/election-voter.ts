@@ -1,16 +1,14 @@
 /**
  * The replica's half of elections: stores its votes, answers candidates, and tells them when a leader resigns.
  *
- * The rules are in `voter.ts`, and those for a voter that may have lost its votes in `vote-recovery.ts`. Until it has
- * recovered them, it neither votes nor renews leases. The stored vote is read with each request, so the host can hold
- * back an answer whose record is not on disk yet.
- *
- * Ring: machines.
+ * The rules are in `leases/voter.ts`, and those for a voter that may have lost its votes in `vote-recovery.ts`. Until
+ * it has recovered them, it neither votes nor renews leases. The stored vote is read with each request, so the host can
+ * hold back an answer whose record is not on disk yet.
  */
 import type { Ballot } from '../base/ballot.ts'
 import { digestOfTwo } from '../base/hash.ts'
 import type { ElectionRequest, PreVote, Recollection, Ruled } from '../protocol/election-message.ts'
-import { Voter, isFarAhead, type Ruling } from './voter.ts'
+import { Voter, isFarAhead, type Ruling } from '../model/leases/voter.ts'
 import {
   atLeast,
   ballotFloor,
@@ -23,15 +21,15 @@ import {
   recordToGroup,
   writeFloor,
   type GroupRecord,
-} from './group.ts'
-import { voterMs } from './lease.ts'
-import { TURN_MS } from './timing.ts'
+} from '../model/leases/group.ts'
+import { voterMs } from '../model/leases/lease.ts'
+import { TURN_MS } from '../model/leases/timing.ts'
 import { VoteRecovery } from './vote-recovery.ts'
-import type { ResolvedCore } from '../protocol/options.ts'
-import type { Membership } from '../cluster/membership.ts'
-import { predecessorOf, votersOf } from '../cluster/voters.ts'
-import { writeOwn } from '../protocol/own-records.ts'
-import type { RecordWrite, StoredRecord } from '../protocol/record.ts'
+import type { ResolvedCore } from '../model/options/options.ts'
+import type { Membership } from '../model/membership/membership.ts'
+import { predecessorOf, votersOf } from '../model/membership/voters.ts'
+import { writeOwn } from '../model/records/own-records.ts'
+import type { RecordWrite, StoredRecord } from '../model/records/record.ts'
 import type { Refusal } from '../protocol/refusal.ts'
 import type { Address, Now, Step } from '../protocol/step.ts'
 

@@ -13,18 +13,16 @@
  *   answered. The floor lies above all these terms, with a gap for terms that no member remembers because a majority
  *   lost its votes or clocks were off by more than their bound.
  *
- * The heir of a voter that has left is in the same situation as a later incarnation (cluster/voters.ts). Its wait begins once its
- * predecessor is removed: by then every quorum has a voter that tells candidates of the change.
+ * The heir of a voter that has left is in the same situation as a later incarnation (membership/voters.ts). Its wait
+ * begins once its predecessor is removed: by then every quorum has a voter that tells candidates of the change.
  *
  * Not all members have to answer. Suppose that a leader was elected with a lost vote. Its quorum is a majority m of the
  * group's voters, so m - 1 of the others voted for it. If at most m - 2 members have not answered, one of these voters
  * has, and reported this term or a higher one: it remembers its votes, or has a floor above them.
- *
- * Ring: decisions.
  */
-import { count, majorityOf } from '../quorum/quorum.ts'
+import { count, majorityOf } from '../model/quorum/quorum.ts'
 import type { Recollection } from '../protocol/election-message.ts'
-import { voterCount } from './group.ts'
+import { voterCount } from '../model/leases/group.ts'
 
 /** No cluster holds a million elections in one group between two answers. */
 export const FLOOR_GAP: number = 2 ** 20

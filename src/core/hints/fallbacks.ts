@@ -3,11 +3,10 @@
  *
  * A write has one list of positions: first the *primaries*, which are the key's own replicas, then the *fallbacks* in
  * rank order (Dynamo 4.6). Each fallback replaces one primary only, so w copies are always on w disks.
- * Ring: decisions.
  */
-import type { PreferenceList } from '../cluster/placement.ts'
-import { choose } from '../quorum/tally.ts'
-import { count, firstPositions, type Quorum } from '../quorum/quorum.ts'
+import type { PreferenceList } from '../model/membership/placement.ts'
+import { choose } from '../model/quorum/tally.ts'
+import { count, firstPositions, type Quorum } from '../model/quorum/quorum.ts'
 
 /** The quorum to be met, and the primaries that it already has without a fallback. */
 export interface Need {

@@ -6,15 +6,14 @@
  * the owner has acknowledged the write. After a crash in between, the record is sent again; merging is idempotent. Hints
  * older than `hintAgeMsMax` are dropped even while their owner cannot be reached. What was kept for a member that is gone for
  * good goes to a replica that has the key now.
- * Ring: machines.
  */
-import { stampOf } from '../causality/hybrid-time.ts'
+import { stampOf } from '../model/records/hybrid-time.ts'
 import { HINTS_KEYSPACE, hintBytes, hintPrefix, parseHintKey, type HintedKey } from './hint.ts'
-import type { KeyspaceDefinition } from '../protocol/keyspace-definition.ts'
+import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import type { Answer, Hinted, ReadAnswer, Refused, ScanPage } from '../protocol/message.ts'
-import type { Peers } from '../cluster/peers.ts'
-import type { ResolvedCore } from '../protocol/options.ts'
-import type { StoredRecord } from '../protocol/record.ts'
+import type { Peers } from '../peers/peers.ts'
+import type { ResolvedCore } from '../model/options/options.ts'
+import type { StoredRecord } from '../model/records/record.ts'
 import { isFinal } from '../protocol/refusal.ts'
 import type { Now, Step } from '../protocol/step.ts'
 

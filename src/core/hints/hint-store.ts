@@ -5,19 +5,18 @@
  * The total for each owner is stored beside the hints, so no scan is needed after a start. It is written before the
  * hints that increase it and after those that decrease it. If a crash splits a step, the total is too high, never too
  * low, and a scan that finds no hints resets it.
- * Ring: machines.
  */
-import { highestSeen } from '../causality/causal-context.ts'
-import { stampOf } from '../causality/hybrid-time.ts'
-import { digestOf } from '../causality/merge.ts'
+import { highestSeen } from '../model/records/causal-context.ts'
+import { stampOf } from '../model/records/hybrid-time.ts'
+import { digestOf } from '../model/records/merge.ts'
 import { hintBytes, hintKey, hintMarker, hintPrefix, HINTS_KEYSPACE, newestStampIn, type HintedKey } from './hint.ts'
-import type { KeyspaceDefinition } from '../protocol/keyspace-definition.ts'
+import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import type { DropHint, Scan } from '../protocol/message.ts'
-import type { ResolvedCore } from '../protocol/options.ts'
-import type { Member, Membership } from '../cluster/membership.ts'
-import { placementOf } from '../cluster/placement.ts'
-import { writeOwn } from '../protocol/own-records.ts'
-import type { RecordWrite, StoredRecord } from '../protocol/record.ts'
+import type { ResolvedCore } from '../model/options/options.ts'
+import type { Member, Membership } from '../model/membership/membership.ts'
+import { placementOf } from '../model/membership/placement.ts'
+import { writeOwn } from '../model/records/own-records.ts'
+import type { RecordWrite, StoredRecord } from '../model/records/record.ts'
 import type { Refusal } from '../protocol/refusal.ts'
 import type { Now, Step } from '../protocol/step.ts'
 

@@ -5,10 +5,9 @@
  * the replica. Its key contains the owner, the keyspace and the record's key, so the hints of one owner are adjacent
  * in key order. The marker is an `lww` record without a value: `at` is the newest timestamp of the hinted write, and
  * `op` the bytes counted for it.
- * Ring: values.
  */
-import { versionsOf } from '../causality/merge.ts'
-import type { LwwRecord, StoredRecord } from '../protocol/record.ts'
+import { versionsOf } from '../model/records/merge.ts'
+import type { LwwRecord, StoredRecord } from '../model/records/record.ts'
 
 /** The keyspace of hints. A keyspace definition has this fingerprint with a probability of 2^-52. */
 export const HINTS_KEYSPACE = 1

@@ -1,13 +1,11 @@
 /**
  * Operations that a leader has applied and that the states of their registers no longer list. With them, the leader
  * recognises a retry even after many changes of the key.
- *
- * Ring: decisions.
  */
 import { RecentMap } from '../base/recent-map.ts'
-import type { RegisterState } from '../protocol/record.ts'
-import type { OperationHistory } from '../registers/change.ts'
-import { revisionOf } from '../registers/register-state.ts'
+import type { RegisterState } from '../model/records/record.ts'
+import type { OperationHistory } from '../model/paxos/change.ts'
+import { revisionOf } from '../model/paxos/register-state.ts'
 
 /** Operations that are remembered, over all keys. */
 const REMEMBERED_MAX = 65_536

@@ -7,12 +7,11 @@
  *
  * The changes reach the registers of the keys afterwards. Until then a leader that reads one of these registers adds what
  * the journal has for it (`rebuild`). The ballot of a change tells whether the register already includes it.
- * Ring: values.
  */
 import { compareBallots, type Ballot } from '../base/ballot.ts'
-import type { RegisterState } from '../protocol/record.ts'
-import { packValues, unpackValues } from '../registers/joined.ts'
-import { withJournaled, type JournaledChange } from '../registers/register-state.ts'
+import type { RegisterState } from '../model/records/record.ts'
+import { packValues, unpackValues } from '../model/paxos/joined-registers.ts'
+import { withJournaled, type JournaledChange } from '../model/paxos/register-state.ts'
 
 /** Transactions that commit at the same time, or whose registers are still to be written, take a slot for each batch. */
 export const SLOTS = 4

@@ -8,22 +8,20 @@
  * Ballots contain the term and a step that is counted over all keys, so no ballot is used twice, even if the state of a
  * key was evicted in between. An answer that describes the current state is sent only while the lease lasts by the
  * clock at that moment. An answer that a change was applied is true in any case.
- *
- * Ring: machines.
  */
 import { AppliedHistory } from './applied-history.ts'
-import { isJournalKey } from '../protocol/journal-key.ts'
+import { isJournalKey } from '../model/records/journal-key.ts'
 import { LedEntry, type LedCall } from './led-entry.ts'
 import { Transactions } from './transactions.ts'
 import type { Ballot } from '../base/ballot.ts'
 import { ValueCopier } from '../base/value-copier.ts'
-import { visibleIn, type Visible } from '../registers/change.ts'
+import { visibleIn, type Visible } from '../model/paxos/change.ts'
 import type { Seat } from '../elections/campaigns.ts'
 import type { Keyspace } from '../requests/keyspace.ts'
 import type { Decided, Proposable, Proposal, ProposalEnd, RoundRunner } from '../registers/proposal.ts'
-import type { RegisterState } from '../protocol/record.ts'
+import type { RegisterState } from '../model/records/record.ts'
 import { Retried } from '../requests/replay-guard.ts'
-import { isExpired, withValueCopy } from '../registers/register-state.ts'
+import { isExpired, withValueCopy } from '../model/paxos/register-state.ts'
 import type { Now, Step } from '../protocol/step.ts'
 
 export interface KeyspaceLeaderHost {

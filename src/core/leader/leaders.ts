@@ -4,31 +4,29 @@
  *
  * A voter campaigns for every such keyspace that it knows; other processes only observe. A call waits,
  * within its timeout, until a leader is known. If the leader does not answer, the call goes to its successor.
- *
- * Ring: machines.
  */
 import type { Random } from '../base/random.ts'
-import type { Attempt, OperationHistory, Verdict, Visible } from '../registers/change.ts'
-import { groupName, type Leader } from '../elections/group.ts'
+import type { Attempt, OperationHistory, Verdict, Visible } from '../model/paxos/change.ts'
+import { groupName, type Leader } from '../model/leases/group.ts'
 import type { Submit, SubmitResult, Told } from '../protocol/submit-message.ts'
 import { KeyspaceLeader, type KeyspaceLeaderHost } from './keyspace-leader.ts'
 import type { LedCall } from './led-entry.ts'
 import type { Seat, Seats, Watch } from '../elections/campaigns.ts'
-import { definitionFingerprint, type KeyspaceDefinition } from '../protocol/keyspace-definition.ts'
+import { definitionFingerprint, type KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import type { Stuck } from '../protocol/message.ts'
 import type { Keyspace } from '../requests/keyspace.ts'
 import { LeaderRound, LedOperation, UNAVAILABLE, type LeaderSearch } from './led-operation.ts'
 import type { Operation } from '../requests/operation.ts'
 import type { Turn } from '../requests/turn.ts'
-import type { Peers } from '../cluster/peers.ts'
-import type { PreferenceList } from '../cluster/placement.ts'
+import type { Peers } from '../peers/peers.ts'
+import type { PreferenceList } from '../model/membership/placement.ts'
 import type { Proposal } from '../registers/proposal.ts'
-import { BothQuorums } from '../quorum/both-quorums.ts'
+import { BothQuorums } from '../model/quorum/both-quorums.ts'
 import { phasesOf } from '../registers/register-operation.ts'
 import { FRESH_READ, RegisterRepairs } from '../registers/register-repairs.ts'
 import { LEADER_POLL_MS } from '../registers/retry.ts'
-import type { ResolvedCore } from '../protocol/options.ts'
-import { CountQuorum, firstPositions, majorityOf } from '../quorum/quorum.ts'
+import type { ResolvedCore } from '../model/options/options.ts'
+import { CountQuorum, firstPositions, majorityOf } from '../model/quorum/quorum.ts'
 import { ReplayGuard } from '../requests/replay-guard.ts'
 import type { Address, Now, Step } from '../protocol/step.ts'
 

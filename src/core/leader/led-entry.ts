@@ -1,18 +1,20 @@
 /**
  * What a leader keeps for each key that it has used: the calls that wait, the round under way, and the last chosen state.
- * Ring: decisions.
  */
 import type { Ballot } from '../base/ballot.ts'
 import type { Now, Step } from '../protocol/step.ts'
-import type { RegisterState } from '../protocol/record.ts'
-import type { Attempt, OperationHistory, Verdict } from '../registers/change.ts'
+import type { RegisterState } from '../model/records/record.ts'
+import type { Attempt, OperationHistory, Verdict } from '../model/paxos/change.ts'
 import { KeyQueue, type Queued } from '../registers/key-queue.ts'
 import type { Proposal } from '../registers/proposal.ts'
 
 /** A call as the leader serves it, from this process or another. */
 export interface LedCall extends Queued {
   readonly key: string
-  /** The further keys of a transaction. Its value and revision are those of the joined register (registers/joined.ts). */
+  /**
+   * The further keys of a transaction. Its value and revision are those of the joined register
+   * (paxos/joined-registers.ts).
+   */
   readonly others?: readonly string[] | undefined
   readonly attempt: Attempt & { history?: OperationHistory | undefined }
   /** Whether it may have been sent before. */

@@ -4,8 +4,6 @@
  * It waits for a leader, is sent to it, or is served here if this process leads. Without an answer it is sent again
  * with the same identity, to the successor if there is one, and is applied at most once. An attempt without an answer
  * can still take effect. If the leader answers that it did not apply an attempt, that attempt never takes effect.
- *
- * Ring: decisions.
  */
 import type { ErrorDetail, Outcome, QuorateError } from '../base/errors.ts'
 import {
@@ -16,15 +14,15 @@ import {
   type ProposedAs,
   type Verdict,
   type Visible,
-} from '../registers/change.ts'
-import type { Leader } from '../elections/group.ts'
+} from '../model/paxos/change.ts'
+import type { Leader } from '../model/leases/group.ts'
 import type { Step } from '../protocol/step.ts'
 import type { RefusalCode } from '../protocol/refusal.ts'
 import type { SubmitResult, Told, Wish } from '../protocol/submit-message.ts'
-import type { PreferenceList } from '../cluster/placement.ts'
-import { CountQuorum, firstPositions, type ListQuorum } from '../quorum/quorum.ts'
+import type { PreferenceList } from '../model/membership/placement.ts'
+import { CountQuorum, firstPositions, type ListQuorum } from '../model/quorum/quorum.ts'
 import { operationName } from '../requests/operation-name.ts'
-import type { Names, View } from '../cluster/peers.ts'
+import type { Names, View } from '../peers/peers.ts'
 import { unknownFor, type Failure, type OperationAnswer } from '../requests/operation.ts'
 import { NOBODY, Receipt } from '../requests/receipt.ts'
 import type { Turn } from '../requests/turn.ts'

@@ -1,13 +1,12 @@
 /**
  * Transactions that are committed together: they are applied one after the other, and share one journal entry.
- * Ring: decisions.
  */
 import type { Ballot } from '../base/ballot.ts'
-import type { RegisterState } from '../protocol/record.ts'
-import { decide } from '../registers/change.ts'
-import { joinStates, splitState } from '../registers/joined.ts'
+import type { RegisterState } from '../model/records/record.ts'
+import { decide } from '../model/paxos/change.ts'
+import { joinStates, splitState } from '../model/paxos/joined-registers.ts'
 import type { Decided } from '../registers/proposal.ts'
-import type { JournaledChange } from '../registers/register-state.ts'
+import type { JournaledChange } from '../model/paxos/register-state.ts'
 import { encodeEntry } from './journal.ts'
 import type { LedCall, LedEntry } from './led-entry.ts'
 

@@ -11,16 +11,15 @@
  *
  * Calls on single keys and transactions take turns, so that neither waits for ever. Transactions are taken in the order in
  * which they came, and wait for all their keys at once, so they cannot wait for each other.
- * Ring: machines.
  */
 import type { Ballot } from '../base/ballot.ts'
 import { append } from '../base/append.ts'
 import type { Now, Step } from '../protocol/step.ts'
-import type { RegisterState } from '../protocol/record.ts'
-import type { Attempt, Verdict, Visible } from '../registers/change.ts'
+import type { RegisterState } from '../model/records/record.ts'
+import type { Attempt, Verdict, Visible } from '../model/paxos/change.ts'
 import type { Decided, Proposal } from '../registers/proposal.ts'
-import { isExpired } from '../registers/register-state.ts'
-import { isJournalKey, slotKey } from '../protocol/journal-key.ts'
+import { isExpired } from '../model/paxos/register-state.ts'
+import { isJournalKey, slotKey } from '../model/records/journal-key.ts'
 import { decodeEntry, rebuild, SLOTS, type Unwritten } from './journal.ts'
 import type { LedCall, LedEntry } from './led-entry.ts'
 import { TransactionBatch } from './transaction-batch.ts'

@@ -4,12 +4,10 @@
  * All requests have the same answer: whether the request was granted, and what the voter knows of the group. Messages
  * contain durations, never points in time. A voter answers a pre-vote twice if the lease for which it was refused ends
  * early.
- *
- * Ring: values (types only).
  */
-import type { Candidacy, Renewal } from '../elections/voter.ts'
-import type { CandidateIdentity } from '../elections/group.ts'
-import type { VoterStatus } from '../elections/observer.ts'
+import type { Candidacy, Renewal } from '../model/leases/voter.ts'
+import type { CandidateIdentity } from '../model/leases/group.ts'
+import type { VoterStatus } from '../model/leases/observer.ts'
 
 interface Numbered {
   /** The sender's request id, which it uses once. */

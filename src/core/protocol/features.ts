@@ -4,7 +4,6 @@
  *
  * Messages in a newer form are sent only to replicas that have announced the feature. So adjacent versions can run in
  * one cluster during an upgrade.
- * Ring: values.
  */
 export const FEATURES = {
   /** `mint` with `replaces`, `write` with `asksBeside`, and `written` with `beside`. */
@@ -29,7 +28,7 @@ export const FEATURES = {
   successions: 512,
   /** `submit` with the state of a backup. */
   restores: 1024,
-  /** `mint` for plain calls, whose ids are from another range than those of other calls (plain-ids.ts). */
+  /** `mint` for plain calls, whose ids are from another range than those of other calls (fast-path-ids.ts). */
   plainMints: 4096,
   /** `amend`, and the refusal `other-state`. */
   amends: 8192,
@@ -45,7 +44,7 @@ export const FEATURES = {
   revisions: 262_144,
   /** `enumerate` and `enumerated`, which list all keyspaces. */
   listings: 524_288,
-  /** Contexts with runs of dots (causality/dot-cloud.ts). */
+  /** Contexts with runs of dots (records/dot-cloud.ts). */
   dotRuns: 1_048_576,
   /** Voters that leave: `members` and `admit` with an heir. */
   heirs: 2_097_152,

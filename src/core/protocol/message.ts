@@ -4,19 +4,18 @@
  * A request contains the coordinator's request id and a round within the operation. The answer repeats both, so late,
  * duplicated and replayed answers never count for a newer request. `keyspace` is the fingerprint of the keyspace's
  * definition: a replica that has registered other options under the same name does not know it.
- * Ring: machines.
  */
 import type { Ballot } from '../base/ballot.ts'
-import type { Progress } from '../cluster/additions.ts'
-import type { Births } from '../cluster/births.ts'
-import type { CausalContext } from '../causality/causal-context.ts'
+import type { Progress } from '../model/membership/additions.ts'
+import type { Births } from '../model/membership/recovery-epochs.ts'
+import type { CausalContext } from '../model/records/causal-context.ts'
 import type { ElectionRequest, Recollection, Ruled } from './election-message.ts'
 import type { Submit, Submitted } from './submit-message.ts'
 import type { RefusalCode } from './refusal.ts'
-import type { KeyspaceDefinition } from './keyspace-definition.ts'
-import type { RecordWrite, RegisterState, StoredRecord } from './record.ts'
-import type { ExchangeAnswer, Question } from '../anti-entropy/message.ts'
-import type { Agree, Agreed, Reap } from '../reaping/message.ts'
+import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
+import type { RecordWrite, RegisterState, StoredRecord } from '../model/records/record.ts'
+import type { ExchangeAnswer, Question } from '../model/hash-tree/session-message.ts'
+import type { Agree, Agreed, Reap } from './tombstone-message.ts'
 
 /** One run of a replica's process over one incarnation of its data. */
 export interface Life {
@@ -63,7 +62,7 @@ export interface Write extends Numbered {
   /** The index of the replica for which the receiver stores a hint. */
   readonly owner?: number
   /**
-   * The last clock value that the receiver had reported before the record was read (reaping/message-age.ts); 0 if
+   * The last clock value that the receiver had reported before the record was read (tombstones/message-age.ts); 0 if
    * unknown.
    */
   readonly asOf: number
@@ -449,7 +448,7 @@ export interface Acquainted extends Recollection {
 
 /**
  * A member that is being added has reached a stage, which the receiver has to store. It is for the host, since all processes
- * have to be told before they are told anything else (cluster/additions.ts).
+ * have to be told before they are told anything else (membership/additions.ts).
  */
 export interface AdvanceRequest {
   readonly kind: 'advance'

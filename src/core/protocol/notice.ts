@@ -1,10 +1,8 @@
 /**
  * What coordinators and replicas report for events, metrics and logs. Nothing depends on it for correctness.
- *
- * Ring: values (types only).
  */
-import type { Stage } from '../cluster/additions.ts'
-import type { Leader } from '../elections/group.ts'
+import type { Stage } from '../model/membership/additions.ts'
+import type { Leader } from '../model/leases/group.ts'
 
 export type Notice =
   /** A replica's reachability changed, as this coordinator sees it. */

@@ -1,7 +1,5 @@
 /**
  * The reasons for which a replica refuses a request. They are sent as numbers.
- *
- * Ring: values.
  */
 
 /** In the order of their numbers. New reasons are added at the end. */

@@ -11,12 +11,11 @@
  *    a failed write the process ends, and later effects are not sent.
  *
  * The design follows etcd-io/raft's `Ready`: one ordered record of effects, persisted before it is sent.
- * Ring: machines (types only).
  */
 import type { LocalMessage, Scan, ScanLive, Write } from './message.ts'
-import type { RecordChange } from './record.ts'
+import type { RecordChange } from '../model/records/record.ts'
 import type { Notice } from './notice.ts'
-import type { Look, NamedLookup } from '../anti-entropy/record-lookup.ts'
+import type { Look, NamedLookup } from '../model/hash-tree/record-lookup.ts'
 
 /** Both clocks of the host at the time of a call. The host may reuse the object, so the core never keeps it. */
 export interface Now {

@@ -2,19 +2,18 @@
  * Calls that a coordinator sends to the leader of a keyspace, and the leader's answers.
  *
  * A request names the leader's term (`generation`). A process that does not lead in this term does nothing.
- *
- * Ring: values.
  */
-import type { RestoreChange, Verdict, Visible } from '../registers/change.ts'
-import type { Leader } from '../elections/group.ts'
-import type { OperationStamp } from '../registers/register-state.ts'
+import type { RestoreChange, Verdict, Visible } from '../model/paxos/change.ts'
+import type { Leader } from '../model/leases/group.ts'
+import type { OperationStamp } from '../model/paxos/register-state.ts'
 
 /** Keys of one transaction. */
 export const TRANSACTION_KEYS_MAX = 64
 
 /**
  * What the leader is asked to do with the key, or with several. `others` are the further keys of a transaction: the value and
- * the revision are then those of the joined register (registers/joined.ts). Only for leaders that support it (features.ts).
+ * the revision are then those of the joined register (paxos/joined-registers.ts). Only for leaders that support it
+ * (features.ts).
  */
 export type Wish = OneWish & { readonly others?: readonly string[] | undefined }
 

@@ -21,17 +21,16 @@
  * A member has to vote itself, in the incarnation in which it stored the epoch, and counts for the keyspaces in which
  * it votes. Each member also reports the epochs and incarnations of other replicas and the highest state of removed
  * registers, so this knowledge survives disks that are lost one after the other.
- * Ring: machines.
  */
 import { type Ballot, NO_BALLOT, compareBallots, higherBallot, isSameBallot } from '../base/ballot.ts'
-import { type Births, NO_BIRTHS, birthOf, withBirth } from '../cluster/births.ts'
+import { type Births, NO_BIRTHS, birthOf, withBirth } from '../model/membership/recovery-epochs.ts'
 import type { AcceptorTold, Acquainted, Life } from '../protocol/message.ts'
-import { type Membership, indexOf, nameIn } from '../cluster/membership.ts'
-import type { RecordWrite, RegisterRecord } from '../protocol/record.ts'
-import { numbersIn, numbersRecord, writeOwn } from '../protocol/own-records.ts'
-import type { ErasedFloor } from '../reaping/erased-floor.ts'
+import { type Membership, indexOf, nameIn } from '../model/membership/membership.ts'
+import type { RecordWrite, RegisterRecord } from '../model/records/record.ts'
+import { numbersIn, numbersRecord, writeOwn } from '../model/records/own-records.ts'
+import type { ErasedFloor } from '../tombstones/erased-floor.ts'
 import type { Step } from '../protocol/step.ts'
-import { type KeyspaceDefinition, definitionFingerprint } from '../protocol/keyspace-definition.ts'
+import { type KeyspaceDefinition, definitionFingerprint } from '../model/options/keyspace-definition.ts'
 import { PartitionSet } from './moving-keys.ts'
 import type { PeerProgress } from './peer-progress.ts'
 import type { RecoveryQuorums } from './recovery-quorum.ts'

@@ -4,11 +4,10 @@
  * The boot counter rises with each start and, while the replica takes writes, with each heartbeat. The other replicas
  * store the highest value. If they have seen a higher one than the replica has, its data is an older copy. A new
  * incarnation continues above the counter of the earlier one, so the counters of a member are ordered across losses.
- * Ring: values.
  */
 import type { Life } from '../protocol/message.ts'
-import { numbersIn, numbersRecord, writeOwn } from '../protocol/own-records.ts'
-import type { RecordWrite } from '../protocol/record.ts'
+import { numbersIn, numbersRecord, writeOwn } from '../model/records/own-records.ts'
+import type { RecordWrite } from '../model/records/record.ts'
 import type { Step } from '../protocol/step.ts'
 
 export interface BootRecord extends Life {

@@ -10,17 +10,16 @@
  * majority has stored its part by then. They are enough if they come from replicas that are in sync and meet every majority
  * without this one, or from all. Replicas pass on what they have learned in this way, so it survives disks that are lost one
  * after the other. The heir of a voter learns in the same way what its predecessor may have registered.
- * Ring: machines.
  */
 import { fingerprint } from '../base/hash.ts'
-import type { Membership } from '../cluster/membership.ts'
-import { votersOf } from '../cluster/voters.ts'
-import { definitionFingerprint, type KeyspaceDefinition } from '../protocol/keyspace-definition.ts'
+import type { Membership } from '../model/membership/membership.ts'
+import { votersOf } from '../model/membership/voters.ts'
+import { definitionFingerprint, type KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import type { Acquainted } from '../protocol/message.ts'
-import { numbersIn, numbersRecord, writeOwn } from '../protocol/own-records.ts'
-import type { RecordWrite } from '../protocol/record.ts'
+import { numbersIn, numbersRecord, writeOwn } from '../model/records/own-records.ts'
+import type { RecordWrite } from '../model/records/record.ts'
 import type { Step } from '../protocol/step.ts'
-import { majorityOf } from '../quorum/quorum.ts'
+import { majorityOf } from '../model/quorum/quorum.ts'
 import type { Keyspaces } from '../registry/registered-keyspaces.ts'
 
 export interface LostRegistrationsConfig {

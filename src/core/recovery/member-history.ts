@@ -3,11 +3,10 @@
  *
  * A replica learns them from the announcements and answers of each member, and from the members of its recovery
  * quorum, which report all that they know. So this knowledge survives when disks are lost one after the other.
- * Ring: machines.
  */
 import { NO_BOOT, readBootRecord, writeBootRecord, type BootRecord } from './boot-counter.ts'
-import { indexOf, nameIn, type Membership } from '../cluster/membership.ts'
-import type { RecordWrite } from '../protocol/record.ts'
+import { indexOf, nameIn, type Membership } from '../model/membership/membership.ts'
+import type { RecordWrite } from '../model/records/record.ts'
 import type { Step } from '../protocol/step.ts'
 
 export interface MemberHistoryConfig {

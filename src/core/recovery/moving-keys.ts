@@ -4,13 +4,18 @@
  *
  * While keys move, the list of each differs from the earlier one by one replica. All rules are about quorums of the earlier list:
  * calls that these have completed must not be missed.
- * Ring: values.
  */
-import { isLostAt } from '../cluster/departure.ts'
-import { earlierMembers, partitionOf, placementOf, PARTITIONS, type PreferenceList } from '../cluster/placement.ts'
-import type { Membership } from '../cluster/membership.ts'
-import type { KeyspaceDefinition } from '../protocol/keyspace-definition.ts'
-import { firstPositions, type Quorum } from '../quorum/quorum.ts'
+import { isLostAt } from '../model/membership/departure.ts'
+import {
+  earlierMembers,
+  partitionOf,
+  placementOf,
+  PARTITIONS,
+  type PreferenceList,
+} from '../model/membership/placement.ts'
+import type { Membership } from '../model/membership/membership.ts'
+import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
+import { firstPositions, type Quorum } from '../model/quorum/quorum.ts'
 import { intersects, positionsOf, quorumsOn, type Sessions } from './recovery-quorum.ts'
 
 /** Keys of a keyspace whose replicas were, and are, the same. */

@@ -1,7 +1,5 @@
 /**
  * What one peer has contributed to the recovery of this replica: its answers, and the sessions with it that count.
- *
- * Ring: decisions.
  */
 import type { Acquainted } from '../protocol/message.ts'
 

@@ -10,14 +10,13 @@
  *   every write quorum. If too many replicas are recovering or lost for that, sessions with all other replicas are
  *   enough, since no more data exists.
  * - `isAcceptorQuorum`: an acceptor can vote again (acceptor-recovery.ts).
- * Ring: values.
  */
-import { quorumPairs, type KeyspaceDefinition } from '../protocol/keyspace-definition.ts'
-import { fitting, layoutOf } from '../requests/prove-quorums.ts'
-import { isChangingMember, type Membership } from '../cluster/membership.ts'
-import { earlierMembers, PARTITIONS, placementOf, type PreferenceList } from '../cluster/placement.ts'
-import { compile } from '../quorum/compile.ts'
-import { count, firstPositions, type Quorum } from '../quorum/quorum.ts'
+import { quorumPairs, type KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
+import { fitting, layoutOf } from '../model/membership/prove-quorums.ts'
+import { isChangingMember, type Membership } from '../model/membership/membership.ts'
+import { earlierMembers, PARTITIONS, placementOf, type PreferenceList } from '../model/membership/placement.ts'
+import { compile } from '../model/quorum/compile.ts'
+import { count, firstPositions, type Quorum } from '../model/quorum/quorum.ts'
 
 /** The replicas with which sessions have completed since they began to count, as sets of member indexes. */
 export interface Sessions {

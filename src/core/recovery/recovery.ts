@@ -17,26 +17,25 @@
  * Sessions restore values, but not the promises and votes of an acceptor; acceptor-recovery.ts restores these. A
  * replica without earlier incarnations votes after every other replica has confirmed that it knows none. By then each
  * has stored the present incarnation, so a later one will be told of it.
- * Ring: machines.
  */
 import { RecoveryQuorums } from './recovery-quorum.ts'
-import { type KeyspaceDefinition, definitionFingerprint, VOTE_MS } from '../protocol/keyspace-definition.ts'
+import { type KeyspaceDefinition, definitionFingerprint, VOTE_MS } from '../model/options/keyspace-definition.ts'
 import { type BootRecord, NEW_SELF, type SelfRecord, readSelf, withPast, writeSelf } from './boot-counter.ts'
 import type { Acquainted, Announce, Life } from '../protocol/message.ts'
 import type { Standing } from '../protocol/notice.ts'
 import { PeerProgress, COMPLETE, membersWhere } from './peer-progress.ts'
-import { type Membership, nameIn } from '../cluster/membership.ts'
-import { staysOnVoters } from '../cluster/placement.ts'
-import { isVoterLeaving, predecessorOf, votersOf } from '../cluster/voters.ts'
-import { majorityOf } from '../quorum/quorum.ts'
-import type { RecordWrite } from '../protocol/record.ts'
-import { Gathering } from './gathering.ts'
+import { type Membership, nameIn } from '../model/membership/membership.ts'
+import { staysOnVoters } from '../model/membership/placement.ts'
+import { isVoterLeaving, predecessorOf, votersOf } from '../model/membership/voters.ts'
+import { majorityOf } from '../model/quorum/quorum.ts'
+import type { RecordWrite } from '../model/records/record.ts'
+import { Gathering } from './range-catch-up.ts'
 import { LostRegistrations } from './lost-registrations.ts'
 import { MemberHistory } from './member-history.ts'
 import type { MovingKeys, PartitionSet } from './moving-keys.ts'
 import type { Address, Now, Step } from '../protocol/step.ts'
 import { type AcceptorRecovery, AcceptorQuorum } from './acceptor-recovery.ts'
-import type { ResolvedCore } from '../protocol/options.ts'
+import type { ResolvedCore } from '../model/options/options.ts'
 import type { Keyspaces } from '../registry/registered-keyspaces.ts'
 import type { ElectionVoter } from '../elections/election-voter.ts'
 

@@ -1,17 +1,15 @@
 /**
  * The replica's half of registers: an acceptor for each key of a CP keyspace.
  *
- * The rules are in `acceptor.ts`. This file reads and stores the records, and answers. A step writes each record before
- * the answer that depends on it, so an acceptor never reports a promise that a restart could lose.
- *
- * Ring: machines.
+ * The rules are in `paxos/acceptor.ts`. This file reads and stores the records, and answers. A step writes each record
+ * before the answer that depends on it, so an acceptor never reports a promise that a restart could lose.
  */
 import { isSameBallot, type Ballot } from '../base/ballot.ts'
-import { accept, EMPTY_REGISTER, isStuck, prepare, takeOver, type Transition } from './acceptor.ts'
-import type { KeyspaceDefinition } from '../protocol/keyspace-definition.ts'
+import { accept, EMPTY_REGISTER, isStuck, prepare, takeOver, type Transition } from '../model/paxos/acceptor.ts'
+import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import type { Accept, Amend, Inquire, Prepare } from '../protocol/message.ts'
-import type { RecordWrite, RegisterRecord, StoredRecord } from '../protocol/record.ts'
-import { canKeep, withKept } from './register-state.ts'
+import type { RecordWrite, RegisterRecord, StoredRecord } from '../model/records/record.ts'
+import { canKeep, withKept } from '../model/paxos/register-state.ts'
 import type { AcceptorRecovery } from '../recovery/acceptor-recovery.ts'
 import type { Address, Step } from '../protocol/step.ts'
 

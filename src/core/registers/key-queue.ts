@@ -2,7 +2,6 @@
  * The operations on one key that wait in this process, and the one round that serves them.
  *
  * Operations on one key share rounds instead of preempting each other. Proposers and leaders use the same queue.
- * Ring: decisions.
  */
 import { Proposal, type Proposable, type ProposalPlan } from './proposal.ts'
 

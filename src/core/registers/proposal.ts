@@ -9,11 +9,9 @@
  *
  * The leader of a keyspace runs both phases only for its first round of a key. After that no other proposer can use a
  * lower ballot, so the leader knows the state and omits phase 1.
- *
- * Ring: decisions.
  */
 import { compareBallots, higherBallot, isSameBallot, NO_BALLOT, type Ballot } from '../base/ballot.ts'
-import { decide, isRefusedForGood, type Attempt, type ProposedAs, type Verdict } from './change.ts'
+import { decide, isRefusedForGood, type Attempt, type ProposedAs, type Verdict } from '../model/paxos/change.ts'
 import {
   keptFrom,
   mergeErased,
@@ -22,16 +20,16 @@ import {
   UNWRITTEN,
   withoutExpired,
   withoutKept,
-} from './register-state.ts'
-import { NO_BIRTHS, type Births } from '../cluster/births.ts'
+} from '../model/paxos/register-state.ts'
+import { NO_BIRTHS, type Births } from '../model/membership/recovery-epochs.ts'
 import type { Outcome } from '../base/errors.ts'
-import { firstPositions, type ListQuorum } from '../quorum/quorum.ts'
+import { firstPositions, type ListQuorum } from '../model/quorum/quorum.ts'
 import { FEATURES } from '../protocol/features.ts'
 import type { Amend } from '../protocol/message.ts'
-import type { RegisterState } from '../protocol/record.ts'
+import type { RegisterState } from '../model/records/record.ts'
 import type { RefusalCode } from '../protocol/refusal.ts'
 import type { Now, Step } from '../protocol/step.ts'
-import type { View } from '../cluster/peers.ts'
+import type { View } from '../peers/peers.ts'
 import { Operation, type OperationAnswer } from '../requests/operation.ts'
 import { NOBODY, Receipt } from '../requests/receipt.ts'
 import type { Turn } from '../requests/turn.ts'

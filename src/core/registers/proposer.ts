@@ -3,12 +3,10 @@
  *
  * A queue has at most one round under way, which serves all operations that wait. After a preempted round the queue
  * backs off for a random time, up to twice as long after each, so that competing proposers get out of step.
- *
- * Ring: machines.
  */
 import type { Random } from '../base/random.ts'
-import type { BallotSource } from './ballot-source.ts'
-import { requestFingerprint, type KeyspaceDefinition } from '../protocol/keyspace-definition.ts'
+import type { BallotSource } from '../model/paxos/ballot-source.ts'
+import { requestFingerprint, type KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import type { Stuck } from '../protocol/message.ts'
 import type { Keyspace } from '../requests/keyspace.ts'
 import type { Turn } from '../requests/turn.ts'

@@ -3,17 +3,15 @@
  *
  * Operations on one key share rounds. Each ends by itself when its time is up or its caller cancels it. After that no
  * round proposes it any more, so the outcome that was reported stays true.
- *
- * Ring: decisions.
  */
 import type { Outcome, QuorateError } from '../base/errors.ts'
-import type { Attempt, ProposedAs, Verdict } from './change.ts'
-import type { PreferenceList } from '../cluster/placement.ts'
-import { BothQuorums } from '../quorum/both-quorums.ts'
-import type { ListQuorum, Quorum } from '../quorum/quorum.ts'
-import { choose } from '../quorum/tally.ts'
+import type { Attempt, ProposedAs, Verdict } from '../model/paxos/change.ts'
+import type { PreferenceList } from '../model/membership/placement.ts'
+import { BothQuorums } from '../model/quorum/both-quorums.ts'
+import type { ListQuorum, Quorum } from '../model/quorum/quorum.ts'
+import { choose } from '../model/quorum/tally.ts'
 import type { Keyspace } from '../requests/keyspace.ts'
-import type { Names, View } from '../cluster/peers.ts'
+import type { Names, View } from '../peers/peers.ts'
 import { Operation, type Failure } from '../requests/operation.ts'
 import type { Receipt } from '../requests/receipt.ts'
 import type { Turn } from '../requests/turn.ts'

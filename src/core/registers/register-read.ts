@@ -14,19 +14,17 @@
  * then joins a round of the key, which changes nothing and completes or discards the partial write.
  *
  * A process that may not write the key proposes nothing. In place of both it asks one replica after the other to read for it.
- *
- * Ring: decisions.
  */
-import { NO_BIRTHS, type Births } from '../cluster/births.ts'
+import { NO_BIRTHS, type Births } from '../model/membership/recovery-epochs.ts'
 import { compareBallots, higherBallot, isSameBallot, NO_BALLOT, type Ballot } from '../base/ballot.ts'
 import type { Outcome } from '../base/errors.ts'
-import { visibleIn, type Attempt, type Verdict, type Visible } from './change.ts'
-import { isExpired, UNWRITTEN, withoutExpired } from './register-state.ts'
-import { CountQuorum, firstPositions, type ListQuorum, type Quorum } from '../quorum/quorum.ts'
-import { choose } from '../quorum/tally.ts'
-import type { RegisterState } from '../protocol/record.ts'
+import { visibleIn, type Attempt, type Verdict, type Visible } from '../model/paxos/change.ts'
+import { isExpired, UNWRITTEN, withoutExpired } from '../model/paxos/register-state.ts'
+import { CountQuorum, firstPositions, type ListQuorum, type Quorum } from '../model/quorum/quorum.ts'
+import { choose } from '../model/quorum/tally.ts'
+import type { RegisterState } from '../model/records/record.ts'
 import type { SubmitResult } from '../protocol/submit-message.ts'
-import type { Names } from '../cluster/peers.ts'
+import type { Names } from '../peers/peers.ts'
 import type { OperationAnswer } from '../requests/operation.ts'
 import { NOBODY, Receipt } from '../requests/receipt.ts'
 import type { Turn } from '../requests/turn.ts'
@@ -132,7 +130,7 @@ export class RegisterRead extends RegisterOperation {
     else if (answer.kind === 'preempted' && this.#stage === 'repeat') this.#queue(turn)
   }
 
-  /** Goes on with a plain read (plain-look.ts), which has asked under these recovery epochs. */
+  /** Goes on with a plain read (fast-path/fast-register-read.ts), which has asked under these recovery epochs. */
   goesOn(births: Births, first: { readonly position: number; readonly fact: RegisterFact } | undefined): void {
     this.#births = births
     if (first === undefined) return

@@ -3,9 +3,8 @@
  *
  * An acceptor that has promised a higher ballot must not take over an accepted value from another acceptor. It reports
  * the register as `stuck`, again in each anti-entropy session, so a repair that is skipped here is only postponed.
- * Ring: decisions.
  */
-import type { Change } from './change.ts'
+import type { Change } from '../model/paxos/change.ts'
 import type { RegisterOperation } from './register-operation.ts'
 
 const REPAIRS_MAX = 16

@@ -1,15 +1,13 @@
 /**
  * An operation that changes a register, or resolves an operation in doubt. It sends nothing itself, but waits for a
  * round of its key.
- *
- * Ring: decisions.
  */
 import { QuorateError, type ErrorDetail } from '../base/errors.ts'
 import { errorFrom } from '../base/shape.ts'
-import type { Attempt, Change, ProposedAs, Verdict, Visible } from './change.ts'
-import { withRound } from './register-state.ts'
+import type { Attempt, Change, ProposedAs, Verdict, Visible } from '../model/paxos/change.ts'
+import { withRound } from '../model/paxos/register-state.ts'
 import { operationName } from '../requests/operation-name.ts'
-import type { Names, View } from '../cluster/peers.ts'
+import type { Names, View } from '../peers/peers.ts'
 import type { Failure, OperationAnswer } from '../requests/operation.ts'
 import type { Turn } from '../requests/turn.ts'
 import { RegisterOperation, WAITING, type RegisterPlan, type Round, type Rounds } from './register-operation.ts'

@@ -1,7 +1,5 @@
 /**
  * When operations on registers try again: every wait, retry limit and backoff, with and without a leader.
- *
- * Ring: values.
  */
 
 /** Phase 1 asks one more replica after this time. A promise is a disk write, so this is longer than for a read. */

@@ -1,21 +1,20 @@
 /**
  * Changing the options of a keyspace, the coordinator's half.
  *
- * All replicas take each step of the change (protocol/revision.ts) before the next one begins, so all of them have to answer.
- * The call ends when the options are as wanted, or when the keys have to be copied first. Then the caller copies them and calls
- * again (`isCopied`).
+ * All replicas take each step of the change (options/revision.ts) before the next one begins, so all of them have to
+ * answer. The call ends when the options are as wanted, or when the keys have to be copied first. Then the caller
+ * copies them and calls again (`isCopied`).
  *
  * If it stops half-way, calls go on with the quorums of the last step, and a later call finishes the change, whichever process
  * makes it. Of two that run at once, one has the higher number of attempts: replicas refuse the other, which then asks again
  * and goes on from where the first has come to.
- * Ring: decisions.
  */
 import { QuorateError, type Outcome } from '../base/errors.ts'
-import type { PreferenceList } from '../cluster/placement.ts'
+import type { PreferenceList } from '../model/membership/placement.ts'
 import { FEATURES } from '../protocol/features.ts'
-import { definitionFingerprint, definitionText, type KeyspaceDefinition } from '../protocol/keyspace-definition.ts'
-import { isLater } from '../protocol/revision.ts'
-import { CountQuorum, firstPositions, type Quorum } from '../quorum/quorum.ts'
+import { definitionFingerprint, definitionText, type KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
+import { isLater } from '../model/options/revision.ts'
+import { CountQuorum, firstPositions, type Quorum } from '../model/quorum/quorum.ts'
 import { DROPPED, Operation, type OperationAnswer } from '../requests/operation.ts'
 import type { Turn } from '../requests/turn.ts'
 import { stepAfter } from './revision-steps.ts'

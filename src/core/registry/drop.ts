@@ -6,13 +6,12 @@
  * majority if others take long. Nothing is told before a majority has answered, so a process that is cut off drops nothing.
  *
  * The number in `drop` names this keyspace, so a late or repeated message does nothing to one that was created since.
- * Ring: decisions.
  */
 import { QuorateError, type Outcome } from '../base/errors.ts'
-import type { PreferenceList } from '../cluster/placement.ts'
+import type { PreferenceList } from '../model/membership/placement.ts'
 import { FEATURES } from '../protocol/features.ts'
-import { isDrops } from '../protocol/keyspace-definition.ts'
-import { CountQuorum, firstPositions, majorityOf, type Quorum } from '../quorum/quorum.ts'
+import { isDrops } from '../model/options/keyspace-definition.ts'
+import { CountQuorum, firstPositions, majorityOf, type Quorum } from '../model/quorum/quorum.ts'
 import { Operation, type OperationAnswer } from '../requests/operation.ts'
 import type { Turn } from '../requests/turn.ts'
 

@@ -2,14 +2,13 @@
  * Lists the keyspaces of a cluster, the coordinator's half.
  *
  * Each keyspace is confirmed by a majority of the voters, so what a majority of them tells is complete.
- * Ring: decisions.
  */
 import type { Outcome } from '../base/errors.ts'
-import type { PreferenceList } from '../cluster/placement.ts'
+import type { PreferenceList } from '../model/membership/placement.ts'
 import { FEATURES } from '../protocol/features.ts'
-import type { KeyspaceDefinition } from '../protocol/keyspace-definition.ts'
-import { isLater } from '../protocol/revision.ts'
-import { CountQuorum, firstPositions, majorityOf, type Quorum } from '../quorum/quorum.ts'
+import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
+import { isLater } from '../model/options/revision.ts'
+import { CountQuorum, firstPositions, majorityOf, type Quorum } from '../model/quorum/quorum.ts'
 import { Operation, type OperationAnswer } from '../requests/operation.ts'
 import type { Turn } from '../requests/turn.ts'
 

@@ -11,15 +11,14 @@
  * definitions.
  *
  * If keyspaces of the name were dropped, the definition says how many. Definitions from before count for nothing.
- * Ring: decisions.
  */
 import { QuorateError, type Outcome } from '../base/errors.ts'
 import { FEATURES } from '../protocol/features.ts'
-import { afterDrops, definitionText, VOTE_MS, type KeyspaceDefinition } from '../protocol/keyspace-definition.ts'
+import { afterDrops, definitionText, VOTE_MS, type KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import type { RefusalCode } from '../protocol/refusal.ts'
-import type { PreferenceList } from '../cluster/placement.ts'
-import { CountQuorum, count, firstPositions, majorityOf, type Quorum } from '../quorum/quorum.ts'
-import type { Names, View } from '../cluster/peers.ts'
+import type { PreferenceList } from '../model/membership/placement.ts'
+import { CountQuorum, count, firstPositions, majorityOf, type Quorum } from '../model/quorum/quorum.ts'
+import type { Names, View } from '../peers/peers.ts'
 import { Operation, type Failure, type OperationAnswer } from '../requests/operation.ts'
 import type { Turn } from '../requests/turn.ts'
 import { fits } from './revision-steps.ts'

@@ -3,12 +3,11 @@
  *
  * What is left to erase is stored, so a replica that is restarted goes on. The caller lets nothing else change these
  * records meanwhile (`isErasing`).
- * Ring: machines.
  */
-import type { KeyspaceDefinition } from '../protocol/keyspace-definition.ts'
-import { writeOwn } from '../protocol/own-records.ts'
-import type { RecordWrite } from '../protocol/record.ts'
-import { ScanCursor, type RecordPage } from '../protocol/scan-cursor.ts'
+import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
+import { writeOwn } from '../model/records/own-records.ts'
+import type { RecordWrite } from '../model/records/record.ts'
+import { ScanCursor, type RecordPage } from '../model/records/scan-cursor.ts'
 import type { Address, Now, Step } from '../protocol/step.ts'
 
 export interface RecordEraserConfig {

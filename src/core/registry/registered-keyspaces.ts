@@ -4,7 +4,6 @@
  *
  * That number only rises. A definition contains it (`drops`), so one from before a drop is recognised wherever it comes
  * from. Each replica that learns of a drop tells the others.
- * Ring: machines.
  */
 import {
   definitionFingerprint,
@@ -14,7 +13,7 @@ import {
   parseDropped,
   type DroppedName,
   type KeyspaceDefinition,
-} from '../protocol/keyspace-definition.ts'
+} from '../model/options/keyspace-definition.ts'
 import { FEATURES } from '../protocol/features.ts'
 import type {
   DefinitionRequest,
@@ -26,12 +25,12 @@ import type {
   Revise,
   Revised,
 } from '../protocol/message.ts'
-import { checkQuorums } from '../requests/prove-quorums.ts'
-import type { Membership } from '../cluster/membership.ts'
-import { writeOwn } from '../protocol/own-records.ts'
-import type { RecordWrite, StoredRecord } from '../protocol/record.ts'
+import { checkQuorums } from '../model/membership/prove-quorums.ts'
+import type { Membership } from '../model/membership/membership.ts'
+import { writeOwn } from '../model/records/own-records.ts'
+import type { RecordWrite, StoredRecord } from '../model/records/record.ts'
 import type { Refusal } from '../protocol/refusal.ts'
-import { isLater, stepOf } from '../protocol/revision.ts'
+import { isLater, stepOf } from '../model/options/revision.ts'
 import type { Address, Step } from '../protocol/step.ts'
 import { RequestNames } from './request-names.ts'
 

@@ -1,12 +1,16 @@
 /**
  * The numbers by which requests name keyspaces whose options were changed.
  *
- * Each step of a change has a number of its own (protocol/revision.ts), while the records keep that of the first definition. A
- * replica serves requests that name its own step or the one before, and refuses the rest: what they would count with other
- * quorums no longer meets the calls of others. Whoever is behind is told the present definition ahead of the answer.
- * Ring: decisions.
+ * Each step of a change has a number of its own (options/revision.ts), while the records keep that of the first
+ * definition. A replica serves requests that name its own step or the one before, and refuses the rest: what they would
+ * count with other quorums no longer meets the calls of others. Whoever is behind is told the present definition ahead
+ * of the answer.
  */
-import { definitionFingerprint, requestFingerprint, type KeyspaceDefinition } from '../protocol/keyspace-definition.ts'
+import {
+  definitionFingerprint,
+  requestFingerprint,
+  type KeyspaceDefinition,
+} from '../model/options/keyspace-definition.ts'
 import type { Errand, Request } from '../protocol/message.ts'
 import type { Address, Step } from '../protocol/step.ts'
 

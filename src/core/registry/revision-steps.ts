@@ -1,9 +1,8 @@
 /**
- * The definitions that a change of a keyspace's options passes through (protocol/revision.ts).
+ * The definitions that a change of a keyspace's options passes through (options/revision.ts).
  *
  * Each follows from the one before it and from the wanted options. So any process can go on with a change that another one has
  * begun.
- * Ring: values.
  */
 import {
   afterDrops,
@@ -13,8 +12,8 @@ import {
   requestFingerprint,
   wasNamed,
   type KeyspaceDefinition,
-} from '../protocol/keyspace-definition.ts'
-import { stepOf, type QuorumPair, type Revision } from '../protocol/revision.ts'
+} from '../model/options/keyspace-definition.ts'
+import { stepOf, type QuorumPair, type Revision } from '../model/options/revision.ts'
 
 /** Whether both have the same options, whatever became of their keyspaces. */
 function hasSameOptions(one: KeyspaceDefinition, other: KeyspaceDefinition): boolean {

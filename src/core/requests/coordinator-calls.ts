@@ -1,17 +1,15 @@
 /**
  * What a coordinator is asked to do.
- *
- * Ring: machines (types only).
  */
-import type { CausalContext } from '../causality/causal-context.ts'
-import type { Change } from '../registers/change.ts'
-import type { KeyspaceDefinition } from '../protocol/keyspace-definition.ts'
+import type { CausalContext } from '../model/records/causal-context.ts'
+import type { Change } from '../model/paxos/change.ts'
+import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import type { Replaces } from '../protocol/message.ts'
 import type { Keyspace } from './keyspace.ts'
 import type { OperationId } from './operation-name.ts'
-import type { Repair } from '../protocol/options.ts'
-import type { DottedRecord, LwwRecord } from '../protocol/record.ts'
-import type { Level } from '../quorum/level.ts'
+import type { Repair } from '../model/options/options.ts'
+import type { DottedRecord, LwwRecord } from '../model/records/record.ts'
+import type { Level } from '../model/quorum/level.ts'
 
 interface CallBase {
   /** Comes back with the reply. */

@@ -1,11 +1,9 @@
 /**
  * The members that together hold a read quorum for each of many keys.
- *
- * Ring: values.
  */
-import type { PreferenceList } from '../cluster/placement.ts'
-import type { Level } from '../quorum/level.ts'
-import type { Quorum } from '../quorum/quorum.ts'
+import type { PreferenceList } from '../model/membership/placement.ts'
+import type { Level } from '../model/quorum/level.ts'
+import type { Quorum } from '../model/quorum/quorum.ts'
 import type { Choice, Keyspace } from './keyspace.ts'
 
 export class CoverQuorum implements Quorum {

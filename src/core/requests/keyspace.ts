@@ -1,22 +1,20 @@
 /**
  * An opened keyspace inside one coordinator: its placement, its quorums, and what each level promises.
- *
- * Ring: values.
  */
 import { QuorateError } from '../base/errors.ts'
-import { groupName } from '../elections/group.ts'
+import { groupName } from '../model/leases/group.ts'
 import type { Random } from '../base/random.ts'
-import { quorumPairs, requestFingerprint, type KeyspaceDefinition } from '../protocol/keyspace-definition.ts'
-import type { Repair, ResolvedKeyspace } from '../protocol/options.ts'
-import type { Member, Membership } from '../cluster/membership.ts'
-import { partitionOf, placementOf, type Placement, type PreferenceList } from '../cluster/placement.ts'
-import { and, type Expression } from '../quorum/expression.ts'
-import { findDisjoint, implies } from '../quorum/intersect.ts'
-import { ANY, type Level } from '../quorum/level.ts'
-import { BothQuorums } from '../quorum/both-quorums.ts'
-import type { ListQuorum } from '../quorum/quorum.ts'
-import { isExpression, isLevel, quorumExpression, quorumOf, quorumText } from '../quorum/quorum-text.ts'
-import { anywhere, layoutOf } from './prove-quorums.ts'
+import { quorumPairs, requestFingerprint, type KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
+import type { Repair, ResolvedKeyspace } from '../model/options/options.ts'
+import type { Member, Membership } from '../model/membership/membership.ts'
+import { partitionOf, placementOf, type Placement, type PreferenceList } from '../model/membership/placement.ts'
+import { and, type Expression } from '../model/quorum/expression.ts'
+import { findDisjoint, implies } from '../model/quorum/intersect.ts'
+import { ANY, type Level } from '../model/quorum/level.ts'
+import { BothQuorums } from '../model/quorum/both-quorums.ts'
+import type { ListQuorum } from '../model/quorum/quorum.ts'
+import { isExpression, isLevel, quorumExpression, quorumOf, quorumText } from '../model/quorum/quorum-text.ts'
+import { anywhere, layoutOf } from '../model/membership/prove-quorums.ts'
 
 /** A quorum at one level for one preference list, with what it promises. */
 export interface Choice extends Promises {
@@ -160,7 +158,7 @@ export class Keyspace {
     return known.choice
   }
 
-  /** While the options are being changed, calls need the quorums from before as well (protocol/revision.ts). */
+  /** While the options are being changed, calls need the quorums from before as well (options/revision.ts). */
   #defaultChoice(side: Side, list: PreferenceList): Choice {
     const choice = this.#choice(side, list, this.definition[side])
     const before = this.definition.revised?.before?.[side]

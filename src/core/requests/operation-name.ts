@@ -4,7 +4,6 @@
  *
  * A retry that carries it is the same write with the same timestamp: it creates no second sibling, and with `lww` it does
  * not replace what was written in between.
- * Ring: values.
  */
 import { invalid } from '../base/errors.ts'
 

@@ -3,17 +3,16 @@
  *
  * An operation is a state machine. The coordinator gives it a `Turn` for each event, in which it decides what to send and
  * what an answer means. So the file of an operation tells all that happens in one kind of call.
- * Ring: decisions.
  */
 import { blankNumbers } from '../base/number-list.ts'
 import { QuorateError, type ErrorCode, type ErrorDetail, type Outcome, type ReplicaSaid } from '../base/errors.ts'
 import { errorFrom } from '../base/shape.ts'
-import type { Absence, Names, View } from '../cluster/peers.ts'
-import type { PreferenceList } from '../cluster/placement.ts'
+import type { Absence, Names, View } from '../peers/peers.ts'
+import type { PreferenceList } from '../model/membership/placement.ts'
 import type { Answer } from '../protocol/message.ts'
 import { refusalText, type RefusalCode } from '../protocol/refusal.ts'
 import { Reply, type Now, type Step } from '../protocol/step.ts'
-import { count, type Quorum } from '../quorum/quorum.ts'
+import { count, type Quorum } from '../model/quorum/quorum.ts'
 import type { KeyspaceCall } from './coordinator-calls.ts'
 import { parseOperationName } from './operation-name.ts'
 import type { Turn } from './turn.ts'
@@ -61,7 +60,7 @@ const LESSONS_MAX = 3
 export abstract class Operation {
   /** The request id; 0 until the coordinator has accepted the operation. */
   id = 0
-  /** The id of the plain call that it has taken over (plain-calls.ts), or 0. */
+  /** The id of the plain call that it has taken over (fast-path/fast-calls.ts), or 0. */
   plainId = 0
   /** Returned with the reply. */
   tag: unknown = undefined
@@ -118,7 +117,7 @@ export abstract class Operation {
   /** If it failed because too few replicas can be reached: the positions that can. */
   #reached: number | undefined = undefined
 
-  /** Takes the place of a plain call, whose requests are out (plain-calls.ts). */
+  /** Takes the place of a plain call, whose requests are out (fast-path/fast-calls.ts). */
   resume({ asked, tookMs }: { readonly asked: number; readonly tookMs: readonly number[] }): void {
     this.asked = asked
     for (let position = 0; position < tookMs.length; position++) this.tookMs[position] = tookMs[position] as number

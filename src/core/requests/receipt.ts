@@ -2,13 +2,12 @@
  * What a successful call rests on: who answered what, how fast, what was stale, and what it promises.
  *
  * The coordinator hands over masks; words are made only when somebody looks, so receipts cost the hot path one object.
- * Ring: values.
  */
 import { showAsJson } from '../base/inspection.ts'
-import { wallOf } from '../causality/hybrid-time.ts'
-import type { PreferenceList } from '../cluster/placement.ts'
-import { count, firstPositions, type ListQuorum } from '../quorum/quorum.ts'
-import type { Names } from '../cluster/peers.ts'
+import { wallOf } from '../model/records/hybrid-time.ts'
+import type { PreferenceList } from '../model/membership/placement.ts'
+import { count, firstPositions, type ListQuorum } from '../model/quorum/quorum.ts'
+import type { Names } from '../peers/peers.ts'
 
 /** One replica's part in a call. */
 export interface ReplicaReceipt {

@@ -3,11 +3,10 @@
  *
  * A mint that comes again long after its write was overwritten would make the old value rise, so a replica remembers
  * the last requests of each sender, and takes nothing older. Senders never use an id twice and count upward, in each of two ranges
- * (plain-ids.ts).
- * Ring: decisions.
+ * (protocol/fast-path-ids.ts).
  */
 import { RecentMap } from '../base/recent-map.ts'
-import { PLAIN_IDS } from '../protocol/plain-ids.ts'
+import { PLAIN_IDS } from '../protocol/fast-path-ids.ts'
 import type { Address } from '../protocol/step.ts'
 
 /** Requests remembered for each sender, by the lowest bits of their ids. A power of two. */

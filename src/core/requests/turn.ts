@@ -6,11 +6,10 @@
  * this turn.
  *
  * Turns follow each other and are never nested, so a coordinator has one object for all of them.
- * Ring: machines.
  */
-import type { Births } from '../cluster/births.ts'
-import type { Names, Peers, View } from '../cluster/peers.ts'
-import type { PreferenceList } from '../cluster/placement.ts'
+import type { Births } from '../model/membership/recovery-epochs.ts'
+import type { Names, Peers, View } from '../peers/peers.ts'
+import type { PreferenceList } from '../model/membership/placement.ts'
 import type { Message } from '../protocol/message.ts'
 import type { Notice } from '../protocol/notice.ts'
 import type { Now, Step } from '../protocol/step.ts'
@@ -125,7 +124,7 @@ export class Turn {
 
   /**
    * The clock of the replica at this position when the operation began, at least; 0 if it is not known. A record that is
-   * sent to a replica carries it (reaping/message-age.ts).
+   * sent to a replica carries it (tombstones/message-age.ts).
    */
   clockAt(position: number): number {
     const replica = this.#operation.list.replicas[position] as number

@@ -3,10 +3,9 @@
  *
  * It follows the timestamps that it meets, so that the next write here comes after them, but only within `driftMsMax`:
  * replicas refuse timestamps that lie further ahead, and one process with a wrong clock must not spoil all others.
- * Ring: decisions.
  */
 import { QuorateError } from '../base/errors.ts'
-import { HybridClock, stampOf, wallOf } from '../causality/hybrid-time.ts'
+import { HybridClock, stampOf, wallOf } from '../model/records/hybrid-time.ts'
 import type { Now } from '../protocol/step.ts'
 
 /** A day before timestamps are no whole numbers any more. */

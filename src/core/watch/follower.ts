@@ -10,7 +10,6 @@
  *
  * With `remembers`, the watcher knows all keys that it has told. It then closes a gap by itself: it reads everything again,
  * and tells the differences. Otherwise it tells the gap, and the present state after it.
- * Ring: decisions.
  */
 import type { KeyChange } from '../protocol/message.ts'
 import type { LogPosition, WatchedRange } from './listener.ts'

@@ -8,9 +8,8 @@
  *
  * A write below a strict level can be on replicas that lost their logs and on no others. It is told when anti-entropy
  * brings it to them.
- * Ring: decisions.
  */
-import type { PreferenceList } from '../cluster/placement.ts'
+import type { PreferenceList } from '../model/membership/placement.ts'
 import type { Watched, WatchRequest } from '../protocol/message.ts'
 import { CoverQuorum } from '../requests/cover-quorum.ts'
 import type { Keyspace } from '../requests/keyspace.ts'

@@ -5,12 +5,11 @@
  * delays changes, and joins them, and nothing queues. What a listener learns comes as a reply with its tag, any number of
  * times (`ListenerNews`). The values are read by the host: a change is told once one replica has it, and a read at the
  * keyspace's level tells what it has come to.
- * Ring: machines.
  */
 import { QuorateError } from '../base/errors.ts'
-import type { Peers } from '../cluster/peers.ts'
+import type { Peers } from '../peers/peers.ts'
 import { FEATURES } from '../protocol/features.ts'
-import type { KeyspaceDefinition } from '../protocol/keyspace-definition.ts'
+import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import type { KeyChange, Refused, Watched } from '../protocol/message.ts'
 import { Reply, type Now, type Step } from '../protocol/step.ts'
 import type { Keyspace } from '../requests/keyspace.ts'

@@ -7,7 +7,6 @@
  *
  * The log begins with the first request for a keyspace, and ends an hour after the last one. Replicas without watchers pay
  * for one check of `isActive` with each write.
- * Ring: machines.
  */
 import { hashOfKey, type ChangeLog, type KeyRange } from '../base/change-log.ts'
 import type { KeyChange, WatchRequest } from '../protocol/message.ts'

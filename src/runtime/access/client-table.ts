@@ -6,9 +6,9 @@
 import { createHash, timingSafeEqual } from 'node:crypto'
 import { invalid } from '../../core/base/errors.ts'
 import { checkList, checkObject, shown } from '../../core/base/shape.ts'
-import { checkId } from '../../core/cluster/membership.ts'
-import { checkFields } from '../../core/protocol/options.ts'
-import { Rights } from '../../core/protocol/rights.ts'
+import { checkId } from '../../core/model/membership/membership.ts'
+import { checkFields } from '../../core/model/options/options.ts'
+import { Rights } from '../../core/model/options/rights.ts'
 import { RIGHT_BYTES_MAX, RIGHTS_MAX } from '../codec/message-tables.ts'
 import { keyIdOf } from '../transport/key-id.ts'
 

@@ -6,9 +6,9 @@
  */
 import { QuorateError } from '../../core/base/errors.ts'
 import type { Call, EnumerateCall } from '../../core/requests/coordinator-calls.ts'
-import { Rights, type KeyspaceRights } from '../../core/protocol/rights.ts'
+import { Rights, type KeyspaceRights } from '../../core/model/options/rights.ts'
 import type { Granted } from '../codec/message-tables.ts'
-import { MEMBERSHIP } from './needs.ts'
+import { MEMBERSHIP } from './required-rights.ts'
 
 interface Grant {
   readonly text: string

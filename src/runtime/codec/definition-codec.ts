@@ -1,7 +1,11 @@
 /**
  * What is registered under a keyspace's name, or that nothing is, as bytes.
  */
-import { definitionText, parseDefinition, type KeyspaceDefinition } from '../../core/protocol/keyspace-definition.ts'
+import {
+  definitionText,
+  parseDefinition,
+  type KeyspaceDefinition,
+} from '../../core/model/options/keyspace-definition.ts'
 import { Malformed, type ByteReader, type ByteWriter } from './bytes.ts'
 
 /** Four expressions of 4,096 characters, and the rest. */

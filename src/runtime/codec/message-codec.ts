@@ -4,7 +4,7 @@
  * Headers are packed by hand at fixed widths, because they are most of the work of a small message; values pass through
  * as they are. Reading checks every field and throws `Malformed`, upon which the link is closed.
  */
-import type { Succeed, Succeeded } from '../../core/cluster/succession-request.ts'
+import type { Succeed, Succeeded } from '../../core/reconfiguration/succession-request.ts'
 import type { Submit } from '../../core/protocol/submit-message.ts'
 import type {
   Acquainted,
@@ -20,11 +20,11 @@ import type {
   Told,
   Write,
 } from '../../core/protocol/message.ts'
-import { POSITIONS_MAX } from '../../core/quorum/quorum.ts'
+import { POSITIONS_MAX } from '../../core/model/quorum/quorum.ts'
 import type { Ballot } from '../../core/base/ballot.ts'
-import type { RegisterState, StoredRecord } from '../../core/protocol/record.ts'
-import type { ExchangeAnswer, Question } from '../../core/anti-entropy/message.ts'
-import type { Agree, Agreed, Reap } from '../../core/reaping/message.ts'
+import type { RegisterState, StoredRecord } from '../../core/model/records/record.ts'
+import type { ExchangeAnswer, Question } from '../../core/model/hash-tree/session-message.ts'
+import type { Agree, Agreed, Reap } from '../../core/protocol/tombstone-message.ts'
 import { Malformed, type ByteReader, type ByteWriter } from './bytes.ts'
 import type { MessageLimits } from './fields.ts'
 import {

@@ -5,19 +5,19 @@
  * different releases exchange these messages, so a table never changes: a new field needs a new kind, and a feature
  * (core/protocol/features.ts).
  */
-import { CHILDREN, type PlaceRange } from '../../core/anti-entropy/hash-tree.ts'
-import type { RangeList } from '../../core/anti-entropy/message.ts'
+import { CHILDREN, type PlaceRange } from '../../core/model/hash-tree/hash-tree.ts'
+import type { RangeList } from '../../core/model/hash-tree/session-message.ts'
 import { BALLOT_COUNTER_MAX } from '../../core/base/ballot.ts'
-import type { AdvertisedAddress } from '../../core/cluster/addresses.ts'
-import { STAGES, type Addition } from '../../core/cluster/additions.ts'
-import { OBJECTIONS, type Succeed, type Succeeded } from '../../core/cluster/succession-request.ts'
-import type { Succession } from '../../core/cluster/successions.ts'
-import { isDrops, type KeyspaceDefinition } from '../../core/protocol/keyspace-definition.ts'
+import type { AdvertisedAddress } from '../../core/model/membership/addresses.ts'
+import { STAGES, type Addition } from '../../core/model/membership/additions.ts'
+import { OBJECTIONS, type Succeed, type Succeeded } from '../../core/reconfiguration/succession-request.ts'
+import type { Succession } from '../../core/model/membership/successions.ts'
+import { isDrops, type KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
 import type { Acquainted, KeyChange, Message } from '../../core/protocol/message.ts'
-import type { RecordWrite } from '../../core/protocol/record.ts'
+import type { RecordWrite } from '../../core/model/records/record.ts'
 import { REFUSALS } from '../../core/protocol/refusal.ts'
-import { POSITIONS_MAX } from '../../core/quorum/quorum.ts'
-import { REAPED_MAX, type HeldKey } from '../../core/reaping/message.ts'
+import { POSITIONS_MAX } from '../../core/model/quorum/quorum.ts'
+import { REAPED_MAX, type HeldKey } from '../../core/protocol/tombstone-message.ts'
 import { Malformed, type ByteReader, type ByteWriter } from './bytes.ts'
 import { DEFINITION_BYTES_MAX, readDefinition, writeDefinition } from './definition-codec.ts'
 import {
@@ -49,11 +49,14 @@ import { submit, submitted } from './submit-codec.ts'
  */
 export interface Refusing {
   readonly kind: 'refusing'
-  /** A bit for each of `DUTIES` (duties.ts). */
+  /** A bit for each of `DUTIES` (links/replica-refusals.ts). */
   readonly duties: number
 }
 
-/** A replica tells a member that has accepted its connection where others can reach it (core/cluster/addresses.ts). */
+/**
+ * A replica tells a member that has accepted its connection where others can reach it
+ * (core/model/membership/addresses.ts).
+ */
 export interface Advertise extends Omit<AdvertisedAddress, 'id'> {
   readonly kind: 'advertise'
 }
@@ -64,7 +67,10 @@ export interface KnownAddresses {
   readonly addresses: readonly AdvertisedAddress[]
 }
 
-/** The successions that the sender knows (core/cluster/successions.ts), ahead of all else that it sends to a process. */
+/**
+ * The successions that the sender knows (core/model/membership/successions.ts), ahead of all else that it sends to a
+ * process.
+ */
 export interface Inform {
   readonly kind: 'inform'
   readonly successions: readonly Succession[]
@@ -84,7 +90,10 @@ export interface Granted {
   readonly may: readonly string[]
 }
 
-/** The members that were added, as far as the sender knows (core/cluster/additions.ts), ahead of all else that it sends. */
+/**
+ * The members that were added, as far as the sender knows (core/model/membership/additions.ts), ahead of all else that
+ * it sends.
+ */
 export interface InformMembers {
   readonly kind: 'inform-members'
   readonly additions: readonly Addition[]

@@ -1,6 +1,6 @@
 /** Fields that messages of several kinds have: keys, terms, leaders and sets of replicas. */
-import { GENERATION_MAX, type Leader } from '../../core/elections/group.ts'
-import { POSITIONS_MAX } from '../../core/quorum/quorum.ts'
+import { GENERATION_MAX, type Leader } from '../../core/model/leases/group.ts'
+import { POSITIONS_MAX } from '../../core/model/quorum/quorum.ts'
 import { Malformed, type ByteReader } from './bytes.ts'
 import { only, uint32, whole, type Field, type MessageLimits } from './fields.ts'
 

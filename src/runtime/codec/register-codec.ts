@@ -5,11 +5,11 @@
  * still be counted up, a table of operations within its bound.
  */
 import { BALLOT_COUNTER_MAX, type Ballot } from '../../core/base/ballot.ts'
-import { NO_BIRTHS, type Births } from '../../core/cluster/births.ts'
-import { GENERATION_MAX } from '../../core/elections/group.ts'
-import { PROPOSERS_MAX, REMEMBERED_MAX } from '../../core/registers/register-state.ts'
-import { POSITIONS_MAX } from '../../core/quorum/quorum.ts'
-import type { RegisterRecord, RegisterState } from '../../core/protocol/record.ts'
+import { NO_BIRTHS, type Births } from '../../core/model/membership/recovery-epochs.ts'
+import { GENERATION_MAX } from '../../core/model/leases/group.ts'
+import { PROPOSERS_MAX, REMEMBERED_MAX } from '../../core/model/paxos/register-state.ts'
+import { POSITIONS_MAX } from '../../core/model/quorum/quorum.ts'
+import type { RegisterRecord, RegisterState } from '../../core/model/records/record.ts'
 import { Malformed, type ByteReader, type ByteWriter } from './bytes.ts'
 import { hasAuthor, readExpiry, readMark, readValue, writeContent, type RecordLimits } from './value-bytes.ts'
 

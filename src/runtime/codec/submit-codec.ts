@@ -11,7 +11,7 @@ import {
   type Told,
   type Wish,
 } from '../../core/protocol/submit-message.ts'
-import type { Visible } from '../../core/registers/change.ts'
+import type { Visible } from '../../core/model/paxos/change.ts'
 import { Malformed } from './bytes.ts'
 import { fields, flag, list, oneOf, only, uint8, union, whole, type Field } from './fields.ts'
 import { generation, leader, readKey, replicas, someKey, term } from './protocol-fields.ts'

@@ -1,7 +1,7 @@
 /**
  * A value, or its absence, as bytes, and who wrote it: the same in every kind of record.
  */
-import { AUTHOR_LENGTH_MAX } from '../../core/protocol/author.ts'
+import { AUTHOR_LENGTH_MAX } from '../../core/model/records/author.ts'
 import { Malformed, type ByteReader, type ByteWriter } from './bytes.ts'
 
 /** Sizes above which a record is refused when it is read. */

@@ -4,9 +4,9 @@
  * Deleted ones are read once. What lies between two live keys is remembered (dead-runs.ts), so the next scan goes on behind
  * it. Each part is one moment's state, and the parts follow each other.
  */
-import { diesAt } from '../../core/causality/tombstone.ts'
-import { versionsOf } from '../../core/causality/merge.ts'
-import type { RecordWrite } from '../../core/protocol/record.ts'
+import { diesAt } from '../../core/model/records/tombstone.ts'
+import { versionsOf } from '../../core/model/records/merge.ts'
+import type { RecordWrite } from '../../core/model/records/record.ts'
 import type { KeyspaceRuns } from './dead-runs.ts'
 import { keyAfter, startOf } from './scan-start.ts'
 import type { LiveRange, LiveResult, ScanRange, ScanResult } from './storage.ts'

@@ -5,9 +5,9 @@
  * back a record that fails its checksum, and a failed commit is final: the caller stops the replica. Keys are
  * well-formed strings, which the codec and the edge of the API have made sure of before they come here.
  */
-import type { Stamp } from '../../core/causality/lww-record.ts'
-import type { RecordChange, RecordWrite, StoredRecord } from '../../core/protocol/record.ts'
-import type { Found, Look, NamedLookup } from '../../core/anti-entropy/record-lookup.ts'
+import type { Stamp } from '../../core/model/records/lww-record.ts'
+import type { RecordChange, RecordWrite, StoredRecord } from '../../core/model/records/record.ts'
+import type { Found, Look, NamedLookup } from '../../core/model/hash-tree/record-lookup.ts'
 import type { ByteWriter } from '../codec/bytes.ts'
 
 /** Whose data this is. A replica that lost its data comes back as another incarnation. */

@@ -1,7 +1,7 @@
 /**
  * What was noted so far, as numbers: every notice is counted once, and the latest are kept for those who ask later.
  */
-import type { Leader } from '../../core/elections/group.ts'
+import type { Leader } from '../../core/model/leases/group.ts'
 import type { BrokenLink, Notice } from '../../core/protocol/notice.ts'
 
 /** A notice with its number and time. */

@@ -7,7 +7,7 @@ import { Server as HttpServer } from 'node:http'
 import { Server as HttpsServer } from 'node:https'
 import { invalid } from '../../core/base/errors.ts'
 import { checkObject, shown } from '../../core/base/shape.ts'
-import { checkFields } from '../../core/protocol/options.ts'
+import { checkFields } from '../../core/model/options/options.ts'
 
 /** What is wrong with the address of a replica, as the rest of a sentence; nothing for one that can be dialed. */
 export function addressProblem(url: unknown): string | undefined {

@@ -8,7 +8,7 @@ import { X509Certificate } from 'node:crypto'
 import { createSecureContext } from 'node:tls'
 import { invalid } from '../../core/base/errors.ts'
 import { checkObject } from '../../core/base/shape.ts'
-import { checkFields } from '../../core/protocol/options.ts'
+import { checkFields } from '../../core/model/options/options.ts'
 
 /** In PEM format, as `node:tls` takes them. */
 export interface Certificates {

@@ -9,7 +9,7 @@ import { afterEach, expect, test } from 'vitest'
 import { once, type ScheduledJob, type ScheduleOptions } from '../../../src/adapters/schedule.ts'
 import { connect, type Client } from '../../../src/index.ts'
 import { until } from '../../patience.ts'
-import { errorOf, sharedCluster } from '../../runtime/clusters.ts'
+import { errorOf, sharedCluster } from '../../api/clusters.ts'
 
 const cluster = sharedCluster({ replicas: 3, heartbeatMs: 200 })
 const open: (Client | ScheduledJob)[] = []

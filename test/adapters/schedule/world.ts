@@ -5,9 +5,9 @@
 import { QuorateError } from '../../../src/core/base/errors.ts'
 import { Random } from '../../../src/core/base/random.ts'
 import { Runner, type Plan, type Settled, type Surroundings } from '../../../src/adapters/schedule/runner.ts'
-import type { Lock, LockOptions } from '../../../src/runtime/lock.ts'
-import type { Register } from '../../../src/runtime/register.ts'
-import { onAbort } from '../../../src/runtime/signals.ts'
+import type { Lock, LockOptions } from '../../../src/api/leadership/lock.ts'
+import type { Register } from '../../../src/api/keyspaces/register.ts'
+import { onAbort } from '../../../src/runtime/system/abort-signals.ts'
 
 export interface WorldOptions {
   readonly seed: number

@@ -2,9 +2,9 @@
  * Runs a command of `quorate` in this process, which is faster than one of its own.
  */
 import { PassThrough } from 'node:stream'
-import { Input, type Command } from '../../../src/cli/command.ts'
-import { failureOf } from '../../../src/cli/failure.ts'
-import { Output } from '../../../src/cli/output.ts'
+import { Input, type Command } from '../../../src/cli/terminal/command.ts'
+import { failureOf } from '../../../src/cli/terminal/failure.ts'
+import { Output } from '../../../src/cli/terminal/output.ts'
 import type { LocalCluster } from '../../../src/index.ts'
 
 export interface Ran {

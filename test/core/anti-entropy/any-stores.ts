@@ -2,9 +2,9 @@
  * Two stores to draw examples with: what each has seen of the writes of many keys, of both kinds of record.
  */
 import type { Random } from '../../../src/core/base/random.ts'
-import { EMPTY_RECORD, mergeDotted, mint } from '../../../src/core/causality/dotted-record.ts'
-import { mergeRecords } from '../../../src/core/causality/merge.ts'
-import type { DottedRecord, RecordWrite, StoredRecord } from '../../../src/core/protocol/record.ts'
+import { EMPTY_RECORD, mergeDotted, mint } from '../../../src/core/model/records/dotted-record.ts'
+import { mergeRecords } from '../../../src/core/model/records/merge.ts'
+import type { DottedRecord, RecordWrite, StoredRecord } from '../../../src/core/model/records/record.ts'
 import { LWW, SIBLINGS } from './model-replica.ts'
 
 /** What a replica may hold of one key: each entry knows more than, or other than, the one before it. */

@@ -1,12 +1,12 @@
 /** What an exchange does with silence, with answers that make no sense, and with questions of that kind. */
 import { describe, expect, test } from 'vitest'
-import { ABSENT, digestOf } from '../../../src/core/causality/merge.ts'
-import type { RecordWrite } from '../../../src/core/protocol/record.ts'
-import { CHILDREN, partitionNode, placeOf, rangeOf } from '../../../src/core/anti-entropy/hash-tree.ts'
+import { ABSENT, digestOf } from '../../../src/core/model/records/merge.ts'
+import type { RecordWrite } from '../../../src/core/model/records/record.ts'
+import { CHILDREN, partitionNode, placeOf, rangeOf } from '../../../src/core/model/hash-tree/hash-tree.ts'
 import { AntiEntropySession, SessionStep } from '../../../src/core/anti-entropy/session.ts'
-import type { Differing, ExchangeAnswer, Question, Traded } from '../../../src/core/anti-entropy/message.ts'
+import type { Differing, ExchangeAnswer, Question, Traded } from '../../../src/core/model/hash-tree/session-message.ts'
 import { SESSION_LIMITS, SessionResponder } from '../../../src/core/anti-entropy/session-responder.ts'
-import { lookIn } from '../../../src/core/anti-entropy/record-lookup.ts'
+import { lookIn } from '../../../src/core/model/hash-tree/record-lookup.ts'
 import { SharedPartitions } from '../../../src/core/anti-entropy/shared-partitions.ts'
 import { answerOf, LWW, MEMBERSHIP, ModelReplica, SIBLINGS, talk } from './model-replica.ts'
 

@@ -5,7 +5,7 @@ import { converse } from '../../../bench/repair/converse.ts'
 import { equalPair, spread, VastKeys } from '../../../bench/repair/vast-replica.ts'
 import { ByteWriter } from '../../../src/runtime/codec/bytes.ts'
 import { writeRecord } from '../../../src/runtime/codec/record-codec.ts'
-import { recordSizeBytes } from '../../../src/core/anti-entropy/message.ts'
+import { recordSizeBytes } from '../../../src/core/model/hash-tree/session-message.ts'
 import { holds } from '../../property.ts'
 import { anyKept } from '../../runtime/codec/any-message.ts'
 

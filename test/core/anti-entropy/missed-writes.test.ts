@@ -1,11 +1,11 @@
 /** What a replica offers to a peer that has come back, and in which order. */
 import { expect, test } from 'vitest'
 import { MissedWrites } from '../../../src/core/anti-entropy/missed-writes.ts'
-import { takeNamed } from '../../../src/core/anti-entropy/record-lookup.ts'
-import type { Trade } from '../../../src/core/anti-entropy/message.ts'
+import { takeNamed } from '../../../src/core/model/hash-tree/record-lookup.ts'
+import type { Trade } from '../../../src/core/model/hash-tree/session-message.ts'
 import { ChangeLog } from '../../../src/core/base/change-log.ts'
-import { membershipOf } from '../../../src/core/cluster/membership.ts'
-import { definitionFingerprint, type KeyspaceDefinition } from '../../../src/core/protocol/keyspace-definition.ts'
+import { membershipOf } from '../../../src/core/model/membership/membership.ts'
+import { definitionFingerprint, type KeyspaceDefinition } from '../../../src/core/model/options/keyspace-definition.ts'
 import type { LocalMessage } from '../../../src/core/protocol/message.ts'
 import { Step } from '../../../src/core/protocol/step.ts'
 

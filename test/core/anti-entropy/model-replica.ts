@@ -4,14 +4,14 @@
  */
 import type { Random } from '../../../src/core/base/random.ts'
 import { compareKeys } from '../../../src/core/base/key-order.ts'
-import { digestOf, mergeRecords } from '../../../src/core/causality/merge.ts'
-import { membershipOf } from '../../../src/core/cluster/membership.ts'
-import type { RecordWrite, StoredRecord } from '../../../src/core/protocol/record.ts'
-import { HashTrees, placeOf, type HashChange, type PlaceRange } from '../../../src/core/anti-entropy/hash-tree.ts'
+import { digestOf, mergeRecords } from '../../../src/core/model/records/merge.ts'
+import { membershipOf } from '../../../src/core/model/membership/membership.ts'
+import type { RecordWrite, StoredRecord } from '../../../src/core/model/records/record.ts'
+import { HashTrees, placeOf, type HashChange, type PlaceRange } from '../../../src/core/model/hash-tree/hash-tree.ts'
 import { AntiEntropySession, SessionStep, type SessionOutcome } from '../../../src/core/anti-entropy/session.ts'
-import type { ExchangeAnswer, Question } from '../../../src/core/anti-entropy/message.ts'
+import type { ExchangeAnswer, Question } from '../../../src/core/model/hash-tree/session-message.ts'
 import { SessionResponder, type SessionLimits } from '../../../src/core/anti-entropy/session-responder.ts'
-import { lookIn, type RecordIndex } from '../../../src/core/anti-entropy/record-lookup.ts'
+import { lookIn, type RecordIndex } from '../../../src/core/model/hash-tree/record-lookup.ts'
 import { SharedPartitions } from '../../../src/core/anti-entropy/shared-partitions.ts'
 
 /** A keyspace of `siblings` with 3 copies, one of `lww` with 2, and what is the replica's own. */

@@ -2,9 +2,9 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { compareKeys } from '../../../src/core/base/key-order.ts'
-import { digestOf } from '../../../src/core/causality/merge.ts'
-import type { RecordWrite, StoredRecord } from '../../../src/core/protocol/record.ts'
-import { HashTrees } from '../../../src/core/anti-entropy/hash-tree.ts'
+import { digestOf } from '../../../src/core/model/records/merge.ts'
+import type { RecordWrite, StoredRecord } from '../../../src/core/model/records/record.ts'
+import { HashTrees } from '../../../src/core/model/hash-tree/hash-tree.ts'
 import { TreeMaintenance } from '../../../src/core/anti-entropy/tree-maintenance.ts'
 import { holds } from '../../property.ts'
 

@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest'
 import type { Life } from '../../../src/core/protocol/message.ts'
 import { chooseCoordinating, positionOf } from '../../../src/core/ap/coordinating-replica.ts'
-import type { View } from '../../../src/core/cluster/peers.ts'
+import type { View } from '../../../src/core/peers/peers.ts'
 
 /** Positions 0, 1, 2 are the replicas 2, 0, 3; replica 1 does not hold the key. */
 const list = { partition: 0, replicas: [2, 0, 3], zones: ['', '', ''], fallbacks: [] }

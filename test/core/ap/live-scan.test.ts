@@ -1,12 +1,12 @@
 /** A scan for live keys beside a replica of an earlier release, which lists deleted records as well. */
 import { expect, test } from 'vitest'
 import { Random } from '../../../src/core/base/random.ts'
-import { membershipOf } from '../../../src/core/cluster/membership.ts'
-import { Coordinator } from '../../../src/core/coordinator.ts'
+import { membershipOf } from '../../../src/core/model/membership/membership.ts'
+import { Coordinator } from '../../../src/core/coordinator/coordinator.ts'
 import { ALL_FEATURES, FEATURES } from '../../../src/core/protocol/features.ts'
 import type { Message } from '../../../src/core/protocol/message.ts'
-import { resolveCore, resolveKeyspace } from '../../../src/core/protocol/options.ts'
-import type { RecordWrite } from '../../../src/core/protocol/record.ts'
+import { resolveCore, resolveKeyspace } from '../../../src/core/model/options/options.ts'
+import type { RecordWrite } from '../../../src/core/model/records/record.ts'
 import { Step } from '../../../src/core/protocol/step.ts'
 
 const OLDER = 0

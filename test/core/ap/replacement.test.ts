@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import type { PutResult } from '../../../src/core/ap/put.ts'
 import { Replacement } from '../../../src/core/ap/replacement.ts'
 import { ReplacingChange } from '../../../src/core/ap/replacing-change.ts'
-import { EMPTY_CONTEXT, withDot } from '../../../src/core/causality/causal-context.ts'
+import { EMPTY_CONTEXT, withDot } from '../../../src/core/model/records/causal-context.ts'
 import type { Receipt } from '../../../src/core/requests/receipt.ts'
 
 const PLAN = { write: { strict: true, tellsAll: true }, seen: undefined, isUnderstood: true }

@@ -1,10 +1,10 @@
 /** A write of siblings whose coordinating replica stops before it answers. */
 import { expect, test } from 'vitest'
 import { Random } from '../../../src/core/base/random.ts'
-import { membershipOf } from '../../../src/core/cluster/membership.ts'
-import { Coordinator } from '../../../src/core/coordinator.ts'
+import { membershipOf } from '../../../src/core/model/membership/membership.ts'
+import { Coordinator } from '../../../src/core/coordinator/coordinator.ts'
 import { ALL_FEATURES } from '../../../src/core/protocol/features.ts'
-import { resolveCore, resolveKeyspace } from '../../../src/core/protocol/options.ts'
+import { resolveCore, resolveKeyspace } from '../../../src/core/model/options/options.ts'
 import { Step } from '../../../src/core/protocol/step.ts'
 
 const membership = membershipOf(['a', 'b', 'c'].map((id) => ({ id, zone: '' })))

@@ -3,11 +3,11 @@
  * different rates. After each event it checks, by the true time, whether two processes lead.
  */
 import { Random } from '../../../src/core/base/random.ts'
-import { Candidate, SeatAgenda, type SeatEvent } from '../../../src/core/elections/candidate.ts'
-import { Voter, type Ruling } from '../../../src/core/elections/voter.ts'
-import type { GroupRecord } from '../../../src/core/elections/group.ts'
-import { voterMs } from '../../../src/core/elections/lease.ts'
-import { CountQuorum, firstPositions, majorityOf } from '../../../src/core/quorum/quorum.ts'
+import { Candidate, SeatAgenda, type SeatEvent } from '../../../src/core/model/leases/candidate.ts'
+import { Voter, type Ruling } from '../../../src/core/model/leases/voter.ts'
+import type { GroupRecord } from '../../../src/core/model/leases/group.ts'
+import { voterMs } from '../../../src/core/model/leases/lease.ts'
+import { CountQuorum, firstPositions, majorityOf } from '../../../src/core/model/quorum/quorum.ts'
 
 export interface PlaySetting {
   readonly seed: number

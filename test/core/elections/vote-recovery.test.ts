@@ -2,9 +2,9 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { Recollection } from '../../../src/core/protocol/election-message.ts'
-import { voterCount } from '../../../src/core/elections/group.ts'
+import { voterCount } from '../../../src/core/model/leases/group.ts'
 import { FLOOR_GAP, VoteRecovery } from '../../../src/core/elections/vote-recovery.ts'
-import { majorityOf } from '../../../src/core/quorum/quorum.ts'
+import { majorityOf } from '../../../src/core/model/quorum/quorum.ts'
 import { holds } from '../../property.ts'
 
 const WAIT_MS = 1_000

@@ -1,14 +1,14 @@
 /** A replica as a voter: what it answers, stores and refuses, and which candidates it tells of a resignation. */
 import { describe, expect, test } from 'vitest'
 import type { ElectionRequest, Ruled } from '../../../src/core/protocol/election-message.ts'
-import { GENERATION_AHEAD_MAX } from '../../../src/core/elections/group.ts'
-import { definitionFingerprint, type KeyspaceDefinition } from '../../../src/core/protocol/keyspace-definition.ts'
+import { GENERATION_AHEAD_MAX } from '../../../src/core/model/leases/group.ts'
+import { definitionFingerprint, type KeyspaceDefinition } from '../../../src/core/model/options/keyspace-definition.ts'
 import type { LocalMessage, Request } from '../../../src/core/protocol/message.ts'
-import { resolveCore, type CoreOptions } from '../../../src/core/protocol/options.ts'
-import { membershipOf } from '../../../src/core/cluster/membership.ts'
-import type { RecordWrite, StoredRecord } from '../../../src/core/protocol/record.ts'
-import { OWN_KEYSPACE } from '../../../src/core/protocol/own-records.ts'
-import { Replica } from '../../../src/core/replica.ts'
+import { resolveCore, type CoreOptions } from '../../../src/core/model/options/options.ts'
+import { membershipOf } from '../../../src/core/model/membership/membership.ts'
+import type { RecordWrite, StoredRecord } from '../../../src/core/model/records/record.ts'
+import { OWN_KEYSPACE } from '../../../src/core/model/records/own-records.ts'
+import { Replica } from '../../../src/core/replica/replica.ts'
 import { Step } from '../../../src/core/protocol/step.ts'
 
 const CLIENT = 1_024

@@ -2,9 +2,9 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { Fallbacks } from '../../../src/core/hints/fallbacks.ts'
-import { CountQuorum, count, firstPositions } from '../../../src/core/quorum/quorum.ts'
-import { compile } from '../../../src/core/quorum/compile.ts'
-import { parseExpression } from '../../../src/core/quorum/parse-expression.ts'
+import { CountQuorum, count, firstPositions } from '../../../src/core/model/quorum/quorum.ts'
+import { compile } from '../../../src/core/model/quorum/compile.ts'
+import { parseExpression } from '../../../src/core/model/quorum/parse-expression.ts'
 import { holds } from '../../property.ts'
 
 const IDS = ['a', 'b', 'c', 'd', 'e']

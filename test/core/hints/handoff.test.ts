@@ -1,6 +1,6 @@
 /** Hinted handoff from its two sides: how many hints are on their way to an owner at once, and what that costs in time. */
 import { expect, test } from 'vitest'
-import type { Peers } from '../../../src/core/cluster/peers.ts'
+import type { Peers } from '../../../src/core/peers/peers.ts'
 import { Handoff } from '../../../src/core/hints/handoff.ts'
 import { hintKey, hintMarker } from '../../../src/core/hints/hint.ts'
 import type { LocalMessage } from '../../../src/core/protocol/message.ts'

@@ -1,9 +1,9 @@
 /** Operations that a leader remembers after the state of their register has dropped them. */
 import { describe, expect, test } from 'vitest'
 import { AppliedHistory } from '../../../src/core/leader/applied-history.ts'
-import { decide, type Attempt } from '../../../src/core/registers/change.ts'
-import { UNWRITTEN, withChange } from '../../../src/core/registers/register-state.ts'
-import type { RegisterState } from '../../../src/core/protocol/record.ts'
+import { decide, type Attempt } from '../../../src/core/model/paxos/change.ts'
+import { UNWRITTEN, withChange } from '../../../src/core/model/paxos/register-state.ts'
+import type { RegisterState } from '../../../src/core/model/records/record.ts'
 
 const value = new Uint8Array([1])
 

@@ -4,9 +4,9 @@ import type { Ballot } from '../../../src/core/base/ballot.ts'
 import { decodeEntry, encodeEntry, rebuild, type Unwritten } from '../../../src/core/leader/journal.ts'
 import { LedEntry, type LedCall } from '../../../src/core/leader/led-entry.ts'
 import { TransactionBatch } from '../../../src/core/leader/transaction-batch.ts'
-import type { RegisterState } from '../../../src/core/protocol/record.ts'
-import { packValues, unpackValues } from '../../../src/core/registers/joined.ts'
-import { UNWRITTEN, withChange } from '../../../src/core/registers/register-state.ts'
+import type { RegisterState } from '../../../src/core/model/records/record.ts'
+import { packValues, unpackValues } from '../../../src/core/model/paxos/joined-registers.ts'
+import { UNWRITTEN, withChange } from '../../../src/core/model/paxos/register-state.ts'
 
 const ballot = (step: number): Ballot => ({ counter: 3, proposer: 4, step })
 const written = withChange(UNWRITTEN, Uint8Array.of(1), { op: 1, at: 1, expires: 99 })

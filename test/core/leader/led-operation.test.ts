@@ -1,10 +1,10 @@
 /** An update of a keyspace with a leader, in the process that made it: which value it returns. */
 import { expect, test } from 'vitest'
 import { Random } from '../../../src/core/base/random.ts'
-import { membershipOf } from '../../../src/core/cluster/membership.ts'
-import { Coordinator } from '../../../src/core/coordinator.ts'
+import { membershipOf } from '../../../src/core/model/membership/membership.ts'
+import { Coordinator } from '../../../src/core/coordinator/coordinator.ts'
 import { LedOperation, type LeaderSearch } from '../../../src/core/leader/led-operation.ts'
-import { resolveCore, resolveKeyspace } from '../../../src/core/protocol/options.ts'
+import { resolveCore, resolveKeyspace } from '../../../src/core/model/options/options.ts'
 import { Step } from '../../../src/core/protocol/step.ts'
 import type { SubmitResult, Told } from '../../../src/core/protocol/submit-message.ts'
 import { Turn } from '../../../src/core/requests/turn.ts'

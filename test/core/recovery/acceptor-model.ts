@@ -1,15 +1,15 @@
 /**
  * Acceptors that lose their disks at any moment, and rounds and reads whose messages come at any later one: the rules of
- * registers/acceptor.ts and acceptor-recovery.ts alone, without clocks, so that nothing is safe because it takes long.
+ * paxos/acceptor.ts and acceptor-recovery.ts alone, without clocks, so that nothing is safe because it takes long.
  */
 import type { Ballot } from '../../../src/core/base/ballot.ts'
 import type { Random } from '../../../src/core/base/random.ts'
-import { joinBirths, NO_BIRTHS, type Births } from '../../../src/core/cluster/births.ts'
-import { EMPTY_REGISTER, takeOver } from '../../../src/core/registers/acceptor.ts'
+import { joinBirths, NO_BIRTHS, type Births } from '../../../src/core/model/membership/recovery-epochs.ts'
+import { EMPTY_REGISTER, takeOver } from '../../../src/core/model/paxos/acceptor.ts'
 import type { AcceptorTold } from '../../../src/core/protocol/message.ts'
-import { membershipOf } from '../../../src/core/cluster/membership.ts'
-import { count } from '../../../src/core/quorum/quorum.ts'
-import { ErasedFloor } from '../../../src/core/reaping/erased-floor.ts'
+import { membershipOf } from '../../../src/core/model/membership/membership.ts'
+import { count } from '../../../src/core/model/quorum/quorum.ts'
+import { ErasedFloor } from '../../../src/core/tombstones/erased-floor.ts'
 import { AcceptorRecovery } from '../../../src/core/recovery/acceptor-recovery.ts'
 import { Step } from '../../../src/core/protocol/step.ts'
 import { Observed, Rounds, type Attempt, type Voter } from '../registers/rounds-play.ts'

@@ -1,9 +1,9 @@
 /** What an acceptor keeps of the births of others, and what it holds to after its own. */
 import { describe, expect, test } from 'vitest'
-import { EMPTY_REGISTER } from '../../../src/core/registers/acceptor.ts'
-import type { RecordWrite } from '../../../src/core/protocol/record.ts'
-import { membershipOf } from '../../../src/core/cluster/membership.ts'
-import { ErasedFloor } from '../../../src/core/reaping/erased-floor.ts'
+import { EMPTY_REGISTER } from '../../../src/core/model/paxos/acceptor.ts'
+import type { RecordWrite } from '../../../src/core/model/records/record.ts'
+import { membershipOf } from '../../../src/core/model/membership/membership.ts'
+import { ErasedFloor } from '../../../src/core/tombstones/erased-floor.ts'
 import { AcceptorRecovery } from '../../../src/core/recovery/acceptor-recovery.ts'
 import { Step } from '../../../src/core/protocol/step.ts'
 

@@ -1,8 +1,8 @@
 /** From how many replicas a replica has to hear before it relies on its data again. */
 import { describe, expect, test } from 'vitest'
-import type { KeyspaceDefinition } from '../../../src/core/protocol/keyspace-definition.ts'
+import type { KeyspaceDefinition } from '../../../src/core/model/options/keyspace-definition.ts'
 import { RecoveryQuorum } from '../../../src/core/recovery/recovery-quorum.ts'
-import { membershipOf } from '../../../src/core/cluster/membership.ts'
+import { membershipOf } from '../../../src/core/model/membership/membership.ts'
 
 function cluster(ids: string, zones: readonly string[] = []): ReturnType<typeof membershipOf> {
   return membershipOf(Array.from(ids, (id, i) => ({ id, zone: zones[i] ?? '' })))

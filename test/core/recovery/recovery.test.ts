@@ -1,10 +1,10 @@
 /** What replicas remember of each other's lives, and what one does that is told of a life of its own. */
-import { UNWRITTEN } from '../../../src/core/registers/register-state.ts'
+import { UNWRITTEN } from '../../../src/core/model/paxos/register-state.ts'
 import { describe, expect, test } from 'vitest'
 import { Random } from '../../../src/core/base/random.ts'
 import { FLOOR_GAP } from '../../../src/core/elections/vote-recovery.ts'
-import type { KeyspaceDefinition } from '../../../src/core/protocol/keyspace-definition.ts'
-import { definitionFingerprint } from '../../../src/core/protocol/keyspace-definition.ts'
+import type { KeyspaceDefinition } from '../../../src/core/model/options/keyspace-definition.ts'
+import { definitionFingerprint } from '../../../src/core/model/options/keyspace-definition.ts'
 import {
   readSelf,
   writeBootRecord,
@@ -13,15 +13,15 @@ import {
   type SelfRecord,
 } from '../../../src/core/recovery/boot-counter.ts'
 import type { Ballot } from '../../../src/core/base/ballot.ts'
-import type { CausalContext } from '../../../src/core/causality/causal-context.ts'
-import { NO_BIRTHS } from '../../../src/core/cluster/births.ts'
+import type { CausalContext } from '../../../src/core/model/records/causal-context.ts'
+import { NO_BIRTHS } from '../../../src/core/model/membership/recovery-epochs.ts'
 import type { AcceptorTold, Acquainted, Announce, LocalMessage } from '../../../src/core/protocol/message.ts'
 import type { Notice } from '../../../src/core/protocol/notice.ts'
-import { resolveCore } from '../../../src/core/protocol/options.ts'
-import { membershipOf } from '../../../src/core/cluster/membership.ts'
-import type { RecordChange, RecordWrite, Sibling, StoredRecord } from '../../../src/core/protocol/record.ts'
-import { OWN_KEYSPACE } from '../../../src/core/protocol/own-records.ts'
-import { Replica } from '../../../src/core/replica.ts'
+import { resolveCore } from '../../../src/core/model/options/options.ts'
+import { membershipOf } from '../../../src/core/model/membership/membership.ts'
+import type { RecordChange, RecordWrite, Sibling, StoredRecord } from '../../../src/core/model/records/record.ts'
+import { OWN_KEYSPACE } from '../../../src/core/model/records/own-records.ts'
+import { Replica } from '../../../src/core/replica/replica.ts'
 import type { Recovery } from '../../../src/core/recovery/recovery.ts'
 import { Step, type Now } from '../../../src/core/protocol/step.ts'
 

@@ -1,18 +1,18 @@
 /** Registers that were deleted and garbage-collected: what their acceptors still promise. */
 import { describe, expect, test } from 'vitest'
 import { NO_BALLOT, type Ballot } from '../../../src/core/base/ballot.ts'
-import { stampOf } from '../../../src/core/causality/hybrid-time.ts'
-import { decide } from '../../../src/core/registers/change.ts'
+import { stampOf } from '../../../src/core/model/records/hybrid-time.ts'
+import { decide } from '../../../src/core/model/paxos/change.ts'
 import {
   erasedState,
   mergeErased,
   proposedBy,
   revisionBuiltOn,
   UNWRITTEN,
-} from '../../../src/core/registers/register-state.ts'
+} from '../../../src/core/model/paxos/register-state.ts'
 import type { LocalMessage } from '../../../src/core/protocol/message.ts'
-import type { RegisterRecord, RegisterState } from '../../../src/core/protocol/record.ts'
-import { Cluster, FIRST, HORIZON_MS, LIST, LOCKS, OTHERS, SECOND, WALL_MS } from '../reaping/reaping.ts'
+import type { RegisterRecord, RegisterState } from '../../../src/core/model/records/record.ts'
+import { Cluster, FIRST, HORIZON_MS, LIST, LOCKS, OTHERS, SECOND, WALL_MS } from '../tombstones/reaping.ts'
 
 const ballot = (counter: number, proposer = 9): Ballot => ({ counter, proposer, step: 0 })
 const AT = stampOf(WALL_MS)

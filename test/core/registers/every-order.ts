@@ -9,14 +9,14 @@
  * inputs are the same, and are continued once.
  */
 import { Random } from '../../../src/core/base/random.ts'
-import { checkSettled, type RegisterLine, type RegisterValue } from '../../../src/check/index.ts'
-import { Coordinator } from '../../../src/core/coordinator.ts'
-import { membershipOf } from '../../../src/core/cluster/membership.ts'
+import { checkSettled, type RegisterLine, type RegisterValue } from '../../../src/tools/check/index.ts'
+import { Coordinator } from '../../../src/core/coordinator/coordinator.ts'
+import { membershipOf } from '../../../src/core/model/membership/membership.ts'
 import type { Answer, LocalMessage, Request } from '../../../src/core/protocol/message.ts'
-import { resolveCore, resolveKeyspace } from '../../../src/core/protocol/options.ts'
-import type { RecordWrite, StoredRecord } from '../../../src/core/protocol/record.ts'
+import { resolveCore, resolveKeyspace } from '../../../src/core/model/options/options.ts'
+import type { RecordWrite, StoredRecord } from '../../../src/core/model/records/record.ts'
 import { Step, type Now } from '../../../src/core/protocol/step.ts'
-import { Replica } from '../../../src/core/replica.ts'
+import { Replica } from '../../../src/core/replica/replica.ts'
 import type { Call } from '../../../src/core/requests/coordinator-calls.ts'
 
 /** What a process does, one after the other: writes of these values, and reads. */

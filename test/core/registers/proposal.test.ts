@@ -2,11 +2,11 @@
 import { expect, test } from 'vitest'
 import { NO_BALLOT, type Ballot } from '../../../src/core/base/ballot.ts'
 import { Random } from '../../../src/core/base/random.ts'
-import { Coordinator } from '../../../src/core/coordinator.ts'
+import { Coordinator } from '../../../src/core/coordinator/coordinator.ts'
 import type { Answer, Prepare } from '../../../src/core/protocol/message.ts'
-import { resolveCore, resolveKeyspace } from '../../../src/core/protocol/options.ts'
-import { membershipOf } from '../../../src/core/cluster/membership.ts'
-import { UNWRITTEN, withChange } from '../../../src/core/registers/register-state.ts'
+import { resolveCore, resolveKeyspace } from '../../../src/core/model/options/options.ts'
+import { membershipOf } from '../../../src/core/model/membership/membership.ts'
+import { UNWRITTEN, withChange } from '../../../src/core/model/paxos/register-state.ts'
 import { Step } from '../../../src/core/protocol/step.ts'
 
 /** A coordinator of three reachable replicas, with answers written by hand. */

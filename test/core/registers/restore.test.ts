@@ -2,9 +2,9 @@
  * What restoring a backup makes of the state of a register.
  */
 import { expect, test } from 'vitest'
-import { decide, type Attempt, type RestoreChange } from '../../../src/core/registers/change.ts'
-import { erasedState, UNWRITTEN, withChange } from '../../../src/core/registers/register-state.ts'
-import type { RegisterState } from '../../../src/core/protocol/record.ts'
+import { decide, type Attempt, type RestoreChange } from '../../../src/core/model/paxos/change.ts'
+import { erasedState, UNWRITTEN, withChange } from '../../../src/core/model/paxos/register-state.ts'
+import type { RegisterState } from '../../../src/core/model/records/record.ts'
 
 const [OLD, NEW] = [new Uint8Array([1]), new Uint8Array([2])]
 const BACKUP: RestoreChange = { kind: 'restore', value: OLD, revision: 5 }

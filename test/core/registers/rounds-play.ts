@@ -3,10 +3,10 @@
  * may refuse for reasons of its own.
  */
 import { compareBallots, higherBallot, isSameBallot, NO_BALLOT, type Ballot } from '../../../src/core/base/ballot.ts'
-import type { RegisterRecord, RegisterState } from '../../../src/core/protocol/record.ts'
-import { count } from '../../../src/core/quorum/quorum.ts'
-import { accept, prepare } from '../../../src/core/registers/acceptor.ts'
-import { UNWRITTEN } from '../../../src/core/registers/register-state.ts'
+import type { RegisterRecord, RegisterState } from '../../../src/core/model/records/record.ts'
+import { count } from '../../../src/core/model/quorum/quorum.ts'
+import { accept, prepare } from '../../../src/core/model/paxos/acceptor.ts'
+import { UNWRITTEN } from '../../../src/core/model/paxos/register-state.ts'
 
 /** An acceptor that answers. */
 export interface Voter {

@@ -1,15 +1,15 @@
 /** A change of a keyspace's options, part by part: its steps, a replica's registry, requests, and the call that makes it. */
 import { describe, expect, test } from 'vitest'
-import { membershipOf } from '../../../src/core/cluster/membership.ts'
+import { membershipOf } from '../../../src/core/model/membership/membership.ts'
 import {
   definitionFingerprint,
   definitionText,
   parseDefinition,
   requestFingerprint,
   type KeyspaceDefinition,
-} from '../../../src/core/protocol/keyspace-definition.ts'
+} from '../../../src/core/model/options/keyspace-definition.ts'
 import type { Message, Open, Read, Revise, Revised } from '../../../src/core/protocol/message.ts'
-import type { RecordWrite } from '../../../src/core/protocol/record.ts'
+import type { RecordWrite } from '../../../src/core/model/records/record.ts'
 import { Step } from '../../../src/core/protocol/step.ts'
 import { AlterKeyspace } from '../../../src/core/registry/alter.ts'
 import { Keyspaces, type KeyspacesConfig } from '../../../src/core/registry/registered-keyspaces.ts'

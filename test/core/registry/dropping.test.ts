@@ -1,9 +1,9 @@
 /** A replica's registry and a dropped keyspace: what is refused from then on, and that its records are erased in the end. */
 import { describe, expect, test } from 'vitest'
-import { membershipOf } from '../../../src/core/cluster/membership.ts'
-import { definitionFingerprint, type KeyspaceDefinition } from '../../../src/core/protocol/keyspace-definition.ts'
+import { membershipOf } from '../../../src/core/model/membership/membership.ts'
+import { definitionFingerprint, type KeyspaceDefinition } from '../../../src/core/model/options/keyspace-definition.ts'
 import type { Message, Open } from '../../../src/core/protocol/message.ts'
-import type { RecordWrite } from '../../../src/core/protocol/record.ts'
+import type { RecordWrite } from '../../../src/core/model/records/record.ts'
 import { Step } from '../../../src/core/protocol/step.ts'
 import { DropKeyspace } from '../../../src/core/registry/drop.ts'
 import { ERASER_SCAN, RecordEraser } from '../../../src/core/registry/record-eraser.ts'

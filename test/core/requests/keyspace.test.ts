@@ -1,10 +1,10 @@
 /** What each level promises in a keyspace: strict and settling reads and writes, against trying every set. */
 import { describe, expect, test } from 'vitest'
-import { definitionFingerprint } from '../../../src/core/protocol/keyspace-definition.ts'
+import { definitionFingerprint } from '../../../src/core/model/options/keyspace-definition.ts'
 import { Keyspace, type Choice } from '../../../src/core/requests/keyspace.ts'
-import { resolveKeyspace, type KeyspaceOptions, type Repair } from '../../../src/core/protocol/options.ts'
-import { membershipOf } from '../../../src/core/cluster/membership.ts'
-import { setsOf } from '../quorum/any-quorum.ts'
+import { resolveKeyspace, type KeyspaceOptions, type Repair } from '../../../src/core/model/options/options.ts'
+import { membershipOf } from '../../../src/core/model/membership/membership.ts'
+import { setsOf } from '../model/quorum/any-quorum.ts'
 
 function keyspace(options: Omit<KeyspaceOptions, 'mode'> = {}, zones = '', zone = ''): Keyspace {
   const ids = zones === '' ? 'abcde' : 'abcdef'.slice(0, zones.length)

@@ -2,9 +2,9 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { Receipt, type ReceiptFacts } from '../../../src/core/requests/receipt.ts'
-import { CountQuorum } from '../../../src/core/quorum/quorum.ts'
+import { CountQuorum } from '../../../src/core/model/quorum/quorum.ts'
 import { holds } from '../../property.ts'
-import { anyParts, positionsIn, quorumOf, setsOf, slowlyMet } from '../quorum/any-quorum.ts'
+import { anyParts, positionsIn, quorumOf, setsOf, slowlyMet } from '../model/quorum/any-quorum.ts'
 
 const facts: ReceiptFacts = {
   list: { partition: 0, replicas: [4, 0, 2], zones: ['', '', ''], fallbacks: [] },

@@ -1,8 +1,8 @@
 /**
  * A campaign: a cluster of real processes is hit with one fault after the other while clients work on it, and the judges
- * of src/check look at all that was seen.
+ * of src/tools/check look at all that was seen.
  */
-import { checkLeadership, checkLinearizable, type HistoryLine } from '../../../src/check/index.ts'
+import { checkLeadership, checkLinearizable, type HistoryLine } from '../../../src/tools/check/index.ts'
 import { Random } from '../../../src/core/base/random.ts'
 import { fileFences, QuorateError, type Client } from '../../../src/index.ts'
 import { Cluster } from '../cluster.ts'

@@ -11,7 +11,7 @@ import path from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { buildSync } from 'esbuild'
 import { connect, type Client } from '../../../src/index.ts'
-import type { Output } from '../../../src/cli/output.ts'
+import type { Output } from '../../../src/cli/terminal/output.ts'
 import { freePorts } from '../ports.ts'
 import type { DeployedOptions, Told } from './deployed.ts'
 

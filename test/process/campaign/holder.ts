@@ -6,7 +6,7 @@
  * Its one argument is a `HolderPlan` as JSON. What it does it tells in lines of JSON: history lines, and `Told`.
  */
 import { writeSync } from 'node:fs'
-import type { HistoryLine } from '../../../src/check/index.ts'
+import type { HistoryLine } from '../../../src/tools/check/index.ts'
 import { QuorateError } from '../../../src/core/base/errors.ts'
 import { connect, type Client, type CpKeyspace } from '../../../src/index.ts'
 import { RegisterHistorian, type ChangeEnd, type Held } from './register-historian.ts'

@@ -2,8 +2,8 @@
  * `npm run campaign`: many faults on real processes, for as long as it takes. The tests run a short one.
  */
 import { writeFileSync } from 'node:fs'
-import { printHistory } from '../../../src/check/index.ts'
-import { Output } from '../../../src/cli/output.ts'
+import { printHistory } from '../../../src/tools/check/index.ts'
+import { Output } from '../../../src/cli/terminal/output.ts'
 import { buildCli } from '../built-cli.ts'
 import { killAll } from '../replica.ts'
 import { weather } from './weather.ts'

@@ -4,10 +4,10 @@
  *
  * Each change has an identity from the start, so that its retries and what became of it can be told to belong to it.
  */
-import type { RegisterLine } from '../../../src/check/index.ts'
+import type { RegisterLine } from '../../../src/tools/check/index.ts'
 import { QuorateError } from '../../../src/core/base/errors.ts'
-import type { CpKeyspace } from '../../../src/runtime/cp-keyspace.ts'
-import { RegisterError } from '../../../src/runtime/register.ts'
+import type { CpKeyspace } from '../../../src/api/keyspaces/cp-keyspace.ts'
+import { RegisterError } from '../../../src/api/keyspaces/register.ts'
 
 /** What a key holds, as far as is known; `null` and 0 for nothing. */
 export interface Held {

@@ -2,9 +2,9 @@
  * Clients at work on registers while faults happen: reads, writes, compares and sets, and deletes of few keys. What
  * ends without an outcome they repeat through another client, or settle, or leave.
  */
-import type { RegisterLine } from '../../../src/check/index.ts'
+import type { RegisterLine } from '../../../src/tools/check/index.ts'
 import { Random } from '../../../src/core/base/random.ts'
-import type { CpKeyspace } from '../../../src/runtime/cp-keyspace.ts'
+import type { CpKeyspace } from '../../../src/api/keyspaces/cp-keyspace.ts'
 import { ABSENT, RegisterHistorian, type Held, type PlannedChange } from './register-historian.ts'
 import { nowMs, sleep } from './time.ts'
 

@@ -1,6 +1,6 @@
 /**
  * A storm: all kinds of faults, one after the other, on real replica processes, while clients work on keyspaces of every
- * kind. After each round the judges of src/check look at what the clients saw.
+ * kind. After each round the judges of src/tools/check look at what the clients saw.
  */
 import {
   checkApHistory,
@@ -9,7 +9,7 @@ import {
   type HistoryLine,
   type Verdict,
   type Violation,
-} from '../../../src/check/index.ts'
+} from '../../../src/tools/check/index.ts'
 import { Random } from '../../../src/core/base/random.ts'
 import type { Client } from '../../../src/index.ts'
 import { Cluster } from '../cluster.ts'

@@ -8,7 +8,7 @@
 import { spawn, type ChildProcess } from 'node:child_process'
 import path from 'node:path'
 import { createInterface } from 'node:readline'
-import type { HistoryLine } from '../../../src/check/index.ts'
+import type { HistoryLine } from '../../../src/tools/check/index.ts'
 import type { Random } from '../../../src/core/base/random.ts'
 import type { Cluster } from '../cluster.ts'
 import { urlsOf } from '../replica.ts'

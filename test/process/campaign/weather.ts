@@ -3,8 +3,8 @@
  * played again in parts, until what is left of it still does.
  */
 import { writeFileSync } from 'node:fs'
-import { printHistory } from '../../../src/check/index.ts'
-import type { Output } from '../../../src/cli/output.ts'
+import { printHistory } from '../../../src/tools/check/index.ts'
+import type { Output } from '../../../src/cli/terminal/output.ts'
 import { Random } from '../../../src/core/base/random.ts'
 import { buildCli } from '../built-cli.ts'
 import { killAll } from '../replica.ts'

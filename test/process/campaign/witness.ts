@@ -2,7 +2,7 @@
  * Hears what all processes of a campaign tell, keeps it as a history, and guards the resource that only one of them may
  * use at a time.
  */
-import type { HistoryLine } from '../../../src/check/index.ts'
+import type { HistoryLine } from '../../../src/tools/check/index.ts'
 import { FenceGate, QuorateError, type FenceStorage, type Leader } from '../../../src/index.ts'
 import type { Told } from './holder.ts'
 import { nowMs } from './time.ts'

@@ -1,7 +1,7 @@
 /** Clients with rights of their own, as applications use them: on a cluster of three replicas. */
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { stampOf } from '../../../src/core/causality/hybrid-time.ts'
-import { definitionFingerprint } from '../../../src/core/protocol/keyspace-definition.ts'
+import { stampOf } from '../../../src/core/model/records/hybrid-time.ts'
+import { definitionFingerprint } from '../../../src/core/model/options/keyspace-definition.ts'
 import {
   connect,
   openNode,
@@ -10,7 +10,7 @@ import {
   type LocalCluster,
   type NodeOptions,
 } from '../../../src/index.ts'
-import { encodeValue } from '../../../src/runtime/value-codec.ts'
+import { encodeValue } from '../../../src/api/values/value-codec.ts'
 import { matching } from '../../core/matching.ts'
 import { until } from '../../patience.ts'
 import { RawLink } from './raw-link.ts'

@@ -1,8 +1,8 @@
 /** The door of a replica: every kind of message against every right. */
 import { describe, expect, test } from 'vitest'
-import { definitionFingerprint, type KeyspaceDefinition } from '../../../src/core/protocol/keyspace-definition.ts'
-import { Rights } from '../../../src/core/protocol/rights.ts'
-import { Door } from '../../../src/runtime/access/door.ts'
+import { definitionFingerprint, type KeyspaceDefinition } from '../../../src/core/model/options/keyspace-definition.ts'
+import { Rights } from '../../../src/core/model/options/rights.ts'
+import { Door } from '../../../src/runtime/access/request-filter.ts'
 import type { Link } from '../../../src/runtime/transport/transport.ts'
 import { requestsAbout, type Kind, type Subject } from './requests.ts'
 

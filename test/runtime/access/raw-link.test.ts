@@ -1,7 +1,7 @@
 /** Clients that send what no client of quorate would: a node gives them nothing for which they have no right. */
 import { afterEach, expect, test } from 'vitest'
-import { stampOf } from '../../../src/core/causality/hybrid-time.ts'
-import { definitionFingerprint } from '../../../src/core/protocol/keyspace-definition.ts'
+import { stampOf } from '../../../src/core/model/records/hybrid-time.ts'
+import { definitionFingerprint } from '../../../src/core/model/options/keyspace-definition.ts'
 import { openNode, type Node } from '../../../src/index.ts'
 import { until } from '../../patience.ts'
 import { RawLink } from './raw-link.ts'

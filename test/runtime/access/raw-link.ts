@@ -8,7 +8,7 @@ import {
   type MessageLimits,
   type WireMessage,
 } from '../../../src/runtime/codec/message-codec.ts'
-import type { Node } from '../../../src/runtime/node.ts'
+import type { Node } from '../../../src/api/node/node.ts'
 import { dial } from '../../../src/runtime/transport/dialer.ts'
 import type { Dialer, LinkIdentity } from '../../../src/runtime/transport/transport.ts'
 

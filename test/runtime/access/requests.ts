@@ -1,6 +1,6 @@
 /** One request of every kind, about the same key and group. It does not compile if a kind is missing. */
-import type { KeyspaceDefinition } from '../../../src/core/protocol/keyspace-definition.ts'
-import type { StoredRecord } from '../../../src/core/protocol/record.ts'
+import type { KeyspaceDefinition } from '../../../src/core/model/options/keyspace-definition.ts'
+import type { StoredRecord } from '../../../src/core/model/records/record.ts'
 import type { RequestMessage } from '../../../src/runtime/codec/message-codec.ts'
 
 export type Kind = RequestMessage['kind']

@@ -1,6 +1,6 @@
 /** A scan shows a client with rights of its own no key that it may not read. */
 import { expect, test } from 'vitest'
-import { missingFor, type Holder } from '../../../src/runtime/access/needs.ts'
+import { missingFor, type Holder } from '../../../src/runtime/access/required-rights.ts'
 
 /** May read the keys below `mine/`, and nothing else. */
 const holder = {

@@ -1,16 +1,16 @@
 /**
  * Messages to draw examples with: everything that machines may send, contexts and records in canonical form.
  */
-import { STAGES } from '../../../src/core/cluster/additions.ts'
-import { OBJECTIONS, type Succeeded } from '../../../src/core/cluster/succession-request.ts'
-import type { Births } from '../../../src/core/cluster/births.ts'
+import { STAGES } from '../../../src/core/model/membership/additions.ts'
+import { OBJECTIONS, type Succeeded } from '../../../src/core/reconfiguration/succession-request.ts'
+import type { Births } from '../../../src/core/model/membership/recovery-epochs.ts'
 import fc from 'fast-check'
-import { EMPTY_CONTEXT, hasDot, withDot, type CausalContext } from '../../../src/core/causality/causal-context.ts'
-import { REPLACED_MAX } from '../../../src/core/causality/dotted-record.ts'
+import { EMPTY_CONTEXT, hasDot, withDot, type CausalContext } from '../../../src/core/model/records/causal-context.ts'
+import { REPLACED_MAX } from '../../../src/core/model/records/dotted-record.ts'
 import type { ElectionRequest, Ruled } from '../../../src/core/protocol/election-message.ts'
-import { GENERATION_MAX } from '../../../src/core/elections/group.ts'
+import { GENERATION_MAX } from '../../../src/core/model/leases/group.ts'
 import type { Submit, SubmitResult, Told, Wish } from '../../../src/core/protocol/submit-message.ts'
-import type { KeyspaceDefinition } from '../../../src/core/protocol/keyspace-definition.ts'
+import type { KeyspaceDefinition } from '../../../src/core/model/options/keyspace-definition.ts'
 import type { Acquainted, Advanced, Answer } from '../../../src/core/protocol/message.ts'
 import type { Ballot } from '../../../src/core/base/ballot.ts'
 import type {
@@ -20,11 +20,11 @@ import type {
   RegisterState,
   Sibling,
   StoredRecord,
-} from '../../../src/core/protocol/record.ts'
+} from '../../../src/core/model/records/record.ts'
 import { REFUSALS } from '../../../src/core/protocol/refusal.ts'
-import type { PlaceRange } from '../../../src/core/anti-entropy/hash-tree.ts'
-import type { ExchangeAnswer, Question, RangeList } from '../../../src/core/anti-entropy/message.ts'
-import type { Agreed } from '../../../src/core/reaping/message.ts'
+import type { PlaceRange } from '../../../src/core/model/hash-tree/hash-tree.ts'
+import type { ExchangeAnswer, Question, RangeList } from '../../../src/core/model/hash-tree/session-message.ts'
+import type { Agreed } from '../../../src/core/protocol/tombstone-message.ts'
 import type { WireMessage } from '../../../src/runtime/codec/message-codec.ts'
 import type {
   Admitted,

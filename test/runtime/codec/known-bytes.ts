@@ -2,7 +2,7 @@
  * Every kind of message with its bytes, field by field. Replicas of different releases exchange these messages, so the
  * bytes of an entry never change; a new kind or field gets an entry of its own.
  */
-import type { RecordWrite } from '../../../src/core/protocol/record.ts'
+import type { RecordWrite } from '../../../src/core/model/records/record.ts'
 import type { SubmitResult, Told } from '../../../src/core/protocol/submit-message.ts'
 import type { WireMessage } from '../../../src/runtime/codec/message-codec.ts'
 

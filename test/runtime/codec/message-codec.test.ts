@@ -1,9 +1,9 @@
 /** Messages as bytes: what is written is read back, and nothing else is. */
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import type { CausalContext } from '../../../src/core/causality/causal-context.ts'
+import type { CausalContext } from '../../../src/core/model/records/causal-context.ts'
 import type { Answer, Request } from '../../../src/core/protocol/message.ts'
-import type { DottedRecord, StoredRecord } from '../../../src/core/protocol/record.ts'
+import type { DottedRecord, StoredRecord } from '../../../src/core/model/records/record.ts'
 import { ByteReader, ByteWriter, Malformed } from '../../../src/runtime/codec/bytes.ts'
 import {
   readAnswer,

@@ -1,8 +1,8 @@
 /** Records as a replica keeps them: with what it remembers of its own writes, which never travels. */
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { REPLACED_MAX } from '../../../src/core/causality/dotted-record.ts'
-import type { DottedRecord, StoredRecord } from '../../../src/core/protocol/record.ts'
+import { REPLACED_MAX } from '../../../src/core/model/records/dotted-record.ts'
+import type { DottedRecord, StoredRecord } from '../../../src/core/model/records/record.ts'
 import { ByteReader, ByteWriter, Malformed } from '../../../src/runtime/codec/bytes.ts'
 import { readKept, readRecord, RECORD_LIMITS, writeKept, writeRecord } from '../../../src/runtime/codec/record-codec.ts'
 import { holds } from '../../property.ts'

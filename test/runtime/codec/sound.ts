@@ -2,11 +2,11 @@
  * What the core relies on in a message, checked the slow way: whoever wrote the bytes, what comes out of the codec has
  * all of it.
  */
-import { contextFromPairs, hasDot, type CausalContext } from '../../../src/core/causality/causal-context.ts'
+import { contextFromPairs, hasDot, type CausalContext } from '../../../src/core/model/records/causal-context.ts'
 import { isExchangeAnswer, isQuestion, isReaping } from '../../../src/core/protocol/message.ts'
 import { BALLOT_COUNTER_MAX, NO_BALLOT, type Ballot } from '../../../src/core/base/ballot.ts'
-import { PROPOSERS_MAX, REMEMBERED_MAX, UNWRITTEN } from '../../../src/core/registers/register-state.ts'
-import type { RegisterRecord, StoredRecord } from '../../../src/core/protocol/record.ts'
+import { PROPOSERS_MAX, REMEMBERED_MAX, UNWRITTEN } from '../../../src/core/model/paxos/register-state.ts'
+import type { RegisterRecord, StoredRecord } from '../../../src/core/model/records/record.ts'
 import { REFUSALS } from '../../../src/core/protocol/refusal.ts'
 import type { MessageLimits, WireMessage } from '../../../src/runtime/codec/message-codec.ts'
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { Malformed } from '../../../src/runtime/codec/bytes.ts'
-import { Frame, framesOf, MARK_BYTES } from '../../../src/runtime/storage/commit-log-format.ts'
+import { Frame, framesOf, MARK_BYTES } from '../../../src/runtime/storage/disk/commit-log-format.ts'
 import { KEYSPACE, lww } from '../../contract/storage-model.ts'
 
 const MARK = Buffer.from('mark one')

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { crc32c, isOneByteOff, unmask } from '../../../src/runtime/storage/crc32c.ts'
+import { crc32c, isOneByteOff, unmask } from '../../../src/runtime/storage/disk/crc32c.ts'
 import { holds } from '../../property.ts'
 
 /** Bit by bit, from the definition. */

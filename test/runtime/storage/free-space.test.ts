@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { FreeSpace } from '../../../src/runtime/storage/free-space.ts'
+import { FreeSpace } from '../../../src/runtime/storage/disk/free-space.ts'
 
 describe('free space', () => {
   it('a disk that fills up and is cleared: is low for as long as it is below the reserve, looked at once a second', () => {

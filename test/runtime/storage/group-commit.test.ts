@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { GroupCommit, type Batch } from '../../../src/runtime/storage/group-commit.ts'
+import { GroupCommit, type Batch } from '../../../src/runtime/storage/disk/group-commit.ts'
 
 interface SlowBatch extends Batch {
   put(key: string): void

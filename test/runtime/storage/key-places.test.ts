@@ -1,9 +1,9 @@
 /** Names by place that a walk has met: later looks find them, and what was written since. */
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
-import type { RecordChange } from '../../../src/core/protocol/record.ts'
-import { placeOf, type KeyName } from '../../../src/core/anti-entropy/hash-tree.ts'
-import { KeyPlaces } from '../../../src/runtime/storage/key-places.ts'
+import type { RecordChange } from '../../../src/core/model/records/record.ts'
+import { placeOf, type KeyName } from '../../../src/core/model/hash-tree/hash-tree.ts'
+import { KeyPlaces } from '../../../src/runtime/storage/disk/position-index.ts'
 import type { LookRange } from '../../../src/runtime/storage/storage.ts'
 
 const nameAt = (i: number): KeyName => ({ keyspace: 7, key: `k${i}` })

@@ -1,10 +1,10 @@
 import fc from 'fast-check'
 import { describe, expect, it, vi } from 'vitest'
 import { compareKeys } from '../../../src/core/base/key-order.ts'
-import { placeHash, placeOf, type PlaceRange } from '../../../src/core/anti-entropy/hash-tree.ts'
+import { placeHash, placeOf, type PlaceRange } from '../../../src/core/model/hash-tree/hash-tree.ts'
 import { ByteWriter } from '../../../src/runtime/codec/bytes.ts'
-import { KeyTable } from '../../../src/runtime/storage/key-table.ts'
-import { RecordArena } from '../../../src/runtime/storage/record-arena.ts'
+import { KeyTable } from '../../../src/runtime/storage/memory/key-table.ts'
+import { RecordArena } from '../../../src/runtime/storage/memory/record-arena.ts'
 import { holds } from '../../property.ts'
 
 const KEYSPACE = 7

@@ -4,9 +4,9 @@
  * Started by the tests as `node level-child.ts <role> <directory>`. It says what it did line by line on its output.
  */
 import { fileURLToPath } from 'node:url'
-import { openLevelStorage } from '../../../src/runtime/storage/level-storage.ts'
+import { openLevelStorage } from '../../../src/runtime/storage/disk/level-storage.ts'
 import type { Storage } from '../../../src/runtime/storage/storage.ts'
-import type { StoredRecord } from '../../../src/core/protocol/record.ts'
+import type { StoredRecord } from '../../../src/core/model/records/record.ts'
 
 export const CHILD_PATH: string = fileURLToPath(import.meta.url)
 export const CHILD_KEYSPACE = 12_345

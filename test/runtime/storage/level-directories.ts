@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { ClassicLevel } from 'classic-level'
 import { afterEach } from 'vitest'
-import { openLevelStorage, type LevelStorageOptions } from '../../../src/runtime/storage/level-storage.ts'
+import { openLevelStorage, type LevelStorageOptions } from '../../../src/runtime/storage/disk/level-storage.ts'
 import type { Storage } from '../../../src/runtime/storage/storage.ts'
 import { CHILD_OWNER } from './level-child.ts'
 

@@ -23,8 +23,8 @@ const folders = vi.hoisted((): string[] => [])
 
 const disk = vi.hoisted(() => ({ isFull: false }))
 
-vi.mock('../../../src/runtime/sync-folder.ts', async (original) => {
-  const { syncFolder } = await original<typeof import('../../../src/runtime/sync-folder.ts')>()
+vi.mock('../../../src/runtime/system/sync-folder.ts', async (original) => {
+  const { syncFolder } = await original<typeof import('../../../src/runtime/system/sync-folder.ts')>()
   return { syncFolder: (folder: string) => (folders.push(folder), syncFolder(folder)) }
 })
 

@@ -1,8 +1,8 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { describe, expect, it } from 'vitest'
-import type { StoredRecord } from '../../../src/core/protocol/record.ts'
-import { MemoryStorage } from '../../../src/runtime/storage/memory-storage.ts'
+import type { StoredRecord } from '../../../src/core/model/records/record.ts'
+import { MemoryStorage } from '../../../src/runtime/storage/memory/memory-storage.ts'
 import { storageContract } from '../../contract/storage.ts'
 import { committed, plain, range } from '../../contract/storage-model.ts'
 

@@ -10,7 +10,7 @@ import path from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, test, vi } from 'vitest'
 import { Random } from '../../../src/core/base/random.ts'
-import type { LwwRecord } from '../../../src/core/protocol/record.ts'
+import type { LwwRecord } from '../../../src/core/model/records/record.ts'
 import type { Storage } from '../../../src/runtime/storage/storage.ts'
 import { committed, KEYSPACE, lww } from '../../contract/storage-model.ts'
 import { newDirectory, openIn } from './level-directories.ts'
@@ -87,7 +87,7 @@ vi.mock('node:fs/promises', async (original) => {
   return { ...fs, rm }
 })
 
-vi.mock('../../../src/runtime/sync-folder.ts', () => ({
+vi.mock('../../../src/runtime/system/sync-folder.ts', () => ({
   syncFolder: (folder: string) => {
     if (folder !== disk.directory) return
     for (const log of disk.logs.values()) log.isNamed = true

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { ByteWriter } from '../../../src/runtime/codec/bytes.ts'
-import { RecordArena } from '../../../src/runtime/storage/record-arena.ts'
+import { RecordArena } from '../../../src/runtime/storage/memory/record-arena.ts'
 import { holds } from '../../property.ts'
 
 const BLOCK_BYTES = 256 * 1024

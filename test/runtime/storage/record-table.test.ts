@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import type { StoredRecord } from '../../../src/core/protocol/record.ts'
-import { RecordCopier } from '../../../src/runtime/storage/record-copier.ts'
-import { RecordTable, type Known } from '../../../src/runtime/storage/record-table.ts'
+import type { StoredRecord } from '../../../src/core/model/records/record.ts'
+import { RecordCopier } from '../../../src/runtime/storage/disk/record-copier.ts'
+import { RecordTable, type Known } from '../../../src/runtime/storage/disk/record-cache.ts'
 import { holds } from '../../property.ts'
 
 function lww(value: Uint8Array | null): StoredRecord {

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { compareKeys } from '../../../src/core/base/key-order.ts'
-import { SortedKeys } from '../../../src/runtime/storage/sorted-keys.ts'
+import { SortedKeys } from '../../../src/runtime/storage/memory/sorted-keys.ts'
 import { holds } from '../../property.ts'
 
 /** Keys under numbers that are given again, as the storage gives them. */

@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest'
 import { connect, openNode, startLocalCluster } from '../../../src/index.ts'
 import { addressProblem } from '../../../src/runtime/transport/address.ts'
-import { errorOf } from '../clusters.ts'
+import { errorOf } from '../../api/clusters.ts'
 
 describe('addresses', () => {
   test.for([

@@ -1,0 +1,181 @@
+/**
+ * What the data directories of stopped replicas hold, without a cluster: the way out when a majority is lost for good.
+ *
+ * The copies of each key are merged as replicas would merge them. Nobody can say what only the others had: writes that they
+ * alone acknowledged are missing, and the last change of a register may be one that was never acknowledged.
+ */
+import { compareKeys } from '../../core/base/key-order.ts'
+import { NO_BALLOT, isSameBallot } from '../../core/base/ballot.ts'
+import { wallOf } from '../../core/model/records/hybrid-time.ts'
+import { mergeRecords, versionsOf } from '../../core/model/records/merge.ts'
+import { decodeEntry, rebuild, SLOTS, type Unwritten } from '../../core/leader/journal.ts'
+import { definitionFingerprint, type KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
+import { isJournalKey, slotKey } from '../../core/model/records/journal-key.ts'
+import type { RecordWrite, RegisterRecord, StoredRecord } from '../../core/model/records/record.ts'
+import { newestOf, UNWRITTEN } from '../../core/model/paxos/register-state.ts'
+import { droppedIn, registeredIn, type Registered } from '../../core/registry/registered-keyspaces.ts'
+import type { KeyCopy, SavedKeyspace } from './backup.ts'
+import { openLevelStorage } from '../../runtime/storage/disk/level-storage.ts'
+import type { Storage } from '../../runtime/storage/storage.ts'
+
+const PAGE_ENTRIES = 1_000
+const PAGE_BYTES = 4 * 1024 * 1024
+
+/** Directories that are open. Nothing in them changes, and replicas can be started over them again. */
+export class Survivors {
+  readonly #storages: readonly Storage[]
+
+  private constructor(storages: readonly Storage[]) {
+    this.#storages = storages
+  }
+
+  /** Throws `QUORATE_STORAGE` for a directory without data, and for one that a running replica uses. */
+  static async open(directories: readonly string[]): Promise<Survivors> {
+    const storages: Storage[] = []
+    try {
+      for (const directory of directories) storages.push(await openLevelStorage({ directory }))
+      return new Survivors(storages)
+    } catch (error) {
+      await Promise.all(storages.map((storage) => storage.close()))
+      throw error
+    }
+  }
+
+  /** The ids of the replicas whose directories these are. */
+  get replicas(): readonly string[] {
+    return this.#storages.map(({ identity }) => identity.replicaId)
+  }
+
+  keyspaces(): SurvivingKeyspace[] {
+    const definitions = definitionsIn(this.#storages.flatMap((storage) => storage.own()))
+    return definitions.map((definition) => new SurvivingKeyspace(this.#storages, definition))
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.#storages.map((storage) => storage.close()))
+  }
+}
+
+/** All that any replica has registered and none knows to be dropped, in the order of the names. */
+export function definitionsIn(own: readonly RecordWrite[]): KeyspaceDefinition[] {
+  const found = new Map<string, Registered>()
+  const drops = new Map<string, number>()
+  for (const write of own) {
+    const { name, drops: count = 0 } = registeredIn(write)?.definition ?? droppedIn(write) ?? { name: '' }
+    drops.set(name, Math.max(count, drops.get(name) ?? 0))
+  }
+  for (const write of own) {
+    const registered = registeredIn(write)
+    const { name = '', drops: before = 0 } = registered?.definition ?? {}
+    if (registered === undefined || before !== drops.get(name)) continue
+    if (found.get(name)?.confirmed !== true) found.set(name, registered)
+  }
+  return [...found.values()].map(({ definition }) => definition).toSorted((a, b) => compareKeys(a.name, b.name))
+}
+
+export class SurvivingKeyspace implements SavedKeyspace {
+  readonly definition: KeyspaceDefinition
+  /** How many keys were read, tombstones among them. */
+  count = 0
+  /** When the newest write began that was found, in Unix milliseconds; 0 if there was none. */
+  newestMs = 0
+  /** Records that could not be read. */
+  damaged = 0
+  readonly #storages: readonly Storage[]
+  readonly #keyspace: number
+
+  constructor(storages: readonly Storage[], definition: KeyspaceDefinition) {
+    this.#storages = storages
+    this.definition = definition
+    this.#keyspace = definitionFingerprint(definition)
+  }
+
+  async *copies(after: string): AsyncGenerator<KeyCopy> {
+    const journal = this.#journal()
+    const streams = this.#storages.map((storage) => new Copies(this.#entries(storage, after)))
+    await Promise.all(streams.map((stream) => stream.next()))
+    for (;;) {
+      const heads = streams.flatMap(({ head }) => head ?? [])
+      if (heads.length === 0) break
+      const { key } = heads.reduce((first, head) => (compareKeys(head.key, first.key) < 0 ? head : first))
+      let merged: StoredRecord | undefined
+      for (const stream of streams) {
+        if (stream.head?.key !== key) continue
+        merged = mergeRecords(merged, stream.head.record)
+        await stream.next()
+      }
+      const copy = this.#copyOf(key, merged, journal.get(key) ?? [])
+      journal.delete(key)
+      if (copy !== undefined) yield copy
+    }
+    // A transaction may have been committed before any register of its keys was written.
+    for (const [key, unwritten] of journal) {
+      const copy = compareKeys(key, after) > 0 ? this.#copyOf(key, NOTHING, unwritten) : undefined
+      if (copy !== undefined) yield copy
+    }
+  }
+
+  async *#entries(storage: Storage, since: string): AsyncGenerator<RecordWrite> {
+    const range = { keyspace: this.#keyspace, prefix: '', limit: PAGE_ENTRIES, sizeBytesMax: PAGE_BYTES }
+    for (let after = since, done = false; !done;) {
+      const page = await storage.scan({ ...range, after, skipsDamaged: true })
+      this.damaged += page.damaged?.length ?? 0
+      yield* page.entries
+      done = page.done
+      const last = [page.entries.at(-1)?.key ?? after, ...(page.damaged ?? [])]
+      after = last.reduce((a, b) => (compareKeys(a, b) < 0 ? b : a))
+    }
+  }
+
+  /** By key: changes of transactions that its register may lack. */
+  #journal(): Map<string, Unwritten[]> {
+    const found = new Map<string, Unwritten[]>()
+    if (this.definition.leader !== true) return found
+    for (let slot = 0; slot < SLOTS; slot++) {
+      const copies = this.#storages.map((storage) => storage.read(this.#keyspace, slotKey(slot)))
+      const record = copies.reduce(mergeRecords, undefined)
+      if (record?.kind !== 'register' || record.state.value === null) continue
+      const { ballot, changes } = decodeEntry(record.state.value)
+      for (const [key, change] of changes) found.set(key, [...(found.get(key) ?? []), { slot, ballot, change }])
+    }
+    return found
+  }
+
+  /** Nothing for a register in which nothing was ever accepted, and for the journal. */
+  #copyOf(key: string, record: StoredRecord | undefined, unwritten: readonly Unwritten[]): KeyCopy | undefined {
+    const isReserved = this.definition.leader === true && isJournalKey(key)
+    if (record === undefined || isReserved) return undefined
+    if (record.kind !== 'register') {
+      for (const { at } of versionsOf(record)) this.#saw(at)
+      this.count++
+      return { key, record }
+    }
+    const state = rebuild(record.state, record.accepted, unwritten)
+    if (isSameBallot(record.accepted, NO_BALLOT) && unwritten.length === 0) return undefined
+    this.#saw(newestOf(state))
+    this.count++
+    const { value, revision, expires, token } = state
+    return { key, record: { ...NOTHING, state: { ...UNWRITTEN, value, revision, expires, token } } }
+  }
+
+  #saw(at: number): void {
+    this.newestMs = Math.max(this.newestMs, wallOf(at))
+  }
+}
+
+const NOTHING: RegisterRecord = { kind: 'register', promised: NO_BALLOT, accepted: NO_BALLOT, state: UNWRITTEN }
+
+/** The records of one directory, with the next one in sight. */
+class Copies {
+  head: RecordWrite | undefined
+  readonly #entries: AsyncGenerator<RecordWrite>
+
+  constructor(entries: AsyncGenerator<RecordWrite>) {
+    this.#entries = entries
+  }
+
+  async next(): Promise<void> {
+    const next = await this.#entries.next()
+    this.head = next.done === true ? undefined : next.value
+  }
+}

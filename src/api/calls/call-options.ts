@@ -1,0 +1,278 @@
+/**
+ * What the application may say with a call, and how it is checked.
+ */
+import { invalid, QuorateError } from '../../core/base/errors.ts'
+import { errorFrom, isThenable, shown } from '../../core/base/shape.ts'
+import { checkFields, checkTimeout, type Repair } from '../../core/model/options/options.ts'
+import type { Level } from '../../core/model/quorum/level.ts'
+import { checkText, type KeyLimits } from './key-text.ts'
+import { checkSignal, onAbort } from '../../runtime/system/abort-signals.ts'
+
+/** What every call takes. */
+export interface CallOptions {
+  /** Cancels the call. What was already sent can still take effect; the error's `outcome` says so. */
+  readonly signal?: AbortSignal
+  /** How long the call can take, in milliseconds. The keyspace's `timeoutMs` by default, 1 to 3,600,000. */
+  readonly timeoutMs?: number
+}
+
+export interface GetOptions extends CallOptions {
+  /** How many replicas must answer, or which. The keyspace's read quorum by default. */
+  readonly level?: Level
+  /** The same as a number. */
+  readonly r?: number
+  /** The same under the name that it has in the options of a keyspace. */
+  readonly read?: Level
+  /** What to do about stale replicas. The keyspace's `repair` by default. */
+  readonly repair?: Repair
+}
+
+export interface PutOptions extends CallOptions {
+  /** How many replicas must store the write, or which. The keyspace's write quorum by default. */
+  readonly level?: Level
+  /** The same as a number. */
+  readonly w?: number
+  /** The same under the name that it has in the options of a keyspace. */
+  readonly write?: Level
+  /**
+   * What the writer has seen, from an entry or an earlier put: the write replaces it. Without a context it replaces
+   * nothing (a blind write).
+   */
+  readonly context?: string
+  /** The identity of this write, from `operation(key)` or from an error. A retry with it applies at most once. */
+  readonly operation?: string
+  /**
+   * How long the value stays, in milliseconds; `Infinity` for always. The keyspace's `ttlMs` by default. A retry must
+   * give the same. Not for deletes.
+   */
+  readonly ttlMs?: number
+}
+
+/** Contexts and operations belong to one key: in `putMany` a session threads the contexts. */
+export type PutManyOptions = Omit<PutOptions, 'context' | 'operation'>
+
+export interface ScanOptions extends CallOptions {
+  /** Only keys that begin with this. All by default. */
+  readonly prefix?: string
+  /** Only keys above this one. */
+  readonly after?: string
+  /** The number of entries. All by default. */
+  readonly limit?: number
+  /** The level at which every key is read. The keyspace's read quorum by default. */
+  readonly level?: Level
+}
+
+export interface LookOptions extends CallOptions {
+  /** `linearizable` by default. `stale` asks the nearest replica, whose value can be old. */
+  readonly level?: 'linearizable' | 'stale'
+}
+
+/** Of an update of a register. */
+export interface UpdateOptions extends CallOptions {
+  /** The identity of this change, from `operation(key)` or from an error: a retry with it applies at most once. */
+  readonly operation?: string
+  /**
+   * A fencing token: a lock's `token` or a leader's `generation`. The change is refused with `QUORATE_FENCED` if a
+   * change of the same key has carried a higher one.
+   */
+  readonly fence?: number
+  /**
+   * How long the value stays, in milliseconds; `Infinity` for always. By default a put takes the keyspace's `ttlMs`, and
+   * an update keeps the time that was left. A retry must give the same. Not for deletes.
+   */
+  readonly ttlMs?: number
+}
+
+/** Of a transaction. */
+export type TransactOptions = Pick<UpdateOptions, 'fence' | 'signal' | 'timeoutMs'>
+
+export interface ChangeOptions extends UpdateOptions {
+  /** Changes the key only if it has this revision; 0 if it must not exist. Otherwise `QUORATE_CONDITION_FAILED`. */
+  readonly ifRevision?: number
+}
+
+/** Of a scan over registers. */
+export type RangeOptions = Omit<ScanOptions, 'level'>
+
+/** For calls without options: one object, so that it need not be checked. */
+export const NOTHING: Readonly<Record<string, never>> = {}
+const CALL_FIELDS = ['signal', 'timeoutMs', 'level'] as const
+export const GET_FIELDS: readonly string[] = [...CALL_FIELDS, 'r', 'read', 'repair']
+export const PUT_FIELDS: readonly string[] = [...CALL_FIELDS, 'w', 'write', 'context', 'operation', 'ttlMs']
+export const LOOK_FIELDS: readonly string[] = CALL_FIELDS
+export const CHANGE_FIELDS: readonly string[] = ['ifRevision', 'operation', 'fence', 'ttlMs', 'signal', 'timeoutMs']
+export const TRANSACT_FIELDS: readonly string[] = ['fence', 'signal', 'timeoutMs']
+export const RANGE_FIELDS: readonly string[] = ['signal', 'timeoutMs', 'prefix', 'after', 'limit']
+export const SCAN_FIELDS: readonly string[] = [...CALL_FIELDS, 'prefix', 'after', 'limit']
+
+/** The opening of a keyspace, for one call: it goes on for others when this one stops waiting. */
+export function within<T>(opening: Promise<T>, { signal, timeoutMs }: CallOptions): Promise<T> {
+  return waitFor(opening, { signal, timeoutMs, tooLate: OPENS_TOO_LATE })
+}
+
+const OPENS_TOO_LATE =
+  'the keyspace could not be opened in time: too few replicas agreed on its options; nothing was sent'
+
+/** What it comes to, unless the time is over or the signal aborted before: it goes on then, and nobody waits for it. */
+async function waitFor<T>(
+  made: Promise<T>,
+  until: { readonly signal: AbortSignal | undefined; readonly timeoutMs: number | undefined; readonly tooLate: string },
+): Promise<T> {
+  const { signal, timeoutMs, tooLate } = until
+  if (signal === undefined && timeoutMs === undefined) return made
+  let timer: NodeJS.Timeout | undefined
+  let deaf: (() => void) | undefined
+  const enough = new Promise<never>((_, reject) => {
+    const aborted = (): void =>
+      reject(new QuorateError('QUORATE_ABORTED', 'the signal of the call was aborted; nothing was sent'))
+    const late = (): void => reject(new QuorateError('QUORATE_TIMEOUT', tooLate, { retry: 'safe' }))
+    if (timeoutMs !== undefined) timer = setTimeout(late, timeoutMs)
+    if (signal?.aborted) aborted()
+    else deaf = signal && onAbort(signal, aborted)
+  })
+  try {
+    return await Promise.race([made, enough])
+  } finally {
+    clearTimeout(timer)
+    deaf?.()
+  }
+}
+
+/**
+ * The time of a call that is made of several: its `timeoutMs` and its `signal` count for all of it, and so while a
+ * function of the application runs in between.
+ */
+export class Allowance {
+  readonly #signal: AbortSignal | undefined
+  readonly #endsAtMs: number | undefined
+
+  constructor({ signal, timeoutMs }: CallOptions) {
+    this.#signal = signal
+    this.#endsAtMs = timeoutMs === undefined ? undefined : performance.now() + timeoutMs
+  }
+
+  /** For the next of its calls. */
+  get left(): CallOptions {
+    if (this.#signal === undefined && this.#endsAtMs === undefined) return NOTHING
+    const { signal, timeoutMs } = this.#until
+    return { ...(signal && { signal }), ...(timeoutMs !== undefined && { timeoutMs }) }
+  }
+
+  /** What the application's function comes to. Rejects as the function does, or when it takes too long. */
+  spentOn<T>(made: T | PromiseLike<T>): Promise<T> {
+    return waitFor(Promise.resolve(made), { ...this.#until, tooLate: MAKES_TOO_LATE })
+  }
+
+  /** The earlier updates of the same key in this process. */
+  spentBehind(before: Promise<void>): Promise<void> {
+    return waitFor(before, { ...this.#until, tooLate: WAITS_TOO_LATE })
+  }
+
+  get #until(): { readonly signal: AbortSignal | undefined; readonly timeoutMs: number | undefined } {
+    const timeoutMs = this.#endsAtMs === undefined ? undefined : Math.max(1, this.#endsAtMs - performance.now())
+    return { signal: this.#signal, timeoutMs }
+  }
+}
+
+const MAKES_TOO_LATE = 'the function of the update did not finish in time; nothing was written'
+const WAITS_TOO_LATE = 'earlier updates of this key in this process did not end in time; nothing was written'
+
+/**
+ * The function of an update, given up after `timeoutMs` where the call has no limit of its own: updates of a key take turns,
+ * and one that never ended would keep the others from theirs.
+ */
+export function givenUpAfter<In, Out>(
+  timeoutMs: number,
+  change: (value: In) => Out | Promise<Out>,
+): (value: In) => Out | Promise<Out> {
+  const tooLate =
+    `the function of the update did not finish within ${timeoutMs} ms; nothing was written. If it updates the same key, ` +
+    'it waits for itself; if it needs longer, give the update a timeoutMs'
+  return (value) => {
+    const made = change(value)
+    return isThenable(made)
+      ? waitFor(Promise.resolve(made) as Promise<Out>, { signal: undefined, timeoutMs, tooLate })
+      : made
+  }
+}
+
+/**
+ * The options of a call, checked and read once: an option may be a getter that throws, or says something else the next
+ * time. Throws `QUORATE_INVALID_OPTION`, and what getters throw, for `argumentError`.
+ */
+export function optionsOf<Options extends CallOptions>(
+  options: Options,
+  fields: readonly string[],
+  what: string,
+): Options {
+  if (options === NOTHING) return options
+  checkFields(options, fields, what)
+  const taken: Record<string, unknown> = {}
+  for (const field of fields) {
+    const value = (options as Record<string, unknown>)[field]
+    if (value !== undefined) taken[field] = value
+  }
+  checkSignal(taken['signal'])
+  if (taken['timeoutMs'] !== undefined) checkTimeout(taken['timeoutMs'])
+  return taken as Options
+}
+
+/** What is wrong with an argument, as an error with a code: getters, iterators and proxies may throw anything. */
+function argumentError(thrown: unknown): QuorateError {
+  const cause = errorFrom(thrown)
+  if (cause instanceof QuorateError) return cause
+  return new QuorateError('QUORATE_INVALID_OPTION', `an argument cannot be read: ${cause.message}`, { cause })
+}
+
+/** Runs what looks at arguments, and throws what is wrong with them as `argumentError` says. */
+export function checked<T>(run: () => T): T {
+  try {
+    return run()
+  } catch (error) {
+    throw argumentError(error)
+  }
+}
+
+/** Arguments are looked at, and values encoded, before anything else: what is wrong with them becomes a rejection. */
+export function refused(thrown: unknown): Promise<never> {
+  return Promise.reject(argumentError(thrown))
+}
+
+/** The function of an update. */
+export function checkChange(change: unknown): void {
+  if (typeof change !== 'function') throw invalid(`change is ${shown(change)}: use a function`)
+}
+
+/** Where a scan goes: throws for texts that are no part of a key, and for what is no number of entries. */
+export function rangeOf(
+  { prefix = '', after = '', limit = Infinity }: ScanOptions,
+  limits: KeyLimits,
+): { readonly prefix: string; readonly after: string; readonly limit: number } {
+  checkText('prefix', prefix, limits)
+  checkText('after', after, limits)
+  if (limit !== Infinity && !(Number.isInteger(limit) && limit >= 0)) {
+    throw invalid(`limit is ${String(limit)}: use a whole number of entries`)
+  }
+  return { prefix, after, limit }
+}
+
+/**
+ * Keys that one question of a scan asks for, however few the application wants: the first that are there may lie behind
+ * many that were deleted.
+ */
+export const SCAN_PAGE = 256
+/** What the pages of a scan grow to: behind many deleted keys, round trips are most of its time. */
+export const SCAN_PAGE_MAX = 1_024
+
+/** What a call asks for, under whichever of its names. */
+export function levelIn(
+  options: Pick<GetOptions & PutOptions, 'level' | 'r' | 'read' | 'w' | 'write'>,
+): Level | undefined {
+  if (options === NOTHING) return undefined
+  const names = ['level', 'r', 'read', 'w', 'write'] as const
+  const [name, other] = names.filter((one) => options[one] !== undefined)
+  if (other !== undefined) throw invalid(`give ${name} or ${other}, not both`)
+  const level = name === undefined ? undefined : options[name]
+  if (level === undefined || typeof level === 'number' || typeof level === 'string') return level
+  throw invalid(`${shown(level)} is not a level: use a number of replicas, a word such as quorum, or an expression`)
+}

@@ -1,0 +1,102 @@
+/**
+ * Where calls become promises: one object and one promise for each call, and nothing else on the way.
+ */
+import { QuorateError } from '../../core/base/errors.ts'
+import type { Call } from '../../core/requests/coordinator-calls.ts'
+import type { Engine, Ticket } from '../../runtime/engine.ts'
+import { onAbort } from '../../runtime/system/abort-signals.ts'
+import { surface } from '../../runtime/system/uncaught-errors.ts'
+import type { EndedCall, Telemetry } from '../../runtime/telemetry/telemetry.ts'
+
+/** What a call ends with: turns the core's result into what the application gets. */
+export abstract class Finisher<Out> implements Ticket {
+  #resolve: ((out: Out) => void) | undefined
+  #reject: ((error: unknown) => void) | undefined
+  onEnd: (() => void) | undefined = undefined
+  ended = false
+  #telemetry: Telemetry | undefined
+  #call: EndedCall | undefined
+  #startedAtMs = 0
+  /** While the call is being made: results are then those of the same turn. */
+  isStarting = false
+
+  /** Has the call counted when it ends. */
+  count(telemetry: Telemetry, call: EndedCall): void {
+    this.#telemetry = telemetry
+    this.#call = call
+    if (telemetry.isAsked) this.#startedAtMs = performance.now()
+  }
+
+  /** The application's promise. Called once, before the call is made. */
+  promise(): Promise<Out> {
+    return new Promise((resolve, reject) => {
+      this.#resolve = resolve
+      this.#reject = reject
+    })
+  }
+
+  abstract finish(result: never): Out
+
+  /** What the application gets for an error. */
+  protected failure(error: Error): Error {
+    return error
+  }
+
+  /** Never throws, whatever the result and those who are told of it: other calls end in the same turn. */
+  done(result: unknown): void {
+    if (this.ended) return
+    this.ended = true
+    this.#settle(result)
+    try {
+      this.onEnd?.()
+      if (this.#call !== undefined) this.#telemetry?.ended(this.#call, result, this.#startedAtMs)
+    } catch (error) {
+      surface(error)
+    }
+  }
+
+  /**
+   * A call that fails at once is rejected a turn later: a loop that tries again at once would otherwise keep the process
+   * from reading its sockets, and so from ever hearing of replicas that are back.
+   */
+  #settle(result: unknown): void {
+    if (this.isStarting && result instanceof Error) {
+      this.isStarting = false
+      setImmediate(() => this.#settle(result))
+      return
+    }
+    try {
+      if (result instanceof Error) this.#reject?.(this.failure(result))
+      else this.#resolve?.(this.finish(result as never))
+    } catch (error) {
+      this.#reject?.(result instanceof Error ? result : error)
+    }
+  }
+}
+
+/** Starts a call, whose `tag` is its finisher. What goes wrong before it begins is a rejection as well. */
+export function start<Out>(
+  engine: Engine,
+  call: Call & { readonly tag: Finisher<Out> },
+  signal: AbortSignal | undefined,
+): Promise<Out> {
+  const finisher = call.tag
+  const promise = finisher.promise()
+  if ('keyspace' in call) finisher.count(engine.telemetry, call)
+  finisher.isStarting = true
+  if (signal?.aborted) {
+    finisher.done(new QuorateError('QUORATE_ABORTED', 'the signal was aborted before the call; nothing was sent'))
+    return promise
+  }
+  const id = engine.call(call)
+  finisher.isStarting = false
+  if (signal !== undefined && !finisher.ended) finisher.onEnd = onAbort(signal, () => engine.cancel(id))
+  return promise
+}
+
+/** For results that are handed on as they are. */
+export class Plain<Result> extends Finisher<Result> {
+  override finish(result: Result): Result {
+    return result
+  }
+}

@@ -1,0 +1,89 @@
+/**
+ * Connects a client to a cluster of processes without names: finds its replicas first.
+ */
+import { setTimeout as delay } from 'node:timers/promises'
+import { invalid, QuorateError } from '../../core/base/errors.ts'
+import { membershipOf } from '../../core/model/membership/membership.ts'
+import { resolveCore } from '../../core/model/options/options.ts'
+import { connect, type Client, type ClientOptions } from '../node/client.ts'
+import { pickCore } from '../node/node.ts'
+import { webSockets } from '../../runtime/transport/web-sockets.ts'
+import { drawIdentity, messageLimits } from '../node/wiring.ts'
+import { Gathering } from './peer-search.ts'
+import { checkMeant, drawName, type JoinOptions } from './join.ts'
+
+/** Options of a client that finds the replicas. */
+export interface FindOptions extends Omit<ClientOptions, 'replicas' | 'zone' | 'clusterId'> {
+  /** The name of the cluster. */
+  readonly cluster: string
+  /** Where its processes are, as for `openNode`. A function is given an empty text. */
+  readonly discover: JoinOptions['discover']
+  /** How many replicas the cluster has. */
+  readonly size: number
+}
+
+const LOOK_MS = 10
+/** How many heartbeats to wait for the rest once a majority is found. */
+const GRACE_BEATS = 1
+
+/** Throws what `connect` throws, and `QUORATE_UNAVAILABLE` if no majority is found within `timeoutMs`. */
+export async function connectFound(options: FindOptions): Promise<Client> {
+  const { cluster, discover, size: _size, ...rest } = options
+  const ids = checkMeant(options)
+  const beside = ['replicas', 'zone', 'clusterId'].find((name) => name in rest)
+  if (beside !== undefined) throw invalid(`${beside} and discover exclude each other: leave one of them out`)
+  const { heartbeatMs, timeoutMs, ...limits } = resolveCore(pickCore(options))
+  const { secret, encrypt, tls, transport } = rest
+  const gathering = new Gathering({
+    name: rest.id ?? drawName(),
+    clusterId: cluster,
+    membership: membershipOf(ids.map((id) => ({ id, zone: '' }))),
+    messages: messageLimits({ ...limits, heartbeatMs, timeoutMs }),
+    network: webSockets,
+    silentMs: 10 * heartbeatMs,
+    seed: drawIdentity(),
+    holds: undefined,
+    limits: transport,
+    tls: () => tls,
+    discover,
+    heartbeatMs,
+    secret,
+    encrypt,
+  })
+  try {
+    await gathering.begin()
+    const replicas = await found(gathering, { ids, heartbeatMs, timeoutMs })
+    return await connect({ ...rest, clusterId: cluster, replicas })
+  } finally {
+    await gathering.close()
+  }
+}
+
+async function found(
+  gathering: Gathering,
+  about: { readonly ids: readonly string[]; readonly heartbeatMs: number; readonly timeoutMs: number },
+): Promise<Readonly<Record<string, string>>> {
+  const { ids, heartbeatMs, timeoutMs } = about
+  const startedAtMs = performance.now()
+  let enoughAtMs = Infinity
+  for (;;) {
+    const finding = gathering.look()
+    const peers = 'peers' in finding ? finding.peers : {}
+    const nowMs = performance.now()
+    const count = Object.keys(peers).length
+    if (2 * count > ids.length) enoughAtMs = Math.min(enoughAtMs, nowMs)
+    if (count === ids.length || nowMs - enoughAtMs >= GRACE_BEATS * heartbeatMs) {
+      const [anywhere = ''] = Object.values(peers)
+      // The others tell where a replica is that was not found.
+      return Object.fromEntries(ids.map((id) => [id, peers[id] ?? anywhere]))
+    }
+    const why = 'why' in finding ? finding.why : `${count} of ${ids.length} replicas were found`
+    if (finding.kind === 'refused') throw new QuorateError(finding.code, `no replica takes this client: ${why}`)
+    if (nowMs - startedAtMs >= timeoutMs) {
+      throw new QuorateError('QUORATE_UNAVAILABLE', `no majority was found within ${timeoutMs} ms: ${why}`, {
+        retry: 'safe',
+      })
+    }
+    await delay(LOOK_MS)
+  }
+}

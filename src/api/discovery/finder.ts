@@ -1,0 +1,69 @@
+/**
+ * Where the processes of a cluster may be: what `discover` leads to, as addresses that can be dialed.
+ */
+import { lookup, resolveSrv } from 'node:dns/promises'
+import { isIPv6 } from 'node:net'
+import { invalid, QuorateError } from '../../core/base/errors.ts'
+import { errorFrom, shown } from '../../core/base/shape.ts'
+import { addressProblem } from '../../runtime/transport/address.ts'
+
+/**
+ * A name with a port, such as `shop:7101`, whose addresses are those of the processes; the name of SRV records, which begins
+ * with an underscore; a list of addresses; or a function that gives one, and is given the address of this process.
+ */
+export type Discover = string | readonly string[] | ((url: string) => readonly string[] | Promise<readonly string[]>)
+
+const NAME = /^([^\s:/@#?]+):(\d{1,5})$/
+const SERVICE = /^_[^\s:/]+$/
+const FORMS = "a name with a port such as 'shop:7101', a list of addresses such as ws://host:port, or a function"
+/** More than a cluster can have, while it is replaced twice over. */
+const URLS_MAX = 128
+
+/** Throws `QUORATE_INVALID_OPTION`. */
+export function checkDiscover(discover: unknown): void {
+  if (typeof discover === 'function') return
+  if (typeof discover === 'string') {
+    const port = Number(NAME.exec(discover)?.[2] ?? 0)
+    if (SERVICE.test(discover) || (port > 0 && port <= 65_535)) return
+    throw invalid(`discover is ${shown(discover)}: give ${FORMS}`)
+  }
+  if (!Array.isArray(discover) || discover.length === 0) throw invalid(`discover is ${shown(discover)}: give ${FORMS}`)
+  checkUrls(discover, 'discover')
+}
+
+function checkUrls(urls: unknown, what: string): readonly string[] {
+  if (!Array.isArray(urls)) throw invalid(`${what} gave ${shown(urls)}: it has to give a list of addresses`)
+  for (const url of urls as readonly unknown[]) {
+    const problem = addressProblem(url)
+    if (problem !== undefined) throw invalid(`an address in ${what} ${problem}`)
+  }
+  return urls as readonly string[]
+}
+
+/** What cannot be found now may be there later, so only a function that makes no sense throws. */
+export async function find(
+  discover: Discover,
+  { self, isSecure }: { readonly self: string; readonly isSecure: boolean },
+): Promise<{ readonly urls: readonly string[]; readonly problem?: string }> {
+  const scheme = isSecure ? 'wss' : 'ws'
+  try {
+    if (typeof discover === 'function') {
+      const urls = checkUrls(await discover(self), 'what `discover` returned')
+      return { urls: urls.slice(0, URLS_MAX), ...(urls.length === 0 && { problem: '`discover` returned no address' }) }
+    }
+    if (typeof discover !== 'string') return { urls: discover }
+    if (SERVICE.test(discover)) {
+      const records = await resolveSrv(discover)
+      return { urls: records.map(({ name, port }) => `${scheme}://${name}:${port}`).slice(0, URLS_MAX) }
+    }
+    const [, name = '', port = ''] = NAME.exec(discover) ?? []
+    const found = await lookup(name, { all: true })
+    const hosts = [...new Set(found.map(({ address }) => (isIPv6(address) ? `[${address}]` : address)))]
+    return { urls: hosts.map((host) => `${scheme}://${host}:${port}`).slice(0, URLS_MAX) }
+  } catch (error) {
+    if (error instanceof QuorateError) throw error
+    const { code, message } = errorFrom(error) as NodeJS.ErrnoException
+    const what = typeof discover === 'string' ? `${discover} does not resolve` : '`discover` failed'
+    return { urls: [], problem: `${what}: ${code ?? message}` }
+  }
+}

@@ -1,0 +1,79 @@
+/**
+ * Where a process without a name listens: where it is told to, or at the first address of those that it finds which belongs to
+ * this machine and is free. So containers need no address of their own in their settings, and several processes of one machine
+ * can have the same ones.
+ */
+import { networkInterfaces } from 'node:os'
+import { QuorateError } from '../../core/base/errors.ts'
+import type { Listener, ListenOptions, Network, TransportOptions } from '../../runtime/transport/transport.ts'
+import { find, type Discover } from './finder.ts'
+import type { Site } from './peer-search.ts'
+
+export interface SitePlan extends TransportOptions {
+  readonly discover: Discover
+  readonly listen: { readonly host?: string; readonly port?: number } | undefined
+  readonly advertise: string | undefined
+  readonly network: Network
+}
+
+export interface TakenSite {
+  readonly listener: Listener
+  readonly site: Site
+}
+
+const NOBODY = { up: () => {}, down: () => {}, frame: () => {} }
+const LOOPBACK = '127.0.0.1'
+
+/** Gives the reason if no address is to be had now. `isFull` if all belong to this machine, and are in use. */
+export async function takeSite(
+  plan: SitePlan,
+): Promise<TakenSite | { readonly why: string; readonly isFull: boolean }> {
+  const { discover, listen, advertise } = plan
+  if (listen !== undefined || typeof discover === 'function') {
+    const { host = LOOPBACK, port = 0 } = listen ?? {}
+    return listenAt({ host, port }, advertise, plan)
+  }
+  const { urls, problem } = await find(discover, { self: '', isSecure: plan.tls?.()?.cert !== undefined })
+  let inUse = 0
+  for (const url of urls) {
+    const { hostname, port } = new URL(url)
+    const at = { host: hostname.replaceAll(/[[\]]/g, ''), port: Number(port) || 80 }
+    try {
+      return await listenAt(at, advertise ?? url, plan)
+    } catch (error) {
+      const code = codeOf(error)
+      if (code === undefined) throw error
+      if (code === 'EADDRINUSE') inUse++
+    }
+  }
+  if (problem !== undefined) return { why: problem, isFull: false }
+  const isFull = inUse > 0 && inUse === urls.length
+  const what = isFull ? 'all addresses are in use' : 'none of the addresses belongs to this machine, or is free'
+  return { why: `${what}: ${urls.join(', ')}. Give \`listen\` for another one`, isFull }
+}
+
+/** What the system said where an address is not to be had; nothing for any other error. */
+function codeOf(error: unknown): string | undefined {
+  if (!(error instanceof QuorateError)) return undefined
+  const code = (error.cause as NodeJS.ErrnoException | undefined)?.code ?? ''
+  return ['EADDRINUSE', 'EADDRNOTAVAIL', 'ENOTFOUND', 'EAI_AGAIN'].includes(code) ? code : undefined
+}
+
+async function listenAt(
+  at: Pick<ListenOptions, 'host' | 'port'>,
+  advertise: string | undefined,
+  { network, local, secret, encrypt, tls, limits }: SitePlan,
+): Promise<TakenSite> {
+  const listener = await network.listen({ ...at, local, secret, encrypt, tls, limits, handlers: NOBODY })
+  const { port, url } = listener
+  return { listener, site: { host: at.host, port, url: advertise ?? reachable(url) } }
+}
+
+/** A process that listens at all addresses is reached at the first one that leads to this machine from others. */
+function reachable(url: string): string {
+  const at = new URL(url)
+  if (at.hostname !== '0.0.0.0' && at.hostname !== '[::]') return url
+  const all = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? [])
+  const outside = all.find(({ internal, family }) => !internal && family === 'IPv4')
+  return `${at.protocol}//${outside?.address ?? LOOPBACK}:${at.port}`
+}

@@ -1,0 +1,426 @@
+/**
+ * A process without a place among the others: it listens, dials every address that it finds, and learns from whoever answers
+ * whether there is a cluster, and which of its places are free. If there is none, it founds one with those that have no place
+ * either (core/reconfiguration).
+ *
+ * Its port is passed on to the node in the end, so nobody else can take it meanwhile. A client looks for the replicas in the same way,
+ * and neither listens nor takes part.
+ */
+import type { ErrorCode } from '../../core/base/errors.ts'
+import { errorFrom } from '../../core/base/shape.ts'
+import { Random } from '../../core/base/random.ts'
+import { indexOf, type Membership } from '../../core/model/membership/membership.ts'
+import { Successions } from '../../core/model/membership/successions.ts'
+import { Founding } from '../../core/reconfiguration/founding.ts'
+import { majorityOf } from '../../core/model/quorum/quorum.ts'
+import { ByteReader } from '../../runtime/codec/bytes.ts'
+import { readAnswer, readFrameHead, type MessageLimits } from '../../runtime/codec/message-codec.ts'
+import { Outbox } from '../../runtime/links/outbox.ts'
+import { CLOSE } from '../../runtime/transport/close-codes.ts'
+import {
+  ANYBODY,
+  type Dialer,
+  type Link,
+  type LinkIdentity,
+  type Listener,
+  type ListenOptions,
+  type Network,
+  type TransportOptions,
+} from '../../runtime/transport/transport.ts'
+import { find, type Discover } from './finder.ts'
+import { readWord, writeWord, type Holding } from './discovery-message.ts'
+
+export interface GatheringConfig extends Omit<TransportOptions, 'local' | 'faults'> {
+  /** The name of this process, which no other one has. */
+  readonly name: string
+  readonly clusterId: string
+  readonly membership: Membership
+  readonly discover: Discover
+  readonly network: Network
+  readonly messages: MessageLimits
+  readonly heartbeatMs: number
+  /** An address that was answered or may be is given up after this time. */
+  readonly silentMs: number
+  readonly seed: number
+  /** The place that this process had before it was restarted. */
+  readonly holds: Holding | undefined
+}
+
+/** Where this process listens, and where others reach it. */
+export interface Site {
+  readonly host: string
+  readonly port: number
+  readonly url: string
+}
+
+/** What this process can do now. `peers` are the addresses of other replicas by id, as far as they are known. */
+export type Finding =
+  | { readonly kind: 'founded'; readonly id: string; readonly founding: number; readonly peers: Peers }
+  | { readonly kind: 'free'; readonly ids: readonly string[]; readonly founding: number; readonly peers: Peers }
+  | { readonly kind: 'full'; readonly peers: Peers }
+  | { readonly kind: 'left-alone' }
+  /** Whoever was found refuses this process. */
+  | { readonly kind: 'refused'; readonly code: ErrorCode; readonly why: string }
+  | { readonly kind: 'waiting'; readonly why: string; readonly peers: Peers }
+
+type Peers = Readonly<Record<string, string>>
+
+/** An address, and who answers there. */
+interface Contact {
+  readonly url: string
+  readonly dialer: Dialer
+  readonly outbox: Outbox
+  /** When it was tried first, or answered last. -Infinity after a goodbye. */
+  awaitedFromMs: number
+  hasAnswered: boolean
+  /** When anything was received last. */
+  heardAtMs: number
+  /** Why the last attempt failed, for people. */
+  failure: string | undefined
+}
+
+/** What shows that nobody listens there. */
+const NOBODY = new Set(['ECONNREFUSED', 'ENOTFOUND', 'EADDRNOTAVAIL'])
+const BACKOFF_MS = 250
+/** For so many heartbeats it is possible that one of those that refuse is replaced by one that does not. */
+const REFUSED_BEATS = 5
+
+export class Gathering {
+  readonly #site: Site | undefined
+  readonly #config: GatheringConfig
+  readonly #founding: Founding
+  readonly #contacts = new Map<string, Contact>()
+  /** Addresses that `discover` led to last, and why there are none. */
+  #listed: readonly string[] = []
+  #problem: string | undefined
+  #hasFound = false
+  /** Addresses of replicas, as their cluster tells them. */
+  readonly #told = new Map<string, string>()
+  readonly #successions: Successions
+  /** Processes that return to their places, with their addresses. */
+  readonly #holdings = new Map<string, Holding & { readonly url: string }>()
+  /** Addresses of processes without a place that have found this one. */
+  readonly #callers = new Set<string>()
+  /** Addresses that lead here. */
+  readonly #own = new Set<string>()
+  #listener: Listener | undefined
+  #timer: NodeJS.Timeout | undefined
+  #isOver = false
+  #isSearching = false
+  #searchedAtMs = -Infinity
+  #failure: Error | undefined
+
+  constructor(config: GatheringConfig, site?: Site) {
+    const { name, membership, heartbeatMs, seed } = config
+    this.#site = site
+    this.#config = config
+    if (site !== undefined) this.#own.add(placeOf(site.url))
+    this.#successions = new Successions(membership)
+    this.#founding = new Founding({
+      self: { name, url: site?.url ?? '' },
+      size: membership.members.length,
+      heartbeatMs,
+      random: new Random(seed),
+    })
+  }
+
+  /** Begins, at a listener that nobody has used yet. */
+  async begin(listener?: Listener): Promise<void> {
+    this.#listener = await listener?.passOn?.(this.#listening(this.#site as Site))
+    this.#timer = setInterval(() => this.#tick(), Math.min(100, Math.max(10, this.#config.heartbeatMs / 10)))
+    this.#tick()
+  }
+
+  /** The node goes on listening where this process did. */
+  async passOn(options: ListenOptions): Promise<Listener> {
+    const listener = this.#listener as Listener
+    this.#listener = undefined
+    await this.close()
+    return (await listener.passOn?.(options)) as Listener
+  }
+
+  /** Whether it was closed, or a node has its port. */
+  get isOver(): boolean {
+    return this.#isOver
+  }
+
+  async close(): Promise<void> {
+    this.#isOver = true
+    clearInterval(this.#timer)
+    const listener = this.#listener
+    this.#listener = undefined
+    await Promise.all([...this.#contacts.values()].map(({ dialer }) => dialer.close()))
+    await listener?.close()
+  }
+
+  /** Throws what `discover` made of it, if that makes no sense. */
+  look(): Finding {
+    if (this.#failure !== undefined) throw this.#failure
+    const nowMs = performance.now()
+    this.#meet(nowMs)
+    const { founded } = this.#founding
+    const { members } = this.#config.membership
+    if (founded !== undefined) {
+      const ids = founded.fellows.map(({ name, url }, at) => ({ name, url, id: (members[at] as { id: string }).id }))
+      const { id } = ids.find(({ name }) => name === this.#config.name) as { readonly id: string }
+      const peers = Object.fromEntries(ids.filter((one) => one.id !== id).map((one) => [one.id, one.url]))
+      return { kind: 'founded', id, founding: founded.number, peers }
+    }
+    const replicas = this.#replicas()
+    const foundings = new Map<number, number>()
+    for (const { founding = 0 } of replicas.values()) foundings.set(founding, (foundings.get(founding) ?? 0) + 1)
+    const [[founding, count] = [0, 0], second] = [...foundings].toSorted(([, a], [, b]) => b - a)
+    const peers = this.#peersOf(founding, replicas)
+    if (count === 0) {
+      if (this.#founding.isLeftAlone(nowMs)) return { kind: 'left-alone' }
+      const code = this.#refusedAs(nowMs)
+      if (code !== undefined) return { kind: 'refused', code, why: this.#why(nowMs) }
+      return { kind: 'waiting', why: this.#why(nowMs), peers }
+    }
+    if (second !== undefined && second[1] === count) {
+      return { kind: 'waiting', why: 'the addresses lead to two clusters of this name: stop one of them', peers }
+    }
+    const taken = new Set([...replicas.values()].filter((one) => (one.founding ?? 0) === founding).map(({ id }) => id))
+    if (taken.size === members.length) return { kind: 'full', peers }
+    const ids = members.map(({ id }) => id).filter((id) => !taken.has(id))
+    if (!this.#isClear(nowMs)) {
+      return { kind: 'waiting', why: `looks whether the process of ${ids.join(' or ')} has gone`, peers }
+    }
+    // With fewer, the earlier process and those that are away could be a majority
+    // (core/reconfiguration/succession-quorum.ts).
+    const needed = members.length - majorityOf(members.length) + 1
+    if (taken.size >= needed) return { kind: 'free', ids, founding, peers }
+    const why =
+      `only ${[...taken].join(', ')} of ${members.length} replicas can be reached, and ${needed} are needed to give a place away. ` +
+      'Start the others over their data, or stop all to begin without it'
+    return { kind: 'waiting', why, peers }
+  }
+
+  /** Whether another process has taken the place of this one meanwhile, as far as replicas have told. */
+  wasReplaced(id: string, process: string): boolean {
+    return this.#successions.isFormer(indexOf(this.#config.membership, id), process)
+  }
+
+  /** By address: the processes that are replicas, and answer. */
+  #replicas(): ReadonlyMap<string, LinkIdentity> {
+    const sinceMs = performance.now() - this.#config.silentMs
+    const linked = [...this.#contacts.values()].flatMap(({ url, heardAtMs, dialer: { link } }) => {
+      return link?.remote.role === 'node' && heardAtMs >= sinceMs ? [[url, link.remote] as const] : []
+    })
+    return new Map(linked)
+  }
+
+  #peersOf(founding: number, replicas: ReadonlyMap<string, LinkIdentity>): Peers {
+    const returning = [...this.#holdings.values()].filter(
+      (one) => one.founding === (this.#config.holds?.founding ?? founding),
+    )
+    const linked = [...replicas].filter(([, one]) => (one.founding ?? 0) === founding)
+    return Object.fromEntries([
+      ...this.#told,
+      ...returning.map(({ id, url }) => [id, url] as const),
+      ...linked.map(([url, { id }]) => [id, url] as const),
+    ])
+  }
+
+  #why(nowMs: number): string {
+    const places = this.#config.membership.members.length
+    const { hears } = this.#founding.says(nowMs)
+    const silent = [...this.#contacts.values()].filter(({ dialer: { link } }) => link === undefined)
+    const nobodyAt = silent.filter(isNobody).map(({ url }) => url)
+    const told = [
+      ...(this.#problem === undefined ? [] : [this.#problem]),
+      ...(nobodyAt.length === 0 ? [] : [`nothing listens at ${nobodyAt.join(', ')}`]),
+      ...reasonsOf(silent.filter((contact) => !isNobody(contact))),
+    ]
+    const there =
+      this.#site === undefined ? 'no replica answers' : `${hears.length + 1} of ${places} processes are there`
+    return told.length === 0 ? there : `${there}; ${told.join('; ')}`
+  }
+
+  /** The code of a refusal, if there is nothing but refusals for a while. */
+  #refusedAs(nowMs: number): ErrorCode | undefined {
+    const { heartbeatMs } = this.#config
+    const codes = [...this.#contacts.values()].map(({ dialer: { link, problem }, awaitedFromMs }) => {
+      const isSure = link === undefined && nowMs - awaitedFromMs >= REFUSED_BEATS * heartbeatMs
+      return isSure && problem?.code !== 'QUORATE_UNAVAILABLE' ? problem?.code : undefined
+    })
+    return codes.includes(undefined) ? undefined : codes[0]
+  }
+
+  /** Whether it is known of every address who is there. */
+  #isClear(nowMs: number): boolean {
+    return this.#hasFound && [...this.#contacts.values()].every((contact) => this.#isKnown(contact, nowMs))
+  }
+
+  #isKnown({ dialer: { link, problem }, awaitedFromMs, hasAnswered }: Contact, nowMs: number): boolean {
+    if (link !== undefined || nowMs - awaitedFromMs >= this.#config.silentMs) return true
+    if (problem === undefined) return false
+    if (problem.code !== 'QUORATE_UNAVAILABLE') return true
+    return !hasAnswered && isNobody({ dialer: { problem } })
+  }
+
+  #tick(): void {
+    const nowMs = performance.now()
+    if (!this.#isSearching && nowMs - this.#searchedAtMs >= this.#config.heartbeatMs / 2) {
+      this.#searchedAtMs = nowMs
+      void this.#search()
+    }
+    const { holds } = this.#config
+    this.#meet(nowMs)
+    const takesPart = this.#site !== undefined
+    if (takesPart && holds === undefined) this.#founding.tick(nowMs, { isClear: this.#isClear(nowMs) })
+    const word = writeWord({ said: this.#founding.says(nowMs), holds })
+    for (const { dialer, outbox } of this.#contacts.values()) {
+      const { link } = dialer
+      if (link?.remote.role === 'client') {
+        if (takesPart) link.send(word)
+      } else if (link !== undefined) {
+        outbox.link = link
+        // Ahead of the answer comes where the others are.
+        outbox.add({ kind: 'ping', sentAt: nowMs })
+        outbox.flush()
+      }
+    }
+  }
+
+  #meet(nowMs: number): void {
+    for (const { founding = 0 } of this.#replicas().values()) this.#founding.met(founding, nowMs)
+    for (const { founding } of this.#holdings.values()) this.#founding.met(founding, nowMs)
+  }
+
+  async #search(): Promise<void> {
+    this.#isSearching = true
+    try {
+      const { discover, tls } = this.#config
+      const { urls, problem } = await find(discover, {
+        self: this.#site?.url ?? '',
+        isSecure: tls?.()?.cert !== undefined,
+      })
+      this.#listed = urls
+      this.#problem = problem
+      this.#hasFound ||= urls.length > 0
+      this.#dialAll()
+    } catch (error) {
+      this.#failure = errorFrom(error)
+    } finally {
+      this.#isSearching = false
+    }
+  }
+
+  #dialAll(): void {
+    if (this.#isOver) return
+    const nowMs = performance.now()
+    const learned = [...this.#told.values(), ...this.#callers]
+    const wanted = new Map([...this.#listed, ...learned].map((url) => [placeOf(url), url]))
+    for (const [place, url] of wanted) {
+      if (!this.#contacts.has(place) && !this.#own.has(place)) this.#contacts.set(place, this.#dial(url, nowMs))
+    }
+    for (const [place, { dialer }] of this.#contacts) {
+      if (!this.#own.has(place) && (wanted.has(place) || dialer.link !== undefined)) continue
+      this.#contacts.delete(place)
+      void dialer.close()
+    }
+  }
+
+  #dial(url: string, nowMs: number): Contact {
+    const { network, limits, membership } = this.#config
+    const contact: Contact = {
+      url,
+      outbox: new Outbox(membership.epoch),
+      awaitedFromMs: nowMs,
+      hasAnswered: false,
+      heardAtMs: nowMs,
+      failure: undefined,
+      dialer: network.dial({
+        ...this.#transport(),
+        url,
+        remoteId: ANYBODY,
+        limits: { ...limits, backoffMsMin: Math.min(50, limits?.backoffMsMin ?? 50), backoffMsMax: BACKOFF_MS },
+        handlers: {
+          up: ({ remote }) => {
+            contact.hasAnswered = true
+            contact.heardAtMs = performance.now()
+            contact.awaitedFromMs = Infinity
+            if (remote.role === 'client' && remote.id === this.#config.name) this.#own.add(placeOf(url))
+          },
+          down: (_, { code }) => {
+            contact.awaitedFromMs = code === CLOSE.goingAway ? -Infinity : performance.now()
+          },
+          frame: (link, bytes) => {
+            contact.heardAtMs = performance.now()
+            this.#answered(link, bytes)
+          },
+          refused: () => {},
+          failed: ({ reason }) => (contact.failure = reason),
+        },
+      }),
+    }
+    return contact
+  }
+
+  /** A replica tells where the others are. */
+  #answered({ remote }: Link, bytes: Uint8Array): void {
+    if (remote.role !== 'node') return
+    const { membership, messages } = this.#config
+    const reader = new ByteReader(bytes)
+    readFrameHead(reader, membership.epoch)
+    while (!reader.done) {
+      const answer = readAnswer(reader, messages)
+      if (answer.kind === 'successions') {
+        this.#successions.learn(answer.successions)
+        for (const { replica, url } of answer.successions) this.#told.set(replica, url)
+      }
+      if (answer.kind === 'addresses')
+        for (const { id, url } of answer.addresses) if (url !== '') this.#told.set(id, url)
+    }
+  }
+
+  #listening({ host, port }: Site): ListenOptions {
+    const handlers = {
+      up: () => {},
+      down: () => {},
+      frame: (link: Link, bytes: Uint8Array) => this.#heard(link, bytes),
+    }
+    return { ...this.#transport(), host, port, handlers }
+  }
+
+  /** Another process without a place, or one that returns to its own. */
+  #heard(link: Link, bytes: Uint8Array): void {
+    const word = readWord(bytes)
+    if (word === undefined || word.said.name !== link.remote.id)
+      return link.close(CLOSE.malformed, 'this makes no sense')
+    const { said, holds } = word
+    this.#callers.add(said.url)
+    if (holds === undefined) this.#founding.heard(said, performance.now())
+    else this.#holdings.set(holds.id, { ...holds, url: said.url })
+  }
+
+  #transport(): TransportOptions {
+    const { name, clusterId, membership, secret, encrypt, tls, limits, seed } = this.#config
+    const local = { clusterId, id: name, role: 'client', incarnation: seed, epoch: membership.epoch } as const
+    return { local, secret, encrypt, tls, limits }
+  }
+}
+
+/** Why attempts failed, each reason once. */
+function reasonsOf(contacts: readonly Contact[]): readonly string[] {
+  const urls = new Map<string, string[]>()
+  for (const { url, failure } of contacts) {
+    if (failure === undefined) continue
+    const reason = failure
+      .replace(` (${url})`, '')
+      .replace(/^the sides have different lists of replicas.*/, 'another `size`')
+    urls.set(reason, [...(urls.get(reason) ?? []), url])
+  }
+  return [...urls].map(([reason, at]) => `${at.join(', ')}: ${reason}`)
+}
+
+function isNobody({ dialer: { problem } }: { readonly dialer: Pick<Dialer, 'problem'> }): boolean {
+  return NOBODY.has((problem?.cause as NodeJS.ErrnoException | undefined)?.code ?? '')
+}
+
+/** Two ways to write an address are one place. */
+function placeOf(url: string): string {
+  const { host, pathname } = new URL(url)
+  return `${host}${pathname}`
+}

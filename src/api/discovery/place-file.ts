@@ -1,0 +1,69 @@
+/**
+ * Which replica the data in a directory belongs to, for processes without names: `place.json` beside the replica's own directory.
+ *
+ * It is written before the replica first opens, and counts once the replica has reached a majority. Before that, nobody relies
+ * on the data.
+ */
+import { existsSync } from 'node:fs'
+import { readFile, rename, rm, writeFile } from 'node:fs/promises'
+import path from 'node:path'
+import { QuorateError } from '../../core/base/errors.ts'
+import { errorFrom } from '../../core/base/shape.ts'
+import { makeDirectory } from '../../runtime/system/make-directory.ts'
+import { keepName } from '../../runtime/system/sync-name.ts'
+import { setAside } from '../../runtime/storage/disk/set-aside.ts'
+import type { Holding } from './discovery-message.ts'
+
+export interface HeldPlace extends Holding {
+  readonly cluster: string
+  readonly size: number
+  /** The name of the process. */
+  readonly process: string
+  /** Where the other replicas were. */
+  readonly peers: Readonly<Record<string, string>>
+  /** Whether a majority was reached. */
+  readonly isSettled: boolean
+}
+
+/** Where the records are. */
+export function replicaDirectory(dataDir: string): string {
+  return path.join(dataDir, 'replica')
+}
+
+function fileIn(dataDir: string): string {
+  return path.join(dataDir, 'place.json')
+}
+
+/** Throws `QUORATE_STORAGE` for what cannot be read. */
+export async function readPlace(dataDir: string): Promise<HeldPlace | undefined> {
+  try {
+    return JSON.parse(await readFile(fileIn(dataDir), 'utf8')) as HeldPlace
+  } catch (thrown) {
+    const cause = errorFrom(thrown) as NodeJS.ErrnoException
+    if (cause.code === 'ENOENT') return undefined
+    const message = `${fileIn(dataDir)} cannot be read (${cause.message}). Move ${dataDir} away: the replica then begins without data, and recovers from the others.`
+    throw new QuorateError('QUORATE_STORAGE', message, { cause })
+  }
+}
+
+/** Throws `QUORATE_STORAGE`. */
+export async function writePlace(dataDir: string, place: HeldPlace): Promise<void> {
+  try {
+    const file = fileIn(dataDir)
+    await makeDirectory(path.resolve(dataDir))
+    await writeFile(`${file}.new`, `${JSON.stringify(place, undefined, 2)}\n`, { flush: true })
+    await rename(`${file}.new`, file)
+    keepName(file)
+  } catch (thrown) {
+    const cause = errorFrom(thrown)
+    throw new QuorateError('QUORATE_STORAGE', `The data directory ${dataDir} cannot be used (${cause.message}).`, {
+      cause,
+    })
+  }
+}
+
+/** Another process has the place. The data is kept beside it, and is not used again. */
+export async function leavePlace(dataDir: string): Promise<void> {
+  if (existsSync(replicaDirectory(dataDir))) await setAside(replicaDirectory(dataDir))
+  await rm(fileIn(dataDir), { force: true })
+}

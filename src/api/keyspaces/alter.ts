@@ -1,0 +1,81 @@
+/**
+ * Changes the options of a keyspace while it is in use: takes one step after the other, and copies the keys in between.
+ */
+import type { GetResult } from '../../core/ap/get.ts'
+import type { Coordinator } from '../../core/coordinator/coordinator.ts'
+import type { KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
+import type { AlterResult } from '../../core/registry/alter.ts'
+import type { RegisterResult } from '../../core/registers/register-write.ts'
+import type { Keyspace } from '../../core/requests/keyspace.ts'
+import type { CallOptions } from '../calls/call-options.ts'
+import { pagesOf, type KeyspaceConfig } from './keyspace-calls.ts'
+import { allOf, many } from '../calls/many.ts'
+import { Plain, start } from '../calls/tickets.ts'
+
+export interface Alteration {
+  readonly coordinator: Coordinator
+  readonly config: Pick<KeyspaceConfig, 'engine' | 'limits'>
+  /** What is registered, and what is to be. */
+  readonly present: KeyspaceDefinition
+  readonly wanted: KeyspaceDefinition
+}
+
+/** How often a key is read that could not be copied. */
+const TRIES = 3
+
+/** Gives what is registered in the end. */
+export async function alter(alteration: Alteration, options: CallOptions): Promise<KeyspaceDefinition> {
+  const { wanted, config } = alteration
+  const { signal, timeoutMs } = options
+  let { present } = alteration
+  for (let isCopied = false; ; isCopied = true) {
+    const call = {
+      kind: 'alter',
+      tag: new Plain<AlterResult>(),
+      name: wanted.name,
+      present,
+      wanted,
+      isCopied,
+      timeoutMs,
+    } as const
+    const { definition, needsCopy } = await start(config.engine, call, signal)
+    if (!needsCopy) return definition
+    present = definition
+    await copyKeys(alteration, present, options)
+  }
+}
+
+/**
+ * Reads every key from all of its replicas. A read ends once a write quorum has the value, and that is one of the quorums
+ * before the change and one of the new ones.
+ */
+async function copyKeys(alteration: Alteration, definition: KeyspaceDefinition, options: CallOptions): Promise<void> {
+  const { coordinator, config } = alteration
+  const keyspace = coordinator.keyspace({ definition, repair: undefined, timeoutMs: undefined })
+  const opened = { ...config, open: () => Promise.resolve(keyspace), opened: () => keyspace }
+  const all = { prefix: '', after: '', limit: Infinity }
+  for await (const page of pagesOf(opened, all, { ...options, level: 'all' })) {
+    let keys = page.map(({ key }) => key)
+    for (let tries = TRIES; keys.length > 0; tries--) {
+      const outcome = await many({
+        keys,
+        inFlightMax: config.limits.inFlightMax,
+        prepare: (key) => ({ bytes: 0, run: () => copyKey({ config, keyspace, key }, options) }),
+      })
+      keys = [...outcome.errors.keys()]
+      if (tries === 1 || options.signal?.aborted === true) allOf(outcome)
+    }
+  }
+}
+
+function copyKey(
+  { config, keyspace, key }: Pick<Alteration, 'config'> & { readonly keyspace: Keyspace; readonly key: string },
+  { signal, timeoutMs }: CallOptions,
+): Promise<unknown> {
+  const at = { keyspace, key, timeoutMs }
+  if (keyspace.definition.mode === 'cp') {
+    return start(config.engine, { kind: 'look', tag: new Plain<RegisterResult>(), ...at, stale: false }, signal)
+  }
+  const read = { kind: 'get', tag: new Plain<GetResult>(), ...at, level: 'all', repair: 'blocking' } as const
+  return start(config.engine, read, signal)
+}

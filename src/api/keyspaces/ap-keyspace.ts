@@ -1,0 +1,249 @@
+/**
+ * The application's handle for an AP keyspace.
+ *
+ * The first call opens the keyspace: the members agree on its options, once. Arguments are checked before anything is
+ * sent; errors come as rejected promises.
+ */
+import { invalid } from '../../core/base/errors.ts'
+import type { CausalContext } from '../../core/model/records/causal-context.ts'
+import { parseOperationName, type OperationId } from '../../core/requests/operation-name.ts'
+import type { GetResult } from '../../core/ap/get.ts'
+import { checkRepair, checkTtl } from '../../core/model/options/options.ts'
+import type { Level } from '../../core/model/quorum/level.ts'
+import {
+  Allowance,
+  checkChange,
+  checked,
+  GET_FIELDS,
+  levelIn,
+  NOTHING,
+  optionsOf,
+  PUT_FIELDS,
+  rangeOf,
+  refused,
+  SCAN_FIELDS,
+  type GetOptions,
+  type PutManyOptions,
+  type PutOptions,
+  type ScanOptions,
+} from '../calls/call-options.ts'
+import { parseContextToken } from './context-token.ts'
+import { Entry, type Put } from './entry.ts'
+import { ApGet, ApPut } from './ap-calls.ts'
+import { checkKey } from '../calls/key-text.ts'
+import { AnswerSizes, checkKeys, many, type Many, type ReadyCall } from '../calls/many.ts'
+import { checkSession, type Session } from './session.ts'
+import { start } from '../calls/tickets.ts'
+import { encodeValue } from '../values/value-codec.ts'
+import { newOperation, pagesOf, whenOpen, writeMany, type KeyspaceConfig } from './keyspace-calls.ts'
+import {
+  changes,
+  watch,
+  type ChangeMark,
+  type ChangesOptions,
+  type Cursored,
+  type FollowSource,
+  type KeyEvent,
+  type WatchOptions,
+} from './watch.ts'
+
+export interface ApKeyspaceConfig<V> extends KeyspaceConfig {
+  readonly resolve: ((siblings: V[]) => V) | undefined
+  readonly session: Session | undefined
+}
+
+export class ApKeyspace<V = unknown> {
+  readonly mode = 'ap'
+  readonly name: string
+  readonly #config: ApKeyspaceConfig<V>
+
+  constructor(config: ApKeyspaceConfig<V>) {
+    this.name = config.name
+    this.#config = config
+  }
+
+  /** The same keyspace through a session, which reads its own writes and never goes back in time. */
+  with(session: Session): ApKeyspace<V> {
+    return new ApKeyspace({ ...this.#config, session: checked(() => checkSession(session)) })
+  }
+
+  /**
+   * A new identity for one write to this key, for programs that store it before they write. It names the replica that
+   * coordinates the write, so one replica of the key must be reachable: otherwise `QUORATE_UNAVAILABLE`.
+   */
+  operation(key: string): Promise<string> {
+    return newOperation(this.#config, key)
+  }
+
+  /** Reads a key. For a key that was never written or was deleted the entry has `found: false`. */
+  get(key: string, given: GetOptions = NOTHING): Promise<Entry<V>> {
+    try {
+      const { session, resolve } = this.#config
+      checkKey(key, this.#config.limits)
+      const options = optionsOf(given, GET_FIELDS, 'a get')
+      session?.checkRoom(this.name, key)
+      const level = levelIn(options)
+      const repair = options.repair === undefined ? undefined : checkRepair(options.repair)
+      const { timeoutMs } = options
+      return whenOpen(this.#config, options, (keyspace) => {
+        const call = new ApGet<V>({ keyspace, key, timeoutMs, level, repair }, session, resolve)
+        return start(this.#config.engine, call, options.signal)
+      })
+    } catch (error) {
+      return refused(error)
+    }
+  }
+
+  /** Writes a value. It replaces what `context` has seen; other versions stay as siblings. */
+  put(key: string, value: V, options: PutOptions = NOTHING): Promise<Put> {
+    try {
+      return this.#write(key, encodeValue(value, this.#config.limits.valueBytesMax), options)
+    } catch (error) {
+      return refused(error)
+    }
+  }
+
+  /** Deletes a key: the tombstone replaces what `context` has seen; other versions stay. */
+  delete(key: string, options: PutOptions = NOTHING): Promise<Put> {
+    try {
+      return this.#write(key, null, options)
+    } catch (error) {
+      return refused(error)
+    }
+  }
+
+  /**
+   * Reads the key, calls the function with the value, and writes the result. Siblings are merged by the keyspace's
+   * `resolve`; without a merged value the update is rejected.
+   *
+   * It is no transaction: of two concurrent updates siblings keep both results, and `lww` keeps one. `timeoutMs` covers
+   * the whole update.
+   */
+  async update(
+    key: string,
+    change: (value: V | undefined) => V | Promise<V>,
+    given: PutOptions = NOTHING,
+  ): Promise<Put> {
+    const options = checked(() => {
+      checkChange(change)
+      const taken = optionsOf(given, PUT_FIELDS, 'a put')
+      this.#planOf(key, taken)
+      return taken
+    })
+    const allowance = new Allowance(options)
+    const entry = await this.get(key, allowance.left)
+    const { value } = entry
+    if (entry.conflict && value === undefined) {
+      const what = this.#config.resolve === undefined ? '`resolve` is not set' : '`resolve` returned undefined'
+      throw invalid(
+        `key ${JSON.stringify(key)} has ${entry.siblings.length} siblings, and ${what}: ` +
+          'set one that merges them, or use get and put; nothing was written',
+      )
+    }
+    const made = await allowance.spentOn(change(value))
+    return this.put(key, made, { context: entry.context, ...options, ...allowance.left })
+  }
+
+  /**
+   * Reads many keys with the same options. Keys that fail are in `errors`. Rejects only if a key is given twice, or
+   * more than 100,000 are.
+   */
+  async getMany(keys: readonly string[], given: GetOptions = NOTHING): Promise<Many<Entry<V>>> {
+    const options = checked(() => optionsOf(given, GET_FIELDS, 'a get'))
+    const { inFlightMax } = this.#config.limits
+    const sizes = new AnswerSizes()
+    const read = async (key: string): Promise<Entry<V>> => {
+      const entry = await this.get(key, options)
+      sizes.add(entry.sizeBytes)
+      return entry
+    }
+    const prepare = (key: string): ReadyCall<Entry<V>> => ({ bytes: sizes.likely, run: () => read(key) })
+    return many({ keys: checked(() => checkKeys(keys)), inFlightMax, prepare })
+  }
+
+  /**
+   * Writes many keys with the same options, each on its own: some can succeed and others fail. Rejects only as
+   * `getMany` does.
+   */
+  async putMany(
+    entries: Iterable<readonly [key: string, value: V]>,
+    given: PutManyOptions = NOTHING,
+  ): Promise<Many<Put>> {
+    const options = checked(() => optionsOf(given, PUT_FIELDS, 'a put'))
+    return writeMany(entries, this.#config.limits, (key) => (value) => this.#write(key, value, options))
+  }
+
+  /**
+   * Watches a key, or all keys with a prefix: their entries first, then each change. A slow reader gets the latest entry of
+   * each key. Without a value, `kind` is `delete`.
+   */
+  watch(options?: WatchOptions): AsyncGenerator<KeyEvent<Entry<V>>> {
+    return watch(this.source, options)
+  }
+
+  /** Like `watch`, with cursors from which a later watcher can go on, and marks where changes may be missing. */
+  changes(options?: ChangesOptions): AsyncGenerator<(KeyEvent<Entry<V>> & Cursored) | ChangeMark> {
+    return changes(this.source, options)
+  }
+
+  /** @internal What a watcher reads. */
+  get source(): FollowSource<Entry<V>> {
+    const { name: keyspace } = this
+    const { resolve } = this.#config
+    return {
+      config: this.#config,
+      entryOf: (key, found) => {
+        const { record, receipt } = found as GetResult
+        return new Entry<V>(record, { place: { keyspace, key }, resolve, receipt })
+      },
+      isThere: (entry) => entry.found,
+    }
+  }
+
+  /** Keys and entries in key order, without deleted keys. */
+  async *scan(given: ScanOptions = NOTHING): AsyncGenerator<{ readonly key: string; readonly entry: Entry<V> }> {
+    const options = checked(() => optionsOf(given, SCAN_FIELDS, 'a scan'))
+    const range = checked(() => rangeOf(options, this.#config.limits))
+    let left = range.limit
+    for await (const page of pagesOf(this.#config, { ...range, isLive: true }, options)) {
+      for (const { key, record } of page) {
+        const entry = new Entry<V>(record, { place: { keyspace: this.name, key }, resolve: this.#config.resolve })
+        if (!entry.found) continue
+        yield { key, entry }
+        if (--left === 0) return
+      }
+    }
+  }
+
+  #write(key: string, value: Uint8Array | null, given: PutOptions): Promise<Put> {
+    const options = optionsOf(given, PUT_FIELDS, 'a put')
+    const { level, operation, seen: context, ttlMs } = this.#planOf(key, options)
+    const { session, engine } = this.#config
+    const { timeoutMs } = options
+    return whenOpen(this.#config, options, (keyspace) => {
+      const call = new ApPut({ keyspace, key, timeoutMs, level, value, context, ttlMs, operation }, session)
+      return start(engine, call, options.signal)
+    })
+  }
+
+  /** What a write is to be, from its options. Throws for what cannot be. */
+  #planOf(key: string, options: PutOptions): WritePlan {
+    checkKey(key, this.#config.limits)
+    this.#config.session?.checkRoom(this.name, key)
+    return {
+      level: levelIn(options),
+      operation: options.operation === undefined ? undefined : parseOperationName(options.operation),
+      seen:
+        options.context === undefined ? undefined : parseContextToken(options.context, { keyspace: this.name, key }),
+      ttlMs: options.ttlMs === undefined ? undefined : checkTtl(options.ttlMs),
+    }
+  }
+}
+
+interface WritePlan {
+  readonly level: Level | undefined
+  readonly operation: OperationId | undefined
+  /** What the writer has seen, where it says so. */
+  readonly seen: CausalContext | undefined
+  readonly ttlMs: number | undefined
+}

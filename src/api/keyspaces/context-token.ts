@@ -1,0 +1,54 @@
+/**
+ * Causal contexts as text that an application can keep, send in a header, and hand back.
+ */
+import { Malformed, ByteReader, ByteWriter } from '../../runtime/codec/bytes.ts'
+import { RECORD_LIMITS, readContext, writeContext } from '../../runtime/codec/record-codec.ts'
+import type { CausalContext } from '../../core/model/records/causal-context.ts'
+import { invalid } from '../../core/base/errors.ts'
+import { hasRuns } from '../../core/model/records/dot-cloud.ts'
+import { hashString } from '../../core/base/hash.ts'
+
+const writer = new ByteWriter(256)
+const VERSION = 1
+/** Of contexts that have runs of dots. */
+const VERSION_WITH_RUNS = 2
+const TOKEN_CHARS_MAX = 65_536
+
+/** Where a context belongs. It travels with the token: dots mean nothing for another key. */
+export interface Place {
+  readonly keyspace: string
+  readonly key: string
+}
+
+export function contextToken(context: CausalContext, place: Place): string {
+  writer.reset()
+  writer.uint8(hasRuns(context.cloud) ? VERSION_WITH_RUNS : VERSION)
+  writer.uint32(placeHash(place))
+  writeContext(writer, context)
+  return writer.view().toString('base64url')
+}
+
+/** Throws `QUORATE_INVALID_OPTION` for text that no entry or put of this key gave out. */
+export function parseContextToken(token: unknown, place: Place): CausalContext {
+  if (typeof token !== 'string' || !/^[A-Za-z0-9_-]+$/.test(token)) throw invalid(`the context is not valid: ${ADVICE}`)
+  if (token.length > TOKEN_CHARS_MAX)
+    throw invalid(`the context is not valid: it is too long. Read the key, and ${ADVICE}`)
+  try {
+    const reader = new ByteReader(Buffer.from(token, 'base64url'))
+    const version = reader.uint8()
+    if (version !== VERSION && version !== VERSION_WITH_RUNS) throw new Malformed('it has another version')
+    if (reader.uint32() !== placeHash(place)) throw new Malformed('it belongs to another key')
+    const context = readContext(reader, RECORD_LIMITS)
+    if (!reader.done) throw new Malformed('it is too long')
+    return context
+  } catch (error) {
+    if (!(error instanceof Malformed)) throw error
+    throw invalid(`the context is not valid (${error.message}): ${ADVICE}`)
+  }
+}
+
+const ADVICE = 'pass the `context` of an entry or of a put of the same key, unchanged'
+
+function placeHash({ keyspace, key }: Place): number {
+  return hashString(`${keyspace}/${key}`)
+}

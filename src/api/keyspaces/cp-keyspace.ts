@@ -1,0 +1,426 @@
+/**
+ * The application's handle for a CP keyspace: linearizable registers with compare-and-set.
+ *
+ * Every call is answered by quorums of the key's replicas or fails: the side of a partition that has none refuses before
+ * anything is sent. Arguments are checked first; errors come as rejected promises.
+ */
+import { invalid, QuorateError } from '../../core/base/errors.ts'
+import { isThenable, shown } from '../../core/base/shape.ts'
+import type { Change, Visible } from '../../core/model/paxos/change.ts'
+import type { RegisterResult } from '../../core/registers/register-write.ts'
+import { slotKey } from '../../core/model/records/journal-key.ts'
+import { TRANSACTION_KEYS_MAX } from '../../core/protocol/submit-message.ts'
+import { ruleOnToken } from '../../core/model/paxos/fencing-token.ts'
+import type { Leader } from '../../core/model/leases/group.ts'
+import type { Keyspace } from '../../core/requests/keyspace.ts'
+import type { ChangeCall } from '../../core/requests/coordinator-calls.ts'
+import { checkTtl } from '../../core/model/options/options.ts'
+import { parseOperationName } from '../../core/requests/operation-name.ts'
+import type { ScanResult } from '../../core/ap/scan.ts'
+import {
+  Allowance,
+  checkChange,
+  checked,
+  CHANGE_FIELDS,
+  LOOK_FIELDS,
+  NOTHING,
+  optionsOf,
+  RANGE_FIELDS,
+  rangeOf,
+  refused,
+  TRANSACT_FIELDS,
+  type ChangeOptions,
+  type LookOptions,
+  type RangeOptions,
+  type TransactOptions,
+  type UpdateOptions,
+} from '../calls/call-options.ts'
+import { checkKey } from '../calls/key-text.ts'
+import { AnswerSizes, checkKeys, many, type Many, type ReadyCall } from '../calls/many.ts'
+import {
+  ChangeFinisher,
+  Look,
+  ReadFinisher,
+  SettleFinisher,
+  type Changed,
+  type Register,
+  type Settled,
+  type Updated,
+} from './register.ts'
+import { Plain, start } from '../calls/tickets.ts'
+import { TransactionCoding, Unchanged, unchanged, type TransactionChange } from '../values/transaction-values.ts'
+import { decodeValue, encodeValue } from '../values/value-codec.ts'
+import { newOperation, pagesOf, whenOpen, type KeyspaceConfig } from './keyspace-calls.ts'
+import {
+  changes,
+  watch,
+  type ChangeMark,
+  type ChangesOptions,
+  type Cursored,
+  type FollowSource,
+  type KeyEvent,
+  type WatchOptions,
+} from './watch.ts'
+
+export interface CpKeyspaceConfig extends KeyspaceConfig {
+  /** Who leads it, as far as is known. */
+  readonly leader: () => Leader | undefined
+}
+
+const LEVELS: ReadonlySet<unknown> = new Set(['linearizable', 'stale'])
+
+export class CpKeyspace<V = unknown> {
+  readonly mode = 'cp'
+  readonly name: string
+  readonly #config: CpKeyspaceConfig
+
+  constructor(config: CpKeyspaceConfig) {
+    this.name = config.name
+    this.#config = config
+  }
+
+  /** The last known leader, if the keyspace has one. `undefined` before the first call. */
+  get leader(): Leader | undefined {
+    return this.#config.leader()
+  }
+
+  /** A new identity for one change of this key, for programs that store it before they write. */
+  operation(key: string): Promise<string> {
+    return newOperation(this.#config, key)
+  }
+
+  /**
+   * Reads a key. The result includes every change that was acknowledged before the read began, and no older change
+   * takes effect after it. With `level: 'stale'` the nearest replica answers, and its value can be old.
+   */
+  get(key: string, options: LookOptions = NOTHING): Promise<Register<V>> {
+    try {
+      return this.#look(key, options)
+    } catch (error) {
+      return refused(error)
+    }
+  }
+
+  #look(key: string, given: LookOptions, tag = new ReadFinisher<V>()): Promise<Register<V>> {
+    checkKey(key, this.#config.limits)
+    const options = lookOptions(given)
+    const { level = 'linearizable', timeoutMs } = options
+    return whenOpen(this.#config, options, (keyspace) => {
+      const call = new Look(tag, { timeoutMs, keyspace, key, stale: level === 'stale' })
+      return start(this.#config.engine, call, options.signal)
+    })
+  }
+
+  /** Writes a value; with `ifRevision` only if the key has that revision (0: the key must not exist). */
+  put(key: string, value: V, options: ChangeOptions = NOTHING): Promise<Changed> {
+    try {
+      return this.write(key, encodeValue(value, this.#config.limits.valueBytesMax), options)
+    } catch (error) {
+      return refused(error)
+    }
+  }
+
+  /** Deletes a key, whether it exists or not; with `ifRevision` only if the key has that revision. */
+  delete(key: string, options: ChangeOptions = NOTHING): Promise<Changed> {
+    try {
+      return this.write(key, null, options)
+    } catch (error) {
+      return refused(error)
+    }
+  }
+
+  /**
+   * Writes what the function makes of the value, atomically. The function gets `undefined` for a key that does not
+   * exist. It is called again if another change came first, so it should only compute the new value and must not call
+   * the store. An error that it throws ends the update, and nothing is written. `timeoutMs` and `signal` cover the
+   * whole update.
+   */
+  async update(
+    key: string,
+    change: (value: V | undefined) => V | Promise<V>,
+    given: UpdateOptions = NOTHING,
+  ): Promise<Updated<V>> {
+    const options = checked(() => {
+      checkChange(change)
+      const taken = optionsOf(given, CHANGE_FIELDS.slice(1), 'an update')
+      this.#planOf(key, taken)
+      return taken
+    })
+    return this.#compute({ key, coding: this.#single }, change, options) as Promise<Updated<V>>
+  }
+
+  /**
+   * Changes several keys at once, or none of them. The function gets their values, with `undefined` for keys that do not
+   * exist, and returns the new ones in the same order: `undefined` deletes a key. If it returns nothing at all, nothing is
+   * written. Resolves to the values that the keys have then.
+   *
+   * Transactions are serializable, among each other and with all calls on single keys. Only in a keyspace with
+   * `leader: true`, for up to 64 keys whose values take less than `valueBytesMax` together. The rules for the function are
+   * those of `update`.
+   */
+  async transact(
+    keys: readonly string[],
+    change: TransactionChange<V>,
+    given: TransactOptions = NOTHING,
+  ): Promise<(V | undefined)[]> {
+    const taken = checked(() => {
+      checkChange(change)
+      return { keys: this.#checkTransaction(keys), options: optionsOf(given, TRANSACT_FIELDS, 'a transaction') }
+    })
+    await whenOpen(this.#config, taken.options, async ({ isLed, name }) => {
+      if (!isLed) throw invalid(`${name} has no leader: transactions need a keyspace with { mode: 'cp', leader: true }`)
+    })
+    const [key = '', ...others] = taken.keys
+    const coding = new TransactionCoding<V>(taken.keys.length, this.#config.limits.valueBytesMax)
+    const apply = (values: (V | undefined)[]): (V | undefined)[] | Promise<(V | undefined)[]> => {
+      const made = change(values)
+      return isThenable(made) ? made.then((later) => later ?? unchanged(values)) : (made ?? unchanged(values))
+    }
+    try {
+      const { value } = await this.#compute({ key, others, coding }, apply, taken.options)
+      return value as (V | undefined)[]
+    } catch (error) {
+      if (error instanceof Unchanged) return error.values as (V | undefined)[]
+      throw error
+    }
+  }
+
+  #checkTransaction(given: readonly string[]): readonly string[] {
+    const keys = checkKeys(given)
+    for (const key of keys) checkKey(key, this.#config.limits)
+    if (keys.length === 0 || keys.length > TRANSACTION_KEYS_MAX || new Set(keys).size !== keys.length) {
+      throw invalid(`a transaction has ${keys.length} keys: use 1 to ${TRANSACTION_KEYS_MAX} that differ`)
+    }
+    return keys
+  }
+
+  get #single(): Coding<V | undefined> {
+    const { valueBytesMax } = this.#config.limits
+    return {
+      decode: (value) => (value === null ? undefined : (decodeValue(value) as V)),
+      encode: (value) => encodeValue(value, valueBytesMax),
+    }
+  }
+
+  /** Writes what the function makes of the value of the keys. */
+  async #compute<T>(
+    where: Computed<T> & { readonly coding: Coding<T> },
+    change: (value: T) => T | Promise<T>,
+    options: UpdateOptions,
+  ): Promise<Updated<T>> {
+    const apply = this.#applying(where.coding, change)
+    const allowance = new Allowance(options)
+    for (;;) {
+      try {
+        return await this.#change(where, { kind: 'update', change: apply }, { ...options, ...allowance.left })
+      } catch (error) {
+        if (!(error instanceof Later)) throw error
+        const value = (await allowance.spentOn(error.made)) as T
+        const changed = await this.#unlessChanged(where, value, error.replaced, { ...options, ...allowance.left })
+        if (changed !== undefined) return { ...changed, value }
+      }
+    }
+  }
+
+  /** The function as a round calls it: in the middle of the engine's turn, so that it must not call the store. */
+  #applying<T>({ decode, encode }: Coding<T>, change: (value: T) => T | Promise<T>): (now: Visible) => Uint8Array {
+    const { engine } = this.#config
+    return (now) => {
+      const value = decode(now.value)
+      return engine.uninterrupted(() => {
+        const made = change(value)
+        if (isThenable(made)) throw new Later(made, now)
+        return encode(made)
+      })
+    }
+  }
+
+  /** Reads many keys with the same options. Keys that fail are in `errors`. */
+  async getMany(keys: readonly string[], given: LookOptions = NOTHING): Promise<Many<Register<V>>> {
+    return this.#lookAtMany(
+      checked(() => checkKeys(keys)),
+      checked(() => lookOptions(given)),
+    )
+  }
+
+  #lookAtMany(keys: readonly string[], options: LookOptions, isListed = false): Promise<Many<Register<V>>> {
+    const { inFlightMax } = this.#config.limits
+    const sizes = new AnswerSizes()
+    const prepare = (key: string): ReadyCall<Register<V>> => {
+      return { bytes: sizes.likely, run: () => this.#look(key, options, new ReadFinisher<V>(sizes, isListed)) }
+    }
+    return many({ keys, inFlightMax, prepare })
+  }
+
+  /**
+   * Watches a key, or all keys with a prefix: their registers first, then each change that was chosen. A slow reader gets
+   * the latest state of each key. Without a value, `kind` is `delete`.
+   */
+  watch(options?: WatchOptions): AsyncGenerator<KeyEvent<Register<V>>> {
+    return watch(this.source, options)
+  }
+
+  /** Like `watch`, with cursors from which a later watcher can go on, and marks where changes may be missing. */
+  changes(options?: ChangesOptions): AsyncGenerator<(KeyEvent<Register<V>> & Cursored) | ChangeMark> {
+    return changes(this.source, options)
+  }
+
+  /** @internal What a watcher reads. */
+  get source(): FollowSource<Register<V>> {
+    return {
+      config: this.#config,
+      entryOf: (_, found) => new ReadFinisher<V>(undefined, true).finish(found as RegisterResult),
+      isThere: ({ found }) => found,
+    }
+  }
+
+  /**
+   * Existing keys in key order, each read as `get` does, at different moments. A value that cannot be decoded throws
+   * when it is read, and the scan goes on.
+   */
+  async *scan(given: RangeOptions = NOTHING): AsyncGenerator<{ readonly key: string; readonly entry: Register<V> }> {
+    const options = checked(() => optionsOf(given, RANGE_FIELDS, 'a scan'))
+    const range = checked(() => rangeOf(options, this.#config.limits))
+    const { signal, timeoutMs } = options
+    const read = { ...(signal && { signal }), ...(timeoutMs !== undefined && { timeoutMs }) }
+    await this.#finishTransactions(read)
+    let left = range.limit
+    for await (const page of pagesOf(this.#config, range, options)) {
+      for (let at = 0; at < page.length && left > 0;) {
+        const keys = likelyToHold(page.slice(at), left)
+        at += keys.length
+        const { results, errors } = await this.#lookAtMany(keys, read, true)
+        for (const key of keys) {
+          const entry = results.get(key)
+          if (entry === undefined) throw errors.get(key) as QuorateError
+          if (!entry.found) continue
+          yield { key, entry }
+          if (--left === 0) return
+        }
+      }
+    }
+  }
+
+  /** The replicas, which list the keys, have those of committed transactions a little later than the leader. */
+  #finishTransactions(options: LookOptions): Promise<unknown> {
+    return whenOpen(this.#config, options, async (keyspace) => {
+      if (!keyspace.isLed) return
+      const { timeoutMs } = options
+      const tag = new Plain<RegisterResult>()
+      const call = { kind: 'look', tag, timeoutMs, keyspace, key: slotKey(0), stale: false } as const
+      await start(this.#config.engine, call, options.signal)
+    })
+  }
+
+  /** @internal Writes a value that is encoded, or deletes with `null`. Throws for arguments that cannot be. */
+  write(key: string, value: Uint8Array | null, given: ChangeOptions): Promise<Changed> {
+    const options = optionsOf(given, CHANGE_FIELDS, 'a change')
+    const { ifRevision } = options
+    if (ifRevision !== undefined && !(Number.isSafeInteger(ifRevision) && ifRevision >= 0)) {
+      throw invalid(`ifRevision is ${shown(ifRevision)}: use the revision of a get, or 0 for a key that must not exist`)
+    }
+    return this.#change({ key, coding: undefined }, { kind: 'set', value, ifRevision }, options)
+  }
+
+  #change<T>({ key, others, coding }: Computed<T>, change: Change, options: UpdateOptions): Promise<Updated<T>> {
+    const { operation, token, ttlMs } = this.#planOf(key, options)
+    const { timeoutMs } = options
+    return whenOpen(this.#config, options, (keyspace) => {
+      const decode = change.kind === 'update' ? coding?.decode : undefined
+      const tag = new ChangeFinisher<T>(decode, (name) => this.#settle(keyspace, key, name))
+      const call = { kind: 'change', tag, timeoutMs, keyspace, key, others, change, operation, token, ttlMs } as const
+      return start(this.#config.engine, call, options.signal)
+    })
+  }
+
+  /** What a change carries, from its options. Throws for what cannot be. */
+  #planOf(key: string, options: UpdateOptions): Pick<ChangeCall, 'operation' | 'token' | 'ttlMs'> {
+    checkKey(key, this.#config.limits)
+    const operation = options.operation === undefined ? undefined : parseOperationName(options.operation)
+    if (operation !== undefined && operation.home !== 0) {
+      throw invalid(`operation does not belong to ${this.name}: pass the one from its error, or from operation(key)`)
+    }
+    const { fence: token } = options
+    if (token !== undefined && ruleOnToken(token, undefined) !== 'passes') {
+      throw invalid(`fence is ${shown(token)}: use a token, as withLock and campaign give them`)
+    }
+    return { operation, token, ttlMs: options.ttlMs === undefined ? undefined : checkTtl(options.ttlMs) }
+  }
+
+  /** Writes the value of an update, if the key still has what the update has read. */
+  async #unlessChanged<T>(
+    where: Computed<T> & { readonly coding: Coding<T> },
+    value: T,
+    { revision, expires }: Visible,
+    options: UpdateOptions,
+  ): Promise<Changed | undefined> {
+    const keepsExpiry = options.ttlMs === undefined && revision > 0 && where.others === undefined
+    const bytes = checked(() => where.coding.encode(value))
+    const set = { kind: 'set', value: bytes, ifRevision: revision } as const
+    try {
+      // A value without an expiry time keeps that as well, whatever the keyspace's `ttlMs`.
+      if (keepsExpiry) return await this.#change(where, { ...set, expires }, { ...options, ttlMs: Infinity })
+      return await this.#change(where, set, options)
+    } catch (error) {
+      if (error instanceof QuorateError && error.code === 'QUORATE_CONDITION_FAILED') return undefined
+      throw error
+    }
+  }
+
+  #settle(keyspace: Keyspace, key: string, name: string): Promise<Settled> {
+    const operation = parseOperationName(name)
+    const change = { kind: 'cancel' } as const
+    const call = { kind: 'change', tag: new SettleFinisher(), keyspace, key, change, operation } as const
+    return start(this.#config.engine, call, undefined)
+  }
+}
+
+/** How the value that a change computes is stored. */
+interface Coding<T> {
+  readonly decode: (value: Uint8Array | null) => T
+  readonly encode: (made: T) => Uint8Array
+}
+
+/** The key of a change, the further ones of a transaction, and how its value is stored unless the application has it. */
+interface Computed<T> {
+  readonly key: string
+  readonly others?: readonly string[]
+  readonly coding: Coding<T> | undefined
+}
+
+function lookOptions(given: LookOptions): LookOptions {
+  const options = optionsOf(given, LOOK_FIELDS, 'a get')
+  const { level } = options
+  if (level !== undefined && !LEVELS.has(level)) {
+    throw invalid(`level is ${shown(level)}: use 'linearizable' or 'stale'`)
+  }
+  return options
+}
+
+/**
+ * The first keys of a page that are to be read for so many entries. What the page says of a register is not settled: a
+ * value or a delete may still be replaced by an older proposal. So all are read, and this only says how many at once.
+ */
+function likelyToHold(entries: ScanResult['entries'], wanted: number): readonly string[] {
+  let found = 0
+  const enough = entries.findIndex(({ record }) => {
+    if (record.kind === 'register' && record.state.value !== null) found++
+    return found === wanted
+  })
+  return (enough < 0 ? entries : entries.slice(0, enough + 1)).map(({ key }) => key)
+}
+
+/** The function of an update gave a promise: the round that asked it goes on without it. */
+class Later extends Error {
+  readonly made: Promise<unknown>
+  /** What the function was called with. */
+  readonly replaced: Visible
+
+  constructor(made: PromiseLike<unknown>, replaced: Visible) {
+    super('the change comes later')
+    this.made = Promise.resolve(made)
+    // It may reject before the round is over, or after nobody waits for it any more: that is no unhandled rejection.
+    this.made.catch(() => {})
+    this.replaced = replaced
+  }
+}

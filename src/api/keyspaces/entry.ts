@@ -1,0 +1,247 @@
+/**
+ * What a read gives back. Values and contexts are decoded when they are looked at.
+ */
+import { parseAuthor } from '../../core/model/records/author.ts'
+import { invalid } from '../../core/base/errors.ts'
+import { showAsJson } from '../../core/base/inspection.ts'
+import { isThenable } from '../../core/base/shape.ts'
+import { contextOf, versionsOf } from '../../core/model/records/merge.ts'
+import { isGone } from '../../core/model/records/tombstone.ts'
+import { wallOf } from '../../core/model/records/hybrid-time.ts'
+import type { Receipt } from '../../core/requests/receipt.ts'
+import type { PutResult } from '../../core/ap/put.ts'
+import type { LwwRecord, StoredRecord, Version } from '../../core/model/records/record.ts'
+import { calendarMs } from '../../runtime/system/wall-clock.ts'
+import { contextToken, type Place } from './context-token.ts'
+import { decodeValue } from '../values/value-codec.ts'
+
+/** When and by whom a version was written. */
+export interface VersionOrigin {
+  /** Whether it is a delete, or a value whose time was over. */
+  readonly deleted: boolean
+  /** When the value ends, or ended; nothing for one that stays. */
+  readonly expiresAt: Date | undefined
+  /** When the write began, by its coordinator's hybrid clock, to the millisecond. */
+  readonly writtenAt: Date
+  /** The same with all that the clock tells: a larger one is later. Of two `lww` versions the larger one wins. */
+  readonly timestamp: number
+  /** The id of the node or client through which it was written. */
+  readonly coordinator: string | undefined
+  /** The `id` of the session in which it was written, if it was one. */
+  readonly session: string | undefined
+}
+
+/** One stored version of a key. */
+export interface VersionInfo<V> extends VersionOrigin {
+  /** `undefined` for a delete, and for a value whose time was over. */
+  readonly value: V | undefined
+}
+
+export class Entry<V> {
+  static {
+    showAsJson(this)
+  }
+
+  /** What the read rests on. Entries of scans have none. */
+  readonly receipt: Receipt | undefined
+  readonly #record: StoredRecord | undefined
+  readonly #resolve: ((siblings: V[]) => V) | undefined
+  readonly #keyspace: string
+  readonly #key: string
+  /** Values end by the clock of the reader, all of the entry at one moment. Of a value that stays, the time is not read. */
+  readonly #readAtMs: number
+  /** Those that are not gone. */
+  #versions: readonly Version[] | undefined
+  /** Of a value that stays. */
+  #value: V | undefined
+  #siblings: V[] | undefined
+  #context: string | undefined
+  #resolved: Resolution<V> | undefined
+
+  constructor(
+    record: StoredRecord | undefined,
+    extra: { place: Place; resolve: ((siblings: V[]) => V) | undefined; receipt?: Receipt },
+  ) {
+    this.#record = record
+    this.#keyspace = extra.place.keyspace
+    this.#key = extra.place.key
+    this.#resolve = extra.resolve
+    this.receipt = extra.receipt
+    this.#readAtMs = isLasting(record) ? 0 : calendarMs()
+  }
+
+  /** Whether the key has a value. `deleted` tells a deleted key from one that was never written. */
+  get found(): boolean {
+    return this.#live().length > 0
+  }
+
+  /** Whether the key was deleted, or its values have expired. */
+  get deleted(): boolean {
+    return this.#record !== undefined && !this.found
+  }
+
+  /** Whether there are several values. */
+  get conflict(): boolean {
+    return this.#live().length > 1
+  }
+
+  /**
+   * The value. Several siblings are merged by the keyspace's `resolve`; without a merged value this is `undefined`
+   * while `conflict` is true. Throws what `resolve` throws.
+   */
+  get value(): V | undefined {
+    const record = this.#record
+    if (isLasting(record)) return (this.#value ??= decodeValue(record.value) as V)
+    if (!this.conflict) return this.siblings[0]
+    const { value, error } = this.#resolution()
+    if (error !== undefined) throw error
+    return value
+  }
+
+  /**
+   * The value that a map gives: the merged one, or else the version that was written last. `undefined` if that is a
+   * delete.
+   */
+  get newest(): V | undefined {
+    const newest = this.#newestVersion()
+    if (newest === undefined) return undefined
+    if (this.#live().length === 1) return this.siblings[0]
+    const { value } = this
+    return value === undefined ? (decodeValue(newest.value as Uint8Array) as V) : value
+  }
+
+  /** @internal Whether `newest` is a value, without decoding it. */
+  get hasNewest(): boolean {
+    return this.#newestVersion() !== undefined
+  }
+
+  /** The live version that was written last; nothing if a delete is later, and no `resolve` is asked. */
+  #newestVersion(): Version | undefined {
+    const versions = this.#resolve === undefined ? versionsOf(this.#record) : this.#live()
+    if (versions.length === 0) return undefined
+    const newest = versions.reduce((a, b) => (b.at >= a.at ? b : a))
+    return this.#isGone(newest) ? undefined : newest
+  }
+
+  /** What `resolve` threw, or `QUORATE_INVALID_OPTION` if it returned a promise. */
+  get resolveError(): Error | undefined {
+    return this.conflict ? this.#resolution().error : undefined
+  }
+
+  /** The encoded size of all values. */
+  get sizeBytes(): number {
+    return this.#live().reduce((sum, { value }) => sum + (value as Uint8Array).length, 0)
+  }
+
+  /** All values: one, or several that were written concurrently. */
+  get siblings(): readonly V[] {
+    if (isLasting(this.#record)) return (this.#siblings ??= [this.value as V])
+    return (this.#siblings ??= this.#live().map(({ value }) => decodeValue(value as Uint8Array) as V))
+  }
+
+  /** When and by whom each version was written, tombstones included. */
+  get versions(): readonly VersionInfo<V>[] {
+    return versionsOf(this.#record).map((version) => {
+      const origin = originOf(version, this.#readAtMs)
+      const value = origin.deleted ? undefined : (decodeValue(version.value as Uint8Array) as V)
+      return { value, ...origin }
+    })
+  }
+
+  /** What a reader of this entry has seen. Pass it to the `put` or `delete` that follows. */
+  get context(): string {
+    return (this.#context ??= contextToken(contextOf(this.#record), { keyspace: this.#keyspace, key: this.#key }))
+  }
+
+  /** `versions` are without their values: those that are not deleted stand in the order of `siblings`. */
+  toJSON(): Record<string, unknown> {
+    const { found, deleted, conflict, siblings, context, receipt, resolveError } = this
+    const value = resolveError === undefined ? this.value : undefined
+    const versions = versionsOf(this.#record).map((version) => originOf(version, this.#readAtMs))
+    const told = { found, deleted, conflict, value, siblings, versions, context, receipt }
+    return resolveError === undefined ? told : { ...told, resolveError: resolveError.message }
+  }
+
+  /** Made once. It gets values of its own, so that whatever it does to them leaves the siblings as they are. */
+  #resolution(): Resolution<V> {
+    return (this.#resolved ??= resolutionOf(
+      this.#resolve,
+      this.#live().map(({ value }) => decodeValue(value as Uint8Array) as V),
+    ))
+  }
+
+  #live(): readonly Version[] {
+    return (this.#versions ??= versionsOf(this.#record).filter((version) => !this.#isGone(version)))
+  }
+
+  #isGone(version: Version): boolean {
+    return isGone(version, this.#readAtMs)
+  }
+}
+
+/** Whether this is one value that does not end, as most `lww` records are. */
+function isLasting(record: StoredRecord | undefined): record is LwwRecord & { readonly value: Uint8Array } {
+  return record?.kind === 'lww' && record.value !== null && record.expires === undefined
+}
+
+function originOf(version: Version, readAtMs: number): VersionOrigin {
+  const { at, by, expires } = version
+  const author = by === undefined ? undefined : parseAuthor(by)
+  return {
+    deleted: isGone(version, readAtMs),
+    expiresAt: expires === undefined ? undefined : new Date(expires),
+    writtenAt: new Date(wallOf(at)),
+    timestamp: at,
+    coordinator: author?.coordinator,
+    session: author?.session,
+  }
+}
+
+/** What came of an attempt to make one value of several. */
+interface Resolution<V> {
+  readonly value: V | undefined
+  readonly error: Error | undefined
+}
+
+function resolutionOf<V>(resolve: ((siblings: V[]) => V) | undefined, siblings: V[]): Resolution<V> {
+  try {
+    const value = resolve?.(siblings)
+    if (!isThenable(value)) return { value, error: undefined }
+    // What becomes of it concerns nobody; a rejection that nobody takes would end the process.
+    value.then(undefined, () => {})
+    return { value: undefined, error: invalid(PROMISED) }
+  } catch (error) {
+    return { value: undefined, error: error instanceof Error ? error : new Error(String(error), { cause: error }) }
+  }
+}
+
+const PROMISED =
+  'resolve returned a promise: it must merge the siblings synchronously. Do asynchronous work in `update`, or between a get and a put'
+
+/** What a put or delete gives back. */
+export class Put {
+  static {
+    showAsJson(this)
+  }
+
+  readonly receipt: Receipt
+  readonly #result: PutResult
+  readonly #keyspace: string
+  readonly #key: string
+
+  constructor(result: PutResult, { keyspace, key }: Place) {
+    this.#result = result
+    this.#keyspace = keyspace
+    this.#key = key
+    this.receipt = result.receipt
+  }
+
+  /** What the writer has seen now: what it had seen before, and this write. */
+  get context(): string {
+    return contextToken(this.#result.context, { keyspace: this.#keyspace, key: this.#key })
+  }
+
+  toJSON(): Record<string, unknown> {
+    return { context: this.context, receipt: this.receipt }
+  }
+}

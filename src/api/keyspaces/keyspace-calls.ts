@@ -1,0 +1,104 @@
+/**
+ * Calls that both kinds of keyspaces make in the same way.
+ */
+import type { ScanResult } from '../../core/ap/scan.ts'
+import type { ResolvedCore } from '../../core/model/options/options.ts'
+import type { ScanCall } from '../../core/requests/coordinator-calls.ts'
+import type { Keyspace } from '../../core/requests/keyspace.ts'
+import { operationName, type OperationId } from '../../core/requests/operation-name.ts'
+import {
+  checked,
+  NOTHING,
+  SCAN_PAGE,
+  SCAN_PAGE_MAX,
+  within,
+  type CallOptions,
+  type ScanOptions,
+} from '../calls/call-options.ts'
+import type { Engine } from '../../runtime/engine.ts'
+import { checkKey } from '../calls/key-text.ts'
+import { checkPairs, many, type Many } from '../calls/many.ts'
+import { Plain, start } from '../calls/tickets.ts'
+import { encodeValue } from '../values/value-codec.ts'
+import type { Feeds } from './watch-feed.ts'
+
+export interface KeyspaceConfig {
+  readonly name: string
+  readonly engine: Engine
+  readonly limits: ResolvedCore
+  /** Opens once, however often it is called. */
+  readonly open: () => Promise<Keyspace>
+  /** The keyspace, once open. */
+  readonly opened: () => Keyspace | undefined
+  readonly newOperation: (keyspace: Keyspace, key: string) => OperationId
+  /** What watchers of this process share. */
+  readonly feeds: Feeds
+}
+
+/** What calls need that are made as soon as the keyspace is open. */
+type Openable = Pick<KeyspaceConfig, 'open' | 'opened'>
+
+/** Runs at once when the keyspace is open. Opening counts towards the call's time, and its signal ends it. */
+export function whenOpen<T>(
+  { open, opened }: Openable,
+  options: CallOptions,
+  run: (keyspace: Keyspace) => Promise<T>,
+): Promise<T> {
+  const keyspace = opened()
+  return keyspace === undefined ? within(open(), options).then(run) : run(keyspace)
+}
+
+/** A new identity for one write to this key. */
+export async function newOperation(config: KeyspaceConfig, key: string): Promise<string> {
+  checked(() => checkKey(key, config.limits))
+  return whenOpen(config, NOTHING, async (keyspace) => operationName(config.newOperation(keyspace, key)))
+}
+
+/** One page of a scan. */
+export function pageOf(
+  config: Openable & Pick<KeyspaceConfig, 'engine'>,
+  where: Pick<ScanCall, 'prefix' | 'after' | 'limit' | 'isLive'>,
+  options: ScanOptions,
+): Promise<ScanResult> {
+  const { level, timeoutMs, signal } = options
+  return whenOpen(config, options, (keyspace) => {
+    const call = { kind: 'scan', tag: new Plain<ScanResult>(), timeoutMs, keyspace, level, ...where } as const
+    return start(config.engine, call, signal)
+  })
+}
+
+/** The records of a scan, page by page. */
+export async function* pagesOf(
+  config: Openable & Pick<KeyspaceConfig, 'engine'>,
+  range: Pick<ScanCall, 'prefix' | 'after' | 'limit' | 'isLive'>,
+  options: ScanOptions,
+): AsyncGenerator<ScanResult['entries']> {
+  const { prefix, isLive } = range
+  let after: string | undefined = range.after
+  let limit = isLive === true ? Math.min(range.limit, SCAN_PAGE) : SCAN_PAGE
+  while (after !== undefined && range.limit > 0) {
+    const page = await pageOf(config, { prefix, after, limit, isLive }, options)
+    yield page.entries
+    after = page.next
+    limit = Math.min(2 * limit, SCAN_PAGE_MAX)
+  }
+}
+
+/** Writes many keys, each in a call of its own. `prepare` checks a key before its value is encoded. */
+export async function writeMany<T>(
+  entries: unknown,
+  { inFlightMax, valueBytesMax }: Pick<ResolvedCore, 'inFlightMax' | 'valueBytesMax'>,
+  prepare: (key: string) => (value: Uint8Array) => Promise<T>,
+): Promise<Many<T>> {
+  const pairs = checked(() => checkPairs(entries))
+  const values = new Map(pairs)
+  return many({
+    keys: pairs.map(([key]) => key),
+    inFlightMax,
+    prepare: (key) => {
+      const write = prepare(key)
+      const value = encodeValue(values.get(key), valueBytesMax)
+      return { bytes: value.length, run: () => write(value) }
+    },
+  })
+}

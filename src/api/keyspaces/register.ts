@@ -1,0 +1,188 @@
+/**
+ * What calls on registers give back, and how they fail.
+ */
+import { QuorateError, type Current } from '../../core/base/errors.ts'
+import type { LookCall } from '../../core/requests/coordinator-calls.ts'
+import type { Keyspace } from '../../core/requests/keyspace.ts'
+import type { Receipt } from '../../core/requests/receipt.ts'
+import type { RegisterResult, SettleResult } from '../../core/registers/register-write.ts'
+import type { AnswerSizes } from '../calls/many.ts'
+import { Finisher } from '../calls/tickets.ts'
+import { decodeValue } from '../values/value-codec.ts'
+
+/** The result of reading a key of a CP keyspace. */
+export interface Register<V> {
+  /** Whether the key has a value. */
+  readonly found: boolean
+  readonly value: V | undefined
+  /** Rises with every change, and is 0 if the key does not exist. For `ifRevision`. */
+  readonly revision: number
+  /** When the value expires; `undefined` for one that stays. */
+  readonly expiresAt: Date | undefined
+  readonly receipt: Receipt
+}
+
+/** A change that was made. */
+export interface Changed {
+  /** What the key has by this change: a later `ifRevision` for the next one; 0 after a delete. */
+  readonly revision: number
+  readonly receipt: Receipt
+}
+
+/** An update that was made. */
+export interface Updated<V> extends Changed {
+  /** What the function made. `undefined` for a retry of an operation that an earlier call had already got done. */
+  readonly value: V | undefined
+}
+
+/**
+ * The final outcome of a change whose call ended without an answer. `landed`: it was applied. `cannot-land`: it was
+ * not, and never will be. `superseded`: too many changes followed to tell; it will not be applied any more.
+ */
+export interface Settled {
+  readonly outcome: 'landed' | 'cannot-land' | 'superseded'
+  /** With `landed`: the revision that it made. */
+  readonly revision: number | undefined
+}
+
+/** A failed change of a register. */
+export class RegisterError extends QuorateError {
+  readonly #settle: () => Promise<Settled>
+
+  constructor(error: QuorateError, settle: () => Promise<Settled>) {
+    const { code, message, outcome, retry, required, received, replicas, operation, current, leader } = error
+    super(code, message, {
+      outcome,
+      retry,
+      replicas,
+      leader,
+      ...(required !== undefined && { required }),
+      ...(received !== undefined && { received }),
+      ...(operation !== undefined && { operation }),
+      ...(current !== undefined && { current: visible(current) }),
+    })
+    this.#settle = settle
+  }
+
+  /**
+   * Finds out whether the change was applied, or makes sure that it never is. It fails like any call while too few
+   * replicas answer, and can be repeated.
+   */
+  settle(): Promise<Settled> {
+    return this.outcome === 'none' ? Promise.resolve({ outcome: 'cannot-land', revision: undefined }) : this.#settle()
+  }
+}
+
+/** What the key has instead. A value that cannot be decoded is left out: the revision is what the next attempt needs. */
+function visible({ value, revision }: Current): Current {
+  if (value === null) return { value: undefined, revision }
+  try {
+    return { value: decodeValue(value as Uint8Array), revision }
+  } catch {
+    return { value: undefined, revision }
+  }
+}
+
+/** A read of the application. */
+export class Look<V> implements LookCall {
+  readonly kind = 'look'
+  readonly tag: Finisher<Register<V>>
+  readonly timeoutMs: number | undefined
+  readonly keyspace: Keyspace
+  readonly key: string
+  readonly stale: boolean
+
+  constructor(tag: Finisher<Register<V>>, { timeoutMs, keyspace, key, stale }: Omit<LookCall, 'kind' | 'tag'>) {
+    this.tag = tag
+    this.timeoutMs = timeoutMs
+    this.keyspace = keyspace
+    this.key = key
+    this.stale = stale
+  }
+}
+
+export class ReadFinisher<V> extends Finisher<Register<V>> {
+  readonly #sizes: AnswerSizes | undefined
+  readonly #isListed: boolean
+
+  /**
+   * @param sizes is told how large the value is.
+   * @param isListed whether the key is one of a scan, which a value that cannot be decoded must not end: then `value`
+   * throws when it is looked at, instead of the call.
+   */
+  constructor(sizes?: AnswerSizes, isListed = false) {
+    super()
+    this.#sizes = sizes
+    this.#isListed = isListed
+  }
+
+  override finish({ value, revision, expires, receipt }: RegisterResult): Register<V> {
+    const found = value !== null && value !== undefined
+    const expiresAt = expires === undefined ? undefined : new Date(expires)
+    const seen = { revision, expiresAt, receipt }
+    this.#sizes?.add(found ? value.length : 0)
+    if (!found) return new Found<V>(found, undefined, seen)
+    try {
+      return new Found(found, decodeValue(value) as V, seen)
+    } catch (error) {
+      if (!this.#isListed) throw error
+      return unreadable(seen, error)
+    }
+  }
+}
+
+type Seen = Pick<Register<unknown>, 'revision' | 'expiresAt' | 'receipt'>
+
+class Found<V> implements Register<V> {
+  readonly found: boolean
+  readonly value: V | undefined
+  readonly revision: number
+  readonly expiresAt: Date | undefined
+  readonly receipt: Receipt
+
+  constructor(found: boolean, value: V | undefined, { revision, expiresAt, receipt }: Seen) {
+    this.found = found
+    this.value = value
+    this.revision = revision
+    this.expiresAt = expiresAt
+    this.receipt = receipt
+  }
+}
+
+function unreadable<V>(seen: Seen, error: unknown): Register<V> {
+  return {
+    ...seen,
+    found: true,
+    get value(): V {
+      throw error as Error
+    },
+  }
+}
+
+export class ChangeFinisher<V> extends Finisher<Updated<V>> {
+  readonly #decode: ((value: Uint8Array) => V) | undefined
+  readonly #settle: (operation: string) => Promise<Settled>
+
+  /** @param decode for updates. Left out if the application has the value, because it wrote it. */
+  constructor(decode: ((value: Uint8Array) => V) | undefined, settle: (operation: string) => Promise<Settled>) {
+    super()
+    this.#decode = decode
+    this.#settle = settle
+  }
+
+  protected override failure(error: Error): Error {
+    const isOurs = error instanceof QuorateError && !(error instanceof RegisterError)
+    if (!isOurs || error.operation === undefined) return error
+    return new RegisterError(error, () => this.#settle(error.operation as string))
+  }
+
+  override finish({ value, revision, receipt }: RegisterResult): Updated<V> {
+    return { value: value === null || value === undefined ? undefined : this.#decode?.(value), revision, receipt }
+  }
+}
+
+export class SettleFinisher extends Finisher<Settled> {
+  override finish({ outcome, revision }: SettleResult): Settled {
+    return { outcome, revision }
+  }
+}

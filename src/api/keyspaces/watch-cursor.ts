@@ -1,0 +1,79 @@
+/**
+ * Cursors: where a watcher has stopped, as text that an application can keep.
+ */
+import { invalid } from '../../core/base/errors.ts'
+import { hashString } from '../../core/base/hash.ts'
+import { shown } from '../../core/base/shape.ts'
+import { POSITIONS_MAX } from '../../core/model/quorum/quorum.ts'
+import type { Keyspace } from '../../core/requests/keyspace.ts'
+import type { Progress } from '../../core/watch/follower.ts'
+import type { LogPosition, WatchedRange } from '../../core/watch/listener.ts'
+
+const VERSION = 1
+const CURSOR_CHARS_MAX = 16_384
+const ADVICE = 'pass the `cursor` of a change, unchanged'
+
+/** What a cursor belongs to. */
+export interface CursorPlace extends WatchedRange {
+  readonly clusterId: string
+  readonly name: string
+}
+
+/** A cursor that was read. */
+export interface Cursor {
+  readonly progress: Progress
+  /** The options of the keyspace and the members that it was made with: other ones number nothing alike. */
+  readonly epoch: number
+  readonly fingerprint: number
+}
+
+export function cursorText(
+  place: CursorPlace,
+  { positions, after }: Progress,
+  at: { readonly epoch: number; readonly keyspace: Pick<Keyspace, 'fingerprint'> },
+): string {
+  const { clusterId, name, isKey, prefix } = place
+  const belongs = [VERSION, hashString(clusterId), name, isKey ? 1 : 0, prefix, at.epoch, at.keyspace.fingerprint]
+  const flat = positions.flatMap(({ replica, run, since }) => [replica, run, since])
+  return Buffer.from(JSON.stringify([...belongs, flat, after ?? null])).toString('base64url')
+}
+
+/** Throws `QUORATE_INVALID_OPTION` for text that is no cursor, or one of something else. */
+export function parseCursor(text: unknown, place: CursorPlace): Cursor {
+  if (typeof text !== 'string' || text.length > CURSOR_CHARS_MAX || !/^[A-Za-z0-9_-]+$/.test(text)) {
+    throw invalid(`since is ${shown(text)}, which is no cursor: ${ADVICE}`)
+  }
+  const [version, cluster, name, isKey, prefix, epoch, fingerprint, flat, after, ...more] = fieldsOf(text)
+  const positions = positionsOf(flat)
+  const isWhole = Number.isSafeInteger(epoch) && Number.isSafeInteger(fingerprint) && more.length === 0
+  const isSound = version === VERSION && isWhole && (after === null || typeof after === 'string')
+  if (!isSound || positions === undefined || typeof name !== 'string' || typeof prefix !== 'string') {
+    throw invalid(`since is no cursor of this version: ${ADVICE}`)
+  }
+  if (cluster !== hashString(place.clusterId)) throw invalid('since is a cursor of another cluster')
+  if (name !== place.name) throw invalid(`since is a cursor of keyspace ${name}, and not of ${place.name}`)
+  if (prefix !== place.prefix || isKey !== (place.isKey ? 1 : 0)) {
+    const of = isKey === 1 ? 'key' : 'prefix'
+    throw invalid(`since is a cursor for ${of} ${JSON.stringify(prefix)}: watch the same with it`)
+  }
+  const progress = typeof after === 'string' ? { positions, after } : { positions }
+  return { progress, epoch: epoch as number, fingerprint: fingerprint as number }
+}
+
+function fieldsOf(text: string): readonly unknown[] {
+  try {
+    const fields: unknown = JSON.parse(Buffer.from(text, 'base64url').toString())
+    return Array.isArray(fields) ? fields : []
+  } catch {
+    return []
+  }
+}
+
+function positionsOf(flat: unknown): readonly LogPosition[] | undefined {
+  if (!Array.isArray(flat) || flat.length % 3 !== 0 || flat.length > 3 * POSITIONS_MAX) return undefined
+  if (!flat.every((number) => Number.isSafeInteger(number) && number >= 0)) return undefined
+  const numbers = flat as readonly number[]
+  return Array.from({ length: numbers.length / 3 }, (_, i) => {
+    return { replica: numbers[3 * i] as number, run: numbers[3 * i + 1] as number, since: numbers[3 * i + 2] as number }
+  })
+}

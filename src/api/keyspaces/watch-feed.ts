@@ -1,0 +1,161 @@
+/**
+ * What watchers of the same keys in one process share: the listener, and the reads of keys that have changed.
+ *
+ * A read serves every watcher that was told of the change before it began. Reads of one key follow each other, so nobody is
+ * given an older state after a newer one.
+ */
+import { digestOf } from '../../core/model/records/merge.ts'
+import type { GetResult } from '../../core/ap/get.ts'
+import type { Keyspace } from '../../core/requests/keyspace.ts'
+import type { RegisterResult } from '../../core/registers/register-write.ts'
+import type { Listener, LogPosition, WatchedRange } from '../../core/watch/listener.ts'
+import type { ListenerNews } from '../../core/watch/listeners.ts'
+import type { Engine, Ticket } from '../../runtime/engine.ts'
+import { steadyMs } from '../../runtime/system/monotonic-clock.ts'
+import { Plain, start } from '../calls/tickets.ts'
+
+/** One watcher. */
+export interface Sink {
+  /** An error ends the feed. */
+  heard(news: ListenerNews | Error): void
+}
+
+/** What a read found. */
+export type Found = GetResult | RegisterResult
+
+interface Read {
+  readonly number: number
+  readonly found: Promise<Found>
+  version: number | undefined
+  /** Whether the key has changed since. */
+  isOld: boolean
+}
+
+/** Reads that are kept for other watchers. */
+const READS_MAX = 64
+
+export class Feed implements Ticket {
+  readonly #engine: Engine
+  readonly #keyspace: Keyspace
+  readonly #listener: Listener
+  readonly #sinks = new Set<Sink>()
+  readonly #reads = new Map<string, Read>()
+  readonly #ended: () => void
+  #number = 0
+
+  /** @param ended called when nobody watches any more */
+  constructor(
+    engine: Engine,
+    plan: WatchedRange & { readonly keyspace: Keyspace; readonly from?: readonly LogPosition[] | undefined },
+    ended: () => void,
+  ) {
+    this.#engine = engine
+    this.#keyspace = plan.keyspace
+    this.#ended = ended
+    this.#listener = engine.listen(this, plan)
+  }
+
+  get positions(): readonly LogPosition[] {
+    return this.#listener.positions(steadyMs())
+  }
+
+  /** Gives the number after which reads show everything that happened before this call. */
+  join(sink: Sink): number {
+    this.#sinks.add(sink)
+    if (this.#listener.hasBegun) sink.heard({ kind: 'began', isGap: false })
+    return this.#number
+  }
+
+  leave(sink: Sink): void {
+    if (!this.#sinks.delete(sink) || this.#sinks.size > 0) return
+    this.#engine.unlisten(this.#listener)
+    this.#ended()
+  }
+
+  /** News of the listener. */
+  done(result: unknown): void {
+    const news = result as ListenerNews | Error
+    if (!(news instanceof Error) && news.kind === 'changes') {
+      for (const { key, version } of news.changes) {
+        const read = this.#reads.get(key)
+        if (read !== undefined && read.version !== version) read.isOld = true
+      }
+    }
+    if (news instanceof Error) this.#ended()
+    for (const sink of this.#sinks) sink.heard(news)
+  }
+
+  /** The state of a key, from a read with a higher number than `after`, and that began after the key's last change was told. */
+  read(key: string, after: number): Promise<Found> {
+    const known = this.#reads.get(key)
+    if (known !== undefined && !known.isOld && known.number > after) return known.found
+    const number = ++this.#number
+    const ask = (): Promise<Found> => this.#ask(key)
+    const found = known === undefined ? ask() : known.found.then(ask, ask)
+    const read: Read = { number, found, version: undefined, isOld: false }
+    this.#reads.delete(key)
+    this.#reads.set(key, read)
+    void this.#settle(key, read)
+    return found
+  }
+
+  /** A read that has ended is kept for the other watchers, as long as it is among the latest. */
+  async #settle(key: string, read: Read): Promise<void> {
+    const found = await read.found.catch(() => undefined)
+    if (found !== undefined) read.version = versionOf(found)
+    const isWanted = found !== undefined && this.#sinks.size > 1
+    if (!isWanted && this.#reads.get(key) === read) this.#reads.delete(key)
+    if (this.#reads.size > READS_MAX) this.#forgetOldest()
+  }
+
+  /** One that is under way stays, so that the next read of its key follows it. */
+  #forgetOldest(): void {
+    for (const [key, { version }] of this.#reads) {
+      if (version !== undefined) return void this.#reads.delete(key)
+    }
+  }
+
+  async #ask(key: string): Promise<Found> {
+    const keyspace = this.#keyspace
+    if (keyspace.definition.mode === 'cp') {
+      return start(
+        this.#engine,
+        { kind: 'look', tag: new Plain<RegisterResult>(), keyspace, key, stale: false },
+        undefined,
+      )
+    }
+    // Repaired before it is told, so that no later read shows less.
+    const tag = new Plain<GetResult>()
+    return start(this.#engine, { kind: 'get', tag, keyspace, key, repair: 'blocking' }, undefined)
+  }
+}
+
+/** What replicas tell of a key that has this state. */
+export function versionOf(found: Found): number {
+  return found.kind === 'register' ? found.revision : digestOf(found.record)
+}
+
+/** The feeds of a process. */
+export class Feeds {
+  readonly clusterId: string
+  readonly epoch: number
+  readonly #engine: Engine
+  readonly #feeds = new Map<string, Feed>()
+
+  constructor(engine: Engine, { clusterId, epoch }: { readonly clusterId: string; readonly epoch: number }) {
+    this.#engine = engine
+    this.clusterId = clusterId
+    this.epoch = epoch
+  }
+
+  /** The feed that begins now is shared; one that goes on from a position is not. */
+  of(keyspace: Keyspace, { prefix, isKey }: WatchedRange, from?: readonly LogPosition[]): Feed {
+    if (from !== undefined) return new Feed(this.#engine, { keyspace, prefix, isKey, from }, () => {})
+    const name = `${keyspace.fingerprint} ${isKey ? 'key' : 'prefix'} ${prefix}`
+    const known = this.#feeds.get(name)
+    if (known !== undefined) return known
+    const feed = new Feed(this.#engine, { keyspace, prefix, isKey }, () => void this.#feeds.delete(name))
+    this.#feeds.set(name, feed)
+    return feed
+  }
+}

@@ -1,0 +1,269 @@
+/**
+ * Watching keys: the present state first, then each change, as an asynchronous iterator.
+ *
+ * `core/watch/follower.ts` decides what is read and told. This file reads it, and waits.
+ */
+import { invalid, QuorateError } from '../../core/base/errors.ts'
+import { versionsOf } from '../../core/model/records/merge.ts'
+import type { Keyspace } from '../../core/requests/keyspace.ts'
+import { Follower, type Task } from '../../core/watch/follower.ts'
+import type { WatchedRange } from '../../core/watch/listener.ts'
+import type { ListenerNews } from '../../core/watch/listeners.ts'
+import { calendarMs } from '../../runtime/system/wall-clock.ts'
+import { checked, NOTHING, optionsOf, rangeOf, SCAN_PAGE } from '../calls/call-options.ts'
+import { checkKey } from '../calls/key-text.ts'
+import { pageOf, whenOpen, type KeyspaceConfig } from './keyspace-calls.ts'
+import { onAbort } from '../../runtime/system/abort-signals.ts'
+import { cursorText, parseCursor, type Cursor } from './watch-cursor.ts'
+import { versionOf, type Feed, type Found, type Sink } from './watch-feed.ts'
+
+/** Of a watcher. */
+export interface WatchOptions {
+  /** The key to watch. Without it, all keys that begin with `prefix` are watched. */
+  readonly key?: string
+  /** All keys by default. */
+  readonly prefix?: string
+  /** Ends the watcher. The loop then ends without an error. */
+  readonly signal?: AbortSignal
+}
+
+/** Of a watcher with cursors. */
+export interface ChangesOptions extends WatchOptions {
+  /** The `cursor` of the last change that was handled. Omitted to begin with the present state. */
+  readonly since?: string
+}
+
+/** Where a change is no value, but something about the others. */
+export interface ChangeMark {
+  /**
+   * - `gap`: changes may be missing here. Forget what is known of the watched keys: those that exist follow.
+   * - `synced`: every key that exists was told. What follows are changes.
+   */
+  readonly kind: 'gap' | 'synced'
+  /** From where `since` goes on after this. */
+  readonly cursor: string
+}
+
+/** The state of a key. With `delete` it has no value. */
+export interface KeyEvent<Entry> {
+  readonly kind: 'set' | 'delete'
+  readonly key: string
+  /** As `get` gives it. */
+  readonly entry: Entry
+}
+
+/** A change with its cursor. */
+export interface Cursored {
+  /** From where `since` goes on after this change. */
+  readonly cursor: string
+}
+
+type Told<Entry> = (KeyEvent<Entry> & Cursored) | ChangeMark
+
+/** How one kind of keyspace shows what was read. */
+export interface FollowSource<Entry> {
+  readonly config: KeyspaceConfig
+  readonly entryOf: (key: string, found: Found) => Entry
+  readonly isThere: (entry: Entry) => boolean
+}
+
+const WATCH_FIELDS = ['key', 'prefix', 'signal'] as const
+const CHANGES_FIELDS = [...WATCH_FIELDS, 'since'] as const
+/** Keys that one watcher can remember. */
+const KEYS_MAX = 1_000_000
+/** Keys that are read at once. */
+const READS_MAX = 16
+/** Between attempts to read a key while too few replicas answer. */
+const PAUSE_MS = 250
+
+/** The states of keys, and nothing else: a gap is closed by reading everything again, and telling the differences. */
+export async function* watch<Entry>(
+  source: FollowSource<Entry>,
+  given: WatchOptions = NOTHING,
+): AsyncGenerator<KeyEvent<Entry>> {
+  const options = checked(() => optionsOf(given, WATCH_FIELDS, 'a watch'))
+  const watcher = new Watcher(source, options, true)
+  for await (const told of watcher.run()) {
+    if ('entry' in told) yield { kind: told.kind, key: told.key, entry: told.entry }
+  }
+}
+
+/** With cursors, and with marks where changes may be missing. */
+export async function* changes<Entry>(
+  source: FollowSource<Entry>,
+  given: ChangesOptions = NOTHING,
+): AsyncGenerator<Told<Entry>> {
+  const options = checked(() => optionsOf(given, CHANGES_FIELDS, 'a watch'))
+  yield* new Watcher(source, options, false).run()
+}
+
+class Watcher<Entry> implements Sink {
+  readonly #source: FollowSource<Entry>
+  readonly #range: WatchedRange
+  readonly #signal: AbortSignal | undefined
+  readonly #cursor: Cursor | undefined
+  readonly #remembers: boolean
+  #feed!: Feed
+  #follower!: Follower
+  #keyspace!: Keyspace
+  /** Reads must have a higher number. */
+  #after = 0
+  #error: Error | undefined
+  #wake: (() => void) | undefined
+
+  constructor(source: FollowSource<Entry>, options: ChangesOptions, remembers: boolean) {
+    const { config } = source
+    const { key, prefix = '', signal, since } = options
+    this.#source = source
+    this.#signal = signal
+    this.#remembers = remembers
+    this.#range = checked(() => {
+      if (key === undefined) return { prefix: rangeOf({ prefix }, config.limits).prefix, isKey: false }
+      if (options.prefix !== undefined) throw invalid('give key or prefix, not both')
+      checkKey(key, config.limits)
+      return { prefix: key, isKey: true }
+    })
+    const place = { ...this.#range, clusterId: config.feeds.clusterId, name: config.name }
+    this.#cursor = since === undefined ? undefined : checked(() => parseCursor(since, place))
+  }
+
+  heard(news: ListenerNews | Error): void {
+    if (news instanceof Error) this.#error = news
+    else if (news.kind === 'began') this.#follower.began(news.isGap)
+    else if (news.kind === 'changes') this.#follower.changed(news.changes)
+    else this.#follower.gap()
+    this.#wake?.()
+  }
+
+  async *run(): AsyncGenerator<Told<Entry>> {
+    const { config } = this.#source
+    if (this.#signal?.aborted) return
+    this.#keyspace = await whenOpen(config, NOTHING, (keyspace) => Promise.resolve(keyspace))
+    this.#join()
+    const deaf = this.#signal && onAbort(this.#signal, () => this.#wake?.())
+    try {
+      while (!this.#isOver()) {
+        this.#follower.tick(calendarMs())
+        const task = this.#follower.next()
+        if (task === undefined) await this.#change()
+        else yield* this.#carryOut(task)
+      }
+    } finally {
+      deaf?.()
+      this.#feed.leave(this)
+    }
+  }
+
+  #join(): void {
+    const { feeds } = this.#source.config
+    const { epoch, fingerprint, progress } = this.#cursor ?? {}
+    const isOther = epoch !== feeds.epoch || fingerprint !== this.#keyspace.fingerprint
+    // Positions of other members or options mean nothing here. Without any, there is a gap.
+    const from = progress && isOther ? { positions: [] } : progress
+    this.#feed = feeds.of(this.#keyspace, this.#range, from?.positions)
+    this.#follower = new Follower({
+      ...this.#range,
+      remembers: this.#remembers,
+      hasRevisions: this.#keyspace.definition.mode === 'cp',
+      positions: () => this.#feed.positions,
+      from,
+    })
+    this.#after = this.#feed.join(this)
+  }
+
+  /** Whether the signal was aborted. Throws what has ended the feed. */
+  #isOver(): boolean {
+    if (this.#signal?.aborted) return true
+    if (this.#error !== undefined) throw this.#error
+    return false
+  }
+
+  /** Waits for news, for a key that has to be read again, or for the signal. */
+  #change(): Promise<void> {
+    const dueInMs = this.#follower.dueAtMs - calendarMs()
+    return new Promise((resolve) => {
+      const delayMs = Math.min(Math.max(1, dueInMs), TIMER_MS_MAX)
+      const timer = dueInMs === Infinity ? undefined : setTimeout(() => this.#wake?.(), delayMs)
+      this.#wake = () => {
+        clearTimeout(timer)
+        this.#wake = undefined
+        resolve()
+      }
+    })
+  }
+
+  async *#carryOut(task: Task): AsyncGenerator<Told<Entry>> {
+    if (task.kind === 'read') {
+      yield* this.#tell(task.keys)
+      return
+    }
+    if (task.kind !== 'scan') {
+      yield { kind: task.kind, cursor: this.#place }
+      return
+    }
+    const where = { prefix: this.#range.prefix, after: task.after, limit: SCAN_PAGE }
+    const page = await this.#persist(() => pageOf(this.#source.config, where, NOTHING))
+    if (page === undefined) return
+    yield* this.#tell(page.entries.map(({ key }) => key))
+    if (!this.#isOver()) this.#follower.scanned(page.next)
+  }
+
+  /** Reads some keys at once, and tells them in order. */
+  async *#tell(keys: readonly string[]): AsyncGenerator<KeyEvent<Entry> & Cursored> {
+    for (let at = 0; at < keys.length; at += READS_MAX) {
+      const reads = keys.slice(at, at + READS_MAX).map((key) => {
+        const found = this.#persist(() => this.#feed.read(key, this.#after))
+        // The first error ends the watcher, and nobody waits for the others.
+        found.catch(() => {})
+        return { key, found }
+      })
+      for (const { key, found } of reads) {
+        const state = await found
+        if (state === undefined || this.#isOver()) return
+        const entry = this.#source.entryOf(key, state)
+        const isThere = this.#source.isThere(entry)
+        const version = isThere ? versionOf(state) : 0
+        if (!this.#follower.passed(key, { version, expires: nextEndOf(state) })) continue
+        if (this.#remembers && this.#follower.size > KEYS_MAX) throw tooMany(this.#source.config.name)
+        const place = this.#remembers ? '' : this.#place
+        yield { kind: isThere ? 'set' : 'delete', key, entry, cursor: place }
+      }
+    }
+  }
+
+  get #place(): string {
+    const { name, feeds } = this.#source.config
+    const place = { ...this.#range, clusterId: feeds.clusterId, name }
+    return cursorText(place, this.#follower.progress, { epoch: feeds.epoch, keyspace: this.#keyspace })
+  }
+
+  /** Repeats a read until it succeeds, as long as it can. `undefined` once the watcher is over. */
+  async #persist<T>(read: () => Promise<T>): Promise<T | undefined> {
+    for (;;) {
+      try {
+        return await read()
+      } catch (error) {
+        if (this.#signal?.aborted) return undefined
+        if (!(error instanceof QuorateError) || error.retry === 'no') throw error
+        await new Promise((resolve) => setTimeout(resolve, PAUSE_MS))
+      }
+    }
+  }
+}
+
+const TIMER_MS_MAX = 2 ** 31 - 1
+
+/** When the next of its values ends, in Unix milliseconds. */
+function nextEndOf(found: Found): number | undefined {
+  if (found.kind === 'register') return undefined
+  const nowMs = calendarMs()
+  let endsAtMs = Infinity
+  for (const { expires = Infinity } of versionsOf(found.record))
+    if (expires > nowMs) endsAtMs = Math.min(endsAtMs, expires)
+  return endsAtMs === Infinity ? undefined : endsAtMs
+}
+
+function tooMany(name: string): QuorateError {
+  const message = `a watcher in ${name} has ${KEYS_MAX} keys to remember: watch a longer prefix, or use changes()`
+  return new QuorateError('QUORATE_LIMIT', message)
+}

@@ -1,0 +1,272 @@
+/**
+ * What an application holds of a group: a seat from which this process may lead it, and a place to look on from.
+ */
+import { EventEmitter } from 'node:events'
+import { invalid, QuorateError } from '../../core/base/errors.ts'
+import { checkObject, errorFrom, shown } from '../../core/base/shape.ts'
+import type { LostReason, SeatEvent } from '../../core/model/leases/candidate.ts'
+import { groupName, type GroupKind, type Leader } from '../../core/model/leases/group.ts'
+import type { LeaderChange } from '../../core/model/leases/observer.ts'
+import type { Seat as CoreSeat, Watch } from '../../core/elections/campaigns.ts'
+import { checkFields, checkName, checkTimeout, type ResolvedCore } from '../../core/model/options/options.ts'
+import type { Engine, Ticket } from '../../runtime/engine.ts'
+import { checkSignal, onAbort } from '../../runtime/system/abort-signals.ts'
+import { steadyMs } from '../../runtime/system/monotonic-clock.ts'
+
+export interface CampaignOptions {
+  /**
+   * How long this process can lead without hearing from a majority. Three heartbeats by default, 50 ms to `leaseMsMax`.
+   *
+   * Longer leases ride out pauses; shorter ones let another process take over sooner.
+   */
+  readonly leaseMs?: number
+  /**
+   * Makes sure that the previous leader cannot act any more (STONITH), for example by cutting its power. None by
+   * default: resources then rely on fencing tokens. This process leads only after the function has resolved. If it
+   * rejects, or takes longer than `fenceMs`, the seat emits `failed` and campaigns again.
+   */
+  readonly onFence?: (old: Leader) => unknown
+  /** How long `onFence` can take. 30,000 ms by default, 1 ms to an hour. */
+  readonly fenceMs?: number
+  /** Closes the seat. */
+  readonly signal?: AbortSignal
+}
+
+export interface Elected {
+  /** The number of this term, higher than that of every earlier leader: the fencing token. */
+  readonly generation: number
+  /** Aborts before another can lead. Its reason is a `QUORATE_NOT_LEADER`. */
+  readonly signal: AbortSignal
+}
+
+export interface Lost {
+  readonly generation: number
+  readonly reason: LostReason
+}
+
+export interface SeatEvents {
+  /** This process leads from now on, for as long as `isLeader` is true. */
+  elected: [Elected]
+  /** This process does not lead any more. The seat campaigns again until it is closed. */
+  lost: [Lost]
+  /** Another process leads, or no leader is known. */
+  leader: [LeaderChange]
+  /** `onFence` did not succeed. */
+  failed: [QuorateError]
+}
+
+export interface SeatSetting {
+  readonly engine: Engine
+  readonly limits: ResolvedCore
+  /** Of this process. */
+  readonly id: string
+  /** Terms begin above this one. */
+  readonly above?: number
+}
+
+const FENCE_MS = 30_000
+const LEASE_MS_MIN = 50
+const FIELDS = ['leaseMs', 'onFence', 'fenceMs', 'signal']
+
+export class Seat extends EventEmitter<SeatEvents> {
+  /** The group's name, as it was given. */
+  readonly group: string
+  readonly #setting: SeatSetting
+  readonly #options: CampaignOptions
+  readonly #seat: CoreSeat
+  /** Listens to the signal no more. */
+  readonly #deaf: (() => void) | undefined
+  #term: AbortController | undefined
+  #isClosed = false
+
+  /** Use `campaign`. */
+  constructor(setting: SeatSetting, kind: GroupKind, name: string, options: CampaignOptions) {
+    super()
+    const { engine, limits, id: holder, above } = setting
+    this.group = checkName(name, `a ${kind} name`)
+    this.#setting = setting
+    this.#options = checkCampaign(options, limits)
+    const { onFence, leaseMs = 3 * limits.heartbeatMs, signal } = this.#options
+    const plan = { tag: this.#ticket, group: groupName(kind, name), holder, fences: onFence !== undefined, above }
+    if (signal?.aborted) throw new QuorateError('QUORATE_ABORTED', 'the signal was aborted before the call')
+    engine.granted.checkLead(kind, name)
+    const lease = { leaseMs: Math.min(leaseMs, limits.leaseMsMax) }
+    this.#seat = engine.seats((seats, now, step) => seats.open({ ...plan, ...lease }, now, step))
+    this.#deaf = signal && onAbort(signal, () => this.close())
+    // Who listens to a seat ends with it.
+    this.setMaxListeners(0)
+  }
+
+  /** Whether this process leads, checked against the clock now. While it is true, no other process leads. */
+  get isLeader(): boolean {
+    return this.#seat.candidate.leads(steadyMs())
+  }
+
+  /** The generation in which this process leads; `undefined` while it does not. */
+  get generation(): number | undefined {
+    return this.isLeader ? this.#seat.candidate.generation : undefined
+  }
+
+  /** The last known leader. It can have lost the lead since. */
+  get leader(): Leader | undefined {
+    return this.#seat.candidate.leader(steadyMs())
+  }
+
+  /** How long this process leads if no renewal succeeds any more; 0 if it does not lead. */
+  get leaseLeftMs(): number {
+    return this.#seat.candidate.leftMs(steadyMs())
+  }
+
+  /** Why a voter refused last: a problem that does not go away by waiting. */
+  get refusal(): string | undefined {
+    return this.#seat.refusal
+  }
+
+  /** Gives up the lead, so that another process can take it at once. This seat campaigns again after a lease. */
+  resign(): void {
+    if (this.#isClosed) return
+    this.#setting.engine.seats((seats, now, step) => seats.resign(this.#seat, now, step))
+  }
+
+  /** Gives up the lead and stops campaigning. Can be called twice. */
+  close(): void {
+    if (this.#isClosed) return
+    this.#isClosed = true
+    this.#deaf?.()
+    this.#setting.engine.leave(this.#seat)
+  }
+
+  [Symbol.dispose](): void {
+    this.close()
+  }
+
+  readonly #ticket: Ticket = { done: (result) => this.#happened(result as SeatEvent | LeaderChange) }
+
+  #happened(event: SeatEvent | LeaderChange): void {
+    switch (event.kind) {
+      case 'fence':
+        void this.#fence(event.generation, event.before)
+        return
+      case 'elected': {
+        const { generation } = event
+        this.#term = new AbortController()
+        const { signal } = this.#term
+        return this.#tell(() => this.emit('elected', { generation, signal }))
+      }
+      case 'lost': {
+        const { generation, reason } = event
+        this.#term?.abort(notLeader(this.group, reason))
+        this.#term = undefined
+        return this.#tell(() => this.emit('lost', { generation, reason }))
+      }
+      case 'leader':
+        return this.#tell(() => this.emit('leader', event))
+    }
+  }
+
+  async #fence(generation: number, before: Leader): Promise<void> {
+    const { onFence, fenceMs = FENCE_MS } = this.#options
+    let timer: NodeJS.Timeout | undefined
+    try {
+      const late = new Promise<never>((_, reject) => {
+        timer = setTimeout(() => reject(new Error(`it took longer than ${fenceMs} ms`)), fenceMs)
+      })
+      await Promise.race([onFence?.(before), late])
+    } catch (cause) {
+      this.#fenceFailed(generation, before, cause)
+      return
+    } finally {
+      clearTimeout(timer)
+    }
+    if (!this.#isClosed) this.#seats('fenced', generation)
+  }
+
+  #fenceFailed(generation: number, before: Leader, cause: unknown): void {
+    if (this.#isClosed) return
+    this.#seats('resign', generation)
+    const why = errorFrom(cause).message
+    const message = `${this.group}: onFence failed for the previous leader, ${before.id}: ${why}`
+    const error = new QuorateError('QUORATE_FENCED', message, { retry: 'safe', cause })
+    this.#tell(() => this.emit('failed', error))
+  }
+
+  /** A fence that took long speaks of a generation that may be over. */
+  #seats(what: 'fenced' | 'resign', generation: number): void {
+    const { candidate } = this.#seat
+    if (candidate.role !== 'elect' || candidate.generation !== generation) return
+    this.#setting.engine.seats((seats, now, step) => {
+      if (what === 'fenced') seats.fenced(this.#seat, generation, now, step)
+      else seats.resign(this.#seat, now, step)
+    })
+  }
+
+  /** Outside of the machines' turn: a listener that throws must not stop them half-way. */
+  #tell(emit: () => void): void {
+    queueMicrotask(emit)
+  }
+}
+
+/** Watches a group without campaigning. */
+export class GroupObserver extends EventEmitter<{ leader: [LeaderChange] }> {
+  readonly group: string
+  readonly #engine: Engine
+  readonly #watch: Watch
+  #isClosed = false
+
+  /** Use `observe`. */
+  constructor({ engine }: SeatSetting, name: string) {
+    super()
+    this.setMaxListeners(0)
+    this.group = checkName(name, 'a group name')
+    this.#engine = engine
+    engine.granted.checkLead('group', name)
+    const tag: Ticket = { done: (change) => queueMicrotask(() => this.emit('leader', change as LeaderChange)) }
+    this.#watch = engine.seats((seats, now, step) => seats.watch({ tag, group: groupName('group', name) }, now, step))
+  }
+
+  /** The last known leader. It can have lost the lead since. */
+  get leader(): Leader | undefined {
+    return this.#watch.observer.leader(steadyMs())
+  }
+
+  /** Looks no more. Closing twice is fine. */
+  close(): void {
+    if (this.#isClosed) return
+    this.#isClosed = true
+    this.#engine.leave(this.#watch)
+  }
+
+  [Symbol.dispose](): void {
+    this.close()
+  }
+}
+
+function notLeader(group: string, reason: LostReason): QuorateError {
+  const message = `${group}: this process no longer leads (${reason})`
+  return new QuorateError('QUORATE_NOT_LEADER', message)
+}
+
+function checkCampaign(options: CampaignOptions, limits: ResolvedCore): CampaignOptions {
+  checkObject(options, 'the argument with the options of a campaign')
+  checkFields(options, FIELDS, 'a campaign')
+  const { leaseMs, onFence, fenceMs, signal } = options
+  checkLease(leaseMs, limits)
+  if (onFence !== undefined && typeof onFence !== 'function') {
+    throw invalid(`onFence is ${shown(onFence)}: give a function`)
+  }
+  if (fenceMs !== undefined) checkTimeout(fenceMs)
+  checkSignal(signal)
+  // Read once: `onFence` is asked for again with every election.
+  return {
+    ...(leaseMs !== undefined && { leaseMs }),
+    ...(onFence && { onFence }),
+    ...(fenceMs !== undefined && { fenceMs }),
+    ...(signal && { signal }),
+  }
+}
+
+export function checkLease(leaseMs: unknown, { leaseMsMax }: Pick<ResolvedCore, 'leaseMsMax'>): void {
+  if (leaseMs === undefined) return
+  if (typeof leaseMs === 'number' && leaseMs >= LEASE_MS_MIN && leaseMs <= leaseMsMax) return
+  throw invalid(`leaseMs is ${shown(leaseMs)}: use ${LEASE_MS_MIN} to ${leaseMsMax} milliseconds`)
+}

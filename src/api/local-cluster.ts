@@ -1,0 +1,238 @@
+/**
+ * A cluster inside this process, for development and tests: real replicas over loopback WebSockets, and the faults
+ * that networks and machines have.
+ */
+import { randomInt } from 'node:crypto'
+import { join } from 'node:path'
+import { invalid, QuorateError } from '../core/base/errors.ts'
+import { checkObject, checkTexts, shown } from '../core/base/shape.ts'
+import { checkFields, CORE_FIELDS, type CoreOptions } from '../core/model/options/options.ts'
+import { checked } from './calls/call-options.ts'
+import { Client, connect } from './node/client.ts'
+import { prepareNode, type Node, type NodeOptions } from './node/node.ts'
+import { checkDataDir } from '../runtime/storage/disk/level-directory.ts'
+import { LinkFaults } from '../runtime/transport/faults.ts'
+
+export interface LocalClusterOptions extends CoreOptions {
+  /** The number of replicas, named `a`, `b`, `c` and so on. 3 by default, 26 at most. */
+  readonly replicas?: number
+  /** The zone of each replica, in order. None by default. */
+  readonly zones?: readonly string[]
+  /** The directory for records, with a folder for each replica. In memory by default. */
+  readonly dataDir?: string
+  /** The `secret` of the cluster. None by default. */
+  readonly secret?: string
+}
+
+/** A direction between two replicas, by id. */
+export interface CutOptions {
+  readonly from: string
+  readonly to: string
+}
+
+const READY_MS = 10_000
+
+export class LocalCluster {
+  /** A client of all replicas. */
+  readonly store: Client
+  readonly #faults: LinkFaults
+  readonly #nodes: Map<string, Node>
+  readonly #optionsOf: (id: string) => NodeOptions
+  readonly #urls: Readonly<Record<string, string>>
+  #isClosed = false
+
+  constructor(parts: {
+    readonly store: Client
+    readonly nodes: Map<string, Node>
+    readonly faults: LinkFaults
+    readonly urls: Readonly<Record<string, string>>
+    readonly optionsOf: (id: string) => NodeOptions
+  }) {
+    this.store = parts.store
+    this.#nodes = parts.nodes
+    this.#faults = parts.faults
+    this.#urls = parts.urls
+    this.#optionsOf = parts.optionsOf
+  }
+
+  /** The ids of the replicas. */
+  get ids(): readonly string[] {
+    return Object.keys(this.#urls)
+  }
+
+  /** The WebSocket addresses of the replicas by id. */
+  get urls(): Readonly<Record<string, string>> {
+    return this.#urls
+  }
+
+  /** The node of a running replica. Throws `QUORATE_INVALID_OPTION` for an unknown or killed one. */
+  node(id: string): Node {
+    this.#check(id)
+    const node = this.#nodes.get(id)
+    if (node === undefined) throw invalid(`replica ${id} is not running: restart it first`)
+    return node
+  }
+
+  /** Cuts all links between the groups, in both directions. Replicas that are not named form one more group. */
+  partition(...groups: readonly (readonly string[])[]): void {
+    const listed = checked(() => groups.flat())
+    for (const id of listed) this.#check(id)
+    const rest = this.ids.filter((id) => !listed.includes(id))
+    const all = rest.length > 0 ? [...groups, rest] : groups
+    for (const group of all) {
+      for (const from of group) {
+        for (const to of this.ids) if (!group.includes(to)) this.#faults.cut({ from, to })
+      }
+    }
+  }
+
+  /** Drops messages in one direction: `cut({ from: 'a', to: 'b' })`. The other direction still works. */
+  cut(link: CutOptions): void {
+    this.#faults.cut(this.#direction(link))
+  }
+
+  /** Delays messages in one direction: `slow({ from: 'a', to: 'b', delayMs: 50 })`. */
+  slow(link: CutOptions & { readonly delayMs: number }): void {
+    const direction = this.#direction(link)
+    const delayMs: unknown = checked(() => link.delayMs)
+    if (typeof delayMs !== 'number' || !(delayMs >= 0)) {
+      throw invalid(`delayMs is ${shown(delayMs)}: use 0 or more milliseconds`)
+    }
+    this.#faults.delay({ ...direction, ms: delayMs })
+  }
+
+  /** Ends all cuts and delays. */
+  heal(): void {
+    this.#faults.clear()
+    this.#retryLinks()
+  }
+
+  #retryLinks(): void {
+    for (const one of [this.store, ...this.#nodes.values()]) one.retryLinks()
+  }
+
+  /** Stops a replica without a shutdown. Records in memory are lost. */
+  async kill(id: string): Promise<void> {
+    const node = this.node(id)
+    this.#nodes.delete(id)
+    await node.crash()
+  }
+
+  /**
+   * Starts a killed replica at the same address and, with `dataDir`, over the same records. Rejects with
+   * `QUORATE_CLOSED` once the cluster is closed.
+   */
+  async restart(id: string): Promise<void> {
+    this.#check(id)
+    if (this.#isClosed) throw closed()
+    if (this.#nodes.has(id)) throw invalid(`replica ${id} is running: kill it first`)
+    const port = Number(new URL(this.#urls[id] as string).port)
+    const node = await prepareNode({ ...this.#optionsOf(id), listen: { port } }, this.#faults)
+    // `close` may have been called meanwhile, and does not know this node.
+    if (this.#isClosed) {
+      await node.close()
+      throw closed()
+    }
+    node.dialPeers(this.#urls)
+    this.#retryLinks()
+    this.#nodes.set(id, node)
+  }
+
+  /** Closes the client and all replicas. Can be called twice. */
+  async close(): Promise<void> {
+    this.#isClosed = true
+    await this.store.close()
+    await Promise.all([...this.#nodes.values()].map((node) => node.close()))
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close()
+  }
+
+  #direction(link: CutOptions): CutOptions {
+    const { from, to } = checked(() => {
+      checkObject(link, 'the argument with the direction')
+      return { from: link.from, to: link.to }
+    })
+    this.#check(from)
+    this.#check(to)
+    return { from, to }
+  }
+
+  #check(id: unknown): void {
+    if (typeof id === 'string' && Object.hasOwn(this.#urls, id)) return
+    throw invalid(`there is no replica ${shown(id)}: use ${this.ids.join(', ')}`)
+  }
+}
+
+function closed(): QuorateError {
+  return new QuorateError('QUORATE_CLOSED', 'this cluster is closed: start another one')
+}
+
+const FIELDS: readonly string[] = ['replicas', 'zones', 'dataDir', 'secret', ...CORE_FIELDS]
+
+/**
+ * Starts real replicas in this process, connected over loopback WebSockets, for development and tests. Resolves once
+ * all of them can reach each other.
+ */
+export async function startLocalCluster(options: LocalClusterOptions = {}): Promise<LocalCluster> {
+  checkFields(options, FIELDS, 'a local cluster')
+  const { replicas = 3, zones, dataDir, secret, ...core } = options
+  if (!Number.isInteger(replicas) || replicas < 1 || replicas > 26) {
+    throw invalid(`replicas is ${shown(replicas)}: use 1 to 26`)
+  }
+  if (zones !== undefined) checkTexts(zones, 'zones')
+  if (zones !== undefined && zones.length !== replicas)
+    throw invalid(`zones names ${zones.length} of ${replicas} replicas`)
+  checkDataDir(dataDir)
+  const ids = Array.from({ length: replicas }, (_, index) => String.fromCharCode(97 + index))
+  const zoneOf = (id: string): string => zones?.[ids.indexOf(id)] ?? ''
+  const optionsOf = (id: string): NodeOptions => ({
+    ...core,
+    id,
+    peers: Object.fromEntries(ids.filter((peer) => peer !== id).map((peer) => [peer, { url: '', zone: zoneOf(peer) }])),
+    zone: zoneOf(id),
+    ...(dataDir !== undefined && { dataDir: join(dataDir, id) }),
+    ...(secret !== undefined && { secret }),
+  })
+  const faults = new LinkFaults()
+  const nodes = new Map<string, Node>()
+  try {
+    for (const id of ids) nodes.set(id, await openSomewhere(optionsOf(id), faults))
+    const urls = Object.fromEntries([...nodes].map(([id, node]) => [id, node.url]))
+    for (const node of nodes.values()) node.dialPeers(urls)
+    const members = Object.fromEntries(ids.map((id) => [id, { url: urls[id] as string, zone: zoneOf(id) }]))
+    const store = await connect({ ...core, id: 'store', replicas: members, ...(secret !== undefined && { secret }) })
+    const cluster = new LocalCluster({ store, nodes, faults, urls, optionsOf })
+    await everybodySeen([...nodes.values()])
+    return cluster
+  } catch (error) {
+    await Promise.all([...nodes.values()].map((node) => node.close()))
+    throw error
+  }
+}
+
+/** So many ports are tried before a replica is not started. */
+const PORT_TRIES = 100
+/** Below the ports that systems take for outgoing connections: a replica that is stopped finds its port free again. */
+const PORTS = { from: 10_000, to: 30_000 } as const
+
+async function openSomewhere(options: NodeOptions, faults: LinkFaults): Promise<Node> {
+  for (let triesLeft = PORT_TRIES; ; triesLeft--) {
+    try {
+      return await prepareNode({ ...options, listen: { port: randomInt(PORTS.from, PORTS.to) } }, faults)
+    } catch (error) {
+      const cause = error instanceof Error ? (error.cause as NodeJS.ErrnoException | undefined) : undefined
+      if (cause?.code !== 'EADDRINUSE' || triesLeft === 0) throw error
+    }
+  }
+}
+
+async function everybodySeen(nodes: readonly Node[]): Promise<void> {
+  const deadline = performance.now() + READY_MS
+  const seen = (node: Node): boolean => {
+    const { replicas, standing } = node.status()
+    return standing === 'serving' && Object.values(replicas).every(({ state }) => state === 'reachable')
+  }
+  while (!nodes.every(seen) && performance.now() < deadline) await new Promise((resolve) => setTimeout(resolve, 2))
+}

@@ -1,0 +1,354 @@
+/**
+ * A map over an AP keyspace: threads causal contexts by itself.
+ *
+ * `core/ap/replacement.ts` says how a write replaces what was acknowledged before it. Updates of one key take turns
+ * in this process; those of other processes meet at the replica that assigns their dots, which refuses all but the first.
+ */
+import { setTimeout as pause } from 'node:timers/promises'
+import { invalid, QuorateError } from '../../core/base/errors.ts'
+import { errorFrom } from '../../core/base/shape.ts'
+import { joinContexts, type CausalContext } from '../../core/model/records/causal-context.ts'
+import { contextOf } from '../../core/model/records/merge.ts'
+import type { Coordinator } from '../../core/coordinator/coordinator.ts'
+import type { GetResult } from '../../core/ap/get.ts'
+import type { Keyspace } from '../../core/requests/keyspace.ts'
+import type { PutResult } from '../../core/ap/put.ts'
+import type { Receipt } from '../../core/requests/receipt.ts'
+import type { Replaces } from '../../core/protocol/message.ts'
+import { checkTtl } from '../../core/model/options/options.ts'
+import type { Level } from '../../core/model/quorum/level.ts'
+import { ApKeyspace, type ApKeyspaceConfig } from '../keyspaces/ap-keyspace.ts'
+import {
+  Allowance,
+  checkChange,
+  checked,
+  levelIn,
+  NOTHING,
+  optionsOf,
+  PUT_FIELDS,
+  rangeOf,
+  refused,
+  SCAN_FIELDS,
+  within,
+  type GetOptions,
+  type ScanOptions,
+} from '../calls/call-options.ts'
+import { Entry } from '../keyspaces/entry.ts'
+import { checkKey } from '../calls/key-text.ts'
+import type { MapMemory } from './map-memory.ts'
+import type { MapBackend, MapChange, MapDetails, MapEntry, MapSetOptions } from './map.ts'
+import type { MapFound } from './watch-values.ts'
+import { allOf, MapValues, type Many } from '../calls/many.ts'
+import type { Session } from '../keyspaces/session.ts'
+import { Finisher, Plain, start } from '../calls/tickets.ts'
+import { encodeValue } from '../values/value-codec.ts'
+import { writeMany } from '../keyspaces/keyspace-calls.ts'
+import type { FollowSource } from '../keyspaces/watch.ts'
+
+export interface ApMapConfig<V> extends ApKeyspaceConfig<V> {
+  readonly coordinator: Coordinator
+  readonly memory: MapMemory
+}
+
+/** Contexts and identities of operations are the map's own affair. */
+const SET_FIELDS = PUT_FIELDS.filter((field) => field !== 'context' && field !== 'operation')
+/** Updates that were outrun so often wait a little, longer each time. */
+const ATTEMPTS_AT_ONCE = 3
+const PAUSE_MS_MAX = 128
+/** A value may be too large to stand beside any other: then more attempts do not help. */
+const CROWDED_MAX = 16
+
+/** A write of a key, with all that its steps share. */
+interface Writing {
+  readonly key: string
+  readonly level: Level | undefined
+  readonly ttlMs: number | undefined
+  readonly allowance: Allowance
+}
+
+interface PutStep {
+  readonly value: Uint8Array | null
+  readonly context: CausalContext
+  readonly replaces: Replaces
+}
+
+export class ApMap<V> implements MapBackend<V> {
+  readonly #config: ApMapConfig<V>
+  readonly #keyspace: ApKeyspace<V>
+
+  constructor(config: ApMapConfig<V>) {
+    this.#config = config
+    this.#keyspace = new ApKeyspace(config)
+  }
+
+  with(session: Session): ApMap<V> {
+    return new ApMap({ ...this.#config, session })
+  }
+
+  get(key: string, options: GetOptions | undefined): Promise<V | undefined> {
+    return this.#keyspace.get(key, options).then(newestOf)
+  }
+
+  async details(key: string, options: GetOptions | undefined): Promise<MapDetails<V>> {
+    const entry = await this.#keyspace.get(key, options)
+    const { newest: value, siblings, versions } = entry
+    const receipt = entry.receipt as Receipt
+    return { found: value !== undefined, value, siblings, versions, revision: undefined, receipt }
+  }
+
+  write(key: string, value: V | undefined, options: MapSetOptions | undefined): Promise<Receipt> {
+    try {
+      const writing = this.#writing(key, options)
+      const { valueBytesMax } = this.#config.limits
+      return this.#replace(writing, value === undefined ? null : encodeValue(value, valueBytesMax))
+    } catch (error) {
+      return refused(error)
+    }
+  }
+
+  async update(key: string, change: MapChange<V>, options: MapSetOptions | undefined): Promise<V> {
+    const writing = checked(() => {
+      checkChange(change)
+      return this.#writing(key, options)
+    })
+    const { allowance } = writing
+    const release = await this.#config.memory.turn(key, (before) => allowance.spentBehind(before))
+    try {
+      const keyspace = await this.#open(allowance)
+      const replaces = this.#config.coordinator.updateReplaces(keyspace, key)
+      for (let attempt = 1; ; attempt++) {
+        const made = await this.#change(keyspace, writing, change, replaces)
+        if (made !== undefined) return made.value
+        if (attempt >= ATTEMPTS_AT_ONCE) {
+          const pauseMs = Math.random() * Math.min(PAUSE_MS_MAX, 2 ** (attempt - ATTEMPTS_AT_ONCE))
+          await allowance.spentOn(pause(pauseMs))
+        }
+      }
+    } finally {
+      release()
+    }
+  }
+
+  /** One attempt at an update; nothing if another write came first. */
+  async #change(
+    keyspace: Keyspace,
+    writing: Writing,
+    change: MapChange<V>,
+    replaces: Replaces,
+  ): Promise<{ readonly value: V } | undefined> {
+    const { key, allowance } = writing
+    const { record } = await this.#read(keyspace, writing, true)
+    const entry = new Entry<V>(record, { place: { keyspace: this.#config.name, key }, resolve: this.#config.resolve })
+    const value = await allowance.spentOn(change(entry.newest))
+    const bytes = checked(() => encodeValue(value, this.#config.limits.valueBytesMax))
+    try {
+      await this.#put(keyspace, writing, { value: bytes, context: contextOf(record), replaces })
+      return { value }
+    } catch (error) {
+      const isOutrun = error instanceof QuorateError && error.code === 'QUORATE_CONDITION_FAILED'
+      if (isOutrun && error.outcome === 'none') return undefined
+      throw error
+    }
+  }
+
+  transact(): Promise<never> {
+    const { name } = this.#config
+    return refused(invalid(`${name} has mode ap: transactions need a map with { mode: 'cp', leader: true }`))
+  }
+
+  async getMany(keys: readonly string[], options: GetOptions | undefined): Promise<MapValues<V>> {
+    const { results, errors } = await this.#keyspace.getMany(keys, options)
+    const failed = new Map(errors)
+    const values: [string, V][] = []
+    for (const [key, entry] of results) {
+      try {
+        const value = entry.newest
+        if (value !== undefined) values.push([key, value])
+      } catch (error) {
+        failed.set(key, unresolved(key, error))
+      }
+    }
+    return new MapValues(values, failed)
+  }
+
+  async setMany(entries: Iterable<readonly [string, V]>, given: MapSetOptions = NOTHING): Promise<Many<Receipt>> {
+    const options = checked(() => optionsOf(given, SET_FIELDS, 'a set'))
+    const written = writeMany(entries, this.#config.limits, (key) => {
+      const writing = this.#writing(key, options)
+      return (value) => this.#replace(writing, value)
+    })
+    return allOf(await written)
+  }
+
+  get source(): FollowSource<MapFound<V>> {
+    const { config, entryOf } = this.#keyspace.source
+    return {
+      config,
+      entryOf: (key, found) => {
+        const entry = entryOf(key, found)
+        return { isThere: entry.hasNewest, read: () => newestIn(key, entry) }
+      },
+      isThere: ({ isThere }) => isThere,
+    }
+  }
+
+  async *entries(given: ScanOptions = NOTHING): AsyncGenerator<MapEntry<V>> {
+    const options = checked(() => optionsOf(given, SCAN_FIELDS, 'a scan'))
+    const { limit } = checked(() => rangeOf(options, this.#config.limits))
+    let left = limit
+    // A key whose newest version is a delete is no entry of the map, so the limit is counted here.
+    for await (const { key, entry } of this.#keyspace.scan({ ...options, limit: limit === 0 ? 0 : Infinity })) {
+      if (!entry.hasNewest) continue
+      yield { key, read: () => newestIn(key, entry) }
+      if (--left === 0) return
+    }
+  }
+
+  #writing(key: string, given: MapSetOptions | undefined): Writing {
+    const { limits, session, name } = this.#config
+    checkKey(key, limits)
+    session?.checkRoom(name, key)
+    const options = optionsOf(given === undefined ? NOTHING : given, SET_FIELDS, 'a set')
+    const ttlMs = options.ttlMs === undefined ? undefined : checkTtl(options.ttlMs)
+    return { key, level: levelIn(options), ttlMs, allowance: new Allowance(options) }
+  }
+
+  #open(allowance: Allowance): Keyspace | Promise<Keyspace> {
+    return this.#config.opened() ?? within(this.#config.open(), allowance.left)
+  }
+
+  async #replace(writing: Writing, value: Uint8Array | null): Promise<Receipt> {
+    const { coordinator, memory } = this.#config
+    const { key, level } = writing
+    const opened = this.#open(writing.allowance)
+    const keyspace = opened instanceof Promise ? await opened : opened
+    const replacement = coordinator.replacement({ keyspace, key, level }, memory.seen(key))
+    let step = replacement.begin()
+    let mayBeWritten = false
+    let crowded = 0
+    while (step.kind !== 'done') {
+      try {
+        if (step.kind === 'get') {
+          step = replacement.got(await this.#read(keyspace, writing, crowded > 0))
+          continue
+        }
+        step = replacement.put(await this.#put(keyspace, writing, { ...step, value }))
+        mayBeWritten = true
+      } catch (error) {
+        const isLeft = isDeserted(error) && !mayBeWritten
+        if (!isLeft && (!isCrowded(error) || ++crowded > CROWDED_MAX)) throw mayBeWritten ? besideOthers(error) : error
+        mayBeWritten ||= error.outcome !== 'none'
+        await pause(Math.random() * Math.min(PAUSE_MS_MAX, 2 ** crowded))
+        step = { kind: 'get' }
+      }
+    }
+    return step.result.receipt
+  }
+
+  #read(keyspace: Keyspace, { key, allowance }: Writing, throughHome: boolean): Promise<GetResult> {
+    const { session, engine, name } = this.#config
+    const { signal, timeoutMs } = allowance.left
+    const tag = new Plain<GetResult>()
+    const atLeast = session?.seen(name, key)
+    return start(engine, { kind: 'get', tag, timeoutMs, keyspace, key, atLeast, throughHome }, signal)
+  }
+
+  #put(keyspace: Keyspace, writing: Writing, step: PutStep): Promise<PutResult> {
+    const { session, engine, memory, name } = this.#config
+    const { key, level, ttlMs, allowance } = writing
+    const { signal, timeoutMs } = allowance.left
+    const { value, replaces } = step
+    const seen = session?.seen(name, key)
+    const context = seen === undefined ? step.context : joinContexts(step.context, seen)
+    const tag = new Writer({ keyspace: name, key }, memory, session)
+    const call = {
+      kind: 'put',
+      tag,
+      timeoutMs,
+      keyspace,
+      key,
+      level,
+      value,
+      context,
+      replaces,
+      ttlMs,
+      session: session?.id,
+    } as const
+    return start(engine, call, signal)
+  }
+}
+
+/** The map and the session take note of what was written. */
+class Writer extends Finisher<PutResult> {
+  readonly #place: { readonly keyspace: string; readonly key: string }
+  readonly #memory: MapMemory
+  readonly #session: Session | undefined
+
+  constructor(
+    place: { readonly keyspace: string; readonly key: string },
+    memory: MapMemory,
+    session: Session | undefined,
+  ) {
+    super()
+    this.#place = place
+    this.#memory = memory
+    this.#session = session
+  }
+
+  override finish(result: PutResult): PutResult {
+    const { keyspace, key } = this.#place
+    const { context } = result
+    this.#memory.see(key, context)
+    this.#session?.see(keyspace, key, context)
+    return result
+  }
+}
+
+function newestOf<V>(entry: Entry<V>): V | undefined {
+  return entry.newest
+}
+
+/** So many others write the key at once that it has no room for a sibling: a write that has seen them takes their place. */
+function isCrowded(error: unknown): error is QuorateError {
+  if (!(error instanceof QuorateError) || error.code !== 'QUORATE_LIMIT') return false
+  return Object.values(error.replicas).some((said) => said.includes('too-many-siblings'))
+}
+
+/**
+ * The replica that was to assign the dot has stopped, so the write may have happened there. To write the value again does
+ * no harm: what the first write may have left is older, and is replaced when it is found.
+ */
+function isDeserted(error: unknown): error is QuorateError {
+  if (!(error instanceof QuorateError) || error.code !== 'QUORATE_UNAVAILABLE') return false
+  return error.outcome === 'unknown' && error.received === 0
+}
+
+/** A later step of a replacement failed: the value may stand beside what it was to replace. */
+export function besideOthers(error: unknown): unknown {
+  if (!(error instanceof QuorateError) || error.outcome !== 'none') return error
+  const { code, message, required, received, replicas } = error
+  return new QuorateError(code, `${message}; the value may be written, and an older version may remain beside it`, {
+    outcome: 'unknown',
+    retry: 'safe',
+    replicas,
+    ...(required !== undefined && { required }),
+    ...(received !== undefined && { received }),
+    cause: error,
+  })
+}
+
+function newestIn<V>(key: string, entry: Entry<V>): V {
+  try {
+    return entry.newest as V
+  } catch (error) {
+    throw unresolved(key, error)
+  }
+}
+
+/** The error of one key among many: `resolve` may throw anything. */
+function unresolved(key: string, thrown: unknown): QuorateError {
+  const cause = errorFrom(thrown)
+  if (cause instanceof QuorateError) return cause
+  const message = `the siblings of key ${JSON.stringify(key)} cannot be resolved: ${cause.message}`
+  return new QuorateError('QUORATE_INVALID_OPTION', message, { cause })
+}

@@ -1,0 +1,57 @@
+/**
+ * Deletes many keys: all of a map, or those with a prefix.
+ *
+ * Each key is a call of its own, some at a time. Nothing is kept of them, so the number of keys does not matter, and after an
+ * error the same call deletes the rest.
+ */
+import { invalid } from '../../core/base/errors.ts'
+import { shown } from '../../core/base/shape.ts'
+import { optionsOf, type CallOptions } from '../calls/call-options.ts'
+
+export interface ClearOptions extends CallOptions {
+  /** Only keys that begin with this. All by default. */
+  readonly prefix?: string
+  /** Called now and then with the number of keys that are deleted. */
+  readonly onProgress?: (deleted: number) => void
+}
+
+const FIELDS: readonly string[] = ['prefix', 'onProgress', 'signal', 'timeoutMs']
+const AT_ONCE = 128
+const PROGRESS_KEYS = 1_000
+
+/** The options of one call, and who is told. */
+export interface Clearing {
+  readonly prefix: string
+  readonly call: CallOptions
+  readonly onProgress: (deleted: number) => void
+}
+
+export function clearingOf(options: ClearOptions): Clearing {
+  const { prefix = '', onProgress = (): void => {}, ...call } = optionsOf(options, FIELDS, 'a clear')
+  if (typeof onProgress !== 'function') throw invalid(`onProgress is ${shown(onProgress)}: use a function`)
+  return { prefix, call, onProgress }
+}
+
+/** Gives the number of deleted keys. Rejects with the first error, once no call is under way. */
+export async function clearKeys(
+  keys: AsyncIterator<string>,
+  remove: (key: string) => Promise<unknown>,
+  onProgress: (deleted: number) => void,
+): Promise<number> {
+  let deleted = 0
+  const errors: unknown[] = []
+  const work = async (): Promise<void> => {
+    try {
+      for (let next = await keys.next(); next.done !== true && errors.length === 0; next = await keys.next()) {
+        await remove(next.value)
+        if (++deleted % PROGRESS_KEYS === 0) onProgress(deleted)
+      }
+    } catch (error) {
+      errors.push(error)
+    }
+  }
+  await Promise.all(Array.from({ length: AT_ONCE }, work))
+  await keys.return?.()
+  if (errors.length > 0) throw errors[0]
+  return deleted
+}

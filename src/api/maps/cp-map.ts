@@ -1,0 +1,93 @@
+/**
+ * A map over a CP keyspace: its registers already replace, so this only gives plain values.
+ */
+import type { Receipt } from '../../core/requests/receipt.ts'
+import type { ResolvedCore } from '../../core/model/options/options.ts'
+import {
+  NOTHING,
+  type ChangeOptions,
+  type LookOptions,
+  type RangeOptions,
+  type TransactOptions,
+} from '../calls/call-options.ts'
+import type { CpKeyspace } from '../keyspaces/cp-keyspace.ts'
+import type { MapBackend, MapChange, MapDetails, MapEntry, MapSetOptions } from './map.ts'
+import type { TransactionChange } from '../values/transaction-values.ts'
+import type { MapFound } from './watch-values.ts'
+import { allOf, MapValues, type Many } from '../calls/many.ts'
+import { writeMany } from '../keyspaces/keyspace-calls.ts'
+import type { FollowSource } from '../keyspaces/watch.ts'
+
+type MapLimits = Pick<ResolvedCore, 'inFlightMax' | 'valueBytesMax'>
+
+export class CpMap<V> implements MapBackend<V> {
+  readonly #keyspace: CpKeyspace<V>
+  readonly #limits: MapLimits
+
+  constructor(keyspace: CpKeyspace<V>, limits: MapLimits) {
+    this.#keyspace = keyspace
+    this.#limits = limits
+  }
+
+  /** Reads miss no write that was acknowledged before, whoever made it: a session adds nothing. */
+  with(): this {
+    return this
+  }
+
+  async get(key: string, options: LookOptions | undefined): Promise<V | undefined> {
+    return (await this.#keyspace.get(key, options)).value
+  }
+
+  async details(key: string, options: LookOptions | undefined): Promise<MapDetails<V>> {
+    const { found, value, revision, receipt } = await this.#keyspace.get(key, options)
+    return { found, value, siblings: found ? [value as V] : [], versions: [], revision, receipt }
+  }
+
+  async write(key: string, value: V | undefined, options: MapSetOptions = NOTHING): Promise<Receipt> {
+    const change = options as ChangeOptions
+    const made = value === undefined ? this.#keyspace.delete(key, change) : this.#keyspace.put(key, value, change)
+    return (await made).receipt
+  }
+
+  async update(key: string, change: MapChange<V>, options: MapSetOptions | undefined): Promise<V> {
+    return (await this.#keyspace.update(key, change, options)).value as V
+  }
+
+  transact(
+    keys: readonly string[],
+    change: TransactionChange<V>,
+    options: TransactOptions | undefined,
+  ): Promise<(V | undefined)[]> {
+    return this.#keyspace.transact(keys, change, options)
+  }
+
+  async getMany(keys: readonly string[], options: LookOptions | undefined): Promise<MapValues<V>> {
+    const { results, errors } = await this.#keyspace.getMany(keys, options)
+    const values: [string, V][] = []
+    for (const [key, { found, value }] of results) if (found) values.push([key, value as V])
+    return new MapValues(values, errors)
+  }
+
+  async setMany(entries: Iterable<readonly [string, V]>, options: MapSetOptions | undefined): Promise<Many<Receipt>> {
+    const written = writeMany(entries, this.#limits, (key) => async (value) => {
+      return (await this.#keyspace.write(key, value, options ?? NOTHING)).receipt
+    })
+    return allOf(await written)
+  }
+
+  get source(): FollowSource<MapFound<V>> {
+    const { config, entryOf } = this.#keyspace.source
+    return {
+      config,
+      entryOf: (key, found) => {
+        const register = entryOf(key, found)
+        return { isThere: register.found, read: () => register.value as V }
+      },
+      isThere: ({ isThere }) => isThere,
+    }
+  }
+
+  async *entries(options: RangeOptions | undefined): AsyncGenerator<MapEntry<V>> {
+    for await (const { key, entry } of this.#keyspace.scan(options)) yield { key, read: () => entry.value as V }
+  }
+}

@@ -1,0 +1,279 @@
+/**
+ * A map whose entries are replicated: the interface for programs that want values, and leave causal contexts to it.
+ *
+ * What it promises: with strict levels, a `set` or `delete` that begins after another write of the key was acknowledged
+ * replaces that write, whichever process made it. Only writes that overlap in time, or that happen on two sides of a
+ * partition, become siblings. Without `resolve` the newest version is then the value, and all versions stay until a later
+ * write has seen them.
+ */
+import type { Receipt } from '../../core/requests/receipt.ts'
+import { invalid, QuorateError } from '../../core/base/errors.ts'
+import type { CpKeyspaceOptions, KeyspaceOptions } from '../../core/model/options/options.ts'
+import {
+  checked,
+  givenUpAfter,
+  NOTHING,
+  within,
+  type CallOptions,
+  type GetOptions,
+  type LookOptions,
+  type PutManyOptions,
+  type ScanOptions,
+  type TransactOptions,
+} from '../calls/call-options.ts'
+import { clearingOf, clearKeys, type ClearOptions } from './clear.ts'
+import type { VersionInfo } from '../keyspaces/entry.ts'
+import type { MapValues, Many } from '../calls/many.ts'
+import { checkSession, type Session } from '../keyspaces/session.ts'
+import type { TransactionChange } from '../values/transaction-values.ts'
+import type { ChangeMark, ChangesOptions, Cursored, FollowSource, WatchOptions } from '../keyspaces/watch.ts'
+import { changesOfValues, watchValues, type MapEvent, type MapFound } from './watch-values.ts'
+
+/** Those of a keyspace; `mode` is `ap` if it is left out. */
+export type MapOptions<V = unknown> = CpKeyspaceOptions | (Omit<KeyspaceOptions<V>, 'mode'> & { readonly mode?: 'ap' })
+
+/** Of a read: those of the keyspace's mode. `level` is `linearizable` or `stale` in a CP keyspace. */
+export type MapGetOptions = GetOptions | LookOptions
+
+export interface MapSetOptions extends PutManyOptions {
+  /** A fencing token, such as a lock's `token`: see `ChangeOptions`. In a CP keyspace. */
+  readonly fence?: number
+}
+
+/** Of a walk over keys. */
+export type MapRangeOptions = ScanOptions
+
+/** All that is known of a key. */
+export interface MapDetails<V> {
+  /** Whether the key has a value. */
+  readonly found: boolean
+  /** What `get` gives. */
+  readonly value: V | undefined
+  /** Every value that was written without knowing of the others: more than one after a conflict. */
+  readonly siblings: readonly V[]
+  /** When and by whom each version was written, deletes among them. Empty in a CP keyspace. */
+  readonly versions: readonly VersionInfo<V>[]
+  /** The register's revision, in a CP keyspace. */
+  readonly revision: number | undefined
+  /** What the read rests on. */
+  readonly receipt: Receipt
+}
+
+export type MapChange<V> = (value: V | undefined) => V | Promise<V>
+
+/** One entry of a walk. A value that cannot be decoded throws when it is read, and the walk goes on. */
+export interface MapEntry<V> {
+  readonly key: string
+  readonly read: () => V
+}
+
+/** A map over one mode of keyspace. Without a value, `write` deletes. */
+export interface MapBackend<V> {
+  get(key: string, options: MapGetOptions | undefined): Promise<V | undefined>
+  details(key: string, options: MapGetOptions | undefined): Promise<MapDetails<V>>
+  write(key: string, value: V | undefined, options: MapSetOptions | undefined): Promise<Receipt>
+  update(key: string, change: MapChange<V>, options: MapSetOptions | undefined): Promise<V>
+  transact(
+    keys: readonly string[],
+    change: TransactionChange<V>,
+    options: TransactOptions | undefined,
+  ): Promise<(V | undefined)[]>
+  getMany(keys: readonly string[], options: MapGetOptions | undefined): Promise<MapValues<V>>
+  setMany(entries: Iterable<readonly [string, V]>, options: MapSetOptions | undefined): Promise<Many<Receipt>>
+  entries(options: MapRangeOptions | undefined): AsyncGenerator<MapEntry<V>>
+  with(session: Session): MapBackend<V>
+  readonly source: FollowSource<MapFound<V>>
+}
+
+export class ReplicatedMap<V = unknown> {
+  /** The keyspace's name. */
+  readonly name: string
+  /** At once where the options say the mode, else once the cluster has told what is registered. */
+  readonly #backend: () => MapBackend<V> | Promise<MapBackend<V>>
+
+  readonly #timeoutMs: number
+
+  /** Use `store.map`. */
+  constructor(name: string, backend: () => MapBackend<V> | Promise<MapBackend<V>>, timeoutMs: number) {
+    this.name = name
+    this.#backend = backend
+    this.#timeoutMs = timeoutMs
+  }
+
+  /** The same map through a session: it reads its own writes, and never goes back in time. */
+  with(session: Session): ReplicatedMap<V> {
+    const backend = this.#backend
+    const given = checked(() => checkSession(session))
+    return new ReplicatedMap(
+      this.name,
+      () => {
+        const known = backend()
+        return known instanceof Promise ? known.then((later) => later.with(given)) : known.with(given)
+      },
+      this.#timeoutMs,
+    )
+  }
+
+  /** The value, or `undefined` for a key that is not there. */
+  get(key: string, options?: MapGetOptions): Promise<V | undefined> {
+    return this.#run(options, (backend) => backend.get(key, options))
+  }
+
+  /** Whether the key is there. */
+  async has(key: string, options?: MapGetOptions): Promise<boolean> {
+    return (await this.get(key, options)) !== undefined
+  }
+
+  /** Writes a value in place of whatever was there. The receipt says which replicas have it. */
+  set(key: string, value: V, options?: MapSetOptions): Promise<Receipt> {
+    if (value === undefined) return Promise.reject(invalid('a value is undefined: use null, or delete the key'))
+    return this.#run(options, (backend) => backend.write(key, value, options))
+  }
+
+  /** Deletes a key, whether it is there or not. */
+  delete(key: string, options?: MapSetOptions): Promise<Receipt> {
+    return this.#run(options, (backend) => backend.write(key, undefined, options))
+  }
+
+  /**
+   * Deletes all keys, or those with a prefix, and gives their number. A key that is written meanwhile may stay. `timeoutMs` is
+   * that of each call; after an error, the same again deletes the rest.
+   */
+  async clear(options: ClearOptions = NOTHING): Promise<number> {
+    const { prefix, call, onProgress } = checked(() => clearingOf(options))
+    const keys = this.keys({ prefix, ...call })
+    return clearKeys(keys, (key) => this.delete(key, call), onProgress)
+  }
+
+  /**
+   * Writes what the function makes of the value, and gives the new value. The function is called again if another write
+   * came first, so no change is lost; an error that it throws ends the update, and nothing is written. Without a
+   * `timeoutMs` of the call, one that is asynchronous has as long as any call of the map.
+   *
+   * On two sides of a partition an AP keyspace accepts updates on both, which then are siblings; `lww` keeps one of two
+   * updates that overlap. For exact counts across partitions use `mode: 'cp'`.
+   */
+  async update(key: string, change: MapChange<V>, options?: MapSetOptions): Promise<V> {
+    const hasLimit = checked(() => typeof change !== 'function' || options?.timeoutMs !== undefined)
+    const made = hasLimit ? change : givenUpAfter(this.#timeoutMs, change)
+    return this.#run(options, (backend) => backend.update(key, made, options))
+  }
+
+  /**
+   * Changes several keys at once, or none: `transact(['a', 'b'], ([a = 0, b = 0]) => [a - 10, b + 10])`. See
+   * `CpKeyspace.transact`. Only with `{ mode: 'cp', leader: true }`.
+   */
+  async transact(
+    keys: readonly string[],
+    change: TransactionChange<V>,
+    options?: TransactOptions,
+  ): Promise<(V | undefined)[]> {
+    const hasLimit = checked(() => typeof change !== 'function' || options?.timeoutMs !== undefined)
+    const made = hasLimit ? change : givenUpAfter(this.#timeoutMs, change)
+    return this.#run(options, (backend) => backend.transact(keys, made, options))
+  }
+
+  /** The value of each key that is there. A key that could not be read is in `errors`, and `get` throws its error. */
+  getMany(keys: readonly string[], options?: MapGetOptions): Promise<MapValues<V>> {
+    return this.#run(options, (backend) => backend.getMany(keys, options))
+  }
+
+  /** Sets many keys, each on its own: pairs, a `Map`, or an object. Rejects if any key could not be set, and names it. */
+  setMany(
+    entries: Iterable<readonly [key: string, value: V]> | Readonly<Record<string, V>>,
+    options?: MapSetOptions,
+  ): Promise<Many<Receipt>> {
+    return this.#run(options, async (backend) => {
+      return backend.setMany(
+        checked(() => pairsOf(entries)),
+        options,
+      )
+    })
+  }
+
+  /** The receipt, siblings and versions behind a value. */
+  details(key: string, options?: MapGetOptions): Promise<MapDetails<V>> {
+    return this.#run(options, (backend) => backend.details(key, options))
+  }
+
+  /**
+   * Keys in order with their values. A value that cannot be decoded does not keep the others back: its error is thrown
+   * after the last of them.
+   */
+  async *entries(options?: MapRangeOptions): AsyncGenerator<[key: string, value: V]> {
+    let failure: QuorateError | undefined
+    for await (const { key, read } of this.walk(options)) {
+      let value: V
+      try {
+        value = read()
+      } catch (error) {
+        if (!(error instanceof QuorateError)) throw error
+        failure ??= error
+        continue
+      }
+      yield [key, value]
+    }
+    if (failure !== undefined) throw failure
+  }
+
+  /**
+   * Watches a key, or all keys with a prefix: the present values first, then each change. It goes on until the loop or the
+   * signal ends it, also while replicas fail.
+   *
+   * A slow reader gets the latest value of each key, and what was there in between is skipped. A watched key that does not
+   * exist is told as deleted.
+   */
+  async *watch(options?: WatchOptions): AsyncGenerator<MapEvent<V>> {
+    const { source } = await this.#backend()
+    yield* watchValues(source, options)
+  }
+
+  /**
+   * Like `watch`, with a cursor for each change: a program that stores it goes on from there with `since`, also after a
+   * restart and through other replicas. What cannot be told exactly begins with `{ kind: 'gap' }`, and the present state
+   * follows up to `{ kind: 'synced' }`.
+   */
+  async *changes(options?: ChangesOptions): AsyncGenerator<(MapEvent<V> & Cursored) | ChangeMark> {
+    const { source } = await this.#backend()
+    yield* changesOfValues(source, options)
+  }
+
+  /** Keys in order. */
+  async *keys(options?: MapRangeOptions): AsyncGenerator<string> {
+    for await (const { key } of this.walk(options)) yield key
+  }
+
+  /** @internal Entries whose values are read one by one. */
+  async *walk(options?: MapRangeOptions): AsyncGenerator<MapEntry<V>> {
+    const backend = await this.#backend()
+    yield* backend.entries(options)
+  }
+
+  /** Values in the order of their keys. */
+  async *values(options?: MapRangeOptions): AsyncGenerator<V> {
+    for await (const [, value] of this.entries(options)) yield value
+  }
+
+  [Symbol.asyncIterator](): AsyncGenerator<[key: string, value: V]> {
+    return this.entries()
+  }
+
+  /** To ask what is registered counts towards the call's time, and its signal ends it. */
+  #run<T>(options: CallOptions | undefined, run: (backend: MapBackend<V>) => Promise<T>): Promise<T> {
+    const backend = this.#backend()
+    if (!(backend instanceof Promise)) return run(backend)
+    const { signal, timeoutMs } = checked((): CallOptions => ({ ...(options ?? NOTHING) }))
+    const isBounded = signal instanceof AbortSignal || typeof timeoutMs === 'number'
+    return (isBounded ? within(backend, { signal, timeoutMs } as CallOptions) : backend).then(run)
+  }
+}
+
+function pairsOf<V>(
+  entries: Iterable<readonly [string, V]> | Readonly<Record<string, V>>,
+): Iterable<readonly [string, V]> {
+  if (typeof entries !== 'object' || entries === null || Symbol.iterator in entries) return entries
+  // A promise or the entries of another map have no fields, and nothing would be set.
+  const kind = Object.prototype.toString.call(entries).slice('[object '.length, -1)
+  if (kind === 'Object') return Object.entries(entries)
+  throw invalid(`entries is an object of the kind ${kind}: give pairs, a Map or a plain object, and await them first`)
+}

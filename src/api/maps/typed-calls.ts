@@ -1,0 +1,201 @@
+/**
+ * Calls on AP keyspaces with a type, whose changes are merged.
+ *
+ * A change travels as what it is, and the coordinating replica carries it out (core/model/datatypes/datatype.ts). An
+ * addition needs no more. What replaces earlier changes has to see all that were acknowledged: if another replica tells
+ * of any that the coordinating one did not hold, the key is read, and the change is made again on what was read.
+ */
+import { contextOf, versionsOf } from '../../core/model/records/merge.ts'
+import type { Coordinator } from '../../core/coordinator/coordinator.ts'
+import type { GetResult } from '../../core/ap/get.ts'
+import type { PutResult } from '../../core/ap/put.ts'
+import { ReplacingChange } from '../../core/ap/replacing-change.ts'
+import type { CausalContext } from '../../core/model/records/causal-context.ts'
+import { encodeChange, type Change, type Datatype } from '../../core/model/datatypes/datatype.ts'
+import { checkRepair, type Repair } from '../../core/model/options/options.ts'
+import type { Version } from '../../core/model/records/record.ts'
+import type { Keyspace } from '../../core/requests/keyspace.ts'
+import { parseOperationName, type OperationId } from '../../core/requests/operation-name.ts'
+import type { Receipt } from '../../core/requests/receipt.ts'
+import type { Level } from '../../core/model/quorum/level.ts'
+import { besideOthers } from './ap-map.ts'
+import {
+  Allowance,
+  checked,
+  GET_FIELDS,
+  levelIn,
+  NOTHING,
+  optionsOf,
+  PUT_FIELDS,
+  rangeOf,
+  refused,
+  SCAN_FIELDS,
+  within,
+  type CallOptions,
+  type GetOptions,
+  type PutOptions,
+  type ScanOptions,
+} from '../calls/call-options.ts'
+import { checkKey } from '../calls/key-text.ts'
+import { pagesOf, whenOpen, type KeyspaceConfig } from '../keyspaces/keyspace-calls.ts'
+import type { Session } from '../keyspaces/session.ts'
+import { Finisher, Plain, start } from '../calls/tickets.ts'
+
+export interface TypedConfig extends KeyspaceConfig {
+  readonly type: Datatype
+  readonly coordinator: Coordinator
+  readonly session: Session | undefined
+}
+
+/** Of a change in a keyspace with a type. */
+export type MergeOptions = Omit<PutOptions, 'context' | 'ttlMs'>
+
+const MERGE_FIELDS = PUT_FIELDS.filter((field) => field !== 'context' && field !== 'ttlMs')
+
+interface Reading extends CallOptions {
+  readonly level?: Level | undefined
+  readonly repair?: Repair | undefined
+}
+
+interface Writing extends CallOptions {
+  readonly level: Level | undefined
+  readonly operation: OperationId | undefined
+}
+
+export class TypedCalls {
+  readonly #config: TypedConfig
+
+  constructor(config: TypedConfig) {
+    this.#config = config
+  }
+
+  async get(key: string, given: GetOptions = NOTHING): Promise<GetResult> {
+    const options = checked((): Reading => {
+      this.#check(key)
+      const { repair, ...taken } = optionsOf(given, GET_FIELDS, 'a get')
+      return { ...callOf(taken), level: levelIn(taken), repair: repair && checkRepair(repair) }
+    })
+    return whenOpen(this.#config, options, (keyspace) => this.#read(keyspace, key, options))
+  }
+
+  /** Keys in order with what `read` makes of their versions, without those of which it makes nothing. */
+  async *scan<Value>(
+    given: ScanOptions = NOTHING,
+    read: (versions: readonly Version[]) => Value | undefined,
+  ): AsyncGenerator<[key: string, value: Value]> {
+    const options = checked(() => optionsOf(given, SCAN_FIELDS, 'a scan'))
+    const range = checked(() => rangeOf(options, this.#config.limits))
+    let left = range.limit
+    for await (const page of pagesOf(this.#config, { ...range, isLive: true }, options)) {
+      for (const { key, record } of page) {
+        const value = read(versionsOf(record))
+        if (value === undefined) continue
+        yield [key, value]
+        if (--left === 0) return
+      }
+    }
+  }
+
+  /** A change that replaces nothing, whatever other replicas hold. */
+  add(key: string, change: () => Change, given: MergeOptions = NOTHING): Promise<Receipt> {
+    try {
+      const options = this.#writing(key, given)
+      const value = encodeChange(change(), [])
+      const tag = new ReceiptFinisher(this.#config, key)
+      return whenOpen(this.#config, options, (keyspace) => this.#write(keyspace, { key, value, tag }, options))
+    } catch (error) {
+      return refused(error)
+    }
+  }
+
+  /** A change that replaces what was acknowledged before it. */
+  async replace(key: string, make: () => Change, given: MergeOptions = NOTHING): Promise<Receipt> {
+    const [options, change] = checked(() => [this.#writing(key, given), make()] as const)
+    const { coordinator, session, open, opened } = this.#config
+    const { level } = options
+    const allowance = new Allowance(options)
+    const keyspace = opened() ?? (await within(open(), allowance.left))
+    const replacing = new ReplacingChange(change, coordinator.replacement({ keyspace, key, level }, undefined))
+    let { operation } = options
+    let step = replacing.begin(session !== undefined)
+    let hasWritten = false
+    while (step.kind !== 'done') {
+      try {
+        if (step.kind === 'get') {
+          step = replacing.got(await this.#read(keyspace, key, allowance.left))
+          continue
+        }
+        const tag = new Plain<PutResult>()
+        const result = await this.#write(keyspace, { key, tag, ...step }, { ...allowance.left, level, operation })
+        session?.see(this.#config.name, key, result.context)
+        step = replacing.put(result)
+      } catch (error) {
+        throw hasWritten ? besideOthers(error) : error
+      }
+      hasWritten = true
+      operation = undefined
+    }
+    return step.result.receipt
+  }
+
+  async #read(keyspace: Keyspace, key: string, { signal, timeoutMs, level, repair }: Reading): Promise<GetResult> {
+    const { engine, session, name } = this.#config
+    const atLeast = session?.seen(name, key)
+    const call = { kind: 'get', tag: new Plain<GetResult>(), timeoutMs, keyspace, key, level, repair, atLeast } as const
+    const result = await start(engine, call, signal)
+    session?.see(name, key, contextOf(result.record))
+    return result
+  }
+
+  #write<Out>(
+    keyspace: Keyspace,
+    { key, value, context, tag }: TypedWrite<Out>,
+    { signal, timeoutMs, level, operation }: Writing,
+  ): Promise<Out> {
+    const { engine, session } = this.#config
+    const what = { key, value, context, replaces: 'merges', session: session?.id, operation } as const
+    return start(engine, { kind: 'put', tag, timeoutMs, keyspace, level, ...what }, signal)
+  }
+
+  #writing(key: string, given: MergeOptions): Writing {
+    this.#check(key)
+    const options = optionsOf(given, MERGE_FIELDS, 'a change')
+    const { operation } = options
+    const id = operation === undefined ? undefined : parseOperationName(operation)
+    return { ...callOf(options), level: levelIn(options), operation: id }
+  }
+
+  #check(key: string): void {
+    checkKey(key, this.#config.limits)
+    this.#config.session?.checkRoom(this.#config.name, key)
+  }
+}
+
+interface TypedWrite<Out> {
+  readonly key: string
+  readonly value: Uint8Array
+  /** Of the read that the change brings along. */
+  readonly context?: CausalContext | undefined
+  readonly tag: Finisher<Out>
+}
+
+function callOf({ signal, timeoutMs }: CallOptions): CallOptions {
+  return { ...(signal && { signal }), ...(timeoutMs !== undefined && { timeoutMs }) }
+}
+
+class ReceiptFinisher extends Finisher<Receipt> {
+  readonly #config: TypedConfig
+  readonly #key: string
+
+  constructor(config: TypedConfig, key: string) {
+    super()
+    this.#config = config
+    this.#key = key
+  }
+
+  override finish({ receipt, context }: PutResult): Receipt {
+    const { session, name } = this.#config
+    session?.see(name, this.#key, context)
+    return receipt
+  }
+}

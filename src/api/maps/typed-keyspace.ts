@@ -1,0 +1,203 @@
+/**
+ * The application's handles for AP keyspaces with a type: counters, sets and maps of fields.
+ */
+import { invalid } from '../../core/base/errors.ts'
+import { shown } from '../../core/base/shape.ts'
+import { versionsOf } from '../../core/model/records/merge.ts'
+import type { GetResult } from '../../core/ap/get.ts'
+import type { Datatype } from '../../core/model/datatypes/datatype.ts'
+import type { Receipt } from '../../core/requests/receipt.ts'
+import { checked, NOTHING, type GetOptions, type ScanOptions } from '../calls/call-options.ts'
+import { clearingOf, clearKeys, type ClearOptions } from './clear.ts'
+import { newOperation } from '../keyspaces/keyspace-calls.ts'
+import { checkSession, type Session } from '../keyspaces/session.ts'
+import { TypedCalls, type MergeOptions, type TypedConfig } from './typed-calls.ts'
+import { emptyValue, typedValue } from '../values/typed-value.ts'
+import { encodeValue } from '../values/value-codec.ts'
+import type { ChangeMark, ChangesOptions, Cursored, FollowSource, WatchOptions } from '../keyspaces/watch.ts'
+import { changesOfValues, watchValues, type MapEvent, type MapFound } from './watch-values.ts'
+
+/** What a read of a key with a type tells besides the value. */
+export interface TypedDetails<Value> {
+  /** Whether the key is there: something was added to it since it was deleted last. */
+  readonly found: boolean
+  /** What `get` gives. */
+  readonly value: Value
+  /** What the read rests on. */
+  readonly receipt: Receipt
+}
+
+const NO_CONTENT = new Uint8Array(0)
+
+/** What keyspaces of every type have in common. Changes of one key through different replicas are merged, and none is lost. */
+export abstract class TypedKeyspace<Value> {
+  /** The keyspace's name. */
+  readonly name: string
+  /** What the values are. */
+  readonly type: Datatype
+  /** @internal */
+  protected readonly config: TypedConfig
+  /** @internal */
+  protected readonly calls: TypedCalls
+
+  /** Use `store.map` or `store.keyspace` with a `type`. */
+  constructor(config: TypedConfig) {
+    this.name = config.name
+    this.type = config.type
+    this.config = config
+    this.calls = new TypedCalls(config)
+  }
+
+  /** The value: 0 or empty for a key that is not there. */
+  async get(key: string, options?: GetOptions): Promise<Value> {
+    return (await this.details(key, options)).value
+  }
+
+  /** The value, whether the key is there, and the receipt. */
+  async details(key: string, options?: GetOptions): Promise<TypedDetails<Value>> {
+    const { record, receipt } = await this.calls.get(key, options)
+    const value = typedValue(this.type, versionsOf(record))
+    return { found: value !== undefined, value: (value ?? emptyValue(this.type)) as Value, receipt }
+  }
+
+  /** Deletes a key. What is added at the same time stays if the delete has not seen it. */
+  delete(key: string, options?: MergeOptions): Promise<Receipt> {
+    return this.calls.replace(key, () => ({ kind: 'clear' }), options)
+  }
+
+  /**
+   * Deletes all keys, or those with a prefix, and gives their number. A key that is changed meanwhile may stay. `timeoutMs` is
+   * that of each call; after an error, the same again deletes the rest.
+   */
+  async clear(options: ClearOptions = NOTHING): Promise<number> {
+    const { prefix, call, onProgress } = checked(() => clearingOf(options))
+    const keys = this.#keys({ prefix, ...call })
+    return clearKeys(keys, (key) => this.delete(key, call), onProgress)
+  }
+
+  async *#keys(options: ScanOptions): AsyncGenerator<string> {
+    for await (const [key] of this.entries(options)) yield key
+  }
+
+  /** Keys in order with their values. */
+  entries(options?: ScanOptions): AsyncGenerator<[key: string, value: Value]> {
+    return this.calls.scan(options, (versions) => typedValue(this.type, versions) as Value | undefined)
+  }
+
+  /**
+   * Watches a key, or all keys with a prefix: the present values first, then each change. A slow reader gets the latest
+   * value of each key.
+   */
+  watch(options?: WatchOptions): AsyncGenerator<MapEvent<Value>> {
+    return watchValues(this.#source, options)
+  }
+
+  /** Like `watch`, with cursors from which a later watcher can go on, and marks where changes may be missing. */
+  changes(options?: ChangesOptions): AsyncGenerator<(MapEvent<Value> & Cursored) | ChangeMark> {
+    return changesOfValues(this.#source, options)
+  }
+
+  /** What a watcher reads. */
+  get #source(): FollowSource<MapFound<Value>> {
+    const { type, config } = this
+    return {
+      config,
+      entryOf: (_, found) => {
+        const value = typedValue(type, versionsOf((found as GetResult).record))
+        return { isThere: value !== undefined, read: () => value as Value }
+      },
+      isThere: ({ isThere }) => isThere,
+    }
+  }
+
+  /**
+   * A new identity for one change of this key, for programs that store it before they make the change. A retry with it, or
+   * with the `operation` of an error, counts at most once.
+   */
+  operation(key: string): Promise<string> {
+    return newOperation(this.config, key)
+  }
+
+  /** @internal */
+  protected through(session: Session): TypedConfig {
+    return { ...this.config, session: checked(() => checkSession(session)) }
+  }
+
+  /** @internal */
+  protected encoded(value: unknown): Uint8Array {
+    return encodeValue(value, this.config.limits.valueBytesMax)
+  }
+}
+
+/** Numbers that are added to. */
+export class CounterKeyspace extends TypedKeyspace<number> {
+  /** The same keyspace through a session, which reads its own changes and never goes back in time. */
+  with(session: Session): CounterKeyspace {
+    return new CounterKeyspace(this.through(session))
+  }
+
+  /** Adds a whole number, which can be negative. It counts once, however often the request is repeated on its way. */
+  add(key: string, amount = 1, options?: MergeOptions): Promise<Receipt> {
+    const change = (): { readonly kind: 'add'; readonly amount: number } => {
+      if (Number.isSafeInteger(amount)) return { kind: 'add', amount }
+      throw invalid(`amount is ${shown(amount)}: use a whole number, such as cents in place of euros`)
+    }
+    return this.calls.add(key, change, options)
+  }
+}
+
+/** Sets of values. Two values are the same if they are encoded alike: of objects, the fields must stand in the same order. */
+export class SetKeyspace<V = unknown> extends TypedKeyspace<Set<V>> {
+  /** The same keyspace through a session, which reads its own changes and never goes back in time. */
+  with(session: Session): SetKeyspace<V> {
+    return new SetKeyspace(this.through(session))
+  }
+
+  /** Adds a value. It stays until a `remove` or `delete` that has seen it. */
+  add(key: string, value: V, options?: MergeOptions): Promise<Receipt> {
+    return this.calls.add(key, () => ({ kind: 'put', name: this.encoded(value), content: NO_CONTENT }), options)
+  }
+
+  /** Removes a value, whether it is there or not. If it is added at the same time, it stays. */
+  remove(key: string, value: V, options?: MergeOptions): Promise<Receipt> {
+    return this.calls.replace(key, () => ({ kind: 'remove', name: this.encoded(value) }), options)
+  }
+}
+
+/** Objects whose fields are written one by one. */
+export class MapKeyspace<V = unknown> extends TypedKeyspace<Record<string, V>> {
+  /** The same keyspace through a session, which reads its own changes and never goes back in time. */
+  with(session: Session): MapKeyspace<V> {
+    return new MapKeyspace(this.through(session))
+  }
+
+  /** Writes a field. Of values that are written at the same time, the later one by the clock is read. */
+  set(key: string, field: string, value: V, options?: MergeOptions): Promise<Receipt> {
+    const change = (): { readonly kind: 'put'; readonly name: Uint8Array; readonly content: Uint8Array } => {
+      return { kind: 'put', name: this.#nameOf(field), content: this.encoded(value) }
+    }
+    return this.calls.replace(key, change, options)
+  }
+
+  /** Removes a field, whether it is there or not. A value that is written at the same time stays. */
+  remove(key: string, field: string, options?: MergeOptions): Promise<Receipt> {
+    return this.calls.replace(key, () => ({ kind: 'remove', name: this.#nameOf(field) }), options)
+  }
+
+  #nameOf(field: unknown): Uint8Array {
+    if (typeof field !== 'string') throw invalid(`field is ${shown(field)}: use a text`)
+    return this.encoded(field)
+  }
+}
+
+/** The keyspace of each type. */
+export interface TypedKeyspaces<V> {
+  readonly counter: CounterKeyspace
+  readonly set: SetKeyspace<V>
+  readonly map: MapKeyspace<V>
+}
+
+export function typedKeyspace<V>(config: TypedConfig): TypedKeyspaces<V>[Datatype] {
+  if (config.type === 'counter') return new CounterKeyspace(config)
+  return config.type === 'set' ? new SetKeyspace<V>(config) : new MapKeyspace<V>(config)
+}

@@ -1,0 +1,66 @@
+/**
+ * The members of a cluster as a program sees them, and how it has one of them replaced.
+ */
+import { invalid } from '../../core/base/errors.ts'
+import { checkFields, checkTimeout } from '../../core/model/options/options.ts'
+import { checkId, indexOf, type Membership } from '../../core/model/membership/membership.ts'
+import type { Reachability } from '../../core/protocol/notice.ts'
+import type { CallOptions } from '../calls/call-options.ts'
+import type { Duty } from '../../runtime/links/replica-refusals.ts'
+import { checkSignal } from '../../runtime/system/abort-signals.ts'
+import { advertisedProblem } from '../../runtime/transport/advertised.ts'
+
+/** A replica of the cluster, and the process that it has now. */
+export interface ClusterMember {
+  /** The id of the replica, which stays when its process is replaced. */
+  readonly id: string
+  /** The name of its process: the `id`, until that was replaced. */
+  readonly process: string
+  /** The address at which this process dialed it last. `undefined` for the replica in this process. */
+  readonly url: string | undefined
+  readonly zone: string
+  /** Whether it can be reached from here. */
+  readonly state: Reachability
+  /** What it refuses, for example while it recovers. */
+  readonly refuses: readonly Duty[]
+  /**
+   * Only while it is being added: `copying` the keys that it will hold, or `moving`, when calls begin to use it. `leaving`
+   * while it is removed.
+   */
+  readonly joins?: 'copying' | 'moving' | 'leaving'
+}
+
+export interface ReplaceOptions extends CallOptions {
+  /** The name of the new process, which no process of the cluster has had. */
+  readonly process: string
+  /** Where the new process will be reached: its `advertise`. */
+  readonly url: string
+}
+
+const FIELDS: readonly string[] = ['process', 'url', 'signal', 'timeoutMs']
+
+/** Throws `QUORATE_INVALID_OPTION` for a replacement that can never be. */
+export function checkReplacement(
+  id: string,
+  options: ReplaceOptions,
+  {
+    membership,
+    self,
+    secret,
+  }: { readonly membership: Membership; readonly self: string | undefined; readonly secret: unknown },
+): ReplaceOptions {
+  checkFields(options, FIELDS, 'a replacement')
+  checkId(id, 'the id of a replica')
+  if (indexOf(membership, id) < 0) {
+    throw invalid(
+      `${id} is no replica of this cluster: its replicas are ${membership.members.map((one) => one.id).join(', ')}`,
+    )
+  }
+  if (id === self) throw invalid(`replica ${id} is in this process: have it replaced by another member, or by a client`)
+  checkId(options.process, 'the name of a process')
+  const problem = advertisedProblem(options.url, { secret })
+  if (problem !== undefined) throw invalid(`url ${problem}`)
+  checkSignal(options.signal)
+  if (options.timeoutMs !== undefined) checkTimeout(options.timeoutMs)
+  return options
+}

@@ -1,0 +1,161 @@
+/**
+ * A client: a coordinator without a replica, for processes that only use a cluster.
+ */
+import { randomBytes } from 'node:crypto'
+import { invalid, QuorateError } from '../../core/base/errors.ts'
+import { checkFields, CORE_FIELDS, resolveCore, type CoreOptions } from '../../core/model/options/options.ts'
+import { checkId, membershipOf } from '../../core/model/membership/membership.ts'
+import { membersInstead } from '../../runtime/membership/fetch-members.ts'
+import { CLUSTER_ID, pickCore, urlOf, type Peer } from './node.ts'
+import { Store, type StoreParts } from './store.ts'
+import { checkAddresses, checkClusterId } from '../../runtime/transport/address.ts'
+import { checkCertificates, type Certificates } from '../../runtime/transport/certificates.ts'
+import type { TransportLimits } from '../../runtime/transport/transport.ts'
+import { webSockets } from '../../runtime/transport/web-sockets.ts'
+import { drawIdentity, messageLimits, Wiring } from './wiring.ts'
+
+export interface ClientOptions extends CoreOptions {
+  /** The addresses of all replicas by id, with their zones. */
+  readonly replicas: Readonly<Record<string, Peer>>
+  /** Its name in logs and in the versions that it writes. `client-` and random characters by default. */
+  readonly id?: string
+  /** The zone of this client, for levels such as `local-quorum`. None by default. */
+  readonly zone?: string
+  /** The `secret` of the cluster, or this client's own if the nodes have `clients`. None by default. */
+  readonly secret?: string
+  /**
+   * Whether links are encrypted, with a key derived from the `secret`. Only those to other machines by default.
+   *
+   * With `true` all are, and processes that do not encrypt are refused, such as those of 0.1.0. With `false` none is.
+   */
+  readonly encrypt?: boolean
+  /** The authorities whose certificates are accepted at `wss://` addresses. Node's own list by default. */
+  readonly tls?: Pick<Certificates, 'ca'>
+  /** The `clusterId` of the cluster. `quorate` by default. */
+  readonly clusterId?: string
+  /** The limits of the WebSocket links. */
+  readonly transport?: Partial<TransportLimits>
+}
+
+const FIELDS: readonly string[] = [
+  'replicas',
+  'id',
+  'zone',
+  'secret',
+  'encrypt',
+  'tls',
+  'clusterId',
+  'transport',
+  ...CORE_FIELDS,
+]
+
+/** How long `connect` waits for the rest once a majority of the replicas answers. */
+const GRACE_MS = 100
+const LOOK_MS = 5
+
+type StorePartsOfWiring = 'role' | keyof Wiring['storeParts']
+
+export class Client extends Store {
+  readonly #wiring: Wiring
+  #closing: Promise<void> | undefined
+
+  constructor(parts: Omit<StoreParts, StorePartsOfWiring>, wiring: Wiring) {
+    super({ ...parts, role: 'client', ...wiring.storeParts })
+    this.#wiring = wiring
+  }
+
+  /**
+   * Tries every replica that does not answer at once. For hosts that play faults, and end them.
+   * @hidden
+   */
+  retryLinks(): void {
+    this.#wiring.retryLinks()
+  }
+
+  /** Ends calls in flight with `QUORATE_CLOSED` and closes the links. Can be called twice. */
+  override close(): Promise<void> {
+    this.#closing ??= this.#wiring.close()
+    return this.#closing
+  }
+}
+
+/**
+ * Connects to a cluster without storing data. Waits briefly for all replicas, then up to `timeoutMs` for at least one.
+ *
+ * Throws `QUORATE_UNAVAILABLE` if no replica answers, with the reason for each, `QUORATE_UNAUTHORIZED` or
+ * `QUORATE_PROTOCOL` if the replicas refuse this client, and `QUORATE_INVALID_OPTION` for invalid options.
+ */
+export async function connect(options: ClientOptions): Promise<Client> {
+  checkFields(options, FIELDS, 'a client')
+  const limits = resolveCore(pickCore(options))
+  if (options.replicas !== undefined) checkAddresses(options.replicas, 'replicas')
+  checkCertificates(options.tls, ['ca'])
+  if (options.clusterId !== undefined) checkClusterId(options.clusterId)
+  const replicas = Object.entries(options.replicas ?? {})
+  if (replicas.length === 0) throw invalid('replicas is empty: name the replicas of the cluster and their addresses')
+  const { zone = '', clusterId = CLUSTER_ID, secret, encrypt, tls, transport = {} } = options
+  const id = options.id ?? `client-${randomBytes(4).toString('hex')}`
+  checkId(id, 'a client id')
+  const membership = membershipOf(
+    replicas.map(([name, peer]) => ({ id: name, zone: typeof peer === 'string' ? '' : (peer.zone ?? '') })),
+  )
+  const identity = { clusterId, id, role: 'client', incarnation: drawIdentity(), epoch: membership.epoch } as const
+  const onFatal = (): void => {}
+  const config = {
+    identity,
+    membership,
+    zone,
+    limits,
+    secret,
+    encrypt,
+    tls,
+    transport,
+    storage: undefined,
+    faults: undefined,
+    onFatal,
+  }
+  const wiring = new Wiring(config)
+  const client = new Client({ id, clusterId, zone, membership, limits }, wiring)
+  try {
+    for (const [name, peer] of replicas) wiring.dial(name, urlOf(peer))
+    wiring.dialAdded()
+    const peers = Object.fromEntries(replicas.map(([name, peer]) => [name, urlOf(peer)]))
+    await wiring.opening(
+      reachable(client, wiring, limits.timeoutMs).catch(async (error: unknown) => {
+        const links = { secret, encrypt, tls: () => tls, limits: transport, faults: undefined, network: webSockets }
+        wiring.engine.learnAdditions(
+          await membersInstead(error, { identity, peers, messages: messageLimits(limits), ...links }),
+        )
+        await reachable(client, wiring, limits.timeoutMs)
+      }),
+    )
+    return client
+  } catch (error) {
+    await client.close()
+    throw error
+  }
+}
+
+async function reachable(client: Client, wiring: Wiring, timeoutMs: number): Promise<void> {
+  const startedAt = performance.now()
+  for (;;) {
+    const states = Object.values(client.status().replicas).map(({ state }) => state)
+    const up = states.filter((state) => state === 'reachable').length
+    const waitedMs = performance.now() - startedAt
+    if (up === states.length || (up > states.length / 2 && waitedMs > GRACE_MS)) return
+    const { problems } = wiring
+    const refused = problems.filter(({ code }) => code !== 'QUORATE_UNAVAILABLE').length
+    if (waitedMs > timeoutMs || up + refused === states.length) {
+      if (up > 0) return
+      throw unreachable(problems)
+    }
+    await new Promise((resolve) => setTimeout(resolve, LOOK_MS))
+  }
+}
+
+function unreachable(problems: readonly QuorateError[]): QuorateError {
+  const why = [...new Set(problems.map(({ message }) => message.replace(/\.$/, '')))].join('; ') || 'no answer'
+  const refused = problems.find(({ code }) => code !== 'QUORATE_UNAVAILABLE')
+  const message = `no replica can be reached: ${why}. Check the addresses, and that the replicas run.`
+  return new QuorateError(refused?.code ?? 'QUORATE_UNAVAILABLE', message, { retry: 'safe' })
+}

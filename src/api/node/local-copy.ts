@@ -1,0 +1,35 @@
+/**
+ * One replica's own copy of a key, as it lies there: what divergence looks like from the inside.
+ */
+import { versionsOf } from '../../core/model/records/merge.ts'
+import { isGone } from '../../core/model/records/tombstone.ts'
+import { definitionFingerprint, type KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
+import { calendarMs } from '../../runtime/system/wall-clock.ts'
+import type { Storage } from '../../runtime/storage/storage.ts'
+import { typedValue } from '../values/typed-value.ts'
+import { decodeValue } from '../values/value-codec.ts'
+
+export interface Copy {
+  readonly mode: KeyspaceDefinition['mode']
+  /** Of an AP keyspace every sibling, of a register or a key with a type its one value; empty where there is none. */
+  readonly values: readonly unknown[]
+  /** Of a register. */
+  readonly revision: number | undefined
+}
+
+export function copyOf(storage: Storage, definition: KeyspaceDefinition, key: string): Copy {
+  const { mode } = definition
+  const record = storage.read(definitionFingerprint(definition), key)
+  if (record?.kind === 'register') {
+    const { value, revision } = record.state
+    return { mode, values: value === null ? [] : [decodeValue(value)], revision: value === null ? 0 : revision }
+  }
+  if (definition.type !== undefined) {
+    const value = typedValue(definition.type, versionsOf(record))
+    return { mode, values: value === undefined ? [] : [value], revision: undefined }
+  }
+  const now = calendarMs()
+  const live = versionsOf(record).filter((version) => !isGone(version, now))
+  const values = live.map(({ value }) => decodeValue(value as Uint8Array))
+  return { mode, values, revision: mode === 'cp' ? 0 : undefined }
+}

@@ -1,0 +1,799 @@
+/**
+ * A node: a replica and a coordinator in this process.
+ */
+import type { Server } from 'node:http'
+import { setTimeout as delay } from 'node:timers/promises'
+import { invalid, QuorateError } from '../../core/base/errors.ts'
+import { checkObject, shown } from '../../core/base/shape.ts'
+import {
+  checkFields,
+  checkTimeout,
+  CORE_FIELDS,
+  resolveCore,
+  type CoreOptions,
+  type ResolvedCore,
+} from '../../core/model/options/options.ts'
+import { checkId, indexOf, membershipOf, type Member, type Membership } from '../../core/model/membership/membership.ts'
+import { Additions, readAdditions, type Addition } from '../../core/model/membership/additions.ts'
+import { readSuccessions, Successions } from '../../core/model/membership/successions.ts'
+import type { KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
+import type { ExchangeSummary, Standing } from '../../core/protocol/notice.ts'
+import type { ReaperProgress } from '../../core/tombstones/reaper.ts'
+import type { DamagedRecord } from '../../runtime/replica-host.ts'
+import { ClientTable, type ClientAccess } from '../../runtime/access/client-table.ts'
+import { checked } from '../calls/call-options.ts'
+import { copyOf, type Copy } from './local-copy.ts'
+import { drain, DRAIN_MS, othersServe, type DrainLeft } from './drain.ts'
+import type { Duty } from '../../runtime/links/replica-refusals.ts'
+import type { StopOptions } from '../../runtime/engine.ts'
+import type { Health, KeyspaceHealth } from '../status/health.ts'
+import { NO_VOTES, obstaclesAt, STORAGE_FULL, type Obstacle } from '../status/readiness.ts'
+import { checkText } from '../calls/key-text.ts'
+import { checkDataDir } from '../../runtime/storage/disk/level-directory.ts'
+import { openLevelStorage } from '../../runtime/storage/disk/level-storage.ts'
+import { setAside } from '../../runtime/storage/disk/set-aside.ts'
+import { MemoryStorage } from '../../runtime/storage/memory/memory-storage.ts'
+import type { Storage } from '../../runtime/storage/storage.ts'
+import { surface } from '../../runtime/system/uncaught-errors.ts'
+import {
+  repair,
+  repairOptions,
+  runningOf,
+  summaryOf,
+  type RepairOptions,
+  type RepairResult,
+  type RunningExchange,
+} from './repair.ts'
+import { Store, type StoreStatus } from './store.ts'
+import { checkAddresses, checkClusterId, checkListenAt, checkShared, PATH } from '../../runtime/transport/address.ts'
+import { checkAdvertised } from '../../runtime/transport/advertised.ts'
+import { checkCertificates, type Certificates } from '../../runtime/transport/certificates.ts'
+import type { LinkFaults } from '../../runtime/transport/faults.ts'
+import type { LinkIdentity, Network, TransportLimits } from '../../runtime/transport/transport.ts'
+import { introduce, wasRemoved } from '../../runtime/membership/fetch-members.ts'
+import { placeFor } from '../../runtime/membership/take-over.ts'
+import { webSockets } from '../../runtime/transport/web-sockets.ts'
+import { drawIdentity, messageLimits, Wiring, type WiringConfig } from './wiring.ts'
+import { UnfinishedChanges } from './unfinished-alters.ts'
+
+/** Where a replica is: its address, or the address with its zone. */
+export type Peer = string | { readonly url: string; readonly zone?: string }
+
+export interface NodeOptions extends CoreOptions {
+  /** This replica's name, the same at every start: letters, digits, dots, dashes, underscores. */
+  readonly id: string
+  /**
+   * The name of this process, if it replaces one that will not return. The `id` by default, which names the first process.
+   *
+   * With a new name, no data and `advertise`, it asks the other replicas for the place of the earlier process, which they
+   * refuse from then on. Give the same name at every later start.
+   */
+  readonly process?: string
+  /**
+   * The address for other members and clients. 127.0.0.1 and a free port by default. Any other host than loopback needs
+   * a `secret`. Not together with `server`.
+   */
+  readonly listen?: { readonly host?: string; readonly port?: number }
+  /**
+   * An HTTP or HTTPS server of the application, for a node without a port of its own. None by default. Needs a `secret`, and
+   * excludes `listen`.
+   *
+   * Members and clients connect to `path` of it, such as `ws://host:port/quorate`. All other requests and WebSockets stay
+   * the application's. The server can start to listen later, and closing the node leaves it running.
+   */
+  readonly server?: Server
+  /** The path at the `server`. `/quorate` by default. Several nodes at one server need different ones. */
+  readonly path?: string
+  /**
+   * Where other members and clients can reach this replica, such as `ws://10.0.0.4:7101`. None by default: they use the
+   * address that they are configured with.
+   *
+   * With it, the replica can return at another address without a change to the others: it tells the new one to the
+   * members that it reaches, and they pass it on and store it. Any other host than loopback needs a `secret`.
+   */
+  readonly advertise?: string
+  /**
+   * The addresses of the other replicas by id. Every member must be configured with the same ids and zones. None by
+   * default: a cluster of one. A replica that advertises another address is dialed there first.
+   */
+  readonly peers?: Readonly<Record<string, Peer>>
+  /**
+   * Whether this replica was added to a running cluster with `addMember`. False by default. Then `peers` names the members that
+   * the cluster began with, and `advertise` is needed. Give the same options at every later start.
+   */
+  readonly joins?: boolean
+  /** The directory for records. In memory by default: they are lost when the process ends. */
+  readonly dataDir?: string
+  /**
+   * The zone of this replica, for placement and for levels such as `local-quorum`. None by default. Zones have an
+   * effect once every member has one.
+   */
+  readonly zone?: string
+  /**
+   * What all members and clients share: at least 16 random characters. None by default, which allows loopback addresses
+   * only.
+   */
+  readonly secret?: string
+  /**
+   * Clients with a secret and rights of their own, the same on all nodes. None by default: then every client has the `secret`
+   * and may do everything.
+   *
+   * Such a client connects with its own secret. It never counts as a member, and calls for which it has no right fail with
+   * `QUORATE_FORBIDDEN`. Needs a `secret`. `setClients` replaces them.
+   */
+  readonly clients?: readonly ClientAccess[]
+  /**
+   * Whether links are encrypted, with a key derived from the `secret`. Only those to other machines by default.
+   *
+   * With `true` all are, and processes that do not encrypt are refused, such as those of 0.1.0. With `false` none is.
+   */
+  readonly encrypt?: boolean
+  /**
+   * Certificates, for members that connect over `wss://`. None by default: links are encrypted with the `secret`.
+   *
+   * With `key` and `cert` the node listens for `wss://` alone. `setSecureContext` replaces them.
+   */
+  readonly tls?: Certificates
+  /** Keeps clusters apart that share machines. `quorate` by default. */
+  readonly clusterId?: string
+  /** The limits of the WebSocket links. */
+  readonly transport?: Partial<TransportLimits>
+  /**
+   * Called once if the storage fails. The replica has then stopped for good, and the outcome of calls in flight is
+   * unknown. Without this function the error is thrown as an uncaught exception, so the process ends.
+   *
+   * Also called if the other replicas refuse this process because it was replaced, or because another one runs under its
+   * id. Without this function that is a process warning.
+   */
+  readonly onFatal?: (error: QuorateError) => void
+}
+
+export const NODE_FIELDS: readonly string[] = [
+  'id',
+  'process',
+  'listen',
+  'server',
+  'path',
+  'advertise',
+  'peers',
+  'joins',
+  'dataDir',
+  'zone',
+  'secret',
+  'clients',
+  'encrypt',
+  'tls',
+  'clusterId',
+  'transport',
+  'onFatal',
+  ...CORE_FIELDS,
+]
+
+export const CLUSTER_ID = 'quorate'
+
+/** How often a node that opens looks whether the others have answered. */
+const MEET_MS = 5
+const MEET_MS_MAX = 2_000
+
+const ANY_LENGTH = { keyBytesMax: Infinity }
+
+export interface NodeStatus extends StoreStatus {
+  /** The WebSocket address of this replica. Only the path while the `server` of the application does not listen yet. */
+  readonly url: string
+  /** The identity of this replica's data, drawn when its storage was created. */
+  readonly incarnation: number
+  /** Whether records are on disk. */
+  readonly durable: boolean
+  /** Keyspaces that are registered at this replica. */
+  readonly registered: readonly KeyspaceDefinition[]
+  /**
+   * `serving`, or `catching-up` while this replica may have lost acknowledged writes and is recovering. It then takes
+   * no part in reads.
+   */
+  readonly standing: Standing
+  /**
+   * What this replica refuses at present: `writes` and votes while its disk is nearly full; `reads`, `cp-votes` and
+   * `leader-votes` (for leaders and locks) while it recovers lost data. Each ends by itself.
+   */
+  readonly refuses: readonly Duty[]
+  /** Why the other replicas refuse this process: it was replaced, or another one runs under its id. */
+  readonly refused?: string
+  /** Keyspaces whose records are still being recovered. */
+  readonly catchingUp: readonly string[]
+  /** Answers that wait for the disk. */
+  readonly held: number
+  /**
+   * Records that could not be read from the disk since the node started, at most 64. They are not served. See `Damaged
+   * records` in the operations manual.
+   */
+  readonly damaged: readonly DamagedRecord[]
+  /** The last anti-entropy session that this replica started with each other one, and how long ago it ended. */
+  readonly exchanges: Readonly<Record<string, ExchangeSummary & { readonly agoMs: number }>>
+  /** The session that is under way, and how far it is. Omitted while there is none. */
+  readonly exchanging?: RunningExchange
+  /** Tombstones: how many wait until all replicas have held them for `horizonMs`, and how many were removed. */
+  readonly reaping: ReaperProgress
+  /** Dropped keyspaces whose records are being erased from this replica. */
+  readonly erasing: readonly string[]
+}
+
+export class Node extends Store {
+  readonly #wiring: Wiring
+  readonly #membership: NodeParts['membership']
+  #storage: Storage
+  readonly #reopen: (before: Storage) => Promise<Reopened>
+  readonly #place: Place | undefined
+  #closing: Promise<void> | undefined
+  /** While the data is set aside. */
+  #anew: Promise<void> | undefined
+  /** Once a member has refused this process, since another one runs under its id. */
+  #refusal: QuorateError | undefined
+  #isMeeting = false
+  readonly #heartbeatMs: number
+  readonly #unfinished: UnfinishedChanges
+
+  constructor(parts: NodeParts) {
+    const { wiring, storage, limits, membership, clusterId, zone, id } = parts
+    super({ id, role: 'node', clusterId, zone, membership, limits, ...wiring.storeParts })
+    this.#wiring = wiring
+    this.#heartbeatMs = limits.heartbeatMs
+    this.#membership = membership
+    this.#storage = storage
+    this.#reopen = parts.reopen
+    this.#place = parts.place
+    this.#unfinished = new UnfinishedChanges({
+      registered: () => this.definitions(),
+      finish: (name) => this.alterKeyspace(name, {}),
+      index: indexOf(membership, id),
+      heartbeatMs: limits.heartbeatMs,
+    })
+  }
+
+  /** Where this node listens. Only the path while the `server` of the application does not listen yet. */
+  get url(): string {
+    return this.#wiring.url
+  }
+
+  override status(): NodeStatus {
+    const { replica } = this.#wiring
+    const keyspaces = replica?.keyspaces() ?? []
+    const { incarnation } = this.#storage.identity
+    const { url } = this
+    const status = super.status()
+    return {
+      ...status,
+      url,
+      incarnation,
+      durable: this.#storage.durable,
+      registered: keyspaces.map(({ definition }) => definition),
+      standing: replica?.recovery?.isInSync === false || this.#refusal !== undefined ? 'catching-up' : 'serving',
+      refuses: status.replicas[this.id]?.refuses ?? [],
+      ...(this.#refusal && { refused: this.#refusal.message }),
+      catchingUp: keyspaces.flatMap(({ definition: { name }, isCatchingUp }) => (isCatchingUp === true ? [name] : [])),
+      held: this.#wiring.engine.held,
+      damaged: [...this.#wiring.engine.damaged],
+      exchanges: this.#exchanges(),
+      ...this.#exchanging(),
+      reaping: this.#wiring.replica?.reaper?.progress ?? { waiting: 0, erased: 0 },
+      erasing: replica?.erasing ?? [],
+    }
+  }
+
+  /**
+   * Replaces the certificates of `tls`, for example before they expire. New links use them, and links that are up go on.
+   *
+   * Throws `QUORATE_INVALID_OPTION` for certificates that cannot be used, and then keeps those that it has.
+   */
+  setSecureContext(tls: Certificates): void {
+    checked(() => checkCertificates(tls))
+    this.#wiring.renew(tls)
+  }
+
+  /**
+   * Replaces the `clients`, without a restart. Links of those whose secret or rights have changed end, and these clients
+   * connect again.
+   *
+   * Throws `QUORATE_INVALID_OPTION` for a list that cannot be used, and then keeps the one that it has.
+   */
+  setClients(clients: readonly ClientAccess[]): void {
+    checked(() => this.#wiring.replaceClients(clients))
+  }
+
+  /** @internal Clients with a secret of their own, if the node was given any. */
+  get clients(): ClientTable | undefined {
+    return this.#wiring.clients
+  }
+
+  override health(): Health {
+    const { members } = this.#membership
+    const bytes = this.#wiring.replica?.hintBytes ?? []
+    const hintBytes = Object.fromEntries(
+      members.flatMap(({ id, isRemoved }, index) => (isRemoved ? [] : [[id, bytes[index] ?? 0]])),
+    )
+    delete hintBytes[this.id]
+    return { ...super.health(), hintBytes }
+  }
+
+  protected override obstacles(keyspaces: readonly KeyspaceHealth[], nowMs: number): readonly Obstacle[] {
+    const { replica } = this.#wiring
+    const here = this.#storage.full === true ? [STORAGE_FULL] : []
+    // Whoever waits for it stops the next process then, which may be the last that remembers.
+    if (this.#place !== undefined && replica?.votes === false) here.push(NO_VOTES)
+    return [...super.obstacles(keyspaces, nowMs), ...here, ...(replica === undefined ? [] : obstaclesAt(replica))]
+  }
+
+  protected override definitions(): readonly KeyspaceDefinition[] {
+    return [...super.definitions(), ...(this.#wiring.replica?.keyspaces() ?? []).map(({ definition }) => definition)]
+  }
+
+  /**
+   * What this replica alone stores of a key, for looking at divergence. `undefined` if the keyspace is not registered
+   * here. Throws `QUORATE_STORAGE` for a damaged record.
+   */
+  copy(keyspace: string, key: string): Copy | undefined {
+    checked(() => {
+      checkText('keyspace', keyspace, ANY_LENGTH)
+      checkText('the key', key, ANY_LENGTH)
+    })
+    const known = this.#wiring.replica?.keyspaces().find(({ definition }) => definition.name === keyspace)
+    return known && copyOf(this.#storage, known.definition, key)
+  }
+
+  #exchanges(): NodeStatus['exchanges'] {
+    const { replica, coordinator, engine } = this.#wiring
+    const { monoMs } = engine.now
+    const exchanges: Record<string, ExchangeSummary & { readonly agoMs: number }> = {}
+    for (const [peer, last] of replica?.antiEntropy?.lastSessions ?? []) {
+      exchanges[coordinator.peers.names[peer] as string] = { ...summaryOf(last), agoMs: monoMs - last.endedAtMs }
+    }
+    return exchanges
+  }
+
+  #exchanging(): Pick<NodeStatus, 'exchanging'> {
+    const { replica, coordinator } = this.#wiring
+    const exchanging = replica?.antiEntropy && runningOf(replica.antiEntropy, coordinator.peers.names)
+    return exchanging === undefined ? {} : { exchanging }
+  }
+
+  /**
+   * Runs an anti-entropy session with every other replica now, whatever `exchangeMs` says. Resolves with the result of
+   * each; `unreachable` for a replica that cannot be reached. Rejects with `QUORATE_ABORTED` or `QUORATE_CLOSED`.
+   */
+  async repair(given: RepairOptions = {}): Promise<RepairResult> {
+    const options = checked(() => repairOptions(given))
+    const { engine, coordinator, replica } = this.#wiring
+    const { names } = coordinator.peers
+    const exchange = replica?.antiEntropy
+    if (exchange === undefined) return {}
+    return repair({ engine, exchange, names, isClosed: () => this.#closing !== undefined }, options)
+  }
+
+  /** Ends calls in flight with `QUORATE_CLOSED`, waits for the disk, and frees the port. Can be called twice. */
+  override close(): Promise<void> {
+    this.#closing ??= this.#end()
+    return this.#closing
+  }
+
+  /**
+   * Closes gracefully: hands over what this process leads, takes no new calls, waits for calls in flight, delivers
+   * hints to replicas that can be reached, and then closes. Resolves with what was left after `withinMs`, 3,000 ms by
+   * default.
+   *
+   * With `othersWithinMs` it first waits so long for all other replicas to serve, and goes on as usual meanwhile: one that
+   * recovers may need what only this one still has.
+   */
+  async drain(options: { readonly withinMs?: number; readonly othersWithinMs?: number } = {}): Promise<DrainLeft> {
+    const { withinMs, othersWithinMs } = checked(() => {
+      checkObject(options, 'the argument with the options of a drain')
+      const { withinMs: within = DRAIN_MS, othersWithinMs: others } = options
+      return { withinMs: checkTimeout(within), othersWithinMs: others === undefined ? 0 : checkTimeout(others) }
+    })
+    if (this.#closing === undefined && othersWithinMs > 0) {
+      await othersServe(this, { heartbeatMs: this.#heartbeatMs, withinMs: othersWithinMs })
+    }
+    const { engine, coordinator } = this.#wiring
+    const left = (): DrainLeft => {
+      const { monoMs } = engine.now
+      const bytes = this.#wiring.replica?.hintBytes ?? []
+      const hintBytes = bytes.reduce(
+        (sum, kept, owner) => sum + (coordinator.peers.usable(owner, monoMs) ? kept : 0),
+        0,
+      )
+      return { calls: coordinator.inFlight, held: engine.held, hintBytes }
+    }
+    const last = this.#closing === undefined ? await drain(engine, left, withinMs) : left()
+    await this.close()
+    return last
+  }
+
+  /**
+   * Like a crash: what this node leads is handed on to nobody. For hosts that play faults.
+   * @hidden
+   */
+  crash(): Promise<void> {
+    this.#closing ??= this.#end({ isCrash: true })
+    return this.#closing
+  }
+
+  /**
+   * A member has another process under this id. This one stops for good; gives the error that `meet` does not throw.
+   * @hidden
+   */
+  refusedBy(member: string): QuorateError | undefined {
+    if (this.#closing !== undefined) return undefined
+    const message =
+      `replica ${member} refuses this process: another process runs as replica ${this.id}. This one has stopped. ` +
+      'Run one process for each id, and give its address to the others'
+    this.#wiring.tell({ kind: 'refused', replica: member, reason: message })
+    this.#place?.onRefused('in-use')
+    return this.#stopFor(message)
+  }
+
+  /**
+   * Another process is this replica now. This one stops for good; gives the error that `meet` does not throw.
+   * @hidden
+   */
+  replacedBy(process: string): QuorateError | undefined {
+    if (this.#closing !== undefined) return undefined
+    this.#place?.onRefused('replaced')
+    return this.#stopFor(
+      `this process was replaced: replica ${this.id} is now process ${process}. This one has stopped, and its data is no ` +
+        'longer used',
+    )
+  }
+
+  /** The members have removed this replica. @hidden */
+  removed(): QuorateError | undefined {
+    if (this.#closing !== undefined) return undefined
+    return this.#stopFor(`replica ${this.id} was removed from the cluster, and has stopped`)
+  }
+
+  #stopFor(message: string): QuorateError | undefined {
+    this.#refusal = new QuorateError('QUORATE_INVALID_OPTION', message)
+    this.#closing = this.#end({ isCrash: false, why: message })
+    this.#closing.catch(() => {})
+    return this.#isMeeting ? undefined : this.#refusal
+  }
+
+  /**
+   * Waits until each replica that is dialed has answered or cannot be reached, for two heartbeats at most. Rejects if one
+   * of them has another process under this id.
+   * @hidden
+   */
+  meet(): Promise<void> {
+    return this.#wiring.opening(this.#meet())
+  }
+
+  async #meet(): Promise<void> {
+    const deadline = performance.now() + Math.min(2 * this.#heartbeatMs, MEET_MS_MAX)
+    this.#isMeeting = true
+    while (this.#closing === undefined && !this.#wiring.hasMet && performance.now() < deadline) await delay(MEET_MS)
+    this.#isMeeting = false
+    if (this.#refusal === undefined) return
+    await this.#closing
+    throw this.#refusal
+  }
+
+  async #end(how?: StopOptions): Promise<void> {
+    this.#unfinished.stop()
+    await this.#wiring.close(how)
+    await this.#anew
+    await this.#storage.close()
+  }
+
+  /**
+   * The data is an older copy: it is set aside, and the replica goes on without any. Rejects when that cannot be.
+   * @hidden
+   */
+  beginAnew(): Promise<void> {
+    this.#anew ??= this.#beginAnew().finally(() => (this.#anew = undefined))
+    return this.#anew
+  }
+
+  async #beginAnew(): Promise<void> {
+    this.#wiring.stopReplica()
+    const { storage, directory } = await this.#reopen(this.#storage)
+    this.#storage = storage
+    if (this.#closing !== undefined) return
+    this.#wiring.beginReplica(storage)
+    this.#wiring.tell({ kind: 'set-aside', replica: this.id, directory })
+  }
+
+  /**
+   * Tries every replica that does not answer at once. For hosts that play faults, and end them.
+   * @hidden
+   */
+  retryLinks(): void {
+    this.#wiring.retryLinks()
+  }
+
+  /**
+   * Starts to dial the other replicas. For hosts that learn addresses after all of them listen.
+   * @hidden
+   */
+  dialPeers(urls: Readonly<Record<string, string>>): void {
+    for (const [id, url] of Object.entries(urls)) if (id !== this.id) this.#wiring.dial(id, url)
+    this.#wiring.dialAdded()
+  }
+}
+
+interface NodeParts {
+  readonly id: string
+  readonly clusterId: string
+  readonly zone: string
+  readonly membership: ReturnType<typeof membershipOf>
+  readonly limits: ResolvedCore
+  readonly wiring: Wiring
+  readonly storage: Storage
+  /** Sets the data aside, and opens an empty storage in its place. */
+  readonly reopen: (before: Storage) => Promise<Reopened>
+  readonly place: Place | undefined
+}
+
+/** What a node knows that has found its id by itself. */
+export interface Place {
+  /** Under which number the cluster was founded; 0 if its processes have names. */
+  readonly founding: number
+  /** How long the places of silent replicas are kept for their processes. */
+  readonly keepsPlacesMs: number
+  /**
+   * The others refuse this process. `replaced`: another one has its place for good. `in-use`: they still have a link to a process of
+   * this replica, which may be the one that this one follows.
+   */
+  readonly onRefused: (why: 'replaced' | 'in-use') => void
+}
+
+/** What a host decides that is no option. */
+interface Hosting {
+  /** That of WebSockets by default. In another one, what `listen` and the peers' addresses mean is for it to say. */
+  readonly network?: Network
+  readonly place?: Place
+}
+
+interface Reopened {
+  readonly storage: Storage
+  /** Where the data is now; nothing for memory. */
+  readonly directory: string | undefined
+}
+
+/** Throws `QUORATE_INVALID_OPTION` for options with which no node can be. */
+export function checkNode(options: NodeOptions): void {
+  checkFields(options, NODE_FIELDS, 'a node')
+  checkListenAt(options.listen)
+  checkShared(options)
+  checkCertificates(options.tls)
+  if (options.server !== undefined && options.tls?.cert !== undefined) {
+    throw invalid('tls.cert is for a port of the node; a `server` of the application has its own certificate')
+  }
+  checkAdvertised(options.advertise, options.secret)
+  if (options.process !== undefined) checkId(options.process, 'the name of a process')
+  if (options.peers !== undefined) checkAddresses(options.peers, 'peers')
+  if (options.clusterId !== undefined) checkClusterId(options.clusterId)
+  checkDataDir(options.dataDir)
+  const { onFatal } = options
+  if (onFatal !== undefined && typeof onFatal !== 'function') {
+    throw invalid(`onFatal is ${shown(onFatal)}: give a function`)
+  }
+}
+
+/** Opens a node that has an id, and connects it to its peers. */
+export async function openNamed(options: NodeOptions, hosting: Hosting = {}): Promise<Node> {
+  checkNode(options)
+  const urls = urlsOf(options.peers ?? {})
+  const node = await prepareNode(options, undefined, hosting.network, hosting.place)
+  try {
+    node.dialPeers(urls)
+    await node.meet()
+    return node
+  } catch (error) {
+    await node.close()
+    throw error
+  }
+}
+
+/**
+ * A node that listens but dials nobody yet. `faults` are injected into whatever it sends. In another network than that
+ * of WebSockets, what `listen` and the peers' addresses mean is for that network to say.
+ */
+export async function prepareNode(
+  options: NodeOptions,
+  faults?: LinkFaults,
+  network?: Network,
+  place?: Place,
+): Promise<Node> {
+  const limits = resolveCore(pickCore(options))
+  const { id, zone = '', clusterId = CLUSTER_ID } = options
+  const membership = membersIn(options)
+  const clients = options.clients === undefined ? undefined : new ClientTable(options.clients, options.secret)
+  const storage = await openStorage(options, clusterId)
+  let wiring: Wiring | undefined
+  let node: Node | undefined
+  const onFatal = (error: QuorateError): void => {
+    void node?.close().catch(() => {})
+    tellFatal(options, error)
+  }
+  const onRefused = (error: QuorateError | undefined): void => {
+    if (error !== undefined) (options.onFatal === undefined ? warn : onFatal)(error)
+  }
+  const reopen = async (before: Storage): Promise<Reopened> => {
+    await before.close()
+    const directory = options.dataDir === undefined ? undefined : await setAside(options.dataDir)
+    return { storage: await openStorage(options, clusterId), directory }
+  }
+  const onOlderCopy = (): void => void node?.beginAnew().catch((error: unknown) => onFatal(cannotGoOn(error)))
+  try {
+    const { secret, encrypt, tls, advertise, transport = {} } = options
+    const known = await identityOf(options, { storage, membership, limits, faults, network, place })
+    wiring = new Wiring({
+      ...known,
+      membership,
+      zone,
+      limits,
+      storage,
+      secret,
+      clients,
+      encrypt,
+      tls,
+      advertise,
+      faults,
+      transport,
+      onFatal,
+      onOlderCopy,
+      onIdInUse: (member) => onRefused(node?.refusedBy(member)),
+      onSucceeded: (successor) => onRefused(node?.replacedBy(successor)),
+      onRemoved: () => onRefused(node?.removed()),
+      keepsPlacesMs: place?.keepsPlacesMs,
+      ...(network && { network }),
+    })
+    await wiring.listen(placeOf(options))
+    node = new Node({ id, clusterId, zone, membership, limits, wiring, storage, reopen, place })
+    return node
+  } catch (error) {
+    await wiring?.close()
+    await storage.close()
+    throw error
+  }
+}
+
+/** Those that the cluster began with. */
+function membersIn({ id, zone = '', peers = {}, joins = false, advertise }: NodeOptions): Membership {
+  if (Object.hasOwn(peers, id)) throw invalid(`peers names replica ${id} itself: list only the others`)
+  if (typeof joins !== 'boolean') throw invalid(`joins is ${shown(joins)}: use true or false`)
+  const others = Object.entries(peers).map(([peer, at]) => memberOf(peer, at))
+  if (!joins) return membershipOf([{ id, zone }, ...others])
+  if (others.length === 0) throw invalid('joins needs `peers`: name the members that the cluster began with')
+  if (advertise === undefined) throw invalid('joins needs `advertise`: the address that addMember was given')
+  return membershipOf(others)
+}
+
+function tellFatal({ onFatal = surface }: Pick<NodeOptions, 'onFatal'>, error: QuorateError): void {
+  try {
+    onFatal(error)
+  } catch (thrown) {
+    surface(thrown)
+  }
+}
+
+function placeOf({ server, path = PATH, listen = {} }: NodeOptions): Parameters<Wiring['listen']>[0] {
+  const { host = '127.0.0.1', port = 0 } = listen
+  return { host, port, shared: server && { server, path } }
+}
+
+interface Surroundings {
+  readonly storage: Storage
+  readonly membership: Membership
+  readonly limits: ResolvedCore
+  readonly faults: LinkFaults | undefined
+  readonly network: Network | undefined
+  readonly place: Place | undefined
+}
+
+/** The members that were added, this one among them. At its first start it asks the others. */
+async function additionsFor(
+  options: NodeOptions,
+  { storage, membership, limits, faults, network = webSockets }: Surroundings,
+): Promise<readonly Addition[]> {
+  const { id, clusterId = CLUSTER_ID, peers = {}, secret, encrypt, tls, transport } = options
+  const stored = readAdditions(storage.own())
+  if (stored.some((addition) => addition.id === id)) return stored
+  return introduce({
+    identity: { clusterId, id, role: 'client', incarnation: drawIdentity(), epoch: membership.epoch },
+    peers: urlsOf(peers),
+    network,
+    messages: messageLimits(limits),
+    secret,
+    encrypt,
+    tls: () => tls,
+    faults,
+    limits: transport,
+  })
+}
+
+function urlsOf(peers: Readonly<Record<string, Peer>>): Readonly<Record<string, string>> {
+  return Object.fromEntries(Object.entries(peers).map(([peer, place]) => [peer, urlOf(place)]))
+}
+
+/** Who this process is to the others. If it replaces another one, it asks them first. */
+async function identityOf(
+  options: NodeOptions,
+  around: Surroundings,
+): Promise<Pick<WiringConfig, 'identity' | 'successions' | 'additions'>> {
+  const { storage, membership, limits, faults, network = webSockets, place } = around
+  const additions = options.joins === true ? await additionsFor(options, around) : readAdditions(storage.own())
+  new Additions(membership).learn(additions)
+  if (additions.some((one) => one.id === options.id && one.stage === 'removed')) throw wasRemoved(options.id)
+  const {
+    id,
+    clusterId = CLUSTER_ID,
+    process = id,
+    advertise: url,
+    peers = {},
+    secret,
+    encrypt,
+    tls,
+    transport,
+  } = options
+  const { incarnation } = storage.identity
+  const { epoch } = membership
+  const founding = place?.founding ?? 0
+  const identity: LinkIdentity = {
+    clusterId,
+    id,
+    role: 'node',
+    incarnation,
+    epoch,
+    ...(founding !== 0 && { founding }),
+  }
+  const successions = await placeFor(storage, {
+    identity,
+    membership,
+    additions,
+    process,
+    url,
+    peers: urlsOf(peers),
+    network,
+    messages: messageLimits(limits),
+    heartbeatMs: limits.heartbeatMs,
+    seed: drawIdentity(),
+    secret,
+    encrypt,
+    tls: () => tls,
+    faults,
+    limits: transport,
+  })
+  const known = new Successions(membership, [...readSuccessions(storage.own()), ...successions])
+  const succession = known.numberOf(indexOf(membership, id))
+  return { identity: succession === 0 ? identity : { ...identity, succession }, successions, additions }
+}
+
+async function openStorage(options: NodeOptions, clusterId: string): Promise<Storage> {
+  const { id: replicaId, dataDir } = options
+  if (dataDir === undefined)
+    return new MemoryStorage({ identity: { clusterId, replicaId, incarnation: drawIdentity() } })
+  return openLevelStorage({ directory: dataDir, clusterId, replicaId, randomIdentity: drawIdentity })
+}
+
+/** The process may have other work, and every call tells why its store is closed. */
+function warn({ message, code }: QuorateError): void {
+  process.emitWarning(message, { type: 'QuorateWarning', code })
+}
+
+function cannotGoOn(cause: unknown): QuorateError {
+  const why = cause instanceof Error ? cause.message : String(cause)
+  const message = `the data of this replica is an older copy and cannot be moved away, so the replica stops: ${why}`
+  return new QuorateError('QUORATE_STORAGE', message, { cause })
+}
+
+function memberOf(id: string, peer: Peer): Member {
+  return { id, zone: typeof peer === 'string' ? '' : (peer.zone ?? '') }
+}
+
+export function urlOf(peer: Peer): string {
+  return typeof peer === 'string' ? peer : peer.url
+}
+
+/** The options of the core among those of a node or client. */
+export function pickCore(options: CoreOptions): CoreOptions {
+  const core = CORE_FIELDS.map((name) => [name, options[name as keyof CoreOptions]] as const)
+  return Object.fromEntries(core.filter(([, value]) => value !== undefined))
+}

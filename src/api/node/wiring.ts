@@ -1,0 +1,610 @@
+/**
+ * Machines, engine and links of one process, put together: what nodes and clients are made of.
+ */
+import { setTimeout as delay } from 'node:timers/promises'
+import { EventEmitter } from 'node:events'
+import { randomBytes } from 'node:crypto'
+import { QuorateError } from '../../core/base/errors.ts'
+import { Random } from '../../core/base/random.ts'
+import {
+  Additions,
+  hasJoined,
+  nameOfStage,
+  readAdditions,
+  type Addition,
+  type Advance,
+} from '../../core/model/membership/additions.ts'
+import { stepsOf } from '../../core/model/membership/departure.ts'
+import { Addresses, readAddresses, type AdvertisedAddress } from '../../core/model/membership/addresses.ts'
+import { readSuccessions, Successions, type Succession } from '../../core/model/membership/successions.ts'
+import { Coordinator } from '../../core/coordinator/coordinator.ts'
+import type { Life } from '../../core/protocol/message.ts'
+import type { Notice } from '../../core/protocol/notice.ts'
+import type { ResolvedCore } from '../../core/model/options/options.ts'
+import { indexOf, nameIn, type Membership } from '../../core/model/membership/membership.ts'
+import { Replica } from '../../core/replica/replica.ts'
+import {
+  admitted,
+  checkAddition,
+  checkRemoval,
+  departed,
+  removed,
+  type AddingPlan,
+  type AddOptions,
+} from '../members/add-remove.ts'
+import type { CallOptions } from '../calls/call-options.ts'
+import { Malformed } from '../../runtime/codec/bytes.ts'
+import type { MessageLimits } from '../../runtime/codec/message-codec.ts'
+import { ClientTable, type ClientAccess } from '../../runtime/access/client-table.ts'
+import { Engine, type StopOptions } from '../../runtime/engine.ts'
+import type { ChangeTurn, MemberChange } from '../members/member-changes.ts'
+import { checkReplacement, type ReplaceOptions } from '../members/members.ts'
+import type { Storage } from '../../runtime/storage/storage.ts'
+import type { StoreParts } from './store.ts'
+import { succeed } from '../../runtime/membership/take-over.ts'
+import { surface } from '../../runtime/system/uncaught-errors.ts'
+import { Telemetry } from '../../runtime/telemetry/telemetry.ts'
+import { advertisedProblem } from '../../runtime/transport/advertised.ts'
+import type { Certificates } from '../../runtime/transport/certificates.ts'
+import { CLOSE } from '../../runtime/transport/close-codes.ts'
+import type { LinkFaults } from '../../runtime/transport/faults.ts'
+import type {
+  Dialer,
+  Link,
+  LinkIdentity,
+  Listener,
+  ListenOptions,
+  Network,
+  TransportLimits,
+} from '../../runtime/transport/transport.ts'
+import { webSockets } from '../../runtime/transport/web-sockets.ts'
+
+export interface WiringConfig {
+  readonly identity: LinkIdentity
+  readonly membership: Membership
+  readonly zone: string
+  readonly limits: ResolvedCore
+  readonly storage: Storage | undefined
+  readonly secret: string | undefined
+  /** Clients with a secret of their own. None by default. */
+  readonly clients?: ClientTable | undefined
+  readonly encrypt: boolean | undefined
+  readonly tls: Certificates | undefined
+  readonly faults: LinkFaults | undefined
+  readonly transport: Partial<TransportLimits>
+  /** Where others can reach the replica here. */
+  readonly advertise?: string | undefined
+  /** WebSockets by default. */
+  readonly network?: Network
+  readonly onFatal: (error: QuorateError) => void
+  /** A member refuses this process: another one runs under its id. */
+  readonly onIdInUse?: (member: string) => void
+  /** The data of the replica here is an older copy. */
+  readonly onOlderCopy?: () => void
+  /** What is known beside what the storage has. */
+  readonly successions?: readonly Succession[]
+  /** The same for members that were added. */
+  readonly additions?: readonly Addition[]
+  /** Another process of this name is the replica now. */
+  readonly onSucceeded?: (process: string) => void
+  /** The replica here was removed from the cluster. */
+  readonly onRemoved?: () => void
+  /** How long the place of a silent replica is kept for its process. */
+  readonly keepsPlacesMs?: number | undefined
+}
+
+const PROTOCOL_ERROR = 1002
+const REACH_LOOK_MS = 20
+const IN_DOUBT = 'members may have begun to refuse its earlier process'
+/** Siblings in a record: what every replica of a key has taken at its bound, once they are joined. */
+const ENTRIES_MAX = 16_384
+const PAGE_ENTRIES_MAX = 1_024
+
+/** A number that no other process draws: seeds its random choices and names its incarnation. */
+export function drawIdentity(): number {
+  return randomBytes(6).readUIntLE(0, 6) + 1
+}
+
+export class Wiring {
+  readonly coordinator: Coordinator
+  readonly engine: Engine
+  readonly telemetry: Telemetry
+  readonly notices: EventEmitter<{ notice: [Notice] }> = new EventEmitter()
+  /** Another takes its place when its data is found to be an older copy. */
+  replica: Replica | undefined
+  readonly #config: WiringConfig
+  readonly #dialers = new Map<number, Dialer>()
+  /** Links from processes that have dialed this one. */
+  readonly #guests = new Set<Link>()
+  readonly #addresses: Addresses<Link>
+  readonly #successions: Successions
+  readonly #additions: Additions
+  #listener: Listener | undefined
+  #certificates: Certificates | undefined
+  #clients: ClientTable | undefined
+  #isClosed = false
+  /** Whether it dials others. */
+  #isOpen = false
+  /** What was noticed while the store opens. */
+  #early: Notice[] | undefined
+
+  constructor(config: WiringConfig) {
+    const { membership, zone, limits, storage, identity } = config
+    this.#config = config
+    this.#certificates = config.tls
+    this.#clients = config.clients
+    // Observers end with `stop`, and a program may have any number of them.
+    this.notices.setMaxListeners(0)
+    // First, since all else is made for these members.
+    this.#additions = new Additions(membership, readAdditions(storage?.own() ?? []))
+    this.#additions.learn(config.additions ?? [])
+    const local = storage === undefined ? -1 : indexOf(membership, identity.id)
+    const random = new Random(drawIdentity())
+    const life = storage && { incarnation: storage.identity.incarnation, run: drawIdentity() }
+    this.coordinator = new Coordinator({ name: identity.id, membership, local, life, zone, options: limits, random })
+    if (storage !== undefined && life !== undefined) this.replica = this.#replicaOver(storage, life)
+    const { replica } = this
+    this.telemetry = new Telemetry(identity.id)
+    this.#addresses = new Addresses({
+      membership,
+      self: storage && identity.id,
+      advertised: config.advertise ?? '',
+      stored: readAddresses(storage?.own() ?? []),
+      mayReplace: (url, configured) => this.#addressProblem(url, configured) === undefined,
+    })
+    const stored = [...readSuccessions(storage?.own() ?? []), ...(config.successions ?? [])]
+    this.#successions = new Successions(membership, stored)
+    this.engine = new Engine({
+      coordinator: this.coordinator,
+      local: replica && storage ? { replica, index: local, storage } : undefined,
+      membership,
+      limits: messageLimits(limits),
+      heartbeatMs: limits.heartbeatMs,
+      telemetry: this.telemetry,
+      addresses: this.#addresses,
+      onAddress: (told) => this.#learn(told),
+      successions: this.#successions,
+      onSucceeded: (index) => this.#succeeded(index),
+      additions: this.#additions,
+      onAdvance: (advance) => this.#advanced(advance),
+      onNotice: (notice) => this.tell(notice),
+      onFatal: config.onFatal,
+      keepsPlacesMs: config.keepsPlacesMs,
+      onNamesake: (link) => this.#refuse(link),
+      clientOf: (name) => this.#clients?.get(name),
+    })
+    for (const { definition, confirmed } of replica?.keyspaces() ?? []) {
+      if (confirmed) this.coordinator.leaders.registered(definition)
+    }
+    this.#keepKnown()
+  }
+
+  /** Successions come first: a process that has lost this record begins anew, and so must have no other. */
+  #keepKnown(): void {
+    for (const succession of this.#successions.all) this.engine.keepSuccession(succession)
+    for (const address of this.#addresses.all) this.engine.keepAddress(address)
+    for (const addition of this.#additions.all)
+      this.engine.keepAddition(indexOf(this.#config.membership, addition.id), addition)
+  }
+
+  /** A member that is being added has reached a stage. */
+  #advanced({ member, stage }: Advance): void {
+    const { id, url } = this.#additions.of(member)
+    if (stepsOf(stage) <= 0) this.#tell({ kind: 'member', replica: id, stage: nameOfStage(stage) })
+    if (stage === 'known' && this.#isOpen) this.dial(id, url)
+    if (stage !== 'removed') return
+    void this.#dialers.get(member)?.close()
+    this.#dialers.delete(member)
+    if (this.replica !== undefined && this.#config.identity.id === id) this.#config.onRemoved?.()
+  }
+
+  /** Keeps links to the members that were added, which options do not name. */
+  dialAdded(): void {
+    const { identity, storage } = this.#config
+    this.#isOpen = true
+    for (const { id, url } of this.#additions.all) {
+      if (url !== '' && (storage === undefined || id !== identity.id)) this.dial(id, url)
+    }
+  }
+
+  /** What a store needs of this. */
+  get storeParts(): Pick<
+    StoreParts,
+    'coordinator' | 'engine' | 'notices' | 'replace' | 'adding' | 'removing' | 'departed' | 'stageOf'
+  > {
+    const { coordinator, engine, notices } = this
+    return {
+      coordinator,
+      engine,
+      notices,
+      replace: (id, how) => this.replace(id, how),
+      adding: (id, how) => this.adding(id, how),
+      removing: (id, how) => this.removing(id, how),
+      departed: (id, options) => {
+        const member = indexOf(this.#config.membership, id)
+        return departed(id, { options, stage: () => this.#additions.stageOf(member), isClosed: () => this.#isClosed })
+      },
+      stageOf: (member) => this.#additions.stageOf(member),
+    }
+  }
+
+  #succeeded(index: number): void {
+    const { identity } = this.#config
+    const { replica, processes, url, number } = this.#successions.all.find(({ replica: id }) => {
+      return indexOf(this.#config.membership, id) === index
+    }) as Succession
+    const process = processes.at(-1) as string
+    this.#tell({ kind: 'replaced', replica, successor: process, url })
+    if (identity.role === 'node' && identity.id === replica) {
+      if (number > (identity.succession ?? 0)) this.#config.onSucceeded?.(process)
+      return
+    }
+    this.engine.keepAddress(this.#addresses.succeeded(replica, url))
+    this.#dialers.get(index)?.hasten?.({ anew: true })
+  }
+
+  #addressProblem(url: string, configured: string): string | undefined {
+    return advertisedProblem(url, { configured, secret: this.#config.secret })
+  }
+
+  /** Another process told where a replica can be reached. */
+  #learn(told: AdvertisedAddress): void {
+    const { id } = told
+    const before = this.#addresses.preferred(id)
+    const known = this.#addresses.learn(told)
+    if (known === undefined) return
+    this.engine.keepAddress(known)
+    if (this.#addresses.preferred(id) !== before) this.#moved(id)
+    else if (known.url !== '' && known.url !== before) this.#ignored(known, before)
+  }
+
+  /** A link that is up is kept: if it is silent for long, it ends by itself. */
+  #moved(id: string): void {
+    const dialer = this.#dialers.get(indexOf(this.#config.membership, id))
+    if (dialer === undefined) return
+    this.#tell({ kind: 'moved', replica: id, url: this.#addresses.preferred(id) })
+    dialer.hasten?.({ anew: true })
+  }
+
+  #ignored({ id, url }: AdvertisedAddress, configured: string): void {
+    const problem = this.#addressProblem(url, configured)
+    if (problem === undefined) return
+    this.#tell({ kind: 'refused', replica: id, reason: `the address that it advertises is not used: it ${problem}` })
+  }
+
+  /** The replica here stops for good; another may begin. */
+  stopReplica(): void {
+    this.engine.stopReplica()
+  }
+
+  /** A replica over other data takes the place of the one that was stopped. */
+  beginReplica(storage: Storage): void {
+    const life = { incarnation: storage.identity.incarnation, run: drawIdentity() }
+    const replica = this.#replicaOver(storage, life)
+    this.replica = replica
+    this.coordinator.peers.reborn(life)
+    this.engine.replaceReplica({ replica, storage })
+    this.#keepKnown()
+  }
+
+  #replicaOver(storage: Storage, life: Life): Replica {
+    const { membership, limits, identity } = this.#config
+    const { peers } = this.coordinator
+    const usable = (index: number, nowMs: number): boolean => peers.usable(index, nowMs)
+    const breaksOf = (index: number): number => peers.breaksOf(index)
+    const local = indexOf(membership, identity.id)
+    const isJoining = !hasJoined(this.#additions.stageOf(local))
+    const asOf = (index: number, sinceMs: number, nowMs: number): number => peers.asOf(index, sinceMs, nowMs)
+    return new Replica({
+      index: local,
+      isJoining,
+      whoLacks: (feature) => this.#whoLacks(feature),
+      life,
+      membership,
+      records: storage,
+      own: storage.own(),
+      options: limits,
+      antiEntropy: { random: new Random(drawIdentity()), usable, breaksOf, asOf, keepsChanges: storage.durable },
+    })
+  }
+
+  #whoLacks(feature: number): string | undefined {
+    for (const { features, remote } of this.#guests) if ((features & feature) === 0) return remote.id
+    return undefined
+  }
+
+  /** For observers of this process. */
+  tell(notice: Notice): void {
+    if (notice.kind === 'older-copy') this.#config.onOlderCopy?.()
+    this.#tell(notice)
+  }
+
+  /**
+   * A store can only be observed once it is open, and much is noticed before: those who observe it right away are told
+   * that too.
+   */
+  async opening(opened: Promise<void>): Promise<void> {
+    this.#early = []
+    try {
+      await opened
+    } finally {
+      setImmediate(() => {
+        const early = this.#early ?? []
+        this.#early = undefined
+        for (const notice of early) this.#emit(notice)
+      })
+    }
+  }
+
+  #tell(notice: Notice): void {
+    this.telemetry.noted(notice)
+    if (this.#early === undefined) this.#emit(notice)
+    else this.#early.push(notice)
+  }
+
+  /** An observer that throws must stop neither the machines half-way nor the other observers: its error surfaces alone. */
+  #emit(notice: Notice): void {
+    for (const listener of this.notices.listeners('notice')) {
+      try {
+        listener(notice)
+      } catch (error) {
+        surface(error)
+      }
+    }
+  }
+
+  /** A second process under the id of another replica. */
+  #refuse(link: Link): void {
+    const { id } = link.remote
+    const at = this.#dialers.get(indexOf(this.#config.membership, id))?.url ?? 'its address'
+    const reason = `another process runs as replica ${id} and answers at ${at}`
+    link.close(CLOSE.idInUse, reason)
+    this.#tell({ kind: 'refused', replica: id, reason: `a second process under its id was refused: ${reason}` })
+  }
+
+  /** Whether each replica that is dialed has taken this process in, or cannot be linked now. */
+  get hasMet(): boolean {
+    return [...this.#dialers].every(([index, { problem }]) => problem !== undefined || this.engine.isAcquainted(index))
+  }
+
+  /** Where the replica here can be reached from this machine. */
+  get url(): string {
+    return this.#listener?.url ?? ''
+  }
+
+  /** For new links; those that are up go on. */
+  renew(certificates: Certificates): void {
+    this.#certificates = certificates
+    this.#listener?.renew?.(certificates)
+  }
+
+  /** For new links. Those of clients whose secret or rights have changed end, and are dialed again. */
+  replaceClients(given: readonly ClientAccess[]): void {
+    const before = this.#clients
+    const clients = new ClientTable(given, this.#config.secret)
+    this.#clients = clients
+    this.engine.expelClients((name) => !clients.hasSame(before?.get(name)))
+  }
+
+  /** Clients with a secret of their own. */
+  get clients(): ClientTable | undefined {
+    return this.#clients
+  }
+
+  /** Accepts links from members and clients. */
+  async listen(address: Pick<ListenOptions, 'host' | 'port' | 'shared'>): Promise<void> {
+    const { identity, secret, encrypt, faults, transport, membership, network = webSockets } = this.#config
+    this.#listener = await network.listen({
+      ...address,
+      local: identity,
+      secret,
+      clients: (keyId) => this.#clients?.withKey(keyId),
+      encrypt,
+      tls: () => this.#certificates,
+      faults,
+      limits: transport,
+      handlers: {
+        up: (link) => {
+          const member = memberBehind(link, membership)
+          this.#guests.add(link)
+          this.engine.accepted(link, member)
+          // A replica that was away is back: it is dialed now, and not when the wait for the next attempt is over.
+          if (member >= 0) this.#dialers.get(member)?.hasten?.({ anew: false })
+        },
+        down: (link) => {
+          this.#guests.delete(link)
+          this.engine.gone(link)
+        },
+        frame: (link, bytes) => {
+          guarded(link, () => this.engine.requests(link, memberBehind(link, membership), bytes))
+        },
+      },
+    })
+  }
+
+  /** Keeps a link to a replica, unless it was removed. */
+  dial(id: string, url: string): void {
+    const { identity, secret, encrypt, faults, transport, membership, network = webSockets } = this.#config
+    const index = indexOf(membership, id)
+    if (this.#additions.stageOf(index) === 'removed') return
+    this.#addresses.configure(id, url)
+    const dialer = network.dial({
+      url,
+      nextUrl: () => this.#addresses.next(id),
+      remoteId: id,
+      local: identity,
+      secret,
+      encrypt,
+      tls: () => this.#certificates,
+      faults,
+      limits: transport,
+      handlers: {
+        up: (link) => {
+          if (this.engine.dialed(index, link)) this.#addresses.reached(id)
+        },
+        down: (_link, { code }) => {
+          this.engine.dialed(index, undefined)
+          if (code === CLOSE.goingAway) this.engine.saidGoodbye(index)
+          if (code === CLOSE.idInUse) this.#config.onIdInUse?.(id)
+        },
+        frame: (link, bytes) => guarded(link, () => this.engine.answers(index, bytes)),
+        refused: (error) => this.#tell({ kind: 'refused', replica: id, reason: error.message }),
+        trying: () => this.engine.linking(index, undefined),
+        failed: (why) => this.engine.linking(index, why),
+      },
+    })
+    this.#dialers.set(index, dialer)
+  }
+
+  /** The network may be another than it was: every replica that does not answer is tried at once. */
+  retryLinks(): void {
+    for (const [index, dialer] of this.#dialers) {
+      if (dialer.link === undefined) dialer.hasten?.({ anew: true })
+      else this.engine.dialed(index, dialer.link)
+    }
+  }
+
+  /** Why there are no links to some replicas, in the order of these. */
+  get problems(): readonly QuorateError[] {
+    return this.#config.membership.members.flatMap((_, index) => this.#dialers.get(index)?.problem ?? [])
+  }
+
+  /** Has the members give the place of a replica to another process, which begins later. */
+  async replace(id: string, given: ReplaceOptions): Promise<void> {
+    this.engine.granted.checkMembership(`replacing ${id}`)
+    const { identity, membership, limits, secret, encrypt, faults, transport, network = webSockets } = this.#config
+    const options = checkReplacement(id, given, { membership, self: this.replica && identity.id, secret })
+    const { process, timeoutMs, signal } = options
+    const others = [...this.#dialers].map(([index, dialer]) => [nameIn(membership, index), dialer.url] as const)
+    const url = this.#config.advertise ?? fromHere(this.url)
+    const here = url === '' ? [] : [[identity.id, url] as const]
+    const successions = await succeed({
+      identity: {
+        clusterId: identity.clusterId,
+        id,
+        role: 'client',
+        incarnation: drawIdentity(),
+        epoch: membership.epoch,
+      },
+      membership,
+      additions: this.#additions.all,
+      process,
+      url: options.url,
+      peers: Object.fromEntries([...others, ...here].filter(([other]) => other !== id)),
+      network,
+      messages: messageLimits(limits),
+      heartbeatMs: limits.heartbeatMs,
+      seed: drawIdentity(),
+      secret,
+      encrypt,
+      tls: () => this.#certificates,
+      faults,
+      limits: transport,
+      timeoutMs,
+      givenUp: () => {
+        if (signal?.aborted === true)
+          return new QuorateError('QUORATE_ABORTED', `the replacement of ${id} was aborted; ${IN_DOUBT}`)
+        return this.#isClosed ? new QuorateError('QUORATE_CLOSED', `this store was closed; ${IN_DOUBT}`) : undefined
+      },
+    })
+    this.engine.learnSuccessions(successions)
+  }
+
+  /** Checks what is known of a new member, and gives the change that has the others admit it. It begins later. */
+  adding(id: string, options: AddOptions): MemberChange {
+    this.engine.granted.checkMembership(`adding ${id}`)
+    const { identity, membership, secret, encrypt, faults, transport, network = webSockets } = this.#config
+    const others = [...this.#dialers].map(([index, dialer]) => [nameIn(membership, index), dialer.url] as const)
+    const url = this.#config.advertise ?? fromHere(this.url)
+    const addresses = Object.fromEntries([...others, ...(url === '' ? [] : [[identity.id, url] as const])])
+    const addition = checkAddition(id, options, { membership, addresses, secret })
+    const { role, clusterId, epoch } = { ...identity, role: 'client' } as const
+    return async (at) => {
+      await admitted(addition, at.endsAtMs, {
+        ...this.#changing(`adding ${id}`, options, at),
+        dial: (remoteId, place) => {
+          const local = { clusterId, id: identity.id, role, incarnation: drawIdentity(), epoch }
+          const links = { secret, encrypt, tls: () => this.#certificates, faults, limits: transport }
+          const handlers = { up: () => {}, down: () => {}, frame: () => {}, refused: () => {} }
+          return network.dial({ url: place, remoteId, local, ...links, handlers })
+        },
+      })
+      const known = this.#additions.all
+      this.engine.learnAdditions(known.some((other) => other.id === id) ? known : [...known, addition])
+    }
+  }
+
+  /** Gives the change that has the others remove a member. One that holds keys hands them over afterwards. */
+  removing(id: string, options: CallOptions): MemberChange {
+    this.engine.granted.checkMembership(`removing ${id}`)
+    const { membership } = this.#config
+    const check = (): Addition => checkRemoval(id, options, { membership, additions: this.#additions })
+    check()
+    return async (at) => {
+      const { heartbeatMs } = this.#config.limits
+      const isAbsent = !(await this.#reaches(indexOf(membership, id), at.endsAtMs))
+      const plan = { ...this.#changing(`removing ${id}`, options, at), isAbsent, heartbeatMs }
+      const leaver = check()
+      const stage = await removed(leaver, at.endsAtMs, plan)
+      this.engine.learnAdditions(this.#additions.advanced({ ...leaver, member: indexOf(membership, id), stage }))
+    }
+  }
+
+  /** Whether a member can be reached, soon after the start as well. */
+  async #reaches(member: number, endsAtMs: number): Promise<boolean> {
+    const { peers } = this.coordinator
+    const triesUntilMs = Math.min(endsAtMs, performance.now() + 2 * this.#config.limits.heartbeatMs)
+    while (!peers.usable(member, this.engine.now.monoMs) && performance.now() < triesUntilMs) await delay(REACH_LOOK_MS)
+    return peers.usable(member, this.engine.now.monoMs)
+  }
+
+  /** What all changes of the members need. */
+  #changing(what: string, { signal }: CallOptions, { token, isLost }: ChangeTurn): Omit<AddingPlan, 'dial'> {
+    return {
+      membership: this.#config.membership,
+      admit: (member, request, answered) => this.engine.admit(member, request, answered),
+      token,
+      drawId: drawIdentity,
+      givenUp: () => {
+        if (signal?.aborted === true) return new QuorateError('QUORATE_ABORTED', `${what} was aborted`)
+        if (this.#isClosed) return new QuorateError('QUORATE_CLOSED', 'this store was closed')
+        if (!isLost()) return undefined
+        return new QuorateError('QUORATE_FENCED', `${what}: another process may be changing the members`)
+      },
+    }
+  }
+
+  /** Ends calls, links and timers, in that order; the storage stays the caller's. */
+  async close(how: StopOptions = { isCrash: false }): Promise<void> {
+    this.#isClosed = true
+    this.engine.stop(how)
+    this.telemetry.close()
+    await Promise.all([...this.#dialers.values()].map((dialer) => dialer.close()))
+    await this.#listener?.close()
+  }
+}
+
+/** The index of the member that dialed; -1 for a client. */
+function memberBehind({ remote }: Link, membership: Membership): number {
+  return remote.role === 'node' ? indexOf(membership, remote.id) : -1
+}
+
+/** The address at which this machine reaches what listens at all of its addresses. */
+function fromHere(url: string): string {
+  return url.replace('//0.0.0.0:', '//127.0.0.1:').replace('//[::]:', '//[::1]:')
+}
+
+/** A frame that makes no sense ends its own link, and nobody else's. */
+function guarded(link: Link, read: () => void): void {
+  try {
+    read()
+  } catch (error) {
+    if (!(error instanceof Malformed)) throw error
+    link.close(PROTOCOL_ERROR, error.message.slice(0, 120))
+  }
+}
+
+export function messageLimits(limits: ResolvedCore): MessageLimits {
+  const { keyBytesMax, valueBytesMax } = limits
+  return { keyBytesMax, valueBytesMax, entriesMax: ENTRIES_MAX, pageEntriesMax: PAGE_ENTRIES_MAX }
+}

@@ -1,0 +1,73 @@
+/**
+ * Whether a process serves what its keyspaces ask for, and if not, why: for orchestrators, which send calls elsewhere then.
+ *
+ * It is as careful as calls are: whatever would be refused now makes it not ready.
+ */
+import type { KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
+import type { Replica } from '../../core/replica/replica.ts'
+import type { Duty } from '../../runtime/links/replica-refusals.ts'
+import type { Margins } from './margins.ts'
+
+export interface Obstacle {
+  /**
+   * `closing`: it takes no more calls. `no-quorum`: too few replicas can be reached. `no-leader`: nobody leads a keyspace that
+   * needs a leader. `catching-up`: the replica here may lack writes, and takes no part in reads. `recovering-votes`: it may
+   * have forgotten promises, and takes no part in registers. `storage-full`: it refuses writes.
+   */
+  readonly code: 'closing' | 'no-quorum' | 'no-leader' | 'catching-up' | 'recovering-votes' | 'storage-full'
+  /** For people. */
+  readonly message: string
+}
+
+/** What stands in the way of one keyspace, as seen from here. */
+export function obstaclesOf(
+  { name, leader }: KeyspaceDefinition,
+  about: {
+    readonly margins: Margins | undefined
+    readonly isLed: boolean
+    /** What replicas that can be reached refuse, by id. */
+    readonly refusing: Readonly<Record<string, readonly Duty[]>>
+  },
+): Obstacle[] {
+  const { margins, isLed, refusing } = about
+  if (margins === undefined) {
+    return [{ code: 'no-quorum', message: `keyspace ${name}: no quorum can be formed from this process` }]
+  }
+  const sides = (['read', 'write'] as const).filter((side) => (margins[side] ?? -1) < 0)
+  if (sides.length > 0) {
+    const refusals = Object.entries(refusing).map(([id, duties]) => `; ${id} refuses ${duties.join(', ')}`)
+    const message = `keyspace ${name}: too few replicas can be reached to ${sides.join(' and ')} every key${refusals.join('')}`
+    return [{ code: 'no-quorum', message }]
+  }
+  return leader === true && !isLed ? [{ code: 'no-leader', message: `keyspace ${name}: no leader is known` }] : []
+}
+
+export const STORAGE_FULL: Obstacle = {
+  code: 'storage-full',
+  message: 'the disk of this replica is nearly full, so it refuses writes: free some space',
+}
+
+export const NO_VOTES: Obstacle = {
+  code: 'recovering-votes',
+  message: 'this replica may have forgotten votes for leaders and locks, and does not vote for them yet',
+}
+
+/** What keeps the replica in this process from taking its part. */
+export function obstaclesAt(replica: Pick<Replica, 'recovery' | 'keyspaces'>): Obstacle[] {
+  const { recovery } = replica
+  if (recovery === undefined) return []
+  const { whyClosed } = recovery
+  if (whyClosed !== undefined)
+    return [{ code: 'catching-up', message: `this replica serves no requests: ${whyClosed}` }]
+  const obstacles: Obstacle[] = []
+  if (!recovery.isInSync) {
+    const message = 'this replica is recovering writes that it may have lost, and takes no part in reads'
+    obstacles.push({ code: 'catching-up', message })
+  }
+  for (const { definition } of replica.keyspaces()) {
+    if (definition.mode !== 'cp' || recovery.mayVote(definition)) continue
+    const message = `keyspace ${definition.name}: this replica may have forgotten promises, and does not vote on registers yet`
+    obstacles.push({ code: 'recovering-votes', message })
+  }
+  return obstacles
+}

@@ -1,0 +1,84 @@
+/**
+ * Application values as opaque bytes, by MessagePack: what is read equals what was written, or it was refused.
+ *
+ * docs/values.md has the rule for each kind of value.
+ */
+import { Packr } from 'msgpackr'
+import { invalid, QuorateError } from '../../core/base/errors.ts'
+import { isLeaf } from './value-kinds.ts'
+import { hasNotes, readWithNotes } from './value-notes.ts'
+import { ValueWriter } from './value-writer.ts'
+
+/**
+ * No shared structures between values: each one stands alone, on whichever replica it ends up. Bytes are copied: what the
+ * application does to a buffer that it got must not change the record that it was read from.
+ */
+const OPTIONS = { useRecords: false, moreTypes: true, copyBuffers: true } as const
+const codec = new Packr({ ...OPTIONS, mapsAsObjects: true })
+/** For values with notes, which say what is an object. */
+const codecOfMaps = new Packr({ ...OPTIONS, mapsAsObjects: false })
+
+/** The first three bits of a text of at most 31 bytes, and the first byte of one of at most 255 (MessagePack). */
+const FIXED_TEXT = 0b101
+const TEXT = 0xd9
+
+const writer = new ValueWriter(codec)
+let isWriting = false
+
+/** Throws `QUORATE_INVALID_OPTION` for what cannot be stored, `QUORATE_LIMIT` for what is too large. */
+export function encodeValue(value: unknown, sizeBytesMax: number): Uint8Array {
+  if (value === undefined) throw invalid('a value is undefined: use null, or delete the key')
+  if (typeof value === 'function' || typeof value === 'symbol') {
+    throw invalid(`a value is a ${typeof value}, which cannot be stored`)
+  }
+  // Bytes are the one large thing that nothing is to be looked for in.
+  const isBytes = value instanceof Uint8Array && isLeaf(value, Object.getPrototypeOf(value))
+  if (isBytes && value.length > sizeBytesMax) throw tooLarge(value.length, sizeBytesMax)
+  const bytes = isBytes ? codec.pack(value) : written(value, sizeBytesMax)
+  if (bytes.length > sizeBytesMax) throw tooLarge(bytes.length, sizeBytesMax)
+  return bytes
+}
+
+function tooLarge(bytes: number, bytesMax: number): QuorateError {
+  const message = `the value takes ${bytes} bytes, and at most ${bytesMax} are allowed: split it, or raise valueBytesMax`
+  return new QuorateError('QUORATE_LIMIT', message)
+}
+
+function written(value: unknown, bytesMax: number): Uint8Array {
+  // A getter of the value may itself write one.
+  const isNested = isWriting
+  isWriting = true
+  try {
+    return (isNested ? new ValueWriter(codec) : writer).write(value, bytesMax)
+  } catch (cause) {
+    if (cause instanceof QuorateError) throw cause
+    throw new QuorateError('QUORATE_INVALID_OPTION', `the value cannot be encoded: ${messageOf(cause)}`, { cause })
+  } finally {
+    isWriting = isNested
+  }
+}
+
+/** Throws `QUORATE_STORAGE` for bytes that are no value. */
+export function decodeValue(bytes: Uint8Array): unknown {
+  // Of any other array of bytes the codec would make such arrays where buffers were written.
+  const buffer = Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
+  const start = startOfText(buffer)
+  if (start > 0) return buffer.toString('utf8', start)
+  try {
+    return hasNotes(buffer) ? readWithNotes(buffer, codecOfMaps) : codec.unpack(buffer)
+  } catch (cause) {
+    const message = `the stored value cannot be decoded: ${messageOf(cause)}. Write the key again, or delete it`
+    throw new QuorateError('QUORATE_STORAGE', message, { cause })
+  }
+}
+
+/** Where the text begins, if the value is a text of at most 255 bytes, which Node reads faster than the codec; 0 if not. */
+function startOfText(bytes: Buffer): number {
+  const first = bytes[0] as number
+  if (first >> 5 === FIXED_TEXT) return bytes.length === 1 + (first & 0x1f) ? 1 : 0
+  return first === TEXT && bytes.length === 2 + (bytes[1] as number) ? 2 : 0
+}
+
+function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error)
+}

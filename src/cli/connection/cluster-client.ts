@@ -1,0 +1,113 @@
+/**
+ * Commands that are clients of a cluster: which one, and how they connect.
+ */
+import { QuorateError } from '../../core/base/errors.ts'
+import type { Client } from '../../api/node/client.ts'
+import type { Peer } from '../../api/node/node.ts'
+import type { Level } from '../../core/model/quorum/level.ts'
+import type { Input, Option } from '../terminal/command.ts'
+import { FIND_OPTIONS, findOptions } from './find-options.ts'
+import { LINK_OPTIONS, linkOptions } from './link-options.ts'
+import { parseReplicas } from './replica-address.ts'
+
+/** Where `quorate start` listens when nothing else is said. */
+export const DEFAULT_PORT = 7100
+
+export const CLUSTER_ID_OPTION: Option = {
+  value: 'NAME',
+  help: 'name of the cluster; quorate by default',
+}
+
+export const CLIENT_OPTIONS: Readonly<Record<string, Option>> = {
+  replica: { value: 'ID=URL', multiple: true, help: 'a replica of the cluster, a=ws://host:port; list all of them' },
+  port: {
+    value: 'N',
+    help: `port of quorate start on this machine, if no replica is given; ${DEFAULT_PORT} by default`,
+  },
+  'cluster-id': CLUSTER_ID_OPTION,
+  ...FIND_OPTIONS,
+  ...LINK_OPTIONS,
+  timeout: { value: 'MS', help: 'time limit for connecting, and for the call; 5000 by default' },
+}
+
+export const LEVEL_OPTION: Option = {
+  value: 'LEVEL',
+  help: 'one, two, three, quorum, all, a number of replicas, any (for a sloppy put), or an expression such as "2 of (a, b, c)"',
+}
+
+export const CLIENT_NOTES = `Name the replicas with --replica or QUORATE_REPLICAS=a=ws://…,b=ws://…. Without either, the command uses the
+cluster that quorate start runs on this machine. If the cluster has a secret, set QUORATE_SECRET: to that, or to the
+client's own.`
+
+/** Which cluster is meant. */
+interface Target {
+  readonly replicas: Readonly<Record<string, Peer>>
+  /** Where a `quorate start` told it. */
+  readonly clusterId?: string
+}
+
+/** The replicas that were named, or those of the cluster that runs on this machine. */
+async function targetOf(input: Input): Promise<Target> {
+  const named = input.texts('replica')
+  if (named.length > 0) return { replicas: parseReplicas(named, '--replica') }
+  const environment = process.env['QUORATE_REPLICAS']?.split(/[\s,]+/).filter((text) => text !== '') ?? []
+  if (environment.length > 0) return { replicas: parseReplicas(environment, 'QUORATE_REPLICAS') }
+  return discover(input.number('port', { min: 1, max: 65_535 }) ?? DEFAULT_PORT)
+}
+
+/** Runs with a connected client, and closes it. */
+export async function withClient<T>(input: Input, run: (client: Client) => Promise<T>): Promise<T> {
+  const timeoutMs = input.number('timeout', { min: 1, max: 3_600_000 })
+  const sought = findOptions(input, ['replica', 'port', 'cluster-id'])
+  const target = sought === undefined ? await targetOf(input) : undefined
+  const clusterId = input.text('cluster-id') ?? target?.clusterId
+  const secret = process.env['QUORATE_SECRET']
+  const options = {
+    ...(timeoutMs !== undefined && { timeoutMs }),
+    ...(secret !== undefined && { secret }),
+    ...(clusterId !== undefined && { clusterId }),
+    ...linkOptions(input),
+  }
+  // Loaded here, so that help and mistakes are answered at once.
+  const { connect } = await import('../../api/open.ts')
+  const client = await connect(
+    sought === undefined ? { replicas: target?.replicas ?? {}, ...options } : { ...sought, ...options },
+  )
+  try {
+    return await run(client)
+  } finally {
+    await client.close()
+  }
+}
+
+export function levelOf(input: Input): { readonly level?: Level } {
+  const text = input.text('level')
+  if (text === undefined) return {}
+  return { level: /^\d+$/.test(text) ? Number(text) : text }
+}
+
+const LOOK_MS = 2_000
+
+/** What the `quorate start` on this port, or the process that listens there, tells of itself. */
+export async function statusAt(port: number, advice: string): Promise<Readonly<Record<string, unknown>>> {
+  const url = `http://127.0.0.1:${port}/status`
+  try {
+    const response = await fetch(url, { signal: AbortSignal.timeout(LOOK_MS) })
+    return ((await response.json()) ?? {}) as Readonly<Record<string, unknown>>
+  } catch {
+    throw new QuorateError('QUORATE_UNAVAILABLE', `no cluster answers at ${url}. ${advice}`)
+  }
+}
+
+export function notStart(port: number, advice: string): QuorateError {
+  const message = `the server at http://127.0.0.1:${port} is not quorate start. ${advice}`
+  return new QuorateError('QUORATE_UNAVAILABLE', message)
+}
+
+/** Asks the `quorate start` on this port for the addresses of its replicas. */
+async function discover(port: number): Promise<Target> {
+  const advice = 'Start a cluster with quorate start, or name the replicas with --replica a=ws://host:port …'
+  const { members, clusterId } = await statusAt(port, advice)
+  if (typeof members !== 'object' || members === null) throw notStart(port, advice)
+  return { replicas: members as Record<string, Peer>, ...(typeof clusterId === 'string' && { clusterId }) }
+}

@@ -1,0 +1,103 @@
+/**
+ * What `quorate get`, `put`, `delete` and `scan` do with a keyspace of registers.
+ */
+import { invalid, QuorateError } from '../../core/base/errors.ts'
+import { shown } from '../../core/base/shape.ts'
+import type { ChangeOptions } from '../../api/calls/call-options.ts'
+import type { CpKeyspace } from '../../api/keyspaces/cp-keyspace.ts'
+import type { Changed } from '../../api/keyspaces/register.ts'
+import { valueText } from '../../http/json/json-text.ts'
+import type { Input, Option } from '../terminal/command.ts'
+import { Failed } from '../terminal/failure.ts'
+import { keyText } from '../terminal/key-words.ts'
+import type { Output } from '../terminal/output.ts'
+
+export const REVISION_OPTION: Option = {
+  value: 'N',
+  help: 'for registers: change the key only if it has this revision; 0 if it must not exist',
+}
+
+export async function getRegister(keyspace: CpKeyspace, input: Input, output: Output): Promise<void> {
+  const key = input.positional(1)
+  const level = input.text('level') ?? 'linearizable'
+  if (level !== 'linearizable' && level !== 'stale') {
+    throw invalid(`--level is ${shown(level)}: registers are read linearizable, the default, or stale`)
+  }
+  const register = await keyspace.get(key, { level })
+  if (!register.found) throw new Failed(`not found: key ${shown(key)} in keyspace ${keyspace.name}.`, register)
+  output.tellValue(register, valueText(register.value))
+  if (!output.forPerson) return
+  output.remark(`level ${register.receipt.level}, ${register.receipt.ms.toFixed(1)} ms; revision: ${register.revision}`)
+}
+
+export async function putRegister(
+  keyspace: CpKeyspace,
+  what: { readonly key: string; readonly value: unknown },
+  { input, output }: { readonly input: Input; readonly output: Output },
+): Promise<void> {
+  tellChanged(await keyspace.put(what.key, what.value, changeOptions(input)), output)
+}
+
+export async function deleteRegister(keyspace: CpKeyspace, input: Input, output: Output): Promise<void> {
+  tellChanged(await keyspace.delete(input.positional(1), changeOptions(input)), output)
+}
+
+export async function scanRegisters(keyspace: CpKeyspace, input: Input, output: Output): Promise<void> {
+  for await (const { key, entry } of keyspace.scan(rangeOf(input))) {
+    tellEntry(output, key, () => {
+      const { found, value, revision, expiresAt } = entry
+      return { data: { found, value, revision, expiresAt }, text: valueText(value) }
+    })
+  }
+}
+
+/** Which keys a scan lists. */
+export function rangeOf(input: Input): { readonly prefix: string; readonly after: string; readonly limit?: number } {
+  const limit = input.number('limit', { min: 1, max: Number.MAX_SAFE_INTEGER })
+  return {
+    prefix: input.text('prefix') ?? '',
+    after: input.text('after') ?? '',
+    ...(limit !== undefined && { limit }),
+  }
+}
+
+/** A line of a scan. If the value of a key cannot be read, its line says so, and the scan goes on. */
+export function tellEntry(
+  output: Output,
+  key: string,
+  told: () => { readonly data: object; readonly text: string },
+): void {
+  const name = output.style('cyan', keyText(key))
+  try {
+    const { data, text } = told()
+    output.tellValue({ key, ...data }, `${name}\t${text}`)
+  } catch (error) {
+    if (!(error instanceof QuorateError)) throw error
+    output.tell({ key, found: true, error }, `${name}\t${error.code}: ${error.message}`)
+  }
+}
+
+/** How long the value of a write stays. */
+export function ttlOf(input: Input): { readonly ttlMs?: number } {
+  const ttlMs = input.number('ttl-ms', { min: 1, max: Number.MAX_SAFE_INTEGER })
+  return ttlMs === undefined ? {} : { ttlMs }
+}
+
+function changeOptions(input: Input): ChangeOptions {
+  for (const option of ['level', 'context']) {
+    if (input.text(option) !== undefined) throw invalid(`--${option} is not for registers: use --if-revision`)
+  }
+  const ifRevision = input.number('if-revision', { min: 0, max: Number.MAX_SAFE_INTEGER })
+  const operation = input.text('operation')
+  return {
+    ...ttlOf(input),
+    ...(ifRevision !== undefined && { ifRevision }),
+    ...(operation !== undefined && { operation }),
+  }
+}
+
+function tellChanged(changed: Changed, output: Output): void {
+  const { revision, receipt } = changed
+  const text = `ok: revision ${revision}, on ${receipt.reached} of ${Object.keys(receipt.replicas).length} replicas`
+  output.tell(changed, `${text} in ${receipt.ms.toFixed(1)} ms`)
+}

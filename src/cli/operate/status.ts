@@ -1,0 +1,65 @@
+/**
+ * `quorate status`: which replicas can be reached from here, and how far away they are.
+ */
+import type { Client } from '../../api/node/client.ts'
+import type { ReplicaStatus } from '../../api/node/store.ts'
+import { CLIENT_NOTES, CLIENT_OPTIONS, withClient } from '../connection/cluster-client.ts'
+import type { Command } from '../terminal/command.ts'
+import type { Output, Style } from '../terminal/output.ts'
+
+const STYLES: Readonly<Record<ReplicaStatus['state'], Style>> = {
+  reachable: 'green',
+  late: 'yellow',
+  unreachable: 'red',
+  'one-way': 'red',
+}
+
+export const statusCommand: Command = {
+  name: 'status',
+  summary: 'Show which replicas can be reached from this process.',
+  positionals: [],
+  options: CLIENT_OPTIONS,
+  notes: `The command fails only if no replica can be reached.
+${CLIENT_NOTES}`,
+  examples: ['quorate status', 'quorate status --json'],
+  run: (input, output) =>
+    withClient(input, async (client) => {
+      await measured(client)
+      const status = client.status()
+      const replicas = Object.entries(status.replicas)
+      const urls = Object.fromEntries(replicas.map(([id, { url = '' }]) => [id, url]))
+      const up = replicas.filter(([, { state }]) => state === 'reachable').length
+      const head = `cluster ${status.clusterId}: ${up} of ${replicas.length} replicas reachable`
+      const rows = replicas.map(([id, replica]) => rowOf(id, replica, output))
+      output.tell({ ...status, urls }, [output.style('bold', head), ...rows].join('\n'))
+    }),
+}
+
+function rowOf(
+  id: string,
+  { state, process, latencyMs, url = '', zone, refuses, reason = refusalText(refuses) }: ReplicaStatus,
+  output: Output,
+): string {
+  const latency = latencyMs === 0 ? '' : `${latencyMs.toFixed(1)} ms`
+  const name = process === id ? id : `${id} (${process})`
+  const cells = [name, output.style(STYLES[state], state.padEnd(11)), latency.padStart(9), url, zone, reason]
+  return `  ${cells
+    .filter((cell, at) => at < 4 || cell !== '')
+    .join('  ')
+    .trimEnd()}`
+}
+
+function refusalText(duties: ReplicaStatus['refuses']): string {
+  return duties.length === 0 ? '' : `refuses ${duties.join(', ')}`
+}
+
+const MEASURE_MS = 1_000
+const LOOK_MS = 5
+
+/** Waits for a response of each replica, since connecting only waits for a majority. */
+export async function measured(client: Client): Promise<void> {
+  const until = performance.now() + MEASURE_MS
+  const waiting = (): boolean =>
+    Object.values(client.status().replicas).some(({ state, latencyMs }) => state !== 'reachable' || latencyMs === 0)
+  while (waiting() && performance.now() < until) await new Promise((resolve) => setTimeout(resolve, LOOK_MS))
+}

@@ -1,0 +1,219 @@
+/**
+ * What `quorate start` starts: names, ports and directories of the replicas, and the checks before anything runs.
+ *
+ * Ports follow from one: the supervisor's own HTTP is on `port`, the replicas' WebSockets on the ones behind it, and
+ * the HTTP of each replica a hundred above its WebSocket. The number of replicas is kept beside the data, because a
+ * cluster of another size would look for keys in other places. One that was removed keeps its number.
+ */
+import { constants } from 'node:fs'
+import { access, readFile, rename, writeFile } from 'node:fs/promises'
+import { createServer } from 'node:net'
+import path from 'node:path'
+import { invalid, QuorateError } from '../../core/base/errors.ts'
+import { makeDirectory } from '../../runtime/system/make-directory.ts'
+
+export const HOST = '127.0.0.1'
+export const REPLICAS_MAX = 26
+/** The last port is 100 and the number of replicas above the first. */
+export const PORT_MAX: number = 65_535 - 100 - REPLICAS_MAX
+const HTTP_ABOVE = 100
+
+export interface PlannedReplica {
+  readonly id: string
+  readonly port: number
+  readonly url: string
+  readonly httpPort: number
+  readonly dataDir: string
+  /** Whether it was added while the cluster ran. */
+  readonly joins: boolean
+  /** The name of the process that has the replica's place, if it is not the first one. */
+  readonly process: string | undefined
+}
+
+export interface ClusterPlan {
+  readonly port: number
+  /** Left out: the one that replicas have by themselves. */
+  readonly clusterId: string | undefined
+  readonly dataDir: string
+  readonly replicas: readonly PlannedReplica[]
+  /** The ids of replicas that were added and removed again. */
+  readonly removed: readonly string[]
+  /** How often each replica's process was replaced, by id. */
+  readonly replaced: Replaced
+}
+
+type Replaced = Readonly<Record<string, number>>
+
+/** Makes the data directory, if need be, and a plan that fits what is in it. */
+export async function planCluster(options: {
+  /** Left out: as many as the data is of, or three. */
+  readonly replicas: number | undefined
+  readonly dataDir: string
+  readonly port: number
+  readonly clusterId?: string | undefined
+}): Promise<ClusterPlan> {
+  const { dataDir, port, clusterId } = options
+  await prepare(dataDir)
+  const kept = await keptReplicas(dataDir)
+  if (kept !== undefined && options.replicas !== undefined && options.replicas !== kept.replicas) {
+    throw invalid(
+      `${dataDir} has the data of ${kept.replicas} replicas, not of ${options.replicas}: leave out --replicas, or choose another --data`,
+    )
+  }
+  const count = kept?.replicas ?? options.replicas ?? 3
+  const first = kept?.first ?? count
+  const { removed = [], replaced = {} } = kept ?? {}
+  const all = Array.from({ length: count }, (_, index) => plannedAt(index, { port, dataDir, replaced }, index >= first))
+  const replicas = all.filter(({ id }) => !removed.includes(id))
+  return { port, clusterId, dataDir, replicas, removed, replaced }
+}
+
+/** The replica that can be added to these. */
+export function plannedNext(plan: ClusterPlan): PlannedReplica {
+  const count = plan.replicas.length + plan.removed.length
+  if (count < REPLICAS_MAX) return plannedAt(count, plan, true)
+  throw invalid(`there were ${count} replicas, and no more can run here`)
+}
+
+/** The plan without a replica that was added. Throws `QUORATE_INVALID_OPTION` for another one. */
+export function planWithout(plan: ClusterPlan, id: string): ClusterPlan {
+  const replica = plan.replicas.find((one) => one.id === id)
+  if (replica === undefined) throw invalid(`there is no replica ${JSON.stringify(id)}`)
+  if (!replica.joins)
+    throw invalid(`replica ${id} is one of the first, which the page needs: remove one that was added`)
+  return { ...plan, replicas: plan.replicas.filter((one) => one !== replica), removed: [...plan.removed, id] }
+}
+
+/** The plan in which another process has the place of a replica, with a directory of its own. */
+export function planReplacing(
+  plan: ClusterPlan,
+  id: string,
+): { readonly plan: ClusterPlan; readonly lost: PlannedReplica; readonly next: PlannedReplica } {
+  const lost = plan.replicas.find((one) => one.id === id)
+  if (lost === undefined) throw invalid(`there is no replica ${JSON.stringify(id)}`)
+  const replaced = { ...plan.replaced, [id]: (plan.replaced[id] ?? 0) + 1 }
+  const next = plannedAt(id.charCodeAt(0) - FIRST_ID, { ...plan, replaced }, lost.joins)
+  const replicas = plan.replicas.map((one) => (one === lost ? next : one))
+  return { plan: { ...plan, replicas, replaced }, lost, next }
+}
+
+const FIRST_ID = 97
+
+function plannedAt(
+  index: number,
+  { port, dataDir, replaced }: Pick<ClusterPlan, 'port' | 'dataDir' | 'replaced'>,
+  joins: boolean,
+): PlannedReplica {
+  const id = String.fromCodePoint(FIRST_ID + index)
+  const times = replaced[id] ?? 0
+  const process = times === 0 ? undefined : `${id}-${times + 1}`
+  const own = port + 1 + index
+  const http = own + HTTP_ABOVE
+  const directory = path.join(dataDir, process ?? id)
+  return { id, port: own, url: `ws://${HOST}:${own}`, httpPort: http, dataDir: directory, joins, process }
+}
+
+/** Throws `QUORATE_INVALID_OPTION` for the first port that something else has. */
+export async function checkPorts({ port, replicas }: ClusterPlan): Promise<void> {
+  await checkPort(port, 'HTTP')
+  for (const replica of replicas) await checkPortsOf(replica)
+}
+
+export async function checkPortsOf({ id, port, httpPort }: PlannedReplica): Promise<void> {
+  await checkPort(port, `replica ${id}`)
+  await checkPort(httpPort, `HTTP of replica ${id}`)
+}
+
+/** Keeps the number of replicas beside the data, once they run. */
+export async function keepPlan({ dataDir, replicas, removed, replaced }: ClusterPlan): Promise<void> {
+  const file = path.join(dataDir, FILE)
+  const first = replicas.filter(({ joins }) => !joins).length
+  // Releases that know nothing of added and replaced replicas must not start them as if the cluster had begun with them.
+  const count = replicas.length + removed.length
+  const isWhole = first === count && Object.keys(replaced).length === 0
+  const kept = { format: isWhole ? 1 : 2, replicas: count, ...(!isWhole && { first, removed, replaced }) }
+  await writeFile(`${file}.new`, `${JSON.stringify(kept)}\n`)
+  await rename(`${file}.new`, file)
+}
+
+const FILE = 'cluster.json'
+
+async function prepare(dataDir: string): Promise<void> {
+  try {
+    await makeDirectory(path.resolve(dataDir))
+    await access(dataDir, constants.R_OK | constants.W_OK | constants.X_OK)
+  } catch (cause) {
+    const { code, message } = cause as NodeJS.ErrnoException
+    const denied = code === 'EACCES' || code === 'EPERM' || code === 'EROFS'
+    const why = denied ? 'this user is not allowed to write there' : message
+    throw storageError(`the data directory ${dataDir} cannot be used: ${why}. Name another one with --data.`, cause)
+  }
+}
+
+interface Kept {
+  readonly replicas: number
+  /** With how many the cluster began. */
+  readonly first: number
+  readonly removed: readonly string[]
+  readonly replaced: Replaced
+}
+
+async function keptReplicas(dataDir: string): Promise<Kept | undefined> {
+  const file = path.join(dataDir, FILE)
+  let text: string
+  try {
+    text = await readFile(file, 'utf8')
+  } catch (cause) {
+    if ((cause as NodeJS.ErrnoException).code === 'ENOENT') return undefined
+    throw storageError(
+      `${file} cannot be read: ${(cause as Error).message}. Name another directory with --data.`,
+      cause,
+    )
+  }
+  const kept = parseKept(text)
+  if (kept !== undefined) return kept
+  throw storageError(
+    `${file} is damaged. Write {"format":1,"replicas":N} into it, where N is the number of replicas whose data is there.`,
+    undefined,
+  )
+}
+
+function parseKept(text: string): Kept | undefined {
+  try {
+    const kept = JSON.parse(text) as Partial<Record<keyof Kept | 'format', unknown>> | null
+    const { format, replicas, first = replicas, removed = [], replaced = {} } = kept ?? {}
+    const isCount = (count: unknown): count is number => {
+      return Number.isInteger(count) && (count as number) >= 1 && (count as number) <= REPLICAS_MAX
+    }
+    const isList = Array.isArray(removed) && removed.every((id): id is string => typeof id === 'string')
+    const fits = (format === 1 || format === 2) && isCount(replicas) && isCount(first) && first <= replicas
+    return fits && isList && isReplaced(replaced) ? { replicas, first, removed, replaced } : undefined
+  } catch {
+    return undefined
+  }
+}
+
+function isReplaced(value: unknown): value is Replaced {
+  return (
+    typeof value === 'object' &&
+    value !== null &&
+    Object.values(value).every((times) => Number.isSafeInteger(times) && times > 0)
+  )
+}
+
+function storageError(message: string, cause: unknown): QuorateError {
+  return new QuorateError('QUORATE_STORAGE', message, { cause })
+}
+
+function checkPort(port: number, what: string): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const probe = createServer()
+    probe.once('error', (cause: NodeJS.ErrnoException) => {
+      const inUse = cause.code === 'EADDRINUSE'
+      const why = inUse ? 'is in use: stop the process that uses it' : `cannot be opened (${cause.message})`
+      const message = `port ${port}, for the ${what}, ${why}, or choose other ports with --port N`
+      reject(new QuorateError('QUORATE_INVALID_OPTION', message, { cause }))
+    })
+    probe.listen({ host: HOST, port, exclusive: true }, () => probe.close(() => resolve()))
+  })
+}

@@ -1,0 +1,178 @@
+/**
+ * The actions of the explorer. Each checks its arguments, since every program on this machine can call it.
+ */
+import { invalid } from '../../core/base/errors.ts'
+import { shown } from '../../core/base/shape.ts'
+import type { BothAnswers, Question } from './explorer-calls.ts'
+import { STEPS, type Story } from './explorer-story.ts'
+import type { Supervisor } from './supervisor.ts'
+
+/** What the actions change. */
+export interface Stage {
+  readonly supervisor: Supervisor
+  readonly story: Story
+  /** The key of which all copies are shown. */
+  key: string
+  ask(via: string, question: Question): Promise<BothAnswers>
+  visit(replica: string): { readonly token: number }
+  steady(via: string | undefined): void
+  /** Adds a replica to the cluster. */
+  add(): Promise<object>
+  remove(id: string): Promise<object>
+  /** Has another process take a replica's place. */
+  replace(id: string): Promise<object>
+  readonly tell: (event: {
+    readonly kind: string
+    readonly replica?: string
+    readonly [field: string]: unknown
+  }) => void
+}
+
+type Lever = (body: unknown) => Promise<object>
+type Fields = Readonly<Record<string, unknown>>
+
+const SLOW_MS = 400
+const DELAY_MS_MAX = 10_000
+const TEXT_MAX = 64
+const CALL_MS = 2_500
+const ACTIONS = ['kill', 'pause', 'revive'] as const
+const LINK_STATES = ['open', 'cut', 'slow'] as const
+const LEVELS = ['one', 'two', 'three', 'quorum', 'all'] as const
+
+/** The actions by name: `POST /admin/…`. */
+export function leversOf(stage: Stage): (name: string) => Lever | undefined {
+  const levers: Readonly<Record<string, Lever>> = {
+    link: async (body) => setLink(stage, fieldsOf(body, ['from', 'to', 'state', 'both', 'delayMs'])),
+    partition: async (body) => partition(stage, fieldsOf(body, ['sides'])),
+    heal: async (body) => heal(stage, fieldsOf(body, ['replicas'])),
+    replica: async (body) => act(stage, fieldsOf(body, ['id', 'action'])),
+    call: (body) => call(stage, fieldsOf(body, ['kind', 'via', 'key', 'value', 'level'])),
+    key: async (body) => chooseKey(stage, fieldsOf(body, ['key'])),
+    visit: async (body) => stage.visit(textIn(fieldsOf(body, ['replica']), 'replica')),
+    story: (body) => playStory(stage, fieldsOf(body, ['step'])),
+    steady: async (body) => steady(stage, fieldsOf(body, ['via'])),
+    add: async (body) => {
+      fieldsOf(body, [])
+      return stage.add()
+    },
+    remove: async (body) => stage.remove(textIn(fieldsOf(body, ['id']), 'id')),
+    replace: async (body) => stage.replace(textIn(fieldsOf(body, ['id']), 'id')),
+  }
+  return (name) => (Object.hasOwn(levers, name) ? levers[name] : undefined)
+}
+
+function setLink({ supervisor, story, tell }: Stage, body: Fields): object {
+  const from = textIn(body, 'from')
+  const to = textIn(body, 'to')
+  const state = wordIn(body, 'state', LINK_STATES)
+  const both = body['both'] ?? false
+  if (typeof both !== 'boolean') throw invalid(`both is ${shown(both)}: use true or false`)
+  const delayMs = state === 'slow' ? delayIn(body) : 0
+  const condition = { isCut: state === 'cut', delayMs }
+  supervisor.links.set(from, to, condition)
+  story.leave()
+  if (both) supervisor.links.set(to, from, condition)
+  tell({ kind: 'link', from, to, both, state, ...(delayMs > 0 && { delayMs }) })
+  return { ok: true }
+}
+
+function partition({ supervisor, story, tell }: Stage, { sides }: Fields): object {
+  const ids = Object.keys(supervisor.status)
+  const isSide = (side: unknown): side is string[] => {
+    return Array.isArray(side) && side.every((id: unknown) => ids.some((known) => known === id))
+  }
+  if (!Array.isArray(sides) || sides.length > ids.length || !sides.every(isSide)) {
+    throw invalid(`sides is ${shown(sides)}: give a list of lists of ${ids.join(', ')}`)
+  }
+  story.leave()
+  supervisor.links.partition(sides)
+  tell({ kind: 'partitioned', sides })
+  return { ok: true }
+}
+
+function heal({ supervisor, story, tell }: Stage, { replicas = false }: Fields): object {
+  if (typeof replicas !== 'boolean') throw invalid(`replicas is ${shown(replicas)}: use true or false`)
+  story.leave()
+  supervisor.links.heal()
+  if (replicas) for (const id of Object.keys(supervisor.status)) supervisor.process(id).revive()
+  tell({ kind: 'healed', replicas })
+  return { ok: true }
+}
+
+async function playStory({ story }: Stage, { step }: Fields): Promise<object> {
+  if (typeof step !== 'number' || !Number.isInteger(step) || step < 1 || step > STEPS) {
+    throw invalid(`step is ${shown(step)}: use 1 to ${STEPS}`)
+  }
+  if (story.view === undefined) throw invalid('the story needs three replicas: use --replicas 3')
+  return story.play(step)
+}
+
+function act({ supervisor, story, tell }: Stage, body: Fields): object {
+  const id = textIn(body, 'id')
+  const replica = supervisor.process(id)
+  const action = wordIn(body, 'action', ACTIONS)
+  story.leave()
+  if (action === 'kill') replica.fail()
+  else if (action === 'pause') replica.pause()
+  else replica.revive()
+  tell({ kind: action, replica: id })
+  return replica.status
+}
+
+async function call(stage: Stage, body: Fields): Promise<object> {
+  const kind = wordIn(body, 'kind', ['write', 'read', 'replace', 'merge'] as const)
+  const via = textIn(body, 'via')
+  const key = keyIn(body)
+  const level = wordIn(body, 'level', LEVELS)
+  const isWrite = kind === 'write' || kind === 'replace'
+  const value = isWrite ? { value: textIn(body, 'value') } : {}
+  stage.key = key
+  if (kind !== 'read') stage.story.leave()
+  return stage.ask(via, { kind, key, level, timeoutMs: CALL_MS, ...value })
+}
+
+function chooseKey(stage: Stage, body: Fields): object {
+  stage.key = keyIn(body)
+  return { key: stage.key }
+}
+
+function steady(stage: Stage, body: Fields): object {
+  const via = body['via'] === null ? undefined : textIn(body, 'via')
+  if (via !== undefined) stage.supervisor.process(via)
+  stage.steady(via)
+  return { via: via ?? null }
+}
+
+function fieldsOf(body: unknown, known: readonly string[]): Fields {
+  if (typeof body !== 'object' || body === null || Array.isArray(body)) {
+    throw invalid(`the body is ${shown(body)}: send an object`)
+  }
+  for (const field of Object.keys(body)) {
+    if (!known.includes(field)) throw invalid(`${shown(field)} is not known here: use ${known.join(', ') || 'none'}`)
+  }
+  return body as Fields
+}
+
+function textIn(body: Fields, field: string): string {
+  const text = body[field]
+  if (typeof text === 'string' && text.length > 0 && text.length <= TEXT_MAX) return text
+  throw invalid(`${field} is ${shown(text)}: use a text of 1 to ${TEXT_MAX} characters`)
+}
+
+/** A key that an address can carry: `.` and `..` are resolved away, and half a character has no encoding. */
+function keyIn(body: Fields): string {
+  const key = textIn(body, 'key')
+  if (key !== '.' && key !== '..' && !/\p{Surrogate}/u.test(key)) return key
+  throw invalid(`key is ${shown(key)}: this page cannot ask for it`)
+}
+
+function wordIn<Word extends string>(body: Fields, field: string, words: readonly Word[]): Word {
+  const word = words.find((known) => known === body[field])
+  if (word !== undefined) return word
+  throw invalid(`${field} is ${shown(body[field])}: use ${words.join(', ')}`)
+}
+
+function delayIn({ delayMs = SLOW_MS }: Fields): number {
+  if (typeof delayMs === 'number' && delayMs >= 1 && delayMs <= DELAY_MS_MAX) return delayMs
+  throw invalid(`delayMs is ${shown(delayMs)}: use 1 to ${DELAY_MS_MAX} milliseconds`)
+}

@@ -1,0 +1,296 @@
+/**
+ * The explorer of `quorate start`: an AP and a CP keyspace, a group with a leader, a resource that checks fencing tokens,
+ * and the actions of the page.
+ *
+ * Each write goes to both keyspaces. All replicas campaign for the group. A new leader uses the resource at once, so that the
+ * resource refuses the tokens of earlier leaders from then on.
+ */
+import { setTimeout as pause } from 'node:timers/promises'
+import { QuorateError } from '../../core/base/errors.ts'
+import { groupName } from '../../core/model/leases/group.ts'
+import type { Copy } from '../../api/node/local-copy.ts'
+import { FenceGate, MemoryFences } from '../../api/leadership/fence-gate.ts'
+import { ClusterWatch, httpSource, type ReportSource } from '../../http/dashboard/cluster-watch.ts'
+import type { ClusterView, PlayView, ReplicaView, ResourceView } from '../../http/dashboard/cluster-view.ts'
+import type { Report } from '../../http/routes/report.ts'
+import { askBoth, type BothAnswers, type Question, type SideAnswer } from './explorer-calls.ts'
+import { leversOf, type Stage } from './explorer-actions.ts'
+import { Story } from './explorer-story.ts'
+import { Writes } from './explorer-writes.ts'
+import type { ReplicaEvent } from './replica-process.ts'
+import type { Supervisor } from './supervisor.ts'
+import { PLAY_GROUP } from '../operate/supervision.ts'
+
+/** The keyspaces and the group of the explorer. */
+export interface Cast {
+  readonly keyspaces: { readonly ap: string; readonly cp: string }
+  /** Whose leader is shown, as `groupName` makes it. */
+  readonly group: string
+  readonly isLed: boolean
+}
+
+/**
+ * @param isLed whether registers have a leader that every call goes through, and that is shown.
+ * @param added how many replicas were added: each time there are other keyspaces, so that all replicas hold every key
+ */
+export function castOf({ isLed, added = 0 }: { readonly isLed: boolean; readonly added?: number }): Cast {
+  const more = added === 0 ? '' : `-${added}`
+  const cp = isLed ? 'explorer-led' : `explorer-cp${more}`
+  const group = isLed ? groupName('keyspace', cp) : groupName('group', PLAY_GROUP)
+  return { keyspaces: { ap: `explorer-ap${more}`, cp }, group, isLed }
+}
+
+const RESOURCE = 'report'
+const VISITS_MAX = 20
+const STEADY_MS = 400
+const STEADY_KEY = 'steady'
+const STEADY_CALL_MS = 1_500
+
+/** What has the cluster add, remove and replace replicas. */
+export interface MemberChanges {
+  readonly add: () => Promise<object>
+  readonly remove: (id: string) => Promise<object>
+  readonly replace: (id: string) => Promise<object>
+}
+
+export class Explorer implements Stage {
+  readonly view: ClusterView
+  readonly supervisor: Supervisor
+  readonly story: Story
+  key = 'fruit'
+  readonly #changes: MemberChanges
+  readonly #sources: ReportSource[]
+  #cast: Cast
+  #isChanging = false
+  readonly #watch: ClusterWatch
+  readonly #gate = new FenceGate(new MemoryFences())
+  readonly #writes = new Writes()
+  readonly #visits: ResourceView['visits'][number][] = []
+  /** The highest generation in which each replica led. */
+  readonly #tokens = new Map<string, number>()
+  readonly #copies = new Map<string, NonNullable<ReplicaView['copies']>>()
+  #steadyVia: string | undefined
+  #isClosed = false
+
+  constructor(supervisor: Supervisor, cast: Cast, changes: MemberChanges) {
+    this.supervisor = supervisor
+    this.#cast = cast
+    this.#changes = changes
+    this.#sources = Object.entries(supervisor.status).map(([id, { http }]) => httpSource(id, http))
+    this.#watch = new ClusterWatch({
+      sources: this.#sources,
+      more: (id, isSilent) => this.#more(id, isSilent),
+      onLook: (reports, signal) => this.#look(reports, signal),
+      play: () => this.#play(),
+      levers: leversOf(this),
+    })
+    this.view = this.#watch
+    this.story = new Story({
+      supervisor,
+      look: () => this.#watch.look(),
+      ask: (via, question) => this.ask(via, question),
+      clear: (key) => {
+        this.key = key
+        this.#writes.clear()
+      },
+      tell: this.tell,
+      changed: () => this.#watch.refresh(),
+      ...cast,
+    })
+  }
+
+  /** Reports an event of a replica process to the page. */
+  happened({ replica, event, ...rest }: ReplicaEvent): void {
+    this.tell({ kind: `process-${event}`, replica, ...rest })
+  }
+
+  readonly tell: Stage['tell'] = (event) => {
+    this.#watch.tell({ kind: 'event', event: { replica: undefined, ...event, at: new Date().toISOString() } })
+    this.#watch.refresh()
+  }
+
+  /** Adds a replica. Throws `QUORATE_OVERLOADED` while another one is being added or removed. */
+  add(): Promise<object> {
+    return this.#change(() => this.#changes.add())
+  }
+
+  /** Removes a replica that was added. Throws like `add`, and `QUORATE_INVALID_OPTION` for another one. */
+  remove(id: string): Promise<object> {
+    return this.#change(() => this.#changes.remove(id))
+  }
+
+  /** Has an empty process take a replica's place, as after a lost machine. Throws like `add`. */
+  async replace(id: string): Promise<object> {
+    const replaced = await this.#change(() => this.#changes.replace(id))
+    this.tell({ kind: 'replaced', replica: id })
+    return replaced
+  }
+
+  async #change(make: () => Promise<object>): Promise<object> {
+    if (this.#isChanging) {
+      throw new QuorateError(
+        'QUORATE_OVERLOADED',
+        'another replica is being added, removed or replaced: wait until that is done',
+      )
+    }
+    this.#isChanging = true
+    this.story.leave()
+    try {
+      return await make()
+    } finally {
+      this.#isChanging = false
+      this.#watch.refresh()
+    }
+  }
+
+  /** This replica begins to be a part of the cluster. */
+  joins(id: string, http: string): void {
+    if (!this.#sources.some((source) => source.id === id)) this.#sources.push(httpSource(id, http))
+    this.tell({ kind: 'adding', replica: id })
+  }
+
+  /** This replica is no part of the cluster any more. */
+  left(id: string): void {
+    const at = this.#sources.findIndex((source) => source.id === id)
+    if (at >= 0) this.#sources.splice(at, 1)
+    if (this.#steadyVia === id) this.#steadyVia = undefined
+    this.tell({ kind: 'removed', replica: id })
+  }
+
+  /** From now on the page plays with these keyspaces. */
+  recast(cast: Cast): void {
+    this.#cast = cast
+    this.#writes.clear()
+    this.#copies.clear()
+  }
+
+  /** The HTTP address of a replica. Throws `QUORATE_INVALID_OPTION` for an unknown one. */
+  httpOf(id: string): string {
+    return this.supervisor.process(id).status.http
+  }
+
+  async ask(via: string, question: Question): Promise<BothAnswers> {
+    const { kind, key, value, level } = question
+    const { sides } = this.supervisor.links
+    const both = await askBoth(this.httpOf(via), this.#cast.keyspaces, question)
+    this.#writes.add(question, { via, sides }, both)
+    const told = ({ ok, answer }: SideAnswer): string => (ok ? 'ok' : String(answer['code']))
+    const what = { call: kind, key, ...(value !== undefined && { value }), level }
+    this.tell({ kind: 'called', replica: via, ...what, ap: told(both.ap), cp: told(both.cp) })
+    return both
+  }
+
+  /** Uses the resource with the last token of a replica. Throws `QUORATE_FENCED`, or `QUORATE_NOT_LEADER` if it never led. */
+  visit(replica: string): { readonly token: number } {
+    this.supervisor.process(replica)
+    const token = this.#tokens.get(replica)
+    if (token === undefined) {
+      throw new QuorateError('QUORATE_NOT_LEADER', `replica ${replica} has never led, so it has no token`)
+    }
+    const at = new Date().toISOString()
+    const note = (accepted: boolean): void => {
+      this.#visits.push({ at, replica, token, accepted })
+      if (this.#visits.length > VISITS_MAX) this.#visits.shift()
+      this.tell({ kind: accepted ? 'visited' : 'fenced', replica, token, highest: this.#gate.highest(RESOURCE) })
+    }
+    try {
+      this.#gate.check(RESOURCE, token)
+    } catch (error) {
+      note(false)
+      throw error
+    }
+    note(true)
+    return { token }
+  }
+
+  /** Starts or stops steady writes through a replica. They also stop when no page is open. */
+  steady(via: string | undefined): void {
+    const isRunning = this.#steadyVia !== undefined
+    this.#steadyVia = via
+    if (via !== undefined && !isRunning) void this.#writeSteadily()
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#steadyVia = undefined
+  }
+
+  async #writeSteadily(): Promise<void> {
+    for (let count = 1; ; count++) {
+      const via = this.#steadyVia
+      if (via === undefined || this.#isClosed) return
+      if (!this.#watch.isWatched) return void (this.#steadyVia = undefined)
+      const question = { kind: 'replace', key: STEADY_KEY, value: `${via}${count}`, level: 'one' } as const
+      const { ap, cp } = await askBoth(this.httpOf(via), this.#cast.keyspaces, {
+        ...question,
+        timeoutMs: STEADY_CALL_MS,
+      })
+      const at = new Date().toISOString()
+      const sample = { at, via, ap: { ok: ap.ok, ms: ap.ms }, cp: { ok: cp.ok, ms: cp.ms } }
+      this.#watch.tell({ kind: 'sample', sample })
+      await pause(STEADY_MS)
+    }
+  }
+
+  #more(id: string, isSilent: boolean): Partial<ReplicaView> {
+    const { isAdded, status } = this.supervisor.process(id)
+    const { state, pid } = status
+    const copies = this.#copies.get(id)
+    const token = this.#tokens.get(id)
+    const shown = state === 'running' && isSilent ? 'silent' : state
+    return {
+      state: shown,
+      pid,
+      ...(isAdded && { isAdded }),
+      ...(copies && { copies }),
+      ...(token !== undefined && { token }),
+    }
+  }
+
+  async #look(reports: ReadonlyMap<string, Report>, signal: AbortSignal): Promise<void> {
+    for (const [id, { groups }] of reports) this.#notice(id, groups)
+    const { keyspaces } = this.#cast
+    await Promise.all(
+      Object.entries(this.supervisor.status).map(async ([id, { state, http }]) => {
+        if (state !== 'running') return
+        const [ap, cp] = await Promise.all([
+          copyAt(http, keyspaces.ap, this.key, signal),
+          copyAt(http, keyspaces.cp, this.key, signal),
+        ])
+        if (ap !== undefined || cp !== undefined) this.#copies.set(id, { ap, cp })
+      }),
+    )
+  }
+
+  /** A replica that leads has a token, and visits the resource with a new one. */
+  #notice(id: string, groups: Report['groups']): void {
+    const own = groups.find(({ group, isHere }) => isHere && group === this.#cast.group)?.leader
+    if (own === undefined || own.generation <= (this.#tokens.get(id) ?? 0)) return
+    this.#tokens.set(id, own.generation)
+    if (own.generation > this.#gate.highest(RESOURCE)) this.visit(id)
+  }
+
+  #play(): PlayView {
+    return {
+      key: this.key,
+      keyspaces: this.#cast.keyspaces,
+      group: this.#cast.group,
+      links: this.supervisor.links.status,
+      sides: this.supervisor.links.sides,
+      writes: this.#writes.of(this.key),
+      story: this.story.view,
+      resource: { highest: this.#gate.highest(RESOURCE), visits: this.#visits },
+      steadyVia: this.#steadyVia,
+    }
+  }
+}
+
+/** Nothing where there is no answer. */
+async function copyAt(http: string, keyspace: string, key: string, signal: AbortSignal): Promise<Copy | undefined> {
+  try {
+    const response = await fetch(`${http}/copy/${keyspace}/${encodeURIComponent(key)}`, { signal })
+    return response.ok ? ((await response.json()) as Copy) : undefined
+  } catch {
+    return undefined
+  }
+}

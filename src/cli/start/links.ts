@@ -1,0 +1,198 @@
+/**
+ * The network between replica processes: each dials each other one through a proxy of this process, which can cut a
+ * direction, slow it and mend it.
+ *
+ * Clients of the cluster dial the replicas themselves: faults are between replicas.
+ */
+import { connect, createServer, type AddressInfo, type Server, type Socket } from 'node:net'
+import { invalid } from '../../core/base/errors.ts'
+import { HOST } from './cluster-plan.ts'
+import { dialerIn } from '../../runtime/transport/user-agent.ts'
+import { OPEN, Way, type Condition } from './link-way.ts'
+
+export interface LinkStatus extends Condition {
+  readonly from: string
+  readonly to: string
+  readonly heldBytes: number
+  readonly passedBytes: number
+}
+
+export class Links {
+  #ends: LinkEnd[] = []
+  readonly #ways = new Map<string, Way>()
+  readonly #proxies = new Map<string, Proxy>()
+
+  constructor(replicas: readonly LinkEnd[]) {
+    for (const replica of replicas) this.#join(replica)
+  }
+
+  async listen(): Promise<void> {
+    await Promise.all([...this.#proxies.values()].map((proxy) => proxy.listen()))
+  }
+
+  /** Another replica, which the others dial at one address. */
+  async add(replica: LinkEnd): Promise<void> {
+    if (!this.#proxies.has(replica.id)) this.#join(replica)
+    await this.listen()
+  }
+
+  /** A replica is gone for good. */
+  remove(id: string): void {
+    const isOf = (name: string): boolean => name.split(' ').includes(id)
+    for (const name of this.#ways.keys()) if (isOf(name)) this.#ways.delete(name)
+    for (const [name, proxy] of this.#proxies) {
+      if (!isOf(name)) continue
+      proxy.close()
+      this.#proxies.delete(name)
+    }
+    this.#ends = this.#ends.filter((end) => end.id !== id)
+  }
+
+  #join(added: LinkEnd): void {
+    const { id, port } = added
+    for (const other of this.#ends) {
+      const there = new Way({ from: id, to: other.id })
+      const back = new Way({ from: other.id, to: id })
+      this.#ways.set(nameOf(id, other.id), there)
+      this.#ways.set(nameOf(other.id, id), back)
+      this.#proxies.set(nameOf(id, other.id), new Proxy(other.port, { there, back }))
+      this.#proxies.set(nameOf(other.id, id), new Proxy(port, { there: back, back: there }))
+    }
+    this.#ends.push(added)
+    this.#proxies.set(id, new Proxy(port, (from) => this.#waysOf(from, id)))
+  }
+
+  /** Of a connection by one of the replicas. Clients have ways of their own, which nothing cuts. */
+  #waysOf(from: string | undefined, to: string): Ways {
+    const isReplica = from !== to && this.#ends.some(({ id }) => id === from)
+    if (from === undefined || !isReplica) {
+      return { there: new Way({ from: '', to }), back: new Way({ from: to, to: '' }) }
+    }
+    return { there: this.#way(from, to), back: this.#way(to, from) }
+  }
+
+  /** Where a replica dials another. */
+  urlFor(from: string, to: string): string {
+    return `ws://${HOST}:${this.#proxies.get(nameOf(from, to))?.port}`
+  }
+
+  /** Where all others dial a replica that was added. */
+  urlOf(id: string): string {
+    return `ws://${HOST}:${this.#proxies.get(id)?.port}`
+  }
+
+  get status(): readonly LinkStatus[] {
+    return [...this.#ways.values()].map(({ from, to, condition, heldBytes, passedBytes }) => {
+      return { from, to, ...condition, heldBytes, passedBytes }
+    })
+  }
+
+  /**
+   * The replicas, divided where no open link connects them, directly or through others. One side if the network is whole. A
+   * link counts as open only if both directions are, since a request needs its response.
+   */
+  get sides(): readonly (readonly string[])[] {
+    const ids = this.#ends.map(({ id }) => id)
+    const isOpen = (a: string, b: string): boolean =>
+      [this.#way(a, b), this.#way(b, a)].every(({ condition }) => !condition.isCut)
+    const sides: string[][] = []
+    for (const id of ids) {
+      const joined = sides.filter((side) => side.some((other) => isOpen(id, other)))
+      const others = sides.filter((side) => !joined.includes(side))
+      sides.splice(0, sides.length, ...others, [...joined.flat(), id].toSorted())
+    }
+    return sides.toSorted(([a = ''], [b = '']) => a.localeCompare(b))
+  }
+
+  /** Sets one direction. Throws `QUORATE_INVALID_OPTION` where there is none. */
+  set(from: string, to: string, condition: Condition): void {
+    this.#way(from, to).condition = condition
+  }
+
+  /** Cuts whatever crosses from one side to another. Replicas that no side names stand alone together. */
+  partition(sides: readonly (readonly string[])[]): void {
+    const sideOf = (id: string): number => sides.findIndex((side) => side.includes(id))
+    for (const way of this.#ways.values()) {
+      const isCut = sideOf(way.from) !== sideOf(way.to)
+      way.condition = { ...way.condition, isCut }
+    }
+  }
+
+  heal(): void {
+    for (const way of this.#ways.values()) way.condition = OPEN
+  }
+
+  close(): void {
+    for (const proxy of this.#proxies.values()) proxy.close()
+  }
+
+  #way(from: string, to: string): Way {
+    const way = this.#ways.get(nameOf(from, to))
+    if (way === undefined) throw invalid(`there is no link from ${JSON.stringify(from)} to ${JSON.stringify(to)}`)
+    return way
+  }
+}
+
+/** A replica, and the port on which it listens. */
+export interface LinkEnd {
+  readonly id: string
+  readonly port: number
+}
+
+interface Ways {
+  readonly there: Way
+  readonly back: Way
+}
+
+/** Takes the connections that are made to a replica at one address. */
+class Proxy {
+  port = 0
+  readonly #server: Server
+  readonly #sockets = new Set<Socket>()
+
+  /** @param ways of the connections, or of one by a process with this id, as far as it tells */
+  constructor(target: number, ways: Ways | ((from: string | undefined) => Ways)) {
+    const carry = (inner: Socket, { there, back }: Ways): void => {
+      const outer = this.#keep(connect({ host: HOST, port: target }))
+      there.carry(inner, outer)
+      back.carry(outer, inner)
+    }
+    this.#server = createServer((inner) => {
+      this.#keep(inner)
+      if (typeof ways === 'object') return carry(inner, ways)
+      inner.once('data', (head: Buffer) => {
+        inner.pause()
+        inner.unshift(head)
+        carry(inner, ways(dialerIn(head.toString('latin1'))))
+        inner.resume()
+      })
+    })
+  }
+
+  #keep(socket: Socket): Socket {
+    this.#sockets.add(socket)
+    socket.setNoDelay(true)
+    socket.on('error', () => socket.destroy())
+    return socket.once('close', () => this.#sockets.delete(socket))
+  }
+
+  async listen(): Promise<void> {
+    if (this.port > 0) return
+    await new Promise<void>((resolve, reject) => {
+      this.#server.once('error', reject)
+      this.#server.listen({ host: HOST, port: 0, exclusive: true }, resolve)
+    })
+    this.#server.on('error', () => {})
+    this.port = (this.#server.address() as AddressInfo).port
+    this.#server.unref()
+  }
+
+  close(): void {
+    this.#server.close()
+    for (const socket of this.#sockets) socket.destroy()
+  }
+}
+
+function nameOf(from: string, to: string): string {
+  return `${from} ${to}`
+}

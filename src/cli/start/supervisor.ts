@@ -1,0 +1,99 @@
+/**
+ * All replica processes of a local cluster: started together, kept alive, stopped together.
+ */
+import type { ClusterPlan, PlannedReplica } from './cluster-plan.ts'
+import { HOST } from './cluster-plan.ts'
+import { invalid } from '../../core/base/errors.ts'
+import { Links } from './links.ts'
+import { ReplicaProcess, type ReplicaEvent, type ReplicaProcessStatus } from './replica-process.ts'
+
+export class Supervisor {
+  /** Between the replicas: what each of them dials. */
+  readonly links: Links
+  readonly #plan: ClusterPlan
+  readonly #onEvent: (event: ReplicaEvent) => void
+  readonly #processes = new Map<string, ReplicaProcess>()
+  readonly #killAll = (): void => this.kill()
+
+  constructor(plan: ClusterPlan, onEvent: (event: ReplicaEvent) => void) {
+    this.#plan = plan
+    this.#onEvent = onEvent
+    this.links = new Links(plan.replicas)
+    for (const replica of plan.replicas) this.#processes.set(replica.id, this.#make(replica))
+    // However this process ends, short of SIGKILL, it leaves none behind; after that the replicas notice by themselves.
+    process.on('exit', this.#killAll)
+  }
+
+  get status(): Readonly<Record<string, ReplicaProcessStatus>> {
+    return Object.fromEntries([...this.#processes].map(([id, replica]) => [id, replica.status]))
+  }
+
+  /** Starts all. Rejects with the first that cannot serve; the caller then stops the others. */
+  async start(): Promise<void> {
+    await this.links.listen()
+    await Promise.all([...this.#processes.values()].map((replica) => replica.start()))
+  }
+
+  /** Starts another one, which the others have admitted. Rejects if it cannot serve; then it is not kept. */
+  async add(replica: PlannedReplica): Promise<ReplicaProcessStatus> {
+    const added = this.#make(replica)
+    this.#processes.set(replica.id, added)
+    try {
+      await added.start()
+      return added.status
+    } catch (error) {
+      this.#processes.delete(replica.id)
+      throw error
+    }
+  }
+
+  /** Ends a replica's process as a lost machine would, and starts the one that takes its place. */
+  async replace(replica: PlannedReplica): Promise<void> {
+    await this.process(replica.id).lose()
+    const next = this.#make(replica)
+    this.#processes.set(replica.id, next)
+    await next.start()
+  }
+
+  /** Ends a replica for good, which the others have removed. */
+  async remove(id: string): Promise<void> {
+    await this.process(id).stop()
+    this.#processes.delete(id)
+    this.links.remove(id)
+  }
+
+  #make(replica: PlannedReplica): ReplicaProcess {
+    return new ReplicaProcess(replica, () => childArgs(this.#plan, replica, this.links), this.#onEvent)
+  }
+
+  /** Stops all, and waits until they are gone. */
+  async stop(): Promise<void> {
+    await Promise.all([...this.#processes.values()].map((replica) => replica.stop()))
+    this.links.close()
+    process.off('exit', this.#killAll)
+  }
+
+  /** Throws `QUORATE_INVALID_OPTION` for a replica that there is not. */
+  process(id: string): ReplicaProcess {
+    const found = this.#processes.get(id)
+    if (found !== undefined) return found
+    throw invalid(`there is no replica ${JSON.stringify(id)}: use ${[...this.#processes.keys()].join(', ')}`)
+  }
+
+  kill(): void {
+    for (const replica of this.#processes.values()) replica.kill()
+  }
+}
+
+/** The same program, run the same way, as `serve`. A debugger's port is not for children: it is taken. */
+function childArgs(plan: ClusterPlan, replica: PlannedReplica, links: Links): string[] {
+  const node = process.execArgv.filter((arg) => !arg.startsWith('--inspect'))
+  const others = plan.replicas.filter((other) => !other.joins && other.id !== replica.id)
+  const peers = others.flatMap((other) => ['--peer', `${other.id}=${links.urlFor(replica.id, other.id)}`])
+  const { id, port, dataDir, httpPort, process: name } = replica
+  const own = ['--id', id, '--listen', `${HOST}:${port}`, '--data', dataDir, '--http', `${HOST}:${httpPort}`]
+  const cluster = plan.clusterId === undefined ? [] : ['--cluster-id', plan.clusterId]
+  const place = [...(replica.joins ? ['--joins'] : []), ...(name === undefined ? [] : ['--process', name])]
+  if (place.length > 0) place.push('--advertise', links.urlOf(id))
+  return [...node, process.argv[1] as string, 'serve', ...own, ...cluster, ...place, ...peers]
+}

@@ -1,0 +1,87 @@
+/**
+ * How a command fails: one line on stderr that says what happened and what to do next, and an exit code.
+ *
+ * The exit code is 1 for a command that failed, and 2 for an invalid command line.
+ */
+import { QuorateError } from '../../core/base/errors.ts'
+
+export const EXIT_FAILED = 1
+const EXIT_USAGE = 2
+
+/** The command line is not valid. */
+export class UsageError extends Error {
+  override readonly name = 'UsageError'
+}
+
+/** The command worked, but its result is negative, such as a key that does not exist. */
+export class Failed extends Error {
+  override readonly name = 'Failed'
+  readonly result: object
+
+  /** @param result what was found, for `--json`. */
+  constructor(message: string, result: object) {
+    super(message)
+    this.result = result
+  }
+}
+
+export interface Failure {
+  readonly exitCode: number
+  readonly line: string
+  /** What `--json` prints. */
+  readonly data: object
+}
+
+interface Setting {
+  readonly onTerminal: boolean
+  /** Whether the command has `--operation`. One without it that writes can be repeated as it is. */
+  readonly takesOperation: boolean
+}
+
+export function failureOf(error: unknown, { onTerminal, takesOperation }: Setting): Failure {
+  if (error instanceof UsageError) {
+    const { message } = error
+    const line = onTerminal ? message : withoutMark(message)
+    return { exitCode: EXIT_USAGE, line, data: { error: { code: 'QUORATE_INVALID_OPTION', message } } }
+  }
+  if (error instanceof Failed) {
+    const { message, result } = error
+    return { exitCode: EXIT_FAILED, line: message, data: result }
+  }
+  if (error instanceof QuorateError) {
+    const line = oneLine(`${error.code}: ${sentence(error.message)}${nextStep(error, takesOperation)}`)
+    return { exitCode: EXIT_FAILED, line, data: { error } }
+  }
+  const message = oneLine(error instanceof Error ? error.message : String(error))
+  const stack = process.env['QUORATE_DEBUG'] !== undefined && error instanceof Error ? `\n${error.stack ?? ''}` : ''
+  const line = `unexpected: ${message} (QUORATE_DEBUG=1 shows where)${stack}`
+  return { exitCode: EXIT_FAILED, line, data: { error: { code: 'QUORATE_PROTOCOL', message } } }
+}
+
+/** What became of a call, and what to do, where the message does not say so by itself. */
+function nextStep({ code, outcome, retry, operation, required }: QuorateError, takesOperation: boolean): string {
+  if (required === undefined) return ''
+  const again = operation === undefined ? '' : howToRepeat(operation, takesOperation)
+  if (outcome === 'unknown') return ` The write may have happened.${again}`
+  if (outcome === 'below-level') return ` Some replicas have stored the write, and it may spread to the others.${again}`
+  if (code === 'QUORATE_UNAVAILABLE') return ' See quorate status, or try a lower --level.'
+  return retry === 'safe' ? ' Try again.' : ''
+}
+
+function howToRepeat(operation: string, takesOperation: boolean): string {
+  if (!takesOperation) return ' Repeat the same command: it replaces the value.'
+  return ` Retry with --operation ${operation}: the write is then applied at most once.`
+}
+
+/** An expression with a mark under the mistake takes three lines; here it follows in the first. */
+function withoutMark(message: string): string {
+  return oneLine(message.replace(/\n\s*(.*)\n\s*\^$/, ', in: $1'))
+}
+
+function sentence(text: string): string {
+  return /[.?!…]$/.test(text) ? text : `${text}.`
+}
+
+function oneLine(text: string): string {
+  return text.replaceAll(/\s*\n\s*/g, ' ')
+}

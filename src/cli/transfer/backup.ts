@@ -1,0 +1,52 @@
+/**
+ * `quorate backup`: saves keyspaces with all that is needed to merge them into a cluster again.
+ */
+import { Readable } from 'node:stream'
+import type { KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
+import { BackupKeyspace } from '../../api/backup/backup.ts'
+import type { Client } from '../../api/node/client.ts'
+import { CLIENT_NOTES, CLIENT_OPTIONS, withClient } from '../connection/cluster-client.ts'
+import type { Command } from '../terminal/command.ts'
+import { Failed } from '../terminal/failure.ts'
+import { backupText } from './backup-file.ts'
+import { entryCount, Progress } from '../terminal/progress.ts'
+import { save } from './save.ts'
+
+export const backupCommand: Command = {
+  name: 'backup',
+  summary: 'Save keyspaces with their causal contexts, revisions and deletes.',
+  positionals: ['FILE'],
+  options: {
+    keyspace: { value: 'NAME', multiple: true, help: 'a keyspace to save, as often as needed; all by default' },
+    ...CLIENT_OPTIONS,
+  },
+  notes: `FILE is - for the standard output. If its name ends with .gz, it is compressed. The cluster can be in use: each key is saved
+as it is when it is read. quorate restore reads the file; for other programs use quorate export.
+${CLIENT_NOTES}`,
+  examples: ['quorate backup monday.gz', 'quorate backup monday.gz --keyspace carts --keyspace orders'],
+  run: async (input, output) => {
+    const named = [...new Set(input.texts('keyspace'))]
+    const file = input.positional(0)
+    await withClient(input, async (client) => {
+      const definitions = named.length === 0 ? await client.listKeyspaces() : await definitionsOf(client, named)
+      const names = definitions.map(({ name }) => name)
+      const keyspaces = definitions.map((definition) => new BackupKeyspace(client, definition))
+      const progress = new Progress(output)
+      let saved = 0
+      const source = Readable.from(backupText(keyspaces, (count) => progress.show('saved', (saved = count))))
+      if (file === '-') return output.tellContent(source)
+      await save(source, file)
+      output.tell({ saved }, `saved ${entryCount(saved)} of ${names.join(', ')} to ${file}`)
+    })
+  },
+}
+
+async function definitionsOf(client: Client, names: readonly string[]): Promise<readonly KeyspaceDefinition[]> {
+  const definitions: KeyspaceDefinition[] = []
+  for (const name of names) {
+    const definition = await client.registered(name)
+    if (definition === undefined) throw new Failed(`not found: keyspace ${name} is not registered.`, { found: false })
+    definitions.push(definition)
+  }
+  return definitions
+}

@@ -1,0 +1,82 @@
+/**
+ * `quorate export`: writes the entries of a keyspace to a file.
+ */
+import { Readable } from 'node:stream'
+import { invalid, QuorateError } from '../../core/base/errors.ts'
+import { shown } from '../../core/base/shape.ts'
+import type { ScanOptions } from '../../api/calls/call-options.ts'
+import type { Client } from '../../api/node/client.ts'
+import { CLIENT_NOTES, CLIENT_OPTIONS, LEVEL_OPTION, levelOf, withClient } from '../connection/cluster-client.ts'
+import { usage, type Command, type Input } from '../terminal/command.ts'
+import { existing } from '../keys/key-commands.ts'
+import type { Output } from '../terminal/output.ts'
+import { CsvText } from './csv-text.ts'
+import { Exporter } from './exporter.ts'
+import { JsonLines } from './json-lines.ts'
+import { outgoingOf, type Outgoing } from './outgoing.ts'
+import { entryCount, Progress } from '../terminal/progress.ts'
+import { save } from './save.ts'
+import { typedOutgoing } from './typed-entries.ts'
+import { typedIn } from '../keys/typed-commands.ts'
+
+export const exportCommand: Command = {
+  name: 'export',
+  summary: 'Write all entries to a file, as lines of JSON or as CSV.',
+  positionals: ['KEYSPACE', 'FILE'],
+  options: {
+    format: { value: 'FORMAT', help: 'jsonl or csv; by the name of the file, and jsonl by default' },
+    prefix: { value: 'TEXT', help: 'only keys with this prefix' },
+    level: LEVEL_OPTION,
+    ...CLIENT_OPTIONS,
+  },
+  notes: `FILE is - for the standard output. If its name ends with .gz, it is compressed. Lines of JSON hold everything that quorate
+import needs to make the same entries. CSV is for spreadsheets: it has one value for each key, and no expiry.
+${CLIENT_NOTES}`,
+  examples: [
+    'quorate export carts carts.jsonl.gz',
+    'quorate export products products.csv',
+    'quorate export carts - | wc -l',
+  ],
+  run: async (input, output) => {
+    const isCsv = isCsvWanted(input)
+    await withClient(input, async (client) => {
+      const [name, file] = [input.positional(0), input.positional(1)]
+      const range = { prefix: input.text('prefix') ?? '', ...levelOf(input) }
+      const entries = await entriesOf(client, name, range)
+      const form = isCsv ? new CsvText() : new JsonLines()
+      const progress = new Progress(output)
+      const exporter = new Exporter(entries, form, (written) => progress.show('exported', written))
+      const source = Readable.from(exporter.pieces())
+      await (file === '-' ? output.tellContent(source) : save(source, file))
+      if (form.remark !== undefined) output.remark(form.remark)
+      tellEnd(exporter, { name, file, output })
+    })
+  },
+}
+
+async function entriesOf(client: Client, name: string, range: ScanOptions): Promise<AsyncIterable<Outgoing>> {
+  const typed = await typedIn(client, name)
+  if (typed !== undefined) return typedOutgoing(typed, range)
+  const keyspace = await existing(client, name)
+  if (range.level !== undefined && keyspace.mode === 'cp') throw invalid('--level is not for registers')
+  return outgoingOf(keyspace, range)
+}
+
+function isCsvWanted(input: Input): boolean {
+  const format = input.text('format')
+  if (format === undefined) return /\.csv(?:\.gz)?$/i.test(input.positional(1))
+  if (format === 'csv' || format === 'jsonl') return format === 'csv'
+  throw usage(exportCommand, `--format is ${JSON.stringify(format)}: use jsonl or csv`)
+}
+
+function tellEnd(
+  { written, unreadable }: Exporter,
+  { name, file, output }: { readonly name: string; readonly file: string; readonly output: Output },
+): void {
+  if (unreadable !== undefined) {
+    const { key, count, error } = unreadable
+    const message = `${entryCount(count)} missing in the file, the first of them ${shown(key)}: ${error.message}`
+    throw new QuorateError(error.code, message, { cause: error })
+  }
+  if (file !== '-') output.tell({ exported: written }, `exported ${entryCount(written)} of ${name} to ${file}`)
+}

@@ -1,0 +1,115 @@
+/**
+ * `quorate import`: writes the entries of a file to a keyspace.
+ */
+import { invalid, QuorateError } from '../../core/base/errors.ts'
+import type { ApKeyspace } from '../../api/keyspaces/ap-keyspace.ts'
+import type { Client } from '../../api/node/client.ts'
+import { mapOfRegisters } from '../../http/routes/map-routes.ts'
+import { datatypeOf, typedFor } from '../../http/json/typed-change.ts'
+import { CLIENT_NOTES, CLIENT_OPTIONS, LEVEL_OPTION, levelOf, withClient } from '../connection/cluster-client.ts'
+import { usage, type Command, type Input } from '../terminal/command.ts'
+import { MODE_OPTION, modeOf } from '../keys/key-commands.ts'
+import type { Output } from '../terminal/output.ts'
+import { entriesIn } from './entries-in.ts'
+import { Importer, type Writable } from './importer.ts'
+import type { ReadOptions } from './incoming.ts'
+import { entryCount, Progress } from '../terminal/progress.ts'
+import { typedTarget } from './typed-entries.ts'
+import { typedIn } from '../keys/typed-commands.ts'
+
+export const importCommand: Command = {
+  name: 'import',
+  summary: 'Write the entries of a file: of quorate export, CSV, etcd, Consul or DynamoDB.',
+  positionals: ['KEYSPACE', 'FILE'],
+  options: {
+    key: { value: 'FIELD', multiple: true, help: 'field or column that is the key; "key" by default' },
+    number: { value: 'COLUMN', multiple: true, help: 'column of a CSV file that holds numbers; others hold texts' },
+    decimal: { value: 'MARK', help: 'decimal mark of a CSV file, if a number such as 1.234 leaves it open' },
+    encoding: { value: 'NAME', help: 'encoding of the file; UTF-8 or UTF-16 by default' },
+    mode: MODE_OPTION,
+    type: { value: 'TYPE', help: 'type of a new keyspace: counter, set or map' },
+    level: LEVEL_OPTION,
+    ...CLIENT_OPTIONS,
+  },
+  notes: `FILE is - for the standard input. Its format is recognized, and it may be compressed with gzip. Each entry replaces what its
+key has, so an import that failed can be repeated.
+${CLIENT_NOTES}`,
+  examples: [
+    'quorate import carts carts.jsonl',
+    'quorate import products products.csv --key sku --number price',
+    'etcdctl get --prefix "" -w json | quorate import config -',
+    'cat data/*.json.gz | quorate import books - --key Id',
+  ],
+  run: async (input, output) => {
+    const options = readOptionsOf(input)
+    await withClient(input, (client) => importInto(client, { input, output, options }))
+  },
+}
+
+type Options = ReadOptions & { readonly encoding: string | undefined }
+
+function readOptionsOf(input: Input): Options {
+  const decimal = input.text('decimal')
+  if (decimal !== undefined && decimal !== '.' && decimal !== ',') {
+    throw usage(importCommand, `--decimal is ${JSON.stringify(decimal)}: use . or ,`)
+  }
+  const encoding = input.text('encoding')
+  try {
+    if (encoding !== undefined) void new TextDecoder(encoding)
+  } catch {
+    throw usage(importCommand, `--encoding is ${JSON.stringify(encoding)}: use a name such as windows-1252`)
+  }
+  return { keyFields: input.texts('key'), numberColumns: input.texts('number'), decimal, encoding }
+}
+
+async function importInto(
+  client: Client,
+  { input, output, options }: { readonly input: Input; readonly output: Output; readonly options: Options },
+): Promise<void> {
+  const [name, file] = [input.positional(0), input.positional(1)]
+  const importer = new Importer({
+    map: await targetOf(client, name, input),
+    siblings: () => siblingsOf(client, name),
+    level: levelOf(input).level,
+  })
+  const progress = new Progress(output)
+  try {
+    await importAll(importer, entriesIn(file, options), () => progress.show('imported', importer.written))
+  } catch (error) {
+    throw error instanceof QuorateError ? withCount(error, importer.written) : error
+  }
+  const { written, expired } = importer
+  const late = expired === 0 ? '' : `; ${expired} had expired`
+  output.tell({ imported: written, expired }, `imported ${entryCount(written)} into ${name}${late}`)
+}
+
+async function targetOf(client: Client, name: string, input: Input): Promise<Writable> {
+  const type = datatypeOf(input.text('type'))
+  const typed = await (type === undefined ? typedIn(client, name) : typedFor(client, name, type))
+  if (typed !== undefined) return typedTarget(typed)
+  return modeOf(input) === 'cp' ? mapOfRegisters(client, name) : client.map(name)
+}
+
+/** What comes before a fault of the file is written first. */
+async function importAll(importer: Importer, entries: ReturnType<typeof entriesIn>, step: () => void): Promise<void> {
+  try {
+    for await (const batch of entries) {
+      await importer.add(batch)
+      step()
+    }
+  } finally {
+    await importer.flush()
+  }
+}
+
+async function siblingsOf(client: Client, name: string): Promise<ApKeyspace> {
+  const keyspace = (await client.adopt(name)) ?? client.keyspace(name)
+  if (keyspace.mode === 'ap') return keyspace
+  throw invalid(`the entry has siblings, and keyspace ${name} has mode cp, which keeps one value for each key`)
+}
+
+function withCount(error: QuorateError, written: number): QuorateError {
+  const { code, outcome, retry, replicas, message } = error
+  const became = `Imported before that: ${entryCount(written)}. The command can be repeated, with the same result.`
+  return new QuorateError(code, `${message.replace(/[.]$/, '')}. ${became}`, { outcome, retry, replicas, cause: error })
+}

@@ -1,0 +1,95 @@
+/**
+ * `quorate restore`: merges a backup into a cluster.
+ */
+import { QuorateError } from '../../core/base/errors.ts'
+import { GENERATION_AHEAD_MAX } from '../../core/model/leases/group.ts'
+import { checkName } from '../../core/model/options/options.ts'
+import { keyspaceToRestore, type BackupKeyspace } from '../../api/backup/backup.ts'
+import type { Client } from '../../api/node/client.ts'
+import { CLIENT_NOTES, CLIENT_OPTIONS, withClient } from '../connection/cluster-client.ts'
+import type { Command } from '../terminal/command.ts'
+import { checkWhole, partsOf, type SavedKey } from './backup-file.ts'
+import { Batches } from './batches.ts'
+import { entryCount, Progress } from '../terminal/progress.ts'
+
+export const restoreCommand: Command = {
+  name: 'restore',
+  summary: 'Merge a file of quorate backup into a cluster.',
+  positionals: ['FILE'],
+  options: {
+    lock: { value: 'NAME', multiple: true, help: 'a lock whose next tokens are to be higher than those in the backup' },
+    group: { value: 'NAME', multiple: true, help: 'the same for a group that elects leaders' },
+    token: { value: 'N', help: 'the highest token that was used outside the cluster, if that is higher' },
+    ...CLIENT_OPTIONS,
+  },
+  notes: `FILE is - for the standard input. Writes and deletes that are newer than the backup stay. Keyspaces that are missing are
+registered with their old options. A restore that failed can be repeated. All replicas must be up when it begins.
+In a new cluster the tokens of locks and leaders begin at 1, and registers refuse them if they have seen higher ones. So name
+the locks and groups whose tokens you pass as \`fence\`.
+${CLIENT_NOTES}`,
+  examples: ['quorate restore monday.gz', 'quorate restore monday.gz --lock nightly --group scheduler'],
+  run: async (input, output) => {
+    const file = input.positional(0)
+    const used = input.number('token', { min: 1, max: GENERATION_AHEAD_MAX - 1 }) ?? 0
+    const locks = input.texts('lock').map((name) => checkName(name, 'a lock name'))
+    const groups = input.texts('group').map((name) => checkName(name, 'a group name'))
+    await checkWhole(file)
+    await withClient(input, async (client) => {
+      const progress = new Progress(output)
+      const restorer = new Restorer(client)
+      try {
+        for await (const part of partsOf(file)) {
+          await (part.kind === 'keys' ? restorer.add(part.keys) : restorer.begin(part.definition))
+          progress.show('restored', restorer.restored)
+        }
+        await restorer.flush()
+        const above = Math.max(restorer.token, used)
+        for (const name of locks) await client.raise('lock', name, above)
+        for (const name of groups) await client.raise('group', name, above)
+      } catch (error) {
+        throw error instanceof QuorateError ? withCount(error, restorer.restored) : error
+      }
+      const { restored, deleted } = restorer
+      const rest = deleted === 0 ? '' : `; ${deleted} stay deleted`
+      output.tell({ restored, deleted }, `restored ${entryCount(restored)}${rest}`)
+    })
+  },
+}
+
+class Restorer {
+  readonly #client: Client
+  #keyspace: BackupKeyspace | undefined
+  restored = 0
+  /** The highest fencing token in the backup. */
+  token = 0
+  /** Keys that were deleted since the backup, and whose tombstones are collected. */
+  deleted = 0
+  readonly #batches = new Batches<SavedKey>(async (saved) => {
+    if ((await this.#keyspace?.restore(saved)) === true) this.restored++
+    else this.deleted++
+  })
+
+  constructor(client: Client) {
+    this.#client = client
+  }
+
+  async begin(definition: Parameters<typeof keyspaceToRestore>[1]): Promise<void> {
+    await this.flush()
+    this.#keyspace = await keyspaceToRestore(this.#client, definition)
+  }
+
+  add(keys: readonly SavedKey[]): Promise<void> {
+    for (const { record } of keys) if (record.kind === 'register') this.token = Math.max(this.token, record.state.token)
+    return this.#batches.add(keys)
+  }
+
+  flush(): Promise<void> {
+    return this.#batches.flush()
+  }
+}
+
+function withCount(error: QuorateError, restored: number): QuorateError {
+  const { code, outcome, retry, replicas, message } = error
+  const became = `Restored before that: ${entryCount(restored)}. The command can be repeated.`
+  return new QuorateError(code, `${message.replace(/[.]$/, '')}. ${became}`, { outcome, retry, replicas, cause: error })
+}

@@ -1,0 +1,157 @@
+/**
+ * How many calls have requests at the replicas at a time, in a process that makes very many.
+ *
+ * Requests queue in the sockets of a busy replica, and pings behind them. Without a limit, a burst of calls would make busy
+ * replicas look unreachable, and they would go on to serve calls whose callers have given up. So the other calls wait in
+ * this process, where they can still be refused with certainty.
+ *
+ * The limit works like TCP's congestion window, with pings in place of segments: it grows while calls wait for it and pings
+ * return soon, and shrinks by as much as they are late at a majority of the replicas. While answers to pings are overdue,
+ * only the lowest limit counts. What a disk takes does not matter, since it does not delay pings, and many calls share one
+ * flush.
+ */
+import { majorityOf } from '../model/quorum/quorum.ts'
+
+export interface CallWindowOptions {
+  readonly replicas: number
+  /** The index of the replica in this process, or -1. It is never behind: its answers come in the same turn. */
+  readonly local: number
+  readonly heartbeatMs: number
+  /** The limit is never higher. */
+  readonly inFlightMax: number
+}
+
+const LIMIT_AT_FIRST = 1_024
+const LIMIT_MIN = 128
+const STEP = 128
+/**
+ * How long requests may queue, in heartbeats. Where processors are scarce, answers are late because processes wait for
+ * their turn, and each turn serves all requests that have come by then: fewer of them would not be faster.
+ */
+const DELAY_HEARTBEATS = 1
+/** The shortest round trip is that of the last one to two such spans, since routes change. */
+const LEAST_MS = 30_000
+
+export class CallWindow {
+  limit: number
+  readonly #options: CallWindowOptions
+  /** By replica: how long its last ping waited behind requests; `Infinity` if that is not known for this limit. */
+  readonly #delaysMs: number[]
+  /** By replica: when its last ping was sent, and when the first one that it has not answered. */
+  readonly #pingedAtMs: number[]
+  readonly #unansweredMs: number[]
+  /** By replica: the shortest round trip, of the current span and of the one before. */
+  readonly #leastMs: number[]
+  readonly #leastBeforeMs: number[]
+  #spanEndsAtMs = -Infinity
+  /** Pings that were sent earlier do not show what the last change of the limit has led to. */
+  #heedsFromMs = -Infinity
+
+  constructor(options: CallWindowOptions) {
+    this.#options = options
+    const isAlone = options.replicas === 1 && options.local >= 0
+    this.limit = Math.min(isAlone ? Infinity : LIMIT_AT_FIRST, options.inFlightMax)
+    this.#delaysMs = Array.from({ length: options.replicas }, () => Infinity)
+    this.#forget()
+    this.#pingedAtMs = this.#delaysMs.map(() => -Infinity)
+    this.#unansweredMs = this.#delaysMs.map(() => Infinity)
+    this.#leastMs = Array.from({ length: options.replicas }, () => Infinity)
+    this.#leastBeforeMs = [...this.#leastMs]
+  }
+
+  /** A member was added. */
+  add(): void {
+    this.#delaysMs.push(Infinity)
+    this.#pingedAtMs.push(-Infinity)
+    this.#unansweredMs.push(Infinity)
+    this.#leastMs.push(Infinity)
+    this.#leastBeforeMs.push(Infinity)
+    // One that was alone had no limit, since it waited for nobody.
+    this.limit = Math.min(this.limit, LIMIT_AT_FIRST)
+  }
+
+  /** Whether one more call can be sent, besides so many. */
+  hasRoom(sent: number, nowMs: number): boolean {
+    if (sent >= this.limit) return false
+    if (sent < LIMIT_MIN) return true
+    const sinceMs = nowMs - this.#delayMsMax
+    const overdue = this.#unansweredMs.filter((atMs) => atMs < sinceMs).length
+    return overdue < majorityOf(this.#delaysMs.length)
+  }
+
+  /** Calls begin to wait for a higher limit. Only pings from now on show whether there is room for them. */
+  needed(nowMs: number): void {
+    this.#heedsFromMs = Math.max(this.#heedsFromMs, nowMs)
+    this.#forget()
+  }
+
+  pinged(replica: number, nowMs: number): void {
+    this.#pingedAtMs[replica] = nowMs
+    this.#unansweredMs[replica] = Math.min(this.#unansweredMs[replica] as number, nowMs)
+  }
+
+  /** Whether this is the answer to the last ping to a replica. */
+  isLast(replica: number, sentAtMs: number): boolean {
+    return sentAtMs === this.#pingedAtMs[replica]
+  }
+
+  get #delayMsMax(): number {
+    return this.#options.heartbeatMs * DELAY_HEARTBEATS
+  }
+
+  /**
+   * A replica answered a ping.
+   *
+   * @param isNeeded whether calls wait for a higher limit
+   */
+  ponged(
+    replica: number,
+    { sentAtMs, nowMs, isNeeded }: { readonly sentAtMs: number; readonly nowMs: number; readonly isNeeded: boolean },
+  ): void {
+    const tookMs = nowMs - sentAtMs
+    this.#unansweredMs[replica] = this.isLast(replica, sentAtMs) ? Infinity : (this.#pingedAtMs[replica] as number)
+    const delayMs = tookMs - this.#least(replica, tookMs, nowMs)
+    if (sentAtMs < this.#heedsFromMs) return
+    this.#delaysMs[replica] = delayMs
+    const delayMsMax = this.#delayMsMax
+    if (this.#isMajority((ms) => ms > delayMsMax && ms < Infinity)) {
+      // What was sent before has to be answered first.
+      this.#heedsFromMs = nowMs + tookMs
+      const shorter = Math.floor(
+        this.limit * (delayMsMax / Math.min(...this.#delaysMs.filter((ms) => ms > delayMsMax))),
+      )
+      this.#change(Math.max(Math.min(LIMIT_MIN, this.limit), shorter))
+    } else if (isNeeded && this.#isMajority((ms) => ms <= delayMsMax)) {
+      this.#heedsFromMs = nowMs
+      // Twice as many calls make twice the delay.
+      const mayDouble = this.#isMajority((ms) => 2 * ms <= delayMsMax)
+      this.#change(Math.min(mayDouble ? 2 * this.limit : this.limit + STEP, this.#options.inFlightMax))
+    }
+  }
+
+  #isMajority(matches: (delayMs: number) => boolean): boolean {
+    return this.#delaysMs.filter(matches).length >= majorityOf(this.#delaysMs.length)
+  }
+
+  #change(limit: number): void {
+    this.limit = limit
+    this.#forget()
+  }
+
+  /** Pings will show what the new limit leads to. */
+  #forget(): void {
+    this.#delaysMs.fill(Infinity)
+    if (this.#options.local >= 0) this.#delaysMs[this.#options.local] = 0
+  }
+
+  #least(replica: number, tookMs: number, nowMs: number): number {
+    if (nowMs >= this.#spanEndsAtMs) {
+      this.#spanEndsAtMs = nowMs + LEAST_MS
+      for (let i = 0; i < this.#leastMs.length; i++) this.#leastBeforeMs[i] = this.#leastMs[i] as number
+      this.#leastMs.fill(Infinity)
+    }
+    const leastMs = Math.min(this.#leastMs[replica] as number, tookMs)
+    this.#leastMs[replica] = leastMs
+    return Math.min(leastMs, this.#leastBeforeMs[replica] as number)
+  }
+}

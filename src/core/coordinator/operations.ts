@@ -1,0 +1,342 @@
+/**
+ * Makes of each call the operation that it asks for, and gives writes their identities and stamps.
+ */
+import { authorText } from '../model/records/author.ts'
+import { invalid, QuorateError } from '../base/errors.ts'
+import type { Random } from '../base/random.ts'
+import { CLOCK_ACTOR, EMPTY_CONTEXT, seenUpTo, type CausalContext } from '../model/records/causal-context.ts'
+import { stampOf, wallOf } from '../model/records/hybrid-time.ts'
+import type { Call, ChangeCall, LookCall, PutCall } from '../requests/coordinator-calls.ts'
+import { Get } from '../ap/get.ts'
+import { chooseCoordinating, commonCoordinating } from '../ap/coordinating-replica.ts'
+import type { Keyspace } from '../requests/keyspace.ts'
+import { isJournalKey } from '../model/records/journal-key.ts'
+import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
+import { LedOperation, type LeaderSearch } from '../leader/led-operation.ts'
+import { AlterKeyspace } from '../registry/alter.ts'
+import { DropKeyspace } from '../registry/drop.ts'
+import { EnumerateKeyspaces } from '../registry/enumerate.ts'
+import { Open } from '../registry/open.ts'
+import type { OperationId } from '../requests/operation-name.ts'
+import type { Operation } from '../requests/operation.ts'
+import type { Peers } from '../peers/peers.ts'
+import { Put } from '../ap/put.ts'
+import { FEATURES } from '../protocol/features.ts'
+import type { Change } from '../model/paxos/change.ts'
+import type { RegisterOperation, Rounds } from '../registers/register-operation.ts'
+import { RegisterRead } from '../registers/register-read.ts'
+import { RegisterWrite } from '../registers/register-write.ts'
+import { Restore } from '../ap/restore.ts'
+import { LiveScan } from '../ap/live-scan.ts'
+import { Scan } from '../ap/scan.ts'
+import type { ResolvedCore } from '../model/options/options.ts'
+import { isChangingMember, type Member, type Membership } from '../model/membership/membership.ts'
+import { isOpeningVoter, votersOf } from '../model/membership/voters.ts'
+import type { PreferenceList } from '../model/membership/placement.ts'
+import type { Quorum } from '../model/quorum/quorum.ts'
+import { choose } from '../model/quorum/tally.ts'
+import type { Now } from '../protocol/step.ts'
+import type { WriteClock } from '../requests/write-clock.ts'
+
+export interface OperationsConfig {
+  /** By which writes tell who made them. */
+  readonly name: string
+  readonly membership: Membership
+  readonly options: ResolvedCore
+  readonly random: Random
+  readonly peers: Peers
+  readonly clock: WriteClock
+  readonly proposer: Rounds
+  readonly leaders: LeaderSearch
+  /** How many keyspaces of a name were dropped, as far as this process has heard. */
+  readonly dropsOf: (name: string) => number
+}
+
+export class Operations {
+  readonly #config: OperationsConfig
+  #voters: PreferenceList
+  #everybody: PreferenceList
+  #placed: PreferenceList
+  /** Of which members these are. */
+  #members: readonly Member[]
+
+  constructor(config: OperationsConfig) {
+    const { membership } = config
+    this.#config = config
+    this.#members = membership.members
+    this.#voters = voterListOf(membership)
+    this.#everybody = wholeListOf(membership)
+    this.#placed = withKeysOf(membership)
+  }
+
+  /** All members, as if they were one preference list. Their positions are their indexes. */
+  get everybody(): PreferenceList {
+    this.#renewLists()
+    return this.#everybody
+  }
+
+  /** The same for the voters. It is another object only if they have changed. */
+  get voters(): PreferenceList {
+    this.#renewLists()
+    return this.#voters
+  }
+
+  get #withKeys(): PreferenceList {
+    this.#renewLists()
+    return this.#placed
+  }
+
+  #renewLists(): void {
+    const { membership } = this.#config
+    if (membership.members === this.#members) return
+    this.#members = membership.members
+    this.#everybody = wholeListOf(membership)
+    this.#placed = withKeysOf(membership)
+    const voters = voterListOf(membership)
+    const isSame = voters.opening === this.#voters.opening && voters.replicas.join() === this.#voters.replicas.join()
+    if (!isSame) this.#voters = voters
+  }
+
+  /**
+   * The identity of a write to this key that is yet to be made, to be given to the put and to each retry of it. Throws
+   * `QUORATE_UNAVAILABLE` if no replica of the key can be reached to assign its dot.
+   */
+  identityFor(keyspace: Keyspace, key: string, now: Now): OperationId {
+    const list = keyspace.listOf(key)
+    const id = { op: this.#config.random.identity(), at: this.#config.clock.next(now) }
+    if (keyspace.definition.conflicts !== 'siblings') return { ...id, home: 0 }
+    const view = this.#config.peers.view(list, now.monoMs)
+    const life = view.lives[list.replicas[chooseCoordinating(list, view)] ?? -1]
+    if (life !== undefined) return { ...id, home: life.incarnation }
+    const message = `${keyspace.name}: no replica of the key can be reached; nothing was sent`
+    throw new QuorateError('QUORATE_UNAVAILABLE', message, { retry: 'safe' })
+  }
+
+  /** Throws what the call's arguments are refused with. */
+  begunBy(call: Call, now: Now): Operation {
+    const nowMs = now.monoMs
+    switch (call.kind) {
+      case 'get': {
+        const { keyspace, atLeast } = call
+        const list = keyspace.listOf(call.key)
+        const read = keyspace.readChoice(list, call.level)
+        const repair = call.repair ?? keyspace.repairFor(read)
+        const isDrawn = call.level === undefined && call.throughHome !== true
+        const share = isDrawn ? keyspace.drawRead(list, this.#config.random) : 0
+        // A strategy that was computed before a member was added may name others than the replicas of the key.
+        const drawn = read.quorum.met(share) ? share : 0
+        const preferred = call.throughHome === true ? this.#throughHome(read.quorum, list, nowMs) : drawn
+        const times = { nowMs, timeoutMs: call.timeoutMs ?? keyspace.timeoutMs }
+        return new Get({ keyspace, key: call.key, list, read, repair, preferred, atLeast, times })
+      }
+      case 'put':
+        return this.#put(call, now)
+      case 'restore': {
+        const { keyspace, key, record } = call
+        const list = keyspace.listOf(key)
+        const read = keyspace.readChoice(list, undefined)
+        const times = { nowMs, timeoutMs: call.timeoutMs ?? keyspace.timeoutMs }
+        return new Restore({ keyspace, key, list, read, times }, record)
+      }
+      case 'look':
+      case 'change':
+        return this.#register(call, now)
+      case 'scan': {
+        const { keyspace, level, prefix, after, limit } = call
+        const times = { nowMs, timeoutMs: call.timeoutMs ?? keyspace.timeoutMs }
+        const plan = { keyspace, list: this.everybody, level, prefix, after, limit, times }
+        return call.isLive === true ? new LiveScan(plan, now.wallMs) : new Scan(plan)
+      }
+      default:
+        return this.#ofRegistry(call, nowMs)
+    }
+  }
+
+  /** Other members learn definitions from the voters, so that majorities stay the same. */
+  #ofRegistry(call: Extract<Call, { kind: 'open' | 'drop' | 'enumerate' | 'alter' }>, nowMs: number): Operation {
+    const times = { nowMs, timeoutMs: call.timeoutMs ?? this.#config.options.timeoutMs }
+    switch (call.kind) {
+      case 'open': {
+        const { name, definition } = call
+        return new Open({ name, definition, drops: this.#config.dropsOf(name), list: this.voters, times })
+      }
+      case 'drop':
+        return new DropKeyspace({ name: call.name, list: this.#withKeys, voters: this.voters, times })
+      case 'enumerate':
+        return new EnumerateKeyspaces({ list: this.voters, times })
+      case 'alter': {
+        const { present, wanted, isCopied } = call
+        this.#checkMembers(present)
+        const nonce = this.#config.random.uint32()
+        return new AlterKeyspace({ present, wanted, isCopied, nonce, list: this.#withKeys, times })
+      }
+    }
+  }
+
+  /** Keys would have other replicas while their quorums change. */
+  #checkMembers({ name }: KeyspaceDefinition): void {
+    const { members } = this.#config.membership
+    const changing = members.find(isChangingMember)
+    if (changing === undefined) return
+    const change = changing.leaves === undefined ? 'added' : 'removed'
+    const message = `alter ${name}: ${changing.id} is being ${change}; nothing was sent: wait until that is done`
+    throw new QuorateError('QUORATE_UNAVAILABLE', message, { retry: 'safe' })
+  }
+
+  /** A quorum that contains the replica which assigns dots to writes that replace the current version; 0 if there is none. */
+  #throughHome(quorum: Quorum, list: PreferenceList, nowMs: number): number {
+    const view = this.#config.peers.view(list, nowMs)
+    const coordinating = commonCoordinating(list, view)
+    if (coordinating < 0) return 0
+    return choose(quorum, [coordinating, ...view.order.filter((position) => position !== coordinating)]) ?? 0
+  }
+
+  #put(call: PutCall, now: Now): Put {
+    const { keyspace, key, value, replaces, context: seen = EMPTY_CONTEXT } = call
+    const list = keyspace.listOf(key)
+    const write = keyspace.writeChoice(list, call.level)
+    const after = this.#farStampOf(seen, now)
+    const { operation } = call
+    if (operation?.home === 0 && keyspace.definition.conflicts === 'siblings') {
+      throw invalid(
+        `operation does not belong to ${keyspace.name}: pass the one from its error, or from operation(key)`,
+      )
+    }
+    if (operation !== undefined && keyspace.definition.conflicts === 'lww') this.#checkAge(operation.at, now)
+    const op = operation?.op ?? this.#config.random.identity()
+    const at = operation?.at ?? this.#config.clock.next(now)
+    const expires = value === null ? undefined : expiryOf(call, at, now.wallMs + this.#config.options.driftMsMax)
+    const times = { nowMs: now.monoMs, timeoutMs: call.timeoutMs ?? keyspace.timeoutMs }
+    const reach = keyspace.isSloppy ? keyspace.reachOf(list) : undefined
+    const by = authorText({ coordinator: this.#config.name, session: call.session })
+    const home = operation?.home
+    // Named one by one: to spread a part of it would take as long as all the rest.
+    const what = { keyspace, key, list, reach, write, op, at, after, by, value, expires, home, seen, replaces, times }
+    return new Put(what)
+  }
+
+  /** A write that was first tried before the horizon may have been deleted since, and that erased. */
+  #checkAge(at: number, now: Now): void {
+    const { horizonMs } = this.#config.options
+    if (horizonMs === 0 || at >= stampOf(now.wallMs - horizonMs)) return
+    const message = 'the first attempt is older than horizonMs; nothing was sent: read the key, and write again'
+    throw new QuorateError('QUORATE_LIMIT', message, { outcome: 'unknown' })
+  }
+
+  #register(call: LookCall | ChangeCall, now: Now): RegisterOperation {
+    const { keyspace, key } = call
+    const { random, proposer, leaders } = this.#config
+    const times = { nowMs: now.monoMs, timeoutMs: call.timeoutMs ?? keyspace.timeoutMs }
+    const list = keyspace.listOf(key)
+    if (call.kind === 'look') {
+      const { stale: isStale, isReader = false } = call
+      if (keyspace.isLed && !isStale) {
+        return new LedOperation({ keyspace, key, list, times, change: READ, op: 0, at: 0, isRetry: false }, leaders)
+      }
+      return new RegisterRead({ keyspace, key, list, times, isStale, isReader, patience: random.fraction() }, proposer)
+    }
+    const { operation, token } = call
+    const { kind } = call.change
+    const isFree = kind === 'cancel' || kind === 'restore'
+    if (keyspace.definition.requireFence === true && !isFree && token === undefined) {
+      throw invalid(`${keyspace.name} requires a fencing token for each change: give one as \`fence\``)
+    }
+    const op = operation?.op ?? random.identity()
+    const at = operation?.at ?? this.#config.clock.next(now)
+    const isRetry = operation !== undefined
+    const change = this.#withExpiry(call, list, at, now)
+    if (keyspace.isLed) this.#checkLed(call, list)
+    const plan = { keyspace, key, others: call.others, list, times, change, op, at, token, isRetry }
+    return keyspace.isLed ? new LedOperation(plan, leaders) : new RegisterWrite(plan, proposer)
+  }
+
+  /** The change, with the time at which its value expires. */
+  #withExpiry(call: ChangeCall, list: PreferenceList, at: number, now: Now): Change {
+    const { change, keyspace, ttlMs } = call
+    if (change.kind === 'read' || change.kind === 'cancel' || (change.kind === 'set' && change.value === null)) {
+      return change
+    }
+    const isRestored = change.kind === 'restore'
+    if (isRestored && keyspace.isLed) this.#checkFeature(keyspace, list, FEATURES.restores, 'quorate restore')
+    const latestMs = now.wallMs + this.#config.options.driftMsMax
+    const expires = change.expires ?? (isRestored ? undefined : expiryOf(call, at, latestMs))
+    if (expires !== undefined) {
+      this.#checkFeature(keyspace, list, FEATURES.expiringRegisters, 'ttlMs for registers')
+    }
+    if (isRestored) return change
+    if (change.kind === 'set') return expires === undefined ? change : { ...change, expires }
+    return { ...change, expires, keepsExpiry: ttlMs === undefined && call.others === undefined }
+  }
+
+  /** Refuses keys of the leader itself, and transactions if a member would not understand them as the leader. */
+  #checkLed({ keyspace, key, others }: ChangeCall, list: PreferenceList): void {
+    for (const one of others === undefined ? [key] : [key, ...others]) {
+      if (isJournalKey(one)) throw invalid(`the key ${JSON.stringify(one)} is reserved: use another one`)
+    }
+    if (others !== undefined) this.#checkFeature(keyspace, list, FEATURES.transactions, 'transactions')
+  }
+
+  /** Refuses what a replica of the key would not understand. */
+  #checkFeature({ name }: Keyspace, { replicas }: PreferenceList, feature: number, what: string): void {
+    const { peers } = this.#config
+    const older = replicas.find((replica) => !peers.knows(replica, feature))
+    if (older === undefined) return
+    const message = `${name}: replica ${peers.names[older]} runs a release without ${what}; nothing was sent: upgrade it`
+    throw new QuorateError('QUORATE_UNAVAILABLE', message, { retry: 'safe' })
+  }
+
+  /**
+   * A write that follows from a context must get a later stamp than it, or it would lose to what it read. Gives the
+   * context's stamp where the clock does not follow it, because it lies too far ahead: then this write alone does. 0 else.
+   */
+  #farStampOf(seen: CausalContext, now: Now): number {
+    const stamp = seenUpTo(seen, CLOCK_ACTOR)
+    this.#config.clock.observe(stamp, now)
+    if (!this.#config.clock.isAhead(stamp, now)) return 0
+    if (stamp < Number.MAX_SAFE_INTEGER) return stamp
+    throw new QuorateError(
+      'QUORATE_LIMIT',
+      'the context has the highest possible timestamp, so no write can follow it; nothing was sent',
+    )
+  }
+}
+
+/** Up to the last one that has keys. */
+function wholeListOf({ members }: Membership): PreferenceList {
+  const last = members.findLastIndex(({ isJoining }) => isJoining !== true)
+  return listOver([...members.keys()].slice(0, last + 1), members)
+}
+
+function voterListOf(membership: Membership): PreferenceList {
+  const { members } = membership
+  const list = listOver(votersOf(membership), members)
+  const position = list.replicas.findIndex((voter) => isOpeningVoter(voter, members))
+  return position < 0 ? list : { ...list, opening: 1 << position }
+}
+
+/** Only members with keys. */
+function withKeysOf({ members }: Membership): PreferenceList {
+  return listOver(
+    [...members.keys()].filter((index) => members[index]?.isJoining !== true),
+    members,
+  )
+}
+
+function listOver(replicas: readonly number[], members: readonly Member[]): PreferenceList {
+  return { partition: -1, replicas, zones: replicas.map((index) => members[index]?.zone ?? ''), fallbacks: [] }
+}
+
+const READ = { kind: 'read' } as const
+
+/**
+ * When a value ends whose write has this stamp: the same for each retry, unless the clock was further ahead than
+ * `latestMs` when it began. Nothing for one that stays.
+ */
+function expiryOf(
+  { ttlMs, keyspace }: Pick<PutCall, 'ttlMs' | 'keyspace'>,
+  at: number,
+  latestMs: number,
+): number | undefined {
+  const lastsMs = ttlMs ?? keyspace.ttlMs ?? Infinity
+  return lastsMs === Infinity ? undefined : Math.min(wallOf(at), latestMs) + Math.ceil(lastsMs)
+}

@@ -1,0 +1,114 @@
+/**
+ * Which requests are *plain* for a replica: nothing but the record of their key has to be checked.
+ *
+ * A host that can do so without objects asks here once for the requests of a frame, carries them out itself, and reports each
+ * write with `Replica.wrotePlainly`. It gives all others to `Replica.receive`, and the result is the same for both ways. An
+ * answer holds until the replica gets its next input.
+ */
+import type { AntiEntropy } from '../anti-entropy/anti-entropy.ts'
+import type { Ballot } from '../base/ballot.ts'
+import { stampOf } from '../model/records/hybrid-time.ts'
+import type { ElectionVoter } from '../elections/election-voter.ts'
+import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
+import type { ResolvedCore } from '../model/options/options.ts'
+import type { Now } from '../protocol/step.ts'
+import type { Records } from '../model/records/storage-view.ts'
+import type { ErasedFloor } from '../tombstones/erased-floor.ts'
+import type { MessageAge } from '../tombstones/message-age.ts'
+import type { AcceptorRecovery } from '../recovery/acceptor-recovery.ts'
+import type { Recovery } from '../recovery/recovery.ts'
+import type { Keyspaces } from '../registry/registered-keyspaces.ts'
+
+export interface PlainRulesParts {
+  readonly replica: {
+    readonly antiEntropy: AntiEntropy | undefined
+    readonly recovery: Recovery | undefined
+    readonly messageAge: MessageAge
+  }
+  readonly records: Records
+  readonly options: Pick<ResolvedCore, 'driftMsMax'>
+  readonly keyspaces: Keyspaces
+  readonly erasedFloor: ErasedFloor
+  readonly acceptorRecovery: AcceptorRecovery
+  readonly voter: ElectionVoter
+  readonly isServing: (definition: KeyspaceDefinition) => boolean
+}
+
+export class PlainRules {
+  readonly #parts: PlainRulesParts
+
+  constructor(parts: PlainRulesParts) {
+    this.#parts = parts
+  }
+
+  /**
+   * The highest timestamp up to which a value of this `lww` keyspace that replaces an older value is stored and acknowledged.
+   * -1 if writes of the keyspace need more.
+   *
+   * @param asOf as in the write
+   */
+  writesUpTo(keyspace: number, asOf: number, now: Now): number {
+    if (!this.#stores(asOf, now) || this.reads(keyspace, now) !== 'lww') return -1
+    return stampOf(now.wallMs + this.#parts.options.driftMsMax)
+  }
+
+  /** A write up to this timestamp is not plain if its key has no record: it may have been deleted since. */
+  get erasedUpTo(): number {
+    return this.#parts.erasedFloor.newestOf('lww')
+  }
+
+  /**
+   * Whether this keyspace has siblings, and a value that has seen the one version of its key is stored and acknowledged.
+   *
+   * @param asOf as in the write; `undefined` for one that asks for its dot
+   */
+  takesSiblings(keyspace: number, { asOf }: { readonly asOf: number | undefined }, now: Now): boolean {
+    const isChange = asOf === undefined && this.#parts.keyspaces.definitionOf(keyspace)?.type !== undefined
+    return !isChange && this.#stores(asOf, now) && this.reads(keyspace, now) === 'siblings'
+  }
+
+  /** Of which kind the records of this keyspace are, if each read is answered with the record as it is, or with its digest. */
+  reads(keyspace: number, now: Now): 'lww' | 'siblings' | undefined {
+    const { keyspaces, isServing, replica } = this.#parts
+    const definition = keyspaces.definitionOf(keyspace)
+    if (definition === undefined || definition.conflicts === 'registers' || !isServing(definition)) return undefined
+    replica.antiEntropy?.clientServed(now.monoMs)
+    return definition.conflicts
+  }
+
+  /**
+   * Whether each read of this keyspace's registers under the recovery epochs that are known here (`Replica.births`) is
+   * answered with what was accepted: then the lowest counter of a ballot for which that holds, else -1.
+   */
+  inquiriesFrom(keyspace: number, now: Now): number {
+    const definition = this.#votesIn(keyspace, now)
+    if (definition === undefined) return -1
+    return definition.leader === true ? 0 : this.#parts.acceptorRecovery.ballotFloor.counter
+  }
+
+  /**
+   * The lowest ballot with which a leader's `amend` under the same recovery epochs is accepted, if it replaces one value by
+   * another and its register has promised no more than it has accepted. `undefined` if the keyspace needs more.
+   */
+  amendsFrom(keyspace: number, now: Now): Ballot | undefined {
+    const definition = this.#votesIn(keyspace, now)
+    if (definition?.leader !== true || !this.#stores(undefined, now)) return undefined
+    return this.#parts.voter.knownFloorOf(definition.name)
+  }
+
+  /** The definition of a CP keyspace, if the replica is an acceptor for all its keys. */
+  #votesIn(keyspace: number, now: Now): KeyspaceDefinition | undefined {
+    const { recovery, antiEntropy } = this.#parts.replica
+    const definition = this.#parts.keyspaces.definitionOf(keyspace)
+    if (definition?.mode !== 'cp' || recovery?.whyClosed !== undefined) return undefined
+    if (recovery !== undefined && (recovery.missing !== undefined || !recovery.mayVote(definition))) return undefined
+    antiEntropy?.clientServed(now.monoMs)
+    return definition
+  }
+
+  #stores(asOf: number | undefined, now: Now): boolean {
+    const { replica, records } = this.#parts
+    const isTooOld = asOf !== undefined && replica.messageAge.isTooOld(asOf, now)
+    return !isTooOld && records.full !== true && replica.antiEntropy?.maintenance.complete !== false
+  }
+}

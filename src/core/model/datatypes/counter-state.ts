@@ -1,0 +1,115 @@
+/**
+ * The state of a counter: for each replica that has added to it, the sum of what was added there.
+ *
+ * Only the coordinating replica of an addition changes its own sum, and each of its additions has a dot. Of two sums of
+ * one replica the one with the later dot includes the other, so copies merge without counting anything twice, and the
+ * state does not grow with the number of additions. Incarnations of a replica count as replicas of their own: after a
+ * lost disk the old sum stays as it is, and the new incarnation begins a new one.
+ *
+ * A delete cannot just drop the sums, since an addition that it has not seen is part of a sum that includes others. It
+ * notes how far it has seen each sum, and what the sum was there; the rest still counts. Weidner and Almeida call this
+ * observed-reset semantics ("An Oblivious Observed-Reset Embeddable Replicated Counter", PaPoC 2022).
+ */
+import type { Dot } from '../records/dotted-record.ts'
+import { damaged, NUMBER_BYTES, StateReader, StateWriter } from './state-bytes.ts'
+
+/** The share of one incarnation. */
+export interface Share extends Dot {
+  /** The sum of its additions up to the dot. */
+  readonly sum: number
+  /**
+   * Up to where a delete has seen it: `2 × counter` of the last dot that the delete has seen. A share begins at
+   * `2 × counter - 1` of its first dot, so that it lies after each delete of an earlier share whose tombstone is collected
+   * on some replicas only.
+   */
+  readonly deletedTo: number
+  /** The sum there, which does not count any more. */
+  readonly deletedSum: number
+}
+
+/** Sorted by actor. */
+export type CounterState = readonly Share[]
+
+const SHARE_BYTES = 5 * NUMBER_BYTES
+
+export function joinCounters(a: CounterState, b: CounterState): CounterState {
+  const joined: Share[] = []
+  let [i, j] = [0, 0]
+  while (i < a.length || j < b.length) {
+    const [one, other] = [a[i], b[j]]
+    if (other === undefined || (one !== undefined && one.actor < other.actor)) {
+      joined.push(one as Share)
+      i++
+    } else if (one === undefined || other.actor < one.actor) {
+      joined.push(other)
+      j++
+    } else {
+      joined.push(joinShares(one, other))
+      i++
+      j++
+    }
+  }
+  return joined
+}
+
+function joinShares(a: Share, b: Share): Share {
+  const later = a.counter >= b.counter ? a : b
+  const deleted = a.deletedTo >= b.deletedTo ? a : b
+  if (later === deleted) return later
+  const { actor, counter, sum } = later
+  return { actor, counter, sum, deletedTo: deleted.deletedTo, deletedSum: deleted.deletedSum }
+}
+
+/** The state after an addition with this dot. */
+export function addTo(state: CounterState, { actor, counter }: Dot, amount: number): CounterState {
+  const before = state.find((share) => share.actor === actor)
+  if (before === undefined) {
+    const first = { actor, counter, sum: amount, deletedTo: 2 * counter - 1, deletedSum: 0 }
+    return [...state, first].toSorted((a, b) => a.actor - b.actor)
+  }
+  const after = { ...before, counter, sum: before.sum + amount }
+  return state.map((share) => (share === before ? after : share))
+}
+
+/** The state after a delete that has seen all of it. */
+export function resetCounter(state: CounterState): CounterState {
+  return state.map((share) => ({ ...share, deletedTo: 2 * share.counter, deletedSum: share.sum }))
+}
+
+/** The value, or `undefined` if nothing was added, or not since the last delete. */
+export function totalOf(state: CounterState): number | undefined {
+  let total: number | undefined
+  for (const { counter, sum, deletedTo, deletedSum } of state) {
+    if (2 * counter > deletedTo) total = (total ?? 0) + sum - deletedSum
+  }
+  return total
+}
+
+export function encodeCounter(state: CounterState): Uint8Array {
+  const writer = new StateWriter(state.length * SHARE_BYTES)
+  for (const { actor, counter, sum, deletedTo, deletedSum } of state) {
+    writer.number(actor)
+    writer.number(counter)
+    writer.number(sum)
+    writer.number(deletedTo)
+    writer.number(deletedSum)
+  }
+  return writer.bytes
+}
+
+export function decodeCounter(bytes: Uint8Array): CounterState {
+  const reader = new StateReader(bytes)
+  const state: Share[] = []
+  while (!reader.done) {
+    const share = {
+      actor: reader.number(),
+      counter: reader.number(),
+      sum: reader.number(),
+      deletedTo: reader.number(),
+      deletedSum: reader.number(),
+    }
+    if (share.actor <= (state.at(-1)?.actor ?? 0)) throw damaged()
+    state.push(share)
+  }
+  return state
+}

@@ -1,0 +1,169 @@
+/**
+ * Types that merge: what a change does to the value of a key in a keyspace with a type, and what a reader gets.
+ *
+ * The value of such a key is a state that can be merged with any other state of the key. Its coordinating replica carries
+ * out a change: it merges the states of all siblings that it holds, changes the result, and stores it in their place. So
+ * a key has one sibling for most of its time, and as many as there are replicas at most while they write it at once.
+ *
+ * Each write has one dot however often it is repeated (ap/dot-assigner.ts), so each change counts once. Of replicas that only
+ * store and merge records nothing is required.
+ *
+ * The rule that all of this rests on: a write's context includes a dot only if the write's state includes what that dot
+ * did. A change that has to see more than the coordinating replica may hold, such as a delete, brings the states and the
+ * context of a read with it.
+ */
+import { deltaOf, nextDot, type Dot, type UnmintedWrite } from '../records/dotted-record.ts'
+import type { DottedRecord, Version } from '../records/record.ts'
+import {
+  addTo,
+  decodeCounter,
+  encodeCounter,
+  joinCounters,
+  resetCounter,
+  totalOf,
+  type CounterState,
+} from './counter-state.ts'
+import {
+  decodeFields,
+  encodeFields,
+  joinFields,
+  NO_FIELDS,
+  replaceFields,
+  type Field,
+  type FieldState,
+} from './field-state.ts'
+import { damaged, fieldBytes, NUMBER_BYTES, StateReader, StateWriter } from './state-bytes.ts'
+
+/** What the values of a keyspace with a type are. */
+export type Datatype = 'counter' | 'set' | 'map'
+export const DATATYPES: readonly Datatype[] = ['counter', 'set', 'map']
+
+/** A change of one key. Counters have `add` and `clear`, sets and maps the others. */
+export type Change =
+  | { readonly kind: 'add'; readonly amount: number }
+  /** Puts a field in place of all of the same name. In a set, `content` is empty. */
+  | { readonly kind: 'put'; readonly name: Uint8Array; readonly content: Uint8Array }
+  | { readonly kind: 'remove'; readonly name: Uint8Array }
+  | { readonly kind: 'clear' }
+
+const KINDS = ['add', 'put', 'remove', 'clear'] as const
+
+/**
+ * When a state without a value expires: at the first millisecond, so it is a tombstone by every clock. It keeps its bytes,
+ * since writes that have not seen it are merged with it.
+ */
+const LONG_AGO = 1
+
+/** A change as it travels to the coordinating replica, with the versions that the writer has read. */
+export function encodeChange(change: Change, read: readonly Version[]): Uint8Array {
+  const states = read.flatMap(({ value }) => (value === null ? [] : [value]))
+  const fields = 'name' in change ? [change.name, ...('content' in change ? [change.content] : [])] : []
+  const parts = [...fields, ...states]
+  const sizeBytes = parts.reduce((sum, part) => sum + fieldBytes(part), 1 + NUMBER_BYTES)
+  const writer = new StateWriter(sizeBytes)
+  writer.uint8(KINDS.indexOf(change.kind))
+  writer.number(change.kind === 'add' ? change.amount : 0)
+  for (const part of parts) writer.field(part)
+  return writer.bytes
+}
+
+interface Request {
+  readonly change: Change
+  readonly states: readonly Uint8Array[]
+}
+
+function decodeChange(bytes: Uint8Array): Request {
+  const reader = new StateReader(bytes)
+  const kind = KINDS[reader.uint8()]
+  const amount = reader.number()
+  const change = changeOf(kind, amount, reader)
+  const states: Uint8Array[] = []
+  while (!reader.done) states.push(reader.field())
+  return { change, states }
+}
+
+function changeOf(kind: Change['kind'] | undefined, amount: number, reader: StateReader): Change {
+  switch (kind) {
+    case 'add':
+      return { kind, amount }
+    case 'put':
+      return { kind, name: reader.field(), content: reader.field() }
+    case 'remove':
+      return { kind, name: reader.field() }
+    case 'clear':
+      return { kind }
+    case undefined:
+      throw damaged()
+  }
+}
+
+/**
+ * Like `mint` (records/dotted-record.ts), for a write whose value is a change: its context has to include that of the
+ * record. `undefined` if a counter would leave the range of exact numbers. Throws `QUORATE_STORAGE` for bytes that are no
+ * change of this type.
+ */
+export function mintChange(
+  type: Datatype,
+  record: DottedRecord,
+  actor: number,
+  write: UnmintedWrite & { readonly value: Uint8Array },
+): DottedRecord | undefined {
+  const dot = nextDot(record, actor, write.context)
+  const { change, states } = decodeChange(write.value)
+  const held = [...statesOf(record.siblings), ...states]
+  const after = type === 'counter' ? countedOn(held, change, dot) : withFields(held, change, { ...dot, at: write.at })
+  if (after === undefined) return undefined
+  const { value, isEmpty } = after
+  return deltaOf({ ...write, value, expires: isEmpty ? LONG_AGO : undefined }, dot)
+}
+
+interface After {
+  readonly value: Uint8Array
+  readonly isEmpty: boolean
+}
+
+function countedOn(held: readonly Uint8Array[], change: Change, dot: Dot): After | undefined {
+  if (change.kind !== 'add' && change.kind !== 'clear') throw damaged()
+  const before = counterOf(held)
+  const state = change.kind === 'add' ? addTo(before, dot, change.amount) : resetCounter(before)
+  const total = totalOf(state)
+  const isExact = Number.isSafeInteger(total ?? 0) && state.every(({ sum }) => Number.isSafeInteger(sum))
+  return isExact ? { value: encodeCounter(state), isEmpty: total === undefined } : undefined
+}
+
+function withFields(held: readonly Uint8Array[], change: Change, write: Dot & { readonly at: number }): After {
+  if (change.kind === 'add') throw damaged()
+  const state = replaceFields(fieldsOf(held), write, change.kind === 'clear' ? {} : change)
+  return { value: encodeFields(state), isEmpty: state.fields.length === 0 }
+}
+
+/** The value of a counter, or `undefined` if there is none. */
+export function readCounter(versions: readonly Version[]): number | undefined {
+  return totalOf(counterOf(statesOf(versions)))
+}
+
+/** Gives different bytes different texts, which UTF-8 does not. */
+const latin1 = new TextDecoder('latin1')
+
+/** The fields of a set or map, the earliest write first. Of several contents of a field only the latest is left. */
+export function readFields(versions: readonly Version[]): readonly Field[] {
+  const latest = new Map<string, Field>()
+  for (const field of fieldsOf(statesOf(versions)).fields.toSorted(byTime)) latest.set(latin1.decode(field.name), field)
+  return [...latest.values()]
+}
+
+function statesOf(versions: readonly Version[]): Uint8Array[] {
+  return versions.flatMap(({ value }) => (value === null ? [] : [value]))
+}
+
+function counterOf(states: readonly Uint8Array[]): CounterState {
+  return states.map(decodeCounter).reduce(joinCounters, [])
+}
+
+function fieldsOf(states: readonly Uint8Array[]): FieldState {
+  return states.map(decodeFields).reduce(joinFields, NO_FIELDS)
+}
+
+function byTime(a: Field, b: Field): number {
+  return a.at - b.at || a.actor - b.actor || a.counter - b.counter
+}

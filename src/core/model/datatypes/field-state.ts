@@ -1,0 +1,100 @@
+/**
+ * The state of a set or a map: its fields, each with the dot of the write that put it there, and the context of all writes
+ * that the state includes.
+ *
+ * A field that one copy has and the other lacks was removed if the other copy's context includes its dot, and is new
+ * otherwise. So a removal needs no tombstone, and an addition that it has not seen stays: an observed-remove set like
+ * Riak's `riak_dt_orswot`. A set keeps its values as fields without content.
+ */
+import { EMPTY_CONTEXT, joinContexts, seenUpTo, withAllUpTo, type CausalContext } from '../records/causal-context.ts'
+import { byDot, type Dot } from '../records/dotted-record.ts'
+import { damaged, fieldBytes, NUMBER_BYTES, StateReader, StateWriter } from './state-bytes.ts'
+
+export interface Field extends Dot {
+  /** The hybrid logical time of the write. Of contents that were written concurrently the latest is shown. */
+  readonly at: number
+  readonly name: Uint8Array
+  readonly content: Uint8Array
+}
+
+export interface FieldState {
+  /** Without gaps: a write includes all that its coordinating replica wrote before. */
+  readonly seen: CausalContext
+  /** Sorted by dot. Each write puts at most one field. */
+  readonly fields: readonly Field[]
+}
+
+export const NO_FIELDS: FieldState = { seen: EMPTY_CONTEXT, fields: [] }
+
+export function joinFields(a: FieldState, b: FieldState): FieldState {
+  const fields: Field[] = []
+  let [i, j] = [0, 0]
+  while (i < a.fields.length || j < b.fields.length) {
+    const [one, other] = [a.fields[i], b.fields[j]]
+    const order = one === undefined ? 1 : other === undefined ? -1 : byDot(one, other)
+    if (order === 0) fields.push(one as Field)
+    else if (order < 0 && !includes(b.seen, one as Field)) fields.push(one as Field)
+    else if (order > 0 && !includes(a.seen, other as Field)) fields.push(other as Field)
+    if (order <= 0) i++
+    if (order >= 0) j++
+  }
+  return { seen: joinContexts(a.seen, b.seen), fields }
+}
+
+/** The state after a write, which replaces all fields of the same name, or all fields if it has none. */
+export function replaceFields(
+  state: FieldState,
+  { actor, counter, at }: Pick<Field, 'actor' | 'counter' | 'at'>,
+  { name, content }: Partial<Pick<Field, 'name' | 'content'>>,
+): FieldState {
+  const seen = withAllUpTo(state.seen, { actor, counter })
+  const fields = name === undefined ? [] : state.fields.filter((field) => !isEqual(field.name, name))
+  if (name === undefined || content === undefined) return { seen, fields }
+  const put = { actor, counter, at, name, content }
+  const place = fields.findIndex((field) => byDot(field, put) > 0)
+  return { seen, fields: fields.toSpliced(place < 0 ? fields.length : place, 0, put) }
+}
+
+export function encodeFields({ seen: { vector }, fields }: FieldState): Uint8Array {
+  let sizeBytes = 4 + vector.length * NUMBER_BYTES
+  for (const { name, content } of fields) sizeBytes += 3 * NUMBER_BYTES + fieldBytes(name) + fieldBytes(content)
+  const writer = new StateWriter(sizeBytes)
+  writer.uint32(vector.length)
+  for (const number of vector) writer.number(number)
+  for (const { actor, counter, at, name, content } of fields) {
+    writer.number(actor)
+    writer.number(counter)
+    writer.number(at)
+    writer.field(name)
+    writer.field(content)
+  }
+  return writer.bytes
+}
+
+export function decodeFields(bytes: Uint8Array): FieldState {
+  const reader = new StateReader(bytes)
+  const vector: number[] = []
+  for (let left = reader.uint32(); left > 0; left--) vector.push(reader.number())
+  const fields: Field[] = []
+  while (!reader.done) {
+    const field = {
+      actor: reader.number(),
+      counter: reader.number(),
+      at: reader.number(),
+      name: reader.field(),
+      content: reader.field(),
+    }
+    const last = fields.at(-1)
+    if (last !== undefined && byDot(last, field) >= 0) throw damaged()
+    fields.push(field)
+  }
+  return { seen: { vector, cloud: [] }, fields }
+}
+
+function includes(seen: CausalContext, { actor, counter }: Dot): boolean {
+  return counter <= seenUpTo(seen, actor)
+}
+
+function isEqual(a: Uint8Array, b: Uint8Array): boolean {
+  return a.length === b.length && a.every((byte, i) => byte === b[i])
+}

@@ -1,0 +1,104 @@
+/**
+ * Bytes of the states in this folder: fields of fixed width behind each other.
+ *
+ * They are stored as a value, and stand in the frame of one (`bin 32` of MessagePack). So whatever shows values without
+ * knowing the keyspace's type shows bytes, and does not fail.
+ */
+import { QuorateError } from '../../base/errors.ts'
+
+const BIN_32 = 0xc6
+const HEAD_BYTES = 5
+
+export const NUMBER_BYTES = 8
+
+/** How many bytes `field` writes. */
+export function fieldBytes({ length }: Uint8Array): number {
+  return 4 + length
+}
+
+/** Writes as many bytes as its caller has counted. */
+export class StateWriter {
+  readonly bytes: Uint8Array
+  readonly #view: DataView
+  #at = HEAD_BYTES
+
+  constructor(sizeBytes: number) {
+    this.bytes = new Uint8Array(HEAD_BYTES + sizeBytes)
+    this.#view = new DataView(this.bytes.buffer)
+    this.#view.setUint8(0, BIN_32)
+    this.#view.setUint32(1, sizeBytes)
+  }
+
+  uint8(value: number): void {
+    this.#view.setUint8(this.#at++, value)
+  }
+
+  uint32(value: number): void {
+    this.#view.setUint32(this.#at, value)
+    this.#at += 4
+  }
+
+  number(value: number): void {
+    this.#view.setFloat64(this.#at, value)
+    this.#at += NUMBER_BYTES
+  }
+
+  field(value: Uint8Array): void {
+    this.uint32(value.length)
+    this.bytes.set(value, this.#at)
+    this.#at += value.length
+  }
+}
+
+/** Throws `QUORATE_STORAGE` for what `StateWriter` did not write. */
+export class StateReader {
+  readonly #bytes: Uint8Array
+  readonly #view: DataView
+  #at = HEAD_BYTES
+
+  constructor(bytes: Uint8Array) {
+    this.#bytes = bytes
+    this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
+    const isFramed = bytes.length >= HEAD_BYTES && bytes[0] === BIN_32
+    if (!isFramed || this.#view.getUint32(1) !== bytes.length - HEAD_BYTES) throw damaged()
+  }
+
+  get done(): boolean {
+    return this.#at === this.#bytes.length
+  }
+
+  uint8(): number {
+    return this.#view.getUint8(this.#take(1))
+  }
+
+  uint32(): number {
+    return this.#view.getUint32(this.#take(4))
+  }
+
+  /** A whole number, which may be negative. */
+  number(): number {
+    const value = this.#view.getFloat64(this.#take(NUMBER_BYTES))
+    if (!Number.isSafeInteger(value)) throw damaged()
+    return value
+  }
+
+  /** A view of the bytes that were given. */
+  field(): Uint8Array {
+    const start = this.#take(this.uint32())
+    return this.#bytes.subarray(start, this.#at)
+  }
+
+  #take(sizeBytes: number): number {
+    const start = this.#at
+    if (start + sizeBytes > this.#bytes.length) throw damaged()
+    this.#at = start + sizeBytes
+    return start
+  }
+}
+
+export function damaged(): QuorateError {
+  return new QuorateError(
+    'QUORATE_STORAGE',
+    'the stored state is damaged, or of a type that this version does not know',
+  )
+}

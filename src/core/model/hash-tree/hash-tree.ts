@@ -1,0 +1,373 @@
+/**
+ * Hash trees (Merkle trees) over the records of a replica, updated with every write.
+ *
+ * A record has a *place*: the partition of its key and a 32-bit *position*, which is a hash of key and keyspace. Its
+ * *leaf hash* covers its place and its causal state. The hash of a node is the sum of the leaf hashes below it,
+ * modulo 2^52. So a write costs two additions however large the store is, and replicas whose trees have different
+ * depths can still compare. Only the lowest level and the partitions are stored; the levels between are added up on
+ * demand.
+ *
+ * Sums of hashes can be forged by choosing the records (Wagner, "A Generalized Birthday Problem", 2002). Members are
+ * authenticated and trusted, and the hashed dots and operation numbers are chosen by replicas and coordinators, not
+ * by clients. Accidental differences cancel with probability 2^-52; reads then still repair the key. Unlike XOR, a
+ * sum also shows a record that was counted twice.
+ *
+ * There is one tree for each n among the keyspaces, since a partition has other replicas with another n.
+ *
+ * `npm run bench -- --only repair` compares alternatives (docs/benchmarks.md). With a million keys one difference
+ * costs 1.5 kB and four round trips, and a thousand differences cost 160 bytes each beside their records.
+ *
+ * The caller reports each write once, with the digest that the key had before.
+ */
+import { Digest, finish, hashString, hashTwice, hashTwiceIn } from '../../base/hash.ts'
+import { invariant } from '../../base/invariant.ts'
+import { ABSENT } from '../records/merge.ts'
+import { PARTITIONS } from '../membership/placement.ts'
+
+/** Leaf hashes and sums are below this. */
+const MODULUS = 2 ** 52
+/** Each level of the tree adds this many bits of the position. */
+const CHILD_BITS = 3
+export const CHILDREN: number = 2 ** CHILD_BITS
+const PARTITION_BITS = 8
+const POSITION_BITS = 32
+/** Node numbers have at most this many bits below the leading one, so they fit a 31-bit integer. */
+const NODE_BITS_MAX = 29
+
+/** Adds the hashes of two disjoint sets of records. */
+export function addHashes(a: number, b: number): number {
+  const sum = a + b
+  return sum >= MODULUS ? sum - MODULUS : sum
+}
+
+/**
+ * The 32-bit form in which hashes travel below the root. It depends on the id of the request, so two different hashes
+ * that look equal in one message (a chance of 2^-32) differ in the next.
+ */
+export function shortHash(digest: number, salt: number): number {
+  const short = new Digest()
+  short.add(digest)
+  short.add(salt)
+  return short.value() >>> 0
+}
+
+/** Records of one partition with positions from `from` up to, but not including, `to`. */
+export interface PlaceRange {
+  readonly partition: number
+  readonly from: number
+  /** At most 2^32. */
+  readonly to: number
+}
+
+export interface KeyName {
+  readonly keyspace: number
+  readonly key: string
+}
+
+/** The position of a record in its partition, from 0 to 2^32 - 1. Several records can share a position. */
+function positionOf({ keyspace, key }: KeyName): number {
+  return hashString(key, seedOf(keyspace))
+}
+
+function seedOf(keyspace: number): number {
+  return keyspace ^ Math.floor(keyspace / 2 ** 32)
+}
+
+/** The leaf hash of a record. */
+export function itemOf(name: KeyName, digest: number): number {
+  return mix(hashString(name.key) | 0, positionOf(name) | 0, digest)
+}
+
+/**
+ * Both halves depend on the whole place and the whole digest. The inputs are hashes already, so a few steps are
+ * enough. The lowest bits of the key's hash are the partition; the other bits distinguish keys with equal positions.
+ */
+function mix(hash: number, position: number, digest: number): number {
+  const low = digest | 0
+  const high = Math.floor(digest / 2 ** 32) | 0
+  const left = finish((finish(hash + low) ^ position) + Math.imul(high, 0x9e3779b1))
+  const right = finish((finish(position ^ low) + high) ^ hash)
+  return (left & 0xfffff) * 2 ** 32 + right
+}
+
+/**
+ * Nodes are numbered like those of a heap: a leading one, the partition, then `CHILD_BITS` of the position for each
+ * level. The node of a partition is 256 plus its number.
+ */
+export function partitionNode(partition: number): number {
+  return PARTITIONS + partition
+}
+
+/** The first child of a node. Its siblings have the following numbers. */
+export function firstChild(node: number): number {
+  return node * CHILDREN
+}
+
+function bitsOf(node: number): number {
+  return 31 - Math.clz32(node)
+}
+
+/** Whether this is a valid node number at any depth. */
+export function isNode(node: number): boolean {
+  if (!Number.isInteger(node) || node < PARTITIONS || node >= 2 ** (NODE_BITS_MAX + 1)) return false
+  return (bitsOf(node) - PARTITION_BITS) % CHILD_BITS === 0
+}
+
+/** The range of places below a node. */
+export function rangeOf(node: number): PlaceRange {
+  const below = bitsOf(node) - PARTITION_BITS
+  const width = 2 ** POSITION_BITS / (1 << below)
+  const from = (node & ((1 << below) - 1)) * width
+  return { partition: (node >>> below) & (PARTITIONS - 1), from, to: from + width }
+}
+
+/** A write as the tree sees it. `ABSENT` stands for no record. */
+export interface HashChange extends KeyName {
+  readonly before: number
+  readonly after: number
+}
+
+export interface Part {
+  readonly sum: number
+  /** The number of records. */
+  readonly count: number
+}
+
+/** With 512 leaves in each of 256 partitions a tree takes 1.5 MB, and with a million records a leaf holds eight. */
+const LEAF_BITS = 9
+
+/** Both hashes of the key that was hashed last: a write needs them for its record and again for its tree. */
+const HASHES = new Int32Array(2)
+let hashedKey: string | undefined
+let hashedIn = 0
+
+function hashPlace(keyspace: number, key: string): void {
+  if (key === hashedKey && keyspace === hashedIn) return
+  hashTwice(key, seedOf(keyspace), HASHES)
+  hashedKey = key
+  hashedIn = keyspace
+}
+
+export class HashTree {
+  readonly #leafBits: number
+  readonly #roots = new Float64Array(PARTITIONS)
+  readonly #counts = new Uint32Array(PARTITIONS)
+  /**
+   * The lowest level, one partition after the other. The system gives memory to a page when something is written there,
+   * so small replicas take little.
+   */
+  readonly #leafSums: Float64Array
+  readonly #leafCounts: Uint32Array
+
+  /** @param leafBits The depth of this tree in bits, a multiple of `CHILD_BITS`. Peers may use another depth. */
+  constructor(leafBits: number = LEAF_BITS) {
+    const deepest = NODE_BITS_MAX - PARTITION_BITS
+    invariant(leafBits > 0 && leafBits <= deepest && leafBits % CHILD_BITS === 0, 'a tree has whole levels')
+    this.#leafBits = leafBits
+    this.#leafSums = new Float64Array(PARTITIONS * 2 ** leafBits)
+    this.#leafCounts = new Uint32Array(PARTITIONS * 2 ** leafBits)
+  }
+
+  update(change: HashChange): void {
+    const { before, after } = change
+    if (before === after) return
+    hashPlace(change.keyspace, change.key)
+    this.updateLast(before, after)
+  }
+
+  /** `update` for the key whose place was computed last (`placeHash`, `findPlaceIn`). */
+  updateLast(before: number, after: number): void {
+    const hash = HASHES[0] as number
+    const position = HASHES[1] as number
+    const partition = hash & (PARTITIONS - 1)
+    const removed = before === ABSENT ? 0 : MODULUS - mix(hash, position, before)
+    const added = after === ABSENT ? 0 : mix(hash, position, after)
+    const difference = addHashes(removed, added)
+    const leaf = (partition << this.#leafBits) | (position >>> (POSITION_BITS - this.#leafBits))
+    this.#leafSums[leaf] = addHashes(this.#leafSums[leaf] as number, difference)
+    this.#roots[partition] = addHashes(this.#roots[partition] as number, difference)
+    if (before !== ABSENT && after !== ABSENT) return
+    const more = after === ABSENT ? -1 : 1
+    this.#leafCounts[leaf] = (this.#leafCounts[leaf] as number) + more
+    this.#counts[partition] = (this.#counts[partition] as number) + more
+  }
+
+  /** Reads the leaves of these places (`hashPlaceIn`), and changes nothing. */
+  touch(places: Int32Array, count: number): number {
+    const sums = this.#leafSums
+    const bits = this.#leafBits
+    let sum = 0
+    for (let i = 0; i < 2 * count; i += 2) {
+      const partition = (places[i] as number) & (PARTITIONS - 1)
+      sum += sums[(partition << bits) | ((places[i + 1] as number) >>> (POSITION_BITS - bits))] as number
+    }
+    return sum
+  }
+
+  /** The hash of several partitions together. */
+  total(partitions: readonly number[]): number {
+    let sum = 0
+    for (const partition of partitions) sum = addHashes(sum, this.#roots[partition] as number)
+    return sum
+  }
+
+  /** The hash of each of these partitions. */
+  roots(partitions: readonly number[]): number[] {
+    return partitions.map((partition) => this.#roots[partition] as number)
+  }
+
+  /** Whether the tree has hashes for the node's children. */
+  hasChildren(node: number): boolean {
+    return bitsOf(node) - PARTITION_BITS < this.#leafBits
+  }
+
+  /** The number of records below a node. For a node below the lowest level it is the number in the whole leaf. */
+  countBelow(node: number): number {
+    return this.#part(node).count
+  }
+
+  /** The hashes of a node's children. The caller checks `hasChildren` first. */
+  childSums(node: number): number[] {
+    const first = firstChild(node)
+    const sums: number[] = []
+    for (let child = first; child < first + CHILDREN; child++) sums.push(this.#part(child).sum)
+    return sums
+  }
+
+  #part(node: number): Part {
+    const depth = bitsOf(node) - PARTITION_BITS
+    const below = Math.min(depth, this.#leafBits)
+    const prefix = (node >>> (depth - below)) & ((1 << below) - 1)
+    const partition = (node >>> depth) & (PARTITIONS - 1)
+    if (below === 0) return { sum: this.#roots[partition] as number, count: this.#counts[partition] as number }
+    const width = 1 << (this.#leafBits - below)
+    const first = (partition << this.#leafBits) + prefix * width
+    let sum = 0
+    let count = 0
+    for (let leaf = first; leaf < first + width; leaf++) {
+      sum = addHashes(sum, this.#leafSums[leaf] as number)
+      count += this.#leafCounts[leaf] as number
+    }
+    return { sum, count }
+  }
+}
+
+/** The hash trees of a replica, one for each n among its keyspaces. */
+export class HashTrees {
+  readonly #trees = new Map<number, HashTree>()
+  readonly #copiesOf: (keyspace: number) => number | undefined
+  readonly #leafBits: number | undefined
+  /** The tree of the last update. Consecutive writes mostly go to the same keyspace. */
+  #last: { readonly keyspace: number; readonly tree: HashTree } | undefined
+
+  /**
+   * @param copiesOf Returns n of a keyspace, or `undefined` for the replica's own records, which are not compared.
+   * The owner calls `clear` before the answer for a keyspace changes.
+   */
+  constructor(copiesOf: (keyspace: number) => number | undefined, leafBits?: number) {
+    this.#copiesOf = copiesOf
+    this.#leafBits = leafBits
+  }
+
+  /** Removes all hashes. */
+  clear(): void {
+    this.#trees.clear()
+    this.#last = undefined
+  }
+
+  update(change: HashChange): void {
+    this.#treeFor(change.keyspace)?.update(change)
+  }
+
+  /** `update` for the key whose place was computed last (`placeHash`, `findPlaceIn`). */
+  updateLast(keyspace: number, before: number, after: number): void {
+    this.#treeFor(keyspace)?.updateLast(before, after)
+  }
+
+  touch(keyspace: number, places: Int32Array, count: number): number {
+    return this.#treeFor(keyspace)?.touch(places, count) ?? 0
+  }
+
+  #treeFor(keyspace: number): HashTree | undefined {
+    if (this.#last?.keyspace === keyspace) return this.#last.tree
+    const copies = this.#copiesOf(keyspace)
+    if (copies === undefined) return undefined
+    this.#last = { keyspace, tree: this.treeOf(copies) }
+    return this.#last.tree
+  }
+
+  /** Whether the records of this keyspace belong to the tree for this n. */
+  holds(keyspace: number, { copies }: { readonly copies: number }): boolean {
+    return this.#copiesOf(keyspace) === copies
+  }
+
+  /** The tree for keyspaces with this n, created if there is none. */
+  treeOf(copies: number): HashTree {
+    let tree = this.#trees.get(copies)
+    if (tree === undefined) this.#trees.set(copies, (tree = new HashTree(this.#leafBits)))
+    return tree
+  }
+
+  /** The values of n that have trees, in ascending order. */
+  copies(): number[] {
+    return [...this.#trees.keys()].toSorted((a, b) => a - b)
+  }
+}
+
+/** The place of a record in 32 bits, signed: its partition, and the top 24 bits of its position. */
+export function placeHash(keyspace: number, key: string): number {
+  hashPlace(keyspace, key)
+  return lastPlaceHash()
+}
+
+/**
+ * Computes the place of a key of ASCII that stands in `bytes`, for `lastPlaceHash` and `updateLast`. Returns false if it is
+ * not ASCII.
+ */
+export function findPlaceIn(
+  bytes: Uint8Array,
+  key: { readonly start: number; readonly end: number },
+  keyspace: number,
+): boolean {
+  hashedKey = undefined
+  return hashTwiceIn(bytes, key, seedOf(keyspace), HASHES)
+}
+
+/** The two hashes of which a place is made, for `usePlace`. `into` gets them at `at`. */
+export function hashPlaceIn(
+  bytes: Uint8Array,
+  key: { readonly start: number; readonly end: number },
+  keyspace: number,
+  into: Int32Array,
+  at: number,
+): boolean {
+  return hashTwiceIn(bytes, key, seedOf(keyspace), into, at)
+}
+
+/** Makes this the place that was computed last. */
+export function usePlace(hash: number, position: number): void {
+  hashedKey = undefined
+  HASHES[0] = hash
+  HASHES[1] = position
+}
+
+/** `placeHash` of the key whose place was computed last. */
+export function lastPlaceHash(): number {
+  return placeHashOf(HASHES[0] as number, HASHES[1] as number)
+}
+
+/** `placeHash` from both hashes of a place. */
+export function placeHashOf(hash: number, position: number): number {
+  return (hash << (POSITION_BITS - PARTITION_BITS)) | (position >>> PARTITION_BITS)
+}
+
+export function partitionOf(keyspace: number, key: string): number {
+  hashPlace(keyspace, key)
+  return (HASHES[0] as number) & (PARTITIONS - 1)
+}
+
+/** The partition and position of a record. */
+export function placeOf({ keyspace, key }: KeyName): { readonly partition: number; readonly position: number } {
+  hashPlace(keyspace, key)
+  return { partition: (HASHES[0] as number) & (PARTITIONS - 1), position: (HASHES[1] as number) >>> 0 }
+}

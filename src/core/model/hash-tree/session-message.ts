@@ -1,0 +1,314 @@
+/**
+ * The messages of an anti-entropy session, their sizes, and the checks that they have to pass.
+ *
+ * The replica that began the session sends requests. The other answers each from its current state alone and keeps
+ * nothing between them. An answer repeats the `id` of its request; ids are never reused. `copies` is n of the
+ * keyspaces concerned. `compare` carries full hashes; all other messages carry the 32-bit form, salted with the id of
+ * the request (`shortHash`).
+ *
+ * The codec checks types and whole numbers. The checks here reject nodes and ranges that do not exist or were not
+ * asked for, unsorted lists, and answers without progress, which could keep a session going for ever. A wrong hash is
+ * not detected, and costs as much as a real difference.
+ */
+import type { RecordWrite, StoredRecord, Version } from '../records/record.ts'
+import { CHILDREN, type PlaceRange, firstChild, isNode, placeOf, rangeOf } from './hash-tree.ts'
+
+/** All records of a range as pairs `position, hash`, in ascending order. Leaf hashes at the same position are added. */
+export interface RangeList extends PlaceRange {
+  readonly entries: readonly number[]
+}
+
+interface Numbered {
+  readonly id: number
+}
+
+/** Begins a session: for each n the hash of all partitions that both replicas hold. */
+export interface Compare extends Numbered {
+  readonly kind: 'compare'
+  readonly roots: readonly { readonly copies: number; readonly sum: number }[]
+  /** A hash of the sender's confirmed definitions. If it differs, both sides send their definitions. */
+  readonly known: number
+}
+
+/**
+ * For each n with different hashes, the hash of every shared partition in ascending order. Empty if the replicas are
+ * equal.
+ */
+export interface Compared extends Numbered {
+  readonly kind: 'compared'
+  readonly trees: readonly { readonly copies: number; readonly hashes: readonly number[] }[]
+  /** The same hash of the answering replica. */
+  readonly known: number
+}
+
+/** Asks where these nodes differ. */
+export interface Descend extends Numbered {
+  readonly kind: 'descend'
+  readonly copies: number
+  readonly nodes: readonly number[]
+  /** The hashes of the children of each node, node after node. */
+  readonly hashes: readonly number[]
+}
+
+/** Asks for the records in these ranges. */
+export interface List extends Numbered {
+  readonly kind: 'list'
+  readonly copies: number
+  readonly ranges: readonly PlaceRange[]
+}
+
+/**
+ * The differences below the requested nodes: hashes of the next level for large parts, and lists of records for small
+ * ones.
+ */
+export interface Differing extends Numbered {
+  readonly kind: 'differing'
+  readonly nodes: readonly number[]
+  readonly hashes: readonly number[]
+  readonly lists: readonly RangeList[]
+  /** Ranges that differ and did not fit into this answer. */
+  readonly left: readonly PlaceRange[]
+  /** How many of the requested nodes this answer covers. */
+  readonly done: number
+}
+
+/** Record transfer in both directions: merge the offered records, and send those at the wanted places. */
+export interface Trade extends Numbered {
+  readonly kind: 'trade'
+  readonly copies: number
+  readonly offered: readonly RecordWrite[]
+  /** Pairs `partition, position`. */
+  readonly wanted: readonly number[]
+  /** How many records of the first wanted place were already received. */
+  readonly skip: number
+  /** The receiver's clock, as reported before the offered records were read. Old records are refused. */
+  readonly asOf: number
+}
+
+/** The offered records are durable. Contains the wanted records, except those that equal an offered one. */
+export interface Traded extends Numbered {
+  readonly kind: 'traded'
+  readonly records: readonly RecordWrite[]
+  /** How many wanted places are complete, and how many records of the next place were covered. */
+  readonly done: number
+  readonly skip: number
+}
+
+/** The request was refused: it is invalid, the records are too old, or the replica is not ready for sessions. */
+export interface Declined extends Numbered {
+  readonly kind: 'declined'
+}
+
+export type Question = Compare | Descend | List | Trade
+export type ExchangeAnswer = Compared | Differing | Traded | Declined
+
+/** Kind and id. */
+const HEAD = 1 + 8
+const DIGEST = 8
+const SHORT_HASH = 4
+const COUNT = 2
+const NODE = 4
+/** Partition, first and last position. */
+const RANGE = 1 + 4 + 4
+const PLACE = 1 + 4
+const ENTRY = 4 + SHORT_HASH
+
+/** The size of a message on the wire, without its share of the frame. */
+export function messageSizeBytes(message: Question | ExchangeAnswer): number {
+  switch (message.kind) {
+    case 'compare':
+      return HEAD + DIGEST + 1 + message.roots.length * (1 + DIGEST)
+    case 'compared':
+      return totalOf(message.trees, ({ hashes }) => 1 + COUNT + SHORT_HASH * hashes.length, HEAD + DIGEST + 1)
+    case 'descend':
+      return HEAD + 1 + COUNT + message.nodes.length * (NODE + CHILDREN * SHORT_HASH)
+    case 'list':
+      return HEAD + 1 + COUNT + RANGE * message.ranges.length
+    case 'differing': {
+      const nodes = HEAD + COUNT + message.nodes.length * (NODE + CHILDREN * SHORT_HASH)
+      const lists = totalOf(message.lists, ({ entries }) => RANGE + COUNT + (ENTRY * entries.length) / 2, COUNT)
+      return nodes + lists + COUNT + RANGE * message.left.length + COUNT
+    }
+    case 'trade':
+      return (
+        totalOf(message.offered, recordSizeBytes, HEAD + 1 + 2 * COUNT + 4 + 8) + (PLACE * message.wanted.length) / 2
+      )
+    case 'traded':
+      return totalOf(message.records, recordSizeBytes, HEAD + 2 * COUNT + 4)
+    case 'declined':
+      return HEAD
+  }
+}
+
+function totalOf<Of>(list: readonly Of[], size: (of: Of) => number, first: number): number {
+  let total = first
+  for (const of of list) total += size(of)
+  return total
+}
+
+/** The size of a record with its keyspace and key. */
+export function recordSizeBytes({ key, record }: RecordWrite): number {
+  return 8 + 2 + utf8Bytes(key) + stateSizeBytes(record)
+}
+
+function valueSizeBytes(value: Uint8Array | null): number {
+  return value === null ? 0 : 4 + value.length
+}
+
+function stateSizeBytes(record: StoredRecord): number {
+  const version = ({ by, value, expires }: Pick<Version, 'by' | 'value' | 'expires'>): number =>
+    8 + 8 + 1 + (by === undefined ? 0 : 1 + by.length) + (expires === undefined ? 0 : 8) + valueSizeBytes(value)
+  if (record.kind === 'lww') return 1 + version(record)
+  if (record.kind === 'register') {
+    const { operations, proposers } = record.state
+    return 1 + 4 * 8 + 2 * COUNT + 8 * (operations.length + proposers.length) + version(record.state)
+  }
+  const { vector, cloud } = record.context
+  const context = 2 * COUNT + 8 * (vector.length + cloud.length)
+  return totalOf(record.siblings, (sibling) => 8 + 8 + version(sibling), 1 + context + COUNT)
+}
+
+/** Keys are well-formed, so the two halves of a surrogate pair take four bytes together. */
+function utf8Bytes(text: string): number {
+  let bytes = 0
+  for (let i = 0; i < text.length; i++) {
+    const unit = text.charCodeAt(i)
+    if (unit < 0x80) bytes += 1
+    else if (unit < 0x800 || (unit >= 0xd800 && unit < 0xe000)) bytes += 2
+    else bytes += 3
+  }
+  return bytes
+}
+
+/** The partitions that two replicas share, for each n. */
+export type Shared = (copies: number) => readonly number[]
+
+/** The largest number of nodes, ranges or places in one message. */
+const LISTED_MAX = 65_536
+
+export function isSoundQuestion(question: Question, shared: Shared): boolean {
+  switch (question.kind) {
+    case 'compare':
+      return (
+        isWhole(question.known) &&
+        question.roots.length <= LISTED_MAX &&
+        question.roots.every(({ sum }) => isWhole(sum))
+      )
+    case 'descend':
+      return areNodes(question, new Set(shared(question.copies)))
+    case 'list': {
+      const partitions = new Set(shared(question.copies))
+      return question.ranges.length <= LISTED_MAX && question.ranges.every((range) => isRange(range, partitions))
+    }
+    case 'trade':
+      return isSoundTrade(question, new Set(shared(question.copies)))
+  }
+}
+
+export function isSoundAnswer(answer: ExchangeAnswer, question: Question, shared: Shared): boolean {
+  switch (answer.kind) {
+    case 'compared':
+      return question.kind === 'compare' && isSoundCompared(answer, shared)
+    case 'differing':
+      return isSoundDiffering(answer, question, shared)
+    case 'traded':
+      return question.kind === 'trade' && isSoundTraded(answer, question)
+    case 'declined':
+      return true
+  }
+}
+
+function isWhole(number: number): boolean {
+  return Number.isSafeInteger(number) && number >= 0
+}
+
+function isRange({ partition, from, to }: PlaceRange, partitions: ReadonlySet<number>): boolean {
+  return partitions.has(partition) && isWhole(from) && isWhole(to) && from < to && to <= 2 ** 32
+}
+
+type Nodes = Pick<Descend, 'nodes' | 'hashes'>
+
+function areNodes({ nodes, hashes }: Nodes, partitions: ReadonlySet<number>): boolean {
+  if (nodes.length > LISTED_MAX || hashes.length !== CHILDREN * nodes.length || !hashes.every(isWhole)) return false
+  return nodes.every((node) => isNode(node) && isNode(firstChild(node)) && partitions.has(rangeOf(node).partition))
+}
+
+function isSoundTrade({ wanted, skip, offered, copies, asOf }: Trade, partitions: ReadonlySet<number>): boolean {
+  if (wanted.length > 2 * LISTED_MAX || wanted.length % 2 !== 0 || !isWhole(skip) || !isWhole(copies)) return false
+  if (!isWhole(asOf)) return false
+  for (let i = 0; i < wanted.length; i += 2) {
+    const from = wanted[i + 1] as number
+    if (!isRange({ partition: wanted[i] as number, from, to: from + 1 }, partitions)) return false
+  }
+  return offered.every((write) => partitions.has(placeOf(write).partition))
+}
+
+function isSoundCompared({ trees, known }: Compared, shared: Shared): boolean {
+  if (!isWhole(known)) return false
+  const seen = new Set(trees.map(({ copies }) => copies))
+  if (seen.size !== trees.length) return false
+  return trees.every(({ copies, hashes }) => hashes.length > 0 && hashes.length === shared(copies).length)
+}
+
+function isSoundDiffering(answer: Differing, question: Question, shared: Shared): boolean {
+  const { lists, left, done } = answer
+  let asked: readonly PlaceRange[]
+  if (question.kind === 'descend') {
+    const { nodes } = question
+    if (!areNodes(answer, new Set(shared(question.copies))) || !isWhole(done) || done > nodes.length) return false
+    if (done === 0 && nodes.length > 0) return false
+    const parents = new Set(nodes)
+    if (!answer.nodes.every((node) => parents.has(Math.floor(node / CHILDREN)))) return false
+    asked = nodes.map(rangeOf)
+  } else if (question.kind === 'list') {
+    if (answer.nodes.length > 0 || answer.hashes.length > 0 || lists.length === 0) return false
+    asked = question.ranges
+  } else {
+    return false
+  }
+  const within = isInOneOf(asked)
+  return lists.every((list) => isInOrder(list) && within(list)) && left.every((range) => within(range))
+}
+
+/** A question and its answer can each have thousands of ranges, so these are searched in order. */
+function isInOneOf(ranges: readonly PlaceRange[]): (range: PlaceRange) => boolean {
+  const sorted = ranges.toSorted((a, b) => a.partition - b.partition || a.from - b.from)
+  // How far each one reaches, or an earlier one of its partition.
+  const reach = new Float64Array(sorted.length)
+  sorted.forEach(({ partition, to }, i) => {
+    reach[i] = sorted[i - 1]?.partition === partition ? Math.max(to, reach[i - 1] as number) : to
+  })
+  return ({ partition, from, to }) => {
+    let [low, high] = [0, sorted.length]
+    while (low < high) {
+      const middle = (low + high) >> 1
+      const other = sorted[middle] as PlaceRange
+      if ((other.partition - partition || other.from - from) <= 0) low = middle + 1
+      else high = middle
+    }
+    return sorted[low - 1]?.partition === partition && from < to && to <= (reach[low - 1] as number)
+  }
+}
+
+function isInOrder({ from, to, entries }: RangeList): boolean {
+  let next = from
+  for (let i = 0; i < entries.length; i += 2) {
+    const position = entries[i] as number
+    if (!isWhole(position) || position < next || position >= to || !isWhole(entries[i + 1] ?? NaN)) return false
+    next = position + 1
+  }
+  return true
+}
+
+/** Only records of wanted places are accepted, and each answer has to cover at least one more record or place. */
+function isSoundTraded({ records, done, skip }: Traded, { wanted, skip: before }: Trade): boolean {
+  const places = wanted.length / 2
+  if (!isWhole(done) || done > places || !isWhole(skip)) return false
+  if (places > 0 && done === 0 && skip <= before) return false
+  const asked = new Set<number>()
+  for (let i = 0; i < wanted.length; i += 2) asked.add((wanted[i] as number) * 2 ** 32 + (wanted[i + 1] as number))
+  return records.every((write) => {
+    const { partition, position } = placeOf(write)
+    return asked.has(partition * 2 ** 32 + position)
+  })
+}

@@ -1,0 +1,135 @@
+/**
+ * Groups: their names, their voters, and what a voter stores.
+ *
+ * One leader at a time is elected for each group. Its voters are the first replicas, up to five, on the preference list
+ * of its name. For the leader of a keyspace all members vote, because all of them have its keys. Every process computes
+ * the same voters, so any two quorums of them meet. A member that was added votes only in the place of one that has left
+ * (membership/voters.ts).
+ *
+ * A voter stores the highest term in which it voted, the candidate that got the vote, and the last known leader, which
+ * the next one may have to fence.
+ */
+import { NO_BALLOT, type Ballot } from '../../base/ballot.ts'
+import type { Membership } from '../membership/membership.ts'
+import { Placement, type PreferenceList } from '../membership/placement.ts'
+import { writeOwn, type Writes } from '../records/own-records.ts'
+import type { LwwRecord, RecordWrite, StoredRecord } from '../records/record.ts'
+
+/** A leader: the id of its process, and its term (`generation`), which is also its fencing token. */
+export interface Leader {
+  readonly id: string
+  readonly generation: number
+}
+
+/** Identifies a candidate. */
+export interface CandidateIdentity {
+  /** Drawn at random for each seat, and used by no other candidate. */
+  readonly proposer: number
+  /** The id of its process, for people. */
+  readonly holder: string
+}
+
+/** What a voter stores of a group. */
+export interface GroupRecord extends CandidateIdentity {
+  /** The highest term in which this voter voted. It votes once in each term, and never in a lower one. */
+  readonly generation: number
+  /** The longest lease that was granted in this term. A restarted voter waits for its end. */
+  readonly leaseMs: number
+  /** The last leader to which this voter granted a lease. */
+  readonly led: Leader | undefined
+}
+
+/** Terms and fencing tokens are integers from 1 to this. */
+export const GENERATION_MAX: number = 2 ** 52
+/** A vote is refused if its term lies further ahead than this: it is a mistake, or an attempt to use up all terms. */
+export const GENERATION_AHEAD_MAX: number = 2 ** 32
+const VOTERS_MAX = 5
+
+/** Groups of different kinds have different names. */
+export type GroupKind = 'group' | 'lock' | 'keyspace'
+
+const KEYSPACES = 'keyspace:'
+
+/** The group's name in messages and records. */
+export function groupName(kind: GroupKind, name: string): string {
+  return `${kind}:${name}`
+}
+
+/** An odd number, because an even one tolerates no more failures than one voter fewer. */
+export function voterCount(members: number): number {
+  const most = Math.min(members, VOTERS_MAX)
+  return most - ((most + 1) % 2)
+}
+
+/** Finds the voters of each group. */
+export class Voters {
+  readonly #firstReplicas: Placement
+  readonly #allMembers: Placement
+
+  constructor(membership: Membership) {
+    const { founders } = membership
+    this.#firstReplicas = new Placement(membership, voterCount(founders), 'voters')
+    this.#allMembers = new Placement(membership, founders, 'voters')
+  }
+
+  listOf(group: string): PreferenceList {
+    return (group.startsWith(KEYSPACES) ? this.#allMembers : this.#firstReplicas).listOf(group)
+  }
+
+  /** Whether the replica is a voter of the group. */
+  has(group: string, replica: number): boolean {
+    return this.listOf(group).replicas.includes(replica)
+  }
+}
+
+const KEY_PREFIX = '/group/'
+/**
+ * The key of the floor, above which this replica votes in all groups. It exists once the replica has recovered its
+ * votes.
+ */
+const FLOOR_KEY = '/votes'
+
+/** The key under which a voter stores a group. */
+export function groupKey(group: string): string {
+  return KEY_PREFIX + group
+}
+
+/** The group that is stored under this key, if it is such a key. */
+export function groupOfKey(key: string): string | undefined {
+  return key.startsWith(KEY_PREFIX) ? key.slice(KEY_PREFIX.length) : undefined
+}
+
+/** Stores the term as the record's stamp, and the candidate as its operation. */
+export function groupToRecord({ generation, proposer, holder, leaseMs, led }: GroupRecord): LwwRecord {
+  const rest = [holder, leaseMs, ...(led === undefined ? [] : [led.generation, led.id])]
+  return { kind: 'lww', at: generation, op: proposer, value: new TextEncoder().encode(JSON.stringify(rest)) }
+}
+
+/** The inverse of `groupToRecord`. */
+export function recordToGroup(record: StoredRecord | undefined): GroupRecord | undefined {
+  if (record?.kind !== 'lww' || record.value === null) return undefined
+  const text = new TextDecoder().decode(record.value)
+  const [holder, leaseMs, generation, id] = JSON.parse(text) as [string, number, number | undefined, string | undefined]
+  const led = generation === undefined || id === undefined ? undefined : { id, generation }
+  return { generation: record.at, proposer: record.op, holder, leaseMs, led }
+}
+
+/** Stores the floor, above which this replica votes in all groups. */
+export function writeFloor(floor: number, step: Writes): void {
+  writeOwn(FLOOR_KEY, { kind: 'lww', at: floor, op: 1, value: null }, step)
+}
+
+export function readFloor({ key, record }: RecordWrite): number | undefined {
+  return key === FLOOR_KEY && record.kind === 'lww' ? record.at : undefined
+}
+
+/** What a vote promises for every key of a keyspace: no ballot below this is accepted. */
+export function ballotFloor(record: GroupRecord | undefined): Ballot {
+  return record === undefined ? NO_BALLOT : { counter: record.generation, proposer: record.proposer, step: 0 }
+}
+
+/** The record, with its term raised to the floor. This replica has voted for no candidate in that term. */
+export function atLeast(record: GroupRecord | undefined, floor: number): GroupRecord | undefined {
+  if ((record?.generation ?? 0) >= floor) return record
+  return { leaseMs: 0, led: undefined, ...record, generation: floor, proposer: 0, holder: '' }
+}

@@ -1,0 +1,121 @@
+/**
+ * Observes a group: asks its voters at intervals, and knows the current leader.
+ *
+ * The answers can be late by an interval and a round trip. They tell where to send calls, but do not prove that a
+ * process leads, or that none does.
+ *
+ * Each voter has at most one request under way. A caller in a hurry therefore hears often from near voters, and does
+ * not fill a slow link that other election messages need.
+ */
+import type { Leader } from './group.ts'
+import { EARLY_CHECK_SHARE } from './timing.ts'
+
+/** Another leader was elected, or the last one is gone. */
+export interface LeaderChange {
+  readonly kind: 'leader'
+  readonly leader: Leader | undefined
+  readonly before: Leader | undefined
+}
+
+/** What a voter reports about a group. */
+export interface VoterStatus {
+  /** The highest term in which it voted. */
+  readonly generation: number
+  /** The last leader that it knows. */
+  readonly led: Leader | undefined
+  /** How long it still votes for no other candidate. */
+  readonly leftMs: number
+}
+
+interface Heard {
+  readonly led: Leader
+  /** When the lease that this voter granted to the leader ends. In the past if it has granted another one. */
+  readonly untilMs: number
+}
+
+/** The leader as the voters report it. Candidates and observers use it. */
+export class LeaderView {
+  readonly #heard: (Heard | undefined)[] = []
+  #last: Leader | undefined
+
+  /** The leader of the highest term that was reported. */
+  get last(): Leader | undefined {
+    return this.#last
+  }
+
+  heard(position: number, { generation, led, leftMs }: VoterStatus, nowMs: number): void {
+    if (led === undefined) return
+    const isPromised = led.generation === generation && leftMs > 0
+    this.#heard[position] = { led, untilMs: isPromised ? nowMs + leftMs : -Infinity }
+    if (led.generation > (this.#last?.generation ?? 0)) this.#last = led
+  }
+
+  /** The current leader: the newest whose lease still lasts at a voter. */
+  leader(nowMs: number): Leader | undefined {
+    let leader: Leader | undefined
+    for (const heard of this.#heard) {
+      if (heard === undefined || nowMs >= heard.untilMs) continue
+      if (leader === undefined || heard.led.generation > leader.generation) leader = heard.led
+    }
+    return leader
+  }
+}
+
+export class Observer {
+  readonly #everyMs: number
+  readonly #view = new LeaderView()
+  /** By position: when the voter was asked last, and when its last answer arrived, whoever had asked. */
+  readonly #askedAtMs: number[]
+  readonly #heardAtMs: number[]
+  /** How long after an answer a voter is asked again. */
+  #afterMs: number
+
+  /** @param settings `everyMs`: how often the voters are asked */
+  constructor({ voters, everyMs }: { readonly voters: number; readonly everyMs: number }) {
+    this.#everyMs = this.#afterMs = everyMs
+    this.#askedAtMs = Array.from({ length: voters }, () => -Infinity)
+    this.#heardAtMs = [...this.#askedAtMs]
+  }
+
+  /** When it needs to ask again. */
+  get wakeAtMs(): number {
+    let wakeAtMs = Infinity
+    for (let position = 0; position < this.#askedAtMs.length; position++) {
+      wakeAtMs = Math.min(wakeAtMs, this.#dueAtMs(position, this.#afterMs))
+    }
+    return wakeAtMs
+  }
+
+  leader(nowMs: number): Leader | undefined {
+    return this.#view.leader(nowMs)
+  }
+
+  /** The positions of the voters to ask now. */
+  due(nowMs: number): number {
+    let due = 0
+    for (let position = 0; position < this.#askedAtMs.length; position++) {
+      if (nowMs < this.#dueAtMs(position, this.#afterMs * (1 - EARLY_CHECK_SHARE))) continue
+      this.#askedAtMs[position] = nowMs
+      due |= 1 << position
+    }
+    this.#afterMs = this.#everyMs
+    return due
+  }
+
+  heard(position: number, state: VoterStatus, nowMs: number): void {
+    this.#heardAtMs[position] = nowMs
+    this.#view.heard(position, state, nowMs)
+  }
+
+  /** Asks voters again this soon after their answers, until the next request. For callers that wait for a leader. */
+  hasten(afterMs: number): void {
+    this.#afterMs = Math.min(this.#everyMs, afterMs)
+  }
+
+  /** Waits for an answer under way, since further requests would delay it. */
+  #dueAtMs(position: number, afterMs: number): number {
+    const askedAtMs = this.#askedAtMs[position] as number
+    const heardAtMs = this.#heardAtMs[position] as number
+    return heardAtMs >= askedAtMs ? heardAtMs + afterMs : askedAtMs + this.#everyMs
+  }
+}

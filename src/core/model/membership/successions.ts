@@ -1,0 +1,115 @@
+/**
+ * Which process is each replica, after replicas were replaced.
+ *
+ * A replica keeps its id, and with it its keys, its place in quorums and its votes. Its process can be succeeded by
+ * another one, which begins without data. The earlier process may still run, so each succession has a number, and every
+ * process tells the successions that it knows ahead of all other messages on a link. Two rules follow:
+ *
+ * - A process that knows a succession takes nothing from an earlier process of that replica, and sends it nothing.
+ * - So answers that were sent after a member learnt of the succession never complete a quorum with answers of the earlier
+ *   process.
+ *
+ * The successor therefore begins once the members that know of it are part of every quorum that its predecessor could
+ * complete (reconfiguration/succession-quorum.ts).
+ *
+ * Numbers are drawn so that no two successions have the same one, and the highest is valid. Two processes that succeed the
+ * same replica at one time are therefore the same as two that do so one after the other.
+ */
+import type { Random } from '../../base/random.ts'
+import { OWN_KEYSPACE, writeOwn, type Writes } from '../records/own-records.ts'
+import type { RecordWrite } from '../records/record.ts'
+import { indexOf, type Membership } from './membership.ts'
+
+/** The latest process of a replica that was replaced. */
+export interface Succession {
+  readonly replica: string
+  /** Higher than those of all its earlier processes; they have 0 if they were the first. */
+  readonly number: number
+  /** The names of its processes, the latest last. The first process has the id of the replica. */
+  readonly processes: readonly string[]
+  /** Where the latest can be reached. */
+  readonly url: string
+}
+
+/** Names of earlier processes that are remembered, so that they are not used again. */
+const PROCESSES_MAX = 32
+/** The random part of a number. */
+const DRAWN = 2 ** 32
+
+export class Successions {
+  readonly #membership: Membership
+  readonly #known = new Map<number, Succession>()
+  #all: readonly Succession[] = []
+
+  constructor(membership: Membership, stored: readonly Succession[] = []) {
+    this.#membership = membership
+    this.learn(stored)
+  }
+
+  get all(): readonly Succession[] {
+    return this.#all
+  }
+
+  /** The number of the replica's latest process; 0 for the first. */
+  numberOf(replica: number): number {
+    return this.#known.get(replica)?.number ?? 0
+  }
+
+  /** The name of the replica's latest process. */
+  processOf(replica: number): string {
+    return this.#known.get(replica)?.processes.at(-1) ?? (this.#membership.members[replica]?.id as string)
+  }
+
+  /** Takes over what another process told. Returns the replicas that have another process than was known here. */
+  learn(told: readonly Succession[]): readonly number[] {
+    const changed: number[] = []
+    for (const succession of told) {
+      const replica = indexOf(this.#membership, succession.replica)
+      if (replica < 0 || succession.number <= this.numberOf(replica)) continue
+      this.#known.set(replica, succession)
+      changed.push(replica)
+    }
+    if (changed.length > 0) this.#all = [...this.#known.values()]
+    return changed
+  }
+
+  /** The succession in which a process of this name follows the latest one. */
+  next(replica: number, by: { readonly successor: string; readonly url: string }, random: Random): Succession {
+    const { successor, url } = by
+    const before = this.#known.get(replica)
+    const { id } = this.#membership.members[replica] as { readonly id: string }
+    const processes = [...(before?.processes ?? [id]).filter((name) => name !== successor), successor]
+    const number = (Math.floor((before?.number ?? 0) / DRAWN) + 1) * DRAWN + random.below(DRAWN)
+    return { replica: id, number, processes: processes.slice(-PROCESSES_MAX), url }
+  }
+
+  /** Whether this process of a replica was replaced. */
+  isFormer(replica: number, successor: string): boolean {
+    return this.#known.get(replica)?.processes.slice(0, -1).includes(successor) === true
+  }
+
+  /** Whether a name was given to another process before: to one that was replaced, or to one of another replica. */
+  isUsed(replica: number, successor: string): boolean {
+    return this.#membership.members.some(({ id }, index) => {
+      if (index === replica) return this.isFormer(replica, successor)
+      return id === successor || this.#known.get(index)?.processes.includes(successor) === true
+    })
+  }
+}
+
+const KEY_PREFIX = '/succession/'
+
+/** Stores a succession among the replica's own records. */
+export function writeSuccession({ replica, number, processes, url }: Succession, step: Writes): void {
+  const value = new TextEncoder().encode([url, ...processes].join('\n'))
+  writeOwn(KEY_PREFIX + replica, { kind: 'lww', op: 1, at: number, value }, step)
+}
+
+/** The successions among a replica's own records. */
+export function readSuccessions(own: readonly RecordWrite[]): readonly Succession[] {
+  return own.flatMap(({ keyspace, key, record }) => {
+    if (keyspace !== OWN_KEYSPACE || !key.startsWith(KEY_PREFIX) || record.kind !== 'lww') return []
+    const [url = '', ...processes] = new TextDecoder().decode(record.value ?? undefined).split('\n')
+    return [{ replica: key.slice(KEY_PREFIX.length), number: record.at, processes, url }]
+  })
+}

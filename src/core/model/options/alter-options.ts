@@ -1,0 +1,134 @@
+/**
+ * The options of a keyspace that can be changed while it is in use.
+ */
+import { invalid } from '../../base/errors.ts'
+import { checkObject, shown } from '../../base/shape.ts'
+import type { Level } from '../quorum/level.ts'
+import { isExpression } from '../quorum/quorum-text.ts'
+import { afterDrops, type KeyspaceDefinition } from './keyspace-definition.ts'
+import {
+  resolvePhases,
+  resolveQuorums,
+  type ClusterPlaces,
+  type PhaseOptions,
+  type QuorumTexts,
+} from './quorum-options.ts'
+
+/** New options of a keyspace. Those that are left out stay as they are. */
+export interface AlterOptions {
+  /** Replicas that a read waits for. */
+  readonly r?: number
+  /** Replicas that a write waits for. */
+  readonly w?: number
+  /** The read quorum as a level or an expression. Replaces `r`. */
+  readonly read?: Level
+  /** The write quorum as a level or an expression. Replaces `w`. */
+  readonly write?: Level
+  /** Both sides at once; with `mode: 'cp'` both phases. */
+  readonly quorums?: QuorumTexts | NonNullable<PhaseOptions['quorums']>
+  /** With `mode: 'cp'`: the quorum of Paxos phase 1. If only one phase is given, the other one is derived. */
+  readonly phase1?: Level
+  /** With `mode: 'cp'`: the quorum of Paxos phase 2. */
+  readonly phase2?: Level
+  /** Whether other members store writes for replicas that cannot be reached. Not with `mode: 'cp'`. */
+  readonly sloppy?: boolean
+  /** With `mode: 'cp'`: whether a change without a fencing token is refused. */
+  readonly requireFence?: boolean
+}
+
+const AP_FIELDS = ['r', 'w', 'read', 'write', 'quorums', 'sloppy']
+const CP_FIELDS = ['phase1', 'phase2', 'quorums', 'requireFence']
+/** Options that every key depends on. */
+const FIXED = ['mode', 'n', 'conflicts', 'type', 'leader'] as const
+/** Options that are registered nowhere. */
+const LOCAL: ReadonlySet<string> = new Set(['ttlMs', 'timeoutMs', 'repair', 'resolve', 'strategy'])
+
+/**
+ * The definition of the keyspace with these changes. Throws `QUORATE_INVALID_OPTION` for what cannot be changed, and says what
+ * to do instead. Whether the quorums meet is for `proveQuorums`.
+ */
+export function alteredDefinition(
+  present: KeyspaceDefinition,
+  options: AlterOptions,
+  cluster: ClusterPlaces,
+): KeyspaceDefinition {
+  checkObject(options, 'the argument with the new options')
+  const { name, mode, leader } = present
+  const allowed = mode === 'cp' ? CP_FIELDS : AP_FIELDS
+  for (const [field, value] of Object.entries(options as Readonly<Record<string, unknown>>)) {
+    if (!allowed.includes(field) && value !== undefined) checkUnchanged(present, field, value, allowed)
+  }
+  const wanted = afterDrops(present, 0)
+  if (leader === true) {
+    if (allowed.every((field) => options[field as keyof AlterOptions] === undefined)) return wanted
+    throw invalid(`keyspace ${name} has a leader, and keeps its options: ${COPY}`)
+  }
+  if (mode === 'cp') return withPhases(wanted, options, cluster)
+  return withFlag({ ...wanted, ...quorumsOf(present, options, cluster) }, 'sloppy', options.sloppy)
+}
+
+const COPY = 'create another keyspace with the new ones, and copy the keys with quorate export and quorate import'
+
+function checkUnchanged(present: KeyspaceDefinition, field: string, value: unknown, allowed: readonly string[]): void {
+  const { name, mode } = present
+  const fixed = FIXED.find((other) => other === field)
+  if (fixed !== undefined) {
+    const now = fixed === 'leader' ? present.leader === true : present[fixed]
+    if (value === now) return
+    throw invalid(`${field} of keyspace ${name} is ${shown(now)} and cannot be changed: ${COPY}`)
+  }
+  if (LOCAL.has(field)) {
+    throw invalid(`${field} is not registered: each program gives its own where it opens the keyspace`)
+  }
+  throw invalid(
+    `${shown(field)} is not an option of a keyspace with mode '${mode}' that can be changed: use ${allowed.join(', ')}`,
+  )
+}
+
+/** A side that is left out stays, unless the other one is an expression: then it is derived, as in a new keyspace. */
+function quorumsOf(
+  { n, read, write }: KeyspaceDefinition,
+  options: AlterOptions,
+  cluster: ClusterPlaces,
+): Pick<KeyspaceDefinition, 'read' | 'write'> {
+  const { r, w, quorums } = options
+  const given = {
+    n,
+    ...(r !== undefined && { r }),
+    ...(w !== undefined && { w }),
+    ...(options.read !== undefined && { read: options.read }),
+    ...(options.write !== undefined && { write: options.write }),
+    ...(quorums !== undefined && { quorums: quorums as QuorumTexts }),
+  }
+  const resolved = resolveQuorums(given, cluster)
+  const hasRead = quorums !== undefined || (r ?? options.read) !== undefined
+  const hasWrite = quorums !== undefined || (w ?? options.write) !== undefined
+  return {
+    read: hasRead || isExpression(options.write) ? resolved.read : read,
+    write: hasWrite || isExpression(options.read) ? resolved.write : write,
+  }
+}
+
+function withPhases(wanted: KeyspaceDefinition, options: AlterOptions, cluster: ClusterPlaces): KeyspaceDefinition {
+  const { phase1, phase2, quorums, requireFence } = options
+  const isSame = phase1 === undefined && phase2 === undefined && quorums === undefined
+  const given = {
+    n: wanted.n,
+    ...(phase1 !== undefined && { phase1 }),
+    ...(phase2 !== undefined && { phase2 }),
+    ...(quorums !== undefined && { quorums: quorums as NonNullable<PhaseOptions['quorums']> }),
+  }
+  const phases = isSame ? {} : resolvePhases(given, cluster)
+  return withFlag({ ...wanted, ...phases }, 'requireFence', requireFence)
+}
+
+function withFlag(
+  definition: KeyspaceDefinition,
+  flag: 'sloppy' | 'requireFence',
+  value: boolean | undefined,
+): KeyspaceDefinition {
+  if (value === undefined) return definition
+  if (typeof value !== 'boolean') throw invalid(`${flag} is ${shown(value)}: use true, false`)
+  const { [flag]: _, ...others } = definition
+  return value ? { ...others, [flag]: true } : others
+}

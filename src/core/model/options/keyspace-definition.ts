@@ -1,0 +1,159 @@
+/**
+ * The definition of a keyspace, on which all members must agree, and its fingerprint.
+ *
+ * Coordinators that use different quorums would break each other's guarantees. So everything that decides where copies
+ * are stored and how many replicas must answer is registered once, and every message contains its fingerprint.
+ */
+import { fingerprint } from '../../base/hash.ts'
+import { DATATYPES, type Datatype } from '../datatypes/datatype.ts'
+import { POSITIONS_MAX } from '../quorum/quorum.ts'
+import { isQuorumText, namesReplicas } from '../quorum/quorum-text.ts'
+import { parseRevision, revisionFields, type QuorumPair, type Revision } from './revision.ts'
+
+/** How long after the question a replica's answer counts that it has registered a definition (registry/open.ts). */
+export const VOTE_MS = 2_000
+
+export interface KeyspaceDefinition {
+  readonly name: string
+  readonly mode: 'ap' | 'cp'
+  /** Replicas per key. */
+  readonly n: number
+  /** The default read quorum, in the form that `quorum/quorum-text.ts` gives it; in mode `cp` the phase-1 quorum. */
+  readonly read: string
+  /** The default write quorum; in mode `cp` the phase-2 quorum. */
+  readonly write: string
+  /** `registers` in mode `cp`, where copies never conflict. */
+  readonly conflicts: 'siblings' | 'lww' | 'registers'
+  /** Whether fallback replicas store writes for replicas that cannot be reached. Omitted unless enabled. */
+  readonly sloppy?: true
+  /** Whether one elected node serves all keys, which all members store. Only in mode `cp`. Omitted unless enabled. */
+  readonly leader?: true
+  /** Whether every change needs a fencing token. Only in mode `cp`. Omitted unless enabled. */
+  readonly requireFence?: true
+  /** What the values are, if changes of them are merged. Only with `siblings`. Omitted for any values. */
+  readonly type?: Datatype
+  /**
+   * How many keyspaces of this name were dropped before this one. So it has another fingerprint, and shares no data with
+   * them. Omitted if none was.
+   */
+  readonly drops?: number
+  /** How its options were changed. Omitted if they never were. */
+  readonly revised?: Revision
+}
+
+/** A name can be dropped so often. */
+const DROPS_MAX = 65_535
+
+/** The optional fields, in the order in which `definitionText` writes them. */
+const FLAGS = ['sloppy', 'leader', 'requireFence'] as const
+
+/** The canonical text: equal definitions have equal texts. */
+export function definitionText(definition: KeyspaceDefinition): string {
+  const { name, mode, n, read, write, conflicts, type, drops, revised } = definition
+  const flags: unknown[] = FLAGS.filter((flag) => definition[flag] === true)
+  if (type !== undefined) flags.push(type)
+  if (drops !== undefined) flags.push(drops)
+  if (revised !== undefined) flags.push(revisionFields(revised))
+  return JSON.stringify([name, mode, n, read, write, conflicts, ...flags])
+}
+
+/** The same options for the keyspace that follows so many dropped ones. */
+export function afterDrops(definition: KeyspaceDefinition, drops: number): KeyspaceDefinition {
+  const { drops: _, revised: __, ...options } = definition
+  return drops === 0 ? options : { ...options, drops }
+}
+
+/** The number of a keyspace on disk, and in messages between replicas: 52 bits, never 0. Changes of its options leave it. */
+export function definitionFingerprint(definition: KeyspaceDefinition): number {
+  return definition.revised?.origin ?? fingerprint(definitionText(definition))
+}
+
+/** The number by which coordinators name a keyspace. It is another one after each step of a change of its options. */
+export function requestFingerprint(definition: KeyspaceDefinition): number {
+  return fingerprint(definitionText(definition))
+}
+
+/** The number of the options alone, whatever has happened to keyspaces of the name. */
+export function optionsFingerprint(definition: KeyspaceDefinition): number {
+  return fingerprint(definitionText(afterDrops(definition, 0)))
+}
+
+/** The quorums that calls use by default: those of the options, and while these are changed the ones from before. */
+export function quorumPairs({ read, write, revised }: KeyspaceDefinition): readonly QuorumPair[] {
+  return revised?.before === undefined ? [{ read, write }] : [{ read, write }, revised.before]
+}
+
+const NAMED = new WeakMap<KeyspaceDefinition, boolean>()
+
+/** Whether the quorums that the keyspace was created with name replicas. No change of its options alters this. */
+export function wasNamed(definition: KeyspaceDefinition): boolean {
+  const { read, write, revised } = definition
+  if (revised !== undefined) return revised.wasNamed === true
+  let isNamed = NAMED.get(definition)
+  if (isNamed === undefined) NAMED.set(definition, (isNamed = namesReplicas(read) || namesReplicas(write)))
+  return isNamed
+}
+
+/**
+ * Parses the output of `definitionText`. Returns `undefined` for any other text, for example one with a level above n
+ * or an invalid expression. It does not check whether the definition fits the members.
+ */
+export function parseDefinition(text: string): KeyspaceDefinition | undefined {
+  const fields = fieldsOf(text)
+  const changes = Array.isArray(fields.at(-1)) ? fields.pop() : undefined
+  if (fields.length < 6 || fields.length > 8 + FLAGS.length) return undefined
+  const drops = fields.length > 6 && typeof fields.at(-1) === 'number' ? (fields.pop() as number) : undefined
+  if (drops !== undefined && !isDrops(drops)) return undefined
+  const type = DATATYPES.find((known) => known === fields.at(-1))
+  const all = type === undefined ? fields : fields.slice(0, -1)
+  const [name, mode, n, read, write, conflicts, ...given] = all as readonly unknown[]
+  if (typeof name !== 'string' || typeof read !== 'string' || typeof write !== 'string') return undefined
+  if (mode !== 'ap' && mode !== 'cp') return undefined
+  if (conflicts !== 'siblings' && conflicts !== 'lww' && conflicts !== 'registers') return undefined
+  if ((mode === 'cp') !== (conflicts === 'registers')) return undefined
+  if (type !== undefined && conflicts !== 'siblings') return undefined
+  if (typeof n !== 'number' || !Number.isInteger(n) || n < 1 || n > POSITIONS_MAX) return undefined
+  if (!isQuorumText(read, n) || !isQuorumText(write, n)) return undefined
+  const flags = FLAGS.filter((flag) => given.includes(flag))
+  if (flags.join() !== given.join() || flags.some((flag) => (flag === 'sloppy') === (mode === 'cp'))) return undefined
+  const revised = changes === undefined ? undefined : parseRevision(changes, (quorum) => isQuorumText(quorum, n))
+  if (changes !== undefined && revised === undefined) return undefined
+  const flagged = Object.fromEntries(flags.map((flag) => [flag, true]))
+  const rest = {
+    ...(type !== undefined && { type }),
+    ...(drops !== undefined && { drops }),
+    ...(revised && { revised }),
+  }
+  return { name, mode, n, read, write, conflicts, ...flagged, ...rest }
+}
+
+/** A name whose last keyspace was dropped, and how many were. */
+export interface DroppedName {
+  readonly name: string
+  readonly drops: number
+}
+
+/** What stands for such a name where others have a definition. */
+export function droppedText({ name, drops }: DroppedName): string {
+  return JSON.stringify([name, drops])
+}
+
+/** Parses the output of `droppedText`. Returns `undefined` for any other text. */
+export function parseDropped(text: string): DroppedName | undefined {
+  const [name, drops, ...others] = fieldsOf(text)
+  const isDropped = typeof name === 'string' && typeof drops === 'number' && isDrops(drops) && others.length === 0
+  return isDropped ? { name, drops } : undefined
+}
+
+function fieldsOf(text: string): unknown[] {
+  try {
+    const fields: unknown = JSON.parse(text)
+    return Array.isArray(fields) ? fields : []
+  } catch {
+    return []
+  }
+}
+
+export function isDrops(number: number): boolean {
+  return Number.isInteger(number) && number >= 1 && number <= DROPS_MAX
+}

@@ -1,0 +1,359 @@
+/**
+ * The options of the core: defaults, limits, and invalid combinations.
+ *
+ * Options given by the user have optional fields. They are resolved once, and the core receives complete ones.
+ */
+import { invalid } from '../../base/errors.ts'
+import { checkObject, shown } from '../../base/shape.ts'
+import { DATATYPES, type Datatype } from '../datatypes/datatype.ts'
+import type { KeyspaceDefinition } from './keyspace-definition.ts'
+import {
+  checkStrategy,
+  resolvePhases,
+  resolveQuorums,
+  type PhaseOptions,
+  type ClusterPlaces,
+  type QuorumOptions,
+  type QuorumStrategy,
+} from './quorum-options.ts'
+
+/** What a read does about stale replicas. */
+export type Repair = 'blocking' | 'background' | 'off'
+
+/** How concurrent writes to one key are handled. */
+export type Conflicts = 'siblings' | 'lww'
+
+export interface KeyspaceOptions<V = unknown> extends QuorumOptions {
+  /** `ap`: each side of a partition accepts writes at levels that it can reach; concurrent writes become siblings. */
+  readonly mode: 'ap'
+  /**
+   * How often a read at the default level asks which quorum. None by default: a read asks the quorum that answers
+   * fastest. With a strategy the load is spread as computed; if the drawn quorum cannot be reached, the fastest one is
+   * asked.
+   */
+  readonly strategy?: QuorumStrategy
+  /**
+   * `siblings` by default: concurrent writes are all kept. `lww` (last writer wins) keeps the one with the highest
+   * timestamp and *loses the others*, acknowledged or not; writes take one round trip from any process.
+   */
+  readonly conflicts?: Conflicts
+  /**
+   * Merges siblings whenever a read finds them. None by default: a map then gives the newest version, and `entry.value`
+   * of a keyspace is `undefined` while `entry.conflict` is true.
+   *
+   * The result must not depend on the order of the siblings and must not be a promise. `undefined` leaves the conflict
+   * as it is. If the function throws, reading the value throws the same error, and the siblings stay.
+   */
+  readonly resolve?: (siblings: V[]) => V
+  /**
+   * `blocking` by default if every read quorum contains a write quorum (r ≥ w): a value is on a write quorum before the
+   * read returns it, so no later strict read can miss it. Otherwise `background`. `off` leaves stale replicas to
+   * anti-entropy.
+   */
+  readonly repair?: Repair
+  /**
+   * False by default. With `true`, other members store writes for replicas that cannot be reached, and deliver them
+   * later (hinted handoff). These copies count towards the keyspace's own write level and `any`, and the receipt says
+   * `sloppy: true`. More writes succeed, and reads can miss them until they are delivered. Siblings still need one
+   * replica of the key.
+   */
+  readonly sloppy?: boolean
+  /**
+   * How long values stay, in milliseconds. Always by default, 1 to 3,155,760,000,000. It concerns writes through this
+   * store.
+   */
+  readonly ttlMs?: number
+  /** How long a call can take, in milliseconds. The node's `timeoutMs` by default, 1 to 3,600,000. */
+  readonly timeoutMs?: number
+}
+
+/**
+ * An AP keyspace whose values are counters, sets or maps of fields. Its changes are merged, so none is lost when several
+ * processes make them at once, or on two sides of a partition.
+ */
+export interface TypedKeyspaceOptions<Type extends Datatype = Datatype> extends Omit<
+  KeyspaceOptions,
+  'mode' | 'conflicts' | 'resolve' | 'ttlMs'
+> {
+  readonly mode?: 'ap'
+  /** What the values are. It cannot be changed once the keyspace is registered. */
+  readonly type: Type
+}
+
+/** A keyspace of linearizable registers: compare-and-set, one value per key, refused on the minority's side. */
+export interface CpKeyspaceOptions extends PhaseOptions {
+  /** `cp`: each key is a linearizable register. At most one side of a partition can read and write. */
+  readonly mode: 'cp'
+  /**
+   * False by default. With `true` one elected node serves all keys: a write takes one round trip from it, a read none
+   * while its lease lasts. All members store all keys.
+   */
+  readonly leader?: boolean
+  /** False by default. With `true` a change without a fencing token (`fence`) is refused. */
+  readonly requireFence?: boolean
+  /**
+   * How long new values stay, in milliseconds. Always by default, 1 to 3,155,760,000,000. It concerns writes through
+   * this store.
+   */
+  readonly ttlMs?: number
+  /** How long a call can take, in milliseconds. The node's `timeoutMs` by default, 1 to 3,600,000. */
+  readonly timeoutMs?: number
+}
+
+export type AnyKeyspaceOptions<V = unknown> = KeyspaceOptions<V> | CpKeyspaceOptions
+
+/** A keyspace as every part of the core sees it. */
+export interface ResolvedKeyspace {
+  readonly definition: KeyspaceDefinition
+  /** Left out by the user: derived from the quorums. */
+  readonly repair: Repair | undefined
+  readonly timeoutMs: number | undefined
+  readonly ttlMs?: number | undefined
+  readonly strategy?: QuorumStrategy | undefined
+}
+
+const QUORUM_FIELDS = ['n', 'r', 'w', 'read', 'write', 'quorums', 'strategy']
+const COMMON_FIELDS = ['mode', ...QUORUM_FIELDS, 'repair', 'sloppy', 'timeoutMs']
+const KEYSPACE_FIELDS = [...COMMON_FIELDS, 'conflicts', 'resolve', 'ttlMs']
+const TYPED_FIELDS = [...COMMON_FIELDS, 'type']
+const TTL_MS_MAX = 3_155_760_000_000
+const CP_FIELDS = ['mode', 'n', 'phase1', 'phase2', 'quorums', 'leader', 'requireFence', 'ttlMs', 'timeoutMs']
+const NAME = /^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$/
+
+/**
+ * Checks a keyspace's options and fills in what was left out. Throws `QUORATE_INVALID_OPTION`. Whether its quorums fit
+ * every key, and meet, is for `proveQuorums`.
+ */
+export function resolveKeyspace<V>(
+  name: string,
+  options: AnyKeyspaceOptions<V>,
+  cluster: ClusterPlaces,
+): ResolvedKeyspace {
+  checkName(name)
+  checkObject(options, 'the argument with the options of a keyspace')
+  if (options.mode === 'cp') return resolveRegisters(name, options, cluster)
+  checkFields(options, KEYSPACE_FIELDS, 'a keyspace')
+  const { mode } = options as { readonly mode: unknown }
+  if (mode !== 'ap') throw invalid(`mode ${shown(mode)} is not known: use 'ap' or 'cp'`)
+  const definition: KeyspaceDefinition = {
+    name,
+    mode: 'ap',
+    ...resolveQuorums(options, cluster),
+    conflicts: oneOf('conflicts', options.conflicts ?? 'siblings', ['siblings', 'lww']),
+    ...(oneOf('sloppy', options.sloppy ?? false, [true, false]) && { sloppy: true as const }),
+  }
+  if (options.resolve !== undefined && typeof options.resolve !== 'function') {
+    throw invalid('resolve is not a function: give one that merges siblings into one value')
+  }
+  if (options.resolve !== undefined && definition.conflicts === 'lww') {
+    throw invalid("resolve cannot be used with conflicts 'lww', which keeps no siblings")
+  }
+  const repair = options.repair === undefined ? undefined : checkRepair(options.repair)
+  if (options.timeoutMs !== undefined) checkTimeout(options.timeoutMs)
+  const strategy = options.strategy === undefined ? undefined : checkStrategy(options.strategy, cluster)
+  const ttlMs = options.ttlMs === undefined ? undefined : checkTtl(options.ttlMs)
+  return { definition, repair, timeoutMs: options.timeoutMs, ttlMs, ...(strategy && { strategy }) }
+}
+
+function resolveRegisters(name: string, options: CpKeyspaceOptions, cluster: ClusterPlaces): ResolvedKeyspace {
+  checkFields(options, CP_FIELDS, "a keyspace with mode 'cp'")
+  if (options.timeoutMs !== undefined) checkTimeout(options.timeoutMs)
+  const isLed = oneOf('leader', options.leader ?? false, [true, false])
+  const needsFence = oneOf('requireFence', options.requireFence ?? false, [true, false])
+  const { members, founders = members.length } = cluster
+  if (isLed && options.n !== undefined && options.n !== founders) {
+    const which = founders === members.length ? `all ${founders} members` : `the ${founders} voters`
+    throw invalid(`n is ${shown(options.n)}: with a leader, ${which} store every key; leave n out`)
+  }
+  const definition: KeyspaceDefinition = {
+    name,
+    mode: 'cp',
+    ...resolvePhases(isLed ? { ...options, n: founders } : options, cluster),
+    conflicts: 'registers',
+    ...(isLed && { leader: true as const }),
+    ...(needsFence && { requireFence: true as const }),
+  }
+  const ttlMs = options.ttlMs === undefined ? undefined : checkTtl(options.ttlMs)
+  return { definition, repair: undefined, timeoutMs: options.timeoutMs, ttlMs }
+}
+
+/** The same for a keyspace with a type. */
+export function resolveTyped(name: string, options: TypedKeyspaceOptions, cluster: ClusterPlaces): ResolvedKeyspace {
+  const type = oneOf('type', options.type, DATATYPES)
+  checkFields(options, TYPED_FIELDS, 'a keyspace with a type')
+  const { type: _, ...others } = options
+  const mode = oneOf('mode of a keyspace with a type', options.mode ?? 'ap', ['ap'])
+  const resolved = resolveKeyspace(name, { ...others, mode }, cluster)
+  return { ...resolved, definition: { ...resolved.definition, type } }
+}
+
+/** Refuses options that do not exist: a misspelt one must not pass for its default. */
+export function checkFields(options: object, allowed: readonly string[], what: string): void {
+  checkObject(options, `the argument with the options of ${what}`)
+  for (const field of Object.keys(options)) {
+    if (allowed.includes(field)) continue
+    throw invalid(`${shown(field)} is not an option of ${what}: use ${allowed.join(', ')}`)
+  }
+}
+
+export function checkRepair(repair: unknown): Repair {
+  return oneOf('repair', repair, ['blocking', 'background', 'off'])
+}
+
+/** A span from 1 ms to an hour. */
+export function checkTimeout(timeoutMs: unknown): number {
+  if (typeof timeoutMs !== 'number' || !(timeoutMs >= 1 && timeoutMs <= 3_600_000)) {
+    throw invalid(`timeoutMs is ${shown(timeoutMs)}: use 1 to 3600000 milliseconds`)
+  }
+  return timeoutMs
+}
+
+/** From a millisecond to a hundred years, or `Infinity` for a value that stays. */
+export function checkTtl(ttlMs: unknown): number {
+  if (typeof ttlMs !== 'number' || !(ttlMs === Infinity || (ttlMs >= 1 && ttlMs <= TTL_MS_MAX))) {
+    throw invalid(`ttlMs is ${shown(ttlMs)}: use 1 to ${TTL_MS_MAX} milliseconds, or Infinity for a value that stays`)
+  }
+  return ttlMs
+}
+
+/** Keyspaces, groups and locks have names of the same form. */
+export function checkName(name: unknown, what = 'a keyspace name'): string {
+  if (typeof name !== 'string' || !NAME.test(name)) {
+    throw invalid(
+      `${shown(name)} is not ${what}: use up to 64 letters, digits, dots, dashes and underscores, a letter or digit first`,
+    )
+  }
+  return name
+}
+
+function oneOf<T extends string | boolean>(option: string, value: unknown, allowed: readonly T[]): T {
+  if ((allowed as readonly unknown[]).includes(value)) return value as T
+  throw invalid(`${option} is ${shown(value)}: use ${allowed.join(', ')}`)
+}
+
+/** Options that nodes, clients and local clusters share. */
+export interface CoreOptions {
+  /** How long a call can take, in milliseconds: 5,000 by default. */
+  readonly timeoutMs?: number
+  /**
+   * A replica that has not answered for two heartbeats counts as unreachable; it is pinged twice in each: 1,000 ms by
+   * default.
+   */
+  readonly heartbeatMs?: number
+  /** How far ahead of a replica's clock the timestamp of an `lww` write can be: 10,000 ms by default. */
+  readonly driftMsMax?: number
+  /**
+   * How far the rate of a monotonic clock can be off: 0.1 by default, which is what time services on Linux can do to
+   * it. Leaders give up this share of their lease early, and voters wait this much longer. Beyond it two processes can
+   * believe that they lead; their fencing tokens still differ. Must be the same in all processes.
+   */
+  readonly clockDriftMax?: number
+  /** The longest lease that a replica grants: 60,000 ms by default. Must be the same in all processes. */
+  readonly leaseMsMax?: number
+  /** Groups and locks for which a replica stores votes: 65,536 by default. They are never removed. */
+  readonly groupsMax?: number
+  /** Campaigns, locks and observers that one process can have at a time: 1,024 by default. */
+  readonly seatsMax?: number
+  /** Calls in flight in one process: 8,192 by default. More are refused with `QUORATE_OVERLOADED`. */
+  readonly inFlightMax?: number
+  /**
+   * How often a node runs anti-entropy with each other replica: 10,000 ms by default. A random part of up to a quarter
+   * is subtracted. 0 turns the schedule off. Clients do not use it.
+   */
+  readonly exchangeMs?: number
+  /**
+   * Siblings of one key: 64 by default. Beyond it a write must replace some, with the context of a read. Each replica
+   * counts the siblings that it coordinated, so there can be more after a partition.
+   */
+  readonly siblingsMax?: number
+  /**
+   * Bytes of all siblings of one key together: 4 MiB by default. Beyond it a write must replace them. A single value
+   * can have `valueBytesMax`.
+   */
+  readonly siblingBytesMax?: number
+  /** Keyspaces that a replica registers: 256 by default. */
+  readonly keyspacesMax?: number
+  /**
+   * Bytes that a replica stores for each replica that cannot be reached (hints): 64 MiB by default. Beyond it another
+   * member is asked.
+   */
+  readonly hintBytesMax?: number
+  /**
+   * How long hints are kept: 3 hours by default. A write that exists only as hints is lost if no replica of its key
+   * returns in time.
+   */
+  readonly hintAgeMsMax?: number
+  /**
+   * The grace period of tombstones: a day by default. A tombstone is removed once all replicas of its key have held it
+   * for so long. Records that were under way for more than a quarter of it are refused. 0 keeps tombstones for ever.
+   */
+  readonly horizonMs?: number
+  /** UTF-8 bytes of a key: 1,024 by default. */
+  readonly keyBytesMax?: number
+  /** Encoded bytes of a value: 1 MiB by default. */
+  readonly valueBytesMax?: number
+}
+
+export type ResolvedCore = Required<CoreOptions>
+
+interface Bound {
+  readonly default: number
+  readonly min: number
+  readonly max: number
+}
+
+const CORE_BOUNDS: { readonly [Name in keyof ResolvedCore]: Bound } = {
+  timeoutMs: { default: 5_000, min: 1, max: 3_600_000 },
+  heartbeatMs: { default: 1_000, min: 10, max: 60_000 },
+  driftMsMax: { default: 10_000, min: 0, max: 86_400_000 },
+  clockDriftMax: { default: 0.1, min: 0, max: 0.5 },
+  leaseMsMax: { default: 60_000, min: 50, max: 3_600_000 },
+  groupsMax: { default: 65_536, min: 1, max: 1_048_576 },
+  seatsMax: { default: 1_024, min: 1, max: 65_536 },
+  inFlightMax: { default: 8_192, min: 1, max: 16_384 },
+  exchangeMs: { default: 10_000, min: 0, max: 86_400_000 },
+  siblingsMax: { default: 64, min: 1, max: 512 },
+  siblingBytesMax: { default: 4_194_304, min: 1, max: 268_435_456 },
+  keyspacesMax: { default: 256, min: 1, max: 65_535 },
+  hintBytesMax: { default: 67_108_864, min: 0, max: 2 ** 40 },
+  hintAgeMsMax: { default: 10_800_000, min: 0, max: 2_592_000_000 },
+  horizonMs: { default: 86_400_000, min: 0, max: 31_536_000_000 },
+  keyBytesMax: { default: 1_024, min: 1, max: 32_768 },
+  valueBytesMax: { default: 1_048_576, min: 1, max: 268_435_456 },
+}
+
+/** A message may be under way for a quarter of the grace period, and clocks are reported twice in a heartbeat. */
+const HORIZON_HEARTBEATS = 8
+
+/** The names of the core's options, for callers that add their own. */
+export const CORE_FIELDS: readonly string[] = Object.keys(CORE_BOUNDS)
+
+/** Checks the core's options and fills in what was left out. Throws `QUORATE_INVALID_OPTION`. */
+export function resolveCore(options: CoreOptions): ResolvedCore {
+  const resolved: Record<string, number> = {}
+  for (const [name, bound] of Object.entries(CORE_BOUNDS)) {
+    const value = options[name as keyof CoreOptions] ?? bound.default
+    if (typeof value !== 'number' || !(value >= bound.min && value <= bound.max)) {
+      throw invalid(`${name} is ${shown(value)}: use ${bound.min} to ${bound.max}`)
+    }
+    resolved[name] = value
+  }
+  return checkHorizon(resolved as unknown as ResolvedCore)
+}
+
+/** Refuses a grace period that is too short to be measured, or that a hint could outlive. */
+function checkHorizon(core: ResolvedCore): ResolvedCore {
+  const { horizonMs, heartbeatMs, hintAgeMsMax } = core
+  if (horizonMs === 0) return core
+  if (horizonMs < HORIZON_HEARTBEATS * heartbeatMs) {
+    const least = HORIZON_HEARTBEATS * heartbeatMs
+    throw invalid(`horizonMs is ${horizonMs}, with heartbeats of ${heartbeatMs} ms: use at least ${least}, or 0`)
+  }
+  if (2 * hintAgeMsMax > horizonMs) {
+    throw invalid(
+      `hintAgeMsMax is ${hintAgeMsMax} and horizonMs ${horizonMs}: use at most half of horizonMs, so that no hint ` +
+        'outlives the tombstone of its key',
+    )
+  }
+  return core
+}

@@ -1,0 +1,81 @@
+/**
+ * The rules of a Paxos acceptor for one register: what it promises, accepts, and takes over from other acceptors.
+ *
+ * These are pure transitions. The caller stores the new record durably before it answers, and never loses a record that
+ * was promised or accepted. An acceptor that lost its disk stays silent until it has recovered.
+ *
+ * `floor` is a promise for all registers of a keyspace at once, made to the leader or during recovery. It is
+ * `NO_BALLOT` if there is none.
+ */
+import { compareBallots, higherBallot, isSameBallot, NO_BALLOT, type Ballot } from '../../base/ballot.ts'
+import type { RegisterRecord, RegisterState } from '../records/record.ts'
+import { UNWRITTEN } from './register-state.ts'
+
+/** The record of a register that this acceptor has never stored. */
+export const EMPTY_REGISTER: RegisterRecord = {
+  kind: 'register',
+  promised: NO_BALLOT,
+  accepted: NO_BALLOT,
+  state: UNWRITTEN,
+}
+
+/** The result of a request: `changed` has a new record, `same` means that the request had been carried out before. */
+export type Transition =
+  | { readonly kind: 'changed' | 'same'; readonly record: RegisterRecord }
+  /** The acceptor has promised a higher ballot. */
+  | { readonly kind: 'preempted'; readonly promised: Ballot }
+
+/** A proposal as the acceptor receives it. */
+export interface Proposed {
+  readonly ballot: Ballot
+  readonly state: RegisterState
+}
+
+/** The highest promise that applies to the register. */
+function promisedBy({ promised }: RegisterRecord, floor: Ballot = NO_BALLOT): Ballot {
+  return higherBallot(promised, floor)
+}
+
+/** Phase 1: promises to accept nothing below the ballot. Idempotent. */
+export function prepare(record: RegisterRecord, ballot: Ballot, floor: Ballot = NO_BALLOT): Transition {
+  const promised = promisedBy(record, floor)
+  if (compareBallots(ballot, promised) < 0) return { kind: 'preempted', promised }
+  if (isSameBallot(ballot, record.promised)) return { kind: 'same', record }
+  const { accepted, state } = record
+  return { kind: 'changed', record: { kind: 'register', promised: ballot, accepted, state } }
+}
+
+/** Phase 2: accepts the proposal unless a higher ballot was promised. Accepting a ballot also promises it. */
+export function accept(record: RegisterRecord, { ballot, state }: Proposed, floor: Ballot = NO_BALLOT): Transition {
+  const promised = promisedBy(record, floor)
+  if (compareBallots(ballot, promised) < 0) return { kind: 'preempted', promised }
+  if (isSameBallot(ballot, record.accepted)) return { kind: 'same', record }
+  return { kind: 'changed', record: { kind: 'register', promised: ballot, accepted: ballot, state } }
+}
+
+/**
+ * Takes over what another acceptor has accepted. Anti-entropy repairs registers this way, without a proposer.
+ *
+ * If an acceptor has accepted state s at ballot b, the proposer of b proposed s and nothing else. Copying (b, s) is
+ * therefore the same as a late, repeated delivery of the proposer's own accept request, which Paxos allows at any time.
+ * The rule of `accept` applies: nothing below the promise is accepted. Otherwise b could become chosen after the
+ * proposer of the higher promise had been told that nothing was accepted here, and two values would be chosen. An
+ * acceptor that must refuse stays behind until the next round of the register; `isStuck` detects this.
+ *
+ * The floor does not apply here. It stops other proposers from changing registers, so that a deposed leader learns of
+ * its successor. The successor got this promise without being told the registers' states: it runs phase 1 for each
+ * register before it uses it, and that promise is in the register's own record.
+ *
+ * A copied state does not count as chosen, and the promise of the other acceptor is not copied.
+ */
+export function takeOver(record: RegisterRecord, from: RegisterRecord): RegisterRecord {
+  if (compareBallots(from.accepted, record.accepted) <= 0) return record
+  const taken = accept(record, { ballot: from.accepted, state: from.state })
+  return taken.kind === 'preempted' ? record : taken.record
+}
+
+/** Whether the other acceptor has accepted something newer that this one must refuse because of its promise. */
+export function isStuck(record: RegisterRecord, from: RegisterRecord): boolean {
+  const isBehind = compareBallots(record.accepted, from.accepted) < 0
+  return isBehind && compareBallots(from.accepted, record.promised) < 0
+}

@@ -1,0 +1,230 @@
+/**
+ * Applies an operation to the state of a register, between the two phases of a round (Rystsov, "CASPaxos: Replicated
+ * State Machines without logs", 2018, section 2.2).
+ *
+ * The state lists its latest operations. An operation that is in the list has been applied, through any coordinator,
+ * and is not applied again.
+ */
+import type { Ballot } from '../../base/ballot.ts'
+import type { RegisterState } from '../records/record.ts'
+import { ruleOnToken } from './fencing-token.ts'
+import {
+  isErased,
+  mayBeForgotten,
+  newestOf,
+  revisionBuiltOn,
+  revisionOf,
+  visibleRevision,
+  withChange,
+  withCancellation,
+  type OperationStamp,
+  type ProposedRounds,
+} from './register-state.ts'
+
+/** A value and its revision, as the application sees them. */
+export interface Visible {
+  readonly value: Uint8Array | null
+  /** 0 if there is no value. */
+  readonly revision: number
+  /** When the value expires, in Unix milliseconds. Omitted if it does not. */
+  readonly expires?: number | undefined
+}
+
+/** What an operation does to a register. */
+export type Change =
+  /** Sets the value, or deletes it with `null`. With `ifRevision` only if the key has this revision. */
+  | {
+      readonly kind: 'set'
+      readonly value: Uint8Array | null
+      readonly ifRevision: number | undefined
+      /** When the value expires, in Unix milliseconds. Omitted if it does not. */
+      readonly expires?: number | undefined
+      /** An attempt of an `update`, which is repeated if the revision has changed. */
+      readonly isUpdate?: boolean
+    }
+  /**
+   * Sets the result of a function of the current value. The function can be called more than once, and an error that it
+   * throws ends the operation.
+   */
+  | {
+      readonly kind: 'update'
+      readonly change: (current: Visible) => Uint8Array
+      readonly expires?: number | undefined
+      /** Whether a value that replaces another one expires when that would have. `expires` is then for new keys. */
+      readonly keepsExpiry?: boolean
+    }
+  | RestoreChange
+  /** Resolves an operation in doubt: afterwards it either is known to be applied, or can never be applied. */
+  | { readonly kind: 'cancel' }
+  /** Reads a chosen state. With `isFresh` it takes a round even if a leader knows the state. */
+  | { readonly kind: 'read'; readonly isFresh?: boolean }
+
+/**
+ * Gives the register the state of a backup, unless it has that revision or a higher one. The attempt's fencing token is that
+ * of the backup.
+ */
+export interface RestoreChange {
+  readonly kind: 'restore'
+  readonly value: Uint8Array | null
+  readonly revision: number
+  readonly expires?: number | undefined
+}
+
+/** Replaces the value, and does not list the operation. For the journal of a leader's transactions. */
+export interface JournalChange {
+  readonly kind: 'journal'
+  readonly value: Uint8Array
+}
+
+/** The operations that a leader remembers after the states have dropped them from their lists. */
+export interface OperationHistory {
+  /** The revision that the operation made, if it is remembered. */
+  revisionOf(op: number): number | undefined
+  /** Every operation that began later is in the state's list or remembered here, if it was applied. */
+  readonly completeFrom: number
+}
+
+/** The ballot with which an operation was proposed, and the revision that it would make. */
+export interface ProposedAs {
+  readonly ballot: Ballot
+  readonly revision: number
+}
+
+export interface Attempt extends OperationStamp {
+  readonly change: Change | JournalChange
+  /** Whether an earlier call may have proposed it. If the state no longer lists it, its result is then unknown. */
+  readonly isRetry: boolean
+  /** The fencing token, if any. */
+  readonly token?: number | undefined
+  /** What a leader remembers in addition to the state's list. Only for retries. */
+  readonly history?: OperationHistory | undefined
+  /** The rounds of this call that proposed the operation, or a state that contains it. */
+  readonly proposed: ProposedRounds | undefined
+}
+
+/** The result of an operation once the proposed state is chosen. */
+export type Verdict =
+  | { readonly kind: 'applied'; readonly now: Visible }
+  | { readonly kind: 'read'; readonly now: Visible }
+  | { readonly kind: 'condition-failed'; readonly now: Visible }
+  /** The operation had been applied before. The key can have changed again since then. */
+  | { readonly kind: 'repeated'; readonly revision: number }
+  | { readonly kind: 'cancelled' }
+  | { readonly kind: 'forgotten' }
+  /** The fencing token is lower than an earlier one, or higher than any that can exist. */
+  | { readonly kind: 'stale-token'; readonly highest: number }
+  /** The keys of a transaction hold, or would hold, more than one message can carry. */
+  | { readonly kind: 'too-large'; readonly sizeBytes: number }
+  | { readonly kind: 'threw'; readonly error: unknown }
+
+export interface Decision {
+  /** The state to propose: the same object if nothing changed. */
+  readonly state: RegisterState
+  readonly verdict: Verdict
+}
+
+export function visibleIn(state: RegisterState): Visible {
+  return { value: state.value, revision: visibleRevision(state), expires: state.expires }
+}
+
+/**
+ * Whether a change has failed for good: its caller is told so, and no attempt of it may be applied later. An update makes
+ * another value and tries again.
+ */
+export function isRefusedForGood({ change }: Attempt, { kind }: Verdict): boolean {
+  if (change.kind !== 'set' || change.isUpdate === true) return false
+  return kind === 'condition-failed' || kind === 'stale-token' || kind === 'too-large'
+}
+
+/** When the new value of an update expires, given what it replaces. */
+export function updatedExpiry(change: Change & { readonly kind: 'update' }, replaced: Visible): number | undefined {
+  return change.keepsExpiry === true && replaced.revision > 0 ? replaced.expires : change.expires
+}
+
+/**
+ * What a leader remembers, for a retry in the middle of a round. Its history has only what chosen states have dropped, and
+ * the operations before the retry can have dropped more.
+ */
+function duringRound(history: OperationHistory, passed: readonly RegisterState[]): OperationHistory {
+  // Every change but a restore lists its operation.
+  const isRestored = passed.some(({ operations }, i) => i > 0 && operations.length === 0)
+  return {
+    revisionOf: (op) => passed.reduce((found, state) => found ?? revisionOf(state, op), history.revisionOf(op)),
+    completeFrom: isRestored ? Infinity : history.completeFrom,
+  }
+}
+
+/**
+ * Applies the operation to this state.
+ *
+ * @param passed the state with which the round began, and each that it has made since
+ */
+export function decide(state: RegisterState, attempt: Attempt, passed: readonly RegisterState[] = []): Decision {
+  const { change, op } = attempt
+  if (change.kind === 'read') return { state, verdict: { kind: 'read', now: visibleIn(state) } }
+  if (change.kind === 'journal') {
+    const next = { ...state, value: change.value, revision: state.revision + 1 }
+    return { state: next, verdict: { kind: 'applied', now: visibleIn(next) } }
+  }
+  if (change.kind === 'restore') return restored(state, change, attempt)
+  const history = attempt.history && duringRound(attempt.history, passed)
+  const revision = revisionOf(state, op) ?? history?.revisionOf(op)
+  if (revision === 0) return { state, verdict: { kind: 'cancelled' } }
+  if (revision !== undefined) return { state, verdict: { kind: 'repeated', revision } }
+  const { proposed } = attempt
+  const revisionHere = proposed === undefined ? 0 : revisionBuiltOn(state, proposed)
+  if (revisionHere !== undefined && revisionHere > 0) {
+    return { state, verdict: { kind: 'repeated', revision: revisionHere } }
+  }
+  const isInDoubt = revisionHere === undefined || attempt.isRetry
+  const isRemembered = history !== undefined && attempt.at > history.completeFrom
+  if (isInDoubt && !isRemembered && mayBeForgotten(state, attempt.at)) return { state, verdict: { kind: 'forgotten' } }
+  if (change.kind === 'cancel') return { state: withCancellation(state, attempt), verdict: { kind: 'cancelled' } }
+  if (attempt.token !== undefined && ruleOnToken(attempt.token, state.token || undefined) !== 'passes') {
+    return { state, verdict: { kind: 'stale-token', highest: state.token } }
+  }
+  const now = visibleIn(state)
+  if (change.kind === 'set') {
+    const { value, ifRevision } = change
+    if (ifRevision !== undefined && ifRevision !== now.revision) {
+      return { state, verdict: { kind: 'condition-failed', now } }
+    }
+    return applied(state, value, attempt, change.expires)
+  }
+  try {
+    return applied(state, change.change(now), attempt, updatedExpiry(change, now))
+  } catch (error) {
+    return { state, verdict: { kind: 'threw', error } }
+  }
+}
+
+/**
+ * The operations that the backup included are not known any more. So those that began before the restore count as forgotten:
+ * a retry reports that its outcome is unknown, and is not applied a second time.
+ */
+function restored(state: RegisterState, change: RestoreChange, { at, token = 0 }: Attempt): Decision {
+  const isUnwritten = isErased(state)
+  const isBehind = state.revision < change.revision || (isUnwritten && change.value !== null)
+  if (!isBehind) return { state, verdict: { kind: 'read', now: visibleIn(state) } }
+  const next: RegisterState = {
+    value: change.value,
+    expires: change.expires,
+    // The revisions of garbage-collected registers are not used again.
+    revision: isUnwritten ? Math.max(state.revision + 1, change.revision) : change.revision,
+    operations: [],
+    forgottenAt: Math.max(newestOf(state), at),
+    proposers: state.proposers,
+    token: Math.max(state.token, token),
+  }
+  return { state: next, verdict: { kind: 'applied', now: visibleIn(next) } }
+}
+
+function applied(
+  state: RegisterState,
+  value: Uint8Array | null,
+  { op, at, token }: Attempt,
+  expires: number | undefined,
+): Decision {
+  const next = withChange(state, value, { op, at, token, expires })
+  return { state: next, verdict: { kind: 'applied', now: visibleIn(next) } }
+}

@@ -1,0 +1,176 @@
+/**
+ * Records with siblings: assigns dots to writes, and merges the copies of two replicas.
+ *
+ * Dotted version vectors after Almeida, Baquero, Gonçalves, Preguiça, Fonte, "Scalable and Accurate Causality Tracking
+ * for Eventually Consistent Stores" (DAIS 2014), in the join-semilattice form of a multi-value register (delta state
+ * CRDTs, 2018). A version that one side knows and no longer has was replaced, so it is removed; a version that only one
+ * side knows stays. Merging is commutative, associative and idempotent, so copies, delays and repetitions do no harm.
+ *
+ * Each operation has one dot. Only its coordinating replica assigns it, and that replica recognises a retry, or refuses
+ * one that it may have forgotten (`replaced`).
+ */
+import { Digest } from '../../base/hash.ts'
+import { blankNumbers } from '../../base/number-list.ts'
+import type { DottedRecord, Sibling } from './record.ts'
+import { EMPTY_CONTEXT, hasDot, highestSeen, joinContexts, withDot, type CausalContext } from './causal-context.ts'
+
+/** The record of a key before its first write. */
+export const EMPTY_RECORD: DottedRecord = {
+  kind: 'dotted',
+  context: EMPTY_CONTEXT,
+  siblings: [],
+  replaced: [],
+}
+
+/** How many replaced writes a replica remembers for each key, at 24 bytes each. */
+export const REPLACED_MAX = 16
+
+const NONE: readonly number[] = []
+
+/** Identifies a write: the incarnation of the coordinating replica, and its counter for the key. */
+export interface Dot {
+  readonly actor: number
+  readonly counter: number
+}
+
+/** A write before it has a dot. */
+export interface UnmintedWrite {
+  readonly op: number
+  readonly at: number
+  readonly by?: string | undefined
+  readonly value: Uint8Array | null
+  readonly expires?: number | undefined
+  /** The write replaces the siblings in this context. Others stay. */
+  readonly context: CausalContext
+}
+
+/** The dot that `actor` assigned to an operation; `undefined` if it assigned none or has forgotten it. */
+export function dotOf(
+  record: DottedRecord,
+  { op, actor }: { readonly op: number; readonly actor: number },
+): Dot | undefined {
+  for (const sibling of record.siblings) if (sibling.op === op) return sibling
+  const { replaced } = record
+  for (let i = 0; i < replaced.length; i += 3) {
+    if (replaced[i + 1] === op) return { actor, counter: replaced[i + 2] as number }
+  }
+  return undefined
+}
+
+/** Whether the replica may have forgotten an operation of this time, since too many newer ones were replaced. */
+export function mayHaveForgotten({ replaced }: DottedRecord, at: number): boolean {
+  return replaced.length >= 3 * REPLACED_MAX && at <= (replaced.at(-3) as number)
+}
+
+/** No replica can lag this far behind: it takes ten thousand writes per second to one key for three years. */
+const LAG_MAX = 2 ** 40
+
+/**
+ * Whether a context is possible. One with counters far above those of the record and of removed records (`floor`) was
+ * made up, and counters after it would soon exceed the safe integers.
+ *
+ * @param start above which the counters of the keyspace begin
+ */
+export function isPlausible(
+  record: DottedRecord,
+  { vector, cloud }: CausalContext,
+  { floor = EMPTY_CONTEXT, start = 0 }: { readonly floor?: CausalContext; readonly start?: number } = {},
+): boolean {
+  const known = joinContexts(record.context, floor)
+  return isNear(known, vector, start) && isNear(known, cloud, start)
+}
+
+function isNear(known: CausalContext, pairs: readonly number[], start: number): boolean {
+  for (let i = 0; i < pairs.length; i += 2) {
+    const counter = Math.abs(pairs[i + 1] as number)
+    if (counter > LAG_MAX && counter > Math.max(start, highestSeen(known, pairs[i] as number)) + LAG_MAX) return false
+  }
+  return true
+}
+
+/**
+ * Assigns the next dot of `actor` to a write. Returns a delta: a record with only this write and its context, which any
+ * replica can merge. The caller's duty: only the replica with this incarnation calls this, and the merged record is on
+ * disk before the dot leaves the process, so no dot is assigned twice.
+ */
+export function mint(record: DottedRecord, actor: number, write: UnmintedWrite): DottedRecord {
+  return deltaOf(write, nextDot(record, actor, write.context))
+}
+
+/** The dot that `mint` assigns to a write with this context. */
+export function nextDot(record: DottedRecord, actor: number, context: CausalContext): Dot {
+  return { actor, counter: Math.max(highestSeen(record.context, actor), highestSeen(context, actor)) + 1 }
+}
+
+/** The delta of a write with this dot. */
+export function deltaOf(write: UnmintedWrite, { actor, counter }: Dot): DottedRecord {
+  const { op, at, by, value, expires, context } = write
+  const sibling: Sibling = { actor, counter, op, at, by, value, expires }
+  return { kind: 'dotted', context: withDot(context, sibling), siblings: [sibling], replaced: NONE }
+}
+
+/** Merges two records. `replaced` of `a` is kept, since it belongs to the replica of `a`. */
+export function mergeDotted(a: DottedRecord, b: DottedRecord): DottedRecord {
+  if (a === b) return a
+  const siblings: Sibling[] = []
+  for (const sibling of a.siblings) {
+    if (holdsDot(b.siblings, sibling) || !hasDot(b.context, sibling)) siblings.push(sibling)
+  }
+  for (const sibling of b.siblings) {
+    if (!holdsDot(a.siblings, sibling) && !hasDot(a.context, sibling)) siblings.push(sibling)
+  }
+  if (siblings.length > 1) siblings.sort(byDot)
+  return { kind: 'dotted', context: joinContexts(a.context, b.context), siblings, replaced: a.replaced }
+}
+
+/** Merges `b` into the record of a replica, and remembers those writes of `actor` that `b` has replaced. */
+export function mergeAt(actor: number, a: DottedRecord, b: DottedRecord): DottedRecord {
+  const merged = mergeDotted(a, b)
+  let replaced = merged.replaced
+  for (const sibling of a.siblings) {
+    if (sibling.actor === actor && !holdsDot(merged.siblings, sibling)) replaced = remember(replaced, sibling)
+  }
+  return replaced === merged.replaced ? merged : { ...merged, replaced }
+}
+
+/** A hash of the context and the dots of the siblings. It does not cover values, since each dot has one value. */
+export function digestDotted(record: DottedRecord): number {
+  const { context, siblings } = record
+  const digest = new Digest()
+  digest.addAll(context.vector)
+  digest.add(context.cloud.length)
+  digest.addAll(context.cloud)
+  for (const { actor, counter } of siblings) {
+    digest.add(actor)
+    digest.add(counter)
+  }
+  return digest.value()
+}
+
+/** Inserts a replaced write. The newest are first, and the oldest are dropped. */
+function remember(replaced: readonly number[], { at, op, counter }: Sibling): readonly number[] {
+  let place = 0
+  while (place < replaced.length && (replaced[place] as number) > at) place += 3
+  if (place === 3 * REPLACED_MAX) return replaced
+  const next = blankNumbers(Math.min(replaced.length + 3, 3 * REPLACED_MAX))
+  for (let i = 0; i < place; i++) next[i] = replaced[i] as number
+  next[place] = at
+  next[place + 1] = op
+  next[place + 2] = counter
+  for (let i = place + 3; i < next.length; i++) next[i] = replaced[i - 3] as number
+  return next
+}
+
+export function isSameDot(a: Dot, b: Dot): boolean {
+  return a.actor === b.actor && a.counter === b.counter
+}
+
+function holdsDot(siblings: readonly Sibling[], dot: Sibling): boolean {
+  for (const sibling of siblings) if (isSameDot(sibling, dot)) return true
+  return false
+}
+
+/** The order of siblings in a record. */
+export function byDot(a: Dot, b: Dot): number {
+  return a.actor - b.actor || a.counter - b.counter
+}

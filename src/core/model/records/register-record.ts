@@ -1,0 +1,27 @@
+/**
+ * Compares copies of registers, for anti-entropy and the checks of the simulator.
+ *
+ * A copy is the last accepted state. The promise belongs to one acceptor, so it does not count as a difference. An
+ * acceptor that has only promised has no copy yet.
+ */
+import { compareBallots, NO_BALLOT } from '../../base/ballot.ts'
+import { Digest } from '../../base/hash.ts'
+import type { RegisterRecord } from './record.ts'
+
+/**
+ * The copy with the higher accepted ballot. An acceptor must not store it by this rule: paxos/acceptor.ts also
+ * checks its promise.
+ */
+export function mergeRegisters(a: RegisterRecord, b: RegisterRecord): RegisterRecord {
+  return compareBallots(a.accepted, b.accepted) < 0 ? b : a
+}
+
+/** A hash of the accepted ballot, which identifies the state. 0 if nothing was accepted, as for a missing record. */
+export function digestRegister({ accepted }: Pick<RegisterRecord, 'accepted'>): number {
+  if (compareBallots(accepted, NO_BALLOT) === 0) return 0
+  const digest = new Digest()
+  digest.add(accepted.counter)
+  digest.add(accepted.proposer)
+  digest.add(accepted.step)
+  return digest.value()
+}

@@ -1,0 +1,17 @@
+/**
+ * The replica's read access to its storage.
+ */
+import type { Stamp } from './lww-record.ts'
+import type { StoredRecord } from './record.ts'
+
+/** Includes writes that are not on disk yet. */
+export interface Records {
+  read(keyspace: number, key: string): StoredRecord | undefined
+  /**
+   * The timestamp of an `lww` record, or `undefined` if there is none. For storages that can return it without reading
+   * the value.
+   */
+  readStamp?(keyspace: number, key: string): Stamp | undefined
+  /** Whether the disk is too full for further writes. */
+  readonly full?: boolean
+}

@@ -1,0 +1,38 @@
+/**
+ * Decides which records are dead: those with only tombstones and expired values. They can be removed once all replicas
+ * have the same one (tombstones/reaper.ts).
+ *
+ * A register is dead if its value was deleted and no proposal is under way, which means that the promised ballot was
+ * accepted. A register with a fencing token is never dead, because its highest token has to be remembered. One whose value
+ * has expired is not dead either: a round has to delete the value first (tombstones/expired-registers.ts).
+ */
+import { isSameBallot } from '../../base/ballot.ts'
+import type { RegisterRecord, StoredRecord, Version } from './record.ts'
+import { versionsOf } from './merge.ts'
+
+/** When the value of a version ends, in Unix milliseconds; `Infinity` if it does not expire. */
+function endOf({ value, expires = Infinity }: Version): number {
+  return value === null ? -Infinity : expires
+}
+
+/** Whether the version is a tombstone or has expired. */
+export function isGone(version: Version, wallMs: number): boolean {
+  return endOf(version) <= wallMs
+}
+
+/** When the last value of the record ends, in Unix milliseconds; `-Infinity` if it has none. */
+export function diesAt(record: StoredRecord): number {
+  if (record.kind === 'register') return isSettledDelete(record) ? -Infinity : (record.state.expires ?? Infinity)
+  let atMs = -Infinity
+  for (const version of versionsOf(record)) atMs = Math.max(atMs, endOf(version))
+  return atMs
+}
+
+function isSettledDelete({ promised, accepted, state }: RegisterRecord): boolean {
+  return state.value === null && state.token === 0 && accepted.counter > 0 && isSameBallot(promised, accepted)
+}
+
+/** Whether all versions are tombstones or have expired. */
+export function isDead(record: StoredRecord, wallMs: number): boolean {
+  return record.kind === 'register' ? isSettledDelete(record) : diesAt(record) <= wallMs
+}

@@ -1,0 +1,160 @@
+/**
+ * The failure detector: which replicas can be reached, and their round-trip times.
+ *
+ * Only an answer to a message of this process proves both directions. A replica counts as reached at the time when
+ * the answered message was *sent*, so a slow link does not look better than it is. If answers take longer than the
+ * limit but keep coming, each keeps the replica reachable for another heartbeat. Time in which this process was
+ * paused does not count as silence.
+ *
+ * An unreachable replica can be *expected*: its link is being established, or it was heard again after a silence.
+ * Calls that need it wait for it. A replica that has been silent for two heartbeats is not expected.
+ */
+import type { Reachability } from '../protocol/notice.ts'
+
+export interface FailureDetectorOptions {
+  readonly replicas: number
+  /** A replica is unreachable after two heartbeats without an answer. Pings are sent twice in a heartbeat. */
+  readonly heartbeatMs: number
+}
+
+const SMOOTHING = 1 / 8
+
+export class FailureDetector {
+  readonly heartbeatMs: number
+  readonly #linked: boolean[] = []
+  readonly #reachedAt: number[] = []
+  /** When the latest answered message was sent, and when its answer arrived. */
+  readonly #provenAt: number[] = []
+  readonly #answeredAt: number[] = []
+  readonly #heardAt: number[] = []
+  readonly #latencyMs: number[] = []
+  /** How long an unreachable replica is expected; -Infinity if it is not. */
+  readonly #expectedUntil: number[] = []
+  #checkedAt = -Infinity
+  /** The pauses of this process since the last ping. */
+  #forgivenMs = 0
+
+  constructor({ replicas, heartbeatMs }: FailureDetectorOptions) {
+    this.heartbeatMs = heartbeatMs
+    for (let replica = 0; replica < replicas; replica++) this.add()
+  }
+
+  /** A member was added. */
+  add(): void {
+    this.#linked.push(true)
+    for (const times of [this.#reachedAt, this.#provenAt, this.#answeredAt, this.#heardAt, this.#expectedUntil]) {
+      times.push(-Infinity)
+    }
+    this.#latencyMs.push(0)
+  }
+
+  /**
+   * The host opened or lost the link. A replica without a link is unreachable at once, and one with a new link is
+   * expected to answer soon.
+   */
+  linked(replica: number, up: boolean, nowMs: number): void {
+    this.#linked[replica] = up
+    if (!up) this.#reachedAt[replica] = this.#answeredAt[replica] = -Infinity
+    this.#expectedUntil[replica] = up ? nowMs + 2 * this.heartbeatMs : -Infinity
+  }
+
+  /** The host is establishing a link: the replica is expected until this time. */
+  expect(replica: number, untilMs: number): void {
+    this.#expectedUntil[replica] = untilMs
+  }
+
+  /** A message arrived from the replica. */
+  heard(replica: number, nowMs: number): void {
+    const isBack = nowMs - (this.#heardAt[replica] as number) >= 2 * this.heartbeatMs
+    if (isBack) this.expect(replica, Math.max(this.#expectedUntil[replica] as number, nowMs + 2 * this.heartbeatMs))
+    this.#heardAt[replica] = nowMs
+  }
+
+  /** The replica answered a message that was sent at `sentAtMs`. */
+  answered(replica: number, sentAtMs: number, nowMs: number): void {
+    this.heard(replica, nowMs)
+    if (sentAtMs > (this.#reachedAt[replica] as number)) this.#reachedAt[replica] = sentAtMs
+    // Duplicates of earlier answers prove nothing.
+    if (sentAtMs > (this.#provenAt[replica] as number)) {
+      this.#provenAt[replica] = sentAtMs
+      this.#answeredAt[replica] = nowMs
+    }
+    const tookMs = nowMs - sentAtMs
+    const before = this.#latencyMs[replica] as number
+    this.#latencyMs[replica] = before === 0 ? tookMs : before + (tookMs - before) * SMOOTHING
+  }
+
+  /**
+   * The replica has not answered for this long. Its latency rises already, so that it is not preferred for the next
+   * call.
+   */
+  overdue(replica: number, ms: number): void {
+    const before = this.#latencyMs[replica] as number
+    if (ms > before) this.#latencyMs[replica] = before + (ms - before) * SMOOTHING
+  }
+
+  /** The smoothed round-trip time, including queueing at the replica; 0 before the first answer. */
+  latencyMs(replica: number): number {
+    return this.#latencyMs[replica] as number
+  }
+
+  /**
+   * Called before each decision. Ticks come twice in a heartbeat, so a longer gap means that this process was paused.
+   */
+  check(nowMs: number): void {
+    const gapMs = nowMs - this.#checkedAt
+    this.#checkedAt = nowMs
+    if (gapMs <= this.heartbeatMs) return
+    if (gapMs === Infinity) {
+      // No replica has had time to answer yet.
+      this.#expectedUntil.forEach((untilMs, i) => this.expect(i, Math.max(untilMs, nowMs + 2 * this.heartbeatMs)))
+      return
+    }
+    this.forgive(gapMs - this.heartbeatMs / 2, nowMs)
+  }
+
+  /** This process was paused, so it could not have received answers. */
+  forgive(pausedMs: number, nowMs: number): void {
+    this.#forgivenMs += pausedMs
+    for (let i = 0; i < this.#reachedAt.length; i++) {
+      this.#reachedAt[i] = later(this.#reachedAt[i] as number, pausedMs, nowMs)
+      this.#answeredAt[i] = later(this.#answeredAt[i] as number, pausedMs, nowMs)
+      this.#heardAt[i] = later(this.#heardAt[i] as number, pausedMs, nowMs)
+      this.#expectedUntil[i] = (this.#expectedUntil[i] as number) + pausedMs
+    }
+  }
+
+  /**
+   * Pings were due at `dueAtMs`. On a busy machine each is a little late, and so is the processing of answers. This
+   * delay does not count as silence either.
+   */
+  ticked(dueAtMs: number, nowMs: number): void {
+    const lateMs = nowMs - dueAtMs - this.#forgivenMs
+    if (lateMs > 0 && dueAtMs !== -Infinity) this.forgive(lateMs, nowMs)
+    this.#forgivenMs = 0
+  }
+
+  /** Whether requests can be sent to the replica: its state is `reachable` or `late`. */
+  usable(replica: number, nowMs: number): boolean {
+    if (!(this.#linked[replica] as boolean)) return false
+    const isFresh = nowMs - (this.#reachedAt[replica] as number) < 2 * this.heartbeatMs
+    return isFresh || nowMs - (this.#answeredAt[replica] as number) < this.heartbeatMs
+  }
+
+  /** Whether an unreachable replica is likely to answer soon. */
+  expected(replica: number, nowMs: number): boolean {
+    return nowMs < (this.#expectedUntil[replica] as number) && !this.usable(replica, nowMs)
+  }
+
+  state(replica: number, nowMs: number): Reachability {
+    if (this.usable(replica, nowMs)) {
+      return nowMs - (this.#reachedAt[replica] as number) < 1.5 * this.heartbeatMs ? 'reachable' : 'late'
+    }
+    return nowMs - (this.#heardAt[replica] as number) < 2 * this.heartbeatMs ? 'one-way' : 'unreachable'
+  }
+}
+
+/** Moves a time forward by a pause, at most to the present. */
+function later(atMs: number, byMs: number, nowMs: number): number {
+  return Math.max(atMs, Math.min(atMs + byMs, nowMs))
+}

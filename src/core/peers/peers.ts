@@ -1,0 +1,391 @@
+/**
+ * The coordinator's view of the replicas: which can be reached, which are slow, and when to send a hedged request.
+ */
+import { joinBirths, NO_BIRTHS, type Births } from '../model/membership/recovery-epochs.ts'
+import { ALL_FEATURES } from '../protocol/features.ts'
+import type { Life, Pong } from '../protocol/message.ts'
+import type { Reachability } from '../protocol/notice.ts'
+import { FailureDetector } from './failure-detector.ts'
+import { ReachabilityNotices } from './reachability-notices.ts'
+import type { Membership } from '../model/membership/membership.ts'
+import type { PreferenceList } from '../model/membership/placement.ts'
+import type { Step } from '../protocol/step.ts'
+import { RoundTrips } from './round-trips.ts'
+
+const PATIENCE_MS_MIN = 10
+const PATIENCE_MS_MAX = 1_000
+
+/** Ids of the members by index, for receipts and errors. */
+export type Names = readonly string[]
+
+/** Why there is no link to a replica. */
+export interface Absence {
+  /** For people. */
+  readonly reason: string
+  /** Whether one side refuses the other. The replica does not answer until its configuration is changed. */
+  readonly isRefusal: boolean
+}
+
+/** What the coordinator knows of the replicas on an operation's preference list. Lists of the same order share the object. */
+export interface View {
+  /** Positions that can be asked now. */
+  readonly usable: number
+  /** Positions that cannot be asked yet, but probably soon: their links are new or being established. */
+  readonly expected: number
+  /** The positions that can be asked, by ascending latency. */
+  readonly order: readonly number[]
+  /** Those of them that answer much slower than the fastest. */
+  readonly slow: number
+  /** The position of the replica in this process, or -1. */
+  readonly local: number
+  /** What all replicas of the list support (features.ts). */
+  readonly features: number
+  readonly names: Names
+  /** By index of the replica: its incarnation and run, once it has answered a ping. */
+  readonly lives: readonly (Life | undefined)[]
+  /** The recovery epochs of acceptors that have lost their disks. */
+  readonly births: Births
+  readonly nowMs: number
+}
+
+export interface PeersConfig {
+  readonly membership: Membership
+  /** The index of the replica in this process; -1 if there is none. */
+  readonly local: number
+  /** The incarnation and run of that replica. */
+  readonly life: Life | undefined
+  readonly options: { readonly heartbeatMs: number }
+}
+
+/** The cached view of all preference lists with one order. */
+interface ListView extends View {
+  usable: number
+  expected: number
+  slow: number
+  births: Births
+  order: readonly number[]
+  local: number
+  features: number
+  nowMs: number
+  madeAtMs: number
+  /** As in the preference list. */
+  readonly opening: number
+}
+
+const VIEW_MS = 1
+
+/** For so long a replica that lacked one register's state gets others whole: anti-entropy brings it the rest meanwhile. */
+const LACKING_MS = 10_000
+/** A replica is slow if its round trip exceeds this multiple of the fastest one over a link, plus this many milliseconds. */
+const SLOW_FACTOR = 4
+const SLOW_MS = 5
+
+export class Peers {
+  readonly names: string[]
+  /** Measured round-trip times of reads and writes. */
+  readonly roundTrips: RoundTrips
+  readonly #membership: Membership
+  readonly #local: number
+  readonly #detector: FailureDetector
+  readonly #breaks: number[]
+  readonly #lives: (Life | undefined)[]
+  /** The last clock value that each replica reported. */
+  readonly #clocks: number[]
+  /** The features that each replica announced. */
+  readonly #features: number[]
+  /** By `replicas` of the list. */
+  readonly #views = new Map<readonly number[], ListView>()
+  /** When a replica last became reachable or unreachable. */
+  #changedAtMs = -Infinity
+  readonly #states: Reachability[]
+  readonly #lackedAtMs: number[]
+  readonly #outlook: ReachabilityNotices
+  /** By index: why there is no link, if the host knows. The array is updated in place. */
+  readonly absences: (Absence | undefined)[]
+  /** The smoothed response time and its deviation, as in TCP's retransmission timer (RFC 6298). */
+  #meanMs = 0
+  #deviationMs = 0
+  #pingAtMs = -Infinity
+  #births: Births = NO_BIRTHS
+
+  constructor({ membership, local, life, options }: PeersConfig) {
+    this.#membership = membership
+    this.names = membership.members.map(({ id }) => id)
+    this.roundTrips = new RoundTrips()
+    this.#lives = this.names.map((_, index) => (index === local ? life : undefined))
+    this.#clocks = this.names.map(() => 0)
+    this.#features = this.names.map(() => ALL_FEATURES)
+    this.#local = local
+    this.#detector = new FailureDetector({ replicas: this.names.length, heartbeatMs: options.heartbeatMs })
+    this.#states = this.names.map(() => 'unreachable')
+    this.#outlook = new ReachabilityNotices(this.names)
+    this.absences = this.names.map(() => undefined)
+    this.#breaks = this.names.map(() => 0)
+    this.#lackedAtMs = this.names.map(() => -Infinity)
+    for (const [index, { isRemoved }] of membership.members.entries()) if (isRemoved === true) this.remove(index)
+  }
+
+  /** A member was added. */
+  add(id: string): void {
+    this.names.push(id)
+    this.#lives.push(undefined)
+    this.#clocks.push(0)
+    this.#features.push(ALL_FEATURES)
+    this.#states.push('unreachable')
+    this.#breaks.push(0)
+    this.absences.push(undefined)
+    this.#detector.add()
+  }
+
+  /** A member was removed. Nothing waits for its incarnation, and its absence is not reported. */
+  remove(replica: number, step?: Step): void {
+    this.#lives[replica] = { incarnation: 0, run: 0 }
+    this.#outlook.remove(replica)
+    step?.notices.push(...this.#outlook.look(this.#states))
+  }
+
+  /** The reachable replicas of a list. Updated once a millisecond. */
+  view({ replicas, opening = 0 }: PreferenceList, nowMs: number): View {
+    this.#detector.check(nowMs)
+    const view = this.#views.get(replicas) ?? this.#newView(replicas, opening)
+    view.nowMs = nowMs
+    if (nowMs - view.madeAtMs >= VIEW_MS || this.#changedAtMs >= view.madeAtMs) this.#look(view, replicas, nowMs)
+    return view
+  }
+
+  #newView(replicas: readonly number[], opening: number): ListView {
+    const lives = this.#lives
+    const about = { names: this.names, lives, births: this.#births }
+    const view = {
+      usable: 0,
+      expected: 0,
+      slow: 0,
+      order: [],
+      local: -1,
+      features: 0,
+      ...about,
+      nowMs: 0,
+      madeAtMs: -Infinity,
+      opening,
+    }
+    this.#views.set(replicas, view)
+    return view
+  }
+
+  /** The replica in this process has started a new incarnation. */
+  reborn(life: Life): void {
+    this.#lives[this.#local] = life
+  }
+
+  /** An acceptor reported recovery epochs. Returns whether any was new. */
+  learn(births: Births): boolean {
+    const known = this.#births
+    this.#births = joinBirths(known, births)
+    for (const view of this.#views.values()) view.births = this.#births
+    return this.#births !== known
+  }
+
+  get births(): Births {
+    return this.#births
+  }
+
+  usable(replica: number, nowMs: number): boolean {
+    return replica === this.#local || this.#detector.usable(replica, nowMs)
+  }
+
+  state(replica: number, nowMs: number): Reachability {
+    return replica === this.#local ? 'reachable' : this.#detector.state(replica, nowMs)
+  }
+
+  /** The smoothed round trip to a replica; 0 for the local one and before the first answer. */
+  latencyMs(replica: number): number {
+    return replica === this.#local ? 0 : this.#detector.latencyMs(replica)
+  }
+
+  /** The hedge timeout: nearly all answers arrive within it. */
+  patienceMs(): number {
+    const usualMs = this.#meanMs + 4 * this.#deviationMs
+    return Math.min(PATIENCE_MS_MAX, Math.max(PATIENCE_MS_MIN, usualMs))
+  }
+
+  /** By index: the clock of each replica now, at least, as `asOf` gives it. The array is updated in place. */
+  get clocks(): readonly number[] {
+    return this.#clocks
+  }
+
+  /** A replica did not hold the register's state on which a request was based. */
+  lacksState(replica: number, nowMs: number): void {
+    this.#lackedAtMs[replica] = nowMs
+  }
+
+  /** Whether that was lately: it may lack the states of other registers as well. */
+  mayLackStates(replica: number, nowMs: number): boolean {
+    return nowMs - (this.#lackedAtMs[replica] as number) < LACKING_MS
+  }
+
+  /** How often the link to a replica has broken. It can be back before anybody looks. */
+  breaksOf(replica: number): number {
+    return this.#breaks[replica] as number
+  }
+
+  /** A lower bound of a replica's clock at `sinceMs`; 0 if unknown, and for the local replica. */
+  asOf(replica: number, sinceMs: number, nowMs: number): number {
+    return Math.max(0, Math.floor((this.#clocks[replica] as number) - (nowMs - sinceMs)))
+  }
+
+  /** A message arrived from a replica. */
+  heard(replica: number, nowMs: number): void {
+    this.#detector.heard(replica, nowMs)
+  }
+
+  /** A replica answered the ping of `sentAt`. */
+  ponged(replica: number, { sentAt, clock, incarnation, run }: Pong, nowMs: number, step: Step): void {
+    this.roundTrips.ponged(replica, nowMs - sentAt)
+    const life = this.#lives[replica]
+    const isSame = life?.run === run && life.incarnation === incarnation
+    if (!isSame) this.#lives[replica] = { incarnation, run }
+    this.#clocks[replica] = isSame ? Math.max(clock, this.#clocks[replica] as number) : clock
+    this.#detector.answered(replica, sentAt, nowMs)
+    if (this.#states[replica] !== 'reachable') this.#tell(replica, nowMs, step)
+  }
+
+  /** The response time of the first request of an operation. */
+  took(replica: number, ms: number, nowMs: number): void {
+    if (replica === this.#local) return
+    this.#detector.answered(replica, nowMs - ms, nowMs)
+    this.#deviationMs += (Math.abs(ms - this.#meanMs) - this.#deviationMs) / 16
+    this.#meanMs += (ms - this.#meanMs) / 16
+  }
+
+  /** The replicas at these positions have not answered for this long. */
+  overdue(list: PreferenceList, positions: number, ms: number): void {
+    for (let position = 0; position < list.replicas.length; position++) {
+      if (positions & (1 << position)) this.#detector.overdue(list.replicas[position] as number, ms)
+    }
+  }
+
+  /** Whether a replica supports a feature; true until it has announced its features. */
+  knows(replica: number, feature: number): boolean {
+    return replica === this.#local || ((this.#features[replica] as number) & feature) !== 0
+  }
+
+  /** A replica announced its features while connecting. */
+  announced(replica: number, features: number): void {
+    this.#features[replica] = features
+  }
+
+  linked(replica: number, up: boolean, nowMs: number, step: Step): void {
+    this.#detector.linked(replica, up, nowMs)
+    if (!up) (this.#breaks[replica] as number)++
+    if (up) this.#pingAtMs = -Infinity
+    if (up) this.absences[replica] = undefined
+    this.#changedAtMs = nowMs
+    this.#tell(replica, nowMs, step)
+  }
+
+  /** The host is establishing a link. A replica that was never connected is expected until the host gives up. */
+  linking(replica: number, nowMs: number): void {
+    const isFirst = this.#lives[replica] === undefined && this.absences[replica] === undefined
+    this.#detector.expect(replica, isFirst ? Infinity : nowMs + 2 * this.#detector.heartbeatMs)
+    this.#changedAtMs = nowMs
+  }
+
+  /** The link is busy with a large transfer, so answers are delayed. */
+  moving(replica: number, nowMs: number): void {
+    this.#detector.expect(replica, nowMs + 2 * this.#detector.heartbeatMs)
+  }
+
+  /** The host could not establish a link. */
+  absent(replica: number, absence: Absence, nowMs: number): void {
+    this.#detector.expect(replica, -Infinity)
+    this.absences[replica] = absence
+    this.#changedAtMs = nowMs
+  }
+
+  /** Whether an unreachable replica is likely to answer soon. */
+  expected(replica: number, nowMs: number): boolean {
+    return replica !== this.#local && this.#detector.expected(replica, nowMs)
+  }
+
+  /** Why a replica cannot be reached, for error messages; `undefined` if it can. */
+  reason(replica: number, nowMs: number): string | undefined {
+    if (this.usable(replica, nowMs)) return undefined
+    const told = this.absences[replica]?.reason
+    if (told !== undefined) return told
+    if (this.expected(replica, nowMs)) return 'the link is being established'
+    if (this.#detector.state(replica, nowMs) === 'one-way') return 'its messages arrive, but it does not answer'
+    return `it has not answered for two heartbeats (${2 * this.#detector.heartbeatMs} ms)`
+  }
+
+  /** Whether the next pings are due. */
+  pingDue(nowMs: number, step: Step): boolean {
+    this.#detector.check(nowMs)
+    const isDue = nowMs >= this.#pingAtMs
+    if (isDue) this.#detector.ticked(this.#pingAtMs, nowMs)
+    for (let replica = 0; replica < this.names.length; replica++) this.#tell(replica, nowMs, step)
+    if (!isDue) return false
+    this.#pingAtMs = nowMs + this.#detector.heartbeatMs / 2
+    return true
+  }
+
+  get wakeAtMs(): number {
+    return this.#pingAtMs
+  }
+
+  #look(view: ListView, replicas: readonly number[], nowMs: number): void {
+    const order: number[] = []
+    view.usable = 0
+    view.expected = 0
+    view.features = ALL_FEATURES
+    view.madeAtMs = nowMs
+    for (let position = 0; position < replicas.length; position++) {
+      const replica = replicas[position] as number
+      if (replica === this.#local) view.local = position
+      else view.features &= this.#features[replica] as number
+      // One that takes the place of another will answer soon. No write may depend on it until then.
+      const isNew = (view.opening & (1 << position)) !== 0
+      const isOpening = isNew || this.#membership.members[replica]?.isOpening === true
+      if (isOpening || this.expected(replica, nowMs)) view.expected |= 1 << position
+      if (isOpening) continue
+      if (!this.usable(replica, nowMs)) continue
+      view.usable |= 1 << position
+      this.#insert(order, replicas, position)
+    }
+    view.order = order
+    view.slow = this.#slowOf(replicas, order)
+  }
+
+  #slowOf(replicas: readonly number[], order: readonly number[]): number {
+    let slow = 0
+    // Beside the replica in this process all others would be slow.
+    const fastest = order.find((position) => replicas[position] !== this.#local) ?? 0
+    const fastestMs = this.latencyMs(replicas[fastest] as number)
+    for (const position of order) {
+      const latencyMs = this.latencyMs(replicas[position] as number)
+      if (latencyMs > SLOW_FACTOR * fastestMs + SLOW_MS) slow |= 1 << position
+    }
+    return slow
+  }
+
+  /** Inserts a position by ascending latency. Lists are short. */
+  #insert(order: number[], replicas: readonly number[], position: number): void {
+    const cost = this.latencyMs(replicas[position] as number)
+    let at = order.length
+    while (at > 0 && this.latencyMs(replicas[order[at - 1] as number] as number) > cost) {
+      order[at] = order[at - 1] as number
+      at--
+    }
+    order[at] = position
+  }
+
+  #tell(replica: number, nowMs: number, step: Step): void {
+    const before = this.#states[replica] as Reachability
+    const state = this.state(replica, nowMs)
+    if (state === before) return
+    this.#states[replica] = state
+    this.#changedAtMs = nowMs
+    if (this.#membership.members[replica]?.isRemoved === true) return
+    step.notices.push({ kind: 'reachability', replica: this.names[replica] as string, state, before })
+    step.notices.push(...this.#outlook.look(this.#states))
+  }
+}

@@ -1,0 +1,82 @@
+/**
+ * Measures the response times of reads and writes for each replica, as input for predictions (`LatencySamples`).
+ *
+ * Calls end when they have a quorum, but staleness depends on the slow answers that come later. So a sampled call is
+ * observed until all replicas that it asked have answered, or until a timeout. Only a few calls are sampled, which
+ * keeps the cost low.
+ */
+import { LatencySamples } from '../base/latency-samples.ts'
+import { POSITIONS_MAX } from '../model/quorum/quorum.ts'
+import type { Answer, LocalAnswer } from '../protocol/message.ts'
+
+/** The number of calls observed at a time. A prime, so that ids with any step use all slots. */
+const PLACES = 61
+/** One call in this many is sampled, after the first ones. */
+const STRIDE = 16
+const ALL_AT_FIRST = 256
+/** An observed call is given up after this time. */
+const PATIENCE_MS = 5_000
+
+/** A call that has just sent its first requests. */
+export interface Asking {
+  readonly id: number
+  readonly list: { readonly replicas: readonly number[] }
+  /** Positions in the list. */
+  readonly asked: number
+}
+
+export class RoundTrips {
+  readonly samples: LatencySamples
+  readonly #ids = new Float64Array(PLACES)
+  readonly #beganAtMs = new Float64Array(PLACES).fill(-Infinity)
+  readonly #waiting = new Int32Array(PLACES)
+  readonly #lists: (readonly number[])[] = Array.from({ length: PLACES }, () => [])
+  #calls = 0
+
+  constructor() {
+    // Members can be added.
+    this.samples = new LatencySamples({ replicas: POSITIONS_MAX })
+  }
+
+  /** A put or get has sent its first requests. */
+  began({ id, list, asked }: Asking, nowMs: number): void {
+    if (++this.#calls > ALL_AT_FIRST && this.#calls % STRIDE !== 0) return
+    const place = placeOf(id)
+    const isFree = this.#waiting[place] === 0 || nowMs - (this.#beganAtMs[place] as number) > PATIENCE_MS
+    if (!isFree) return
+    this.#ids[place] = id
+    this.#beganAtMs[place] = nowMs
+    this.#waiting[place] = asked
+    this.#lists[place] = list.replicas
+  }
+
+  /** Whether the call with this id is sampled. */
+  observes(id: number): boolean {
+    return this.#ids[placeOf(id)] === id
+  }
+
+  /** An answer arrived, possibly after the end of its call. */
+  answered(answer: Exclude<Answer | LocalAnswer, { kind: 'pong' }>, from: number, nowMs: number): void {
+    const place = placeOf(answer.id)
+    if (this.#ids[place] !== answer.id) return
+    const { kind } = answer
+    const isRead = kind === 'read-answer'
+    if (!isRead && kind !== 'written' && kind !== 'minted') return
+    const bit = 1 << (this.#lists[place] as readonly number[]).indexOf(from)
+    if (((this.#waiting[place] as number) & bit) === 0) return
+    this.#waiting[place] = (this.#waiting[place] as number) & ~bit
+    const sample = { roundTripMs: nowMs - (this.#beganAtMs[place] as number) }
+    if (isRead) this.samples.read(from, sample)
+    else this.samples.wrote(from, sample)
+  }
+
+  /** A replica answered a ping. */
+  ponged(replica: number, roundTripMs: number): void {
+    this.samples.pinged(replica, { roundTripMs })
+  }
+}
+
+/** Uses the lowest 32 bits, since a modulo of larger numbers is much slower. */
+function placeOf(id: number): number {
+  return (id >>> 0) % PLACES
+}

@@ -1,0 +1,72 @@
+/**
+ * How many members have to know that a replica has another process before that one begins (membership/successions.ts).
+ *
+ * The earlier process may still answer coordinators that cannot reach these members. So none of these quorums may be
+ * completed by it without one of them: majorities of each preference list, which calls can ask for in any keyspace; the
+ * quorums of registers; those of other keyspaces whose reads meet their writes; and majorities of voters.
+ *
+ * A quorum of the earlier process alone is left out, since no other replica can prevent it.
+ */
+import { QuorateError } from '../base/errors.ts'
+import type { Membership } from '../model/membership/membership.ts'
+import { Placement, placementOf, type PreferenceList } from '../model/membership/placement.ts'
+import { quorumPairs, type KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
+import type { QuorumPair } from '../model/options/revision.ts'
+import { compile } from '../model/quorum/compile.ts'
+import { findDisjoint, type Sides } from '../model/quorum/intersect.ts'
+import { CountQuorum, firstPositions, majorityOf, type Quorum } from '../model/quorum/quorum.ts'
+import { fitting, layoutOf } from '../model/membership/prove-quorums.ts'
+import { intersects, positionsOf } from '../recovery/recovery-quorum.ts'
+
+export interface SuccessionAsked {
+  readonly membership: Membership
+  /** How many replicas vote in an election. */
+  readonly voters: number
+  readonly definitions: Iterable<KeyspaceDefinition>
+  /** The index of the replica that has another process. */
+  readonly replica: number
+  /** The members that know it, as a set of indexes. */
+  readonly informed: number
+}
+
+/** Whether so many members know of a succession that the earlier process completes no quorum without them. */
+export function isSuccessionKnown({ membership, voters, definitions, replica, informed }: SuccessionAsked): boolean {
+  const holds = (placement: Placement, quorumsOf: (list: PreferenceList) => readonly Quorum[]): boolean => {
+    const lists = placement.distinct.filter(({ replicas }) => replicas.includes(replica))
+    return lists.every((list) => {
+      const self = 1 << list.replicas.indexOf(replica)
+      const others = positionsOf(list, informed) & ~self
+      return [majority(list.replicas.length), ...quorumsOf(list)].every(
+        (quorum) => quorum.met(self) || intersects(quorum, others, list),
+      )
+    })
+  }
+  if (!holds(new Placement(membership, voters, 'voters'), () => [])) return false
+  return [...definitions].every((definition) =>
+    holds(placementOf(definition, membership), (list) =>
+      quorumPairs(definition).flatMap((pair) => strictQuorums(pair, list, membership)),
+    ),
+  )
+}
+
+function majority(n: number): Quorum {
+  return new CountQuorum(majorityOf(n), firstPositions(n))
+}
+
+/** None if reads of the keyspace can miss writes anyway. */
+function strictQuorums({ read, write }: QuorumPair, list: PreferenceList, membership: Membership): Quorum[] {
+  const layout = layoutOf(list, membership, '')
+  const [reads, writes] = [fitting(read, layout), fitting(write, layout)]
+  const isStrict = reads.every((one) => writes.every((other) => meet({ reads: one, writes: other })))
+  return isStrict ? [...reads, ...writes].map((text) => compile(text, { names: layout.replicas })) : []
+}
+
+/** False if that cannot be told: then calls are not strict either. */
+function meet(sides: Sides): boolean {
+  try {
+    return findDisjoint(sides) === undefined
+  } catch (error) {
+    if (error instanceof QuorateError && error.code === 'QUORATE_LIMIT') return false
+    throw error
+  }
+}

@@ -1,0 +1,21 @@
+/**
+ * Scans of its storage that a replica requests, for others or for itself.
+ */
+import { TREE_SCAN } from '../anti-entropy/anti-entropy.ts'
+import type { RecordWrite } from '../model/records/record.ts'
+import type { ScanEffect } from '../protocol/step.ts'
+import { REAPER_SCAN } from '../tombstones/reaper.ts'
+import { ERASER_SCAN } from '../registry/record-eraser.ts'
+
+/** A page of records that a storage returns for a `ScanEffect`. */
+export interface ScannedPage {
+  readonly entries: readonly RecordWrite[]
+  readonly done: boolean
+  /** The last key that it covers, where that is not the last of its entries. */
+  readonly through?: string | undefined
+}
+
+/** Whether the replica requested this scan for itself, so that no answer is sent. */
+export function isOwnScan({ to }: ScanEffect): boolean {
+  return to === TREE_SCAN || to === REAPER_SCAN || to === ERASER_SCAN
+}

@@ -1,0 +1,61 @@
+/**
+ * How long this replica has held tombstones without a change, by its monotonic clock.
+ *
+ * The time of a tombstone begins with the first question about it, and starts over with every change of the record
+ * and every restart. Wall clocks have no influence.
+ * The caller reports every write and removal with `changed`.
+ */
+import type { HeldKey } from '../protocol/tombstone-message.ts'
+
+interface Held {
+  readonly digest: number
+  readonly sinceMs: number
+}
+
+/** The number of keys that are remembered. Further keys count as not held. */
+const HELD_MAX = 65_536
+
+export class HeldKeys {
+  readonly #held = new Map<number, Map<string, Held>>()
+  readonly #max: number
+  #count = 0
+
+  constructor(max: number = HELD_MAX) {
+    this.#max = max
+  }
+
+  /** Returns how long this tombstone has been held, and begins to count if it is new; -1 if there is no room. */
+  ask({ keyspace, key, digest }: HeldKey, nowMs: number): number {
+    const held = this.heldMs({ keyspace, key, digest }, nowMs)
+    if (held >= 0) return held
+    this.changed(keyspace, key)
+    if (this.#count >= this.#max) return -1
+    let keys = this.#held.get(keyspace)
+    if (keys === undefined) this.#held.set(keyspace, (keys = new Map<string, Held>()))
+    keys.set(key, { digest, sinceMs: nowMs })
+    this.#count++
+    return 0
+  }
+
+  /** How long this tombstone has been held; -1 if it was never asked about or has changed. */
+  heldMs({ keyspace, key, digest }: HeldKey, nowMs: number): number {
+    const held = this.#held.get(keyspace)?.get(key)
+    return held?.digest === digest ? nowMs - held.sinceMs : -1
+  }
+
+  /** The record of a key has changed. */
+  changed(keyspace: number, key: string): void {
+    if (this.#count > 0 && this.#held.get(keyspace)?.delete(key) === true) this.#count--
+  }
+
+  /** Forgets keys whose time began earlier than this. If they are still needed, they are asked about again. */
+  forget(beforeMs: number): void {
+    for (const keys of this.#held.values()) {
+      for (const [key, { sinceMs }] of keys) {
+        if (sinceMs >= beforeMs) break
+        keys.delete(key)
+        this.#count--
+      }
+    }
+  }
+}

@@ -1,0 +1,92 @@
+/**
+ * One round of questions: how long all replicas have held a set of tombstones.
+ *
+ * All answers have to arrive within the round. A member that holds nothing for a key could receive a hinted copy
+ * later, so its old answer would prove nothing. Keys with missing answers are asked about again.
+ */
+import { append } from '../base/append.ts'
+import { REAPED_MAX, type HeldKey } from '../protocol/tombstone-message.ts'
+
+/** A tombstone that may be removed, and the members to ask. */
+export interface ReapCandidate extends HeldKey {
+  /** The other replicas of the key, and the members that could store a hint for it. */
+  readonly replicas: readonly number[]
+  readonly others: readonly number[]
+  /** How long this replica has held it. */
+  readonly heldMs: number
+}
+
+/** The approximate size of the keys in one message. */
+const SIZE_BYTES_MAX = 65_536
+const ENTRY_BYTES = 18
+
+export class ReapRound {
+  readonly id: number
+  /** On the monotonic clock. Later answers are ignored. */
+  readonly endsAtMs: number
+  readonly #candidates: ReapCandidate[] = []
+  readonly #heldMs: number[] = []
+  /** By peer that has not answered: the indexes of its candidates. */
+  readonly #waiting = new Map<number, number[]>()
+  #sizeBytes = 0
+
+  constructor(id: number, endsAtMs: number) {
+    this.id = id
+    this.endsAtMs = endsAtMs
+  }
+
+  get size(): number {
+    return this.#candidates.length
+  }
+
+  /** Whether the round has no room for another key. */
+  get isFull(): boolean {
+    return this.#candidates.length >= REAPED_MAX || this.#sizeBytes >= SIZE_BYTES_MAX
+  }
+
+  /** Whether all peers have answered. */
+  get isOver(): boolean {
+    return this.#waiting.size === 0
+  }
+
+  add(candidate: ReapCandidate): void {
+    const place = this.#candidates.length
+    this.#candidates.push(candidate)
+    this.#heldMs.push(candidate.heldMs)
+    this.#sizeBytes += ENTRY_BYTES + candidate.key.length
+    for (const peer of [...candidate.replicas, ...candidate.others]) append(this.#waiting, peer, place)
+  }
+
+  /** The question for each peer. */
+  questions(): readonly { readonly peer: number; readonly entries: readonly HeldKey[] }[] {
+    return [...this.#waiting].map(([peer, places]) => ({
+      peer,
+      entries: places.map((place) => entryFor(this.#candidates[place] as ReapCandidate, peer)),
+    }))
+  }
+
+  /** Handles an answer. Answers that were not requested, or have another number of keys, are ignored. */
+  answered(peer: number, heldMs: readonly number[]): void {
+    const places = this.#waiting.get(peer)
+    if (places === undefined || places.length !== heldMs.length) return
+    this.#waiting.delete(peer)
+    places.forEach((place, i) => {
+      this.#heldMs[place] = Math.min(this.#heldMs[place] as number, heldMs[i] as number)
+    })
+  }
+
+  /**
+   * For each key the shortest time that a member has held it; negative if a member holds something else or did not
+   * answer.
+   */
+  results(): readonly { readonly candidate: ReapCandidate; readonly heldMs: number }[] {
+    const silent = new Set([...this.#waiting.values()].flat())
+    return this.#candidates.map((candidate, place) => {
+      return { candidate, heldMs: silent.has(place) ? -1 : (this.#heldMs[place] as number) }
+    })
+  }
+}
+
+function entryFor({ keyspace, key, digest, others }: ReapCandidate, peer: number): HeldKey {
+  return { keyspace, key, digest: others.includes(peer) ? 0 : digest }
+}

@@ -1,0 +1,139 @@
+/**
+ * What the page shows: the state of the cluster, combined from the reports of its replicas, and the actions of the explorer.
+ */
+import type { Copy } from '../../api/node/local-copy.ts'
+import type { Report } from '../routes/report.ts'
+
+export interface ReplicaView {
+  readonly id: string
+  /** `silent`: it does not report. The others are known of processes that are played with alone. */
+  readonly state: 'running' | 'silent' | 'starting' | 'waiting' | 'paused' | 'killed' | 'stopped'
+  readonly pid?: number | undefined
+  /** Its last report; nothing before the first. */
+  readonly report: Report | undefined
+  readonly reportAgeMs: number
+  /** What it holds of the key that is played with. */
+  readonly copies?: { readonly ap: Copy | undefined; readonly cp: Copy | undefined }
+  /** The highest generation in which it led. */
+  readonly token?: number | undefined
+  /** Whether it was added while the cluster ran, and can be removed. */
+  readonly isAdded?: boolean
+}
+
+export interface LinkView {
+  readonly from: string
+  readonly to: string
+  readonly isCut: boolean
+  readonly delayMs: number
+  readonly heldBytes: number
+  readonly passedBytes: number
+}
+
+/** The resource that checks fencing tokens, and the latest requests to it. */
+export interface ResourceView {
+  readonly highest: number
+  readonly visits: readonly {
+    readonly at: string
+    readonly replica: string
+    readonly token: number
+    readonly accepted: boolean
+  }[]
+}
+
+/** What one keyspace made of a write. */
+export interface WriteOutcome {
+  readonly ok: boolean
+  /** False if the replica gave no answer, because it is frozen, killed or starting. */
+  readonly isAnswered: boolean
+  /** Of a write that failed: `none` if nothing was written. Other values leave that open. */
+  readonly outcome?: string
+  /** How many replicas took part, and how many are needed. */
+  readonly reached: number
+  readonly required: number
+  /** The other replicas to which a message was sent. */
+  readonly sentTo: readonly string[]
+}
+
+/** A write of the user to both keyspaces. */
+export interface WriteView {
+  /** Rises by one with each write since the start. */
+  readonly number: number
+  readonly at: string
+  readonly via: string
+  readonly kind: 'write' | 'replace' | 'merge'
+  /** Omitted if a merge could not read the siblings. */
+  readonly value?: string
+  /** How the network was divided at that time. */
+  readonly sides: readonly (readonly string[])[]
+  readonly ap: WriteOutcome
+  /** Omitted for a merge: a CP keyspace has no siblings. */
+  readonly cp?: WriteOutcome
+}
+
+/** The story of the page: five steps that are done by the replicas of this cluster. */
+export interface StoryView {
+  /** The last step that was played; 0 before the first one, and after any other action. */
+  readonly step: number
+  /** The step that is being played. */
+  readonly playing?: number | undefined
+  /** The replica that the second step cuts off. */
+  readonly apart: string
+  /** The replica that writes on the other side. */
+  readonly via: string
+}
+
+/** Only in the explorer. */
+export interface PlayView {
+  readonly key: string
+  readonly keyspaces: { readonly ap: string; readonly cp: string }
+  readonly group: string
+  readonly links: readonly LinkView[]
+  /** The replicas, divided where no open link connects them. */
+  readonly sides: readonly (readonly string[])[]
+  /** The latest writes to `key`, oldest first. */
+  readonly writes: readonly WriteView[]
+  /** Omitted with fewer than three replicas, where no side of a cut has a majority and another has not. */
+  readonly story?: StoryView | undefined
+  readonly resource: ResourceView
+  /** The replica through which steady writes go; nothing while there are none. */
+  readonly steadyVia: string | undefined
+}
+
+export interface ClusterState {
+  readonly at: string
+  readonly replicas: readonly ReplicaView[]
+  readonly play: PlayView | undefined
+}
+
+/** An event of a replica, or an action of the user. */
+export interface ClusterEvent {
+  readonly at: string
+  /** Nothing for what was done to the cluster. */
+  readonly replica: string | undefined
+  readonly kind: string
+  readonly [field: string]: unknown
+}
+
+/** One steady write, on both sides. */
+export interface Sample {
+  readonly at: string
+  readonly via: string
+  readonly ap: { readonly ok: boolean; readonly ms: number }
+  readonly cp: { readonly ok: boolean; readonly ms: number }
+}
+
+export type ClusterMessage =
+  | { readonly kind: 'state'; readonly state: ClusterState }
+  | { readonly kind: 'event'; readonly event: ClusterEvent }
+  | { readonly kind: 'sample'; readonly sample: Sample }
+
+export interface ClusterView {
+  /** Looks anew. */
+  look(): Promise<ClusterState>
+  /** The latest events and samples, oldest first. */
+  recent(): readonly ClusterMessage[]
+  /** Calls back with what changes, until the function that it gives is called. Replicas are only asked while there are listeners. */
+  watch(listener: (message: ClusterMessage) => void): () => void
+  /** The action with this name, if there is one. Omitted outside the explorer. */
+  readonly levers?: (name: string) => ((body: unknown) => Promise<object>) | undefined
+}

@@ -1,0 +1,170 @@
+/**
+ * Combines the reports of all replicas into the state of the cluster, periodically while a page is open.
+ *
+ * A replica that does not report in time keeps its last report, and its age says so: others are not waited for with it.
+ */
+import type { ClusterEvent, ClusterMessage, ClusterState, ClusterView, PlayView, ReplicaView } from './cluster-view.ts'
+import type { Report } from '../routes/report.ts'
+
+export interface ReportSource {
+  readonly id: string
+  /** Rejects, or takes too long, when there is no report to be had. */
+  readonly report: (signal: AbortSignal) => Promise<Report>
+}
+
+export interface WatchOptions {
+  readonly sources: readonly ReportSource[]
+  /** What else is known of a replica. */
+  readonly more?: (id: string, isSilent: boolean) => Partial<ReplicaView>
+  /** What else is done at each look, before its state is told. */
+  readonly onLook?: (reports: ReadonlyMap<string, Report>, signal: AbortSignal) => Promise<void>
+  readonly play?: () => PlayView
+  readonly levers?: ClusterView['levers']
+}
+
+const EVERY_MS = 400
+/** A report that is not there by then is not waited for. */
+const REPORT_MS = 1_000
+const RECENT_MAX = 200
+
+interface Known {
+  report: Report
+  atMs: number
+}
+
+export class ClusterWatch implements ClusterView {
+  readonly levers?: NonNullable<ClusterView['levers']>
+  readonly #options: WatchOptions
+  readonly #reports = new Map<string, Known>()
+  readonly #silent = new Set<string>()
+  readonly #listeners = new Set<(message: ClusterMessage) => void>()
+  readonly #recent: ClusterMessage[] = []
+  #looking: Promise<ClusterState> | undefined
+  #timer: NodeJS.Timeout | undefined
+  /** Something has changed since the look that is under way began. */
+  #isStale = false
+
+  constructor(options: WatchOptions) {
+    this.#options = options
+    if (options.levers !== undefined) this.levers = options.levers
+  }
+
+  get isWatched(): boolean {
+    return this.#listeners.size > 0
+  }
+
+  look(): Promise<ClusterState> {
+    this.#looking ??= this.#look().finally(() => (this.#looking = undefined))
+    return this.#looking
+  }
+
+  recent(): readonly ClusterMessage[] {
+    return this.#recent
+  }
+
+  watch(listener: (message: ClusterMessage) => void): () => void {
+    this.#listeners.add(listener)
+    if (this.#timer === undefined) this.#next(0)
+    return () => {
+      this.#listeners.delete(listener)
+      if (this.isWatched) return
+      clearTimeout(this.#timer)
+      this.#timer = undefined
+    }
+  }
+
+  /** Sends a message to all open pages, and keeps it for those that open later. */
+  tell(message: Exclude<ClusterMessage, { kind: 'state' }>): void {
+    this.#recent.push(message)
+    if (this.#recent.length > RECENT_MAX) this.#recent.shift()
+    for (const listener of this.#listeners) listener(message)
+  }
+
+  /** Sends the state at once instead of at its next turn, because something was changed. */
+  refresh(): void {
+    if (!this.isWatched) return
+    if (this.#looking !== undefined) {
+      this.#isStale = true
+      return
+    }
+    clearTimeout(this.#timer)
+    this.#next(0)
+  }
+
+  #next(waitMs: number): void {
+    this.#timer = setTimeout(() => void this.#again(), waitMs)
+    this.#timer.unref()
+  }
+
+  async #again(): Promise<void> {
+    const state = await this.look()
+    if (!this.isWatched) return
+    for (const listener of this.#listeners) listener({ kind: 'state', state })
+    this.#next(this.#isStale ? 0 : EVERY_MS)
+    this.#isStale = false
+  }
+
+  async #look(): Promise<ClusterState> {
+    const { sources, onLook, play } = this.#options
+    const signal = AbortSignal.timeout(REPORT_MS)
+    await Promise.all(sources.map((source) => this.#ask(source, signal)))
+    const reports = new Map([...this.#reports].map(([id, { report }]) => [id, report]))
+    await onLook?.(reports, AbortSignal.timeout(REPORT_MS))
+    return {
+      at: new Date().toISOString(),
+      replicas: sources.map(({ id }) => this.#viewOf(id)),
+      play: play?.(),
+    }
+  }
+
+  async #ask({ id, report: ask }: ReportSource, signal: AbortSignal): Promise<void> {
+    try {
+      const report = await ask(signal)
+      const before = this.#reports.get(id)?.report
+      this.#reports.set(id, { report, atMs: performance.now() })
+      this.#silent.delete(id)
+      this.#tellNew(report, before)
+    } catch {
+      this.#silent.add(id)
+    }
+  }
+
+  /** Numbers begin anew with the process. */
+  #tellNew(report: Report, before: Report | undefined): void {
+    const isSameProcess = before !== undefined && report.upMs >= before.upMs
+    const seen = isSameProcess ? (before.events.at(-1)?.number ?? 0) : 0
+    for (const { number, at, notice } of report.events) {
+      if (number <= seen) continue
+      this.tell({ kind: 'event', event: { ...notice, at, replica: report.id, about: aboutOf(notice) } })
+    }
+  }
+
+  #viewOf(id: string): ReplicaView {
+    const known = this.#reports.get(id)
+    const isSilent = this.#silent.has(id)
+    return {
+      id,
+      state: isSilent ? 'silent' : 'running',
+      report: known?.report,
+      reportAgeMs: known === undefined ? Infinity : performance.now() - known.atMs,
+      ...this.#options.more?.(id, isSilent),
+    }
+  }
+}
+
+/** The replica that a notice is about; its own `replica` is the one that reported it. */
+function aboutOf(notice: object): ClusterEvent['replica'] {
+  return 'replica' in notice ? String(notice.replica) : undefined
+}
+
+/** Asks the HTTP side of a replica. */
+export function httpSource(id: string, url: string, headers: Readonly<Record<string, string>> = {}): ReportSource {
+  return {
+    id,
+    report: async (signal) => {
+      const response = await fetch(new URL('/report', url), { signal, headers })
+      if (!response.ok) throw new Error(`${url} responded with status ${response.status}`)
+      return (await response.json()) as Report
+    },
+  }
+}

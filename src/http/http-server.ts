@@ -1,0 +1,137 @@
+/**
+ * The HTTP side of a node, or of any process with a store, at a port of its own. http-requests.ts answers.
+ *
+ * It listens on loopback by default and does not authenticate requests: on another address, put a proxy that does in
+ * front. The caller closes it before the store.
+ */
+import { createServer, type Server } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import type { Duplex } from 'node:stream'
+import { invalid, QuorateError } from '../core/base/errors.ts'
+import type { Store } from '../api/node/store.ts'
+import { listenError } from '../runtime/transport/limits.ts'
+import type { ClusterView } from './dashboard/cluster-view.ts'
+import { resolveHttpLimits, type HttpLimits } from './request/http-limits.ts'
+import { HttpRequests } from './http-requests.ts'
+
+export interface HttpOptions {
+  readonly store: Store
+  /** 127.0.0.1 by default. */
+  readonly host?: string
+  /** A free one by default. */
+  readonly port?: number
+  /**
+   * Names in the `Host` header that mean this server, besides `localhost`, addresses, and `host` itself. None by default.
+   *
+   * Any other name is refused, because a page could have made its own name point here.
+   */
+  readonly hostNames?: readonly string[]
+  /** What `GET /status` shows. `store.status()` by default. */
+  readonly status?: () => object
+  /** What the page shows. This process alone by default. */
+  readonly cluster?: ClusterView
+  readonly limits?: Partial<HttpLimits>
+}
+
+export interface HttpSide {
+  readonly url: string
+  readonly port: number
+  /** Ends event streams, lets requests under way finish for a moment, and frees the port. Closing twice is fine. */
+  close(): Promise<void>
+}
+
+/** Starts to serve. Rejects with `QUORATE_INVALID_OPTION` for options that cannot be, a port in use among them. */
+export async function startHttp(options: HttpOptions): Promise<HttpSide> {
+  const { host = '127.0.0.1', port = 0 } = options
+  if (!Number.isInteger(port) || port < 0 || port > 65_535) {
+    throw invalid(`the port of the HTTP server is ${String(port)}: use 0 to 65535`)
+  }
+  const side = new HttpServer({ ...options, host, port })
+  await side.start()
+  return side
+}
+
+const CLOSE_MS = 2_000
+const CHECK_MS = 1_000
+class HttpServer implements HttpSide {
+  port = 0
+  readonly #host: string
+  readonly #options: HttpOptions & { readonly host: string; readonly port: number }
+  readonly #server: Server
+  readonly #requests: HttpRequests
+  #closing: Promise<void> | undefined
+
+  constructor(options: HttpOptions & { readonly host: string; readonly port: number }) {
+    const { host, hostNames = [] } = options
+    this.#options = options
+    this.#host = host
+    this.#requests = new HttpRequests({ ...options, hostNames: [host, ...hostNames] })
+    const { headMsMax, connectionsMax, timeoutMsMax, heartbeatMs } = resolveHttpLimits(options.limits)
+    const times = { headersTimeout: headMsMax, requestTimeout: 3 * headMsMax, connectionsCheckingInterval: CHECK_MS }
+    this.#server = createServer(times, (request, response) => void this.#requests.serve(request, response))
+    this.#server.maxConnections = connectionsMax
+    // A connection on which nothing moves is given up, once no call and no heartbeat can be the reason.
+    this.#server.timeout = Math.max(timeoutMsMax, 2 * heartbeatMs) + CHECK_MS
+    this.#server.on('clientError', refuseGarbage)
+  }
+
+  get url(): string {
+    return `http://${this.#host.includes(':') ? `[${this.#host}]` : this.#host}:${this.port}`
+  }
+
+  async start(): Promise<void> {
+    const { host, port } = this.#options
+    try {
+      await new Promise<void>((resolve, reject) => {
+        this.#server.once('error', reject)
+        // Workers of node:cluster would share the port, and each request would reach another store.
+        this.#server.listen({ host, port, exclusive: true }, () => {
+          this.#server.off('error', reject)
+          // One connection could not be accepted, for want of file descriptors mostly: the client will try again.
+          this.#server.on('error', () => {})
+          resolve()
+        })
+      })
+    } catch (error) {
+      this.#requests.close()
+      throw listenError(error as Error, { host, port })
+    }
+    this.port = (this.#server.address() as AddressInfo).port
+  }
+
+  close(): Promise<void> {
+    this.#closing ??= new Promise((resolve) => {
+      const late = setTimeout(() => this.#server.closeAllConnections(), CLOSE_MS)
+      this.#server.close(() => {
+        clearTimeout(late)
+        resolve()
+      })
+      this.#requests.close()
+      this.#server.closeIdleConnections()
+    })
+    return this.#closing
+  }
+}
+
+const GARBAGE: Readonly<Record<string, readonly [status: string, error: QuorateError]>> = {
+  HPE_HEADER_OVERFLOW: [
+    '431 Request Header Fields Too Large',
+    new QuorateError('QUORATE_LIMIT', 'the headers of the request are too large'),
+  ],
+  ERR_HTTP_REQUEST_TIMEOUT: [
+    '408 Request Timeout',
+    new QuorateError('QUORATE_TIMEOUT', 'the request was not received in time'),
+  ],
+}
+
+/** What is not HTTP, or too large or too slow to be: its connection ends with a word why. */
+function refuseGarbage(error: NodeJS.ErrnoException, socket: Duplex): void {
+  if (error.code === 'ECONNRESET' || !socket.writable) {
+    socket.destroy()
+    return
+  }
+  const [status, said] = GARBAGE[error.code ?? ''] ?? ['400 Bad Request', invalid('this is not an HTTP request')]
+  const body = `${JSON.stringify(said)}\n`
+  const head = `HTTP/1.1 ${status}\r\ncontent-type: application/json\r\ncontent-length: ${Buffer.byteLength(body)}\r\n`
+  socket.end(`${head}connection: close\r\n\r\n${body}`, () => socket.destroy())
+}

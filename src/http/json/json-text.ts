@@ -1,0 +1,74 @@
+/**
+ * Any stored value as JSON text.
+ *
+ * Values may hold what JSON has no word for: big integers are shown as decimal strings, bytes as base64, sets as arrays.
+ * docs/values.md has the list. To read values unchanged, use the library.
+ */
+import { QuorateError } from '../../core/base/errors.ts'
+
+export function jsonText(value: unknown, space?: number): string {
+  return JSON.stringify(value, showable, space) ?? 'null'
+}
+
+/**
+ * The same for what holds stored values: numbers that JSON would show as null are told apart, as texts.
+ *
+ * @param stored all stored values in it, if the caller knows them: the rest need not be looked at
+ */
+export function valueText(value: unknown, stored: readonly unknown[] = [value]): string {
+  if (stored.every((one) => isPlain(one, 0))) return JSON.stringify(value) ?? 'null'
+  const showNumbers = function (this: unknown, key: string, given: unknown): unknown {
+    const shown = showable.call(this, key, given)
+    return typeof shown === 'number' && !Number.isFinite(shown) ? String(shown) : shown
+  }
+  return JSON.stringify(value, showNumbers) ?? 'null'
+}
+
+const PLAIN_DEPTH_MAX = 16
+
+/** Whether JSON shows all of it as it is. */
+function isPlain(value: unknown, depth: number): boolean {
+  if (typeof value === 'number') return Number.isFinite(value)
+  if (typeof value !== 'object' || value === null) return typeof value !== 'bigint' && typeof value !== 'function'
+  if (depth === PLAIN_DEPTH_MAX) return false
+  if (!Array.isArray(value) && Object.getPrototypeOf(value) !== Object.prototype) return false
+  return Object.values(value).every((part) => isPlain(part, depth + 1))
+}
+
+/** One entry of a list. If its value cannot be read, the entry says so, and the others are not concerned. */
+export function entryText(key: string, data: () => object): string {
+  try {
+    return valueText({ key, ...data() })
+  } catch (error) {
+    if (!(error instanceof QuorateError)) throw error
+    return valueText({ key, found: true, error })
+  }
+}
+
+/** Looks at the value as it is stored: `toJSON` of a Buffer has spelt it out byte by byte before this is called. */
+function showable(this: unknown, key: string, value: unknown): unknown {
+  const stored = (this as Readonly<Record<string, unknown>>)[key]
+  if (typeof stored === 'bigint') return stored.toString()
+  if (typeof stored !== 'object' || stored === null) return value
+  if (stored instanceof Uint8Array || stored instanceof DataView) return base64(stored)
+  if (stored instanceof ArrayBuffer) return Buffer.from(stored).toString('base64')
+  if (ArrayBuffer.isView(stored)) return Array.from(stored as unknown as Iterable<unknown>)
+  if (stored instanceof Set) return [...(stored as ReadonlySet<unknown>)]
+  if (stored instanceof Map) return fieldsOrPairs(stored)
+  if (stored instanceof RegExp) return String(stored)
+  // Errors that know how to show themselves have done so.
+  if (stored instanceof Error && value === stored) return { name: stored.name, message: stored.message }
+  return value
+}
+
+function base64({ buffer, byteOffset, byteLength }: ArrayBufferView): string {
+  return Buffer.from(buffer, byteOffset, byteLength).toString('base64')
+}
+
+/** An object, or an array of pairs where two keys would have one name, or a key has none. */
+function fieldsOrPairs(map: ReadonlyMap<unknown, unknown>): unknown {
+  const keys = [...map.keys()]
+  const haveNames = keys.every((key) => typeof key !== 'object' || key === null)
+  const isObject = haveNames && new Set(keys.map(String)).size === map.size
+  return isObject ? Object.fromEntries(map as ReadonlyMap<string, unknown>) : [...map]
+}

@@ -1,0 +1,103 @@
+/**
+ * What a route gives back, and how errors become HTTP: the status says what kind of failure it was, the body is the
+ * error as JSON, with its code and what became of the operation.
+ */
+import type { IncomingHttpHeaders } from 'node:http'
+import { invalid, QuorateError, type ErrorCode } from '../../core/base/errors.ts'
+import { errorFrom } from '../../core/base/shape.ts'
+import type { Health } from '../../api/status/health.ts'
+import { jsonText, valueText } from '../json/json-text.ts'
+
+export interface Answer {
+  readonly status: number
+  readonly body: string
+  readonly contentType: string
+  readonly headers: Readonly<Record<string, string>>
+}
+
+const STATUS: Readonly<Record<ErrorCode, number>> = {
+  QUORATE_INVALID_OPTION: 400,
+  QUORATE_QUORUMS_DISJOINT: 400,
+  QUORATE_UNAUTHORIZED: 403,
+  QUORATE_FORBIDDEN: 403,
+  QUORATE_KEYSPACE_MISMATCH: 409,
+  QUORATE_NOT_LEADER: 409,
+  QUORATE_CONDITION_FAILED: 409,
+  QUORATE_FENCED: 409,
+  QUORATE_KEYSPACE_DROPPED: 410,
+  QUORATE_LIMIT: 413,
+  QUORATE_PROTOCOL: 500,
+  QUORATE_STORAGE: 500,
+  QUORATE_UNAVAILABLE: 503,
+  QUORATE_TIMEOUT: 503,
+  QUORATE_PREEMPTED: 503,
+  QUORATE_OVERLOADED: 503,
+  QUORATE_ABORTED: 503,
+  QUORATE_CLOSED: 503,
+}
+
+export function jsonAnswer(status: number, data: unknown, headers: Readonly<Record<string, string>> = {}): Answer {
+  return { status, body: `${jsonText(data)}\n`, contentType: 'application/json', headers }
+}
+
+/** For what holds stored values: see `valueText`. */
+export function valueAnswer(
+  status: number,
+  data: unknown,
+  headers: Readonly<Record<string, string>> = {},
+  stored?: readonly unknown[],
+): Answer {
+  return { status, body: `${valueText(data, stored)}\n`, contentType: 'application/json', headers }
+}
+
+/** Whether calls can be sent here: 200, or 503 with the reason. */
+export function readyAnswer({ ready, obstacles }: Pick<Health, 'ready' | 'obstacles'>): Answer {
+  if (ready) return jsonAnswer(200, { ready })
+  const reason = obstacles.map(({ message }) => message).join('; ')
+  return jsonAnswer(503, { ready, reason, obstacles })
+}
+
+export function textAnswer(body: string): Answer {
+  return { status: 200, body, contentType: 'text/plain; charset=utf-8', headers: {} }
+}
+
+/** Any error as a response. An unexpected one shows only its message, and no stack. */
+export function errorAnswer(error: unknown): Answer {
+  if (!(error instanceof QuorateError)) {
+    const { message } = errorFrom(error)
+    return jsonAnswer(500, { code: 'QUORATE_PROTOCOL', message, outcome: 'unknown', retry: 'no' })
+  }
+  const headers: Readonly<Record<string, string>> =
+    error.retry === 'safe' ? { 'retry-after': secondsUntilRetry(error) } : {}
+  try {
+    return valueAnswer(STATUS[error.code], error, headers)
+  } catch {
+    // What the key has instead cannot be shown as JSON: the rest is still the answer.
+    return jsonAnswer(STATUS[error.code], { ...error.toJSON(), current: undefined }, headers)
+  }
+}
+
+/** Whole seconds, as the header has them. */
+function secondsUntilRetry({ retryAfterMs = 0 }: QuorateError): string {
+  return String(Math.max(1, Math.ceil(retryAfterMs / 1_000)))
+}
+
+/** There is no such page. */
+export function notThere(path: string): Answer {
+  return jsonAnswer(404, invalid(`${path} does not exist: GET / lists the paths`))
+}
+
+const COMPRESSED = /\b(?:gzip|deflate|compress|br|zstd)\b/i
+
+/** For a body that its headers say is compressed; nothing for any other. */
+export function compressedBody({ 'content-encoding': encoding = '' }: IncomingHttpHeaders): Answer | undefined {
+  if (!COMPRESSED.test(encoding)) return undefined
+  const error = invalid(`the body is compressed (content-encoding: ${encoding}): send it uncompressed`)
+  return jsonAnswer(415, error, { 'accept-encoding': 'identity' })
+}
+
+/** The page exists, and this method is not for it. */
+export function wrongMethod(method: string, allowed: readonly string[]): Answer {
+  const allow = allowed.join(', ')
+  return jsonAnswer(405, invalid(`${method} is not allowed for this path: use ${allow}`), { allow })
+}

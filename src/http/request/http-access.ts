@@ -1,0 +1,97 @@
+/**
+ * Who sends a request, and whether that client may: the clients of the node are also those of its HTTP side.
+ *
+ * They send their name and secret as a bearer token `NAME:SECRET`, or as user and password, for which browsers ask. The node
+ * makes the calls with all rights of its own, so each request is checked here.
+ */
+import type { IncomingMessage } from 'node:http'
+import { QuorateError } from '../../core/base/errors.ts'
+import type { Rights } from '../../core/model/options/rights.ts'
+import type { ClientTable, KnownClient } from '../../runtime/access/client-table.ts'
+import { whyForbidden } from '../../runtime/access/granted-rights.ts'
+import type { Store } from '../../api/node/store.ts'
+import type { RequestAddress } from './address.ts'
+import { knowsSecret, sentIn } from './secret-guard.ts'
+
+/** `everything` where no rights are asked for, or with the secret of the HTTP side. `nothing` for an unknown sender. */
+export type Sender = 'everything' | 'nothing' | KnownClient
+
+interface Asked extends Pick<RequestAddress, 'parts' | 'query'> {
+  readonly method: string
+  readonly rights: Rights
+}
+
+const readsAll = ({ rights }: Asked): string | undefined => (rights.hasAll('read') ? undefined : 'read *')
+const writesAll = ({ rights }: Asked): string | undefined => (rights.hasAll('write') ? undefined : 'write *')
+
+function usesKeys({ parts, query, method, rights }: Asked): string | undefined {
+  const [, keyspace = '', key] = parts
+  const inKeyspace = rights.in(keyspace)
+  if (key === undefined && (method === 'DELETE' || method === 'PATCH')) return inKeyspace.toRegister()
+  if (key === undefined) return inKeyspace.toReadFrom(query.get('prefix') ?? '')
+  return method === 'GET' || method === 'HEAD' ? inKeyspace.toRead(key) : inKeyspace.toWrite(key)
+}
+
+/** The right that is missing, by the first part of the path. What is not listed needs all of them. */
+const NEEDS: Readonly<Record<string, (asked: Asked) => string | undefined>> = {
+  kv: usesKeys,
+  map: usesKeys,
+  watch: usesKeys,
+  copy: usesKeys,
+  ready: () => undefined,
+  metrics: () => undefined,
+  page: () => undefined,
+  '': readsAll,
+  status: readsAll,
+  report: readsAll,
+  events: readsAll,
+  cluster: readsAll,
+}
+
+export class HttpAccess {
+  readonly #store: Store
+  readonly #secret: string | undefined
+  /** Keyspaces that are known to be registered. */
+  readonly #registered = new Set<string>()
+
+  /** @param secret what gives all rights here */
+  constructor(store: Store, secret: string | undefined) {
+    this.#store = store
+    this.#secret = secret
+  }
+
+  /** A keyspace was dropped. */
+  forget(keyspace: string): void {
+    this.#registered.delete(keyspace)
+  }
+
+  senderOf(request: IncomingMessage): Sender {
+    const clients = clientsOf(this.#store)
+    if (this.#secret !== undefined ? knowsSecret(request, this.#secret) : clients === undefined) return 'everything'
+    const [, name, secret] = /^([^:]+):([^]+)$/.exec(sentIn(request) ?? '') ?? []
+    return (name !== undefined && secret !== undefined && clients?.named(name, secret)) || 'nothing'
+  }
+
+  /** Throws `QUORATE_FORBIDDEN` if the client may not make this request. */
+  async check(client: KnownClient, method: string, { path, parts, query }: RequestAddress): Promise<void> {
+    const { rights } = client
+    const lacks = (NEEDS[parts[0] ?? ''] ?? writesAll)({ parts, query, method, rights })
+    if (lacks !== undefined) throw forbidden(client, `${method} ${path}`, lacks)
+    if (method !== 'PUT' && method !== 'POST') return
+    const [, keyspace = ''] = parts
+    const lacksAll = rights.in(keyspace).toRegister()
+    if (lacksAll === undefined || this.#registered.has(keyspace)) return
+    if ((await this.#store.registered(keyspace)) === undefined) {
+      throw forbidden(client, `${keyspace} is not registered yet, and ${method} ${path} would do so`, lacksAll)
+    }
+    this.#registered.add(keyspace)
+  }
+}
+
+function clientsOf(store: Store & { readonly clients?: ClientTable | undefined }): ClientTable | undefined {
+  return store.clients
+}
+
+function forbidden({ name }: KnownClient, what: string, lacks: string): QuorateError {
+  return new QuorateError('QUORATE_FORBIDDEN', `${what}: ${whyForbidden(name, lacks)}; nothing was done`)
+}

@@ -1,0 +1,35 @@
+/**
+ * The secret that requests send: as a bearer token, or as the password of basic authentication, which browsers ask for and
+ * then send with everything that a page loads, streams of events among it.
+ */
+import { createHash, timingSafeEqual } from 'node:crypto'
+import type { IncomingMessage } from 'node:http'
+import { QuorateError } from '../../core/base/errors.ts'
+import { jsonAnswer, type Answer } from './answer.ts'
+
+/** Hashed first, since only texts of one length can be compared in the same time. */
+export function knowsSecret(request: IncomingMessage, secret: string): boolean {
+  const sent = sentIn(request)
+  const isBearer = /^bearer /i.test(request.headers.authorization ?? '')
+  const given = isBearer ? sent : /^[^:]*:([^]*)$/.exec(sent ?? '')?.[1]
+  return given !== undefined && timingSafeEqual(hashOf(given), hashOf(secret))
+}
+
+/** The bearer token, or user and password with a colon between them. */
+export function sentIn({ headers }: IncomingMessage): string | undefined {
+  const [, scheme = '', sent = ''] = /^(bearer|basic) +(.+)$/i.exec(headers.authorization ?? '') ?? []
+  if (scheme === '') return undefined
+  return scheme.toLowerCase() === 'bearer' ? sent : Buffer.from(sent, 'base64').toString()
+}
+
+function hashOf(text: string): Buffer {
+  return createHash('sha256').update(text).digest()
+}
+
+export function askForSecret(): Answer {
+  const message =
+    'the request has no valid secret: send it as a bearer token, or as a password; clients of the node send NAME:SECRET'
+  return jsonAnswer(401, new QuorateError('QUORATE_UNAUTHORIZED', message), {
+    'www-authenticate': 'Basic realm="quorate"',
+  })
+}

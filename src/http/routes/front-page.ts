@@ -1,0 +1,52 @@
+/**
+ * `GET /`: how the store is, and what can be asked here, with commands that can be pasted into a shell.
+ */
+import type { StoreStatus } from '../../api/node/store.ts'
+
+/** Plain text, so that it reads the same in a terminal and in a browser. `url` is where this server was reached. */
+export function frontPage(status: StoreStatus, url: string): string {
+  const { id, role, clusterId, inFlight, keyspaces } = status
+  const replicas = Object.entries(status.replicas)
+  const up = replicas.filter(([, { state }]) => state === 'reachable').length
+  const width = Math.max(...replicas.map(([name]) => name.length))
+  const rows = replicas.map(
+    ([name, { state, latencyMs, zone, reason }]) =>
+      `  ${name.padEnd(width)}  ${state.padEnd(11)}  ${latencyMs.toFixed(1).padStart(7)} ms${zone && `  zone ${zone}`}${
+        reason === undefined ? '' : `  ${reason}`
+      }`,
+  )
+  const names = [...new Set(keyspaces.map(({ name }) => name))].join(', ') || 'none through this process yet'
+  return `quorate: ${role} ${id} of cluster ${clusterId}
+${up} of ${replicas.length} replicas reachable, ${inFlight} calls in flight, keyspaces in use: ${names}
+
+${rows.join('\n')}
+
+Set a value, read it, delete it, list keys:
+
+  curl -X PUT ${url}/map/carts/alice -d '["milk","tea"]'
+  curl ${url}/map/carts/alice
+  curl -X DELETE ${url}/map/carts/alice
+  curl '${url}/map/carts?prefix=a&limit=10'
+
+Watch a key, or all:
+
+  curl -N ${url}/watch/carts/alice
+  curl -N ${url}/watch/carts
+
+Per call: the level (one, two, three, quorum, all, or a number) and the time:
+
+  curl '${url}/map/carts/alice?level=all&timeoutMs=500'
+
+With receipts, siblings and causal contexts: /kv in place of /map. A PUT replaces what its context has seen, and without one
+it makes a sibling:
+
+  CONTEXT=$(curl -s -o /dev/null -w '%header{x-quorate-context}' ${url}/kv/carts/alice)
+  curl -X PUT ${url}/kv/carts/alice -H "x-quorate-context: $CONTEXT" -d '["bread"]'
+
+How the store is, and what happens in it:
+
+  curl ${url}/status
+  curl ${url}/ready
+  curl -N ${url}/events
+${role === 'node' ? `\nMake the replica here equal to the others now, not at the next exchange:\n\n  curl -X POST ${url}/repair\n` : ''}`
+}

@@ -1,0 +1,160 @@
+/**
+ * Keys over HTTP: one path for each key, JSON for values, and the causal context in a header both ways.
+ *
+ * `GET /kv/:keyspace/:key` answers 200 with what is stored, also when that is several siblings (`conflict` is true,
+ * `siblings` has them, and `value` is left out), and 404 where there is no value: `reason` says why. A PUT or DELETE
+ * that sends the context of such an answer in `x-quorate-context` replaces what that reader saw. Without it, a PUT is a
+ * blind write and makes a sibling; a DELETE is of what is there, so the key is read first. A failed write says its
+ * `operation`: sent again with it in `x-quorate-operation`, it applies at most once.
+ *
+ * Keyspaces are adopted as they are registered; a PUT to one that is not registers the defaults, with `?mode=cp` those of
+ * registers. Nothing else creates. What is different for registers is in register-routes.ts.
+ */
+import type { Level } from '../../core/model/quorum/level.ts'
+import type { ApKeyspace } from '../../api/keyspaces/ap-keyspace.ts'
+import type { CpKeyspace } from '../../api/keyspaces/cp-keyspace.ts'
+import type { CallOptions, PutOptions } from '../../api/calls/call-options.ts'
+import type { Entry, Put } from '../../api/keyspaces/entry.ts'
+import type { Store } from '../../api/node/store.ts'
+import { jsonAnswer, valueAnswer, type Answer } from '../request/answer.ts'
+import type { HttpLimits } from '../request/http-limits.ts'
+import { entryText } from '../json/json-text.ts'
+import {
+  callOptionsOf,
+  CONTEXT_HEADER,
+  KEY_QUERY,
+  modeOf,
+  OPERATION_HEADER,
+  rangeOf,
+  SCAN_QUERY,
+  ttlIn,
+  type KeyRequest,
+  type KvRequest,
+} from '../request/kv-request.ts'
+import { pageAnswer } from '../request/page-answer.ts'
+import { deleteRegister, getRegister, putRegister, scanRegisters } from './register-routes.ts'
+
+export class KvRoutes {
+  readonly #store: Store
+  readonly #limits: HttpLimits
+  /** Keyspaces that are known to be registered. */
+  readonly #registered = new Map<string, ApKeyspace | CpKeyspace>()
+
+  constructor(store: Store, limits: HttpLimits) {
+    this.#store = store
+    this.#limits = limits
+  }
+
+  /** A keyspace was dropped. */
+  forget(name: string): void {
+    this.#registered.delete(name)
+  }
+
+  async get(request: KeyRequest): Promise<Answer> {
+    const keyspace = await this.#existing(request.keyspace)
+    if (keyspace?.mode === 'cp') return getRegister(keyspace, this.#bounded(request))
+    const options = this.#callOptions(request, KEY_QUERY)
+    if (keyspace === undefined) return noSuchKeyspace()
+    return entryAnswer(await keyspace.get(request.key, options))
+  }
+
+  async put(request: KeyRequest): Promise<Answer> {
+    const { keyspace: name } = request
+    const mode = modeOf(request)
+    const keyspace = await this.#existing(name)
+    if (keyspace?.mode === 'cp') return putRegister(keyspace, this.#bounded(request))
+    if (mode === 'cp') {
+      const registers = this.#store.keyspace(name, { mode: 'cp' })
+      const answer = await putRegister(registers, this.#bounded(request))
+      this.#registered.set(name, registers)
+      return answer
+    }
+    return this.#putValue(keyspace ?? this.#store.keyspace(name), request)
+  }
+
+  async delete(request: KeyRequest): Promise<Answer> {
+    const { key, signal } = request
+    const keyspace = await this.#existing(request.keyspace)
+    if (keyspace?.mode === 'cp') return deleteRegister(keyspace, this.#bounded(request))
+    const options = this.#putOptions(request)
+    if (keyspace === undefined) return noSuchKeyspace()
+    const { timeoutMs } = options
+    const read = { signal, ...(timeoutMs !== undefined && { timeoutMs }) }
+    const context = options.context ?? (await keyspace.get(key, read)).context
+    return putAnswer(await keyspace.delete(key, { ...options, context }))
+  }
+
+  /** A page of a keyspace in key order; `next` is the `after` of the page that follows, where one does. */
+  async scan(request: KvRequest): Promise<Answer> {
+    const { limit, ...from } = rangeOf(request)
+    const range = { ...from, limit: limit + 1 }
+    const keyspace = await this.#existing(request.keyspace)
+    if (keyspace?.mode === 'cp') return this.#page(scanRegisters(keyspace, this.#bounded(request), range), limit)
+    const options = this.#callOptions(request, SCAN_QUERY)
+    if (keyspace === undefined) return noSuchKeyspace()
+    return this.#page(textsOf(keyspace.scan({ ...options, ...range })), limit)
+  }
+
+  #page(entries: AsyncIterable<{ readonly key: string; readonly text: string }>, limit: number): Promise<Answer> {
+    return pageAnswer(entries, { limit, charsMax: this.#limits.answerBytesMax })
+  }
+
+  async #putValue(keyspace: ApKeyspace, request: KeyRequest): Promise<Answer> {
+    const options = this.#putOptions(request)
+    const put = await keyspace.put(request.key, await request.body(), options)
+    this.#registered.set(request.keyspace, keyspace)
+    return putAnswer(put)
+  }
+
+  async #existing(name: string): Promise<ApKeyspace | CpKeyspace | undefined> {
+    const known = this.#registered.get(name)
+    if (known !== undefined) return known
+    const keyspace = await this.#store.adopt(name)
+    if (keyspace !== undefined) this.#registered.set(name, keyspace)
+    return keyspace
+  }
+
+  #bounded<Request extends KvRequest>(request: Request): Request & { readonly timeoutMsMax: number } {
+    return { ...request, timeoutMsMax: this.#limits.timeoutMsMax }
+  }
+
+  #callOptions(request: KvRequest, known: readonly string[]): CallOptions & { readonly level?: Level } {
+    return callOptionsOf(request, known, this.#limits)
+  }
+
+  #putOptions(request: KeyRequest): PutOptions {
+    const context = request.headers[CONTEXT_HEADER]
+    const operation = request.headers[OPERATION_HEADER]
+    const ttlMs = ttlIn(request.query)
+    return {
+      ...this.#callOptions(request, ['mode', 'ttlMs', ...KEY_QUERY]),
+      ...(ttlMs !== undefined && { ttlMs }),
+      ...(context !== undefined && { context: String(context) }),
+      ...(operation !== undefined && { operation: String(operation) }),
+    }
+  }
+}
+
+async function* textsOf(
+  entries: AsyncIterable<{ readonly key: string; readonly entry: Entry<unknown> }>,
+): AsyncGenerator<{ readonly key: string; readonly text: string }> {
+  for await (const { key, entry } of entries) yield { key, text: entryText(key, () => entry.toJSON()) }
+}
+
+function entryAnswer(entry: Entry<unknown>): Answer {
+  const headers = { [CONTEXT_HEADER]: entry.context }
+  if (entry.found) {
+    const data = entry.toJSON()
+    return valueAnswer(200, data, headers, [data['value'], data['siblings']])
+  }
+  return jsonAnswer(404, { reason: entry.deleted ? 'deleted' : 'never-written', ...entry.toJSON() }, headers)
+}
+
+function putAnswer(put: Put): Answer {
+  return jsonAnswer(200, put, { [CONTEXT_HEADER]: put.context })
+}
+
+function noSuchKeyspace(): Answer {
+  const nothing = { found: false, deleted: false, conflict: false, siblings: [] }
+  return jsonAnswer(404, { reason: 'no-such-keyspace', ...nothing })
+}

@@ -1,0 +1,229 @@
+/**
+ * `GET /metrics`: the numbers of one process in the text format of Prometheus, version 0.0.4.
+ *
+ * Names follow its conventions: base units, `_total` for what only rises. Alert rules that use them are in
+ * docs/alerts.rules.yml.
+ */
+import { DUTIES, type Duty } from '../../runtime/links/replica-refusals.ts'
+import type { GroupHealth, Health } from '../../api/status/health.ts'
+import { steadyMs } from '../../runtime/system/monotonic-clock.ts'
+import type { StoreStatus } from '../../api/node/store.ts'
+import { equalAgoMsOf } from './report.ts'
+import { STEPS_MS } from '../../runtime/telemetry/call-times.ts'
+
+type Labels = Readonly<Record<string, string>>
+
+export const METRICS_TYPE = 'text/plain; version=0.0.4; charset=utf-8'
+
+/** Collects lines; every metric is told once, with its kind and what it means. */
+class Page {
+  readonly #lines: string[] = []
+
+  metric(name: string, kind: 'counter' | 'gauge', help: string, values: readonly (readonly [Labels, number])[]): void {
+    if (values.length === 0) return
+    this.head(name, kind, help)
+    for (const [labels, value] of values) this.value(name, labels, value)
+  }
+
+  head(name: string, kind: string, help: string): void {
+    this.#lines.push(`# HELP ${name} ${help}`, `# TYPE ${name} ${kind}`)
+  }
+
+  value(name: string, labels: Labels, value: number): void {
+    const pairs = Object.entries(labels).map(([label, text]) => `${label}="${escaped(text)}"`)
+    const where = pairs.length === 0 ? '' : `{${pairs.join(',')}}`
+    this.#lines.push(`${name}${where} ${value}`)
+  }
+
+  get text(): string {
+    return `${this.#lines.join('\n')}\n`
+  }
+}
+
+function escaped(text: string): string {
+  return text.replaceAll('\\', '\\\\').replaceAll('"', '\\"').replaceAll('\n', '\\n')
+}
+
+function by(label: string, counts: Readonly<Record<string, number>>): (readonly [Labels, number])[] {
+  return Object.entries(counts).map(([name, count]) => [{ [label]: name }, count])
+}
+
+/** A page that is ready to be scraped. */
+export function metricsText(status: StoreStatus, health: Health): string {
+  const page = new Page()
+  replicas(page, status, health)
+  keyspaces(page, health)
+  groups(page, health.groups)
+  repairs(page, health)
+  calls(page, status, health)
+  clocks(page, health)
+  return page.text
+}
+
+function replicas(page: Page, status: StoreStatus, { ready }: Health): void {
+  const { replicas: known, role, ...rest } = status
+  const all = Object.entries(known)
+  const up = ({ state }: { readonly state: string }): number => (state === 'reachable' || state === 'late' ? 1 : 0)
+  const standing = 'standing' in rest ? String(rest.standing) : 'serving'
+  page.metric('quorate_serving', 'gauge', 'Whether this process takes part in reads: 0 while it is recovering.', [
+    [{ role }, standing === 'serving' ? 1 : 0],
+  ])
+  const refused = 'refuses' in rest ? (rest.refuses as readonly Duty[]) : undefined
+  page.metric(
+    'quorate_refusing',
+    'gauge',
+    'Whether the replica in this process refuses reads, writes, votes in CP keyspaces, or votes for leaders and locks.',
+    refused === undefined ? [] : DUTIES.map((duty) => [{ duty }, refused.includes(duty) ? 1 : 0]),
+  )
+  page.metric(
+    'quorate_ready',
+    'gauge',
+    'Whether this process can serve every keyspace that it knows, as in `GET /ready`.',
+    [[{ role }, ready ? 1 : 0]],
+  )
+  page.metric(
+    'quorate_replica_up',
+    'gauge',
+    'Whether this process can reach a replica.',
+    all.map(([replica, seen]) => [{ replica }, up(seen)]),
+  )
+  page.metric(
+    'quorate_replica_round_trip_seconds',
+    'gauge',
+    'Smoothed round-trip time to a replica; 0 for the one in this process.',
+    all.map(([replica, { latencyMs }]) => [{ replica }, latencyMs / 1_000]),
+  )
+  page.metric(
+    'quorate_messages_dropped_total',
+    'counter',
+    'Messages to a replica that were dropped, because there was no connection or its queue was full.',
+    all.map(([replica, { dropped }]) => [{ replica }, dropped]),
+  )
+  page.metric(
+    'quorate_equal_age_seconds',
+    'gauge',
+    'Time since anti-entropy last made this replica equal to another one: an upper bound for its staleness.',
+    Object.entries(equalAgoMsOf(status)).map(([replica, agoMs]) => [{ replica }, agoMs / 1_000]),
+  )
+}
+
+function keyspaces(page: Page, { keyspaces: all }: Health): void {
+  const margins = all.flatMap(({ definition: { name, mode }, margins: known }) =>
+    Object.entries(known ?? {}).map(([level, margin]) => [{ keyspace: name, mode, level }, margin] as const),
+  )
+  page.metric(
+    'quorate_quorum_margin',
+    'gauge',
+    'Number of further replica failures, of any replicas, that leave all keys available; -1 if some keys are unavailable.',
+    margins,
+  )
+}
+
+function groups(page: Page, all: readonly GroupHealth[]): void {
+  const led = all.flatMap(({ group, leader }) => (leader === undefined ? [] : [{ group, leader }]))
+  page.metric(
+    'quorate_leader_generation',
+    'gauge',
+    'Generation of the last known leader; it rises with each election.',
+    led.map(({ group, leader }) => [{ group }, leader.generation]),
+  )
+  page.metric(
+    'quorate_leader_here',
+    'gauge',
+    'Whether this process leads.',
+    all.map(({ group, isHere }) => [{ group }, isHere ? 1 : 0]),
+  )
+  page.metric(
+    'quorate_lease_left_seconds',
+    'gauge',
+    'How long this process leads if no further renewal succeeds.',
+    all.filter(({ isHere }) => isHere).map(({ group, leaseLeftMs }) => [{ group }, leaseLeftMs / 1_000]),
+  )
+}
+
+function repairs(page: Page, health: Health): void {
+  const { hintBytes, handedOver, exchanged, damaged } = health
+  page.metric(
+    'quorate_hint_bytes',
+    'gauge',
+    'Hints stored here for a replica that could not be reached.',
+    by('replica', hintBytes),
+  )
+  page.metric('quorate_hints_delivered_total', 'counter', 'Hints delivered to their replicas.', [[{}, handedOver]])
+  page.metric(
+    'quorate_read_repairs_total',
+    'counter',
+    'Reads that repaired stale replicas.',
+    by('keyspace', health.repairs),
+  )
+  page.metric('quorate_sibling_reads_total', 'counter', 'Reads that found siblings.', by('keyspace', health.siblings))
+  page.metric(
+    'quorate_exchanges_total',
+    'counter',
+    'Anti-entropy sessions that found differences or failed.',
+    by('outcome', health.exchanges),
+  )
+  page.metric('quorate_exchanged_records_total', 'counter', 'Records received by anti-entropy.', [[{}, exchanged]])
+  page.metric('quorate_damaged_records_total', 'counter', 'Damaged records found on the disk, at the start or later.', [
+    [{}, damaged],
+  ])
+}
+
+function calls(page: Page, { inFlight }: StoreStatus, { calls: series, failed, ...health }: Health): void {
+  page.metric('quorate_calls_in_flight', 'gauge', 'Calls in flight.', [[{}, inFlight]])
+  page.metric('quorate_failed_calls_total', 'counter', 'Calls that failed.', by('code', failed))
+  page.metric('quorate_fenced_total', 'counter', 'Requests refused because of an old fencing token or generation.', [
+    [{}, health.fenced],
+  ])
+  page.metric('quorate_leader_changes_total', 'counter', 'Leader changes seen by this process.', [
+    [{}, health.leaderChanges],
+  ])
+  page.metric(
+    'quorate_quorum_losses_total',
+    'counter',
+    'Number of times that this process lost contact with a majority of the replicas.',
+    [[{}, health.quorumLosses]],
+  )
+  page.metric(
+    'quorate_quorum_regained_total',
+    'counter',
+    'Number of times that this process reached a majority of the replicas again, the first time included.',
+    [[{}, health.quorumRegained]],
+  )
+  page.metric('quorate_partitions_total', 'counter', 'Number of times that this process suspected a partition.', [
+    [{}, health.partitions],
+  ])
+  page.metric('quorate_broken_links', 'gauge', 'Links to replicas that seem to be broken: 0 without a partition.', [
+    [{}, health.broken.length],
+  ])
+  if (series.length === 0) return
+  const name = 'quorate_call_duration_seconds'
+  page.head(name, 'histogram', 'Latency of successful calls, in the coordinator.')
+  for (const { keyspace, operation, level, times } of series) {
+    const labels = { keyspace, operation, level }
+    let count = 0
+    for (const [step, more] of times.counts.entries()) {
+      count += more
+      const bound = STEPS_MS[step]
+      page.value(`${name}_bucket`, { ...labels, le: bound === undefined ? '+Inf' : String(bound / 1_000) }, count)
+    }
+    page.value(`${name}_sum`, labels, times.sumMs / 1_000)
+    page.value(`${name}_count`, labels, count)
+  }
+}
+
+function clocks(page: Page, { clockStepMs }: Health): void {
+  page.metric(
+    'quorate_clock_step_seconds',
+    'gauge',
+    'How far the wall clock was adjusted since the process started, compared with the monotonic clock.',
+    [[{}, clockStepMs / 1_000]],
+  )
+  page.metric('quorate_clock_seconds', 'gauge', 'The wall clock, for comparing replicas.', [[{}, Date.now() / 1_000]])
+  page.metric(
+    'quorate_steady_clock_seconds_total',
+    'counter',
+    'The monotonic clock of leases, for comparing its rate.',
+    [[{}, steadyMs() / 1_000]],
+  )
+}

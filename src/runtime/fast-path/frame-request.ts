@@ -1,0 +1,69 @@
+/** A request where it stands in its frame, and who sent it. */
+import type { Accepted, Minted } from '../../core/protocol/message.ts'
+import type { Address } from '../../core/protocol/step.ts'
+import type { ByteWriter } from '../codec/bytes.ts'
+import type { Outbox } from '../links/outbox.ts'
+import type { EncodedRequest } from '../storage/storage.ts'
+
+const TEXT_LENGTH_BYTES = 2
+
+const NO_BYTES = Buffer.alloc(0)
+
+/** Who is told that a write is stored. */
+export interface WrittenTo {
+  addWritten(id: number, round: number): void
+  /** Takes another answer about a write until it is on disk. Left out where nothing waits for one. */
+  hold?(answer: Minted | Accepted): void
+}
+
+/** Who sent the requests of a frame, and where the answers go. */
+export interface Asker {
+  readonly from: Address
+  readonly outbox: Outbox
+  /** The same outbox, or somebody who waits for the disk first. */
+  readonly written: WrittenTo
+}
+
+/** One object for all that are looked at. */
+export class PlainRequest implements EncodedRequest {
+  bytes: Buffer = NO_BYTES
+  view: DataView = new DataView(NO_BYTES.buffer)
+  id = 0
+  round = 0
+  keyspace = 0
+  keyStart = 0
+  keyEnd = 0
+  recordStart = 0
+  recordEnd = 0
+
+  /** As `findPlaceIn` takes them. */
+  get start(): number {
+    return this.keyStart
+  }
+
+  get end(): number {
+    return this.keyEnd
+  }
+
+  /** Finds the key that begins here, behind its length. Returns false if it is too long, or if nothing follows it. */
+  hasKey(at: number, sizeBytesMax: number): boolean {
+    const { length } = this.bytes
+    if (at >= length) return false
+    const size = this.view.getUint16(at - TEXT_LENGTH_BYTES, true)
+    this.keyStart = at
+    this.keyEnd = at + size
+    return size > 0 && size <= sizeBytesMax && this.keyEnd < length
+  }
+
+  /** Empties the writer, and begins a record with the key. */
+  beginRecord(writer: ByteWriter): ByteWriter {
+    writer.reset()
+    writer.rawFrom(this.bytes, this.view, { start: this.keyStart - TEXT_LENGTH_BYTES, end: this.keyEnd })
+    return writer
+  }
+
+  /** Lets go of the frame. */
+  leave(): void {
+    this.bytes = NO_BYTES
+  }
+}

@@ -1,0 +1,61 @@
+/**
+ * Asks for the memory that the next requests of a frame need, before they are carried out.
+ *
+ * A record and its leaf in the hash tree lie anywhere in memory, and with many keys a processor waits for them longer than
+ * it works. It waits for many places at a time, but only if it is asked for them one close after the other. So the keys of
+ * some requests are hashed first, and a value is read from each place that they will need.
+ */
+import { hashPlaceIn, usePlace } from '../../core/model/hash-tree/hash-tree.ts'
+
+/** So many requests at a time: what they need still fits the nearest memory. */
+const AHEAD = 32
+
+export class LookAhead {
+  /** Two hashes for the key of each request. */
+  readonly places: Int32Array = new Int32Array(2 * AHEAD)
+  /** What was read from there. It means nothing, but a compiler may leave out loads whose results go nowhere. */
+  read = 0
+  readonly #starts = new Int32Array(AHEAD)
+  /** Of all these requests. */
+  #keyspace = -1
+  #count = 0
+  #next = 0
+
+  get count(): number {
+    return this.#count
+  }
+
+  /** Passes over requests before this one, which went the general way. Returns whether any are left. */
+  goTo(start: number): boolean {
+    while (this.#next < this.#count && (this.#starts[this.#next] as number) < start) this.#next++
+    return this.#next < this.#count
+  }
+
+  clear(): void {
+    this.#count = this.#next = 0
+  }
+
+  /** Adds the request that begins at `start`. Returns false if there is no room, or if its key is not ASCII. */
+  add(
+    start: number,
+    bytes: Uint8Array,
+    key: { readonly start: number; readonly end: number },
+    keyspace: number,
+  ): boolean {
+    const number = this.#count
+    if (number === AHEAD || !hashPlaceIn(bytes, key, keyspace, this.places, 2 * number)) return false
+    this.#starts[number] = start
+    this.#keyspace = keyspace
+    this.#count++
+    return true
+  }
+
+  /** Takes the place of a request's key over, as if it had just been computed. Returns false if it is not known. */
+  takePlace(start: number, keyspace: number): boolean {
+    const number = this.#next
+    if (number === this.#count || this.#starts[number] !== start || keyspace !== this.#keyspace) return false
+    this.#next++
+    usePlace(this.places[2 * number] as number, this.places[2 * number + 1] as number)
+    return true
+  }
+}

@@ -1,0 +1,169 @@
+/**
+ * Takes the requests of clients with rights of their own: hands on those that may pass, and refuses the others.
+ *
+ * A client that may only read cannot repair what it finds, since a replica would have to trust it with the value. So the node
+ * coordinates two calls for it:
+ *
+ * - Read repair: the node reads the key itself, and waits until a write quorum has at least what the client has seen.
+ * - A linearizable read that needs a round: the node makes the read.
+ */
+import { isBefore, type Addition, type Additions } from '../../core/model/membership/additions.ts'
+import { contextOf } from '../../core/model/records/merge.ts'
+import type { Successions } from '../../core/model/membership/successions.ts'
+import { indexOf, type Membership } from '../../core/model/membership/membership.ts'
+import type { KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
+import type { Write } from '../../core/protocol/message.ts'
+import type { RefusalCode } from '../../core/protocol/refusal.ts'
+import type { Submit } from '../../core/protocol/submit-message.ts'
+import type { RegisterResult } from '../../core/registers/register-write.ts'
+import type { Call } from '../../core/requests/coordinator-calls.ts'
+import type { Keyspace } from '../../core/requests/keyspace.ts'
+import type { RequestMessage, WireMessage } from '../codec/message-codec.ts'
+import { CLOSE } from '../transport/close-codes.ts'
+import type { Link } from '../transport/transport.ts'
+import type { Outbox } from './outbox.ts'
+import { Door, type Registry } from '../access/request-filter.ts'
+import { whyForbidden } from '../access/granted-rights.ts'
+import type { KnownClient } from '../access/client-table.ts'
+
+export interface ClientRequestsConfig {
+  readonly membership: Membership
+  readonly successions: Successions
+  readonly additions: Additions
+  readonly clientOf: (name: string) => KnownClient | undefined
+  readonly registry: () => Registry | undefined
+  readonly keyspaceOf: (definition: KeyspaceDefinition) => Keyspace
+  readonly call: (call: Call) => void
+}
+
+/** Calls that the node makes for all of these clients at a time. Beyond it, the others have to repair what they read. */
+const CALLS_MAX = 256
+
+export class ClientRequests {
+  readonly #config: ClientRequestsConfig
+  readonly #keyspaces = new Map<KeyspaceDefinition, Keyspace>()
+  #calls = 0
+
+  constructor(config: ClientRequestsConfig) {
+    this.#config = config
+  }
+
+  /** A client has dialed. It gets a door, and is told what it may do. Returns false if nothing may be exchanged with it. */
+  came(name: string, link: Link, outbox: Outbox): boolean {
+    const { clientOf, membership, registry } = this.#config
+    const { id } = link.remote
+    const known = clientOf(name)
+    if (known === undefined || indexOf(membership, id) >= 0) {
+      const why = known === undefined ? 'the client is not known any more' : `${id} is the id of a replica: use another`
+      link.close(CLOSE.policy, why)
+      return false
+    }
+    outbox.door = new Door({ client: name, id, link, rights: known.rights, registry })
+    const isTold = outbox.sendNow({ kind: 'granted', client: name, may: known.may })
+    if (!isTold) link.close(CLOSE.tryLater, 'the link is too slow')
+    return isTold
+  }
+
+  /** Gives what is to be handed on. Everything else is answered with `answer`, now or later. */
+  admit(request: RequestMessage, door: Door, answer: (message: WireMessage) => void): RequestMessage | undefined {
+    const lacks = door.missingFor(request)
+    if (request.kind === 'open' && lacks === undefined && door.mayOnlyAsk(request.name)) {
+      return { ...request, definition: undefined, confirmed: false }
+    }
+    if (request.kind === 'submit' && lacks === undefined) return this.#submitted(request, answer)
+    if (lacks === undefined) return request
+    if (request.kind === 'inform') this.#informed(request.successions, door.link)
+    else if (request.kind === 'inform-members') this.#informedOfMembers(request.additions, door.link)
+    else if (request.kind === 'write' && request.repairs && door.reads(request.keyspace, request.key) === undefined) {
+      this.#repair(request, answer)
+    } else if ('round' in request) {
+      const isNew = request.kind === 'open' && request.definition !== undefined
+      const why = isNew ? `${request.name} is not registered yet, and ` : ''
+      answer(refusal(request, 'forbidden', why + whyForbidden(door.client, lacks)))
+    }
+    return undefined
+  }
+
+  /**
+   * What a client says of the members is not believed. But nothing may come from a process that knows more of them than this
+   * one, so it has to wait until the other replicas have told the same.
+   */
+  #informed(told: Successions['all'], link: Link): void {
+    const { successions, membership } = this.#config
+    const isKnown = told.every(({ replica, number }) => successions.numberOf(indexOf(membership, replica)) >= number)
+    if (!isKnown) link.close(CLOSE.tryLater, 'this replica has not learnt yet that another one was replaced')
+  }
+
+  #informedOfMembers(told: readonly Addition[], link: Link): void {
+    const { additions, membership } = this.#config
+    const isKnown = told.every(({ id, stage }) => {
+      const member = indexOf(membership, id)
+      return member >= 0 && !isBefore(additions.stageOf(member), stage)
+    })
+    if (!isKnown) link.close(CLOSE.tryLater, 'this replica has not learnt yet that a member was added')
+  }
+
+  /** In a keyspace without a leader, these are reads that the client cannot finish. */
+  #submitted(request: Submit, answer: (message: WireMessage) => void): RequestMessage | undefined {
+    const definition = this.#config.registry()?.definitionOf(request.keyspace)
+    if (definition === undefined || definition.mode !== 'cp') {
+      answer(refusal(request, definition === undefined ? 'unknown-keyspace' : 'wrong-kind', ''))
+      return undefined
+    }
+    if (definition.leader === true) return request
+    const { id, round, key, wish } = request
+    if (wish.kind !== 'read' || wish.others !== undefined) {
+      answer(refusal(request, 'wrong-kind', 'the keyspace has no leader'))
+      return undefined
+    }
+    const keyspace = this.#keyspaceOf(definition)
+    this.#call({ kind: 'look', keyspace, key, stale: false, tag: undefined }, (result) => {
+      if (result instanceof Error) return answer(refusal(request, 'overloaded', result.message))
+      const { value, revision, expires, receipt } = result as RegisterResult
+      const by = Object.values(receipt.replicas).reduce((mask, { state }, position) => {
+        return state === 'current' ? mask | (1 << position) : mask
+      }, 0)
+      const told = { kind: 'read', now: { value: value ?? null, revision, expires } } as const
+      answer({ kind: 'submitted', id, round, result: { kind: 'told', told, by } })
+    })
+    return undefined
+  }
+
+  #repair(request: Write, answer: (message: WireMessage) => void): void {
+    const definition = this.#config.registry()?.definitionOf(request.keyspace)
+    if (definition === undefined || definition.mode === 'cp') {
+      answer(refusal(request, definition === undefined ? 'unknown-keyspace' : 'wrong-kind', ''))
+      return
+    }
+    const { id, round, key, record } = request
+    const keyspace = this.#keyspaceOf(definition)
+    const atLeast = contextOf(record)
+    this.#call({ kind: 'get', keyspace, key, repair: 'blocking', atLeast, tag: undefined }, (result) => {
+      answer(result instanceof Error ? refusal(request, 'overloaded', result.message) : { kind: 'written', id, round })
+    })
+  }
+
+  #call(call: Call, done: (result: unknown) => void): void {
+    if (this.#calls >= CALLS_MAX) return done(new Error(`${CALLS_MAX} calls for clients are under way`))
+    this.#calls++
+    const ended = (result: unknown): void => {
+      this.#calls--
+      done(result)
+    }
+    this.#config.call({ ...call, tag: { done: ended } })
+  }
+
+  #keyspaceOf(definition: KeyspaceDefinition): Keyspace {
+    let keyspace = this.#keyspaces.get(definition)
+    if (keyspace === undefined) this.#keyspaces.set(definition, (keyspace = this.#config.keyspaceOf(definition)))
+    return keyspace
+  }
+}
+
+function refusal(
+  { id, round }: { readonly id: number; readonly round: number },
+  code: RefusalCode,
+  detail: string,
+): WireMessage {
+  return { kind: 'refused', id, round, code, detail }
+}

@@ -1,0 +1,258 @@
+/**
+ * Makes this process the successor of a replica's earlier one, before it opens a node: it asks the members until they agree
+ * (core/reconfiguration/succession-request.ts), over links of its own.
+ */
+import { setTimeout as delay } from 'node:timers/promises'
+import { invalid, QuorateError } from '../../core/base/errors.ts'
+import { Random } from '../../core/base/random.ts'
+import { Additions, type Addition } from '../../core/model/membership/additions.ts'
+import { Addresses } from '../../core/model/membership/addresses.ts'
+import { indexOf, nameIn, type Membership } from '../../core/model/membership/membership.ts'
+import { SuccessionRequest, type Objection } from '../../core/reconfiguration/succession-request.ts'
+import { readSuccessions, Successions, type Succession } from '../../core/model/membership/successions.ts'
+import { FEATURES } from '../../core/protocol/features.ts'
+import { ByteReader } from '../codec/bytes.ts'
+import { readAnswer, readFrameHead, type MessageLimits } from '../codec/message-codec.ts'
+import { membersInstead } from './fetch-members.ts'
+import { Outbox } from '../links/outbox.ts'
+import type { Storage } from '../storage/storage.ts'
+import { advertisedProblem } from '../transport/advertised.ts'
+import type { Dialer, DialOptions, Link, LinkIdentity, Network } from '../transport/transport.ts'
+
+export interface SuccessorPlan extends Pick<DialOptions, 'secret' | 'encrypt' | 'tls' | 'limits' | 'faults'> {
+  /** The identity of the replica. */
+  readonly identity: LinkIdentity
+  readonly membership: Membership
+  /** The members that were added, as far as they are known: the others tell of further ones. */
+  readonly additions: readonly Addition[]
+  /** The name of this process. */
+  readonly process: string
+  /** Where it will be reached. */
+  readonly url: string
+  /** The addresses of the other replicas by id. */
+  readonly peers: Readonly<Record<string, string>>
+  readonly network: Network
+  readonly messages: MessageLimits
+  readonly heartbeatMs: number
+  readonly seed: number
+  /** How long the members may take to be reached and to agree; 10 seconds by default. */
+  readonly timeoutMs?: number | undefined
+  /** Why this has to end before, if it has to. */
+  readonly givenUp?: () => QuorateError | undefined
+}
+
+const ASK_MS = 50
+/** How long the members that are needed may take to be reached, and how many heartbeats one may object: until it knows of a crash. */
+const REACH_MS = 10_000
+const OBJECTION_BEATS = 5
+
+const WHY: Readonly<Record<Exclude<Objection, 'none'>, (about: string) => string>> = {
+  runs: (about) => `it reaches process ${about}, which is to be replaced: stop that one first`,
+  recovering: (about) => `replica ${about} recovers lost data: wait until it refuses nothing`,
+  'name-used': (about) => `another process had the name ${about}: choose a new one`,
+  outrun: (about) => `process ${about} has replaced it meanwhile`,
+  'older-version': (about) => `${about} is connected, whose version cannot know of a replacement: upgrade it first`,
+}
+
+/** A member, and the link to it. */
+interface Contact {
+  readonly member: number
+  readonly dialer: Dialer
+  readonly outbox: Outbox
+}
+
+/** What the answers of all members are for. */
+interface Conversation {
+  readonly request: SuccessionRequest
+  readonly addresses: Addresses<Link>
+  readonly learn: (told: readonly Addition[]) => void
+}
+
+/** Begins to talk to all members, also to those that were added, which options do not name. */
+function contactsOf(
+  plan: SuccessorPlan,
+  { request, addresses }: Pick<Conversation, 'request' | 'addresses'>,
+): readonly Contact[] {
+  const { identity, membership, peers } = plan
+  const additions = new Additions(membership, plan.additions)
+  const contacts: Contact[] = []
+  const contact = (id: string, url: string): void => {
+    addresses.configure(id, url)
+    contacts.push(contactOf(id, plan, { request, addresses, learn }))
+  }
+  const learn = (told: readonly Addition[]): void => {
+    additions.learn(told)
+    for (const { id, url, stage } of additions.all) {
+      if (
+        stage !== 'removed' &&
+        url !== '' &&
+        id !== identity.id &&
+        !contacts.some(({ dialer }) => dialer.remoteId === id)
+      )
+        contact(id, url)
+    }
+  }
+  for (const [id, url] of Object.entries(peers)) {
+    if (additions.stageOf(indexOf(membership, id)) !== 'removed') contact(id, url)
+  }
+  learn([])
+  return contacts
+}
+
+/**
+ * Resolves with the successions that are valid now, this one among them. Rejects with `QUORATE_UNAVAILABLE` if the members
+ * do not agree in time, and with `QUORATE_INVALID_OPTION` for a name that another process had.
+ */
+export async function succeed(given: SuccessorPlan): Promise<readonly Succession[]> {
+  // What is learnt here of the members is for this request alone.
+  const membership = { ...given.membership }
+  const plan = { ...given, membership }
+  const { identity, process, url, peers, secret, heartbeatMs, timeoutMs = REACH_MS } = plan
+  const there = Object.keys(peers).find((id) => id !== identity.id && isSamePlace(peers[id] as string, url))
+  if (there !== undefined) throw invalid(`${url} is the address of replica ${there}: give that of process ${process}`)
+  const random = new Random(plan.seed)
+  const replica = indexOf(membership, identity.id)
+  const request = new SuccessionRequest({ membership, replica, successor: process, url, random })
+  const addresses = new Addresses<Link>({
+    membership,
+    self: undefined,
+    advertised: '',
+    stored: [],
+    mayReplace: (advertised, configured) => advertisedProblem(advertised, { configured, secret }) === undefined,
+  })
+  const contacts = contactsOf(plan, { request, addresses })
+  const startedAtMs = performance.now()
+  let agreedAtMs = startedAtMs
+  try {
+    for (;;) {
+      const linked = contacts.filter(({ dialer }) => dialer.link !== undefined)
+      for (const { member, outbox } of linked) {
+        outbox.add(request.ask(member))
+        // Ahead of the answer comes where the others are now.
+        outbox.add({ kind: 'ping', sentAt: performance.now() })
+        outbox.flush()
+      }
+      await delay(ASK_MS)
+      const { done } = request
+      if (done !== undefined) return done
+      for (const { dialer } of contacts) {
+        if (dialer.link === undefined && dialer.url !== addresses.preferred(dialer.remoteId))
+          dialer.hasten?.({ anew: false })
+      }
+      const isSettled = contacts.every(({ dialer }) => dialer.link !== undefined || dialer.problem !== undefined)
+      if (isSettled) request.proceed(linked.reduce((members, { member }) => members | (1 << member), 0))
+      const used = [...request.objections.values()].find(({ objection }) => objection === 'name-used')
+      if (used !== undefined) throw invalid(`process ${process} cannot become replica ${identity.id}: ${whyOf(used)}`)
+      const why = plan.givenUp?.()
+      if (why !== undefined) throw why
+      const nowMs = performance.now()
+      if (request.objections.size === 0) agreedAtMs = nowMs
+      const isOver = nowMs - startedAtMs >= timeoutMs || nowMs - agreedAtMs >= OBJECTION_BEATS * heartbeatMs
+      if (isOver) throw refusal(plan, request, contacts)
+    }
+  } finally {
+    await Promise.all(contacts.map(({ dialer }) => dialer.close()))
+  }
+}
+
+function isSamePlace(one: string, other: string): boolean {
+  const [{ host, pathname }, there] = [new URL(one), new URL(other)]
+  return host === there.host && pathname === there.pathname
+}
+
+function contactOf(id: string, plan: SuccessorPlan, { request, addresses, learn }: Conversation): Contact {
+  const { identity, membership, process: name, network, secret, encrypt, tls, limits, faults, messages } = plan
+  const { epoch } = membership
+  const outbox = new Outbox(epoch)
+  const dialer = network.dial({
+    url: addresses.preferred(id),
+    nextUrl: () => addresses.next(id),
+    remoteId: id,
+    local: { ...identity, id: name, role: 'client' },
+    secret,
+    encrypt,
+    tls,
+    limits,
+    faults,
+    handlers: {
+      up: (link) => {
+        addresses.reached(id)
+        if ((link.features & FEATURES.successions) !== 0) outbox.link = link
+      },
+      down: () => (outbox.link = undefined),
+      frame: (_, bytes) => {
+        const reader = new ByteReader(bytes)
+        readFrameHead(reader, epoch)
+        while (!reader.done) {
+          const answer = readAnswer(reader, messages)
+          if (answer.kind === 'members') learn(answer.additions)
+          else if (answer.kind === 'successions') request.told(answer.successions)
+          else if (answer.kind === 'succeeded') request.answered(answer)
+          else if (answer.kind === 'addresses') for (const told of answer.addresses) addresses.learn(told)
+        }
+      },
+      refused: () => {},
+    },
+  })
+  return { member: indexOf(membership, id), dialer, outbox }
+}
+
+function whyOf({ objection, about }: { readonly objection: Objection; readonly about: string }): string {
+  return objection === 'none' ? 'it agrees' : WHY[objection](about)
+}
+
+function refusal(
+  { identity, membership, process }: SuccessorPlan,
+  request: SuccessionRequest,
+  contacts: readonly Contact[],
+): QuorateError {
+  const reasons = contacts.map(({ member, dialer, outbox }) => {
+    const objection = request.objections.get(member)
+    const { link, problem } = dialer
+    if (objection !== undefined) return `${nameIn(membership, member)}: ${whyOf(objection)}`
+    if (link !== undefined && outbox.link === undefined) {
+      return `${nameIn(membership, member)}: its version cannot know of a replacement: upgrade it first`
+    }
+    return problem === undefined ? `${nameIn(membership, member)}: it agrees` : problem.message.replace(/\.$/, '')
+  })
+  const begun = request.hasBegun
+    ? ' Its earlier process may be refused already: try again until this one has its place.'
+    : ''
+  const message = `process ${process} cannot become replica ${identity.id} now. ${reasons.join('. ')}.${begun}`
+  const refused = contacts.find(
+    ({ dialer: { problem } }) => problem !== undefined && problem.code !== 'QUORATE_UNAVAILABLE',
+  )
+  return new QuorateError(refused?.dialer.problem?.code ?? 'QUORATE_UNAVAILABLE', message, { retry: 'safe' })
+}
+
+/**
+ * What a process has to know before it opens a replica over this data: nothing more than the storage has, unless it is the
+ * successor of an earlier process. Then it asks the members first.
+ *
+ * Throws `QUORATE_INVALID_OPTION` if this process was replaced itself, or if the data is that of another one.
+ */
+export async function placeFor(
+  storage: Pick<Storage, 'own'>,
+  plan: Omit<SuccessorPlan, 'url'> & { readonly url: string | undefined },
+): Promise<readonly Succession[]> {
+  const { membership, process, identity, url, peers } = plan
+  const { id } = identity
+  const own = storage.own()
+  const known = new Successions(membership, readSuccessions(own))
+  const replica = indexOf(membership, id)
+  const latest = known.processOf(replica)
+  if (process === latest && (process === id || known.numberOf(replica) > 0)) return []
+  if (known.isFormer(replica, process)) throw invalid(`process ${process} was replaced: replica ${id} is now ${latest}`)
+  if (own.length > 0) {
+    throw invalid(
+      `the data is that of process ${latest}: process ${process}, which replaces it, begins with an empty directory`,
+    )
+  }
+  if (Object.keys(peers).length === 0)
+    throw invalid(`replica ${id} has no \`peers\`, so nothing can replace its process`)
+  if (url === undefined)
+    throw invalid('a process that replaces another one needs `advertise`, so that the others find it')
+  return succeed({ ...plan, url }).catch(async (error: unknown) => {
+    return succeed({ ...plan, url, additions: await membersInstead(error, plan) })
+  })
+}

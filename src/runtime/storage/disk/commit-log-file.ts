@@ -1,0 +1,100 @@
+/**
+ * One file of the commit log: frames are appended, and each is on the disk when its promise resolves.
+ */
+import { randomBytes } from 'node:crypto'
+import { close, constants, fdatasync, open, writev } from 'node:fs'
+import { readdir, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { Frame, HEADER_BYTES, MARK_BYTES } from './commit-log-format.ts'
+import { keepName } from '../../system/sync-name.ts'
+
+const closeFile = promisify(close)
+const openFile = promisify(open)
+
+/** A write that returns once it is on the disk saves a system call, and the way through the thread pool. Linux has it. */
+const { O_WRONLY, O_CREAT, O_EXCL, O_DSYNC } = constants
+const FLAGS = O_WRONLY | O_CREAT | O_EXCL | (O_DSYNC ?? 0)
+
+/**
+ * A file is filled this far ahead. To flush what lies within a file takes about two thirds of the time, because the file
+ * system has no new size to write down.
+ */
+const ZEROS = Buffer.alloc(256 * 1024)
+
+/** LevelDB passes over a file with such a name. */
+const NAME = /^commits-(\d+)$/
+
+export function logName(number: number): string {
+  return `commits-${number}`
+}
+
+/** The numbers of the logs in a directory, in order. */
+export async function logsIn(directory: string): Promise<readonly number[]> {
+  const numbers = (await readdir(directory)).flatMap((name) => NAME.exec(name)?.slice(1).map(Number) ?? [])
+  return numbers.toSorted((a, b) => a - b)
+}
+
+/** A log that stays behind does no harm: the identity of the directory says which ones count. */
+export async function removeLogs(directory: string, numbers: readonly number[]): Promise<void> {
+  await Promise.allSettled(numbers.map((number) => rm(join(directory, logName(number)))))
+}
+
+export class CommitLogFile {
+  readonly number: number
+  readonly #descriptor: number
+  readonly #mark = randomBytes(MARK_BYTES)
+  /** Where the next frame begins. */
+  #end = 0
+  /** Up to here the file has zeros behind its frames; none while only the first one is there. */
+  #filledTo = HEADER_BYTES
+
+  private constructor(number: number, descriptor: number) {
+    this.number = number
+    this.#descriptor = descriptor
+  }
+
+  /** A new log: it is there after a power cut, and so is its name. */
+  static async create(directory: string, number: number): Promise<CommitLogFile> {
+    const path = join(directory, logName(number))
+    const file = new CommitLogFile(number, await openFile(path, FLAGS))
+    try {
+      await file.append(new Frame())
+      keepName(path)
+      return file
+    } catch (error) {
+      await file.close()
+      throw error
+    }
+  }
+
+  /** Gives the size of the frame once it is on the disk. One at a time. */
+  append(frame: Frame): Promise<number> {
+    const bytes = frame.seal(this.#mark)
+    const start = this.#end
+    this.#end += bytes.length
+    const isFilled = this.#end <= this.#filledTo
+    if (!isFilled) this.#filledTo = this.#end + ZEROS.length
+    return new Promise((resolve, reject) => {
+      const done = (error: Error | null): void => (error === null ? resolve(bytes.length) : reject(error))
+      this.#write(isFilled ? [bytes] : [bytes, ZEROS], start, done)
+    })
+  }
+
+  #write(buffers: readonly Buffer[], position: number, done: (error: Error | null) => void): void {
+    writev(this.#descriptor, buffers, position, (error, written) => {
+      const left = error === null && written < sizeOf(buffers) ? Buffer.concat(buffers).subarray(written) : undefined
+      if (left !== undefined) this.#write([left], position + written, done)
+      else if (error !== null || O_DSYNC !== undefined) done(error)
+      else fdatasync(this.#descriptor, done)
+    })
+  }
+
+  async close(): Promise<void> {
+    await closeFile(this.#descriptor)
+  }
+}
+
+function sizeOf(buffers: readonly Buffer[]): number {
+  return buffers.reduce((size, { length }) => size + length, 0)
+}

@@ -1,0 +1,135 @@
+/**
+ * The bytes of a commit log: changes that were made durable before LevelDB has them.
+ *
+ * A log is a row of frames. Each has the changes of one group commit, and is durable before the next one is written. So a
+ * power cut can only harm the last frame, and nobody was told that it is stored. What is wrong before another frame, or
+ * by a single byte, was written whole and has rotted.
+ *
+ * A frame is a checksum (CRC-32C, as LevelDB stores it) over the rest, the log's mark, the size of the changes, and the
+ * changes. The mark is eight random bytes. It tells the frames of this log from those of older ones, which a disk may
+ * still have in the place of a frame that was never written. The first frame is empty, and durable before the log is used.
+ */
+import type { RecordChange } from '../../../core/model/records/record.ts'
+import { ByteReader, ByteWriter, Malformed } from '../../codec/bytes.ts'
+import { readKept, RECORD_LIMITS, writeKept } from '../../codec/record-codec.ts'
+import { crc32c, isOneByteOff, masked } from './crc32c.ts'
+import { TEXT_LENGTH_BYTES } from '../memory/record-arena.ts'
+import type { EncodedRequest } from '../storage.ts'
+
+export const MARK_BYTES = 8
+const MARK_AT = 4
+const SIZE_AT = MARK_AT + MARK_BYTES
+/** The size of an empty frame. */
+export const HEADER_BYTES: number = SIZE_AT + 4
+
+/** Frames are mostly smaller; the memory of larger ones is given back. */
+const KEPT_BYTES = 1024 * 1024
+
+/** A frame that is being filled, in memory that it reuses. */
+export class Frame {
+  #writer = new ByteWriter()
+
+  constructor() {
+    this.reset()
+  }
+
+  /** Gives the size of key and record. */
+  put({ keyspace, key, record }: RecordChange): number {
+    const writer = this.#writer
+    writer.float64(keyspace)
+    writer.uint8(record === undefined ? 0 : 1)
+    const start = writer.length
+    writer.text(key)
+    if (record !== undefined) writeKept(writer, record)
+    return writer.length - start - TEXT_LENGTH_BYTES
+  }
+
+  /** `put` for a value of an `lww` keyspace, as it stands in a request. */
+  putEncoded(keyspace: number, { bytes, view, keyStart, keyEnd, recordStart, recordEnd }: EncodedRequest): number {
+    const writer = this.#writer
+    writer.float64(keyspace)
+    writer.uint8(1)
+    writer.rawFrom(bytes, view, { start: keyStart - TEXT_LENGTH_BYTES, end: keyEnd })
+    writer.rawFrom(bytes, view, { start: recordStart, end: recordEnd })
+    return keyEnd - keyStart + recordEnd - recordStart
+  }
+
+  /** The same for a key and a record that were written one behind the other. */
+  putWritten(keyspace: number, written: ByteWriter): number {
+    const writer = this.#writer
+    writer.float64(keyspace)
+    writer.uint8(1)
+    writer.rawOf(written, 0)
+    return written.length - TEXT_LENGTH_BYTES
+  }
+
+  /** The whole frame: valid until the next change. */
+  seal(mark: Uint8Array): Buffer {
+    const frame = this.#writer.view()
+    frame.set(mark, MARK_AT)
+    frame.writeUInt32LE(frame.length - HEADER_BYTES, SIZE_AT)
+    frame.writeUInt32LE(masked(crc32c(frame, { start: MARK_AT, end: frame.length })))
+    return frame
+  }
+
+  reset(): void {
+    if (this.#writer.length > KEPT_BYTES) this.#writer = new ByteWriter()
+    this.#writer.reset()
+    for (let at = 0; at < HEADER_BYTES; at += 4) this.#writer.uint32(0)
+  }
+}
+
+/**
+ * The changes of each frame, in order. Throws `Malformed` where something else follows than the end that a crash leaves.
+ *
+ * @param isLast whether no later log has changes. All others were written whole.
+ */
+export function* framesOf(log: Buffer, isLast: boolean): Generator<Iterable<RecordChange>, void> {
+  const mark = log.subarray(MARK_AT, SIZE_AT)
+  for (let at = 0; at < log.length;) {
+    if (!isWritten(log, at, mark)) {
+      // Zeros are room for more frames. A log that was never used may lack a part of its first one.
+      if (at === 0 ? log.length <= HEADER_BYTES : isZero(log, at) || (isLast && isTorn(log, at, mark))) return
+      throw new Malformed(`it differs from what was written, from byte ${at} on`)
+    }
+    const start = at + HEADER_BYTES
+    at = endOf(log, at)
+    if (at > start) yield changesIn(log.subarray(start, at))
+  }
+}
+
+function* changesIn(bytes: Buffer): Generator<RecordChange, void> {
+  const reader = new ByteReader(bytes)
+  while (!reader.done) {
+    const keyspace = reader.whole()
+    const hasRecord = reader.flag()
+    const key = reader.text(Infinity)
+    yield { keyspace, key, record: hasRecord ? readKept(reader, RECORD_LIMITS) : undefined }
+  }
+}
+
+/** Where the frame ends by its own account: beyond the log if its header is cut off. */
+function endOf(log: Buffer, at: number): number {
+  return at + HEADER_BYTES > log.length ? Infinity : at + HEADER_BYTES + log.readUInt32LE(at + SIZE_AT)
+}
+
+function isWritten(log: Buffer, at: number, mark: Buffer): boolean {
+  const end = endOf(log, at)
+  if (end > log.length || mark.compare(log, at + MARK_AT, at + SIZE_AT) !== 0) return false
+  return masked(crc32c(log, { start: at + MARK_AT, end })) === log.readUInt32LE(at)
+}
+
+/** Whether this is a frame that was never finished, rather than one that has changed since. */
+function isTorn(log: Buffer, at: number, mark: Buffer): boolean {
+  const end = endOf(log, at)
+  if (end <= log.length && isOneByteOff(log, { start: at + MARK_AT, end, stored: log.readUInt32LE(at) })) return false
+  for (let next = log.indexOf(mark, at + SIZE_AT); next >= 0; next = log.indexOf(mark, next + 1)) {
+    if (isWritten(log, next - MARK_AT, mark)) return false
+  }
+  return true
+}
+
+function isZero(log: Buffer, start: number): boolean {
+  for (let at = start; at < log.length; at++) if (log[at] !== 0) return false
+  return true
+}

@@ -1,0 +1,100 @@
+/**
+ * One batch at a time; everything staged meanwhile goes into the next.
+ *
+ * A disk takes about as long to make one write durable as to make a thousand durable, so waiting writers share the
+ * flush. The batch is filled as changes are staged.
+ *
+ * A batch that fails is final. Its writes may or may not be on disk, what came after was built on them, and a disk
+ * that failed once may report success for what it lost (Rebello and others, "Can Applications Recover from fsync
+ * Failures?", 2020). So nothing is tried again: every waiting and later caller gets the error, and stops the replica.
+ */
+import { QuorateError } from '../../../core/base/errors.ts'
+
+/** Changes that become durable together. */
+export interface Batch {
+  /** Resolves once they are durable. */
+  write(): Promise<void>
+}
+
+export interface GroupCommitOptions<Item, Filled extends Batch> {
+  /** Begins an empty batch. */
+  readonly begin: () => Filled
+  /** Called with the items of a batch once it is durable, before the callbacks of its commits. */
+  readonly durable: (items: readonly Item[]) => void
+}
+
+interface Group<Item, Filled extends Batch> {
+  readonly batch: Filled
+  readonly items: Item[]
+  readonly waiting: ((error?: Error) => void)[]
+}
+
+export class GroupCommit<Item, Filled extends Batch> {
+  readonly #options: GroupCommitOptions<Item, Filled>
+  /** Being filled. */
+  #open: Group<Item, Filled> | undefined
+  /** On its way to the disk. */
+  #flying: Group<Item, Filled> | undefined
+  #failure: QuorateError | undefined
+
+  constructor(options: GroupCommitOptions<Item, Filled>) {
+    this.#options = options
+  }
+
+  /** Set once a batch has failed. */
+  get failure(): QuorateError | undefined {
+    return this.#failure
+  }
+
+  /** Gives the batch being filled, for a change to be put there. The item comes back with `durable`. */
+  add(item: Item): Filled {
+    if (this.#failure !== undefined) throw this.#failure
+    this.#open ??= { batch: this.#options.begin(), items: [], waiting: [] }
+    this.#open.items.push(item)
+    return this.#open.batch
+  }
+
+  /** Calls back once everything added so far is durable. */
+  commit(done: (error?: Error) => void): void {
+    if (this.#failure !== undefined) done(this.#failure)
+    else if (this.#open !== undefined) {
+      this.#open.waiting.push(done)
+      if (this.#flying === undefined) this.#launch(this.#open)
+    } else if (this.#flying !== undefined) this.#flying.waiting.push(done)
+    else done()
+  }
+
+  #launch(group: Group<Item, Filled>): void {
+    this.#open = undefined
+    this.#flying = group
+    group.batch.write().then(
+      () => this.#landed(group),
+      (error: unknown) => this.#failed(group, error),
+    )
+  }
+
+  #landed(group: Group<Item, Filled>): void {
+    this.#flying = undefined
+    this.#options.durable(group.items)
+    // The disk gets its next work before the callbacks make more of it.
+    if (this.#open !== undefined && this.#open.waiting.length > 0) this.#launch(this.#open)
+    for (const done of group.waiting) done()
+  }
+
+  #failed(group: Group<Item, Filled>, cause: unknown): void {
+    const reason = cause instanceof Error ? cause.message : String(cause)
+    const failure = new QuorateError(
+      'QUORATE_STORAGE',
+      `a write to the disk failed, so no further writes are accepted: ${reason}`,
+      {
+        outcome: 'unknown',
+        cause,
+      },
+    )
+    const next = this.#open
+    this.#failure = failure
+    this.#flying = undefined
+    this.#open = undefined
+    for (const done of [...group.waiting, ...(next?.waiting ?? [])]) done(failure)
+  }
+}

@@ -1,0 +1,301 @@
+/**
+ * Opening a data directory: whose it is, whether it may be used, and what to do when it may not.
+ *
+ * A replica that forgets what it promised breaks every quorum it was part of. So a directory that is somebody else's,
+ * incomplete or damaged is refused before anything in it changes, and only an empty one becomes a new incarnation. The
+ * way back from any refusal is the same: move the directory away, and the replica starts empty and as somebody new,
+ * and the others bring it up to date. That takes others that serve, so it is done with one directory at a time.
+ */
+import { constants } from 'node:fs'
+import { access, mkdir, readdir, stat } from 'node:fs/promises'
+import { dirname, resolve } from 'node:path'
+import type { ClassicLevel } from 'classic-level'
+import { invalid, QuorateError } from '../../../core/base/errors.ts'
+import { invariant } from '../../../core/base/invariant.ts'
+import { shown } from '../../../core/base/shape.ts'
+import { workerHint } from '../../system/cluster-worker.ts'
+import { Malformed } from '../../codec/bytes.ts'
+import { recoverLogs } from './commit-log.ts'
+import type { CommitLogFile } from './commit-log-file.ts'
+import { lockDirectory, type DirectoryLock } from './directory-lock.ts'
+import { keepName } from '../../system/sync-name.ts'
+import { checkFiles } from './level-check.ts'
+import { FORMAT, FORMAT_WITH_LOG, META_KEY, metaValue, openMeta, type Database, type Meta } from './level-format.ts'
+import type { StorageIdentity } from '../storage.ts'
+
+/** The replica to which the data belongs, or is to belong. */
+export interface Owner {
+  readonly clusterId: string
+  readonly replicaId: string
+  /** A number from 1 to 2^52 - 1 that no other call has given. */
+  readonly randomIdentity: () => number
+}
+
+/** Without an owner the data is taken of whichever replica it is, and a directory without data is refused. */
+export interface DirectoryOptions extends Partial<Owner> {
+  readonly directory: string
+  /**
+   * Whether all table files are read through and their checksums looked at before the storage opens. Yes by default.
+   *
+   * It takes some two seconds for each gigabyte. Without it a damaged file may hide records, so that dots are minted
+   * twice, or end the process when it is read.
+   */
+  readonly checkTables?: boolean
+}
+
+/** What LevelDB leaves behind when it is stopped before it has made a database; `lost+found` is the file system's. */
+const BEFORE_FIRST_WRITE = /^(CURRENT|LOCK|LOG|LOG\.old|MANIFEST-000001|000001\.dbtmp|lost\+found)$/
+
+/** Writes collect in memory up to this size, twice over, and a start after a crash reads as much again. */
+const WRITE_BUFFER_BYTES = 8 * 1024 * 1024
+
+const START_OVER =
+  'Leave it in place until the other replicas run (`quorate status`). Then move it away, and never the directories of two ' +
+  'replicas at a time: this one starts empty, and recovers its data from the others. Writes that only damaged ' +
+  'directories contain are lost. Do not restore an older copy: it lacks promises that this replica has ' +
+  'made since.'
+
+export interface OpenDirectory {
+  readonly database: Database
+  readonly identity: StorageIdentity
+  /** The commit log, empty. */
+  readonly log: CommitLogFile
+  /** Released once the database is closed. */
+  readonly lock: DirectoryLock
+}
+
+/** Throws `QUORATE_INVALID_OPTION` for what names no directory, such as an empty variable of the environment. */
+export function checkDataDir(dataDir: unknown): void {
+  if (dataDir === undefined || (typeof dataDir === 'string' && dataDir !== '')) return
+  throw invalid(`dataDir is ${shown(dataDir)}: give the path of a directory, or leave it out to keep data in memory`)
+}
+
+/** Opens the database and makes sure that it is this replica's, and that nothing else uses it. */
+export async function openDirectory(options: DirectoryOptions): Promise<OpenDirectory> {
+  const { directory } = options
+  const Level = await loadLevel()
+  if (options.clusterId === undefined) await checkData(directory)
+  await prepare(directory)
+  const lock = await lockOrRefuse(directory)
+  try {
+    return { lock, ...(await openLocked(Level, options)) }
+  } catch (error) {
+    await lock.release()
+    throw error
+  }
+}
+
+async function openLocked(Level: typeof ClassicLevel, options: DirectoryOptions): Promise<Omit<OpenDirectory, 'lock'>> {
+  const { directory } = options
+  const fresh = await isFresh(directory)
+  const database = await open(Level, directory, { fresh, tables: options.checkTables ?? true })
+  try {
+    const { identity, log } = await identify(database, options)
+    return { database, identity, log: await recoverLogs({ directory, database, identity, log }) }
+  } catch (error) {
+    await database.close()
+    throw error instanceof QuorateError ? error : refuse(whyNotOpen(directory, error), error)
+  }
+}
+
+export function refuse(message: string, cause?: unknown): QuorateError {
+  return new QuorateError('QUORATE_STORAGE', message, { cause })
+}
+
+/** Locks a directory against everything else that honours the lock. Throws `QUORATE_STORAGE` if it is in use. */
+export async function lockOrRefuse(directory: string): Promise<DirectoryLock> {
+  let lock: DirectoryLock | undefined
+  try {
+    lock = await lockDirectory(directory)
+  } catch (error) {
+    throw refuse(unusable(directory, error), error)
+  }
+  if (lock === undefined) throw refuse(inUse(directory))
+  return lock
+}
+
+function inUse(directory: string): string {
+  return (
+    `The data directory ${directory} is in use by another process, or by another node in this one. ` +
+    `Stop it, or name another directory.${workerHint()}`
+  )
+}
+
+/**
+ * Loads LevelDB, which is a native module. Only a data directory needs it, so a replica in memory also runs where it
+ * cannot be loaded: from a bundle, or on a platform without a build of it.
+ */
+async function loadLevel(): Promise<typeof ClassicLevel> {
+  try {
+    const { ClassicLevel: Level } = await import('classic-level')
+    return Level
+  } catch (error) {
+    const [reason] = (error as Error).message.split('\n')
+    throw refuse(
+      `dataDir needs the native module of the package classic-level, which cannot be loaded (${reason}). ` +
+        'If this program is a bundle, keep the package out of it (esbuild: --external:classic-level) and install it ' +
+        'beside the bundle. Without dataDir, data stays in memory.',
+      error,
+    )
+  }
+}
+
+/** Refuses a directory in which nothing was ever stored, before anything is made there. */
+async function checkData(directory: string): Promise<void> {
+  const names = await readdir(directory).catch((): string[] => [])
+  if (!names.includes('CURRENT')) throw refuse(noData(directory))
+}
+
+/** Makes sure that there is a directory and that this process may work in it. */
+async function prepare(directory: string): Promise<void> {
+  try {
+    await makeDirectory(resolve(directory))
+    if (!(await stat(directory)).isDirectory()) throw refuse(`${directory} is not a directory. Name one for the data.`)
+    await access(directory, constants.R_OK | constants.W_OK | constants.X_OK)
+  } catch (error) {
+    throw error instanceof QuorateError ? error : refuse(unusable(directory, error), error)
+  }
+}
+
+/** Makes a directory and what is missing above it. Node's own way of doing so never returns under `/proc`. */
+async function makeDirectory(directory: string): Promise<void> {
+  const failure = await mkdirUnlessThere(directory)
+  if (failure === undefined) return
+  if (failure.code !== 'ENOENT' || dirname(directory) === directory) throw failure
+  await makeDirectory(dirname(directory))
+  const again = await mkdirUnlessThere(directory)
+  if (again !== undefined) throw again
+}
+
+async function mkdirUnlessThere(directory: string): Promise<NodeJS.ErrnoException | undefined> {
+  try {
+    await mkdir(directory)
+    keepName(directory)
+    return undefined
+  } catch (error) {
+    const failure = error as NodeJS.ErrnoException
+    return failure.code === 'EEXIST' ? undefined : failure
+  }
+}
+
+function unusable(directory: string, error: unknown): string {
+  const { code, message } = error as NodeJS.ErrnoException
+  switch (code) {
+    case 'EEXIST':
+    case 'ENOTDIR':
+      return `${directory} is not a directory, or is inside something that is not a directory. Name another for the data.`
+    case 'EACCES':
+    case 'EPERM':
+    case 'EROFS':
+      return `This process is not allowed to write to the data directory ${directory}. Change its owner, or name another.`
+    default:
+      return `The data directory ${directory} cannot be used (${message}). Name another.`
+  }
+}
+
+/** Whether nothing was ever stored here. Refuses what is neither empty nor a whole database. */
+async function isFresh(directory: string): Promise<boolean> {
+  const names = await readdir(directory)
+  if (names.every((name) => BEFORE_FIRST_WRITE.test(name))) return true
+  if (!names.includes('CURRENT')) {
+    const others = names.filter((name) => !BEFORE_FIRST_WRITE.test(name)).slice(0, 3)
+    throw refuse(
+      `The data directory ${directory} is not empty and contains no complete database (${others.join(', ')}). ` +
+        'Name an empty directory for the data; if this one held a replica, a part of it is missing. ' +
+        START_OVER,
+    )
+  }
+  return false
+}
+
+async function open(
+  Level: typeof ClassicLevel,
+  directory: string,
+  { fresh, tables }: { readonly fresh: boolean; readonly tables: boolean },
+): Promise<Database> {
+  try {
+    if (!fresh) await checkFiles(directory, { tables })
+    // Made only now: a database opens itself as soon as it is made.
+    const database: Database = new Level(directory, {
+      keyEncoding: 'buffer',
+      valueEncoding: 'buffer',
+      createIfMissing: fresh,
+      // Whoever wants smaller values compresses them once, before three replicas send and store them. Left as they
+      // are, records are read without a detour and a flipped bit harms one of them instead of a block.
+      compression: false,
+      writeBufferSize: WRITE_BUFFER_BYTES,
+    })
+    await database.open()
+    return database
+  } catch (error) {
+    throw refuse(whyNotOpen(directory, error), error)
+  }
+}
+
+function damaged(directory: string, damage: string): string {
+  return `The data directory ${directory} is damaged: ${damage}. ${START_OVER}`
+}
+
+function whyNotOpen(directory: string, error: unknown): string {
+  if (error instanceof Malformed) return damaged(directory, error.message)
+  const cause = (error as Error).cause instanceof Error ? ((error as Error).cause as Error) : (error as Error)
+  if ((cause as NodeJS.ErrnoException).code === 'LEVEL_LOCKED') return inUse(directory)
+  if (cause.message.startsWith('Corruption')) return damaged(directory, cause.message)
+  // A full disk or too many open files: nothing is wrong with the data.
+  return `The data directory ${directory} cannot be opened (${cause.message}). Remove the cause and start again.`
+}
+
+/** Reads who the data belongs to, and the first log that counts; writes it where there is none yet. */
+async function identify(
+  database: Database,
+  options: DirectoryOptions,
+): Promise<{ readonly identity: StorageIdentity; readonly log: number | undefined }> {
+  const { directory, clusterId, replicaId, randomIdentity } = options
+  const value = database.getSync(META_KEY)
+  if (value === undefined) {
+    const first = await database.keys({ limit: 1 }).all()
+    if (first.length > 0) {
+      throw refuse(`The data directory ${directory} contains a LevelDB database of another program. Name another.`)
+    }
+    if (clusterId === undefined || replicaId === undefined || randomIdentity === undefined)
+      throw refuse(noData(directory))
+    const incarnation = randomIdentity()
+    invariant(
+      Number.isSafeInteger(incarnation) && incarnation >= 1 && incarnation < 2 ** 52,
+      'an incarnation is an actor',
+    )
+    const meta: Meta = { format: FORMAT, clusterId, replicaId, incarnation }
+    await database.batch([{ type: 'put', key: META_KEY, value: metaValue(meta) }], { sync: true })
+    return { identity: { clusterId, replicaId, incarnation }, log: undefined }
+  }
+  const meta = readMeta(value, directory)
+  if (meta.format !== FORMAT && meta.format !== FORMAT_WITH_LOG) {
+    throw refuse(
+      `The data directory ${directory} is in format ${meta.format}; this version reads formats ${FORMAT} and ${FORMAT_WITH_LOG}. ` +
+        'Use the version that wrote it, or name another directory.',
+    )
+  }
+  const { incarnation, log } = meta
+  if (clusterId === undefined || replicaId === undefined) {
+    return { identity: { clusterId: meta.clusterId, replicaId: meta.replicaId, incarnation }, log }
+  }
+  if (meta.clusterId !== clusterId || meta.replicaId !== replicaId) {
+    throw refuse(
+      `The data directory ${directory} belongs to replica "${meta.replicaId}" of cluster "${meta.clusterId}", ` +
+        `not to "${replicaId}" of "${clusterId}". Name this replica's own directory, or an empty one.`,
+    )
+  }
+  return { identity: { clusterId, replicaId, incarnation }, log }
+}
+
+function noData(directory: string): string {
+  return `The directory ${directory} contains no data of a replica.`
+}
+
+function readMeta(value: Buffer, directory: string): Meta {
+  try {
+    return openMeta(value)
+  } catch (error) {
+    throw refuse(damaged(directory, 'its identity cannot be read'), error)
+  }
+}

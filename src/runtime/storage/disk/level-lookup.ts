@@ -1,0 +1,106 @@
+/**
+ * A look of an exchange on disk: names by their place, and then their records.
+ *
+ * Names that are not known (position-index.ts) are found by a walk over the keys. It reads no values, goes in pages in
+ * the background, and other work goes on between them.
+ */
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { indexOver, lookIn, NameCollector, takeNamed } from '../../../core/model/hash-tree/record-lookup.ts'
+import type { Found, Look, NamedLookup } from '../../../core/model/hash-tree/record-lookup.ts'
+import { placeOf, type KeyName } from '../../../core/model/hash-tree/hash-tree.ts'
+import { recordSizeBytes } from '../../../core/model/hash-tree/session-message.ts'
+import type { RecordWrite, StoredRecord } from '../../../core/model/records/record.ts'
+import type { KeyPlaces } from './position-index.ts'
+import { keyOf, upperBound, type Database } from './level-format.ts'
+import type { LookRange, LookRequest } from '../storage.ts'
+
+export interface LookSources {
+  readonly database: Database
+  readonly places: KeyPlaces
+  /** For a keyspace, the bytes before its keys, and those keys that LevelDB may not have. */
+  readonly keysOf: (keyspace: number) => { readonly prefix: Buffer; readonly dirty: readonly string[] }
+  /**
+   * Records of keys, in their order; `undefined` for those that are gone, or damaged. `forDigests` as in `ScanRange`.
+   */
+  readonly load: (names: readonly KeyName[], forDigests: boolean) => Promise<readonly (StoredRecord | undefined)[]>
+}
+
+const PAGE_KEYS = 512
+/** Records that are held at once beside those that the answer takes. */
+const LOAD_RECORDS = 64
+
+export async function lookThroughLevel({ look, keyspaces }: LookRequest, sources: LookSources): Promise<Found> {
+  if (look.kind === 'named') return lookUpNames(look, sources)
+  const range = { look, keyspaces }
+  const collector = (await sources.places.collect(range)) ?? (await walk(range, sources))
+  return collector.bound(lookIn(indexOver(await loadAll(look, collector.names(), sources)), look))
+}
+
+async function lookUpNames(look: NamedLookup, { load }: LookSources): Promise<Found> {
+  const records: (StoredRecord | undefined)[] = []
+  let sizeBytes = 0
+  while (records.length < look.names.length && sizeBytes <= look.sizeBytesMax) {
+    const some = look.names.slice(records.length, records.length + LOAD_RECORDS)
+    for (const [i, record] of (await load(some, false)).entries()) {
+      records.push(record)
+      if (record !== undefined) sizeBytes += recordSizeBytes({ ...(some[i] as KeyName), record })
+    }
+  }
+  return takeNamed(look, records)
+}
+
+async function walk(range: LookRange, { database, places, keysOf }: LookSources): Promise<NameCollector> {
+  const collector = new NameCollector(range.look)
+  await places.fill(range, async (keep) => {
+    const offer = (keyspace: number, key: string): void => {
+      collector.offer({ keyspace, key }, placeOf({ keyspace, key }))
+      keep(keyspace, key)
+    }
+    // All keyspaces as they are in one moment.
+    const walks = range.keyspaces.map((keyspace) => {
+      const { prefix, dirty } = keysOf(keyspace)
+      return { keyspace, dirty, keys: database.keys({ gte: prefix, lt: upperBound(prefix, '') }) }
+    })
+    try {
+      for (const { keyspace, dirty, keys } of walks) {
+        for (const [i, key] of dirty.entries()) {
+          offer(keyspace, key)
+          if (i % PAGE_KEYS === PAGE_KEYS - 1) await nextTurn()
+        }
+        for (let page = await keys.nextv(PAGE_KEYS); page.length > 0; page = await keys.nextv(PAGE_KEYS)) {
+          for (const bytes of page) offer(keyspace, keyOf(bytes))
+          await nextTurn()
+        }
+      }
+    } finally {
+      await Promise.all(walks.map(({ keys }) => keys.close()))
+    }
+  })
+  return collector
+}
+
+/** Of a look for digests the values are not kept; of one for records no more than it has room for. */
+async function loadAll(look: Look, names: readonly KeyName[], { load }: LookSources): Promise<readonly RecordWrite[]> {
+  const records: RecordWrite[] = []
+  let skip = look.kind === 'records' ? look.skip : 0
+  let sizeBytes = 0
+  for (let at = 0; at < names.length; at += LOAD_RECORDS) {
+    const some = names.slice(at, at + LOAD_RECORDS)
+    const loaded = await load(some, look.kind === 'digests')
+    for (const [i, record] of loaded.entries()) {
+      if (record === undefined) continue
+      const { keyspace, key } = some[i] as KeyName
+      records.push({ keyspace, key, record: look.kind === 'digests' ? withoutValues(record) : record })
+      if (skip-- <= 0 && look.kind === 'records') sizeBytes += recordSizeBytes({ keyspace, key, record })
+    }
+    if (look.kind === 'records' && sizeBytes > look.sizeBytesMax) break
+  }
+  return records
+}
+
+/** Digests do not depend on values. */
+function withoutValues(record: StoredRecord): StoredRecord {
+  if (record.kind === 'lww') return { ...record, value: null }
+  if (record.kind === 'register') return { ...record, state: { ...record.state, value: null } }
+  return { ...record, siblings: record.siblings.map((sibling) => ({ ...sibling, value: null })) }
+}

@@ -1,0 +1,47 @@
+/**
+ * Bringing changes to LevelDB in bulk, while other work goes on.
+ */
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import type { StoredRecord } from '../../../core/model/records/record.ts'
+import { diskKey, META_KEY, metaValue, RecordWriter, sizeOnDisk } from './level-format.ts'
+import type { Database, KeptRecord, Meta } from './level-format.ts'
+
+export interface DiskChange {
+  /** The bytes before the keys of its keyspace. */
+  readonly prefix: Buffer
+  readonly key: string
+  /** `undefined` where the key is erased. */
+  readonly record: StoredRecord | KeptRecord | undefined
+}
+
+const BATCH_BYTES = 1024 * 1024
+/** How many records are encoded before other work goes on: less than a millisecond. */
+const TURN_RECORDS = 256
+
+/**
+ * Writes changes in batches, and with the last of them what the directory says of itself, if that is given. Everything is
+ * on the disk when this resolves.
+ */
+export async function saveChanges(database: Database, changes: Iterable<DiskChange>, meta?: Meta): Promise<void> {
+  const writer = new RecordWriter()
+  let batch = database.batch()
+  let sizeBytes = 0
+  let count = 0
+  for (const { prefix, key, record } of changes) {
+    if (record === undefined) {
+      batch.del(diskKey(prefix, key))
+      sizeBytes += key.length
+    } else {
+      writer.write(prefix, key, record)
+      batch.put(writer.key, writer.value)
+      sizeBytes += sizeOnDisk(writer.key, writer.value)
+    }
+    if (sizeBytes >= BATCH_BYTES) {
+      await batch.write({ sync: true })
+      batch = database.batch()
+      sizeBytes = 0
+    } else if (++count % TURN_RECORDS === 0) await nextTurn()
+  }
+  if (meta !== undefined) batch.put(META_KEY, metaValue(meta))
+  await batch.write({ sync: true })
+}

@@ -1,0 +1,299 @@
+/**
+ * Records on disk, in LevelDB behind a commit log: what a replica keeps when its process ends.
+ *
+ * A change is visible as soon as it is staged, in a table in memory. It is durable once the commit log has it, and
+ * stays in the table at least until LevelDB has it as well. What is not in the table is read from LevelDB, and its checksum
+ * is looked at. Such a read blocks the process for as long as the disk takes, so give the table the size of what is hot.
+ *
+ * The caller's duty: one storage per directory; stop at the first commit that fails; refuse clients' writes while
+ * `full` is true.
+ */
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { QuorateError } from '../../../core/base/errors.ts'
+import { diesAt } from '../../../core/model/records/tombstone.ts'
+import type { RecordChange, RecordWrite, StoredRecord } from '../../../core/model/records/record.ts'
+import type { KeyName } from '../../../core/model/hash-tree/hash-tree.ts'
+import type { Found } from '../../../core/model/hash-tree/record-lookup.ts'
+import { CommitLog, type LogBatch } from './commit-log.ts'
+import { DeadRuns } from '../dead-runs.ts'
+import type { DirectoryLock } from './directory-lock.ts'
+import { FreeSpace } from './free-space.ts'
+import { GroupCommit } from './group-commit.ts'
+import { KeyPlaces } from './position-index.ts'
+import { openDirectory, refuse, type DirectoryOptions, type OpenDirectory } from './level-directory.ts'
+import { diskKey, openForDigest, openRecord, type Database } from './level-format.ts'
+import { lookThroughLevel } from './level-lookup.ts'
+import { scanLevel } from './level-scan.ts'
+import { scanLive } from '../live-pages.ts'
+import { PackedRecords } from './packed-records.ts'
+import { RecordCopier } from './record-copier.ts'
+import { RecordTable, type Known } from './record-cache.ts'
+import type {
+  EncodedRecords,
+  LiveRange,
+  LiveResult,
+  LookRequest,
+  ScanRange,
+  ScanResult,
+  Storage,
+  StorageIdentity,
+} from '../storage.ts'
+
+export interface LevelStorageOptions extends DirectoryOptions {
+  /** How much memory records may take. 64 MiB by default. */
+  readonly cacheBytesMax?: number
+  /**
+   * With less free space than this the storage calls itself full. 64 MiB by default.
+   *
+   * It has to cover what is in flight, the commit log's 16 MiB, and what LevelDB writes while it takes them over and
+   * compacts: several times its write buffer of 8 MiB.
+   */
+  readonly reserveBytes?: number
+}
+
+const MEBIBYTE = 1024 * 1024
+
+/** How much of the table may wait for LevelDB before a checkpoint begins. As much again may come meanwhile, or twice. */
+const DIRTY_SHARE = 0.25
+
+/** Opens the data directory, or makes a new one. Throws `QUORATE_STORAGE` when it is not this replica's to use. */
+export async function openLevelStorage(options: LevelStorageOptions): Promise<Storage> {
+  const { lock, ...opened } = await openDirectory(options)
+  const { directory, cacheBytesMax = 64 * MEBIBYTE, reserveBytes = 64 * MEBIBYTE } = options
+  const space = new FreeSpace({ directory, reserveBytes })
+  const storage = new LevelStorage({ ...opened, directory, lock, space, cacheBytesMax })
+  try {
+    await storage.readOwn()
+    return storage
+  } catch (error) {
+    await storage.close()
+    throw error
+  }
+}
+
+interface Parts extends OpenDirectory {
+  readonly directory: string
+  readonly space: FreeSpace
+  readonly cacheBytesMax: number
+}
+
+class LevelStorage implements Storage {
+  readonly identity: StorageIdentity
+  readonly durable = true
+  readonly encoded: EncodedRecords
+  onDamaged: Storage['onDamaged'] = undefined
+  readonly #database: Database
+  readonly #lock: DirectoryLock
+  readonly #space: FreeSpace
+  readonly #table: RecordTable
+  readonly #places = new KeyPlaces()
+  readonly #deadRuns = new DeadRuns()
+  readonly #copier = new RecordCopier()
+  readonly #log: CommitLog
+  readonly #commits: GroupCommit<Known, LogBatch>
+  #own: readonly RecordWrite[] = []
+  #touchedStaged = false
+  #closing: Promise<void> | undefined
+
+  constructor({ directory, database, identity, log: file, lock, space, cacheBytesMax }: Parts) {
+    this.#database = database
+    this.identity = identity
+    this.#lock = lock
+    this.#space = space
+    const table = new RecordTable(cacheBytesMax)
+    this.#table = table
+    const dirtyBytesMax = cacheBytesMax * DIRTY_SHARE
+    const flush = (): Promise<void> => this.#flush()
+    const log = new CommitLog({ directory, database, identity, file, table, dirtyBytesMax, flush })
+    this.#log = log
+    const commits = new GroupCommit<Known, LogBatch>({
+      begin: () => log.begin(),
+      durable: (changes) => table.settled(changes),
+    })
+    this.#commits = commits
+    this.encoded = new PackedRecords({
+      table,
+      commits,
+      load: (id, key) => this.read(id, key),
+      added: (id, key) => {
+        this.#places.added(id, key)
+        this.#deadRuns.wrote(id, key, Infinity)
+      },
+    })
+  }
+
+  get full(): boolean {
+    return this.#space.low
+  }
+
+  get touchedStaged(): boolean {
+    return this.#touchedStaged
+  }
+
+  read(keyspace: number, key: string): StoredRecord | undefined {
+    const keys = this.#table.keysOf(keyspace)
+    const there = this.#table.get(keys, key)
+    this.#touchedStaged = there !== undefined && there.waiting > 0
+    if (there !== undefined) return there.record
+    const record = this.#readDisk({ keyspace, prefix: keys.prefix, key })
+    this.#table.found(keys, key, record)
+    return record
+  }
+
+  stage(change: RecordChange): void {
+    this.#assertOpen()
+    const keys = this.#table.keysOf(change.keyspace)
+    const { key, record } = change
+    if (record === undefined || keys.all.get(key)?.hasRecord !== true) this.#places.note(change)
+    if (record !== undefined) this.#deadRuns.wrote(change.keyspace, key, diesAt(record))
+    const known = this.#table.stage(keys, key, record === undefined ? undefined : this.#copier.copy(record))
+    this.#commits.add(known).put(change, known)
+  }
+
+  commit(done: (error?: Error) => void): void {
+    this.#assertOpen()
+    if (this.#space.isGone) done(refuse('its data directory was deleted or replaced while it ran'))
+    else this.#commits.commit(done)
+  }
+
+  async scan(range: ScanRange): Promise<ScanResult> {
+    this.#assertOpen()
+    const keys = this.#table.keysOf(range.keyspace)
+    try {
+      // The page begins in the same turn in which the last new key has found its place.
+      while (!this.#log.settle(keys)) await nextTurn()
+      const open = openerFor(range.forDigests)
+      const page = await scanLevel(range, {
+        database: this.#database,
+        prefix: keys.prefix,
+        dirty: this.#log.page(keys, range),
+        decode: (key, row) => this.#decode({ keyspace: range.keyspace, key }, row, open),
+      })
+      this.#assertOpen()
+      return page
+    } catch (error) {
+      this.#assertOpen()
+      throw error instanceof QuorateError ? error : refuse(`a scan failed: ${(error as Error).message}`, error)
+    }
+  }
+
+  scanLive(range: LiveRange): Promise<LiveResult> {
+    return scanLive(range, { runs: this.#deadRuns.in(range.keyspace), scan: (part) => this.scan(part) })
+  }
+
+  async look(request: LookRequest): Promise<Found> {
+    this.#assertOpen()
+    try {
+      const keysOf = (id: number): { readonly prefix: Buffer; readonly dirty: readonly string[] } => {
+        const keys = this.#table.keysOf(id)
+        return { prefix: keys.prefix, dirty: this.#log.keysIn(keys) }
+      }
+      return await lookThroughLevel(request, {
+        database: this.#database,
+        places: this.#places,
+        keysOf,
+        load: (names, forDigests) => this.#load(names, openerFor(forDigests)),
+      })
+    } catch (error) {
+      this.#assertOpen()
+      throw error instanceof QuorateError
+        ? error
+        : refuse(`reading a range of keys failed: ${(error as Error).message}`, error)
+    }
+  }
+
+  own(): readonly RecordWrite[] {
+    return this.#own
+  }
+
+  /** Part of opening: fills `own`. */
+  async readOwn(): Promise<void> {
+    const range = { keyspace: 0, prefix: '', after: '', limit: Infinity, sizeBytesMax: Infinity }
+    this.#own = (await this.scan(range)).entries
+  }
+
+  close(): Promise<void> {
+    this.#closing ??= this.#close()
+    return this.#closing
+  }
+
+  /** A database that cannot be closed stays locked until the process ends. */
+  async #close(): Promise<void> {
+    this.#places.close()
+    await this.#flush().catch(() => {})
+    await this.#log.close()
+    await this.#database.close()
+    await this.#lock.release()
+  }
+
+  /** Everything staged so far is durable when this resolves. */
+  #flush(): Promise<void> {
+    return new Promise((resolve, reject) => {
+      this.#commits.commit((error) => (error === undefined ? resolve() : reject(error)))
+    })
+  }
+
+  #readDisk(place: {
+    readonly keyspace: number
+    readonly prefix: Buffer
+    readonly key: string
+  }): StoredRecord | undefined {
+    this.#assertOpen()
+    const key = diskKey(place.prefix, place.key)
+    let value: Buffer | undefined
+    try {
+      value = this.#database.getSync(key)
+    } catch (error) {
+      this.onDamaged?.(place)
+      throw refuse(`the record of ${nameOf(place)} cannot be read: ${(error as Error).message}`, error)
+    }
+    return value === undefined ? undefined : this.#decode(place, [key, value])
+  }
+
+  /** Records of keys, from the disk in the background where they are not in memory. The table keeps what clients have read. */
+  async #load(names: readonly KeyName[], open: typeof openRecord): Promise<readonly (StoredRecord | undefined)[]> {
+    const rows = new Map<KeyName, readonly [Buffer, Buffer | undefined]>()
+    const knownOf = ({ keyspace, key }: KeyName): Known | undefined => this.#table.keysOf(keyspace).all.get(key)
+    await nextTurn()
+    // What is known may be let go while LevelDB is read, which may then have had something older.
+    for (;;) {
+      const unread = names.filter((name) => !rows.has(name) && knownOf(name) === undefined)
+      if (unread.length === 0) break
+      const keys = unread.map(({ keyspace, key }) => diskKey(this.#table.keysOf(keyspace).prefix, key))
+      const values = await this.#database.getMany(keys)
+      for (const [i, name] of unread.entries()) rows.set(name, [keys[i] as Buffer, values[i]])
+    }
+    return names.map((name) => {
+      const there = knownOf(name)
+      if (there !== undefined) return there.record
+      const [key, value] = rows.get(name) ?? []
+      try {
+        return key === undefined || value === undefined ? undefined : this.#decode(name, [key, value], open)
+      } catch {
+        return undefined
+      }
+    })
+  }
+
+  /** What is damaged is named, so that whoever reads the line knows which key the other replicas have to restore. */
+  #decode(place: KeyName, row: readonly [Buffer, Buffer], open = openRecord): StoredRecord {
+    try {
+      return open(row[0], row[1])
+    } catch (error) {
+      this.onDamaged?.(place)
+      throw refuse(`the record of ${nameOf(place)} is damaged on disk: ${(error as Error).message}`, error)
+    }
+  }
+
+  #assertOpen(): void {
+    if (this.#closing !== undefined) throw new QuorateError('QUORATE_CLOSED', 'the storage is closed')
+  }
+}
+
+function openerFor(forDigests = false): typeof openRecord {
+  return forDigests ? openForDigest : openRecord
+}
+
+function nameOf({ keyspace, key }: { readonly keyspace: number; readonly key: string }): string {
+  return `key ${JSON.stringify(key)} in keyspace ${keyspace.toString(16)}`
+}

@@ -1,0 +1,159 @@
+/**
+ * The keys of a storage on disk by their place in the hash trees, for exchanges.
+ *
+ * Records lie on disk by key, and an exchange asks for them by place. Its first look walks all keys, which takes a second
+ * or two for a million, and what the walk meets is kept here, at some 45 bytes a key, so that the looks after it need
+ * none. It is forgotten a minute after the last look.
+ *
+ * Of more than `KEYS_MAX` keys only some partitions are kept: those that the exchange, which goes through them one after
+ * the other, asks for next. A look beyond them walks again.
+ *
+ * A key that is gone may still be named here; the storage knows that it has no record.
+ */
+import { NameCollector, rangesOf, type Look } from '../../../core/model/hash-tree/record-lookup.ts'
+import { partitionOf } from '../../../core/model/hash-tree/hash-tree.ts'
+import { PARTITIONS } from '../../../core/model/membership/placement.ts'
+import type { RecordChange } from '../../../core/model/records/record.ts'
+import { ByteWriter } from '../../codec/bytes.ts'
+import { KeyTable, merged } from '../memory/key-table.ts'
+import { RecordArena } from '../memory/record-arena.ts'
+import type { LookRange } from '../storage.ts'
+
+const KEYS_MAX = 2 ** 21
+const IDLE_MS = 60_000
+const POSITIONS = 2 ** 32
+
+export class KeyPlaces {
+  readonly #keysMax: number
+  readonly #writer = new ByteWriter()
+  #arena = new RecordArena(() => {})
+  /** Of each keyspace that was walked, or is. */
+  readonly #tables = new Map<number, KeyTable>()
+  #count = 0
+  /** Kept are so many partitions from the first one on, in the direction of the exchange. */
+  #first = 0
+  #step = 1
+  #reach = 0
+  #walk: Promise<unknown> | undefined
+  #idle: NodeJS.Timeout | undefined
+
+  constructor(keysMax: number = KEYS_MAX) {
+    this.#keysMax = keysMax
+  }
+
+  /** The names for this look; `undefined` if not all of them are known here. */
+  async collect(range: LookRange): Promise<NameCollector | undefined> {
+    // A walk that is under way may have them.
+    await this.#walk
+    const { look, keyspaces } = range
+    const ranges = rangesOf(look)
+    if (!keyspaces.every((keyspace) => this.#tables.has(keyspace))) return undefined
+    if (!ranges.every(({ partition }) => this.#keeps(partition))) return undefined
+    this.#stay()
+    const collector = new NameCollector(look)
+    // Ranges may overlap.
+    const positions = new Set<number>()
+    for (const { partition, from, to } of ranges) {
+      const lists = keyspaces.map((keyspace) =>
+        (this.#tables.get(keyspace) as KeyTable).within({ partition, from, to }),
+      )
+      for (const { keyspace, key, position } of merged(lists)) {
+        collector.offer({ keyspace, key }, { partition, position })
+        // One more than the collector keeps, so that it notices that some are left out.
+        if (positions.add(partition * POSITIONS + position).size > positionsMax(look)) return collector
+      }
+    }
+    return collector
+  }
+
+  /** Keeps what a walk over all keys of these keyspaces offers. Without effect while another one is under way. */
+  async fill(
+    { look, keyspaces }: LookRange,
+    walk: (offer: (keyspace: number, key: string) => void) => Promise<void>,
+  ): Promise<void> {
+    if (this.#walk !== undefined) return walk(() => {})
+    if (this.#reach < PARTITIONS) this.#forget()
+    const partitions = rangesOf(look).map(({ partition }) => partition)
+    this.#first = partitions[0] ?? 0
+    this.#step = (partitions.at(-1) ?? 0) >= this.#first ? 1 : -1
+    this.#reach = PARTITIONS
+    for (const keyspace of keyspaces) {
+      if (!this.#tables.has(keyspace)) this.#tables.set(keyspace, new KeyTable(keyspace, this.#arena))
+    }
+    clearTimeout(this.#idle)
+    const walking = walk((keyspace, key) => this.#add(keyspace, key))
+    this.#walk = walking.then(
+      () => this.#stay(),
+      () => this.#forget(),
+    )
+    try {
+      await walking
+    } finally {
+      await this.#walk
+      this.#walk = undefined
+    }
+  }
+
+  /** A key is written, or erased. */
+  note({ keyspace, key, record }: RecordChange): void {
+    const table = this.#tables.get(keyspace)
+    if (table === undefined) return
+    if (record !== undefined) this.#add(keyspace, key)
+    else this.#remove(table, key, table.find(key))
+  }
+
+  /** A key is written that had no record. */
+  added(keyspace: number, key: string): void {
+    this.#add(keyspace, key)
+  }
+
+  close(): void {
+    this.#forget()
+  }
+
+  #add(keyspace: number, key: string): void {
+    const table = this.#tables.get(keyspace)
+    if (table === undefined || !this.#keeps(partitionOf(keyspace, key)) || table.find(key) !== undefined) return
+    this.#writer.reset()
+    this.#writer.text(key)
+    table.add(key, this.#arena.add(this.#writer))
+    if (++this.#count > this.#keysMax) this.#dropFarthest()
+  }
+
+  #remove(table: KeyTable, key: string, record: number | undefined): void {
+    if (record === undefined) return
+    table.remove(key, record)
+    this.#arena.remove(record)
+    this.#count--
+  }
+
+  #dropFarthest(): void {
+    this.#reach--
+    const partition = (this.#first + this.#step * this.#reach + PARTITIONS) % PARTITIONS
+    for (const table of this.#tables.values()) {
+      const farthest = [...table.within({ partition, from: 0, to: POSITIONS })]
+      for (const { key, record } of farthest) this.#remove(table, key, record)
+    }
+  }
+
+  #keeps(partition: number): boolean {
+    return (this.#step * (partition - this.#first) + PARTITIONS) % PARTITIONS < this.#reach
+  }
+
+  #stay(): void {
+    clearTimeout(this.#idle)
+    this.#idle = setTimeout(() => this.#forget(), IDLE_MS).unref()
+  }
+
+  #forget(): void {
+    clearTimeout(this.#idle)
+    this.#tables.clear()
+    this.#arena = new RecordArena(() => {})
+    this.#count = this.#reach = 0
+  }
+}
+
+/** How many positions a collector keeps. */
+function positionsMax(look: Look): number {
+  return look.kind === 'digests' ? look.entriesMax + 1 : Infinity
+}

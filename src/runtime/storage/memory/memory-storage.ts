@@ -1,0 +1,339 @@
+/**
+ * Records in memory: for caches, tests, and replicas whose loss the others make good.
+ *
+ * A record is kept encoded, in an arena, because its objects would take three to five times its bytes; the records
+ * read last are kept decoded as well. Nothing here outlives the process: the caller gives a new storage a new
+ * incarnation, so that no dot is ever minted twice.
+ */
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { QuorateError } from '../../../core/base/errors.ts'
+import { compareKeys } from '../../../core/base/key-order.ts'
+import type { Stamp } from '../../../core/model/records/lww-record.ts'
+import { diesAt } from '../../../core/model/records/tombstone.ts'
+import type { RecordChange, RecordWrite, StoredRecord } from '../../../core/model/records/record.ts'
+import { lookIn, takeNamed, type Found, type RecordIndex } from '../../../core/model/hash-tree/record-lookup.ts'
+import { ByteReader, ByteWriter } from '../../codec/bytes.ts'
+import { LWW_LAYOUT, readKept, RECORD_LIMITS, writeKept } from '../../codec/record-codec.ts'
+import { DeadRuns } from '../dead-runs.ts'
+import { copyLww, copyRegister, recordAt, replaceOlder } from './encoded-records.ts'
+import { KeyTable, merged } from './key-table.ts'
+import { scanLive } from '../live-pages.ts'
+import { RecordArena, TEXT_LENGTH_BYTES } from './record-arena.ts'
+import { startOf } from '../scan-start.ts'
+import { SortedKeys } from './sorted-keys.ts'
+import type {
+  EncodedRecords,
+  EncodedRequest,
+  RecordView,
+  LiveRange,
+  LiveResult,
+  LookRequest,
+  ScanRange,
+  ScanResult,
+  Storage,
+  StorageIdentity,
+} from '../storage.ts'
+
+/** How many records are kept decoded: at most some 8 MB. A power of two. */
+const DECODED_MAX = 16_384
+
+/** How many new keys a scan puts in order before it lets other work go on: a few milliseconds. */
+const SETTLE_KEYS = 1_000
+
+interface Keyspace {
+  readonly table: KeyTable
+  readonly sorted: SortedKeys
+}
+
+export class MemoryStorage implements Storage, EncodedRecords {
+  readonly identity: StorageIdentity
+  readonly durable = false
+  /** Nothing ever waits for a disk. */
+  readonly touchedStaged = false
+  readonly #keyspaces = new Map<number, Keyspace>()
+  readonly #deadRuns = new DeadRuns()
+  readonly #writer = new ByteWriter()
+  readonly #decoded = new DecodedRecords()
+  readonly #arena = new RecordArena((record) => this.#decoded.forget(record))
+  /** Asked for last: mostly the next call asks for the same. */
+  #lastId = -1
+  #last: Keyspace | undefined
+  #foundKey = ''
+  #foundIn = -1
+  #foundRecord: number | undefined = undefined
+  #closed = false
+
+  constructor(options: { readonly identity: StorageIdentity }) {
+    this.identity = options.identity
+  }
+
+  get encoded(): EncodedRecords {
+    return this
+  }
+
+  touch(keyspace: number, places: Int32Array, count: number): number {
+    return this.#known(keyspace)?.table.touch(places, count) ?? 0
+  }
+
+  replaceOlder(keyspace: number, write: EncodedRequest): number {
+    const record = this.#known(keyspace)?.table.findEncoded(write)
+    if (record === undefined) return -1
+    const before = replaceOlder(this.#arena, record, write)
+    if (before >= 0) this.#decoded.forget(record)
+    return before
+  }
+
+  addNew(keyspace: number, { bytes, view, keyStart, keyEnd, recordStart, recordEnd }: EncodedRequest): boolean {
+    const key = bytes.toString('latin1', keyStart, keyEnd)
+    if (this.#find(keyspace, key) !== undefined) return false
+    this.#writer.reset()
+    this.#writer.rawFrom(bytes, view, { start: keyStart - TEXT_LENGTH_BYTES, end: keyEnd })
+    this.#writer.rawFrom(bytes, view, { start: recordStart, end: recordEnd })
+    this.#add(keyspace, key)
+    this.#deadRuns.wrote(keyspace, key, Infinity)
+    return true
+  }
+
+  copyLww(
+    keyspace: number,
+    read: EncodedRequest,
+    to: { readonly writer: ByteWriter; readonly digestOnly: boolean },
+  ): boolean {
+    const record = this.#known(keyspace)?.table.findEncoded(read)
+    return record !== undefined && copyLww(this.#arena, record, read, to)
+  }
+
+  copyRegister(
+    keyspace: number,
+    read: EncodedRequest,
+    to: { readonly writer: ByteWriter; readonly digestOnly: boolean; readonly counterMin: number },
+  ): boolean {
+    const record = this.#known(keyspace)?.table.findEncoded(read)
+    return record !== undefined && copyRegister(this.#arena, record, read, to)
+  }
+
+  findInPlace(keyspace: number, request: EncodedRequest, into: RecordView): number {
+    const record = this.#known(keyspace)?.table.findEncoded(request)
+    if (record === undefined) return -1
+    return this.#arena.readInPlace(record, recordAt(request), into) ? record : -1
+  }
+
+  isStored(): boolean {
+    return true
+  }
+
+  replaceInPlace(record: number, write: EncodedRequest): void {
+    this.#decoded.forget(record)
+    this.#arena.replaceFrom(record, write)
+  }
+
+  rewriteInPlace(record: number, written: ByteWriter): void {
+    this.#decoded.forget(record)
+    this.#arena.replace(record, written)
+  }
+
+  read(keyspace: number, key: string): StoredRecord | undefined {
+    const record = this.#find(keyspace, key)
+    if (record === undefined) return undefined
+    const known = this.#decoded.get(record)
+    if (known !== undefined) return known
+    const decoded = this.#decode(record)
+    this.#decoded.offer(record, decoded)
+    return decoded
+  }
+
+  readStamp(keyspace: number, key: string): Stamp | undefined {
+    const record = this.#find(keyspace, key)
+    const arena = this.#arena
+    const { kindAt, kind, opAt, atAt } = LWW_LAYOUT
+    if (record === undefined) return undefined
+    const start = arena.textBytes(record)
+    if (arena.uint8At(record, start + kindAt) !== kind) return undefined
+    return { op: arena.float64At(record, start + opAt), at: arena.float64At(record, start + atAt) }
+  }
+
+  stage(change: RecordChange): void {
+    this.#assertOpen()
+    if (change.record === undefined) this.#erase(change.keyspace, change.key)
+    else this.#put(change.keyspace, change.key, change.record)
+  }
+
+  /** Calls back at once: there is nothing to wait for. */
+  commit(done: (error?: Error) => void): void {
+    this.#assertOpen()
+    done()
+  }
+
+  async scan(range: ScanRange): Promise<ScanResult> {
+    this.#assertOpen()
+    const keyspace = this.#keyspaces.get(range.keyspace)
+    if (keyspace === undefined) return { entries: [], done: true }
+    // The page is cut in the same turn in which the last new key has found its place.
+    while (!keyspace.sorted.settle(SETTLE_KEYS)) await nextTurn()
+    return this.#page(keyspace, range)
+  }
+
+  scanLive(range: LiveRange): Promise<LiveResult> {
+    return scanLive(range, { runs: this.#deadRuns.in(range.keyspace), scan: (part) => this.scan(part) })
+  }
+
+  async look({ look, keyspaces }: LookRequest): Promise<Found> {
+    this.#assertOpen()
+    if (look.kind === 'named')
+      return takeNamed(
+        look,
+        look.names.map(({ keyspace, key }) => this.read(keyspace, key)),
+      )
+    return lookIn(this.#indexOver(keyspaces), look)
+  }
+
+  /** The replica's own records as they are now: a storage can be handed on within one process. */
+  own(): readonly RecordWrite[] {
+    const own = this.#keyspaces.get(0)
+    if (own === undefined) return []
+    while (!own.sorted.settle(SETTLE_KEYS));
+    return this.#page(own, { keyspace: 0, prefix: '', after: '', limit: Infinity, sizeBytesMax: Infinity }).entries
+  }
+
+  async close(): Promise<void> {
+    this.#closed = true
+  }
+
+  #put(keyspace: number, key: string, content: StoredRecord): void {
+    this.#deadRuns.wrote(keyspace, key, diesAt(content))
+    const record = this.#find(keyspace, key)
+    this.#writer.reset()
+    this.#writer.text(key)
+    writeKept(this.#writer, content)
+    if (record === undefined) this.#add(keyspace, key)
+    else {
+      this.#decoded.forget(record)
+      this.#arena.replace(record, this.#writer)
+    }
+  }
+
+  /** Adds what was written, for the key that was looked for last. */
+  #add(keyspace: number, key: string): void {
+    const { table, sorted } = this.#keyspace(keyspace)
+    const added = this.#arena.add(this.#writer)
+    table.add(key, added)
+    sorted.add(added)
+    this.#foundRecord = added
+  }
+
+  #erase(keyspace: number, key: string): void {
+    const record = this.#find(keyspace, key)
+    if (record === undefined) return
+    const { table, sorted } = this.#keyspace(keyspace)
+    table.remove(key, record)
+    sorted.remove(record)
+    this.#decoded.forget(record)
+    this.#arena.remove(record)
+    this.#foundRecord = undefined
+  }
+
+  #page({ sorted }: Keyspace, range: ScanRange): ScanResult {
+    const { keyspace, prefix, limit, sizeBytesMax } = range
+    const arena = this.#arena
+    const entries: RecordWrite[] = []
+    let sizeBytes = 0
+    let done = true
+    const start = startOf(range)
+    const isBelow = (record: number): boolean => compareKeys(arena.text(record), start) < 0
+    sorted.walk(isBelow, (record) => {
+      const key = arena.text(record)
+      if (!key.startsWith(prefix)) return false
+      if (entries.length >= limit || sizeBytes > sizeBytesMax) {
+        done = false
+        return false
+      }
+      sizeBytes += arena.sizeBytes(record) - TEXT_LENGTH_BYTES
+      entries.push({ keyspace, key, record: this.#recordAt(record) })
+      return true
+    })
+    return { entries, done }
+  }
+
+  #indexOver(keyspaces: readonly number[]): RecordIndex {
+    return {
+      walk: (_copies, range, visit): void => {
+        const lists = keyspaces.flatMap((keyspace) => this.#keyspaces.get(keyspace)?.table.within(range) ?? [])
+        for (const { position, keyspace, key, record } of merged(lists)) {
+          if (!visit(position, { keyspace, key, record: this.#recordAt(record) })) return
+        }
+      },
+    }
+  }
+
+  #recordAt(record: number): StoredRecord {
+    return this.#decoded.get(record) ?? this.#decode(record)
+  }
+
+  #decode(record: number): StoredRecord {
+    return readKept(new ByteReader(this.#arena.view(record, this.#arena.textBytes(record))), RECORD_LIMITS)
+  }
+
+  /** A write looks for the key that its read has just found. */
+  #find(keyspace: number, key: string): number | undefined {
+    if (key === this.#foundKey && keyspace === this.#foundIn) return this.#foundRecord
+    this.#foundKey = key
+    this.#foundIn = keyspace
+    this.#foundRecord = this.#known(keyspace)?.table.find(key)
+    return this.#foundRecord
+  }
+
+  #known(id: number): Keyspace | undefined {
+    if (id === this.#lastId) return this.#last
+    const keyspace = this.#keyspaces.get(id)
+    if (keyspace !== undefined) {
+      this.#lastId = id
+      this.#last = keyspace
+    }
+    return keyspace
+  }
+
+  #keyspace(id: number): Keyspace {
+    let keyspace = this.#known(id)
+    if (keyspace === undefined) {
+      const arena = this.#arena
+      keyspace = { table: new KeyTable(id, arena), sorted: new SortedKeys((a, b) => arena.compareTexts(a, b)) }
+      this.#keyspaces.set(id, keyspace)
+    }
+    return keyspace
+  }
+
+  #assertOpen(): void {
+    if (this.#closed) throw new QuorateError('QUORATE_CLOSED', 'the storage is closed')
+  }
+}
+
+/**
+ * Records that are read again and again, as objects. Each record has one slot, by its number: finding it is two loads,
+ * and stores of up to `DECODED_MAX` keys are held whole. A record takes the slot from another only when it is read
+ * twice in between, so that a walk over many keys, each read once, throws nothing out.
+ */
+class DecodedRecords {
+  readonly #owners = new Int32Array(DECODED_MAX).fill(-1)
+  readonly #challengers = new Int32Array(DECODED_MAX).fill(-1)
+  readonly #records = Array.from<StoredRecord | undefined>({ length: DECODED_MAX })
+
+  get(record: number): StoredRecord | undefined {
+    const slot = record & (DECODED_MAX - 1)
+    return this.#owners[slot] === record ? this.#records[slot] : undefined
+  }
+
+  offer(record: number, decoded: StoredRecord): void {
+    const slot = record & (DECODED_MAX - 1)
+    if (this.#owners[slot] !== record && this.#challengers[slot] !== record) {
+      this.#challengers[slot] = record
+      return
+    }
+    this.#owners[slot] = record
+    this.#records[slot] = decoded
+  }
+
+  forget(record: number): void {
+    const slot = record & (DECODED_MAX - 1)
+    if (this.#owners[slot] === record) this.#records[slot] = undefined
+  }
+}

@@ -1,0 +1,151 @@
+/**
+ * Cells as pictures: latency against freshness with the Pareto front, distributions, staleness by age, and timelines.
+ */
+import { paretoFront, type Plot, type PlotPoint, type PlotSeries } from '../report/plot.ts'
+import { span } from '../report/section.ts'
+import { percent } from './cell-row.ts'
+import { SITUATIONS } from './situations.ts'
+import type { CellResult } from './tally.ts'
+
+/** Settings of which curves are drawn, as far as they were measured. */
+const CURVES = ['n3-r1-w1', 'n3-r1-w2', 'n3-r2-w1', 'n3-r2-w2', 'siblings-r2-w2', 'cp', 'cp-leader', 'cp-stale-read']
+const TIMELINES = ['n3-r1-w1', 'n3-r2-w2', 'n3-r1-w3', 'sloppy', 'cp', 'cp-leader']
+
+const FAMILIES: readonly (readonly [string, (name: string) => boolean])[] = [
+  ['N = 3', (name) => /^n3-r\d-w\d$/.test(name)],
+  ['N = 5', (name) => name.startsWith('n5-')],
+  ['siblings, sloppy', (name) => /^(?:siblings|sloppy)/.test(name)],
+  ['repair', (name) => /repair|background/.test(name)],
+  ['levels, systems', (name) => /^(?:level|grid)/.test(name)],
+  ['registers', (name) => name.startsWith('cp')],
+]
+
+/** The points of a picture in which lower is better on both axes. */
+interface Rated extends PlotPoint {
+  readonly label: string
+}
+
+/**
+ * What settings cost against how fresh their reads are. The cost is the latency, or the calls without an answer where some
+ * had none: refusing takes no time. Nothing for a single setting, and where all reads were fresh.
+ */
+export function frontPlots(group: string, cells: readonly CellResult[]): Plot[] {
+  const measured = cells.filter(({ all }) => all.samples > 0)
+  const most = Math.max(0, ...measured.map(({ staleShare }) => staleShare))
+  if (measured.length < 2 || most === 0) return []
+  const refuses = measured.some(({ unavailableShare }) => unavailableShare > 0)
+  const floor = floorOf(measured.map(({ staleShare }) => staleShare))
+  const points = measured.map((cell): Rated => {
+    const { setting, all, staleShare, unavailableShare } = cell
+    const cost = refuses ? `unanswered ${percent(unavailableShare)}` : `p99 ${span(all.p99Us)}`
+    const hint = `${setting}: ${cost}, stale ${percent(staleShare)}`
+    return { x: refuses ? unavailableShare : all.p99Us / 1000, y: Math.max(floor, staleShare), label: setting, hint }
+  })
+  const families = FAMILIES.map(([name, isOf], colour): PlotSeries => {
+    return { name, style: 'points', colour, points: points.filter(({ label }) => isOf(label)) }
+  })
+  const front = paretoFront(points)
+  const xs = points.map(({ x }) => x)
+  const ends = { from: Math.min(...xs) * 0.8, to: Math.max(...xs) * 1.6 }
+  const plot: Plot = {
+    title: `${refuses ? 'Answers' : 'Latency'} against freshness: ${group}`,
+    about:
+      `Each setting by ${refuses ? 'the share of its calls without an answer' : 'the 99th percentile of its calls'} and the ` +
+      'share of its reads that missed an acknowledged write. Further left and further down is better. The line joins the ' +
+      'settings that no other setting beats in both.',
+    x: refuses
+      ? { label: 'calls without an answer', scale: 'linear', unit: 'share' }
+      : { label: 'p99 of all calls', scale: 'log', unit: 'ms', ...ends },
+    y: { label: 'stale reads', scale: 'log', unit: 'share', from: floor, to: Math.min(1, 2 * most), floor: 'none' },
+    series: [
+      ...(front.length > 1 ? [{ name: 'Pareto front', style: 'front', points: front } as const] : []),
+      ...families.filter((one) => one.points.length > 0),
+    ],
+  }
+  return [plot]
+}
+
+/** Where a share of nothing stands on a logarithmic axis: a power of ten clearly below the least share. */
+function floorOf(shares: readonly number[]): number {
+  const least = Math.min(0.01, ...shares.filter((share) => share > 0))
+  return 10 ** Math.floor(Math.log10(least) - 0.3)
+}
+
+export function distributionPlots(group: string, cells: readonly CellResult[]): Plot[] {
+  const series = picked(cells, CURVES).map(({ setting, distribution }): PlotSeries => {
+    const points = distribution
+      .filter(({ share }) => share < 1)
+      .map(({ share, us }) => ({ x: us / 1000, y: 1 - share }))
+    return { name: setting, style: 'line', points }
+  })
+  const plot: Plot = {
+    title: `Latency of all calls: ${group}`,
+    about:
+      'The share of calls that took longer. A line further to the left is a faster setting; at 0.1 % it shows p99.9.',
+    x: { label: 'milliseconds', scale: 'log', unit: 'ms', ...xEnds(series) },
+    y: { label: 'share of calls that took longer', scale: 'log', unit: 'share', from: 1e-3, to: 1 },
+    series,
+  }
+  return series.some(({ points }) => points.length > 1) ? [plot] : []
+}
+
+export function agePlots(group: string, cells: readonly CellResult[]): Plot[] {
+  const series = picked(cells, CURVES).map(({ setting, byAge }): PlotSeries => {
+    const points = byAge
+      .filter(({ reads }) => reads >= 30)
+      .map(({ ageMs, reads, stale }) => ({ x: ageMs, y: stale / reads }))
+    return { name: setting, style: 'line', points }
+  })
+  const some = series.filter(({ points }) => points.length > 1)
+  const plot: Plot = {
+    title: `Staleness over time since the write: ${group}`,
+    about:
+      'The share of reads that were stale, by the time between the latest acknowledgement for their key and their beginning.',
+    x: { label: 'since the latest acknowledged write of the key', scale: 'log', unit: 'ms', ...xEnds(some) },
+    y: { label: 'stale reads', scale: 'linear', unit: 'share' },
+    series: some,
+  }
+  return some.length > 0 ? [plot] : []
+}
+
+export function timelinePlots(group: string, cells: readonly CellResult[]): Plot[] {
+  return picked(cells, TIMELINES).map(({ setting, byTime, situation, recoveryMs }): Plot => {
+    const { fromMs = 0, forMs = 0 } = SITUATIONS.find(({ name }) => name === situation) ?? {}
+    const during = byTime.filter(({ ok, failed }) => ok + failed > 0)
+    const lastMs = during.at(-1)?.atMs ?? fromMs
+    const healed =
+      recoveryMs === undefined ? '' : `. Its last trace was seen ${span(recoveryMs * 1000)} after it healed`
+    return {
+      title: `${setting}: a partition`,
+      about: `${group}. Shares of calls without an answer and of stale reads, in each quarter of a second${healed}.`,
+      small: true,
+      x: { label: 'seconds', scale: 'linear' },
+      y: { label: 'share', scale: 'linear', unit: 'share', to: 1 },
+      bands: [{ from: fromMs / 1000, to: Math.min(fromMs + forMs, lastMs) / 1000, label: 'cut off' }],
+      series: [
+        {
+          name: 'unanswered',
+          style: 'step',
+          colour: 1,
+          points: during.map((at) => ({ x: at.atMs / 1000, y: at.failed / (at.ok + at.failed) })),
+        },
+        {
+          name: 'stale reads',
+          style: 'step',
+          colour: 0,
+          points: during.map((at) => ({ x: at.atMs / 1000, y: at.reads === 0 ? 0 : at.stale / at.reads })),
+        },
+      ],
+    }
+  })
+}
+
+function picked(cells: readonly CellResult[], names: readonly string[]): CellResult[] {
+  const found = names.flatMap((name) => cells.filter(({ setting }) => setting === name))
+  return found.length > 0 ? found : cells.slice(0, 6)
+}
+
+function xEnds(series: readonly PlotSeries[]): { readonly from?: number } {
+  const xs = series.flatMap(({ points }) => points.map(({ x }) => x)).filter((x) => x > 0)
+  return xs.length === 0 ? {} : { from: Math.min(...xs) }
+}

@@ -1,0 +1,80 @@
+/**
+ * Runs the parts of the benchmark, in virtual time and against real replica processes on loopback.
+ *
+ * A part that cannot run is reported, and the others go on.
+ */
+import os from 'node:os'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { QuorateError } from '../../index.ts'
+import { childFailure, killChildren } from './harness/child.ts'
+import { answer } from './matrix/answer.ts'
+import { matrix } from './matrix/part.ts'
+import { prediction } from './matrix/prediction.ts'
+import { real } from './matrix/real.ts'
+import { UsageError, type BenchPlan } from './report/options.ts'
+import type { Progress } from './report/progress.ts'
+import type { Part, Section } from './report/section.ts'
+
+/** Those that need nothing but the installed package. */
+export const PARTS: readonly Part[] = [answer, matrix, real, prediction]
+
+/** How long a process that ended may still say why. */
+const LAST_WORDS_MS = 500
+
+export interface Suite {
+  readonly parts: readonly Part[]
+  readonly plan: BenchPlan
+  readonly progress: Progress
+  /** Called with the sections of each part when it ends. */
+  readonly onSections: (sections: readonly Section[]) => void
+}
+
+/** @throws UsageError for names of the matrix that do not exist, before anything is measured. */
+export async function runSuite({ parts, plan, progress, onSections }: Suite): Promise<Section[]> {
+  const sections: Section[] = []
+  const times: [string, number][] = []
+  const add = (some: readonly Section[]): void => {
+    progress.done()
+    sections.push(...some)
+    onSections(some)
+  }
+  for (const part of parts) {
+    if (!plan.only.includes(part.name)) continue
+    const startedAt = performance.now()
+    const failing = childFailure()
+    try {
+      add(await Promise.race([part.run(plan, progress), failing]))
+    } catch (error) {
+      if (error instanceof UsageError) throw error
+      // What a process says about itself tells more than what its callers noticed, and may come after it.
+      const cause = await Promise.race([failing.catch((told: unknown) => told), sleep(LAST_WORDS_MS)])
+      killChildren()
+      add([failedPart(part, cause ?? error)])
+    }
+    times.push([part.name, performance.now() - startedAt])
+  }
+  add([timesSection(times)])
+  return sections
+}
+
+function failedPart({ name }: Part, error: unknown): Section {
+  const failures = [`The part ${name} could not run: ${whyOf(error)}`]
+  return { part: name, title: `${name}: could not run`, columns: [''], rows: [], notes: [], failures }
+}
+
+/** Replicas say why they refuse, a full disk for example. */
+function whyOf(error: unknown): string {
+  const said = error instanceof QuorateError ? Object.entries(error.replicas) : []
+  const isFull = said.some(([, why]) => why.includes('storage-full'))
+  const room = isFull ? `; there is no room in ${os.tmpdir()}, where TMPDIR puts data` : ''
+  const why = error instanceof Error ? error.message : String(error)
+  return said.length === 0 ? why : `${why}; ${said.map((one) => one.join(': ')).join(', ')}${room}`
+}
+
+function timesSection(times: readonly (readonly [part: string, tookMs: number])[]): Section {
+  const all = ['all', times.reduce((sum, [, tookMs]) => sum + tookMs, 0)] as const
+  const rows = [...times, ...(times.length > 1 ? [all] : [])].map(([name, tookMs]) => {
+    return { name, cells: [`${(tookMs / 1000).toFixed(1)} s`], figures: { tookMs } }
+  })
+  return { part: 'main', title: 'How long the parts took', columns: ['', 'took'], rows, notes: [], isDetail: true }
+}

@@ -1,0 +1,111 @@
+/**
+ * Latencies from the text of a file: a profile in JSON, or what was measured, in JSON or as columns.
+ */
+import { invalid } from '../../core/base/errors.ts'
+import { latenciesOfRows, type Row } from './latency-table.ts'
+import type { Latencies, ReplicaLatencies } from './latencies.ts'
+import { parseProfile } from './profile-file.ts'
+
+const SEPARATORS = [';', '\t', ','] as const
+/** More digits in front are seconds since 1970, in a column of their own. */
+const DECIMAL_COMMA = /^"?[+-]?(?:\d{1,8}|\d{1,3}(?:[.' ]\d{3})+),\d+\s*[a-zµμ]*"?$/i
+/** As in the title `Latency, ms`. */
+const UNIT_BEHIND = /,\s*[nuµμm]?s(?:ec)?$/i
+
+/**
+ * Latencies from a text in one of these forms:
+ *
+ * - JSON that `parseProfile` takes; `name` picks a profile;
+ * - a JSON list of measured latencies, or of objects with a field for each;
+ * - a column of measured latencies, or several with titles, separated by commas, semicolons or tabs.
+ *
+ * Numbers without a unit are milliseconds. One column is taken for round trips to a replica, `write` and `read` for
+ * those of writes and reads; `w`, `a`, `r` and `s` are legs.
+ *
+ * @throws QuorateError `QUORATE_INVALID_OPTION` with the line or the field, and the reason.
+ */
+export function parseLatencies(text: string, name?: string): Latencies | readonly ReplicaLatencies[] {
+  const isJson = /^\s*[[{]/.test(text)
+  const given = isJson ? jsonOf(text) : undefined
+  if (isJson && !isMeasured(given)) return parseProfile(given, name)
+  if (name !== undefined) throw invalid(`the file has no profiles by name, and ${JSON.stringify(name)} is asked for`)
+  return latenciesOfRows(isJson ? rowsOfList(given as readonly unknown[]) : rowsOfText(text))
+}
+
+function jsonOf(text: string): unknown {
+  try {
+    return JSON.parse(text)
+  } catch (error) {
+    throw invalid(`the text is not valid JSON: ${(error as Error).message.replaceAll(/\s+/g, ' ')}`)
+  }
+}
+
+/** Profiles of replicas are a list too, of objects that have distributions in them. */
+function isMeasured(given: unknown): boolean {
+  if (!Array.isArray(given) || given.length === 0) return false
+  const [first] = given as readonly unknown[]
+  if (typeof first !== 'object' || first === null) return true
+  return !Object.values(first).some((field) => typeof field === 'object' && field !== null)
+}
+
+function rowsOfList(list: readonly unknown[]): Row[] {
+  const titles = [...new Set(list.flatMap((item) => (isObject(item) ? Object.keys(item) : [])))]
+  const rows = list.map((item, at): Row => {
+    const cells = isObject(item) ? titles.map((title) => item[title]) : Array.isArray(item) ? item : [item]
+    return { place: `item ${at + 1}`, cells: cells.map(cellText) }
+  })
+  return titles.length === 0 ? rows : [{ place: 'the names', cells: titles }, ...rows]
+}
+
+function cellText(cell: unknown): string {
+  if (cell === undefined || cell === null) return ''
+  return typeof cell === 'string' ? cell : JSON.stringify(cell)
+}
+
+function isObject(item: unknown): item is Readonly<Record<string, unknown>> {
+  return typeof item === 'object' && item !== null && !Array.isArray(item)
+}
+
+function rowsOfText(text: string): Row[] {
+  const lines = text.split(/\r\n|\r|\n/).map((row, at) => ({ place: `line ${at + 1}`, row }))
+  // Spreadsheets may name the separator in a first line of its own.
+  const [, told] = /^"?sep=(.)"?$/.exec(lines[0]?.row.trim() ?? '') ?? []
+  const filled = lines.slice(told === undefined ? 0 : 1).filter(({ row }) => /[^\s;,]/.test(row))
+  const separator = told ?? separatorIn(filled.map(({ row }) => row))
+  return filled.map(({ place, row }) => ({
+    place,
+    cells: separator === undefined ? [unquoted(row)] : cellsOf(row, separator),
+  }))
+}
+
+/**
+ * What stands between columns, if there are several. Commas are decimals where each row has at most one, between digits,
+ * unless the titles have one too or the rows begin with times.
+ */
+function separatorIn(rows: readonly string[]): string | undefined {
+  const separator = SEPARATORS.find((one) => rows.some((row) => cellsOf(row, one).length > 1))
+  if (separator !== ',') return separator
+  const others = rows.filter((row) => row.replace(UNIT_BEHIND, '').includes(',') && !DECIMAL_COMMA.test(row.trim()))
+  return others.length === 0 ? undefined : ','
+}
+
+function cellsOf(row: string, separator: string): string[] {
+  const cells: string[] = []
+  let [cell, isQuoted] = ['', false]
+  for (const char of row) {
+    if (char === '"') isQuoted = !isQuoted
+    if (char !== separator || isQuoted) cell += char
+    else {
+      cells.push(unquoted(cell))
+      cell = ''
+    }
+  }
+  return [...cells, unquoted(cell)]
+}
+
+function unquoted(cell: string): string {
+  return cell
+    .trim()
+    .replace(/^"(.*)"$/, '$1')
+    .replaceAll('""', '"')
+}

@@ -1,0 +1,130 @@
+/**
+ * Measured latencies in a table: a column of numbers, or several with titles.
+ */
+import { invalid } from '../../core/base/errors.ts'
+import type { Samples } from './distribution.ts'
+import type { ReplicaLatencies } from './latencies.ts'
+import { decimalMarkOf, millisecondsOf, unitIn, type DecimalMark } from './measured-latency.ts'
+
+/** One row of cells, and where it stands, such as `line 3`. */
+export interface Row {
+  readonly place: string
+  readonly cells: readonly string[]
+}
+
+interface Column {
+  readonly title: string
+  readonly values: readonly { readonly place: string; readonly text: string }[]
+}
+
+/** How monitoring systems write that nothing was measured. */
+const NOTHING = /^(?:|-|nan|null|none|n\/a|undefined)$/i
+const TIME = /^@?(?:time|timestamp|date|datetime|zeit|datum|epoch)$/i
+const LATENCY = /latenc|latenz|elapsed|duration|dauer|round.?trip|rtt/
+/** Seconds since 1970 are larger than any latency. */
+const EPOCH_MIN = 1e9
+const LEGS = ['w', 'a', 'r', 's'] as const
+
+/**
+ * Latencies from rows of text.
+ *
+ * Columns called `w`, `a`, `r` and `s` (or `w` and `ars`) are the legs. Columns with `write` and `read` in their titles,
+ * or the only column of latencies for both, are round trips, and each leg takes half. Throws `QUORATE_INVALID_OPTION`
+ * with the line.
+ */
+export function latenciesOfRows(rows: readonly Row[]): ReplicaLatencies {
+  const columns = columnsOf(rows)
+  const named = (isMeant: (title: string) => boolean): Column | undefined =>
+    columns.find(({ title }) => isMeant(title.trim().toLowerCase()))
+  const legs = LEGS.map((leg) => named((title) => title === leg || (leg !== 'w' && title === 'ars')))
+  const mark = decimalMarkIn(columns)
+  if (legs.every((column) => column !== undefined)) {
+    // Here the title "s" is no unit.
+    const [w, a, r, s] = legs.map(({ values }) => samplesOf({ title: '', values }, mark)) as [
+      Samples,
+      Samples,
+      Samples,
+      Samples,
+    ]
+    return { w, a, r, s }
+  }
+  const write = named((title) => /write|put|\bset/.test(title))
+  const read = named((title) => /read|get/.test(title))
+  const titled = columns.filter(({ title }) => LATENCY.test(title.toLowerCase()))
+  const [only, ...others] = titled.length === 1 ? titled : columns
+  if (write !== undefined && read !== undefined && write !== read) {
+    const [w, r] = [halfOf(write, mark), halfOf(read, mark)]
+    return { w, a: w, r, s: r }
+  }
+  if (only === undefined || others.length > 0) {
+    const titles = columns.map(({ title }, at) => title || `column ${at + 1}`).join(', ')
+    throw invalid(`there are several columns of numbers (${titles}): call two of them write and read, or keep one`)
+  }
+  const leg = halfOf(only, mark)
+  return { w: leg, a: leg, r: leg, s: leg }
+}
+
+/** One of the two legs of a round trip. */
+function halfOf(column: Column, mark: DecimalMark): Samples {
+  const { kind, ms } = samplesOf(column, mark)
+  return { kind, ms: Array.from(ms, (roundTripMs) => roundTripMs / 2) }
+}
+
+/** Titles are the last row before the first one with a number. */
+function columnsOf(rows: readonly Row[]): Column[] {
+  const begin = rows.findIndex(({ cells }) => cells.some((cell) => isNumber(cell)))
+  const [first] = rows
+  if (begin === -1 || first === undefined) {
+    const found = first === undefined ? 'it is empty' : `${first.place} is ${shown(first.cells.join(' '))}`
+    throw invalid(`there are no latencies, ${found}: use JSON, or a column of milliseconds`)
+  }
+  const titles = rows[begin - 1]?.cells ?? []
+  const body = rows.slice(begin)
+  const width = Math.max(...body.map(({ cells }) => cells.length))
+  return Array.from({ length: width }, (_, at) => {
+    const values = body.map(({ place, cells }) => ({ place, text: (cells[at] ?? '').trim() }))
+    return { title: titles[at] ?? '', values: values.filter(({ text }) => !NOTHING.test(text)) }
+  }).filter((column) => isMeasured(column, width))
+}
+
+/** Whether a column can hold latencies, and not times of day, names or nothing. */
+function isMeasured({ title, values }: Column, width: number): boolean {
+  if (width === 1) return true
+  const [first] = values
+  if (first === undefined || TIME.test(title.trim()) || !isNumber(first.text)) return false
+  return !(Number(first.text) >= EPOCH_MIN)
+}
+
+function isNumber(text: string): boolean {
+  return (millisecondsOf(text, '.', 1) ?? millisecondsOf(text, ',', 1)) !== undefined
+}
+
+/** One file writes its numbers in one way, so one number that is clear decides for those that are not. */
+function decimalMarkIn(columns: readonly Column[]): DecimalMark {
+  let doubtful: { readonly place: string; readonly text: string } | undefined
+  for (const { values } of columns) {
+    for (const value of values) {
+      const mark = decimalMarkOf(value.text)
+      if (mark === 'ambiguous') doubtful ??= value
+      else if (mark !== undefined) return mark
+    }
+  }
+  if (doubtful === undefined || doubtful.text.includes('.')) return '.'
+  const { place, text } = doubtful
+  throw invalid(`${place}: ${shown(text)} can have decimals or thousands: write it with a point, or without a mark`)
+}
+
+function samplesOf({ title, values }: Column, mark: DecimalMark): Samples {
+  const unitMs = unitIn(title) ?? 1
+  const ms = values.map(({ place, text }) => {
+    const value = millisecondsOf(text, mark, unitMs)
+    if (value === undefined) throw invalid(`${place}: ${shown(text)} is not a latency such as 12.5 or 850 µs`)
+    if (value < 0) throw invalid(`${place}: the latency ${shown(text)} is negative`)
+    return value
+  })
+  return { kind: 'samples', ms }
+}
+
+function shown(text: string): string {
+  return JSON.stringify(text.length > 40 ? `${text.slice(0, 40)}…` : text)
+}

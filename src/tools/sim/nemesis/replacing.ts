@@ -1,0 +1,172 @@
+/**
+ * Replaces replicas: a new process without data takes the place of one that the others cannot reach, while clients still
+ * can.
+ *
+ * The members agree one by one, and some of them crash meanwhile. In production the new process asks them over links of
+ * its own (reconfiguration/succession-request.ts); here it learns at once when one has agreed.
+ */
+import type { Random } from '../../../core/base/random.ts'
+import { Additions } from '../../../core/model/membership/additions.ts'
+import type { Membership } from '../../../core/model/membership/membership.ts'
+import { Successions, writeSuccession, type Succession } from '../../../core/model/membership/successions.ts'
+import { voterCount } from '../../../core/model/leases/group.ts'
+import { isSuccessionKnown } from '../../../core/reconfiguration/succession-quorum.ts'
+import { NodeClock } from '../world/clocks.ts'
+import { SimDisk } from '../world/disk.ts'
+import type { ReplaceFault } from '../plans/faults.ts'
+import { Host } from '../world/host.ts'
+import type { Link, Network } from '../world/network.ts'
+import type { Places } from '../world/places.ts'
+import type { Simulator } from '../world/simulator.ts'
+
+export interface ReplacingParts {
+  readonly simulator: Simulator
+  readonly network: Network
+  readonly random: Random
+  readonly places: Places
+  /** The successor of a host takes its place here. */
+  readonly hosts: Host[]
+  /** The addresses that are free for new processes. */
+  readonly addresses: number[]
+  /** Whether replicas vote for leaders. A new process does so long after it serves. */
+  readonly hasElections: boolean
+}
+
+const ASK_MS = 200
+
+export class Replacing {
+  /** The processes that were replaced. */
+  readonly former: Host[] = []
+  /** Replicas whose new process has not begun. */
+  readonly #pending = new Set<number>()
+  readonly #parts: ReplacingParts
+
+  constructor(parts: ReplacingParts) {
+    this.#parts = parts
+  }
+
+  /** Whether a replica has lost its process, and with it its data, and has no other yet. */
+  get isUnderWay(): boolean {
+    return this.#pending.size > 0
+  }
+
+  /** Whether a replica can be replaced now: all have what they should have. */
+  get isPossible(): boolean {
+    const { hosts, hasElections } = this.#parts
+    const isWhole = (host: Host): boolean => {
+      return host.isUp && !host.isLost && !host.isNewAcceptor && !(hasElections && host.votesAreLost)
+    }
+    const isFree = (host: Host): boolean =>
+      host.config.disk === undefined || host.isWaiting || (host.hasLeft && !host.isMissed) || isWhole(host)
+    return !this.isUnderWay && hosts.every(isFree)
+  }
+
+  /** Whether this replica can be replaced now: not one that is yet to be added. */
+  canReplace(index: number): boolean {
+    return this.isPossible && this.#parts.hosts[index]?.isWaiting !== true && this.#parts.hosts[index]?.hasLeft !== true
+  }
+
+  /** Returns the function that ends the fault. */
+  begin({ host: index, beside, isKilled }: ReplaceFault): () => void {
+    const { hosts, network, random, addresses, places } = this.#parts
+    const host = hosts[index] as Host
+    const address = addresses.shift() as number
+    this.#pending.add(index)
+    if (isKilled) host.leave()
+    const addressesOf = (side: readonly Host[]): readonly number[] => side.map(({ config }) => config.address)
+    const there = addressesOf([host, ...hosts.filter((_, other) => beside.includes(other))])
+    const here = [...addressesOf(hosts).filter((other) => !there.includes(other)), address]
+    const links = here.flatMap((from) =>
+      there.flatMap((to): Link[] => [
+        { from, to },
+        { from: to, to: from },
+      ]),
+    )
+    for (const link of links) network.cut(link, false)
+    const { name, successions } = host.config
+    const successor = { successor: `${name}${address}`, url: '' }
+    const succession = new Successions(membershipOf(host), successions).next(index, successor, random)
+    places.add(address, { replica: index, number: succession.number })
+    const change: Change = { host, address, succession, beside, informed: 0, views: [], isValid: false }
+    this.#ask(change)
+    return () => {
+      change.beside = []
+      for (const link of links) network.mend(link, false)
+    }
+  }
+
+  /** Asks the members that have not agreed, until there are enough. */
+  #ask(change: Change): void {
+    const { hosts, simulator, random } = this.#parts
+    const { host, succession, beside } = change
+    if (change.isValid) return
+    for (const member of hosts) {
+      const { index, disk } = member.config
+      const isAsked = disk !== undefined && index !== host.config.index && !beside.includes(index)
+      if (!isAsked || change.informed & (1 << index)) continue
+      simulator.after(random.fraction() * ASK_MS, () => {
+        member.use((process, now) => {
+          process.succeed([succession], now, () => this.#agreed(change, index, process.membership))
+        })
+      })
+    }
+    simulator.after(2 * ASK_MS, () => this.#ask(change))
+  }
+
+  /** Each member judges by the members that it knows whether enough of them have agreed. */
+  #agreed(change: Change, member: number, view: Membership): void {
+    const { host, succession } = change
+    const { index, keyspace, breakage } = host.config
+    if ((change.informed & (1 << member)) === 0) change.views.push(view)
+    change.informed |= 1 << member
+    const { informed, views } = change
+    const isEnoughFor = (membership: Membership): boolean => {
+      const voters = voterCount(membership.founders)
+      return isSuccessionKnown({ membership, voters, definitions: [keyspace.definition], replica: index, informed })
+    }
+    const isEnough = breakage === 'succession-unknown' || views.every(isEnoughFor)
+    if (!isEnough || change.isValid) return
+    change.isValid = true
+    this.#parts.simulator.after(1, () => this.#start(change, succession))
+  }
+
+  #start({ host, address }: Change, succession: Succession): void {
+    const { hosts, random, network } = this.#parts
+    const { index } = host.config
+    this.#pending.delete(index)
+    const disk = new SimDisk(random.fork())
+    const step = { writes: [] }
+    writeSuccession(succession, step)
+    for (const write of step.writes) disk.replace(write)
+    const additions = host.config.additions.map((addition) => ({ ...addition, stage: 'joined' }) as const)
+    const own = { additions, address, disk, random: random.fork(), clock: new NodeClock(0), successions: [succession] }
+    const successor = new Host({ ...host.config, ...own })
+    successor.watcher = host.watcher
+    successor.isHeir = host.isHeir
+    this.former.push(host)
+    hosts[index] = successor
+    network.join(successor)
+    successor.startAnew()
+  }
+}
+
+/** The members that a replica counts, with itself if it was added. */
+function membershipOf({ config }: Host): Membership {
+  const membership = { ...config.membership }
+  new Additions(membership).learn(config.additions.map((addition) => ({ ...addition, stage: 'joined' })))
+  return membership
+}
+
+interface Change {
+  readonly host: Host
+  readonly address: number
+  readonly succession: Succession
+  /** Hosts that the new process cannot reach yet. */
+  beside: readonly number[]
+  /** The members that have agreed, as a set of indexes. */
+  informed: number
+  /** Whom they knew as members then. */
+  readonly views: Membership[]
+  /** Whether the new process can begin. */
+  isValid: boolean
+}

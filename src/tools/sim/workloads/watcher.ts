@@ -1,0 +1,307 @@
+/**
+ * An application that watches all keys, and keeps what it is told with the position up to which it was told. When its host
+ * crashes, and now and then for no reason, it goes on from there through another one.
+ *
+ * What it knows of a key may never go back. At the end it must know what a read shows: then each acknowledged change was
+ * told, was joined with a later one, or lies in a gap, after which everything was told again.
+ */
+import type { GetResult } from '../../../core/ap/get.ts'
+import type { ScanResult } from '../../../core/ap/scan.ts'
+import type { Random } from '../../../core/base/random.ts'
+import { covers, type CausalContext } from '../../../core/model/records/causal-context.ts'
+import { contextOf, digestOf } from '../../../core/model/records/merge.ts'
+import type { RegisterResult } from '../../../core/registers/register-write.ts'
+import { Follower, type Progress, type Task } from '../../../core/watch/follower.ts'
+import type { Listener } from '../../../core/watch/listener.ts'
+import type { ListenerNews } from '../../../core/watch/listeners.ts'
+import type { Breakage } from '../world/breakage.ts'
+import { callHost, isResult, type Manner, type Texts } from './caller.ts'
+import type { CallMaker, Host } from '../world/host.ts'
+import { Ticket } from '../world/process.ts'
+import type { Simulator } from '../world/simulator.ts'
+
+export interface WatcherParts {
+  readonly simulator: Simulator
+  readonly random: Random
+  readonly hosts: readonly Host[]
+  readonly texts: Texts
+  readonly keys: readonly string[]
+  /** Whether the reads of watchers never go back. */
+  readonly monotonic: boolean
+  /** Whether deleted records are removed, so that what follows them has no trace of them. */
+  readonly reaps: boolean
+  readonly breakage: Breakage | undefined
+}
+
+type Found = GetResult | RegisterResult
+
+/** What the application knows of a key. */
+interface Known {
+  readonly values: string
+  /** Nothing is older than a key that was erased. */
+  readonly context: CausalContext | undefined
+  readonly revision: number
+}
+
+/** Receives all news of a listener. */
+class NewsTicket extends Ticket {
+  readonly #heard: (news: ListenerNews | Error) => void
+
+  constructor(heard: (news: ListenerNews | Error) => void) {
+    super(() => {})
+    this.#heard = heard
+  }
+
+  override end(result: unknown): void {
+    this.#heard(result as ListenerNews | Error)
+  }
+}
+
+const RANGE = { prefix: '', isKey: false } as const
+const CALL_MS = 2000
+const PAUSE_MS = 300
+/** How often the application moves on after a change, and how often it is away for long then. */
+const MOVE_RATE = 0.03
+const LONG_RATE = 0.3
+const LONG_MS = 8000
+/** After the end of all faults: enough to repeat lost requests some times. */
+const SETTLE_MS = 30_000
+const READ_TRIES = 20
+const decoder = new TextDecoder()
+
+export class Watcher {
+  readonly problems: string[] = []
+  readonly #parts: WatcherParts
+  readonly #known = new Map<string, Known>()
+  /** Where the application has stopped. */
+  #progress: Progress | undefined
+  #host: Host | undefined
+  readonly #mourned = new WeakSet<Host>()
+  #listener: Listener | undefined
+  #follower: Follower | undefined
+  /** Answers to what was asked before the application moved on are not its own any more. */
+  #stay = 0
+  #isBusy = false
+  /** Keys that are still to be compared at the end. */
+  #uncompared = 0
+
+  constructor(parts: WatcherParts) {
+    this.#parts = parts
+  }
+
+  start(): void {
+    this.#attach()
+  }
+
+  /** Compares what it knows with what reads show. */
+  finish(): void {
+    this.#uncompared = this.#parts.keys.length
+    for (const key of this.#parts.keys) this.#compare(key, READ_TRIES)
+  }
+
+  get isComparing(): boolean {
+    return this.#uncompared > 0
+  }
+
+  #compare(key: string, triesLeft: number): void {
+    const { simulator, random, hosts } = this.#parts
+    const ready = hosts.filter((host) => host.isReady)
+    this.#read(random.pick(ready), key, (found) => {
+      if (found === undefined) {
+        if (triesLeft > 0) simulator.after(PAUSE_MS, () => this.#compare(key, triesLeft - 1))
+        else this.problems.push(`a watcher could not read ${key} at the end`)
+        return
+      }
+      this.#uncompared--
+      const [told, there] = [this.#known.get(key)?.values ?? '', this.#valuesOf(found)]
+      if (told !== there)
+        this.problems.push(`a watcher was told ${told || 'nothing'} for ${key}, which has ${there || 'nothing'}`)
+    })
+  }
+
+  /** Moves on whenever this host crashes under it. */
+  #mourn(host: Host): void {
+    if (this.#mourned.has(host)) return
+    this.#mourned.add(host)
+    host.mourners.push(() => {
+      if (host === this.#host) this.#move()
+    })
+  }
+
+  /** Leaves the host, and goes on through another one. */
+  #move(): void {
+    const [host, listener] = [this.#host, this.#listener]
+    if (listener !== undefined) host?.use((process, now) => process.listeners(now, (all) => all.close(listener)))
+    this.#host = this.#listener = this.#follower = undefined
+    this.#stay++
+    this.#isBusy = false
+    const { simulator, random } = this.#parts
+    const awayMs = random.chance(LONG_RATE) ? LONG_MS : PAUSE_MS
+    simulator.after(awayMs * random.fraction(), () => this.#attach())
+  }
+
+  #attach(): void {
+    const { simulator, random, hosts } = this.#parts
+    if (this.#host !== undefined) return
+    const ready = hosts.filter((host) => host.isReady)
+    if (ready.length === 0) {
+      simulator.after(PAUSE_MS, () => this.#attach())
+      return
+    }
+    const host = (this.#host = random.pick(ready))
+    this.#mourn(host)
+    const stay = ++this.#stay
+    const from = this.#progress
+    const positions = (): Progress['positions'] => {
+      return this.#listener?.positions(host.config.clock.at(simulator.nowUs).monoMs) ?? []
+    }
+    const hasRevisions = host.config.keyspace.definition.mode === 'cp'
+    this.#follower = new Follower({ ...RANGE, remembers: false, hasRevisions, positions, from })
+    const ticket = new NewsTicket((news) => stay === this.#stay && this.#heard(news))
+    host.use((process, now) => {
+      const { keyspace } = process
+      if (stay !== this.#stay || keyspace === undefined) return
+      process.listeners(now, (all, step) => {
+        this.#listener = all.open(ticket, { ...RANGE, keyspace, from: from?.positions }, now, step)
+      })
+    })
+  }
+
+  #heard(news: ListenerNews | Error): void {
+    const { simulator, breakage } = this.#parts
+    const follower = this.#follower as Follower
+    const isCareless = breakage === 'gap-ignored'
+    if (news instanceof Error) simulator.after(0, () => this.#move())
+    else if (news.kind === 'began') follower.began(news.isGap && !isCareless)
+    else if (news.kind === 'changes') follower.changed(news.changes)
+    else if (!isCareless) follower.gap()
+    // The machine is in the middle of its turn.
+    simulator.after(0, () => this.#work())
+  }
+
+  #work(): void {
+    if (this.#isBusy || this.#host === undefined || this.#follower === undefined) return
+    const { simulator } = this.#parts
+    this.#follower.tick(simulator.nowUs / 1000)
+    const task = this.#follower.next()
+    if (task === undefined) {
+      const dueInMs = this.#follower.dueAtMs - simulator.nowUs / 1000
+      if (dueInMs < Infinity) simulator.after(Math.max(1, dueInMs), () => this.#work())
+      return
+    }
+    this.#isBusy = true
+    this.#carryOut(task, this.#follower, () => {
+      this.#isBusy = false
+      this.#work()
+    })
+  }
+
+  #carryOut(task: Task, follower: Follower, done: () => void): void {
+    if (task.kind === 'read') return this.#tell(task.keys, follower, done)
+    if (task.kind === 'scan') return this.#scan(task.after, follower, done)
+    if (task.kind === 'gap') this.#forget()
+    this.#progress = follower.progress
+    done()
+  }
+
+  /** After a gap, those keys exist that are told again. */
+  #forget(): void {
+    for (const [key, known] of this.#known) this.#known.set(key, { ...known, values: '' })
+  }
+
+  #scan(after: string, follower: Follower, done: () => void): void {
+    const make: CallMaker = ({ keyspace, tag }) => {
+      return { kind: 'scan', tag, keyspace, prefix: '', after, limit: 3, timeoutMs: CALL_MS }
+    }
+    this.#ask(make, (result) => {
+      const { entries, next } = result as ScanResult
+      const keys = entries.map(({ key }) => key)
+      this.#tell(keys, follower, () => {
+        follower.scanned(next)
+        done()
+      })
+    })
+  }
+
+  #tell(keys: readonly string[], follower: Follower, done: () => void): void {
+    const [key, ...rest] = keys
+    if (key === undefined) return done()
+    this.#ask(this.#readOf(key), (result) => {
+      const found = result as Found
+      const values = this.#valuesOf(found)
+      const version = found.kind === 'register' ? found.revision : digestOf(found.record)
+      if (follower.passed(key, { version: values === '' ? 0 : version })) this.#learn(key, values, found)
+      this.#progress = follower.progress
+      if (this.#parts.random.chance(MOVE_RATE)) this.#move()
+      else this.#tell(rest, follower, done)
+    })
+  }
+
+  #learn(key: string, values: string, found: Found): void {
+    const { monotonic, reaps } = this.#parts
+    const known = this.#known.get(key)
+    const before = reaps && known?.values === '' ? undefined : known
+    const isRegister = found.kind === 'register'
+    const context = isRegister || found.record === undefined ? undefined : contextOf(found.record)
+    const revision = isRegister && found.revision > 0 ? found.revision : (before?.revision ?? 0)
+    const isOlder = isRegister
+      ? found.revision > 0 && found.revision < (before?.revision ?? 0)
+      : before?.context !== undefined && context !== undefined && !covers(context, before.context)
+    if (isOlder && monotonic) {
+      this.problems.push(`a watcher of ${key} went back from ${before?.values || 'nothing'} to ${values || 'nothing'}`)
+    }
+    this.#known.set(key, { values, context, revision })
+  }
+
+  /** Repeats a call through the host until it succeeds, or until the application has moved on. */
+  #ask(make: CallMaker, done: (result: unknown) => void): void {
+    const { simulator } = this.#parts
+    const stay = this.#stay
+    callHost({ simulator, how: mannerOf(this.#host as Host) }, make, (result) => {
+      // The host is in the middle of its turn.
+      const isWell = isResult(result)
+      simulator.after(isWell ? 0 : PAUSE_MS, () => {
+        if (stay !== this.#stay) return
+        if (isWell) done(result)
+        else this.#ask(make, done)
+      })
+    })
+  }
+
+  #readOf(key: string): CallMaker {
+    const isStale = this.#parts.breakage === 'stale-watch'
+    return ({ keyspace, tag }) => {
+      const at = { tag, keyspace, key, timeoutMs: CALL_MS } as const
+      if (keyspace.definition.mode === 'cp') return { kind: 'look', stale: isStale, ...at }
+      return isStale ? { kind: 'get', level: 1, repair: 'off', ...at } : { kind: 'get', repair: 'blocking', ...at }
+    }
+  }
+
+  #read(host: Host, key: string, done: (found: Found | undefined) => void): void {
+    const make: CallMaker = ({ keyspace, tag }) => {
+      const at = { tag, keyspace, key, timeoutMs: CALL_MS } as const
+      return keyspace.definition.mode === 'cp' ? { kind: 'look', stale: false, ...at } : { kind: 'get', ...at }
+    }
+    callHost({ simulator: this.#parts.simulator, how: mannerOf(host) }, make, (result) => {
+      done(isResult(result) ? (result as Found) : undefined)
+    })
+  }
+
+  /** As text; empty if there is none. */
+  #valuesOf(found: Found): string {
+    if (found.kind === 'get') return this.#parts.texts.valuesOf(found.record).toSorted().join(' and ')
+    return found.value === null || found.value === undefined ? '' : decoder.decode(found.value)
+  }
+}
+
+/** Gives watchers time to learn of everything, and lets them compare. */
+export function finishWatchers(watchers: readonly Watcher[], simulator: Simulator): void {
+  if (watchers.length === 0) return
+  simulator.runFor(SETTLE_MS)
+  for (const watcher of watchers) watcher.finish()
+  simulator.runWhile(() => watchers.some(({ isComparing }) => isComparing), SETTLE_MS)
+}
+
+function mannerOf(host: Host): Manner {
+  return { host, session: undefined, level: undefined, timeoutMs: CALL_MS, giveUpMs: 2 * CALL_MS }
+}

@@ -1,0 +1,48 @@
+/**
+ * The parts of a simulated host, which its process also uses.
+ */
+import type { Random } from '../../../core/base/random.ts'
+import type { ResolvedCore, ResolvedKeyspace } from '../../../core/model/options/options.ts'
+import type { Addition } from '../../../core/model/membership/additions.ts'
+import type { Membership } from '../../../core/model/membership/membership.ts'
+import type { Succession } from '../../../core/model/membership/successions.ts'
+import type { Breakage } from './breakage.ts'
+import type { NodeClock } from './clocks.ts'
+import type { SimDisk } from './disk.ts'
+import type { Network } from './network.ts'
+import type { Places } from './places.ts'
+import type { Simulator } from './simulator.ts'
+
+export interface HostConfig {
+  readonly index: number
+  /** Where its process is in the network: the index, unless it is the successor of a replica's earlier process. */
+  readonly address: number
+  readonly places: Places
+  /** With which successions it began. The last one made it a replica. */
+  readonly successions: readonly Succession[]
+  /** The member that is added during the run, if it knows of it from the start. */
+  readonly additions: readonly Addition[]
+  readonly name: string
+  readonly zone: string
+  readonly simulator: Simulator
+  readonly network: Network
+  /** Those that the cluster began with. */
+  readonly membership: Membership
+  readonly options: ResolvedCore
+  readonly random: Random
+  readonly clock: NodeClock
+  /** `undefined` for a client. */
+  readonly disk: SimDisk | undefined
+  readonly flushMs: number
+  /** How the process waits for the disk (process.ts). */
+  readonly joinsEffects: boolean
+  /** Whether plain requests take the quick way (fast-requests.ts). */
+  readonly plainly: boolean
+  /** The keyspace to open. */
+  readonly keyspace: ResolvedKeyspace
+  /** Whether it opens the keyspace without options, and so adopts the registered ones. */
+  readonly adopts: boolean
+  /** Whether its options are changed during the run. A process whose own are older ones then adopts the registered ones. */
+  readonly isAltered?: boolean
+  readonly breakage: Breakage | undefined
+}

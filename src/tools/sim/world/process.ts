@@ -1,0 +1,548 @@
+/**
+ * One life of a simulated process: the machines in its memory, between the disk and the network. When the process
+ * crashes, this object is dropped.
+ *
+ * The replica's writes and messages go through `core/replica/replica-effects.ts`, as in production: staged, flushed,
+ * answered. What the coordinator sends leaves at once, as in production, or (*joined*) waits for all that was staged
+ * before it, which the contract of core/protocol/step.ts allows as well. A run draws which.
+ */
+import { Coordinator } from '../../../core/coordinator/coordinator.ts'
+import type { Call } from '../../../core/requests/coordinator-calls.ts'
+import {
+  Additions,
+  hasJoined,
+  isBefore,
+  readAdditions,
+  writeAddition,
+  type Addition,
+  type Progress,
+} from '../../../core/model/membership/additions.ts'
+import { hasReached, stepsOf, type Departure } from '../../../core/model/membership/departure.ts'
+import type { Membership } from '../../../core/model/membership/membership.ts'
+import {
+  readSuccessions,
+  Successions,
+  writeSuccession,
+  type Succession,
+} from '../../../core/model/membership/successions.ts'
+import { heirFor, isFullVoter } from '../../../core/model/membership/voters.ts'
+import type { Seats } from '../../../core/elections/campaigns.ts'
+import {
+  isToCoordinator,
+  type Accept,
+  type Answer,
+  type LocalMessage,
+  type Message,
+  type ToReplica,
+} from '../../../core/protocol/message.ts'
+import { definitionFingerprint } from '../../../core/model/options/keyspace-definition.ts'
+import type { Keyspace } from '../../../core/requests/keyspace.ts'
+import { HANDOFF_IDS } from '../../../core/hints/handoff.ts'
+import type { ScannedPage } from '../../../core/replica/own-scans.ts'
+import { Replica } from '../../../core/replica/replica.ts'
+import { HashTrees } from '../../../core/model/hash-tree/hash-tree.ts'
+import type { Found } from '../../../core/model/hash-tree/record-lookup.ts'
+import { ReplicaEffects, type Journal } from '../../../core/replica/replica-effects.ts'
+import {
+  Step,
+  type Address,
+  type LookEffect,
+  type Now,
+  type Reply,
+  type ScanEffect,
+} from '../../../core/protocol/step.ts'
+import {
+  brokenSource,
+  brokenWrite,
+  ForgetfulBallots,
+  forgetful,
+  ForgetfulTrees,
+  hurried,
+  TimerReaper,
+  withoutFloors,
+  withPresentName,
+} from './breakage.ts'
+import type { Listeners } from '../../../core/watch/listeners.ts'
+import { brokenCandidate, withoutVotes, WOULD } from './broken-elections.ts'
+import { Fencing } from './fencing.ts'
+import { NO_BALLOT } from '../../../core/base/ballot.ts'
+import { UNWRITTEN } from '../../../core/model/paxos/register-state.ts'
+import type { SimDisk } from './disk.ts'
+import type { HostConfig } from './host-config.ts'
+import type { Endpoint, Letter, Parcel } from './network.ts'
+import { takePlainly } from './fast-requests.ts'
+
+/** What a member is asked to store of one that is to go. */
+export type Removal = 'removing' | 'removed' | Departure
+
+/** A call of a client and where its result goes. */
+export class Ticket {
+  /** The coordinator's id of the call; 0 before it began. */
+  id = 0
+  /** When the call was made, in the time of the run. */
+  sinceUs = 0
+  isOver = false
+  readonly #done: (result: unknown) => void
+
+  /** @param done called once, from inside the process: it must not call back into it. */
+  constructor(done: (result: unknown) => void) {
+    this.#done = done
+  }
+
+  end(result: unknown): void {
+    if (this.isOver) return
+    this.isOver = true
+    this.#done(result)
+  }
+}
+
+type CopiesOf = (keyspace: number) => number | undefined
+
+/** What a call gets whose process crashed. */
+export const CRASHED: unique symbol = Symbol('crashed')
+
+/** Addresses of links begin above every replica's index. */
+const LINKS_FROM = 1024
+const HOSTS_MAX = 64
+/** Trees of few keys, as deep as exchanges can tell apart: replicas have different ones. */
+const LEAF_BITS = [3, 6]
+
+export class Process {
+  readonly endpoint: Endpoint
+  readonly coordinator: Coordinator
+  readonly tickets: Set<Ticket> = new Set()
+  /** Scans that the replica asked for and that the host has to carry out. */
+  readonly scans: ScanEffect[] = []
+  /** Looks of its exchanges. */
+  readonly looks: LookEffect[] = []
+  keyspace: Keyspace | undefined = undefined
+  /** Whether its replica has found that its disk holds an older copy. */
+  isOlderCopy = false
+  /** Whether another process is its replica now. */
+  isSucceeded = false
+  /** When the machine wants to be ticked, on its own clock. */
+  wakeAtMs: number = Infinity
+  readonly #config: HostConfig
+  readonly #replica: Replica | undefined
+  /** Where there is a replica. */
+  readonly #effects: ReplicaEffects | undefined
+  /** What the coordinator appends to. */
+  readonly #step = new Step()
+  readonly #local: LocalMessage[] = []
+  readonly #forged: { readonly from: Address; readonly answer: Answer }[] = []
+  readonly #fencing: Fencing
+  /** Whether a proposer asks its acceptor. */
+  #isAsked = false
+  /** Reads of registers. */
+  readonly #reads = new Set<number>()
+  readonly #endpoints = new Map<Address, Letter['to']>()
+  readonly #successions: Successions
+  /** What this process knows of the members. */
+  readonly #membership: Membership
+  readonly #additions: Additions
+  /** By host: what it told last. */
+  readonly #toldSuccessions: (readonly Succession[])[] = []
+  readonly #toldAdditions: (readonly Addition[])[] = []
+  /** Only where it is broken. */
+  #timer: TimerReaper | undefined
+
+  /** @param additions what it knows beside what is on its disk */
+  constructor(config: HostConfig, life: number, additions: readonly Addition[]) {
+    const { name, options, disk, zone, random, index, breakage } = config
+    const membership = { ...config.membership }
+    this.#config = config
+    this.#membership = membership
+    const stored = readSuccessions(disk?.own() ?? [])
+    this.#additions = new Additions(membership, readAdditions(disk?.own() ?? []))
+    this.#additions.learn(additions)
+    this.#successions = new Successions(membership, [...config.successions, ...stored])
+    this.endpoint = { host: config.address, life, succession: config.successions.at(-1)?.number ?? 0 }
+    this.#fencing = new Fencing(config.keyspace.definition)
+    const local = disk === undefined ? -1 : index
+    const lifeOfReplica = disk && { incarnation: disk.incarnation, run: random.identity() }
+    this.coordinator = new Coordinator({
+      name,
+      membership,
+      local,
+      life: lifeOfReplica,
+      zone,
+      options,
+      random: random.fork(),
+      ...(breakage === 'counter-without-max' && { ballots: (proposer: number) => new ForgetfulBallots(proposer) }),
+      ...brokenCandidate(breakage),
+    })
+    if (disk === undefined || lifeOfReplica === undefined) return
+    const { peers } = this.coordinator
+    const antiEntropy = {
+      random: random.fork(),
+      usable: (replica: number, nowMs: number) => peers.usable(replica, nowMs),
+      breaksOf: (replica: number) => peers.breaksOf(replica),
+      asOf: (replica: number, sinceMs: number, nowMs: number) => peers.asOf(replica, sinceMs, nowMs),
+      // Where one that does not has to bring a key, an exchange finds it.
+      keepsChanges: index % 3 !== 0,
+      hashTrees: (copiesOf: CopiesOf) => {
+        const Trees = breakage === 'stale-digest' ? ForgetfulTrees : HashTrees
+        return new Trees(copiesOf, LEAF_BITS[index % LEAF_BITS.length])
+      },
+    }
+    const own = breakage === 'counters-restart' ? withoutFloors(disk.own()) : disk.own()
+    const records = breakage === 'floor-ignored' ? withoutVotes(disk, () => this.#isAsked) : disk
+    for (const write of own) this.#fencing.wrote(write)
+    const isJoining = !hasJoined(this.#additions.stageOf(index))
+    const about = { index, life: lifeOfReplica, membership, isJoining }
+    this.#replica = new Replica({ records, own, options, antiEntropy, ...about })
+    this.#effects = new ReplicaEffects({
+      journal: this.#journalOf(disk),
+      deliver: (to, message) => this.#transmit(to, message),
+      flushed: (release) => release(),
+    })
+    for (const { definition, confirmed } of this.#replica.keyspaces()) {
+      if (confirmed) this.coordinator.leaders.registered(definition)
+    }
+    if (breakage === 'reaps-by-timer') this.#timer = new TimerReaper(options.horizonMs)
+  }
+
+  /** Proposals that the acceptor accepted against the promise of its vote. */
+  get problems(): string[] {
+    return this.#fencing.problems
+  }
+
+  /** Whether its replica has everything that it should have, and votes on registers with their present quorums. */
+  get isWhole(): boolean {
+    const { definition: first } = this.#config.keyspace
+    const definition = this.#replica?.registered(first.name) ?? first
+    const { recovery } = this.#replica ?? {}
+    return recovery === undefined || (recovery.isInSync && (definition.mode !== 'cp' || recovery.mayVote(definition)))
+  }
+
+  /** The members that it knows now. */
+  get membership(): Membership {
+    return { ...this.#membership }
+  }
+
+  /** Whether all others know its replica as one that has joined. */
+  get hasJoined(): boolean {
+    return hasJoined(this.#additions.stageOf(this.#config.index))
+  }
+
+  /** Whether its replica was removed from the cluster. */
+  get isRemoved(): boolean {
+    return this.#additions.stageOf(this.#config.index) === 'removed'
+  }
+
+  /** Whether its replica votes in elections. */
+  get votes(): boolean {
+    return this.#replica?.votes === true
+  }
+
+  /** Whether it does so as one of the voters. */
+  get isVoter(): boolean {
+    return this.votes && isFullVoter(this.#config.index, this.#membership)
+  }
+
+  receive(parcel: Parcel, now: Now): void {
+    const { host, life, succession = 0 } = parcel.from
+    const { breakage, places } = this.#config
+    // Senders tell the same lists with every message, until they have news.
+    if (parcel.known !== this.#toldSuccessions[host]) this.succeed((this.#toldSuccessions[host] = parcel.known), now)
+    if (parcel.members !== this.#toldAdditions[host]) this.enlarge((this.#toldAdditions[host] = parcel.members), now)
+    const message = forgetful(breakage, parcel.message)
+    const members = this.#membership.members.length
+    const peer = places.replicaAt(host)
+    if (peer >= 0 && succession < this.#successions.numberOf(peer)) {
+      // In production the link ends, after the earlier process was told why.
+      this.#send({ kind: 'declined', id: 0 }, parcel.from)
+      return
+    }
+    // Answers come back over the link on which this life of the process asked.
+    if (parcel.to.life >= 0) {
+      const replica = breakage === 'duplicate-counts' ? brokenSource(parcel, members) : peer
+      this.#hand(message, replica, now, replica)
+      return
+    }
+    if (peer >= 0) this.coordinator.peers.heard(peer, now.monoMs)
+    if (message.kind === 'advance') {
+      const { id, stage } = message
+      if (!this.#additions.takes({ member: peer, stage })) return
+      const told = this.#additions.advanced({ member: peer, stage })
+      this.enlarge(told, now, () => {
+        if (this.#replica?.isReadyFor({ member: peer, stage }) === true)
+          this.#send({ kind: 'advanced', id }, parcel.from)
+      })
+      return
+    }
+    const isFresh = breakage === 'late-messages' && this.#replica !== undefined
+    const heard = isFresh ? hurried(message, this.#replica.messageAge.clockAt(now)) : message
+    this.#hand(heard, LINKS_FROM + life * HOSTS_MAX + host, now, peer)
+  }
+
+  /** Learns of successions, and calls back once they are on disk. */
+  succeed(told: readonly Succession[], now: Now, done?: () => void): void {
+    const { index, disk } = this.#config
+    const changed = told.length === 0 ? [] : this.#successions.learn(told)
+    for (const replica of changed) {
+      this.#endpoints.clear()
+      this.#act((_, step) => {
+        for (const succession of told) writeSuccession(succession, step)
+      })
+      this.coordinator.succeeded(replica, now, this.#step)
+      this.#absorb()
+      if (replica === index && disk !== undefined) this.isSucceeded = true
+    }
+    if (done !== undefined) disk?.commit(done)
+  }
+
+  /** Learns of members that are added, and calls back once they are on disk. */
+  enlarge(told: readonly Addition[], now: Now, done?: () => void): void {
+    for (const advance of told.length === 0 ? [] : this.#additions.learn(told)) {
+      // Successions of a member that was unknown were passed over.
+      this.#toldSuccessions.length = 0
+      this.coordinator.advanced(advance, now, this.#step)
+      this.#absorb()
+      this.#act((replica, step) => {
+        replica.membersChanged(step)
+        writeAddition(advance.member, this.#additions.of(advance.member), step)
+      })
+    }
+    if (done !== undefined) this.#config.disk?.commit(done)
+  }
+
+  /** Is asked to remove a member. Calls back with the stage at which it is then, once that is on disk. */
+  remove(member: number, stage: Removal, now: Now, done: (present: Progress) => void): void {
+    // One that lost its disk has yet to learn of it.
+    if (member >= this.#membership.members.length) return
+    const present = this.#additions.stageOf(member)
+    const isLeaving = stepsOf(stage) >= 0 || hasReached(stepsOf(present), 'joined')
+    const isTold = isLeaving ? hasJoined(present) : isBefore(present, 'placed')
+    const heir = heirFor(member, this.#membership)
+    // So has one that does not know the heir of a voter.
+    if (present === 'joined' && heir < 0 && member < this.#membership.founders) return
+    const told = isTold ? this.#additions.advanced({ member, stage, ...(heir >= 0 && { heir }) }) : []
+    this.enlarge(told, now, () => {
+      if (this.#replica?.isReadyFor({ member, stage }) === true) done(this.#additions.stageOf(member))
+    })
+  }
+
+  /** Gives a message to the machine that it is for. */
+  #hand(message: LocalMessage, from: Address, now: Now, peer?: number): void {
+    if (this.#config.breakage === 'drop-untold' && message.kind === 'drop' && message.id === 0) return
+    if (isToCoordinator(message)) {
+      this.coordinator.receive(message, from, now, this.#step)
+      this.#absorb()
+      return
+    }
+    if (this.#config.breakage === 'alter-unrefused') message = withPresentName(message, this.#replica)
+    this.#act((replica, step) => {
+      this.#isAsked = message.kind === 'prepare' || message.kind === 'accept' || message.kind === 'amend'
+      const isTaken = peer !== undefined && this.#takesPlainly(message, replica, from, now, step)
+      if (!isTaken) replica.receive(message, from, now, step, peer)
+      if (message.kind === 'accept' || message.kind === 'amend') this.#fencing.answered(message, step.messages)
+      this.#isAsked = false
+    }, message)
+  }
+
+  /** Like a host of production, which does so with requests from other processes. */
+  #takesPlainly(message: ToReplica, replica: Replica, from: Address, now: Now, step: Step): boolean {
+    const { disk, plainly, breakage } = this.#config
+    if (!plainly || disk === undefined || breakage !== undefined) return false
+    return takePlainly(message, { replica, disk, from, now, step })
+  }
+
+  call(ticket: Ticket, call: Call, now: Now): void {
+    ticket.id = this.coordinator.call(call, now, this.#step)
+    this.#absorb()
+  }
+
+  cancel(ticket: Ticket, now: Now): void {
+    if (ticket.isOver) return
+    this.coordinator.cancel(ticket.id, now, this.#step)
+    this.#absorb()
+  }
+
+  /** Does something with the seats of the coordinator. */
+  seats(now: Now, run: (seats: Seats, step: Step) => void): void {
+    run(this.coordinator.seats, this.#step)
+    this.#absorb()
+    this.settle(now)
+  }
+
+  /** Does something with the listeners of the coordinator. */
+  listeners(now: Now, run: (listeners: Listeners, step: Step) => void): void {
+    run(this.coordinator.listeners, this.#step)
+    this.#absorb()
+    this.settle(now)
+  }
+
+  linked(link: { readonly replica: number; readonly up: boolean }, now: Now): void {
+    // A process dials no member that it has yet to hear of.
+    if (link.replica >= this.#membership.members.length) return
+    this.coordinator.linked(link.replica, link.up, now, this.#step)
+    this.#absorb()
+  }
+
+  tick(now: Now): void {
+    this.wakeAtMs = Infinity
+    this.coordinator.tick(now, this.#step)
+    this.#absorb()
+    this.#act((replica, step) => replica.tick(now, step))
+    if (this.#timer !== undefined) this.#eraseRashly(this.#timer, now)
+  }
+
+  #eraseRashly(timer: TimerReaper, now: Now): void {
+    const { disk, keyspace } = this.#config
+    const range = { keyspace: definitionFingerprint(keyspace.definition), prefix: '', after: '', limit: 1_000 }
+    const records = disk?.scan({ kind: 'scan', id: 0, round: 0, ...range }).entries ?? []
+    for (const change of timer.ripe(records, now)) disk?.stage(change)
+  }
+
+  scanned(scan: ScanEffect, page: ScannedPage, now: Now): void {
+    this.#act((replica, step) => replica.scanned(scan, page, now, step))
+  }
+
+  looked(look: LookEffect, found: Found, now: Now): void {
+    this.#act((replica, step) => replica.looked(look, found, now, step))
+  }
+
+  /** Delivers what the machines say to each other until they have nothing more to say. */
+  settle(now: Now): void {
+    this.#forge(now)
+    for (let message = this.#local.shift(); message !== undefined; message = this.#local.shift()) {
+      this.#hand(message, this.#config.index, now)
+      this.#forge(now)
+    }
+  }
+
+  /** Ends an input: carries out all that came of it, and asks for a flush. */
+  endTurn(now: Now): void {
+    do {
+      this.settle(now)
+      // What waits for no flush is delivered now, and may be for the coordinator here.
+      this.#effects?.endTurn()
+    } while (this.#local.length > 0)
+  }
+
+  /** Lets the replica act, and carries out its effects. `message` is what it handles, if anything. */
+  #act(run: (replica: Replica, step: Step) => void, message?: ToReplica): void {
+    const effects = this.#effects
+    if (this.#replica === undefined || effects === undefined) return
+    const { step } = effects
+    run(this.#replica, step)
+    effects.send(effects.stage(message))
+    if (step.scans.length > 0) this.scans.push(...step.scans)
+    if (step.looks.length > 0) this.looks.push(...step.looks)
+    this.wakeAtMs = Math.min(this.wakeAtMs, step.wakeAt)
+    if (step.notices.length > 0) this.isOlderCopy ||= step.notices.some(({ kind }) => kind === 'older-copy')
+    step.clear()
+  }
+
+  /** The disk as the replica's effects see it. A broken one changes writes, or reports them as durable too early. */
+  #journalOf(disk: SimDisk): Journal {
+    const { breakage } = this.#config
+    return {
+      durable: true,
+      get touchedStaged() {
+        return disk.touchedStaged
+      },
+      stage: (change) => {
+        this.#fencing.wrote(change)
+        disk.stage(breakage === undefined ? change : brokenWrite(change, breakage))
+      },
+      commit: (done) => {
+        disk.commit(breakage === 'early-acknowledgement' ? () => {} : done)
+        if (breakage === 'early-acknowledgement') done()
+      },
+    }
+  }
+
+  /** Takes everything out of the coordinator's step. */
+  #absorb(): void {
+    const step = this.#step
+    const { disk, joinsEffects } = this.#config
+    const waitsFor = joinsEffects ? disk : undefined
+    step.unfold()
+    for (let i = 0; i < step.messages.length; i++) {
+      const to = step.to[i] as Address
+      const message = step.messages[i] as LocalMessage
+      if (waitsFor === undefined || this.#isHere(to)) this.#transmit(to, message)
+      else waitsFor.commit(() => this.#transmit(to, message))
+    }
+    for (const reply of step.replies) {
+      if (waitsFor === undefined) this.#reply(reply)
+      else waitsFor.commit(() => this.#reply(reply))
+    }
+    this.wakeAtMs = Math.min(this.wakeAtMs, step.wakeAt)
+    step.clear()
+  }
+
+  #isHere(to: Address): boolean {
+    return this.#replica !== undefined && to === this.#config.index
+  }
+
+  #transmit(to: Address, message: LocalMessage): void {
+    const { breakage } = this.#config
+    if (breakage === 'no-pre-vote' && message.kind === 'pre-vote') {
+      this.#forged.push({ from: to, answer: { ...WOULD, id: message.id } })
+      return
+    }
+    if (breakage === 'leader-skips-recovery' && message.kind === 'prepare') {
+      const { id, round } = message
+      this.#forged.push({
+        from: to,
+        answer: { kind: 'promised', id, round, accepted: NO_BALLOT, state: UNWRITTEN },
+      })
+      return
+    }
+    if (breakage === 'unsettled-read' && this.#isReadAgain(message)) {
+      this.#forged.push({ from: to, answer: { kind: 'accepted', id: message.id, round: message.round } })
+      return
+    }
+    if (this.#isHere(to)) {
+      this.#local.push(message)
+      return
+    }
+    this.#send(message as Message, this.#endpointOf(to))
+    if (breakage === 'hint-dropped-early' && message.kind === 'write' && message.id >= HANDOFF_IDS) {
+      this.#forged.push({ from: to, answer: { kind: 'written', id: message.id, round: 0 } })
+    }
+  }
+
+  #send(message: Message, to: Letter['to']): void {
+    const { network, breakage } = this.#config
+    const known = breakage === 'succession-untold' ? [] : this.#successions.all
+    network.send({ message, from: this.endpoint, to, known, members: this.#additions.all })
+  }
+
+  /** Whether a read proposes again what it has found. */
+  #isReadAgain(message: LocalMessage): message is Accept {
+    if (message.kind === 'inquire') this.#reads.add(message.id)
+    return message.kind === 'accept' && this.#reads.has(message.id)
+  }
+
+  /** Forged responses, in a process with a deliberate fault. */
+  #forge(now: Now): void {
+    for (let forged = this.#forged.shift(); forged !== undefined; forged = this.#forged.shift()) {
+      this.coordinator.receive(forged.answer, forged.from, now, this.#step)
+      this.#absorb()
+    }
+  }
+
+  /** A replica in whatever life, or the other end of a link. */
+  #endpointOf(to: Address): Letter['to'] {
+    const { places } = this.#config
+    const known = this.#endpoints.get(to)
+    if (known !== undefined && (to >= LINKS_FROM || !places.hasLeft(known.host))) return known
+    const link = to - LINKS_FROM
+    const endpoint =
+      link < 0
+        ? { host: places.addressOf(to, this.#successions.numberOf(to)), life: -1 }
+        : { host: link % HOSTS_MAX, life: Math.floor(link / HOSTS_MAX) }
+    this.#endpoints.set(to, endpoint)
+    return endpoint
+  }
+
+  #reply({ tag, result }: Reply): void {
+    const ticket = tag as Ticket
+    this.tickets.delete(ticket)
+    ticket.end(result)
+  }
+}

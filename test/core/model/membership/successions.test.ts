@@ -1,0 +1,151 @@
+/** Which process is each replica, and what a new one has to ask for. */
+import { describe, expect, test } from 'vitest'
+import { Random } from '../../../../src/core/base/random.ts'
+import { membershipOf } from '../../../../src/core/model/membership/membership.ts'
+import {
+  objectionTo,
+  SuccessionRequest,
+  type MemberState,
+  type Succeeded,
+} from '../../../../src/core/reconfiguration/succession-request.ts'
+import { readSuccessions, Successions, writeSuccession } from '../../../../src/core/model/membership/successions.ts'
+import { Coordinator } from '../../../../src/core/coordinator/coordinator.ts'
+import { resolveCore, resolveKeyspace } from '../../../../src/core/model/options/options.ts'
+import type { RecordWrite } from '../../../../src/core/model/records/record.ts'
+import { Step } from '../../../../src/core/protocol/step.ts'
+import { isSuccessionKnown } from '../../../../src/core/reconfiguration/succession-quorum.ts'
+
+const THREE = membershipOf(['a', 'b', 'c'].map((id) => ({ id, zone: '' })))
+const FIVE = membershipOf(['a', 'b', 'c', 'd', 'e'].map((id) => ({ id, zone: '' })))
+const CALM: MemberState = { runs: false, recovering: undefined, older: undefined }
+const C = 2
+
+function next(known: Successions, process: string, seed = 1): ReturnType<Successions['next']> {
+  return known.next(C, { successor: process, url: 'ws://c:1' }, new Random(seed))
+}
+
+test('two successors of one process: all members end with the same one, in whatever order they hear', () => {
+  const first = new Successions(THREE)
+  const [one, other] = [next(first, 'd', 1), next(first, 'e', 2)]
+  const members = [new Successions(THREE), new Successions(THREE)] as const
+  members[0].learn([one])
+  members[0].learn([other])
+  members[1].learn([other])
+  members[1].learn([one])
+  expect(members[0].all).toEqual(members[1].all)
+  const later = next(members[0], 'f', 3)
+  expect(later.number).toBeGreaterThan(Math.max(one.number, other.number))
+  expect(members[1].learn([later])).toEqual([C])
+  expect(members[1].learn([one, other, later])).toEqual([])
+})
+
+test('a succession: comes back from the disk as it was written', () => {
+  const known = new Successions(THREE)
+  known.learn([next(known, 'd')])
+  known.learn([next(known, 'e')])
+  const step = new Step()
+  for (const succession of known.all) writeSuccession(succession, step)
+  expect(readSuccessions(step.writes as readonly RecordWrite[])).toEqual(known.all)
+  expect(known.processOf(C)).toBe('e')
+  expect(known.isFormer(C, 'd')).toBe(true)
+})
+
+test.for<[string, Partial<MemberState>, string]>([
+  ['d', {}, 'none'],
+  ['d', { runs: true }, 'runs'],
+  ['d', { recovering: 'b' }, 'recovering'],
+  ['d', { older: 'x' }, 'older-version'],
+  ['c', {}, 'name-used'],
+  ['b', {}, 'name-used'],
+])('process %s, %o: the objection is %s', ([process, state, objection]) => {
+  const known = new Successions(THREE)
+  known.learn([next(known, 'c-2')])
+  const asked = { membership: THREE, known, state: { ...CALM, ...state } }
+  expect(objectionTo(next(known, process), asked).objection).toBe(objection)
+})
+
+test('a member that has agreed, or knows of a later process: says so, whatever speaks against it', () => {
+  const known = new Successions(THREE)
+  const wanted = next(known, 'd')
+  known.learn([wanted])
+  const asked = { membership: THREE, known, state: { ...CALM, runs: true } }
+  expect(objectionTo(wanted, asked).objection).toBe('none')
+  known.learn([next(known, 'e')])
+  expect(objectionTo(wanted, asked)).toEqual({ objection: 'outrun', about: 'e' })
+})
+
+describe('how many members have to know', () => {
+  test.for<{ of: typeof THREE; options: object; informed: number; enough: boolean }>([
+    { of: THREE, options: {}, informed: 0b001, enough: false },
+    { of: THREE, options: {}, informed: 0b011, enough: true },
+    { of: FIVE, options: { n: 5 }, informed: 0b00011, enough: false },
+    { of: FIVE, options: { n: 5 }, informed: 0b01011, enough: true },
+    // Two other replicas could still complete a read with the earlier process.
+    { of: FIVE, options: { n: 5, read: 2, write: 4 }, informed: 0b01011, enough: false },
+    { of: FIVE, options: { n: 5, read: 2, write: 4 }, informed: 0b11011, enough: true },
+    // One replica alone answers, and nothing can keep it from that.
+    { of: THREE, options: { read: 1, write: 3 }, informed: 0b011, enough: true },
+    { of: THREE, options: { mode: 'cp' }, informed: 0b001, enough: false },
+  ])('$options, informed $informed: $enough', ({ of, options, informed, enough }) => {
+    const { definition } = resolveKeyspace('k', { mode: 'ap', ...options }, of)
+    expect(
+      isSuccessionKnown({ membership: of, voters: of.members.length, definitions: [definition], replica: C, informed }),
+    ).toBe(enough)
+  })
+})
+
+test('a request: binds nobody before all agree, and is done once each member says that they are enough', () => {
+  const request = new SuccessionRequest({
+    membership: THREE,
+    replica: C,
+    successor: 'd',
+    url: 'ws://d:1',
+    random: new Random(1),
+  })
+  const answer = (member: number, said: Partial<Succeeded> = {}): void => {
+    const { id, informed } = request.ask(member)
+    const isEnough = (informed | (1 << member)) === 0b011
+    request.answered({ kind: 'succeeded', id, objection: 'none', about: '', isEnough, ...said })
+  }
+  answer(0)
+  answer(1, { objection: 'runs', about: 'c' })
+  request.proceed(0b011)
+  expect(request.ask(0).binds).toBe(false)
+  answer(1)
+  answer(0)
+  request.proceed(0b011)
+  expect(request.ask(0).binds).toBe(true)
+  expect(request.done).toBeUndefined()
+  answer(0)
+  answer(1)
+  expect(request.done).toBeUndefined()
+  answer(0)
+  expect(request.done).toMatchObject([{ replica: 'c', processes: ['c', 'd'] }])
+})
+
+test('a read that the earlier process has answered: ends once another one has its place', () => {
+  const options = resolveCore({})
+  const random = new Random(1)
+  const config = { name: 'x', membership: THREE, local: -1, life: undefined, zone: '', options, random }
+  const coordinator = new Coordinator(config)
+  const step = new Step()
+  const now = { monoMs: 1_000, wallMs: 1_000 }
+  for (const replica of [0, 1, 2]) {
+    coordinator.linked(replica, true, now, step)
+    const pong = { kind: 'pong', sentAt: now.monoMs, clock: 1, incarnation: replica + 1, run: 1 } as const
+    coordinator.receive(pong, replica, now, step)
+  }
+  const keyspace = coordinator.keyspace(resolveKeyspace('k', { mode: 'ap', conflicts: 'lww' }, THREE))
+  step.clear()
+  const ids = ['one', 'other'].map((tag) =>
+    coordinator.call({ kind: 'get', keyspace, key: 'k', tag, level: 'all' }, now, step),
+  )
+  coordinator.receive(
+    { kind: 'read-answer', id: ids[0] as number, round: 0, digest: 0, record: undefined },
+    C,
+    now,
+    step,
+  )
+  coordinator.succeeded(C, now, step)
+  expect(step.replies).toMatchObject([{ tag: 'one', result: { code: 'QUORATE_UNAVAILABLE', outcome: 'none' } }])
+})

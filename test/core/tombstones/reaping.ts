@@ -1,0 +1,170 @@
+/** Four replicas that erase what is deleted, in virtual time, without a network. */
+import { Random } from '../../../src/core/base/random.ts'
+import { definitionFingerprint, type KeyspaceDefinition } from '../../../src/core/model/options/keyspace-definition.ts'
+import { isReaping, type LocalMessage, type Request, type Scan } from '../../../src/core/protocol/message.ts'
+import { resolveCore } from '../../../src/core/model/options/options.ts'
+import { membershipOf } from '../../../src/core/model/membership/membership.ts'
+import { Placement } from '../../../src/core/model/membership/placement.ts'
+import type { RecordWrite, StoredRecord } from '../../../src/core/model/records/record.ts'
+import { OWN_KEYSPACE } from '../../../src/core/model/records/own-records.ts'
+import { Replica } from '../../../src/core/replica/replica.ts'
+import { REAPER_SCAN } from '../../../src/core/tombstones/reaper.ts'
+import { Step, type Now } from '../../../src/core/protocol/step.ts'
+
+export const HORIZON_MS = 1_000
+const OPTIONS = resolveCore({ horizonMs: HORIZON_MS, heartbeatMs: 100, hintAgeMsMax: 500, exchangeMs: 0 })
+const MEMBERSHIP = membershipOf(['a', 'b', 'c', 'd'].map((id) => ({ id, zone: '' })))
+export const CLIENT = 1_024
+export const WALL_MS = Date.UTC(2026, 0, 1)
+
+/** Of the keyspace with registers. */
+const locks: KeyspaceDefinition = { name: 'locks', mode: 'cp', n: 3, read: '2', write: '2', conflicts: 'registers' }
+const carts: KeyspaceDefinition = { name: 'carts', mode: 'ap', n: 3, read: '2', write: '2', conflicts: 'siblings' }
+const DEFINITIONS = [
+  carts,
+  { ...carts, name: 'seats', conflicts: 'lww' },
+  { ...carts, name: 'loose', sloppy: true },
+  locks,
+  { ...locks, name: 'others' },
+] as const
+export const [CARTS, SEATS, LOOSE, LOCKS, OTHERS] = DEFINITIONS.map(definitionFingerprint) as [
+  number,
+  number,
+  number,
+  number,
+  number,
+]
+export const LIST = new Placement(MEMBERSHIP, 3).listOf('k')
+export const [FIRST, SECOND, THIRD] = LIST.replicas as [number, number, number]
+export const OTHER = LIST.fallbacks[0] as number
+
+/** Four replicas and what they say to each other, with clocks of their own. */
+export class Cluster {
+  readonly stored = MEMBERSHIP.members.map(() => new Map<string, StoredRecord>())
+  readonly away = new Set<number>()
+  /** Kinds of messages that are lost. */
+  readonly lost = new Set<string>()
+  readonly said: string[] = []
+  replicas: Replica[]
+  monoMs = 0
+  wallAheadMs = MEMBERSHIP.members.map(() => 0)
+
+  readonly #founders: number
+
+  /** @param founders how many of them the cluster began with */
+  constructor(founders: number = MEMBERSHIP.founders) {
+    this.#founders = founders
+    this.replicas = MEMBERSHIP.members.map((_, index) => this.#start(index, 1))
+  }
+
+  #start(index: number, run: number): Replica {
+    const stored = this.stored[index] as Map<string, StoredRecord>
+    const own = [...stored].flatMap(([place, record]): RecordWrite[] => {
+      const [keyspace = '', key = ''] = place.split(' ')
+      return Number(keyspace) === OWN_KEYSPACE ? [{ keyspace: OWN_KEYSPACE, key, record }] : []
+    })
+    const replica = new Replica({
+      index,
+      life: { incarnation: 100 + index, run },
+      membership: { ...MEMBERSHIP, founders: this.#founders },
+      records: { read: (keyspace, key) => stored.get(`${keyspace} ${key}`) },
+      own,
+      options: OPTIONS,
+      antiEntropy: { random: new Random(index + 1), usable: (peer) => !this.away.has(peer), asOf: () => 0 },
+    })
+    return replica
+  }
+
+  register(): this {
+    for (const [index] of this.replicas.entries()) {
+      for (const definition of DEFINITIONS) {
+        this.ask(index, { kind: 'open', id: 1, round: 0, name: definition.name, definition, confirmed: true })
+      }
+    }
+    return this
+  }
+
+  restart(index: number): void {
+    this.replicas[index] = this.#start(index, 2)
+  }
+
+  now(index: number): Now {
+    return { monoMs: this.monoMs, wallMs: WALL_MS + this.monoMs + (this.wallAheadMs[index] as number) }
+  }
+
+  /** What a replica does, and what comes of it. Answers to clients are given back. */
+  act(index: number, run: (replica: Replica, now: Now, step: Step) => void): LocalMessage[] {
+    const step = new Step()
+    const replica = this.replicas[index] as Replica
+    run(replica, this.now(index), step)
+    const stored = this.stored[index] as Map<string, StoredRecord>
+    for (const { keyspace, key, record } of step.writes) {
+      if (record === undefined) stored.delete(`${keyspace} ${key}`)
+      else stored.set(`${keyspace} ${key}`, record)
+    }
+    for (const scan of step.scans) {
+      if (scan.to === REAPER_SCAN)
+        this.act(index, (it, now, next) => it.ownScanned(scan, this.#page(index, scan.request), now, next))
+    }
+    const answers: LocalMessage[] = []
+    for (const [i, message] of step.messages.entries()) {
+      const to = step.to[i] as number
+      if (to >= CLIENT) answers.push(message)
+      else this.#deliver(index, to, message)
+    }
+    return answers
+  }
+
+  #page(index: number, { keyspace }: Pick<Scan, 'keyspace'>): { entries: RecordWrite[]; done: boolean } {
+    const entries = [...(this.stored[index] as Map<string, StoredRecord>)].flatMap(([place, record]): RecordWrite[] => {
+      const [of = '', key = ''] = place.split(' ')
+      return Number(of) === keyspace ? [{ keyspace, key, record }] : []
+    })
+    return { entries, done: true }
+  }
+
+  #deliver(from: number, to: number, message: LocalMessage): void {
+    if (this.away.has(to) || this.lost.has(message.kind)) return
+    const isSaid = isReaping(message) || message.kind === 'agreed'
+    if (!isSaid && message.kind !== 'announce' && message.kind !== 'acquainted') return
+    if (isSaid) this.said.push(`${from} ${message.kind} ${to}`)
+    this.act(to, (replica, now, step) => replica.receive(message, from, now, step, from))
+  }
+
+  /** The replicas get to know each other, as acceptors have to. */
+  meet(): this {
+    this.monoMs += 200
+    for (const [index] of this.replicas.entries()) this.act(index, (replica, now, step) => replica.tick(now, step))
+    return this
+  }
+
+  ask(index: number, request: Request): LocalMessage[] {
+    return this.act(index, (replica, now, step) => replica.receive(request, CLIENT, now, step))
+  }
+
+  /** Gives a record to replicas of the key. */
+  put(record: StoredRecord, where: readonly number[] = LIST.replicas, keyspace = CARTS): void {
+    const what = { id: 1, round: 0, keyspace, key: 'k', record, repairs: true } as const
+    for (const index of where) this.ask(index, { kind: 'write', ...what, asOf: this.clock(index) })
+  }
+
+  /** What the replica's clock tells now. */
+  clock(index: number): number {
+    const [pong] = this.ask(index, { kind: 'ping', sentAt: 0 })
+    return pong?.kind === 'pong' ? pong.clock : -1
+  }
+
+  /** Time passes for replicas that are not away. */
+  wait(ms: number): void {
+    for (const endMs = this.monoMs + ms; this.monoMs < endMs;) {
+      this.monoMs += 25
+      for (const [index] of this.replicas.entries()) {
+        if (!this.away.has(index)) this.act(index, ({ reaper }, now, step) => reaper?.tick(now, step))
+      }
+    }
+  }
+
+  held(keyspace = CARTS): readonly boolean[] {
+    return LIST.replicas.map((index) => (this.stored[index] as Map<string, StoredRecord>).has(`${keyspace} k`))
+  }
+}
