@@ -52,7 +52,7 @@ import { Outbox } from './links/outbox.ts'
 import { PlainRequests } from './fast-path/fast-requests.ts'
 import { ReplicaHost, type DamagedRecord } from './replica-host.ts'
 import { Silences } from './membership/vacancies.ts'
-import { steadyMs } from './system/monotonic-clock.ts'
+import type { System } from './host-system.ts'
 import type { Admit, Admitted } from './codec/message-tables.ts'
 import { MemberKeeper } from './membership/member-keeper.ts'
 import { SuccessionKeeper } from './membership/succession-keeper.ts'
@@ -68,6 +68,7 @@ export interface Ticket {
 }
 
 export interface EngineConfig {
+  readonly system: System
   readonly coordinator: Coordinator
   /** The replica in this process, with its place in the membership and its storage. */
   readonly local: (LocalReplica & { readonly index: number }) | undefined
@@ -108,6 +109,7 @@ const NOTHING_DEMANDED: RequestedSessions = { peers: [], from: 0 }
 const FIRST_LINK_ADDRESS = 1024
 
 export class Engine {
+  readonly system: System
   readonly #config: EngineConfig
   readonly #localIndex: number
   #replica: Replica | undefined
@@ -145,6 +147,7 @@ export class Engine {
 
   constructor(config: EngineConfig) {
     this.#config = config
+    this.system = config.system
     this.#localIndex = config.local?.index ?? -1
     this.#broadcasts = new Broadcasts(this.#outboxes, this.#localIndex)
     this.duties = new Duties({ localIndex: this.#localIndex, heartbeatMs: config.heartbeatMs })
@@ -156,14 +159,14 @@ export class Engine {
     const { epoch, members } = config.membership
     for (let index = 0; index < members.length; index++) this.#outboxes.set(index, new Outbox(epoch))
     const freeAfterMs = config.keepsPlacesMs ?? 0
-    this.#silences = new Silences({ replicas: members.length, freeAfterMs, nowMs: steadyMs() })
+    this.#silences = new Silences({ replicas: members.length, freeAfterMs, nowMs: this.system.steadyMs() })
     this.#successions = new SuccessionKeeper({
       membership: config.membership,
       known: config.successions,
       local: this.#localIndex,
       outboxes: this.#outboxes,
       stateFor: (replica) => this.#stateFor(replica),
-      isKept: (replica) => !this.#silences.isFree(replica, steadyMs()),
+      isKept: (replica) => !this.#silences.isFree(replica, this.system.steadyMs()),
       definitions: () => this.#replica?.keyspaces().map(({ definition }) => definition) ?? [],
       keep: (succession, done) => this.keepSuccession(succession, done),
       onSucceeded: (replica) => this.#succeeded(replica),
@@ -245,13 +248,15 @@ export class Engine {
 
   /** The two clocks, read once per turn, and the monotonic one anew with every frame. */
   get now(): Now {
-    if (!this.#turnOpen) {
-      this.#now.monoMs = steadyMs()
-      this.#now.wallMs = calendarMs()
-      this.#turnOpen = true
-      setImmediate(this.#endTurn)
-    }
+    if (!this.#turnOpen) this.system.run(this.#beginTurn)
     return this.#now
+  }
+
+  readonly #beginTurn = (): void => {
+    this.#now.monoMs = this.system.steadyMs()
+    this.#now.wallMs = calendarMs()
+    this.#turnOpen = true
+    setImmediate(this.#endTurn)
   }
 
   /**
@@ -260,7 +265,7 @@ export class Engine {
    */
   get #frameNow(): Now {
     const now = this.now
-    this.#now.monoMs = steadyMs()
+    this.#now.monoMs = this.system.steadyMs()
     return now
   }
 
@@ -427,7 +432,7 @@ export class Engine {
 
   /** Another process is this replica now: nothing that the earlier one answered counts any more. */
   #succeeded(replica: number): void {
-    this.#silences.heard(replica, steadyMs())
+    this.#silences.heard(replica, this.system.steadyMs())
     const { link } = this.#outboxes.get(replica) as Outbox
     const number = this.#config.successions.numberOf(replica)
     if (link !== undefined && (link.remote.succession ?? 0) < number) this.dialed(replica, undefined)
@@ -759,7 +764,8 @@ export class Engine {
     if (wakeAtMs >= this.#timerAtMs || this.#stopped) return
     clearTimeout(this.#timer)
     this.#timerAtMs = wakeAtMs
-    this.#timer = setTimeout(this.#tick, Math.max(0, Math.ceil(wakeAtMs - steadyMs())))
+    const waitMs = Math.max(0, Math.ceil(wakeAtMs - this.system.steadyMs()))
+    this.#timer = this.system.run(() => setTimeout(this.#tick, waitMs))
     this.#timer.unref()
   }
 
@@ -768,7 +774,7 @@ export class Engine {
     if (this.#stopped) return
     this.#gatekeeper.tick(performance.now())
     const { membership, onNotice } = this.#config
-    for (const notice of this.duties.look(steadyMs())) onNotice(notice)
+    for (const notice of this.duties.look(this.system.steadyMs())) onNotice(notice)
     this.#feed((coordinator, now, step) => {
       if (this.#traffic.isDue(now.monoMs)) {
         const links = membership.members.map((_, index) => this.#outboxes.get(index)?.link)

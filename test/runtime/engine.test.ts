@@ -12,6 +12,7 @@ import { Engine, type Ticket } from '../../src/runtime/engine.ts'
 import { Outbox } from '../../src/runtime/links/outbox.ts'
 import { Telemetry } from '../../src/runtime/telemetry/telemetry.ts'
 import type { Link } from '../../src/runtime/transport/transport.ts'
+import { currentSystem } from '../../src/runtime/host-system.ts'
 
 const membership = membershipOf([{ id: 'a', zone: '' }])
 const warnings = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
@@ -26,6 +27,7 @@ function engineOf(coordinator: object): Engine {
   const telemetry = new Telemetry('test')
   telemetry.close()
   return new Engine({
+    system: currentSystem(),
     coordinator: { tick: () => {}, peers: { usable: () => false }, ...coordinator } as unknown as Coordinator,
     local: undefined,
     heartbeatMs: 1_000,

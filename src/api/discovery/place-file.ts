@@ -4,14 +4,14 @@
  * It is written before the replica first opens, and counts once the replica has reached a majority. Before that, nobody relies
  * on the data.
  */
-import { existsSync } from 'node:fs'
 import { readFile, rename, rm, writeFile } from 'node:fs/promises'
 import path from 'node:path'
 import { QuorateError } from '../../core/base/errors.ts'
 import { errorFrom } from '../../core/base/shape.ts'
 import { makeDirectory } from '../../runtime/system/make-directory.ts'
 import { keepName } from '../../runtime/system/sync-name.ts'
-import { setAside } from '../../runtime/storage/disk/set-aside.ts'
+import { currentSystem } from '../../runtime/host-system.ts'
+import { fileSystem } from '../../runtime/storage/disk/file-system.ts'
 import type { Holding } from './discovery-message.ts'
 
 export interface HeldPlace extends Holding {
@@ -64,6 +64,7 @@ export async function writePlace(dataDir: string, place: HeldPlace): Promise<voi
 
 /** Another process has the place. The data is kept beside it, and is not used again. */
 export async function leavePlace(dataDir: string): Promise<void> {
-  if (existsSync(replicaDirectory(dataDir))) await setAside(replicaDirectory(dataDir))
+  const { disk = fileSystem } = currentSystem()
+  if (disk.has(replicaDirectory(dataDir))) await disk.setAside(replicaDirectory(dataDir))
   await rm(fileIn(dataDir), { force: true })
 }

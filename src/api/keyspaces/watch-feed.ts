@@ -11,7 +11,6 @@ import type { RegisterResult } from '../../core/registers/register-write.ts'
 import type { Listener, LogPosition, WatchedRange } from '../../core/watch/listener.ts'
 import type { ListenerNews } from '../../core/watch/listeners.ts'
 import type { Engine, Ticket } from '../../runtime/engine.ts'
-import { steadyMs } from '../../runtime/system/monotonic-clock.ts'
 import { Plain, start } from '../calls/tickets.ts'
 
 /** One watcher. */
@@ -56,7 +55,7 @@ export class Feed implements Ticket {
   }
 
   get positions(): readonly LogPosition[] {
-    return this.#listener.positions(steadyMs())
+    return this.#listener.positions(this.#engine.system.steadyMs())
   }
 
   /** Gives the number after which reads show everything that happened before this call. */

@@ -11,7 +11,6 @@ import type { Seat as CoreSeat, Watch } from '../../core/elections/campaigns.ts'
 import { checkFields, checkName, checkTimeout, type ResolvedCore } from '../../core/model/options/options.ts'
 import type { Engine, Ticket } from '../../runtime/engine.ts'
 import { checkSignal, onAbort } from '../../runtime/system/abort-signals.ts'
-import { steadyMs } from '../../runtime/system/monotonic-clock.ts'
 
 export interface CampaignOptions {
   /**
@@ -99,7 +98,7 @@ export class Seat extends EventEmitter<SeatEvents> {
 
   /** Whether this process leads, checked against the clock now. While it is true, no other process leads. */
   get isLeader(): boolean {
-    return this.#seat.candidate.leads(steadyMs())
+    return this.#seat.candidate.leads(this.#setting.engine.system.steadyMs())
   }
 
   /** The generation in which this process leads; `undefined` while it does not. */
@@ -109,12 +108,12 @@ export class Seat extends EventEmitter<SeatEvents> {
 
   /** The last known leader. It can have lost the lead since. */
   get leader(): Leader | undefined {
-    return this.#seat.candidate.leader(steadyMs())
+    return this.#seat.candidate.leader(this.#setting.engine.system.steadyMs())
   }
 
   /** How long this process leads if no renewal succeeds any more; 0 if it does not lead. */
   get leaseLeftMs(): number {
-    return this.#seat.candidate.leftMs(steadyMs())
+    return this.#seat.candidate.leftMs(this.#setting.engine.system.steadyMs())
   }
 
   /** Why a voter refused last: a problem that does not go away by waiting. */
@@ -226,7 +225,7 @@ export class GroupObserver extends EventEmitter<{ leader: [LeaderChange] }> {
 
   /** The last known leader. It can have lost the lead since. */
   get leader(): Leader | undefined {
-    return this.#watch.observer.leader(steadyMs())
+    return this.#watch.observer.leader(this.#engine.system.steadyMs())
   }
 
   /** Looks no more. Closing twice is fine. */

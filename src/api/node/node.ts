@@ -30,10 +30,10 @@ import type { Health, KeyspaceHealth } from '../status/health.ts'
 import { NO_VOTES, obstaclesAt, STORAGE_FULL, type Obstacle } from '../status/readiness.ts'
 import { checkText } from '../calls/key-text.ts'
 import { checkDataDir } from '../../runtime/storage/disk/level-directory.ts'
-import { openLevelStorage } from '../../runtime/storage/disk/level-storage.ts'
-import { setAside } from '../../runtime/storage/disk/set-aside.ts'
+import { fileSystem } from '../../runtime/storage/disk/file-system.ts'
+import { currentSystem } from '../../runtime/host-system.ts'
 import { MemoryStorage } from '../../runtime/storage/memory/memory-storage.ts'
-import type { Storage } from '../../runtime/storage/storage.ts'
+import type { Disk, Storage } from '../../runtime/storage/storage.ts'
 import { surface } from '../../runtime/system/uncaught-errors.ts'
 import {
   repair,
@@ -605,7 +605,8 @@ export async function prepareNode(
   const { id, zone = '', clusterId = CLUSTER_ID } = options
   const membership = membersIn(options)
   const clients = options.clients === undefined ? undefined : new ClientTable(options.clients, options.secret)
-  const storage = await openStorage(options, clusterId)
+  const { disk = fileSystem } = currentSystem()
+  const storage = await openStorage(options, disk)
   let wiring: Wiring | undefined
   let node: Node | undefined
   const onFatal = (error: QuorateError): void => {
@@ -617,8 +618,8 @@ export async function prepareNode(
   }
   const reopen = async (before: Storage): Promise<Reopened> => {
     await before.close()
-    const directory = options.dataDir === undefined ? undefined : await setAside(options.dataDir)
-    return { storage: await openStorage(options, clusterId), directory }
+    const directory = options.dataDir === undefined ? undefined : await disk.setAside(options.dataDir)
+    return { storage: await openStorage(options, disk), directory }
   }
   const onOlderCopy = (): void => void node?.beginAnew().catch((error: unknown) => onFatal(cannotGoOn(error)))
   try {
@@ -766,11 +767,11 @@ async function identityOf(
   return { identity: succession === 0 ? identity : { ...identity, succession }, successions, additions }
 }
 
-async function openStorage(options: NodeOptions, clusterId: string): Promise<Storage> {
-  const { id: replicaId, dataDir } = options
+async function openStorage(options: NodeOptions, disk: Disk): Promise<Storage> {
+  const { id: replicaId, clusterId = CLUSTER_ID, dataDir } = options
   if (dataDir === undefined)
     return new MemoryStorage({ identity: { clusterId, replicaId, incarnation: drawIdentity() } })
-  return openLevelStorage({ directory: dataDir, clusterId, replicaId, randomIdentity: drawIdentity })
+  return disk.open({ directory: dataDir, clusterId, replicaId, randomIdentity: drawIdentity })
 }
 
 /** The process may have other work, and every call tells why its store is closed. */

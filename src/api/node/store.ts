@@ -55,7 +55,6 @@ import type { ClusterMember, ReplaceOptions } from '../members/members.ts'
 import { GroupObserver, Seat, type CampaignOptions, type SeatSetting } from '../leadership/seat.ts'
 import { obstaclesOf, type Obstacle } from '../status/readiness.ts'
 import { Session } from '../keyspaces/session.ts'
-import { steadyMs } from '../../runtime/system/monotonic-clock.ts'
 import { MarginGauge } from '../status/margins.ts'
 import { Plain, start } from '../calls/tickets.ts'
 import { Feeds } from '../keyspaces/watch-feed.ts'
@@ -318,7 +317,7 @@ export abstract class Store {
       opened: () => opening.opened,
       newOperation: (keyspace, key) => coordinator.newOperation(keyspace, key, engine.now),
       feeds: this.#feeds,
-      leader: () => opening.opened && coordinator.leaders.leader(opening.opened, steadyMs()),
+      leader: () => opening.opened && coordinator.leaders.leader(opening.opened, engine.system.steadyMs()),
     }
   }
 

@@ -50,6 +50,7 @@ import { CLOSE } from '../../runtime/transport/close-codes.ts'
 import type { LinkFaults } from '../../runtime/transport/faults.ts'
 import type {
   Dialer,
+  DialOptions,
   Link,
   LinkIdentity,
   Listener,
@@ -58,6 +59,7 @@ import type {
   TransportLimits,
 } from '../../runtime/transport/transport.ts'
 import { webSockets } from '../../runtime/transport/web-sockets.ts'
+import { currentSystem } from '../../runtime/host-system.ts'
 
 export interface WiringConfig {
   readonly identity: LinkIdentity
@@ -155,6 +157,7 @@ export class Wiring {
     const stored = [...readSuccessions(storage?.own() ?? []), ...(config.successions ?? [])]
     this.#successions = new Successions(membership, stored)
     this.engine = new Engine({
+      system: currentSystem(),
       coordinator: this.coordinator,
       local: replica && storage ? { replica, index: local, storage } : undefined,
       membership,
@@ -428,7 +431,7 @@ export class Wiring {
     const index = indexOf(membership, id)
     if (this.#additions.stageOf(index) === 'removed') return
     this.#addresses.configure(id, url)
-    const dialer = network.dial({
+    const options: DialOptions = {
       url,
       nextUrl: () => this.#addresses.next(id),
       remoteId: id,
@@ -452,14 +455,17 @@ export class Wiring {
         trying: () => this.engine.linking(index, undefined),
         failed: (why) => this.engine.linking(index, why),
       },
-    })
-    this.#dialers.set(index, dialer)
+    }
+    this.#dialers.set(
+      index,
+      this.engine.system.run(() => network.dial(options)),
+    )
   }
 
   /** The network may be another than it was: every replica that does not answer is tried at once. */
   retryLinks(): void {
     for (const [index, dialer] of this.#dialers) {
-      if (dialer.link === undefined) dialer.hasten?.({ anew: true })
+      if (dialer.link === undefined) this.engine.system.run(() => dialer.hasten?.({ anew: true }))
       else this.engine.dialed(index, dialer.link)
     }
   }

@@ -6,7 +6,7 @@
  */
 import { DUTIES, type Duty } from '../../runtime/links/replica-refusals.ts'
 import type { GroupHealth, Health } from '../../api/status/health.ts'
-import { steadyMs } from '../../runtime/system/monotonic-clock.ts'
+import { currentSystem } from '../../runtime/host-system.ts'
 import type { StoreStatus } from '../../api/node/store.ts'
 import { equalAgoMsOf } from './report.ts'
 import { STEPS_MS } from '../../runtime/telemetry/call-times.ts'
@@ -224,6 +224,6 @@ function clocks(page: Page, { clockStepMs }: Health): void {
     'quorate_steady_clock_seconds_total',
     'counter',
     'The monotonic clock of leases, for comparing its rate.',
-    [[{}, steadyMs() / 1_000]],
+    [[{}, currentSystem().steadyMs() / 1_000]],
   )
 }

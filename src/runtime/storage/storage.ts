@@ -181,3 +181,20 @@ export interface Storage {
   /** Waits for commits under way, then closes. Closing twice is fine. */
   close(): Promise<void>
 }
+
+/** The replica to which the data belongs, or is to belong. */
+export interface Owner {
+  readonly clusterId: string
+  readonly replicaId: string
+  /** A number from 1 to 2^52 - 1 that no other call has given. */
+  readonly randomIdentity: () => number
+}
+
+/** The data directories of a machine. */
+export interface Disk {
+  /** Opens a directory, or makes a new one. Throws `QUORATE_STORAGE` if it is in use, or another replica's. */
+  open(options: Owner & { readonly directory: string }): Promise<Storage>
+  has(directory: string): boolean
+  /** Gives a directory that is not in use another name, and returns that. */
+  setAside(directory: string): Promise<string>
+}

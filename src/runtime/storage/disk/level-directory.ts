@@ -21,15 +21,7 @@ import { lockDirectory, type DirectoryLock } from './directory-lock.ts'
 import { keepName } from '../../system/sync-name.ts'
 import { checkFiles } from './level-check.ts'
 import { FORMAT, FORMAT_WITH_LOG, META_KEY, metaValue, openMeta, type Database, type Meta } from './level-format.ts'
-import type { StorageIdentity } from '../storage.ts'
-
-/** The replica to which the data belongs, or is to belong. */
-export interface Owner {
-  readonly clusterId: string
-  readonly replicaId: string
-  /** A number from 1 to 2^52 - 1 that no other call has given. */
-  readonly randomIdentity: () => number
-}
+import type { Owner, StorageIdentity } from '../storage.ts'
 
 /** Without an owner the data is taken of whichever replica it is, and a directory without data is refused. */
 export interface DirectoryOptions extends Partial<Owner> {

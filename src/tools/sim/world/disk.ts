@@ -79,7 +79,7 @@ export class SimDisk implements Records {
   }
 
   /** Records by their place. */
-  look({ look, keyspaces }: LookEffect): Found {
+  look({ look, keyspaces }: Pick<LookEffect, 'look' | 'keyspaces'>): Found {
     if (look.kind === 'named')
       return takeNamed(
         look,

@@ -78,6 +78,16 @@ export class Simulator {
     this.schedule(delayMs, new Callback(run))
   }
 
+  /** The event that is due first. */
+  get next(): SimEvent | undefined {
+    return this.#heap[0]
+  }
+
+  /** Removes the event that is due first, without running it. Time stays as it is. */
+  dropNext(): void {
+    this.#removeFirst()
+  }
+
   /** Runs all events up to and including this instant. */
   runUntil(untilUs: number): void {
     for (let first = this.#heap[0]; first !== undefined && first.atUs <= untilUs; first = this.#heap[0]) {

@@ -1,0 +1,31 @@
+/**
+ * The machine that a node or client runs on: the real one, or one of a virtual world (`tools/virtual`).
+ *
+ * A store takes its system when it opens and keeps it. Its clocks, timers and links then stay those of that machine,
+ * whatever code calls it.
+ */
+import type { Disk } from './storage/storage.ts'
+import { steadyMs } from './system/monotonic-clock.ts'
+
+export interface System {
+  /** The monotonic clock on which leases are counted. */
+  steadyMs(): number
+  /** Runs `work` on this machine, which owns the timers and sockets that it starts. */
+  run<Result>(work: () => Result): Result
+  /** Where data directories are. The file system by default. */
+  readonly disk?: Disk
+}
+
+const REAL: System = { steadyMs, run: (work) => work() }
+
+let virtualSystem: (() => System | undefined) | undefined
+
+/** The system of the calling code. */
+export function currentSystem(): System {
+  return virtualSystem?.() ?? REAL
+}
+
+/** A virtual world supplies the systems of the code that runs in it; `undefined` when it ends. */
+export function supplySystems(current: (() => System | undefined) | undefined): void {
+  virtualSystem = current
+}

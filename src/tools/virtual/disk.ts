@@ -1,0 +1,112 @@
+/**
+ * The disk of a virtual machine: its data directories, none of which is in the file system.
+ */
+import { resolve, sep } from 'node:path'
+import { invalid } from '../../core/base/errors.ts'
+import type { Random } from '../../core/base/random.ts'
+import { refuse } from '../../runtime/storage/disk/level-directory.ts'
+import type { Disk, Owner, Storage, StorageIdentity } from '../../runtime/storage/storage.ts'
+import { SimDisk } from '../sim/world/disk.ts'
+import { currentProcess, type VirtualProcess } from './process.ts'
+import { VirtualStorage } from './storage.ts'
+
+interface Directory {
+  readonly identity: StorageIdentity
+  readonly records: SimDisk
+  isOpen: boolean
+}
+
+export class VirtualDisk implements Disk {
+  /** How long a flush takes. */
+  flushMs = 1
+  /** Whether so little space is left that replicas refuse writes. */
+  isFull = false
+  readonly #random: Random
+  readonly #directories = new Map<string, Directory>()
+
+  constructor(random: Random) {
+    this.#random = random
+  }
+
+  has(directory: string): boolean {
+    return this.#directories.has(resolve(directory))
+  }
+
+  /** Deletes a directory and those below it, as a lost disk would. */
+  remove(directory: string): void {
+    for (const name of this.#closedWithin(directory)) this.#directories.delete(name)
+  }
+
+  /** Copies the durable records of a directory, as a snapshot of the volume would. */
+  copy({ from, to }: { readonly from: string; readonly to: string }): void {
+    const source = this.#directories.get(resolve(from))
+    if (source === undefined) throw invalid(`there is no data directory ${from} on this virtual disk`)
+    const records = new SimDisk(this.#random)
+    records.restore(source.records.copy())
+    this.remove(to)
+    this.#directories.set(resolve(to), { identity: source.identity, records, isOpen: false })
+  }
+
+  async setAside(directory: string): Promise<string> {
+    let number = 1
+    while (this.has(`${directory}.older-copy-${number}`)) number++
+    const to = resolve(`${directory}.older-copy-${number}`)
+    this.copy({ from: directory, to })
+    this.remove(directory)
+    return to
+  }
+
+  async open(options: Owner & { readonly directory: string }): Promise<Storage> {
+    const owner = currentProcess() as VirtualProcess
+    const directory = this.#claim(options)
+    const release = (): void => {
+      storage.abandon()
+      directory.records.crash()
+      directory.isOpen = false
+    }
+    const { scheduler } = owner.hardware
+    const storage = new VirtualStorage({
+      identity: directory.identity,
+      disk: directory.records,
+      isFull: () => this.isFull,
+      flushed: () =>
+        new Promise((done) =>
+          scheduler.at(scheduler.nowUs + Math.ceil(this.flushMs * 1_000), () => owner.dispatch('io', done)),
+        ),
+      onClosed: () => {
+        if (owner.releases.delete(release)) directory.isOpen = false
+      },
+    })
+    if (owner.isDead) release()
+    else owner.releases.add(release)
+    return storage
+  }
+
+  #claim({ directory: name, clusterId, replicaId, randomIdentity }: Owner & { readonly directory: string }): Directory {
+    const directory = this.#directories.get(resolve(name)) ?? {
+      identity: { clusterId, replicaId, incarnation: randomIdentity() },
+      records: new SimDisk(this.#random),
+      isOpen: false,
+    }
+    const { identity } = directory
+    if (directory.isOpen) throw inUse(name)
+    if (identity.clusterId !== clusterId || identity.replicaId !== replicaId) {
+      throw refuse(
+        `The data directory ${name} belongs to replica ${identity.replicaId} of cluster ${identity.clusterId}.`,
+      )
+    }
+    directory.isOpen = true
+    this.#directories.set(resolve(name), directory)
+    return directory
+  }
+
+  #closedWithin(parent: string): readonly string[] {
+    const within = [...this.#directories].filter(([name]) => `${name}${sep}`.startsWith(`${resolve(parent)}${sep}`))
+    for (const [name, { isOpen }] of within) if (isOpen) throw inUse(name)
+    return within.map(([name]) => name)
+  }
+}
+
+function inUse(directory: string): Error {
+  return refuse(`The data directory ${directory} is in use. Close its node, or crash its machine.`)
+}

@@ -1,0 +1,210 @@
+/**
+ * Routes the clocks, timers, randomness and TCP of Node.js to the virtual process that calls them.
+ *
+ * They are replaced where Node.js keeps them, since `ws`, `node:http` and an application's own code take them from there.
+ * A replacement that is called outside a virtual process calls the original, also if a module has kept a reference to it
+ * after the world has ended.
+ */
+import crypto from 'node:crypto'
+import dns from 'node:dns/promises'
+import http from 'node:http'
+import { syncBuiltinESMExports } from 'node:module'
+import net from 'node:net'
+import timers from 'node:timers'
+import promisedTimers from 'node:timers/promises'
+import tls from 'node:tls'
+import { supplySystems } from '../../runtime/host-system.ts'
+import { isLocalHost, type Endpoint, type Ports } from './ports.ts'
+import { currentProcess, forgetProcesses, type VirtualProcess } from './process.ts'
+import { LOOPBACK, systemError } from './socket.ts'
+import { isVirtualTimer, promised, VirtualImmediate, VirtualTimeout, type SleepOptions } from './timers.ts'
+
+type Callback = (...given: unknown[]) => unknown
+
+interface Call {
+  readonly owner: VirtualProcess
+  readonly self: unknown
+  /** Calls the original, with the same arguments by default. */
+  readonly real: (given?: unknown[]) => unknown
+}
+
+class Replacements {
+  readonly #undo: (() => void)[] = []
+
+  set<Value>(holder: object, name: string, replace: (original: Value) => Value): void {
+    const before = Object.getOwnPropertyDescriptor(holder, name)
+    const value = replace(Reflect.get(holder, name) as Value)
+    Object.defineProperty(holder, name, {
+      value,
+      configurable: true,
+      writable: true,
+      enumerable: before?.enumerable === true,
+    })
+    this.#undo.push(() => (before ? Object.defineProperty(holder, name, before) : Reflect.deleteProperty(holder, name)))
+  }
+
+  route(holder: object, name: string, virtual: (call: Call, ...given: never[]) => unknown): void {
+    this.set<Callback>(holder, name, (original) => {
+      return function (this: unknown, ...given: unknown[]): unknown {
+        const owner = currentProcess()
+        if (owner === undefined) return original.apply(this, given)
+        const real = (others = given): unknown => original.apply(this, others)
+        return virtual({ owner, self: this, real }, ...(given as never[]))
+      }
+    })
+  }
+
+  restore(): void {
+    for (const undo of this.#undo.toReversed()) undo()
+  }
+}
+
+/** Returns a function that puts the originals back. */
+export function replaceGlobals(ports: Ports): () => void {
+  const replacements = new Replacements()
+  replaceClocks(replacements)
+  replaceTimers(replacements)
+  replaceRandomness(replacements)
+  replaceSockets(replacements, ports)
+  replaceResolver(replacements)
+  syncBuiltinESMExports()
+  supplySystems(currentProcess)
+  return () => {
+    supplySystems(undefined)
+    replacements.restore()
+    syncBuiltinESMExports()
+    forgetProcesses()
+  }
+}
+
+function replaceClocks(replacements: Replacements): void {
+  replacements.route(performance, 'now', ({ owner }) => owner.steadyMs())
+  replacements.route(Date, 'now', ({ owner }) => Math.floor(owner.hardware.clock.read().wallMs))
+  replacements.set<DateConstructor>(globalThis, 'Date', (original) => {
+    const construct = (_: unknown, given: unknown[], as: Function): object => {
+      return Reflect.construct(original, given.length > 0 ? given : [Date.now()], as) as object
+    }
+    return new Proxy<DateConstructor>(original, { construct })
+  })
+}
+
+function replaceTimers(replacements: Replacements): void {
+  for (const holder of [globalThis, timers]) {
+    for (const [name, repeats] of [
+      ['setTimeout', false],
+      ['setInterval', true],
+    ] as const) {
+      replacements.route(holder, name, ({ owner }, callback: Callback, delayMs: unknown, ...given: unknown[]) => {
+        return new VirtualTimeout(owner, () => callback(...given), { delayMs, repeats })
+      })
+    }
+    replacements.route(holder, 'setImmediate', ({ owner }, callback: Callback, ...given: unknown[]) => {
+      return new VirtualImmediate(owner, () => callback(...given))
+    })
+    for (const name of ['clearTimeout', 'clearInterval', 'clearImmediate']) {
+      replacements.set<Callback>(
+        holder,
+        name,
+        (clear) => (timer) => (isVirtualTimer(timer) ? timer.close() : clear(timer)),
+      )
+    }
+  }
+  replacements.route(
+    promisedTimers,
+    'setTimeout',
+    ({ owner }, delayMs: unknown, value: unknown, options?: SleepOptions) => {
+      return promised((done) => new VirtualTimeout(owner, done, { delayMs, repeats: false }), value, options)
+    },
+  )
+  replacements.route(promisedTimers, 'setImmediate', ({ owner }, value: unknown, options?: SleepOptions) => {
+    return promised((done) => new VirtualImmediate(owner, done), value, options)
+  })
+  replacements.route(AbortSignal, 'timeout', (_, delayMs: number) => {
+    const controller = new AbortController()
+    setTimeout(
+      () => controller.abort(new DOMException('The operation was aborted due to timeout', 'TimeoutError')),
+      delayMs,
+    )
+    return controller.signal
+  })
+}
+
+function replaceRandomness(replacements: Replacements): void {
+  const fill = ({ hardware }: VirtualProcess, bytes: Uint8Array): Uint8Array => {
+    for (let at = 0; at < bytes.length; at++) bytes[at] = hardware.random.uint32()
+    return bytes
+  }
+  replacements.route(Math, 'random', ({ owner }) => owner.hardware.random.fraction())
+  replacements.route(crypto, 'randomBytes', ({ owner }, size: number, done?: Callback) => {
+    const bytes = fill(owner, Buffer.alloc(size))
+    return done === undefined ? bytes : void new VirtualImmediate(owner, () => done(null, bytes))
+  })
+  replacements.route(
+    crypto,
+    'randomFillSync',
+    ({ owner }, view: ArrayBufferView, offset: number = 0, size?: number) => {
+      fill(owner, new Uint8Array(view.buffer, view.byteOffset + offset, size ?? view.byteLength - offset))
+      return view
+    },
+  )
+  replacements.route(crypto, 'randomInt', ({ owner, real }, first: number, second?: unknown, third?: unknown) => {
+    if (typeof (third ?? second) === 'function') return real()
+    const [min, max] = typeof second === 'number' ? [first, second] : [0, first]
+    return min + owner.hardware.random.below(max - min)
+  })
+  replacements.route(crypto, 'randomUUID', ({ owner }) => {
+    const digits = Buffer.from(fill(owner, new Uint8Array(15))).toString('hex')
+    return digits.replace(/^(.{8})(.{4})(.{3})(.{3})/, '$1-$2-4$3-8$4-')
+  })
+}
+
+/** The arguments of `listen` and `connect`. Nothing for a socket with a path, which serves as a lock and stays real. */
+function endpointIn([first, second]: readonly unknown[]): Endpoint | undefined {
+  if (typeof first === 'object' && first !== null)
+    return 'port' in first && first.port !== undefined ? (first as Endpoint) : undefined
+  if (first === undefined || typeof first === 'function') return {}
+  return Number.isNaN(Number(first))
+    ? undefined
+    : { port: Number(first), host: typeof second === 'string' ? second : undefined }
+}
+
+function callbackIn(given: readonly unknown[]): Callback | undefined {
+  const last = given.at(-1)
+  return typeof last === 'function' ? (last as Callback) : undefined
+}
+
+function replaceSockets(replacements: Replacements, ports: Ports): void {
+  replacements.route(net.Server.prototype, 'listen', ({ owner, self, real }, ...given: unknown[]) => {
+    const [server, endpoint, listener] = [self as net.Server, endpointIn(given), callbackIn(given)]
+    if (endpoint === undefined) return real()
+    ports.listen(owner, listener === undefined ? server : server.once('listening', listener), endpoint)
+    return server
+  })
+  replacements.route(net.Server.prototype, 'close', ({ self, real }, done?: Callback) => {
+    return ports.close(self as net.Server, done) ? self : real()
+  })
+  const connect = ({ owner, real }: Call, ...given: unknown[]): unknown => {
+    const [endpoint, listener] = [endpointIn(given), callbackIn(given)]
+    if (endpoint === undefined) return real()
+    const socket = ports.connect(owner, endpoint)
+    return listener === undefined ? socket : socket.once('connect', listener)
+  }
+  replacements.route(net, 'connect', connect)
+  replacements.route(net, 'createConnection', connect)
+  replacements.route(http.Agent.prototype, 'createConnection', connect)
+  replacements.route(tls, 'connect', ({ owner, real }, ...given: unknown[]) => {
+    const endpoint = endpointIn(given)
+    const options = given.find((one) => typeof one === 'object') ?? {}
+    if (endpoint === undefined || 'socket' in options) return real()
+    return real([{ ...endpoint, ...options, socket: ports.connect(owner, endpoint) }, callbackIn(given)])
+  })
+}
+
+function replaceResolver(replacements: Replacements): void {
+  replacements.route(dns, 'lookup', async (_, host: string, options?: { readonly all?: boolean }) => {
+    if (!isLocalHost(host)) throw systemError('getaddrinfo', 'ENOTFOUND', host)
+    const found = { address: host === 'localhost' ? LOOPBACK : host, family: net.isIP(host) || 4 }
+    return options?.all === true ? [found] : found
+  })
+  replacements.route(dns, 'resolveSrv', (_, name: string) => Promise.reject(systemError('querySrv', 'ENOTFOUND', name)))
+}

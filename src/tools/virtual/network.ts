@@ -1,0 +1,142 @@
+/**
+ * The network between virtual machines: how long a segment travels in each direction, and which directions are cut.
+ *
+ * It behaves as TCP does from above. The segments of a connection arrive in order, and none is lost: those that meet a
+ * cut arrive when it has healed, as retransmissions would.
+ */
+import { createHash } from 'node:crypto'
+import { invalid } from '../../core/base/errors.ts'
+import type { Random } from '../../core/base/random.ts'
+import { shown } from '../../core/base/shape.ts'
+import type { Scheduler } from './scheduler.ts'
+
+/** A direction between two machines, by name. */
+export interface Direction {
+  readonly from: string
+  readonly to: string
+}
+
+/** Each segment takes a time between these, drawn from the seed. */
+export interface Latency {
+  readonly minMs: number
+  readonly maxMs: number
+}
+
+/** One direction of one connection. */
+export class Pipe {
+  readonly direction: Direction
+  /** Sent and not delivered, the oldest first. */
+  readonly segments: { readonly dueUs: number; readonly deliver: () => void }[] = []
+
+  constructor(direction: Direction) {
+    this.direction = direction
+  }
+}
+
+/** `ws` takes its source of random bytes when it is loaded, which may be before the world began. */
+const WEBSOCKET_NONCE = /^sec-websocket-(key|accept): .*$/gim
+const HTTP_HEAD = /^(GET |HTTP)/
+
+export class VirtualNetwork {
+  readonly #scheduler: Scheduler
+  readonly #random: Random
+  readonly #isMachine: (name: string) => boolean
+  readonly #cuts = new Set<string>()
+  readonly #delaysMs = new Map<string, number>()
+  /** Pipes whose oldest segment waits at a cut. */
+  readonly #blocked = new Set<Pipe>()
+  readonly #trace = createHash('sha256')
+  #latency: Latency = { minMs: 1, maxMs: 1 }
+
+  constructor(parts: {
+    readonly scheduler: Scheduler
+    readonly random: Random
+    readonly isMachine: (name: string) => boolean
+  }) {
+    this.#scheduler = parts.scheduler
+    this.#random = parts.random
+    this.#isMachine = parts.isMachine
+  }
+
+  /** A hash of all bytes that were sent so far, with their times and directions. */
+  get traceHash(): string {
+    return this.#trace.copy().digest('hex').slice(0, 16)
+  }
+
+  /** Sets the latency of all links. 1 ms by default. */
+  setLatency({ minMs, maxMs }: Latency): void {
+    checkSpan('minMs', minMs)
+    checkSpan('maxMs less minMs', maxMs - minMs)
+    this.#latency = { minMs, maxMs }
+  }
+
+  /** Nothing arrives in this direction until `heal`. The other direction still works. */
+  cut(direction: Direction): void {
+    this.#cuts.add(this.#checked(direction))
+  }
+
+  /** Cuts all links between machines of different groups, in both directions. Other machines reach all groups. */
+  partition(...groups: readonly (readonly string[])[]): void {
+    for (const group of groups) {
+      const others = groups.flat().filter((name) => !group.includes(name))
+      for (const from of group) for (const to of others) this.cut({ from, to })
+    }
+  }
+
+  /** What is sent in this direction takes so much longer, until `heal`. */
+  slow(link: Direction & { readonly delayMs: number }): void {
+    checkSpan('delayMs', link.delayMs)
+    this.#delaysMs.set(this.#checked(link), link.delayMs)
+  }
+
+  /** Ends all cuts and delays. */
+  heal(): void {
+    this.#cuts.clear()
+    this.#delaysMs.clear()
+    for (const pipe of this.#blocked) this.#scheduleOldest(pipe, this.#dueUs(pipe))
+    this.#blocked.clear()
+  }
+
+  /** @internal Calls `deliver` when the segment arrives. */
+  send(pipe: Pipe, bytes: Buffer | undefined, deliver: () => void): void {
+    this.#trace.update(`${this.#scheduler.nowUs} ${keyOf(pipe.direction)} `)
+    if (bytes !== undefined) this.#trace.update(withoutNonce(bytes))
+    if (pipe.segments.push({ dueUs: this.#dueUs(pipe), deliver }) === 1) this.#scheduleOldest(pipe, 0)
+  }
+
+  #dueUs({ direction }: Pipe): number {
+    const { minMs, maxMs } = this.#latency
+    const ms = minMs + (maxMs - minMs) * this.#random.fraction() + (this.#delaysMs.get(keyOf(direction)) ?? 0)
+    return this.#scheduler.nowUs + Math.ceil(ms * 1_000)
+  }
+
+  #scheduleOldest(pipe: Pipe, earliestUs: number): void {
+    const [oldest] = pipe.segments
+    if (oldest === undefined) return
+    this.#scheduler.at(Math.max(oldest.dueUs, earliestUs), () => {
+      if (this.#cuts.has(keyOf(pipe.direction))) return void this.#blocked.add(pipe)
+      pipe.segments.shift()
+      this.#scheduleOldest(pipe, 0)
+      oldest.deliver()
+    })
+  }
+
+  #checked(direction: Direction): string {
+    for (const name of [direction.from, direction.to]) {
+      if (!this.#isMachine(name)) throw invalid(`there is no machine ${shown(name)} in this virtual world`)
+    }
+    return keyOf(direction)
+  }
+}
+
+function keyOf({ from, to }: Direction): string {
+  return `${from}\n${to}`
+}
+
+function checkSpan(name: string, ms: number): void {
+  if (!(Number.isFinite(ms) && ms >= 0)) throw invalid(`${name} is ${shown(ms)}: use 0 or more milliseconds`)
+}
+
+function withoutNonce(bytes: Buffer): Buffer | string {
+  return HTTP_HEAD.test(bytes.toString('latin1', 0, 4)) ? bytes.toString('latin1').replace(WEBSOCKET_NONCE, '') : bytes
+}

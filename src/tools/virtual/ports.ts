@@ -1,0 +1,130 @@
+/**
+ * The TCP ports of a virtual world: servers that listen, and the handshakes that connect to them.
+ *
+ * All machines share one range of ports on the loopback address. A program therefore runs with the addresses that it has
+ * on a laptop, while the network knows the machines at the two ends of each connection.
+ */
+import type { AddressInfo, Server } from 'node:net'
+import { Pipe, type VirtualNetwork } from './network.ts'
+import type { VirtualProcess } from './process.ts'
+import { LOOPBACK, systemError, VirtualSocket } from './socket.ts'
+
+const LOCAL_HOST = /^(127\.\d+\.\d+\.\d+|localhost|::1?|0\.0\.0\.0)$/
+const FIRST_EPHEMERAL = 40_000
+const LAST_EPHEMERAL = 60_000
+
+export interface Endpoint {
+  readonly host?: string | null | undefined
+  readonly port?: number | string | undefined
+  readonly allowHalfOpen?: boolean | undefined
+}
+
+interface Listening {
+  readonly server: Server
+  readonly owner: VirtualProcess
+  readonly address: AddressInfo
+  readonly connections: Set<VirtualSocket>
+  readonly release: () => void
+}
+
+export function isLocalHost(host: string): boolean {
+  return LOCAL_HOST.test(host)
+}
+
+export class Ports {
+  readonly #network: VirtualNetwork
+  readonly #byPort = new Map<number, Listening>()
+  /** The machine that had a port last: a refusal travels from there, and meets the cuts on its way. */
+  readonly #machines = new Map<number, string>()
+  #nextEphemeral = FIRST_EPHEMERAL
+
+  constructor(network: VirtualNetwork) {
+    this.#network = network
+  }
+
+  listen(owner: VirtualProcess, server: Server, { host, port: asked }: Endpoint): void {
+    const port = Number(asked ?? 0) || this.#ephemeral()
+    const at = host === 'localhost' ? LOOPBACK : (host ?? '0.0.0.0')
+    const code = isLocalHost(at) ? this.#byPort.has(port) && 'EADDRINUSE' : 'EADDRNOTAVAIL'
+    if (owner.isDead) return
+    if (code !== false)
+      return process.nextTick(() => server.emit('error', systemError('listen', code, `${at}:${port}`)))
+    const release = (): void => void this.#byPort.delete(port)
+    const address = { address: at, family: at.includes(':') ? 'IPv6' : 'IPv4', port }
+    const listening = { server, owner, address, connections: new Set<VirtualSocket>(), release }
+    this.#byPort.set(port, listening)
+    this.#machines.set(port, owner.hardware.name)
+    owner.releases.add(release)
+    Object.defineProperties(server, {
+      listening: { configurable: true, value: true },
+      address: { configurable: true, value: () => address },
+    })
+    process.nextTick(() => server.emit('listening'))
+  }
+
+  /** Returns false if the server does not listen here. As in Node.js, it has closed when its last connection has. */
+  close(server: Server, done: (() => void) | undefined): boolean {
+    const listening = [...this.#byPort.values()].find((one) => one.server === server)
+    if (listening === undefined) return false
+    const { owner, connections, release } = listening
+    release()
+    owner.releases.delete(release)
+    for (const name of ['listening', 'address']) Reflect.deleteProperty(server, name)
+    if (done !== undefined) server.once('close', done)
+    const closeIfIdle = (): void => {
+      if (connections.size === 0) process.nextTick(() => server.emit('close'))
+    }
+    for (const socket of connections) socket.once('close', closeIfIdle)
+    closeIfIdle()
+    return true
+  }
+
+  connect(owner: VirtualProcess, { host, port: asked, allowHalfOpen = false }: Endpoint): VirtualSocket {
+    const network = this.#network
+    const socket = new VirtualSocket({ owner, network, localPort: this.#ephemeral(), allowHalfOpen })
+    const port = Number(asked)
+    const from = owner.hardware.name
+    const to = this.#byPort.get(port)?.owner.hardware.name ?? this.#machines.get(port) ?? from
+    const [there, back] = [new Pipe({ from, to }), new Pipe({ from: to, to: from })]
+    const answer = (work: () => void): void => network.send(back, undefined, () => owner.dispatch('io', work))
+    if (owner.isDead) return socket
+    network.send(there, undefined, () => {
+      const name = host ?? LOOPBACK
+      const listening = this.#byPort.get(port)
+      if (!isLocalHost(name)) return answer(() => socket.destroy(systemError('getaddrinfo', 'ENOTFOUND', name)))
+      if (listening?.owner.hardware.name !== to) {
+        return answer(() => socket.destroy(systemError('connect', 'ECONNREFUSED', `${LOOPBACK}:${port}`)))
+      }
+      answer(() => {
+        if (socket.destroyed) return
+        socket.established()
+        socket.emit('connect')
+        socket.emit('ready')
+      })
+      const accepted = this.#accept(listening)
+      accepted.join(socket, back)
+      socket.join(accepted, there)
+      listening.owner.dispatch('io', () => {
+        if (listening.server.listening) listening.server.emit('connection', accepted)
+        else accepted.resetAndDestroy()
+      })
+    })
+    return socket
+  }
+
+  #accept({ server, owner, address, connections }: Listening): VirtualSocket {
+    const { allowHalfOpen = false } = server as Endpoint
+    const socket = new VirtualSocket({ owner, network: this.#network, localPort: address.port, allowHalfOpen })
+    connections.add(socket)
+    socket.once('close', () => connections.delete(socket))
+    socket.established()
+    return Object.assign(socket, { server })
+  }
+
+  #ephemeral(): number {
+    do {
+      if (++this.#nextEphemeral > LAST_EPHEMERAL) this.#nextEphemeral = FIRST_EPHEMERAL
+    } while (this.#byPort.has(this.#nextEphemeral))
+    return this.#nextEphemeral
+  }
+}

@@ -1,0 +1,176 @@
+/**
+ * The storage contract over the simulator's disk.
+ *
+ * The table of records, the group commit and the fast path are those of production. Only the commit log and LevelDB
+ * below them are replaced, by a disk whose flushes take virtual time and whose crashes the seed decides.
+ */
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { QuorateError } from '../../core/base/errors.ts'
+import { compareKeys } from '../../core/base/key-order.ts'
+import type { Found } from '../../core/model/hash-tree/record-lookup.ts'
+import type { RecordChange, RecordWrite, StoredRecord } from '../../core/model/records/record.ts'
+import { diesAt } from '../../core/model/records/tombstone.ts'
+import { ByteWriter } from '../../runtime/codec/bytes.ts'
+import { writeKept } from '../../runtime/codec/record-codec.ts'
+import { DeadRuns } from '../../runtime/storage/dead-runs.ts'
+import type { LogBatch } from '../../runtime/storage/disk/commit-log.ts'
+import { GroupCommit } from '../../runtime/storage/disk/group-commit.ts'
+import { PackedRecords } from '../../runtime/storage/disk/packed-records.ts'
+import { RecordTable, type Known } from '../../runtime/storage/disk/record-cache.ts'
+import { RecordCopier } from '../../runtime/storage/disk/record-copier.ts'
+import { scanLive } from '../../runtime/storage/live-pages.ts'
+import { startOf } from '../../runtime/storage/scan-start.ts'
+import type {
+  EncodedRecords,
+  LiveRange,
+  LiveResult,
+  LookRequest,
+  ScanRange,
+  ScanResult,
+  Storage,
+  StorageIdentity,
+} from '../../runtime/storage/storage.ts'
+import type { SimDisk } from '../sim/world/disk.ts'
+
+const CACHE_BYTES = 64 * 1024 * 1024
+
+export interface VirtualStorageParts {
+  readonly identity: StorageIdentity
+  readonly disk: SimDisk
+  /** Resolves when the flush that begins now has ended. */
+  readonly flushed: () => Promise<void>
+  readonly isFull: () => boolean
+  readonly onClosed: () => void
+}
+
+export class VirtualStorage implements Storage {
+  readonly identity: StorageIdentity
+  readonly durable = true
+  readonly encoded: EncodedRecords
+  touchedStaged = false
+  readonly #parts: VirtualStorageParts
+  readonly #table = new RecordTable(CACHE_BYTES)
+  readonly #commits: GroupCommit<Known, LogBatch>
+  readonly #deadRuns = new DeadRuns()
+  readonly #copier = new RecordCopier()
+  readonly #own: readonly RecordWrite[]
+  #closing: Promise<void> | undefined
+  #isAbandoned = false
+
+  constructor(parts: VirtualStorageParts) {
+    this.#parts = parts
+    this.identity = parts.identity
+    this.#own = parts.disk.own()
+    const table = this.#table
+    const batch: LogBatch = {
+      put: (_change, known) => this.#put(known),
+      putEncoded: (_write, known) => this.#put(known),
+      putWritten: (_written, known) => this.#put(known),
+      write: () => this.#flush(),
+    }
+    this.#commits = new GroupCommit({ begin: () => batch, durable: (changes) => table.settled(changes) })
+    this.encoded = new PackedRecords({
+      table,
+      commits: this.#commits,
+      load: (keyspace, key) => this.read(keyspace, key),
+      added: (keyspace, key) => this.#deadRuns.wrote(keyspace, key, Infinity),
+    })
+  }
+
+  get full(): boolean {
+    return this.#parts.isFull()
+  }
+
+  read(keyspace: number, key: string): StoredRecord | undefined {
+    const keys = this.#table.keysOf(keyspace)
+    const known = this.#table.get(keys, key)
+    this.touchedStaged = known !== undefined && known.waiting > 0
+    if (known !== undefined) return known.record
+    const record = this.#parts.disk.read(keyspace, key)
+    this.#table.found(keys, key, record)
+    return record
+  }
+
+  stage(change: RecordChange): void {
+    this.#assertOpen()
+    const { keyspace, key, record } = change
+    if (record !== undefined) this.#deadRuns.wrote(keyspace, key, diesAt(record))
+    const known = this.#table.stage(this.#table.keysOf(keyspace), key, record && this.#copier.copy(record))
+    this.#commits.add(known).put(change, known)
+  }
+
+  commit(done: (error?: Error) => void): void {
+    this.#assertOpen()
+    this.#commits.commit(done)
+  }
+
+  async scan(range: ScanRange): Promise<ScanResult> {
+    this.#assertOpen()
+    const { keyspace, prefix, after, limit, sizeBytesMax } = range
+    const start = startOf(range)
+    const all = this.#parts.disk.scan({
+      kind: 'scan',
+      id: 0,
+      round: 0,
+      keyspace,
+      prefix,
+      after,
+      limit: Infinity,
+    }).entries
+    const wanted = all.filter(({ key }) => compareKeys(key, start) >= 0)
+    const written = new ByteWriter()
+    const entries: RecordWrite[] = []
+    let keyBytes = 0
+    for (const entry of wanted) {
+      if (entries.length >= limit || keyBytes + written.length > sizeBytesMax) break
+      keyBytes += Buffer.byteLength(entry.key)
+      writeKept(written, entry.record)
+      entries.push(entry)
+    }
+    await nextTurn()
+    this.#assertOpen()
+    return { entries, done: entries.length === wanted.length }
+  }
+
+  scanLive(range: LiveRange): Promise<LiveResult> {
+    return scanLive(range, { runs: this.#deadRuns.in(range.keyspace), scan: (part) => this.scan(part) })
+  }
+
+  async look(request: LookRequest): Promise<Found> {
+    this.#assertOpen()
+    await nextTurn()
+    return this.#parts.disk.look(request)
+  }
+
+  own(): readonly RecordWrite[] {
+    return this.#own
+  }
+
+  close(): Promise<void> {
+    this.#closing ??= new Promise((resolve) => this.#commits.commit(resolve)).then(this.#parts.onClosed)
+    return this.#closing
+  }
+
+  /** Its process was killed. Promises of that process may still settle, and must not reach the disk. */
+  abandon(): void {
+    this.#isAbandoned = true
+  }
+
+  /** A packed record is changed where it lies, so the disk gets a copy. */
+  #put({ among, key, record, packed }: Known): void {
+    if (this.#isAbandoned) return
+    const kept = record !== undefined && packed >= 0 ? this.#copier.copy(record) : record
+    this.#parts.disk.stage({ keyspace: among.keyspace, key, record: kept })
+  }
+
+  async #flush(): Promise<void> {
+    const { disk, flushed } = this.#parts
+    if (!this.#isAbandoned) disk.beginFlush()
+    await flushed()
+    if (!this.#isAbandoned) disk.endFlush()
+  }
+
+  #assertOpen(): void {
+    if (this.#closing !== undefined) throw new QuorateError('QUORATE_CLOSED', 'the storage is closed')
+  }
+}

@@ -1,0 +1,121 @@
+/**
+ * Timeouts, intervals and immediates of a virtual process, with the methods that those of Node.js have.
+ */
+import type { Alarm } from './clock.ts'
+import type { VirtualProcess } from './process.ts'
+
+/** A turn of the event loop takes time, or a loop of immediates would keep every timer from becoming due. */
+const TURN_US = 10
+const DELAY_MS_MAX = 2 ** 31 - 1
+
+abstract class Handle {
+  #hasRef = true
+
+  abstract close(): void
+
+  /** Only remembered: a world runs its timers until its program has ended. */
+  ref(): this {
+    this.#hasRef = true
+    return this
+  }
+
+  unref(): this {
+    this.#hasRef = false
+    return this
+  }
+
+  hasRef(): boolean {
+    return this.#hasRef
+  }
+
+  [Symbol.dispose](): void {
+    this.close()
+  }
+}
+
+export function isVirtualTimer(timer: unknown): timer is { close(): void } {
+  return timer instanceof Handle
+}
+
+export class VirtualTimeout extends Handle {
+  readonly #owner: VirtualProcess
+  readonly #callback: () => void
+  readonly #delayMs: number
+  readonly #repeats: boolean
+  #alarm: Alarm | undefined
+  #isClosed = false
+
+  constructor(
+    owner: VirtualProcess,
+    callback: () => void,
+    how: { readonly delayMs: unknown; readonly repeats: boolean },
+  ) {
+    super()
+    const delayMs = Number(how.delayMs)
+    this.#owner = owner
+    this.#callback = callback
+    this.#delayMs = delayMs >= 1 && delayMs <= DELAY_MS_MAX ? Math.trunc(delayMs) : 1
+    this.#repeats = how.repeats
+    this.refresh()
+  }
+
+  refresh(): this {
+    if (this.#isClosed) return this
+    const { clock } = this.#owner.hardware
+    if (this.#alarm !== undefined) clock.clearAlarm(this.#alarm)
+    const alarm = clock.setAlarm(this.#delayMs, () => this.#owner.dispatch('timer', () => this.#fire(alarm)))
+    this.#alarm = alarm
+    return this
+  }
+
+  close(): void {
+    this.#isClosed = true
+    if (this.#alarm !== undefined) this.#owner.hardware.clock.clearAlarm(this.#alarm)
+  }
+
+  /** After a pause it may have been cleared or refreshed since it became due. */
+  #fire(alarm: Alarm): void {
+    if (this.#isClosed || alarm !== this.#alarm) return
+    if (this.#repeats) this.refresh()
+    this.#callback()
+  }
+}
+
+export class VirtualImmediate extends Handle {
+  #isClosed = false
+
+  constructor(owner: VirtualProcess, callback: () => void) {
+    super()
+    const { scheduler } = owner.hardware
+    scheduler.at(scheduler.nowUs + TURN_US, () => owner.dispatch('timer', () => this.#isClosed || callback()))
+  }
+
+  close(): void {
+    this.#isClosed = true
+  }
+}
+
+export interface SleepOptions {
+  readonly signal?: AbortSignal | undefined
+}
+
+/** The form of `node:timers/promises`. */
+export function promised<Value>(
+  start: (done: () => void) => Handle,
+  value: Value,
+  { signal }: SleepOptions = {},
+): Promise<Value> {
+  return new Promise((resolve, reject) => {
+    const abort = (): void => {
+      timer.close()
+      const error = new Error('The operation was aborted', { cause: signal?.reason })
+      reject(Object.assign(error, { name: 'AbortError', code: 'ABORT_ERR' }))
+    }
+    const timer = start(() => {
+      signal?.removeEventListener('abort', abort)
+      resolve(value)
+    })
+    if (signal?.aborted === true) abort()
+    else signal?.addEventListener('abort', abort, { once: true })
+  })
+}
