@@ -14,6 +14,7 @@ type Syntax = Readonly<Record<string, unknown>>
 
 /** The codes that a file gives to errors. Those that it only compares with do not count, nor do names of variables. */
 function codesGivenIn(file: string, text: string): string[] {
+  if (!text.includes('QUORATE_')) return []
   const codes: string[] = []
   const visit = (syntax: unknown, isGiven: boolean): void => {
     if (Array.isArray(syntax)) {

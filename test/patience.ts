@@ -13,6 +13,3 @@ export async function until(holds: () => boolean | Promise<boolean>): Promise<vo
     await new Promise((resolve) => setTimeout(resolve, 10))
   }
 }
-
-/** For a store whose calls are all to succeed: a busy machine can stall one for longer than the default allows. */
-export const PATIENT_CALLS = { timeoutMs: 60_000 } as const

@@ -5,14 +5,13 @@ import Keyv from 'keyv'
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest'
 import { KeyvQuorate } from '../../src/adapters/keyv.ts'
 import { startLocalCluster, type LocalCluster } from '../../src/index.ts'
-import { PATIENT_CALLS } from '../patience.ts'
 
 let cluster: LocalCluster
 let adapter: KeyvQuorate
 let keyv: Keyv
 
 beforeAll(async () => {
-  cluster = await startLocalCluster({ replicas: 3, ...PATIENT_CALLS })
+  cluster = await startLocalCluster({ replicas: 3 })
 })
 
 afterAll(() => cluster.close())

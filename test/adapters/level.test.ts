@@ -1,30 +1,15 @@
 /**
- * The conformance tests of abstract-level, on a real cluster, and what they do not cover: ranges of several pages.
+ * What the conformance tests of abstract-level do not cover: ranges of several pages.
  */
-import { createRequire } from 'node:module'
-import { afterAll, describe, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { middleOf, textBefore } from '../../src/adapters/key-range.ts'
 import { QuorateLevel } from '../../src/adapters/level.ts'
-import { startLocalCluster } from '../../src/index.ts'
-import { PATIENT_CALLS } from '../patience.ts'
-import { tape } from './tape.ts'
+import { sharedCluster } from '../api/clusters.ts'
 
-const suite = createRequire(import.meta.url)('abstract-level/test') as (options: object) => void
-
-/** Here, since the suite opens a database before the first test. */
-const cluster = await startLocalCluster({ replicas: 3, keyspacesMax: 4_096, ...PATIENT_CALLS })
-let databases = 0
-
-afterAll(() => cluster.close())
-
-const factory = (options?: object): QuorateLevel => new QuorateLevel(cluster.store.map(`level-${databases++}`), options)
-
-describe('abstract-level', () => {
-  suite({ test: tape, factory })
-})
+const cluster = sharedCluster()
 
 test('ranges of many pages: are read in both directions', async () => {
-  const level = factory()
+  const level = new QuorateLevel(cluster().store.map('level'))
   const keys = Array.from(
     { length: 1_500 },
     (_, at) => `${at % 3 === 0 ? 'user-' : 'ü'}${String(at).padStart(5, '0')}`,

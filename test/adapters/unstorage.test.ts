@@ -5,13 +5,12 @@ import { createStorage, type Storage, type StorageValue } from 'unstorage'
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest'
 import { quorateDriver } from '../../src/adapters/unstorage.ts'
 import { startLocalCluster, type LocalCluster } from '../../src/index.ts'
-import { PATIENT_CALLS } from '../patience.ts'
 
 let cluster: LocalCluster
 let storage: Storage
 
 beforeAll(async () => {
-  cluster = await startLocalCluster({ replicas: 3, ...PATIENT_CALLS })
+  cluster = await startLocalCluster({ replicas: 3 })
 })
 
 afterAll(() => cluster.close())

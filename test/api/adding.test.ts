@@ -3,7 +3,7 @@ import { afterEach, expect, test } from 'vitest'
 import type { Client, Node } from '../../src/index.ts'
 import { PATIENTLY, until } from '../patience.ts'
 import { errorOf } from './clusters.ts'
-import { closeAll, Cluster, FIRST, isWhole, KEYS, lasting, open, stopAll } from './growing-cluster.ts'
+import { closeAll, Cluster, FIRST, isWhole, KEYS, pause, open, stopAll } from './growing-cluster.ts'
 
 afterEach(closeAll)
 
@@ -23,10 +23,11 @@ test('a fourth member: takes its share of the keys while calls go on, and stays 
     while (!progress.isOver) {
       round++
       const value = round
-      const written = maps.flatMap((map) => KEYS.slice(0, 9).map((key) => lasting(() => map.set(key, value))))
+      const written = maps.flatMap((map) => KEYS.slice(0, 9).map((key) => map.set(key, value)))
       failures.push(...(await Promise.allSettled(written)).filter(({ status }) => status === 'rejected'))
-      const read = await Promise.allSettled(maps.map((map) => lasting(() => map.get('k1'))))
+      const read = await Promise.allSettled(maps.map((map) => map.get('k1')))
       for (const result of read) if (result.status !== 'fulfilled' || result.value !== value) failures.push(result)
+      await pause()
     }
   })()
   const patiently = { timeoutMs: PATIENTLY.timeout }
@@ -34,11 +35,9 @@ test('a fourth member: takes its share of the keys while calls go on, and stays 
   expect(client.members().at(-1)).toMatchObject({ id: 'd', joins: 'copying' })
   // Once more changes nothing, and another one has to wait.
   await client.addMember('d', { url: cluster.urlOf('d'), ...patiently })
-  let refusal = ''
-  for (let timeoutMs = 300; !/d is being added: wait until it serves/.test(refusal); timeoutMs *= 2) {
-    refusal = (await errorOf(client.addMember('e', { url: cluster.urlOf('e'), timeoutMs }))).message
-    expect(client.members().map(({ id }) => id)).toEqual([...FIRST, 'd'])
-  }
+  const refusal = await errorOf(client.addMember('e', { url: cluster.urlOf('e'), timeoutMs: 300 }))
+  expect(refusal.message).toMatch(/d is being added: wait until it serves/)
+  expect(client.members().map(({ id }) => id)).toEqual([...FIRST, 'd'])
   const added = await cluster.start('d')
   await until(() => isWhole(added) && client.members().every(({ joins }) => joins === undefined))
   progress.isOver = true
@@ -168,10 +167,11 @@ test('a member that leaves: others take its keys over while calls go on, and it 
   const calls = (async () => {
     while (!progress.isOver) {
       const value = ++progress.round
-      const written = maps.flatMap((map) => KEYS.map((key) => lasting(() => map.set(key, value))))
+      const written = maps.flatMap((map) => KEYS.map((key) => map.set(key, value)))
       failures.push(...(await Promise.allSettled(written)).filter(({ status }) => status === 'rejected'))
-      const read = await Promise.allSettled(maps.flatMap((map) => KEYS.map((key) => lasting(() => map.get(key)))))
+      const read = await Promise.allSettled(maps.flatMap((map) => KEYS.map((key) => map.get(key))))
       for (const result of read) if (result.status !== 'fulfilled' || result.value !== value) failures.push(result)
+      await pause()
     }
   })()
   const seen = new Set<string | undefined>()

@@ -3,8 +3,6 @@
  *
  * Only sockets of this machine are dialed: what is advertised besides is checked without a node.
  */
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { afterEach, describe, expect, test } from 'vitest'
@@ -21,16 +19,17 @@ import { advertisedProblem } from '../../src/runtime/transport/advertised.ts'
 import { until } from '../patience.ts'
 import { freePorts } from '../process/ports.ts'
 import { REACHABLE, seen } from './clusters.ts'
+import { world } from '../virtual-world.ts'
 
 const TIMES = { heartbeatMs: 250, timeoutMs: 5_000, transport: { backoffMsMax: 200 } } as const
 
 const open = new Set<Node | Client>()
-const folders: string[] = []
+const DATA = 'movers'
 
 afterEach(async () => {
   await Promise.all([...open].map((store) => store.close()))
   open.clear()
-  for (const folder of folders.splice(0)) rmSync(folder, { recursive: true, force: true })
+  world().machine().disk.remove(DATA)
 })
 
 function urlOf(port: number): string {
@@ -50,9 +49,7 @@ class Movers {
   }
 
   static async of({ onDisk }: { readonly onDisk: boolean }): Promise<Movers> {
-    const folder = onDisk ? mkdtempSync(path.join(tmpdir(), 'quorate-movers-')) : undefined
-    if (folder !== undefined) folders.push(folder)
-    return new Movers(await freePorts(6), folder)
+    return new Movers(await freePorts(6), onDisk ? DATA : undefined)
   }
 
   get configured(): Readonly<Record<string, string>> {

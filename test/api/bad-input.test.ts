@@ -3,7 +3,7 @@
  * stay up, what is stored stays, other calls go on.
  */
 import { createServer } from 'node:http'
-import { afterAll, describe, expect, test, vi } from 'vitest'
+import { afterAll, describe, expect, test } from 'vitest'
 import {
   connect,
   openNode,
@@ -15,7 +15,6 @@ import {
 import { errorOf, errorsOf, freshKeyspace, listOf, sharedCluster } from './clusters.ts'
 import { contextToken } from '../../src/api/keyspaces/context-token.ts'
 import { matching } from '../core/matching.ts'
-import { PATIENTLY } from '../patience.ts'
 
 const cluster = sharedCluster({ keyBytesMax: 64, valueBytesMax: 1_000 })
 
@@ -180,12 +179,9 @@ test('a made-up context of writes that the key never had: is refused by every re
   const actors = ids.map((id) => cluster().node(id).status().incarnation).toSorted((a, b) => a - b)
   const vector = actors.flatMap((actor) => [actor, Number.MAX_SAFE_INTEGER])
   const context = contextToken({ vector, cloud: [] }, { keyspace: keyspace.name, key: 'k' })
-  // On a busy machine a replica may be asked twice, and then the outcome is in doubt.
-  await vi.waitFor(async () => {
-    const error = await errorOf(keyspace.put('k', 'spoilt', { context }))
-    expect(error).toMatchObject({ outcome: 'none' })
-    for (const said of Object.values(error.replicas)) expect(said).toMatch(/^refused: bad-context/)
-  }, PATIENTLY)
+  const error = await errorOf(keyspace.put('k', 'spoilt', { context }))
+  expect(error).toMatchObject({ outcome: 'none' })
+  for (const said of Object.values(error.replicas)) expect(said).toMatch(/^refused: bad-context/)
   expect((await keyspace.get('k', { level: 'all' })).siblings).toEqual(['kept'])
 })
 

@@ -1,8 +1,7 @@
 /** What calls end in when replicas fail, links are cut, time runs out or callers give up: codes, outcomes, retries. */
 import { getEventListeners } from 'node:events'
-import { describe, expect, test, vi } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { QuorateError, startLocalCluster, type LocalCluster } from '../../src/index.ts'
-import { PATIENTLY } from '../patience.ts'
 import {
   caughtUp,
   errorOf,
@@ -85,9 +84,8 @@ describe('a partition', () => {
     expect(error.message).toMatch(/^open in test-\d+: /)
     cluster.heal()
     await seen(cluster.node('a'), { b: REACHABLE, c: REACHABLE })
-    // On a busy machine it may take longer than that.
-    await vi.waitFor(() => keyspace.put('k', 'v'), PATIENTLY)
-    const entry = await vi.waitFor(() => keyspace.get('k'), PATIENTLY)
+    await keyspace.put('k', 'v')
+    const entry = await keyspace.get('k')
     expect(entry.value).toBe('v')
   })
 })

@@ -1,11 +1,9 @@
 /** Replicas become equal by themselves after an outage: nobody reads, and what a replica has is asked of it alone. */
-import { mkdtemp, open, readdir, readFile, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { openNode, startLocalCluster, type LocalCluster } from '../../src/index.ts'
-import { withDatabase } from '../runtime/storage/level-directories.ts'
 import { until } from '../patience.ts'
+import { world } from '../virtual-world.ts'
 
 const CARTS = { mode: 'ap', n: 5, r: 3, w: 3 } as const
 
@@ -41,62 +39,49 @@ describe('healing without reads', () => {
   })
 
   test('a replica whose disk is wiped while it is down: is filled again, and knows the keyspace', async () => {
-    const dataDir = await mkdtemp(join(tmpdir(), 'quorate-healing-'))
-    try {
-      await using cluster = await startLocalCluster({ replicas: 5, heartbeatMs: 250, exchangeMs: 300, dataDir })
-      const keyspace = cluster.store.keyspace<number>('carts', CARTS)
-      for (let i = 0; i < 50; i++) await keyspace.put(`k${i}`, i)
-      await cluster.kill('c')
-      await rm(join(dataDir, 'c'), { recursive: true })
-      for (let i = 0; i < 50; i += 5) await keyspace.put(`k${i}`, 1_000 + i)
-      await cluster.restart('c')
-      await until(async () => cluster.node('c').status().registered.length === 1)
-      await until(() => areEqual(cluster, 50))
-      expect(await heldBy(cluster, 'c')).toHaveLength(50)
-    } finally {
-      await rm(dataDir, { recursive: true, force: true })
-    }
+    const dataDir = 'healing-1'
+    await using cluster = await startLocalCluster({ replicas: 5, heartbeatMs: 250, exchangeMs: 300, dataDir })
+    const keyspace = cluster.store.keyspace<number>('carts', CARTS)
+    for (let i = 0; i < 50; i++) await keyspace.put(`k${i}`, i)
+    await cluster.kill('c')
+    world().machine().disk.remove(join(dataDir, 'c'))
+    for (let i = 0; i < 50; i += 5) await keyspace.put(`k${i}`, 1_000 + i)
+    await cluster.restart('c')
+    await until(async () => cluster.node('c').status().registered.length === 1)
+    await until(() => areEqual(cluster, 50))
+    expect(await heldBy(cluster, 'c')).toHaveLength(50)
   })
 
-  test('a replica on disk that was away twice: is brought most of what it missed, without an exchange', async () => {
-    const dataDir = await mkdtemp(join(tmpdir(), 'quorate-healing-'))
-    try {
-      await using cluster = await startLocalCluster({ replicas: 5, heartbeatMs: 250, exchangeMs: 0, dataDir })
-      const keyspace = cluster.store.keyspace<number>('carts', { ...CARTS, conflicts: 'lww' })
-      for (const round of [1, 2]) {
-        await cluster.kill('c')
-        await Promise.all(Array.from({ length: 300 }, (_, i) => keyspace.put(`k${i}`, round * i)))
-        await cluster.restart('c')
-        const node = cluster.node('c')
-        const isThere = (_: unknown, i: number): boolean => node.copy('carts', `k${i}`)?.values[0] === round * i
-        // The others share the keys among those that each of them reaches, which can differ for a moment.
-        await until(() => Array.from({ length: 300 }).filter(isThere).length > 150)
-        expect(node.status().exchanges).toEqual({})
-      }
-    } finally {
-      await rm(dataDir, { recursive: true, force: true })
+  test('a replica on disk that was away twice: is brought all that it missed, without an exchange', async () => {
+    const dataDir = 'healing-2'
+    await using cluster = await startLocalCluster({ replicas: 5, heartbeatMs: 250, exchangeMs: 0, dataDir })
+    const keyspace = cluster.store.keyspace<number>('carts', { ...CARTS, conflicts: 'lww' })
+    for (const round of [1, 2]) {
+      await cluster.kill('c')
+      await Promise.all(Array.from({ length: 300 }, (_, i) => keyspace.put(`k${i}`, round * i)))
+      await cluster.restart('c')
+      const node = cluster.node('c')
+      const isThere = (_: unknown, i: number): boolean => node.copy('carts', `k${i}`)?.values[0] === round * i
+      await until(() => Array.from({ length: 300 }).every(isThere))
+      expect(node.status().exchanges).toEqual({})
     }
   })
 
   test('a replica that starts over its data: counts it, and has nothing to exchange', async () => {
-    const dataDir = await mkdtemp(join(tmpdir(), 'quorate-healing-'))
-    try {
-      await using cluster = await startLocalCluster({ replicas: 3, heartbeatMs: 2500, exchangeMs: 0, dataDir })
-      const keyspace = cluster.store.keyspace<number>('carts')
-      for (let from = 0; from < 1_200; from += 100) {
-        await Promise.all(Array.from({ length: 100 }, (_, i) => keyspace.put(`k${from + i}`, i)))
-      }
-      await cluster.kill('b')
-      await cluster.restart('b')
-      await until(async () => cluster.node('b').status().replicas['a']?.state === 'reachable')
-      await until(async () => {
-        const { a } = await cluster.node('b').repair()
-        return a?.outcome === 'done' && a.differing === 0 && a.bytes < 200
-      })
-      expect(cluster.node('b').status().exchanges).toMatchObject({ a: { received: 0 } })
-    } finally {
-      await rm(dataDir, { recursive: true, force: true })
+    const dataDir = 'healing-3'
+    await using cluster = await startLocalCluster({ replicas: 3, heartbeatMs: 2500, exchangeMs: 0, dataDir })
+    const keyspace = cluster.store.keyspace<number>('carts')
+    for (let from = 0; from < 1_200; from += 100) {
+      await Promise.all(Array.from({ length: 100 }, (_, i) => keyspace.put(`k${from + i}`, i)))
     }
+    await cluster.kill('b')
+    await cluster.restart('b')
+    await until(async () => cluster.node('b').status().replicas['a']?.state === 'reachable')
+    await until(async () => {
+      const { a } = await cluster.node('b').repair()
+      return a?.outcome === 'done' && a.differing === 0 && a.bytes < 200
+    })
+    expect(cluster.node('b').status().exchanges).toMatchObject({ a: { received: 0 } })
   })
 })
 
@@ -146,77 +131,3 @@ describe('repair on demand', () => {
     expect(await node.repair()).toEqual({})
   })
 })
-
-describe('a record that is damaged on disk', () => {
-  test('after a start: is named and left out, and all others are exchanged', async () => {
-    const dataDir = await mkdtemp(join(tmpdir(), 'quorate-healing-'))
-    try {
-      const options = { mode: 'ap', n: 3, r: 2, w: 2, conflicts: 'lww' } as const
-      await using cluster = await startLocalCluster({ replicas: 3, heartbeatMs: 250, exchangeMs: 300, dataDir })
-      const keyspace = cluster.store.keyspace<number>('carts', options)
-      for (let i = 0; i < 30; i++) await keyspace.put(`k${i}`, i, { level: 'all' })
-      await cluster.kill('c')
-      await withDatabase(join(dataDir, 'c'), async (database) => {
-        for await (const [key, value] of database.iterator()) {
-          if (!key.toString().endsWith('k7')) continue
-          value[value.length - 1] = (value[value.length - 1] as number) ^ 1
-          await database.put(key, value)
-        }
-      })
-      for (let i = 0; i < 30; i += 3) await keyspace.put(`k${i}`, 100 + i)
-      await cluster.restart('c')
-      const here = cluster.node('c').keyspace<number>('carts', options)
-      await until(async () => {
-        const { results } = await here.getMany(['k0', 'k27'], { level: 'one', repair: 'off' })
-        return [...results.values()].every(({ value = 0 }) => value >= 100)
-      })
-      expect(cluster.node('c').status().damaged).toEqual([{ keyspace: 'carts', key: 'k7' }])
-      expect((await keyspace.get('k7')).value).toBe(7)
-    } finally {
-      await rm(dataDir, { recursive: true, force: true })
-    }
-  })
-
-  test('while the replica runs: the read that meets it tells, once, and others answer in its place', async () => {
-    const dataDir = await mkdtemp(join(tmpdir(), 'quorate-healing-'))
-    try {
-      await using cluster = await startLocalCluster({ replicas: 3, heartbeatMs: 250, exchangeMs: 300, dataDir })
-      const keyspace = cluster.store.keyspace<string>('carts')
-      await keyspace.put('k', 'what was written', { level: 'all' })
-      // After a start the record lies in a table, and in no memory. What has just been written would be brought again.
-      await new Promise((resolve) => setTimeout(resolve, 1_500))
-      await cluster.kill('c')
-      await cluster.restart('c')
-      const node = cluster.node('c')
-      const told: unknown[] = []
-      node.observe((notice) => void (notice.kind === 'damaged' && told.push(notice)))
-      await until(async () => (await node.repair())['a']?.outcome === 'done')
-      expect([node.status().damaged, node.health().damaged]).toEqual([[], 0])
-      await spoil(join(dataDir, 'c'), 'what was written')
-      const here = node.keyspace<string>('carts')
-      for (let i = 0; i < 3; i++) {
-        const { value, receipt } = await here.get('k')
-        expect([value, receipt?.replicas['c']?.state]).toEqual(['what was written', 'silent'])
-      }
-      await until(async () => told.length > 0)
-      expect(told).toEqual([{ kind: 'damaged', keyspace: 'carts', key: 'k' }])
-      expect([node.status().damaged, node.health().damaged]).toEqual([[{ keyspace: 'carts', key: 'k' }], 1])
-    } finally {
-      await rm(dataDir, { recursive: true, force: true })
-    }
-  })
-})
-
-/** Changes a byte of this text in the files of a database that is in use. */
-async function spoil(directory: string, text: string): Promise<void> {
-  let spoiled = 0
-  for (const name of await readdir(directory)) {
-    const at = name.endsWith('.ldb') ? (await readFile(join(directory, name))).indexOf(text) : -1
-    if (at < 0) continue
-    const file = await open(join(directory, name), 'r+')
-    await file.write('W', at)
-    await file.close()
-    spoiled++
-  }
-  expect(spoiled).toBe(1)
-}

@@ -10,9 +10,6 @@ import { errorOf } from './clusters.ts'
 
 const TIMES = { heartbeatMs: 200, timeoutMs: 400, leaseMsMax: 300, transport: { backoffMsMax: 200 } } as const
 
-/** For calls, on a busy machine. */
-const PATIENT = { timeoutMs: 60_000 } as const
-
 let discover: readonly string[]
 const open = new Set<Node>()
 let folder: string | undefined
@@ -63,9 +60,9 @@ test('three processes without names: are the three replicas, and a fourth is ref
   const nodes = await together(3)
   expect(idsOf(nodes)).toEqual(['a', 'b', 'c'])
   const [first, second] = nodes as [Node, Node, Node]
-  await first.map<number>('accounts', { mode: 'cp' }).set('k', 1, PATIENT)
-  const client = await connect({ cluster: 'shop', discover, size: 3, ...TIMES, ...PATIENT })
-  expect(await client.map('accounts', { mode: 'cp' }).get('k', PATIENT)).toBe(1)
+  await first.map<number>('accounts', { mode: 'cp' }).set('k', 1)
+  const client = await connect({ cluster: 'shop', discover, size: 3, ...TIMES })
+  expect(await client.map('accounts', { mode: 'cp' }).get('k')).toBe(1)
   await client.close()
   const refused = await errorOf(join())
   expect(refused).toMatchObject({ code: 'QUORATE_UNAVAILABLE', retry: 'safe' })
@@ -81,7 +78,7 @@ test('three processes without names: are the three replicas, and a fourth is ref
   open.delete(second)
   await second.drain({ othersWithinMs: 60_000 })
   expect(fourth.status().refuses).toEqual([])
-  expect(await fourth.map('accounts', { mode: 'cp' }).get('k', PATIENT)).toBe(1)
+  expect(await fourth.map('accounts', { mode: 'cp' }).get('k')).toBe(1)
   await stop(nodes[2])
   await waitsFor(/only \w of 3 replicas can be reached, and 2 are needed to give a place away/)
 })
@@ -119,13 +116,13 @@ test('a replica over its data: returns to its place under the same name, at anot
   const start = (): Promise<Node[]> => Promise.all(dirs.map((dataDir) => join({ dataDir })))
   const nodes = await start()
   const ids = nodes.map(({ id }) => id)
-  await (nodes[0] as Node).map<number>('accounts', { mode: 'cp' }).set('k', 7, PATIENT)
+  await (nodes[0] as Node).map<number>('accounts', { mode: 'cp' }).set('k', 7)
   await Promise.all(nodes.map(stop))
   discover = discover.toReversed()
   const again = await start()
   expect(again.map(({ id }) => id)).toEqual(ids)
   await ready(...again)
-  expect(await (again[1] as Node).map('accounts', { mode: 'cp' }).get('k', PATIENT)).toBe(7)
+  expect(await (again[1] as Node).map('accounts', { mode: 'cp' }).get('k')).toBe(7)
   const other = await errorOf(join({ dataDir: dirs[0] as string, size: 5 }))
   expect(other).toMatchObject({ code: 'QUORATE_INVALID_OPTION' })
   // While it is away another process takes its place, so it begins without data when there is a free one.

@@ -1,10 +1,9 @@
 /** Round trips that a running cluster measures by itself, and what is predicted from them. */
-import { setImmediate } from 'node:timers/promises'
+import { setTimeout } from 'node:timers/promises'
 import { expect, it } from 'vitest'
 import { latenciesFrom, predict } from '../../src/tools/predict/index.ts'
 import { startLocalCluster } from '../../src/api/local-cluster.ts'
 
-/** Farther than a busy machine keeps the others waiting. */
 const FAR_MS = 500
 
 it('one replica far away, W = 1: its slow answers are measured though no call waits for them', async () => {
@@ -17,11 +16,11 @@ it('one replica far away, W = 1: its slow answers are measured though no call wa
   for (let i = 0; !isEnough(); i++) {
     await keyspace.put(`k${i}`, i)
     await keyspace.get(`k${i}`)
-    // Calls of a node that is its own nearest replica may end without any other's turn.
-    await setImmediate()
+    await setTimeout(10)
   }
   // Reads go elsewhere once it is known to be far.
-  for (let i = 0; samples.count(2).reads === 0; i++) await keyspace.get(`k${i % 10}`, { r: 3 })
+  for (let i = 0; i < 20; i++) await keyspace.get(`k${i % 10}`, { r: 3 })
+  expect(samples.count(2).reads).toBeGreaterThan(0)
   const far = samples.legs(2)
   expect(Math.min(...(far?.w ?? []).map((ms, at) => ms + (far?.a[at] as number)))).toBeGreaterThanOrEqual(FAR_MS - 1)
   const prediction = predict({

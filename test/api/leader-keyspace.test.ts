@@ -1,8 +1,5 @@
 /** Keyspaces with a leader on real replicas: what they promise while leaders crash, are cut off, sleep and hand over. */
-import { mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { afterEach, describe, expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import {
   RegisterError,
   type CpKeyspace,
@@ -19,17 +16,6 @@ const LEASE_MS = 300
 const LONG = { timeoutMs: 30_000 }
 
 let keyspaces = 0
-const folders: string[] = []
-
-async function folder(): Promise<string> {
-  const made = await mkdtemp(join(tmpdir(), 'quorate-led-'))
-  folders.push(made)
-  return made
-}
-
-afterEach(async () => {
-  await Promise.all(folders.splice(0).map((path) => rm(path, { recursive: true, force: true })))
-})
 
 function led<V>(store: Pick<Node, 'keyspace'>, name = `led-${++keyspaces}`, more: Partial<CpKeyspaceOptions> = {}) {
   return store.keyspace<V>(name, { mode: 'cp', leader: true, ...more })
@@ -41,7 +27,7 @@ async function everywhere<V>(
 ): Promise<{ readonly handles: Map<string, CpKeyspace<V>>; readonly leader: string }> {
   const name = `led-${++keyspaces}`
   const handles = new Map(cluster.ids.map((id) => [id, led<V>(cluster.node(id), name)]))
-  for (const handle of handles.values()) await eventually(() => handle.get('nothing', LONG))
+  for (const handle of handles.values()) await handle.get('nothing', LONG)
   const [handle] = handles.values()
   return { handles, leader: handle?.leader?.id as string }
 }
@@ -50,28 +36,16 @@ function others<V>(handles: ReadonlyMap<string, CpKeyspace<V>>, leader: string):
   return [...handles].filter(([id]) => id !== leader).map(([, handle]) => handle)
 }
 
-/** What a call gives once enough replicas can be reached: on a busy machine heartbeats come late. */
-async function eventually<T>(call: () => Promise<T>): Promise<T> {
-  for (;;) {
-    try {
-      return await call()
-    } catch (error) {
-      const { code, outcome } = error as RegisterError
-      if (outcome !== 'none' || (code !== 'QUORATE_UNAVAILABLE' && code !== 'QUORATE_NOT_LEADER')) throw error
-      await new Promise((resolve) => setImmediate(resolve))
-    }
-  }
-}
-
 /** Adds one, exactly once: what has no sure end is settled, and done again if it did not land. */
 async function increment(handle: CpKeyspace<number>): Promise<void> {
-  for (let landed = false; !landed;) {
+  for (let landed = false, tries = 1; !landed; tries++) {
+    expect(tries, 'tries of one increment').toBeLessThanOrEqual(2)
     try {
       await handle.update('n', (n = 0) => n + 1, LONG)
       landed = true
     } catch (error) {
       if (!(error instanceof RegisterError)) throw error
-      landed = (await eventually(() => error.settle())).outcome === 'landed'
+      landed = (await error.settle()).outcome === 'landed'
     }
   }
 }
@@ -174,7 +148,7 @@ describe('changes of leader', () => {
     }
     await Promise.all(left.map(work))
     for (const handle of left) {
-      expect(await eventually(() => handle.get('n', LONG))).toMatchObject({ value: 120 })
+      expect(await handle.get('n', LONG)).toMatchObject({ value: 120 })
       expect(handle.leader?.id).not.toBe(leader)
     }
   })
@@ -230,7 +204,7 @@ describe('changes of leader', () => {
   })
 
   test('all replicas crash and start again: what was acknowledged is there', async () => {
-    const dataDir = await folder()
+    const dataDir = 'led'
     const cluster = await start({ dataDir })
     const { handles, leader } = await everywhere<number>(cluster)
     const handle = handles.get(leader) as CpKeyspace<number>

@@ -116,9 +116,7 @@ describe('elections', () => {
     successor.on('lost', ({ reason }) => reasons.push(reason))
     cluster.heal()
     await sleep(2 * LEASE_MS)
-    // On a busy machine its lease may run out, and then anybody may lead.
-    expect(reasons).not.toContain('deposed')
-    if (reasons.length > 0) return
+    expect(reasons).toEqual([])
     expect([old.isLeader, successor.isLeader, successor.generation]).toEqual([false, true, generation])
   })
 
@@ -126,7 +124,6 @@ describe('elections', () => {
     const cluster = await start()
     const seats = seatsOf(cluster, 'reports')
     const leader = await leaderOf(seats)
-    // On a busy machine a lease may run out; what must not happen is that another was voted for while it ran.
     const reasons: string[] = []
     for (const seat of seats.values()) seat.on('lost', ({ reason }) => reasons.push(reason))
     const [deaf = '', mute = ''] = cluster.ids.filter((id) => id !== leader)
@@ -136,7 +133,7 @@ describe('elections', () => {
     await usableFrom(cluster)
     cluster.cut({ from: mute, to: leader })
     await sleep(3 * LEASE_MS)
-    expect(reasons).not.toContain('deposed')
+    expect(reasons).toEqual([])
   })
 
   test('a stalled event loop: the leader refuses by itself when it wakes', async () => {
@@ -301,9 +298,6 @@ describe('fencing who led before', () => {
   })
 })
 
-/** No pause of a busy machine outlasts it. */
-const LONG_LEASE = { leaseMs: 60_000 }
-
 describe('locks', () => {
   test('many holders, nodes and clients: one at a time, and tokens rise', async () => {
     const cluster = await start()
@@ -349,22 +343,18 @@ describe('locks', () => {
 
   test('a lock that is held: a waiter gives up in time, by its signal, or at once, and says by whom', async () => {
     const cluster = await start()
-    await cluster.store.withLock(
-      'nightly',
-      async ({ token }) => {
-        const node = cluster.node('b')
-        const timely = await errorOf(node.withLock('nightly', () => 1, { timeoutMs: 3_000 }))
-        expect(timely).toMatchObject({ code: 'QUORATE_TIMEOUT', outcome: 'none', retry: 'safe' })
-        expect(timely.message).toContain(`held by ${cluster.store.id} (token ${token})`)
-        const controller = new AbortController()
-        const aborted = errorOf(node.withLock('nightly', () => 1, { signal: controller.signal }))
-        controller.abort()
-        expect(await aborted).toMatchObject({ code: 'QUORATE_ABORTED' })
-        const before = await errorOf(node.withLock('nightly', () => 1, { signal: AbortSignal.abort() }))
-        expect(before.code).toBe('QUORATE_ABORTED')
-      },
-      LONG_LEASE,
-    )
+    await cluster.store.withLock('nightly', async ({ token }) => {
+      const node = cluster.node('b')
+      const timely = await errorOf(node.withLock('nightly', () => 1, { timeoutMs: 3_000 }))
+      expect(timely).toMatchObject({ code: 'QUORATE_TIMEOUT', outcome: 'none', retry: 'safe' })
+      expect(timely.message).toContain(`held by ${cluster.store.id} (token ${token})`)
+      const controller = new AbortController()
+      const aborted = errorOf(node.withLock('nightly', () => 1, { signal: controller.signal }))
+      controller.abort()
+      expect(await aborted).toMatchObject({ code: 'QUORATE_ABORTED' })
+      const before = await errorOf(node.withLock('nightly', () => 1, { signal: AbortSignal.abort() }))
+      expect(before.code).toBe('QUORATE_ABORTED')
+    })
   })
 
   test('the caller aborts while the work runs: the work is told, and the lock is held until it ends', async () => {

@@ -1,8 +1,5 @@
 /** Local clusters: what they hold, the faults that they inject, and their end. */
-import { mkdtemp, readdir, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { describe, expect, onTestFinished, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { openNode, startLocalCluster, type LocalCluster, type Reachability } from '../../src/index.ts'
 import { errorOf, errorsOf, freshKeyspace, GONE, ownClusters, REACHABLE, seen, sharedCluster } from './clusters.ts'
 import { matching } from '../core/matching.ts'
@@ -60,25 +57,6 @@ describe('what a cluster is', () => {
     expect(receipt).toMatchObject({ level: 'local-quorum', strict: true })
     const asked = Object.entries(receipt?.replicas ?? {}).filter(([, { state }]) => state !== 'not asked')
     expect(asked.map(([id]) => id).toSorted()).toEqual(['a', 'b'])
-  })
-
-  test('data on disk: is there after every replica was killed and started again', async () => {
-    const dataDir = await mkdtemp(join(tmpdir(), 'quorate-'))
-    onTestFinished(() => rm(dataDir, { recursive: true }))
-    const own = await start({ dataDir })
-    const keyspace = freshKeyspace<string>(own.store)
-    await keyspace.put('k', 'kept', { level: 'all' })
-    const before = own.node('a').status()
-    expect(before).toMatchObject({ durable: true, registered: [{ name: keyspace.name }] })
-    for (const id of own.ids) await own.kill(id)
-    for (const id of own.ids) await own.restart(id)
-    await seen(own.store, { a: REACHABLE, b: REACHABLE, c: REACHABLE })
-    const after = own.node('a').status()
-    expect(after.incarnation).toBe(before.incarnation)
-    expect(after.registered).toEqual(before.registered)
-    expect((await keyspace.get('k', { level: 'all' })).value).toBe('kept')
-    expect((await readdir(dataDir)).toSorted()).toEqual(['a', 'b', 'c'])
-    await own.close()
   })
 })
 

@@ -1,27 +1,21 @@
-/** Replicas that lost their data, or came back with an older copy of it: real links, real directories. */
-import { cp, mkdtemp, readdir, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+/** Replicas that lost their data, or came back with an older copy of it. real-disk.test.ts has the same with real directories. */
+import { join, resolve } from 'node:path'
 import { afterEach, describe, expect, test, vi } from 'vitest'
-import { openNode, type ApKeyspace, type GetOptions, type LocalCluster, type Node } from '../../src/index.ts'
+import { openNode, type LocalCluster, type Node } from '../../src/index.ts'
 import type { Notice } from '../../src/core/protocol/notice.ts'
 import { caughtUp, errorOf, freshKeyspace, GONE, ownClusters, REACHABLE, seen } from './clusters.ts'
 import { PATIENTLY } from '../patience.ts'
+import type { VirtualDisk } from '../../src/tools/virtual/disk.ts'
+import { world } from '../virtual-world.ts'
+import { setTimeout as sleep } from 'node:timers/promises'
 
 /** It votes again after twice the time of a call. */
 const OPTIONS = { heartbeatMs: 100, timeoutMs: 1_500, exchangeMs: 0 }
+// Before the clusters, so that it runs after they have closed.
+afterEach(() => disk().remove(dataDir))
 const start = ownClusters(OPTIONS)
-const folders: string[] = []
-
-async function folder(): Promise<string> {
-  const made = await mkdtemp(join(tmpdir(), 'quorate-lost-'))
-  folders.push(made)
-  return made
-}
-
-afterEach(async () => {
-  await Promise.all(folders.splice(0).map((path) => rm(path, { recursive: true, force: true })))
-})
+const dataDir = 'lost'
+const disk = (): VirtualDisk => world().machine().disk
 
 function standingOf(cluster: LocalCluster, id: string): string {
   return cluster.node(id).status().standing
@@ -29,13 +23,12 @@ function standingOf(cluster: LocalCluster, id: string): string {
 
 describe('a replica whose disk was lost', () => {
   test('takes writes and no part in reads, until exchanges have brought everything back', async () => {
-    const dataDir = await folder()
     const cluster = await start({ dataDir })
     const keyspace = freshKeyspace<number>(cluster.store)
     for (let i = 0; i < 50; i++) await keyspace.put(`k${i}`, i)
     const before = cluster.node('b').status().incarnation
     await cluster.kill('b')
-    await rm(join(dataDir, 'b'), { recursive: true })
+    disk().remove(join(dataDir, 'b'))
     // It needs an exchange with both others: as long as it does not meet one of them, it has not caught up.
     cluster.cut({ from: 'b', to: 'c' })
     cluster.cut({ from: 'c', to: 'b' })
@@ -57,6 +50,7 @@ describe('a replica whose disk was lost', () => {
     while (standingOf(cluster, 'b') === 'catching-up') {
       for (let i = 0; i < 50; i += 7) expect((await keyspace.get(`k${i}`)).value).toBe(i)
       expect((await here.get('k3')).value).toBe(3)
+      await sleep(20)
     }
     await cluster.kill('a')
     await seen(cluster.store, { a: GONE })
@@ -74,7 +68,7 @@ describe('a replica whose disk was lost', () => {
     await cluster.restart('b')
     await seen(cluster.store, { b: REACHABLE, c: GONE })
     await vi.waitFor(() => expect(standingOf(cluster, 'b')).toBe('catching-up'), PATIENTLY)
-    await new Promise((resolve) => setTimeout(resolve, 3 * OPTIONS.timeoutMs))
+    await new Promise((done) => setTimeout(done, 3 * OPTIONS.timeoutMs))
     expect(standingOf(cluster, 'b')).toBe('catching-up')
     expect(await errorOf(keyspace.get('k'))).toMatchObject({ code: 'QUORATE_UNAVAILABLE', outcome: 'none' })
     await keyspace.put('k', 'w')
@@ -85,26 +79,20 @@ describe('a replica whose disk was lost', () => {
   })
 })
 
-/** A put that was tried again on a busy machine is there twice. */
-async function valuesOf(keyspace: ApKeyspace<string>, options?: GetOptions): Promise<ReadonlySet<string>> {
-  return new Set((await keyspace.get('new', options)).siblings)
-}
-
 describe('an older copy of the data', () => {
   test('is noticed and set aside, and the replica goes on as after a loss', async () => {
-    const dataDir = await folder()
     const cluster = await start({ dataDir })
     const keyspace = freshKeyspace<string>(cluster.store)
     await keyspace.put('old', 'v', { level: 'all' })
     await cluster.kill('b')
-    await cp(join(dataDir, 'b'), join(dataDir, 'copy'), { recursive: true })
+    disk().copy({ from: join(dataDir, 'b'), to: join(dataDir, 'copy') })
     await cluster.restart('b')
     await seen(cluster.store, { b: REACHABLE })
-    await vi.waitFor(() => keyspace.put('new', 'w', { level: 'all' }), PATIENTLY)
+    await keyspace.put('new', 'w', { level: 'all' })
     const { incarnation } = cluster.node('b').status()
     await cluster.kill('b')
-    await rm(join(dataDir, 'b'), { recursive: true })
-    await cp(join(dataDir, 'copy'), join(dataDir, 'b'), { recursive: true })
+    disk().remove(join(dataDir, 'b'))
+    disk().copy({ from: join(dataDir, 'copy'), to: join(dataDir, 'b') })
     await cluster.restart('b')
     const notices: Notice[] = []
     cluster.node('b').observe((notice) => notices.push(notice))
@@ -114,14 +102,16 @@ describe('an older copy of the data', () => {
       replica: 'b',
       why: expect.stringMatching(/^[ac] reports that (?:it has been in a later state|another process)/) as string,
     })
-    expect(notices).toContainEqual({ kind: 'set-aside', replica: 'b', directory: join(dataDir, 'b.older-copy-1') })
+    expect(notices).toContainEqual({ kind: 'set-aside', replica: 'b', directory: resolve(dataDir, 'b.older-copy-1') })
     expect(cluster.node('b').status().incarnation).not.toBe(incarnation)
     await seen(cluster.store, { b: REACHABLE })
-    while (standingOf(cluster, 'b') === 'catching-up') expect(await valuesOf(keyspace)).toEqual(new Set(['w']))
+    while (standingOf(cluster, 'b') === 'catching-up') {
+      expect((await keyspace.get('new')).siblings).toEqual(['w'])
+      await sleep(10)
+    }
     const here = cluster.node('b').keyspace<string>(keyspace.name)
     await seen(cluster.node('b'), { a: REACHABLE, c: REACHABLE })
-    expect(await valuesOf(here, { level: 'all' })).toEqual(new Set(['w']))
-    expect((await readdir(dataDir)).toSorted()).toEqual(['a', 'b', 'b.older-copy-1', 'c', 'copy'])
+    expect((await here.get('new', { level: 'all' })).siblings).toEqual(['w'])
     // What was set aside is as it was: still the replica's own, of the incarnation that it was.
     const aside = await openNode({ id: 'b', dataDir: join(dataDir, 'b.older-copy-1') })
     expect(aside.status().incarnation).toBe(incarnation)
@@ -129,14 +119,13 @@ describe('an older copy of the data', () => {
   })
 
   test('noticed while the store opens: whoever observes it right afterwards is told', async () => {
-    const dataDir = join(await folder(), 'b')
+    const directory = join(dataDir, 'b')
     const a = await openNode({ id: 'a', peers: { b: 'ws://127.0.0.1:1' }, ...OPTIONS })
-    const open = (): Promise<Node> => openNode({ id: 'b', peers: { a: a.url }, dataDir, ...OPTIONS })
+    const open = (): Promise<Node> => openNode({ id: 'b', peers: { a: a.url }, dataDir: directory, ...OPTIONS })
     await (await open()).close()
-    await cp(dataDir, `${dataDir}-copy`, { recursive: true })
+    disk().copy({ from: directory, to: `${directory}-copy` })
     await (await open()).close()
-    await rm(dataDir, { recursive: true })
-    await cp(`${dataDir}-copy`, dataDir, { recursive: true })
+    disk().copy({ from: `${directory}-copy`, to: directory })
     const notices: Notice[] = []
     const late = await open()
     late.observe((notice) => notices.push(notice))
@@ -146,7 +135,6 @@ describe('an older copy of the data', () => {
   })
 
   test('of a replica that nobody can tell of it: no request is taken', async () => {
-    const dataDir = await folder()
     const cluster = await start({ dataDir })
     const keyspace = freshKeyspace<string>(cluster.store)
     await keyspace.put('k', 'v', { level: 'all' })

@@ -1,7 +1,6 @@
 /** Maps on real sockets: the last write is the value, whichever process made it, in every mode of keyspace. */
-import { describe, expect, test, vi } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import type { MapOptions, ReplicatedMap } from '../../src/index.ts'
-import { PATIENTLY } from '../patience.ts'
 import { errorOf, sharedCluster } from './clusters.ts'
 
 const cluster = sharedCluster()
@@ -121,13 +120,13 @@ describe('updates', () => {
     'a function that never ends, or waits for itself, %s: has the time of a call, and the next is served',
     async ([, options]) => {
       const map = freshMap<number>(options)
-      await vi.waitFor(() => map.set('n', 1), PATIENTLY)
+      await map.set('n', 1)
       const never = errorOf(map.update('n', () => new Promise<number>(() => {})))
       const itself = errorOf(map.update('n', () => map.update('n', (n = 0) => n)))
       for (const error of await Promise.all([never, itself])) {
         expect(error.code).toMatch(/^QUORATE_(TIMEOUT|INVALID_OPTION)$/)
       }
-      expect(await vi.waitFor(() => map.update('n', (n = 0) => n + 1), PATIENTLY)).toBe(2)
+      expect(await map.update('n', (n = 0) => n + 1)).toBe(2)
     },
   )
 })
@@ -141,8 +140,6 @@ describe('conflicts', () => {
     cluster().partition(['a'], ['b', 'c'])
     try {
       await a.set('k', 'left', { level: 'one' })
-      // The clock has to show another time.
-      await new Promise((resolve) => setTimeout(resolve, 50))
       // The clock has to show another time.
       await new Promise((resolve) => setTimeout(resolve, 50))
       await b.set('k', 'right')

@@ -1,7 +1,4 @@
 /** Deleted keys on real replicas: what is stored of them is gone once all hold the same, and never comes back. */
-import { mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { startLocalCluster, type LocalCluster } from '../../src/index.ts'
 import { GONE, REACHABLE, seen } from './clusters.ts'
@@ -52,72 +49,60 @@ describe.for([{ conflicts: 'siblings' }, { conflicts: 'lww' }] as const)('delete
   })
 
   test('a replica that is away: nothing is erased until it is back, and nothing comes back with it', async () => {
-    const dataDir = await mkdtemp(join(tmpdir(), 'quorate-reaping-'))
-    try {
-      await using cluster = await startLocalCluster({ replicas: 3, ...OPTIONS, dataDir })
-      const keyspace = cluster.store.keyspace<number>('carts', { mode: 'ap', conflicts })
-      for (const key of KEYS) await keyspace.put(key, 1, { level: 'all' })
-      await cluster.kill('c')
-      await seen(cluster.node('a'), { c: GONE })
-      await seen(cluster.node('b'), { c: GONE })
-      await seen(cluster.store, { c: GONE })
-      for (const key of KEYS) await keyspace.delete(key, { context: (await keyspace.get(key)).context })
-      await new Promise((resolve) => setTimeout(resolve, 2 * OPTIONS.horizonMs))
-      expect(reaping(cluster, ['a', 'b']).erased).toBe(0)
-      expect(await graves(cluster, 'a', 'carts')).toEqual(KEYS)
-      await cluster.restart('c')
-      await seen(cluster.store, { c: REACHABLE })
-      await until(() => reaping(cluster).erased === 3 * KEYS.length)
-      for (const key of KEYS) expect(await keyspace.get(key, { level: 'all' })).toMatchObject({ found: false })
-      for (const id of cluster.ids) expect(await graves(cluster, id, 'carts')).toEqual([])
-    } finally {
-      await rm(dataDir, { recursive: true, force: true })
-    }
+    const dataDir = `reaping-${conflicts}`
+    await using cluster = await startLocalCluster({ replicas: 3, ...OPTIONS, dataDir })
+    const keyspace = cluster.store.keyspace<number>('carts', { mode: 'ap', conflicts })
+    for (const key of KEYS) await keyspace.put(key, 1, { level: 'all' })
+    await cluster.kill('c')
+    await seen(cluster.node('a'), { c: GONE })
+    await seen(cluster.node('b'), { c: GONE })
+    await seen(cluster.store, { c: GONE })
+    for (const key of KEYS) await keyspace.delete(key, { context: (await keyspace.get(key)).context })
+    await new Promise((resolve) => setTimeout(resolve, 2 * OPTIONS.horizonMs))
+    expect(reaping(cluster, ['a', 'b']).erased).toBe(0)
+    expect(await graves(cluster, 'a', 'carts')).toEqual(KEYS)
+    await cluster.restart('c')
+    await seen(cluster.store, { c: REACHABLE })
+    await until(() => reaping(cluster).erased === 3 * KEYS.length)
+    for (const key of KEYS) expect(await keyspace.get(key, { level: 'all' })).toMatchObject({ found: false })
+    for (const id of cluster.ids) expect(await graves(cluster, id, 'carts')).toEqual([])
   })
 })
 
 test('registers that were deleted: are erased, also after a crash, and no revision is given again', async () => {
-  const dataDir = await mkdtemp(join(tmpdir(), 'quorate-reaping-'))
-  try {
-    await using cluster = await startLocalCluster({ replicas: 3, ...OPTIONS, dataDir })
-    const locks = cluster.store.keyspace<number>('locks', { mode: 'cp' })
-    const revisions = new Map<string, number>()
-    for (const key of KEYS) {
-      await locks.put(key, 1)
-      revisions.set(key, (await locks.put(key, 2)).revision)
-      await locks.delete(key)
-    }
-    await until(() => reaping(cluster).erased === 3 * KEYS.length)
-    await cluster.kill('b')
-    await cluster.restart('b')
-    await seen(cluster.store, { b: REACHABLE })
-    for (const key of KEYS) {
-      expect(await locks.get(key)).toMatchObject({ found: false, revision: 0 })
-      const { revision } = await locks.put(key, 3, { ifRevision: 0 })
-      expect(revision).toBeGreaterThan(revisions.get(key) as number)
-      await expect(locks.put(key, 4, { ifRevision: revisions.get(key) as number })).rejects.toMatchObject({
-        code: 'QUORATE_CONDITION_FAILED',
-      })
-    }
-  } finally {
-    await rm(dataDir, { recursive: true, force: true })
+  const dataDir = 'reaping-2'
+  await using cluster = await startLocalCluster({ replicas: 3, ...OPTIONS, dataDir })
+  const locks = cluster.store.keyspace<number>('locks', { mode: 'cp' })
+  const revisions = new Map<string, number>()
+  for (const key of KEYS) {
+    await locks.put(key, 1)
+    revisions.set(key, (await locks.put(key, 2)).revision)
+    await locks.delete(key)
+  }
+  await until(() => reaping(cluster).erased === 3 * KEYS.length)
+  await cluster.kill('b')
+  await cluster.restart('b')
+  await seen(cluster.store, { b: REACHABLE })
+  for (const key of KEYS) {
+    expect(await locks.get(key)).toMatchObject({ found: false, revision: 0 })
+    const { revision } = await locks.put(key, 3, { ifRevision: 0 })
+    expect(revision).toBeGreaterThan(revisions.get(key) as number)
+    await expect(locks.put(key, 4, { ifRevision: revisions.get(key) as number })).rejects.toMatchObject({
+      code: 'QUORATE_CONDITION_FAILED',
+    })
   }
 })
 
 test('deletes that were stored before a start: are found and erased; a horizon of 0 keeps them', async () => {
-  const dataDir = await mkdtemp(join(tmpdir(), 'quorate-reaping-'))
-  try {
-    {
-      await using cluster = await startLocalCluster({ replicas: 3, ...OPTIONS, horizonMs: 0, dataDir })
-      const keyspace = cluster.store.keyspace<number>('carts', { mode: 'ap', conflicts: 'lww' })
-      for (const key of KEYS) await keyspace.delete(key, { level: 'all' })
-      await new Promise((resolve) => setTimeout(resolve, 2 * OPTIONS.horizonMs))
-      expect(reaping(cluster)).toEqual({ waiting: 0, erased: 0 })
-    }
-    await using cluster = await startLocalCluster({ replicas: 3, ...OPTIONS, dataDir })
-    await until(() => reaping(cluster).erased === 3 * KEYS.length)
-    for (const id of cluster.ids) expect(await graves(cluster, id, 'carts')).toEqual([])
-  } finally {
-    await rm(dataDir, { recursive: true, force: true })
+  const dataDir = 'reaping-3'
+  {
+    await using cluster = await startLocalCluster({ replicas: 3, ...OPTIONS, horizonMs: 0, dataDir })
+    const keyspace = cluster.store.keyspace<number>('carts', { mode: 'ap', conflicts: 'lww' })
+    for (const key of KEYS) await keyspace.delete(key, { level: 'all' })
+    await new Promise((resolve) => setTimeout(resolve, 2 * OPTIONS.horizonMs))
+    expect(reaping(cluster)).toEqual({ waiting: 0, erased: 0 })
   }
+  await using cluster = await startLocalCluster({ replicas: 3, ...OPTIONS, dataDir })
+  await until(() => reaping(cluster).erased === 3 * KEYS.length)
+  for (const id of cluster.ids) expect(await graves(cluster, id, 'carts')).toEqual([])
 })

@@ -18,20 +18,6 @@ function everywhere<V>(cluster: LocalCluster): Record<string, CpKeyspace<V>> {
   return Object.fromEntries(cluster.ids.map((id) => [id, registers<V>(cluster.node(id), name)]))
 }
 
-/** What `call` gives once it no longer fails for want of replicas or turns. */
-async function eventually<T>(call: () => Promise<T>): Promise<T> {
-  for (;;) {
-    try {
-      return await call()
-    } catch (error) {
-      const { code } = error as RegisterError
-      if (code !== 'QUORATE_UNAVAILABLE' && code !== 'QUORATE_TIMEOUT' && code !== 'QUORATE_PREEMPTED') throw error
-      // Links are heard of in turns of their own.
-      await new Promise((resolve) => setImmediate(resolve))
-    }
-  }
-}
-
 describe('registers', () => {
   test('a key: is absent, is written, is changed by revision, is deleted, and goes on from there', async () => {
     const accounts = registers<{ balance: number }>(shared().node('a'))
@@ -271,11 +257,11 @@ describe('registers: a partition', () => {
     expect(['QUORATE_TIMEOUT', 'QUORATE_UNAVAILABLE', 'QUORATE_PREEMPTED']).toContain(error.code)
     const { operation } = error
     expect(operation).toBeTypeOf('string')
-    const again = await eventually(() => b?.put('k', 'maybe', { operation: operation as string }) as Promise<unknown>)
+    const again = await b?.put('k', 'maybe', { operation: operation as string })
     expect(again).toMatchObject({ revision: 2 })
-    expect(await eventually(() => b?.get('k') as Promise<unknown>)).toMatchObject({ value: 'maybe', revision: 2 })
+    expect(await b?.get('k')).toMatchObject({ value: 'maybe', revision: 2 })
     if (error.outcome === 'unknown') {
-      expect(await eventually(() => error.settle())).toEqual({ outcome: 'landed', revision: 2 })
+      expect(await error.settle()).toEqual({ outcome: 'landed', revision: 2 })
     }
   })
 
@@ -290,7 +276,7 @@ describe('registers: a partition', () => {
     )) as RegisterError
     expect(error.outcome).toBe('unknown')
     cluster.heal()
-    expect(await eventually(() => error.settle())).toEqual({ outcome: 'cannot-land', revision: undefined })
+    expect(await error.settle()).toEqual({ outcome: 'cannot-land', revision: undefined })
     const refused = await errorOf(b?.put('k', 'lost', { operation }) as Promise<unknown>)
     expect(refused).toMatchObject({ code: 'QUORATE_FENCED', outcome: 'none' })
     expect(await b?.get('k')).toMatchObject({ value: 'before', revision: 1 })

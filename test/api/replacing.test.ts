@@ -1,7 +1,4 @@
 /** A new process takes the place of a replica that will not return. */
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import path from 'node:path'
 import { afterEach, expect, test } from 'vitest'
 import { connect, openNode, type Client, type Node, type NodeOptions, type QuorateError } from '../../src/index.ts'
 import { FEATURES } from '../../src/core/protocol/features.ts'
@@ -14,13 +11,10 @@ const TIMES = { heartbeatMs: 200, timeoutMs: 1_000, leaseMsMax: 500, transport: 
 const IDS = ['a', 'b', 'c'] as const
 
 const open = new Set<Node | Client>()
-let folder: string | undefined
 
 afterEach(async () => {
   await Promise.all([...open].map((store) => store.close()))
   open.clear()
-  if (folder !== undefined) rmSync(folder, { recursive: true, force: true })
-  folder = undefined
   await closeAll()
 })
 
@@ -102,8 +96,7 @@ test('a process that was replaced while nobody reached it: stops as soon as it i
   const cluster = await Cluster.start()
   const { nodes } = cluster
   const [a, b] = nodes as [Node, Node, Node]
-  folder = mkdtempSync(path.join(tmpdir(), 'quorate-replacing-'))
-  const dataDir = path.join(folder, 'c')
+  const dataDir = 'replacing'
   await stop(nodes[2])
   await whole(a, b, await cluster.start('c', { process: 'c-2', at: 3, dataDir }))
   // The first process, over its data, as if it had been suspended.

@@ -1,19 +1,9 @@
-/** What siblings of one key may add up to, on real sockets: blind writes are refused before the key is past reading. */
+/** What siblings of one key may add up to: blind writes are refused before the key is past reading. */
 import { describe, expect, test } from 'vitest'
-import type { QuorateError } from '../../src/index.ts'
 import { errorOf, freshKeyspace, GONE, ownClusters, REACHABLE, seen } from './clusters.ts'
 
-const start = ownClusters({ replicas: 3, timeoutMs: 10_000 })
+const start = ownClusters({ replicas: 3 })
 const MIB = 1024 * 1024
-
-/**
- * The error of a call whose outcome is certain. On a busy machine a replica may be asked twice, and its refusal then says
- * nothing about the first time.
- */
-async function certain(call: () => Promise<unknown>): Promise<QuorateError> {
-  const error = await errorOf(call())
-  return error.outcome === 'unknown' ? certain(call) : error
-}
 
 describe('a key at its bound of siblings', () => {
   test('blind writes and deletes of every kind: are refused, say what to do, and change nothing', async () => {
@@ -31,7 +21,7 @@ describe('a key at its bound of siblings', () => {
       () => keyspace.put('k', 'blind', { level: 'one' }),
       () => keyspace.with(session).put('k', 'blind'),
     ]
-    for (const error of await Promise.all(blind.map(certain))) {
+    for (const error of await Promise.all(blind.map((call) => errorOf(call())))) {
       expect(error).toMatchObject({ code: 'QUORATE_LIMIT', outcome: 'none', retry: 'no', received: 0 })
       expect(error.message).toMatch(/siblingsMax.*nothing was written: read the key, and write with its context/)
       expect(Object.values(error.replicas)).toContainEqual(expect.stringMatching(/^refused: too-many-siblings \(3/))
@@ -86,8 +76,7 @@ describe('large siblings', () => {
   })
 
   test('both sides of a partition filled to the bound: can be read as one when it heals', async () => {
-    // Megabytes go back and forth: on a busy machine that takes its time.
-    const cluster = await start({ heartbeatMs: 1_000, timeoutMs: 60_000 })
+    const cluster = await start({ heartbeatMs: 1_000 })
     const keyspace = freshKeyspace<Buffer>(cluster.store, { n: 3, r: 1, w: 1 })
     await keyspace.put('k', Buffer.of(1))
     const nodes = cluster.ids.map((id) => cluster.node(id))

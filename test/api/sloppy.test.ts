@@ -1,16 +1,10 @@
 /** Sloppy keyspaces on real replicas: writes go on without most of a key's replicas, and reach them without any read. */
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import path from 'node:path'
-import { afterAll, describe, expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { resolveKeyspace } from '../../src/core/model/options/options.ts'
 import { membershipOf } from '../../src/core/model/membership/membership.ts'
 import { Placement } from '../../src/core/model/membership/placement.ts'
 import type { LocalCluster, Node } from '../../src/index.ts'
 import { errorOf, freshKeyspace, GONE, ownClusters, REACHABLE, seen } from './clusters.ts'
-
-const folder = mkdtempSync(path.join(tmpdir(), 'quorate-sloppy-'))
-afterAll(() => rmSync(folder, { recursive: true, force: true }))
 
 const start = ownClusters({ replicas: 5, heartbeatMs: 500 })
 const LWW = { n: 3, r: 2, w: 2, conflicts: 'lww', sloppy: true } as const
@@ -41,7 +35,7 @@ describe('sloppy keyspaces', () => {
   test.for(['siblings', 'lww'] as const)(
     '%s: what was written while a replica was down is on its disk when it is back, without a read',
     async (conflicts) => {
-      const cluster = await start({ dataDir: path.join(folder, conflicts) })
+      const cluster = await start({ dataDir: conflicts })
       const { primaries, fallbacks } = placesOf(cluster, 'k')
       const [kept = '', down = '', also = ''] = primaries
       const keyspace = freshKeyspace<string>(cluster.store, { ...LWW, conflicts })

@@ -3,7 +3,7 @@ import { afterEach, expect, test } from 'vitest'
 import type { Client, Node } from '../../src/index.ts'
 import { PATIENTLY, until } from '../patience.ts'
 import { errorOf } from './clusters.ts'
-import { closeAll, Cluster, FIRST, isWhole, KEYS, lasting, stopAll } from './growing-cluster.ts'
+import { closeAll, Cluster, FIRST, isWhole, KEYS, pause, stopAll } from './growing-cluster.ts'
 
 afterEach(closeAll)
 
@@ -38,11 +38,12 @@ function load(client: Client): () => Promise<{ readonly value: number; readonly 
       const value = ++state.value
       const rounds = mapsOf(client).flatMap((map) =>
         KEYS.map(async (key) => {
-          await lasting(() => map.set(key, value))
-          expect(await lasting(() => map.get(key))).toBe(value)
+          await map.set(key, value)
+          expect(await map.get(key)).toBe(value)
         }),
       )
       state.failures.push(...(await Promise.allSettled(rounds)).filter(({ status }) => status === 'rejected'))
+      await pause()
     }
   })()
   return async () => {
@@ -52,41 +53,37 @@ function load(client: Client): () => Promise<{ readonly value: number; readonly 
   }
 }
 
-test(
-  'all first members leave, one after the other: calls go on, tokens rise, and new processes find the cluster',
-  async () => {
-    const cluster = await Cluster.start()
-    const client = await cluster.client()
-    const tokens = [await tokenOf(client)]
-    const end = load(client)
-    for (const [leaver, heir] of [
-      ['a', 'd'],
-      ['b', 'e'],
-      ['c', 'f'],
-    ] as const) {
-      const added = await add(cluster, client, heir)
-      await client.removeMember(leaver, PATIENT)
-      await until(() => isWhole(added))
-      tokens.push(await tokenOf(client))
-    }
-    const { value, failures } = await end()
-    expect(failures).toEqual([])
-    expect(idsOf(client)).toBe('def')
-    expect(tokens).toEqual([...new Set(tokens)].toSorted((one, other) => one - other))
+test('all first members leave, one after the other: calls go on, tokens rise, and new processes find the cluster', async () => {
+  const cluster = await Cluster.start()
+  const client = await cluster.client()
+  const tokens = [await tokenOf(client)]
+  const end = load(client)
+  for (const [leaver, heir] of [
+    ['a', 'd'],
+    ['b', 'e'],
+    ['c', 'f'],
+  ] as const) {
+    const added = await add(cluster, client, heir)
+    await client.removeMember(leaver, PATIENT)
+    await until(() => isWhole(added))
+    tokens.push(await tokenOf(client))
+  }
+  const { value, failures } = await end()
+  expect(failures).toEqual([])
+  expect(idsOf(client)).toBe('def')
+  expect(tokens).toEqual([...new Set(tokens)].toSorted((one, other) => one - other))
 
-    await stopAll()
-    await cluster.startAll(['d', 'e', 'f'])
-    expect((await errorOf(cluster.start('a'))).message).toMatch(/replica a was removed from the cluster/)
-    const later = await cluster.client({ a: cluster.urlOf('d'), b: cluster.urlOf('e'), c: cluster.urlOf('f') })
-    await cluster.nodes.get('d')?.close()
-    expect(await valuesOf(later)).toEqual([value])
-    expect(await tokenOf(later)).toBeGreaterThan(tokens.at(-1) as number)
-    await later.map('new').set('k', 1)
-    expect((await later.dropKeyspace('carts')).dropped).toBe(true)
-    expect((await later.listKeyspaces()).map(({ name }) => name)).toEqual(['accounts', 'ledger', 'new'])
-  },
-  4 * PATIENTLY.timeout,
-)
+  await stopAll()
+  await cluster.startAll(['d', 'e', 'f'])
+  expect((await errorOf(cluster.start('a'))).message).toMatch(/replica a was removed from the cluster/)
+  const later = await cluster.client({ a: cluster.urlOf('d'), b: cluster.urlOf('e'), c: cluster.urlOf('f') })
+  await cluster.nodes.get('d')?.close()
+  expect(await valuesOf(later)).toEqual([value])
+  expect(await tokenOf(later)).toBeGreaterThan(tokens.at(-1) as number)
+  await later.map('new').set('k', 1)
+  expect((await later.dropKeyspace('carts')).dropped).toBe(true)
+  expect((await later.listKeyspaces()).map(({ name }) => name)).toEqual(['accounts', 'ledger', 'new'])
+})
 
 test('a first member that is lost for good: its heir has everything, also when another voter goes', async () => {
   const cluster = await Cluster.start()

@@ -1,7 +1,4 @@
 /** Watching keys of real clusters: maps and keyspaces, slow readers, cursors, and replicas that fail. */
-import { mkdtemp } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { describe, expect, test, vi } from 'vitest'
 import type { ChangesOptions, LocalCluster, MapEvent, MapOptions, WatchOptions } from '../../src/index.ts'
 import { PATIENTLY } from '../patience.ts'
@@ -150,7 +147,7 @@ describe('cursors', () => {
     await map.set('a', 1)
     const before = await collect(map.changes(), ({ kind }) => kind === 'synced')
     for (const id of own.ids) await restart(own, id)
-    await vi.waitFor(() => map.set('b', 1), PATIENTLY)
+    await map.set('b', 1)
     const since = before.at(-1)?.cursor as string
     const after = await collect(map.changes({ since }), ({ kind }) => kind === 'synced')
     expect(shown(after)[0]).toBe('gap')
@@ -190,14 +187,14 @@ describe('cursors', () => {
 
 describe('failures', () => {
   test('replicas that are restarted one after the other: no acknowledged change is missed', async () => {
-    const own = await ownCluster({ dataDir: await mkdtemp(join(tmpdir(), 'watch-')) })
+    const own = await ownCluster({ dataDir: 'watch' })
     const map = own.store.map<number>('flags')
     const { told, end } = gather((signal) => map.watch(signal))
     let last = 0
     for (const id of own.ids) {
       await map.set('k', ++last)
       await own.kill(id)
-      await vi.waitFor(() => map.set('k', ++last), PATIENTLY)
+      await map.set('k', ++last)
       await vi.waitFor(() => expect(texts(told).at(-1)).toBe(`k=${last}`), PATIENTLY)
       await own.restart(id)
       await caughtUp(own, id)

@@ -7,6 +7,7 @@ import { Choices, decisions } from './choices.ts'
 import { DrawnRegister } from './drawn-registers.ts'
 import { isLinearizable } from './naive-registers.ts'
 import { registerStory, type RegisterTeller } from './register-story.ts'
+import { SEARCH } from '../effort.ts'
 
 describe.for([
   ['few values', 3],
@@ -19,7 +20,7 @@ describe.for([
   test.for([
     ['linearizable', false],
     ['settled', true],
-  ] as const)('%s: the judge agrees with the slow judge', ([, settling]) => {
+  ] as const)('%s: the judge agrees with the slow judge', SEARCH, ([, settling]) => {
     const tally = { broken: 0, kept: 0, unsettled: 0 }
     holds(
       property(decisions(200), (drawn) => {
@@ -64,7 +65,7 @@ describe.for([
     expect(explained).toBeGreaterThan(50)
   })
 
-  test('a real register passes, with 300 operations and many of them unknown', () => {
+  test('a real register passes, with 300 operations and many of them unknown', SEARCH, () => {
     const options = { processes: 12, values, operationsMax: 300, infoOneIn }
     let unknown = 0
     for (let seed = 0; seed < 10; seed++) {
@@ -79,7 +80,7 @@ describe.for([
     expect(unknown).toBeGreaterThan(values === 'unique' ? 10 * 60 : 10 * 12)
   })
 
-  test('a real register that settles passes as settled', () => {
+  test('a real register that settles passes as settled', SEARCH, () => {
     const options = { processes: 12, values, operationsMax: 300, infoOneIn, settling: true }
     for (let seed = 0; seed < 10; seed++) {
       const history = new DrawnRegister(new Choices({ seed, length: 6000 }), options).lines

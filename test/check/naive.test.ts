@@ -16,6 +16,7 @@ import type { Judge } from './case-table.ts'
 import { Choices, decisions } from './choices.ts'
 import { Garbage } from './garbage.ts'
 import { NaiveKey } from './naive-judges.ts'
+import { SEARCH } from '../effort.ts'
 
 type Rule = 'invented' | 'dominated' | 'lost' | 'resurrected' | 'stale' | 'backwards' | 'sessionBroken'
 
@@ -37,7 +38,7 @@ describe.for([
   const naiveKeys = (history: Garbage['lines']): NaiveKey[] =>
     ['x', 'y'].map((key) => new NaiveKey({ history, key, lww: conflicts === 'lww', skewNs: skewMs * 1e6 }))
 
-  test.for(JUDGES)('%s: the judge agrees with the slow judge', ([rule, judge]) => {
+  test.for(JUDGES)('%s: the judge agrees with the slow judge', SEARCH, ([rule, judge]) => {
     const tally = { broken: 0, kept: 0 }
     holds(
       property(decisions(400), (drawn) => {

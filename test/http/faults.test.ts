@@ -48,7 +48,7 @@ test('a write that is cut off midway is 503 with an outcome that is not none, an
   expect(said.json).toMatchObject({ retry: 'same-operation', operation: SOME_TEXT })
   cluster.heal()
   const headers = { 'x-quorate-operation': String(said.json?.['operation']) }
-  await until(async () => (await put(url, 'once', headers)).status === 200)
+  expect((await put(url, 'once', headers)).status).toBe(200)
   expect((await ask(`${url}?level=all`)).json).toMatchObject({ value: 'once', conflict: false })
 })
 

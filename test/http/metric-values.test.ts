@@ -78,7 +78,8 @@ test('siblings, read repairs and leaders: are counted once each', async () => {
   cluster.partition(['a', 'b'], ['c'])
   await strict.put('x', 2, { level: 2 })
   cluster.heal()
-  await until(async () => (await strict.get('x', { level: 'all' }).catch(() => undefined)) !== undefined)
+  await seen(a, { c: REACHABLE })
+  await strict.get('x', { level: 'all' })
   expect(await scraped(repairs)).toEqual({ [repairs]: a.health().repairs['strict'] })
   expect(a.health().repairs['strict']).toBe(1)
 

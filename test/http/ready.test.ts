@@ -1,14 +1,11 @@
 /** `GET /ready` and `health().ready`: never ready for what would be refused, and ready again once it is served. */
-import { mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import path from 'node:path'
 import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { startHttp } from '../../src/http/http-server.ts'
 import type { Node } from '../../src/index.ts'
-import { FreeSpace } from '../../src/runtime/storage/disk/free-space.ts'
 import { errorOf, GONE, ownClusters, REACHABLE, seen } from '../api/clusters.ts'
 import { PATIENTLY } from '../patience.ts'
 import { ask, type Said } from './harness.ts'
+import { world } from '../virtual-world.ts'
 
 const start = ownClusters({ heartbeatMs: 1_000, timeoutMs: 20_000 })
 afterEach(() => void vi.restoreAllMocks())
@@ -78,14 +75,13 @@ describe('ready', () => {
   })
 
   test('a disk that is nearly full, and a replica that closes: not ready', async () => {
-    const dataDir = await mkdtemp(path.join(tmpdir(), 'quorate-'))
-    onTestFinished(() => rm(dataDir, { recursive: true }))
-    const cluster = await start({ dataDir })
+    const cluster = await start({ dataDir: 'full' })
     const node = cluster.node('a')
     expect(node.health().ready).toBe(true)
-    const full = vi.spyOn(FreeSpace.prototype, 'low', 'get').mockReturnValue(true)
+    const { disk } = world().machine()
+    disk.isFull = true
     expect(codesOf(node)).toEqual(['storage-full'])
-    full.mockRestore()
+    disk.isFull = false
     expect(node.health().ready).toBe(true)
     const drained = node.drain()
     expect(codesOf(node)).toEqual(['closing'])

@@ -9,7 +9,7 @@ import { Random } from '../../src/core/base/random.ts'
 import { Router } from './router.ts'
 
 const NODES = ['n1', 'n2', 'n3'] as const
-const SEED = Number(process.env['MAELSTROM_SEED'] ?? Date.now() % 1_000_000)
+const SEED = Number(process.env['MAELSTROM_SEED'] ?? 1)
 /** As Maelstrom's clients. */
 const ANSWER_MS = 1_000
 const PATIENT_MS = 60_000

@@ -23,6 +23,7 @@ const SOURCE = path.join(TESTS, '..', 'src')
 
 const vitest = await createVitest('test', {
   config: path.join(TESTS, 'vitest.config.ts'),
+  mode: 'mutants',
   watch: false,
   bail: 1,
   reporters: [{}],
@@ -37,9 +38,8 @@ process.send?.('ready')
 
 async function run(files: readonly string[], changed: readonly string[]): Promise<Outcome> {
   for (const file of changed) vitest.invalidateFile(path.join(SOURCE, file))
-  const project = vitest.getRootProject()
   const paths = files.map((file) => path.join(TESTS, file))
-  const specifications = paths.map((file) => project.createSpecification(file))
+  const specifications = paths.flatMap((file) => vitest.getModuleSpecifications(file))
   const { testModules, unhandledErrors } = await vitest.runTestSpecifications(specifications)
   const [error] = unhandledErrors as { readonly message?: string }[]
   // Files of earlier orders are among the results as well.

@@ -2,14 +2,15 @@
  * A real replica that is away while others go on: dead or cut off beyond the horizon of deletes, or back with an empty
  * disk. No read repairs anything; what is compared in the end is what the stopped processes have on their disks.
  */
-import { afterAll, afterEach, describe, expect, test, vi } from 'vitest'
+import { afterAll, beforeEach, afterEach, describe, expect, test } from 'vitest'
 import type { ApKeyspace, Client } from '../../src/index.ts'
 import { versionsOf } from '../../src/core/model/records/merge.ts'
 import { decodeValue } from '../../src/api/values/value-codec.ts'
 import { sharedCli } from './built-cli.ts'
 import { Cluster, copies, gone, type Files } from './cluster.ts'
 import { killAll } from './replica.ts'
-import { PATIENTLY, until } from '../patience.ts'
+import { until } from '../patience.ts'
+import { Retries } from '../retries.ts'
 
 const HORIZON_MS = 4_000
 const HEARTBEAT_MS = 500
@@ -36,10 +37,9 @@ async function started(ids: readonly string[], serve: readonly string[]): Promis
   return cluster
 }
 
-/** Tried until it is acknowledged: with a short horizon a busy machine is too slow for some writes. */
-function surely<Result>(call: () => Promise<Result>): Promise<Result> {
-  return vi.waitFor(call, PATIENTLY)
-}
+/** With a short horizon a busy machine is too slow for some writes. */
+let retries: Retries
+beforeEach(() => void (retries = new Retries(30)))
 
 /** Writes all of them, and gives the contexts that the writes came to. */
 async function putAll(
@@ -48,7 +48,8 @@ async function putAll(
   value: string,
 ): Promise<ReadonlyMap<string, string>> {
   const contexts = new Map<string, string>()
-  for (const key of keys) contexts.set(key, (await surely(() => keyspace.put(key, value, { level: 'all' }))).context)
+  for (const key of keys)
+    contexts.set(key, (await retries.of(() => keyspace.put(key, value, { level: 'all' }))).context)
   return contexts
 }
 
@@ -77,8 +78,8 @@ describe.for(['siblings', 'lww'] as const)('deletes that a replica misses, %s', 
   async function deleteMeanwhile(here: Cluster, keyspace: ApKeyspace<string>, contexts: ReadonlyMap<string, string>) {
     for (const key of DELETED) {
       const context = contexts.get(key) as string
-      const { context: after } = await surely(() => keyspace.delete(key, { context }))
-      if (AGAIN.includes(key)) await surely(() => keyspace.put(key, 'again', { context: after }))
+      const { context: after } = await retries.of(() => keyspace.delete(key, { context }))
+      if (AGAIN.includes(key)) await retries.of(() => keyspace.put(key, 'again', { context: after }))
     }
     await new Promise((resolve) => setTimeout(resolve, 2 * HORIZON_MS))
     // One of three does not have the deletes: nobody may forget them.
@@ -112,12 +113,12 @@ describe.for(['siblings', 'lww'] as const)('deletes that a replica misses, %s', 
     const keyspace = carts(client)
     const alone = carts(beside)
     const contexts = await putAll(keyspace, KEYS, 'before')
-    await surely(() => alone.get('k0'))
+    await retries.of(() => alone.get('k0'))
     here.proxies.partition(['a', 'b', 'writer'], ['c', 'beside'])
     await Promise.all([gone(client, ['c']), gone(beside, ['a', 'b'])])
     const there = AGAIN.slice(0, 5)
     // Before the deletes, so that the later one wins where only one may stay.
-    for (const key of there) await surely(() => alone.put(key, 'there', { level: 1 }))
+    for (const key of there) await retries.of(() => alone.put(key, 'there', { level: 1 }))
     await deleteMeanwhile(here, keyspace, contexts)
     here.proxies.heal()
     const all = DELETED.length - AGAIN.length
@@ -143,8 +144,8 @@ describe.for(['siblings', 'lww'] as const)('deletes that a replica misses, %s', 
     await here.kill('c')
     here.wipe('c')
     await gone(client, ['c'])
-    for (const key of DELETED) await surely(() => keyspace.delete(key, { context: contexts.get(key) as string }))
-    for (const key of AGAIN) await surely(() => keyspace.put(key, 'again'))
+    for (const key of DELETED) await retries.of(() => keyspace.delete(key, { context: contexts.get(key) as string }))
+    for (const key of AGAIN) await retries.of(() => keyspace.put(key, 'again'))
     await here.up('c')
     await until(async () => {
       const { standing, catchingUp } = await here.status('c')

@@ -14,7 +14,7 @@ import { drawTimeline } from './campaign/timeline.ts'
 import { Random } from '../../src/core/base/random.ts'
 import { killAll } from './replica.ts'
 
-const SEED = Number(process.env['CAMPAIGN_SEED'] ?? Date.now() % 1_000_000)
+const SEED = Number(process.env['CAMPAIGN_SEED'] ?? 1)
 const ONCE = Object.fromEntries(FAULTS.map((fault) => [fault, 1])) as Record<Fault, number>
 
 const main = sharedCli()
@@ -108,13 +108,13 @@ test('a storm: kinds of faults that no other test has, under load on every kind 
   }
 })
 
-test('a storm: a replica replaced under load, while its process still runs behind a partition', async () => {
+test('a storm: all replicas replaced under load, killed, stopped, or still running behind a partition', async () => {
   const storm = await Storm.start({ main, ids: ['a', 'b', 'c'], seed: SEED })
   try {
-    const schedule = parseSchedule('oust c 1500', ['a', 'b', 'c']) ?? []
+    const schedule = parseSchedule('replace a 0, retire b 0, oust c 1500', ['a', 'b', 'c']) ?? []
     const { broken, strikes, checked, calls } = await storm.round(schedule)
     expect(broken).toEqual([])
-    expect(strikes).toEqual({ oust: 1 })
+    expect(strikes).toEqual({ replace: 1, retire: 1, oust: 1 })
     expect(checked).toBeGreaterThan(200)
     console.log(`replaced under load: ${calls.ok} calls ok, ${calls.fail} certainly not, ${calls.info} unknown`)
   } finally {

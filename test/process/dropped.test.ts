@@ -4,6 +4,7 @@ import { sharedCli } from './built-cli.ts'
 import { Cluster } from './cluster.ts'
 import { killAll } from './replica.ts'
 import { until } from '../patience.ts'
+import { Retries } from '../retries.ts'
 
 const QUORUMS = { n: 3, read: '2', write: '2' } as const
 const CARTS = { name: 'carts', mode: 'ap', ...QUORUMS, conflicts: 'siblings' } as const
@@ -39,7 +40,7 @@ test('a replica that was dead: erases what was dropped, and takes part in the ne
     const [only, ...others] = registered
     return only?.drops === 1 && others.length === 0 && erasing.length === 0 && standing === 'serving'
   })
-  await until(async () => (await again.get('k0', { level: 'all' }).catch(() => undefined)) === 'after')
+  expect(await new Retries(10).of(() => again.get('k0', { level: 'all' }))).toBe('after')
   expect(await again.get('k1', { level: 'all' })).toBeUndefined()
   const counts: number[][] = []
   for (const definition of [CARTS, ACCOUNTS, { ...CARTS, drops: 1 }]) {

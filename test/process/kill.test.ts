@@ -1,5 +1,5 @@
 /**
- * Replica processes killed with SIGKILL at random moments during writes, forty times or more: nothing that was acknowledged
+ * Replica processes killed with SIGKILL at random moments during writes, ten times or more: nothing that was acknowledged
  * is missing afterwards, and nothing is there that nobody wrote.
  *
  * Sixteen writers work on two keyspaces, one of each kind, at write level two of three. In every round one, two or all
@@ -7,7 +7,7 @@
  * without a certain outcome are tried again under their operation, or left alone. In the end every key is read at level
  * all, the replicas are stopped, and their files are read. The judges of src/tools/check look at the whole history.
  *
- * KILLS=100 kills more often. KILL_SEED draws other moments and victims; the processes' own timing is not replayed by it.
+ * `npm run test:long` kills a hundred times, and KILLS sets any number. KILL_SEED draws other moments and victims; the processes' own timing is not replayed by it.
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -25,13 +25,14 @@ import { Historian } from './historian.ts'
 import { freePorts } from './ports.ts'
 import { allReachable, killAll, Replica, urlsOf, type Ended } from './replica.ts'
 import { Writer } from './writer.ts'
+import { effort } from '../effort.ts'
 
-const KILLS = Number(process.env['KILLS'] ?? 40)
+const KILLS = Number(process.env['KILLS'] ?? effort({ quick: 10, long: 100 }))
 /** In each keyspace, so that the judges have something to look at. */
 const CALLS_OK_MIN = 15 * KILLS
 const WRITERS = 16
 const CALLS_A_BURST = 8
-const SEED = Number(process.env['KILL_SEED'] ?? Date.now() % 1_000_000)
+const SEED = Number(process.env['KILL_SEED'] ?? 1)
 const IDS = ['a', 'b', 'c'] as const
 
 const main = sharedCli()

@@ -12,6 +12,7 @@ import { Cluster } from './cluster.ts'
 import { freePorts } from './ports.ts'
 import { allReachable, killAll, Replica, urlsOf } from './replica.ts'
 import { PATIENTLY } from '../patience.ts'
+import { Retries } from '../retries.ts'
 
 const KEYS = 200
 
@@ -42,17 +43,18 @@ test('a disk that is lost, and one that is replaced by an older copy', async () 
   const client = await connect({ replicas: urlsOf(ports), transport: { backoffMsMax: 100 } })
   await allReachable(client)
   const keyspace = client.keyspace<number>('k', { mode: 'ap', n: 3, r: 2, w: 2 })
+  const retries = new Retries(30)
   const written = new Map<string, number>()
   const write = async (round: number): Promise<void> => {
     for (let i = 0; i < KEYS; i++) {
       // What is on the disk that is lost and on one other is there all the same.
-      await vi.waitFor(() => keyspace.update(`k${i}`, () => round * KEYS + i), PATIENTLY)
+      await retries.of(() => keyspace.update(`k${i}`, () => round * KEYS + i))
       written.set(`k${i}`, round * KEYS + i)
     }
   }
   const check = async (): Promise<void> => {
     for (const [key, value] of written) {
-      const read = await vi.waitFor(() => keyspace.get(key), PATIENTLY)
+      const read = await retries.of(() => keyspace.get(key))
       expect(read.siblings).toEqual([value])
     }
   }
@@ -94,18 +96,19 @@ test('registers: all disks are lost, one after the other, and nothing with them'
   onTestFinished(() => cluster.close())
   const client = await cluster.client('writer')
   const accounts = client.keyspace<number>('accounts', { mode: 'cp', n: 3 })
+  const retries = new Retries(60)
   let rounds = 0
   /** With two replicas up: each key has the value of the round before, and gets the next one. */
   const round = async (): Promise<void> => {
     rounds++
     for (let i = 0; i < 20; i++) {
       const key = `k${i}`
-      const before = await vi.waitFor(() => accounts.get(key), PATIENTLY)
+      const before = await retries.of(() => accounts.get(key))
       expect([before.value ?? 0, before.revision]).toEqual([rounds - 1, rounds - 1])
       await accounts.put(key, rounds, { ifRevision: before.revision })
     }
   }
-  await vi.waitFor(() => accounts.get('k0'), PATIENTLY)
+  await retries.of(() => accounts.get('k0'))
   await cluster.settled('accounts')
   await round()
   for (const [turn, id] of ids.entries()) {

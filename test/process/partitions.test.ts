@@ -8,6 +8,7 @@ import { sharedCli } from './built-cli.ts'
 import { Cluster } from './cluster.ts'
 import { killAll } from './replica.ts'
 import { PATIENTLY, until } from '../patience.ts'
+import { Retries } from '../retries.ts'
 
 const IDS = ['a', 'b', 'c', 'd', 'e'] as const
 type Side = readonly (typeof IDS)[number][]
@@ -86,12 +87,13 @@ test('partitions that follow each other: one side at most accepts CP writes, eve
       await carts(id).put(name, value, { level: 'one' })
     }
   }
+  const retries = new Retries(10)
   cluster.proxies.heal()
   await Promise.all(IDS.map((id) => sees(through(id), IDS)))
   for (const id of IDS) {
     expect(await seats(id).get('seat')).toMatchObject({ value: 'four and one: a,c,d,e', revision })
     for (const { name, sides } of PARTITIONS) {
-      const { siblings } = await vi.waitFor(() => carts(id).get(name, { level: 'all' }), PATIENTLY)
+      const { siblings } = await retries.of(() => carts(id).get(name, { level: 'all' }))
       expect(siblings.toSorted()).toEqual(sides.map((side) => `${name}: ${side.join()}`).toSorted())
     }
   }

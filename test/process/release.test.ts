@@ -1,8 +1,8 @@
 /**
- * The last release beside this one: a cluster of three replicas is upgraded one by one, over the data that the release
+ * Each earlier release beside this one: a cluster of three replicas is upgraded one by one, over the data that the release
  * wrote, while clients of both write and read through replicas of both.
  *
- * releases/ has the package as it was published, without types, source maps, and the subpaths that are not run here.
+ * releases/ has the packages as they were packed, without types, source maps, and the subpaths that are not run here.
  */
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync, symlinkSync } from 'node:fs'
@@ -10,32 +10,41 @@ import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { afterAll, expect, test } from 'vitest'
-import { connect, openNode, type Client, type QuorateError } from '../../src/index.ts'
+import { connect, openNode, type Client } from '../../src/index.ts'
 import { matching } from '../core/matching.ts'
 import { sharedCli } from './built-cli.ts'
 import { Cluster } from './cluster.ts'
 import { freePorts } from './ports.ts'
 import { killAll } from './replica.ts'
 import { until } from '../patience.ts'
+import { Retries } from '../retries.ts'
 
 const IDS = ['a', 'b', 'c'] as const
-const PACKAGE = fileURLToPath(new URL('releases/0.1.0.tar.gz', import.meta.url))
+const RELEASES = ['0.1.0', '0.2.0'] as const
+/** Calls that may be refused in one upgrade, before anything of them is sent: a starved machine misses heartbeats. */
+const REFUSALS_MAX = 40
 const MODULES = fileURLToPath(new URL('../../node_modules', import.meta.url))
 
 const folder = mkdtempSync(path.join(tmpdir(), 'quorate-release-'))
-execFileSync('tar', ['-xzf', PACKAGE, '-C', folder])
 symlinkSync(MODULES, path.join(folder, 'node_modules'), 'junction')
-const released = path.join(folder, 'package', 'dist')
-const { connect: connectReleased, openNode: openReleased } = (await import(
-  pathToFileURL(path.join(released, 'index.js')).href
-)) as { readonly connect: typeof connect; readonly openNode: typeof openNode }
 
-let cluster: Cluster | undefined
-/** The errors after which a call was repeated. */
-const repeats: string[] = []
+interface Release {
+  readonly main: string
+  readonly connect: typeof connect
+  readonly openNode: typeof openNode
+}
 
-afterAll(async () => {
-  await cluster?.close()
+async function unpacked(version: (typeof RELEASES)[number]): Promise<Release> {
+  const into = mkdtempSync(path.join(folder, version))
+  execFileSync('tar', ['-xzf', fileURLToPath(new URL(`releases/${version}.tar.gz`, import.meta.url)), '-C', into])
+  const dist = path.join(into, 'package', 'dist')
+  const library = (await import(pathToFileURL(path.join(dist, 'index.js')).href)) as Omit<Release, 'main'>
+  return { ...library, main: path.join(dist, 'cli', 'main.js') }
+}
+
+let retries: Retries
+
+afterAll(() => {
   killAll()
   rmSync(folder, { recursive: true, force: true })
 })
@@ -84,24 +93,8 @@ class Load {
 const KINDS = ['siblings', 'lww', 'registers', 'led'] as const
 type Kind = (typeof KINDS)[number]
 
-/** On a starved machine heartbeats can fail while a replica is away, and a call is then refused before anything is sent. */
-async function repeated<T>(call: () => Promise<T>): Promise<T> {
-  for (let left = REPEATS_MAX; ; left--) {
-    try {
-      return await call()
-    } catch (error) {
-      if ((error as Partial<QuorateError>).retry !== 'safe' || left === 0) throw error
-      repeats.push(String(error))
-      await new Promise((resolve) => setTimeout(resolve, PAUSE_MS))
-    }
-  }
-}
-
-const REPEATS_MAX = 20
-const PAUSE_MS = 500
-
 function put(client: Client, kind: Kind, key: string): Promise<unknown> {
-  return repeated<unknown>(() => {
+  return retries.of<unknown>(() => {
     if (kind === 'led') return client.keyspace<string>(kind, { mode: 'cp', leader: true }).put(key, key)
     if (kind === 'registers') return client.keyspace<string>(kind, { mode: 'cp' }).put(key, key)
     return client.keyspace<string>(kind, { mode: 'ap', conflicts: kind }).put(key, key)
@@ -109,7 +102,7 @@ function put(client: Client, kind: Kind, key: string): Promise<unknown> {
 }
 
 async function get(client: Client, kind: Kind, key: string): Promise<string | undefined> {
-  const found = await repeated<{ readonly value: string | undefined }>(() => {
+  const found = await retries.of<{ readonly value: string | undefined }>(() => {
     if (kind === 'led') return client.keyspace<string>(kind, { mode: 'cp', leader: true }).get(key)
     if (kind === 'registers') return client.keyspace<string>(kind, { mode: 'cp' }).get(key)
     return client.keyspace<string>(kind, { mode: 'ap', conflicts: kind }).get(key)
@@ -117,44 +110,54 @@ async function get(client: Client, kind: Kind, key: string): Promise<string | un
   return found.value
 }
 
-test('a rolling upgrade from the last release: every call gets done, and everything acknowledged is there', async ({
-  annotate,
-}) => {
-  cluster = await Cluster.start({ main: path.join(released, 'cli', 'main.js'), ids: IDS })
-  // Longer than a restart.
-  const patient = { timeoutMs: 60_000 }
-  const clients = [await cluster.client('old', patient, connectReleased), await cluster.client('new', patient)] as const
-  const loads = clients.map((client, i) => new Load(client, `client-${i}`))
-  const goesOn = async (): Promise<void> => {
-    const before = loads.map(({ count }) => count)
-    const isOn = ({ count }: Load, i: number): boolean => count >= (before[i] as number) + 20
-    await until(() => loads.some(({ failures }) => failures.length > 0) || loads.every(isOn))
-  }
-  await goesOn()
-  for (const id of IDS) {
-    const { code } = await cluster.replica(id).kill('SIGTERM')
-    expect(code).toBe(0)
-    // What it advertises must not reach a process that does not know the message.
-    cluster.runs(id, sharedCli(), { advertises: true })
-    await cluster.up(id)
-    await until(() => clients.every((client) => client.status().replicas[id]?.state === 'reachable'))
+test.for(RELEASES)(
+  'a rolling upgrade from %s: every call gets done, and everything acknowledged is there',
+  async (version, { annotate, onTestFinished }) => {
+    const { main, connect: connectReleased } = await unpacked(version)
+    retries = new Retries(REFUSALS_MAX, ({ retry }) => retry === 'safe')
+    const cluster = await Cluster.start({ main, ids: IDS })
+    onTestFinished(() => cluster.close())
+    // Longer than a restart.
+    const patient = { timeoutMs: 60_000 }
+    const clients = [
+      await cluster.client('old', patient, connectReleased),
+      await cluster.client('new', patient),
+    ] as const
+    const loads = clients.map((client, i) => new Load(client, `client-${i}`))
+    const goesOn = async (): Promise<void> => {
+      const before = loads.map(({ count }) => count)
+      const isOn = ({ count }: Load, i: number): boolean => count >= (before[i] as number) + 20
+      await until(() => loads.some(({ failures }) => failures.length > 0) || loads.every(isOn))
+    }
     await goesOn()
-  }
-  for (const load of loads) await load.end()
-  const keys = loads.flatMap(({ written }) => Object.values(written).flat())
-  await annotate(`${keys.length} keys written and read; ${repeats.length} calls failed. ${repeats.join(' ')}`)
-  expect(loads.flatMap(({ failures }) => failures)).toEqual([])
-  for (const client of clients) {
-    for (const { written } of loads) {
-      for (const kind of KINDS) {
-        const found = await Promise.all(written[kind].map((key) => get(client, kind, key)))
-        expect(found).toEqual(written[kind])
+    for (const id of IDS) {
+      const { code } = await cluster.replica(id).kill('SIGTERM')
+      expect(code).toBe(0)
+      // What it advertises must not reach a process that does not know the message.
+      cluster.runs(id, sharedCli(), { advertises: true })
+      await cluster.up(id)
+      await until(() => clients.every((client) => client.status().replicas[id]?.state === 'reachable'))
+      await goesOn()
+    }
+    for (const load of loads) await load.end()
+    const keys = loads.flatMap(({ written }) => Object.values(written).flat())
+    await annotate(
+      `${keys.length} keys written and read; ${retries.errors.length} calls were refused. ${retries.errors.join(' ')}`,
+    )
+    expect(loads.flatMap(({ failures }) => failures)).toEqual([])
+    for (const client of clients) {
+      for (const { written } of loads) {
+        for (const kind of KINDS) {
+          const found = await Promise.all(written[kind].map((key) => get(client, kind, key)))
+          expect(found).toEqual(written[kind])
+        }
       }
     }
-  }
-})
+  },
+)
 
-test('links to other machines: both releases connect to each other, although only this one encrypts', async () => {
+test('links to other machines: 0.1.0 and this release connect to each other, although only this one encrypts', async () => {
+  const { connect: connectReleased, openNode: openReleased } = await unpacked('0.1.0')
   const ports = await freePorts(2)
   // As another machine would reach this one: links within a machine are not encrypted anyway.
   const [a, b] = ports.map((port) => `ws://0.0.0.0:${port}`) as [string, string]

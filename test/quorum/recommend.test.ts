@@ -3,6 +3,7 @@
  */
 import { describe, expect, test } from 'vitest'
 import { parseQuorums, recommend, type RecommendOptions } from '../../src/tools/quorum-systems/index.ts'
+import { SEARCH } from '../effort.ts'
 
 const FIVE = ['a', 'b', 'c', 'd', 'e']
 const NINE = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h', 'i']
@@ -67,7 +68,7 @@ describe('nothing fits', () => {
   })
 })
 
-test('recommend: systems too large to weigh are named, not passed over', () => {
+test('recommend: systems too large to weigh are named, not passed over', SEARCH, () => {
   const nodes = Array.from({ length: 31 }, (_, index) => `n${index}`)
   const { best, reasons } = recommend({ nodes })
   expect(best.length).toBeGreaterThan(0)

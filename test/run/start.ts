@@ -12,6 +12,7 @@ import path from 'node:path'
 import type { Writable } from 'node:stream'
 import { fileURLToPath } from 'node:url'
 import type { TestProject } from 'vitest/node'
+import { compile } from './compiled.ts'
 
 declare module 'vitest' {
   export interface ProvidedContext {
@@ -35,6 +36,7 @@ export function setup(project: TestProject): void {
     stdio: ['pipe', 'ignore', 'inherit'],
   })
   cleaner.unref()
+  compile(folder)
 }
 
 export async function teardown(): Promise<void> {

@@ -2,3 +2,5 @@
 import { inject } from 'vitest'
 
 process.env['TMPDIR'] = inject('runFolder')
+// No test needs the authorities of this machine, and reading them can take each new process longer than all else.
+delete process.env['NODE_EXTRA_CA_CERTS']

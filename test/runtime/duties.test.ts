@@ -1,16 +1,12 @@
 /** What replicas refuse although they answer: they tell it, and every process counts it in its quorum margins. */
-import { mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import path from 'node:path'
-import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
+import { expect, test } from 'vitest'
 import { metricsText } from '../../src/http/routes/prometheus.ts'
 import type { Notice, Store } from '../../src/index.ts'
-import { FreeSpace } from '../../src/runtime/storage/disk/free-space.ts'
 import { until } from '../patience.ts'
 import { errorOf, ownClusters } from '../api/clusters.ts'
+import { world } from '../virtual-world.ts'
 
 const start = ownClusters({ heartbeatMs: 500, timeoutMs: 3_000 })
-afterEach(() => void vi.restoreAllMocks())
 
 const marginsOf = (store: Store, name: string): object | undefined =>
   store.health().keyspaces.find(({ definition }) => definition.name === name)?.margins
@@ -22,9 +18,7 @@ function noticesOf(store: Store): Notice[] {
 }
 
 test('full disks: status, metrics, notices and margins tell it, here and elsewhere, until there is room', async () => {
-  const dataDir = await mkdtemp(path.join(tmpdir(), 'quorate-'))
-  onTestFinished(() => rm(dataDir, { recursive: true, force: true }))
-  const cluster = await start({ dataDir })
+  const cluster = await start({ dataDir: 'full' })
   const { store } = cluster
   const node = cluster.node('a')
   const notices = noticesOf(node)
@@ -34,7 +28,8 @@ test('full disks: status, metrics, notices and margins tell it, here and elsewhe
   await until(() => node.status().refuses.length === 0 && marginsOf(store, 'cp') !== undefined)
   expect(marginsOf(store, 'ap')).toMatchObject({ read: 1, write: 1 })
 
-  const full = vi.spyOn(FreeSpace.prototype, 'low', 'get').mockReturnValue(true)
+  const { disk } = world().machine()
+  disk.isFull = true
   expect(node.status()).toMatchObject({ standing: 'serving', refuses: ['writes', 'cp-votes', 'leader-votes'] })
   await until(() => Object.values(store.status().replicas).every(({ refuses }) => refuses.includes('writes')))
   expect(marginsOf(store, 'ap')).toMatchObject({ read: 1, write: -1, all: 0 })
@@ -47,7 +42,7 @@ test('full disks: status, metrics, notices and margins tell it, here and elsewhe
   expect(metrics).toContain('quorate_refusing{duty="reads"} 0')
   await until(() => notices.some((notice) => notice.kind === 'storage' && notice.state === 'full'))
 
-  full.mockReturnValue(false)
+  disk.isFull = false
   await until(() => notices.some((notice) => notice.kind === 'storage' && notice.state === 'writable'))
   expect(node.status().refuses).toEqual([])
   // Ready means a quorum: the third replica may tell later.

@@ -8,7 +8,6 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { backupCommand } from '../../../src/cli/transfer/backup.ts'
 import { restoreCommand } from '../../../src/cli/transfer/restore.ts'
 import { startLocalCluster, type Elected, type LocalCluster, type Store } from '../../../src/index.ts'
-import { PATIENT_CALLS } from '../../patience.ts'
 import { fileOf } from './files.ts'
 import { runCommand, type Ran } from './run-command.ts'
 
@@ -38,10 +37,7 @@ function keyspacesOf(store: Store) {
 }
 
 beforeAll(async () => {
-  ;[old, next] = await Promise.all([
-    startLocalCluster({ replicas: 3, ...PATIENT_CALLS }),
-    startLocalCluster({ replicas: 3, ...PATIENT_CALLS }),
-  ])
+  ;[old, next] = await Promise.all([startLocalCluster({ replicas: 3 }), startLocalCluster({ replicas: 3 })])
   const { carts, notes, likes, stock, orders } = keyspacesOf(old.store)
   await carts.put('alice', 'milk')
   await carts.put('alice', 'tea')

@@ -8,14 +8,13 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { exportCommand } from '../../../src/cli/transfer/export.ts'
 import { importCommand } from '../../../src/cli/transfer/import.ts'
 import { startLocalCluster, type LocalCluster } from '../../../src/index.ts'
-import { PATIENT_CALLS } from '../../patience.ts'
 import { fileOf } from './files.ts'
 import { runCommand, type Ran } from './run-command.ts'
 
 let cluster: LocalCluster
 
 beforeAll(async () => {
-  cluster = await startLocalCluster({ replicas: 3, ...PATIENT_CALLS })
+  cluster = await startLocalCluster({ replicas: 3 })
 })
 
 afterAll(() => cluster.close())

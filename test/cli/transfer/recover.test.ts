@@ -8,7 +8,6 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { recoverCommand } from '../../../src/cli/transfer/recover.ts'
 import { restoreCommand } from '../../../src/cli/transfer/restore.ts'
 import { startLocalCluster, type LocalCluster, type Store } from '../../../src/index.ts'
-import { PATIENT_CALLS } from '../../patience.ts'
 import { fileOf } from './files.ts'
 import { runCommand, type Ran } from './run-command.ts'
 
@@ -34,7 +33,7 @@ function recover(file: string, ...ids: readonly string[]): Promise<Ran> {
 }
 
 beforeAll(async () => {
-  const old = await startLocalCluster({ replicas: 3, dataDir, ...PATIENT_CALLS })
+  const old = await startLocalCluster({ replicas: 3, dataDir })
   const { carts, notes, likes, stock, orders } = mapsOf(old.store)
   await notes.setMany(Array.from({ length: ENTRIES }, (_, i) => [`note-${i}`, `text ${i}`] as const))
   await carts.set('alice', ['milk', 'tea'])
@@ -48,7 +47,7 @@ beforeAll(async () => {
   // At once: the registers may lack what the journal has.
   await Promise.all(['a', 'b', 'c'].map((id) => old.kill(id)))
   await old.close()
-  next = await startLocalCluster({ replicas: 3, ...PATIENT_CALLS })
+  next = await startLocalCluster({ replicas: 3 })
 })
 
 afterAll(() => next.close())

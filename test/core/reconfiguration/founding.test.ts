@@ -5,6 +5,7 @@
 import { expect, test } from 'vitest'
 import { Random } from '../../../src/core/base/random.ts'
 import { Founding, type Plan, type Said } from '../../../src/core/reconfiguration/founding.ts'
+import { SEARCH } from '../../effort.ts'
 
 const HEARTBEAT_MS = 100
 const STEP_MS = 25
@@ -113,7 +114,7 @@ class World {
 
 const SIZES = [1, 2, 3, 5]
 
-test('founding: at no time do two clusters have a majority', () => {
+test('founding: at no time do two clusters have a majority', SEARCH, () => {
   let founded = 0
   for (let seed = 1; seed <= 60; seed++) {
     const size = SIZES[seed % SIZES.length] as number

@@ -4,7 +4,7 @@
  */
 import { checkLeadership, checkLinearizable, type HistoryLine } from '../../../src/tools/check/index.ts'
 import { Random } from '../../../src/core/base/random.ts'
-import { fileFences, QuorateError, type Client } from '../../../src/index.ts'
+import { fileFences, type Client } from '../../../src/index.ts'
 import { Cluster } from '../cluster.ts'
 import { canBeBusy, drawFaults, FAULTS, inflict, isFatal, undo, type Fault } from './faults.ts'
 import { IDS, type CampaignOptions } from './options.ts'
@@ -12,7 +12,7 @@ import { RegisterLoad } from './register-load.ts'
 import { targetOf } from './targets.ts'
 import { nowMs, sleep } from './time.ts'
 import { Witness, type LateActs } from './witness.ts'
-import { until } from '../../patience.ts'
+import { Retries } from '../../retries.ts'
 
 /** Milliseconds from a fault to the next acknowledged change. */
 export interface Recovery {
@@ -201,15 +201,7 @@ class Campaign {
  */
 async function everybodyVotes(client: Client, replicas: number): Promise<void> {
   const all = client.keyspace<string>('all', { mode: 'cp', n: replicas, phase1: 1, phase2: replicas })
-  await until(async () => {
-    try {
-      await all.put('k', 'v', { timeoutMs: CALL_MS })
-      return true
-    } catch (error) {
-      if (!(error instanceof QuorateError)) throw error
-      return false
-    }
-  })
+  await new Retries(60).of(() => all.put('k', 'v', { timeoutMs: CALL_MS }))
 }
 
 function heartbeatOf({ leaseMs }: CampaignOptions): number {

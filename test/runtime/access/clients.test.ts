@@ -151,14 +151,9 @@ test('rights change while all run: links of that client end and come back, and t
   const [first, ...rest] = clients
   const now = [{ ...first, may: [...(first?.may ?? []), 'write flags/*'] }, ...rest] as typeof clients
   for (const id of cluster.ids) cluster.node(id).setClients(now)
-  await until(async () => {
-    try {
-      await shop.map('flags').set('dark', false)
-      return true
-    } catch {
-      return false
-    }
-  })
+  // The client connects again, and is told its new rights.
+  await new Promise((resolve) => setTimeout(resolve, 1_000))
+  await shop.map('flags').set('dark', false)
   expect(await owner.map('flags').get('dark')).toBe(false)
   stop()
   expect(others).toEqual([])

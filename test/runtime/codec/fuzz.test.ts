@@ -18,6 +18,7 @@ import {
 import { readRecord, RECORD_LIMITS, writeRecord } from '../../../src/runtime/codec/record-codec.ts'
 import { anyMessage, anyRecord } from './any-message.ts'
 import { flawOf } from './sound.ts'
+import { SEARCH } from '../../effort.ts'
 
 const SEED = Number(process.env['PROPERTY_SEED'] ?? 20_071_014)
 const ROUNDS = 150_000 * Number(process.env['PROPERTY_RUNS'] ?? 1)
@@ -103,7 +104,7 @@ function readAll(bytes: Buffer): WireMessage[] {
   return messages
 }
 
-test(`messages spoilt (seed ${SEED}): are refused, or come out sound and are written as they were read`, () => {
+test(`messages spoilt (seed ${SEED}): are refused, or come out sound and are written as they were read`, SEARCH, () => {
   const corpus = fc.sample(anyMessage, { seed: SEED, numRuns: 400 }).map(bytesOf)
   const { refused, taken } = spoil(corpus, (bytes) => {
     for (const message of readAll(bytes)) {
@@ -118,7 +119,7 @@ test(`messages spoilt (seed ${SEED}): are refused, or come out sound and are wri
   expect(Math.min(refused, taken)).toBeGreaterThan(ROUNDS / 20)
 })
 
-test(`records spoilt (seed ${SEED}): are refused, or come out sound`, () => {
+test(`records spoilt (seed ${SEED}): are refused, or come out sound`, SEARCH, () => {
   const corpus = fc.sample(anyRecord, { seed: SEED, numRuns: 200 }).map((record) => {
     const writer = new ByteWriter(16)
     writeRecord(writer, record)

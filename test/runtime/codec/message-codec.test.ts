@@ -19,6 +19,7 @@ import { anyAnswer, anyMessage, anyRequest } from './any-message.ts'
 import { KNOWN_BYTES } from './known-bytes.ts'
 import { flawOf } from './sound.ts'
 import { matching } from '../../core/matching.ts'
+import { SEARCH } from '../../effort.ts'
 
 const LIMITS: MessageLimits = { keyBytesMax: 64, valueBytesMax: 64, entriesMax: 32, pageEntriesMax: 64 }
 /** How many kinds of messages travel. */
@@ -93,7 +94,7 @@ function isBufferJson(field: unknown): field is { data: number[] } {
 }
 
 describe('round trips', () => {
-  test('any request and any answer: come back as they were', () => {
+  test('any request and any answer: come back as they were', SEARCH, () => {
     const seen = new Map<string, number>()
     holds(
       fc.property(anyMessage, (message) => {

@@ -6,6 +6,7 @@ import { ByteWriter } from '../../../src/runtime/codec/bytes.ts'
 import { KeyTable } from '../../../src/runtime/storage/memory/key-table.ts'
 import { RecordArena } from '../../../src/runtime/storage/memory/record-arena.ts'
 import { holds } from '../../property.ts'
+import { SEARCH } from '../../effort.ts'
 
 const KEYSPACE = 7
 
@@ -109,25 +110,29 @@ describe('key table', () => {
     )
   })
 
-  it('keys that come in the order of their places, as in an exchange: a look at one place reads few of the others', () => {
-    const tried = new Tried()
-    const read = vi.spyOn(RecordArena.prototype, 'text')
-    const names = Array.from({ length: 20_000 }, (_, i) => `key-${i}`)
-      .map((key) => ({ key, ...placeOf({ keyspace: KEYSPACE, key }) }))
-      .toSorted((a, b) => a.partition - b.partition || a.position - b.position)
-    let reads = 0
-    for (const { key, partition, position } of names) {
-      tried.add(key)
-      const before = read.mock.calls.length
-      const found = [...tried.table.within({ partition, from: position, to: position + 1 })]
-      reads += read.mock.calls.length - before
-      expect(found.map((placed) => placed.key)).toContain(key)
-    }
-    read.mockRestore()
-    expect(reads).toBeLessThan(2 * names.length)
-    const half = rangesOf('key-1')
-    expect(tried.answers([], half)).toEqual(tried.expected([], half))
-    for (const { key } of names.slice(0, 15_000)) tried.remove(key)
-    expect(tried.answers([], half)).toEqual(tried.expected([], half))
-  })
+  it(
+    'keys that come in the order of their places, as in an exchange: a look at one place reads few of the others',
+    SEARCH,
+    () => {
+      const tried = new Tried()
+      const read = vi.spyOn(RecordArena.prototype, 'text')
+      const names = Array.from({ length: 20_000 }, (_, i) => `key-${i}`)
+        .map((key) => ({ key, ...placeOf({ keyspace: KEYSPACE, key }) }))
+        .toSorted((a, b) => a.partition - b.partition || a.position - b.position)
+      let reads = 0
+      for (const { key, partition, position } of names) {
+        tried.add(key)
+        const before = read.mock.calls.length
+        const found = [...tried.table.within({ partition, from: position, to: position + 1 })]
+        reads += read.mock.calls.length - before
+        expect(found.map((placed) => placed.key)).toContain(key)
+      }
+      read.mockRestore()
+      expect(reads).toBeLessThan(2 * names.length)
+      const half = rangesOf('key-1')
+      expect(tried.answers([], half)).toEqual(tried.expected([], half))
+      for (const { key } of names.slice(0, 15_000)) tried.remove(key)
+      expect(tried.answers([], half)).toEqual(tried.expected([], half))
+    },
+  )
 })

@@ -9,6 +9,9 @@ import { afterEach, describe, expect, it } from 'vitest'
 import { plain } from '../../contract/storage-model.ts'
 import { CHILD_KEYSPACE, CHILD_PATH, childKey, childRecord } from './level-child.ts'
 import { newDirectory, openIn } from './level-directories.ts'
+import { Random } from '../../../src/core/base/random.ts'
+
+const random = new Random(1)
 
 const children = new Set<ChildProcess>()
 
@@ -120,7 +123,7 @@ describe('level storage in processes', () => {
     const all: string[] = []
     for (let round = 0; round < 5; round++) {
       const child = start(process.execPath, [...NODE, 'write', directory, String(round * 1_000_000)])
-      await child.said(2 + Math.floor(2000 * Math.random()))
+      await child.said(2 + random.below(2000))
       child.process.kill('SIGKILL')
       await child.ended
       all.push(...child.lines)

@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { ByteWriter } from '../../../src/runtime/codec/bytes.ts'
 import { RecordArena } from '../../../src/runtime/storage/memory/record-arena.ts'
 import { holds } from '../../property.ts'
+import { SEARCH } from '../../effort.ts'
 
 const BLOCK_BYTES = 256 * 1024
 const HEADER_BYTES = 8
@@ -19,7 +20,7 @@ function written(bytes: Buffer): ByteWriter {
 }
 
 describe('record arena', () => {
-  it('any adds and replacements: give back what was stored last, within the promised memory', () => {
+  it('any adds and replacements: give back what was stored last, within the promised memory', SEARCH, () => {
     const size = fc.oneof({ weight: 20, arbitrary: fc.nat(2000) }, { weight: 1, arbitrary: fc.nat(300_000) })
     holds(
       fc.property(fc.array(fc.record({ record: fc.nat(300), size }), { maxLength: 800, size: 'max' }), (writes) => {
@@ -54,7 +55,7 @@ describe('record arena', () => {
     for (const record of records) expect(views[record]?.equals(bytesFor(record, 640))).toBe(true)
   })
 
-  it('any adds, replacements and removals: keep the memory promised, and numbers are used again', () => {
+  it('any adds, replacements and removals: keep the memory promised, and numbers are used again', SEARCH, () => {
     const step = fc.record({ kind: fc.constantFrom('add', 'replace', 'remove'), pick: fc.nat(), size: fc.nat(20_000) })
     holds(
       fc.property(fc.array(step, { maxLength: 800, size: 'max' }), (steps) => {

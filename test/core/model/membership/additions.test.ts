@@ -13,6 +13,7 @@ import { Placement, placementOf, type PreferenceList } from '../../../../src/cor
 import type { RecordWrite } from '../../../../src/core/model/records/record.ts'
 import { holds } from '../../../property.ts'
 import { resolveKeyspace } from '../../../../src/core/model/options/options.ts'
+import { SEARCH } from '../../../effort.ts'
 
 const FIRST = ['b', 'c', 'd'].map((id) => ({ id, zone: '' }))
 /** Sorts before all others. */
@@ -52,39 +53,43 @@ test('news of members: later stages replace earlier ones, each stage is told onc
   expect(readAdditions(step.writes)).toEqual(joined)
 })
 
-test('a member that leaves: one heir for each key, which answers once it has joined, and at the end all is as before', () => {
-  holds(
-    fc.property(
-      fc.record({
-        founders: fc.integer({ min: 2, max: 6 }),
-        n: fc.integer({ min: 1, max: 5 }),
-        zones: fc.boolean(),
-        isLost: fc.boolean(),
-      }),
-      ({ founders, n: copies, zones, isLost }) => {
-        const zoneOf = (at: number): string => (zones ? `z${at % 3}` : '')
-        const first = Array.from({ length: founders }, (_, at) => ({ id: `r${at}`, zone: zoneOf(at) }))
-        const membership = membershipOf(first)
-        const placement = new Placement(membership, Math.min(copies, founders))
-        const listsNow = (): readonly PreferenceList[] => placement.lists
-        const before = listsNow().map(({ replicas }) => [...replicas])
-        const additions = new Additions(membership)
-        additions.learn([{ id: 'x', zone: zoneOf(founders), url: '', stage: 'joined' }])
-        const full = listsNow().map(({ replicas }) => replicas)
-        for (const stage of isLost ? LOST_DEPARTURES : DEPARTURES.slice(0, -LOST_DEPARTURES.length)) {
-          additions.learn(additions.advanced({ member: founders, stage }))
-          const step = departureStep(stage)
-          const isOpening = step === 'placed' || step === 'closed' || step === 'gathering'
-          for (const [partition, { replicas, opening = 0 }] of listsNow().entries()) {
-            const [old, last] = [full[partition] ?? [], before[partition] ?? []]
-            const heirs = last.filter((replica) => !old.includes(replica))
-            expect(heirs.length).toBe(old.includes(founders) ? 1 : 0)
-            expect(replicas).toEqual(step === 'leaving' ? old : last)
-            expect(opening).toBe(isOpening && heirs.length > 0 ? 1 << replicas.indexOf(heirs[0] as number) : 0)
+test(
+  'a member that leaves: one heir for each key, which answers once it has joined, and at the end all is as before',
+  SEARCH,
+  () => {
+    holds(
+      fc.property(
+        fc.record({
+          founders: fc.integer({ min: 2, max: 6 }),
+          n: fc.integer({ min: 1, max: 5 }),
+          zones: fc.boolean(),
+          isLost: fc.boolean(),
+        }),
+        ({ founders, n: copies, zones, isLost }) => {
+          const zoneOf = (at: number): string => (zones ? `z${at % 3}` : '')
+          const first = Array.from({ length: founders }, (_, at) => ({ id: `r${at}`, zone: zoneOf(at) }))
+          const membership = membershipOf(first)
+          const placement = new Placement(membership, Math.min(copies, founders))
+          const listsNow = (): readonly PreferenceList[] => placement.lists
+          const before = listsNow().map(({ replicas }) => [...replicas])
+          const additions = new Additions(membership)
+          additions.learn([{ id: 'x', zone: zoneOf(founders), url: '', stage: 'joined' }])
+          const full = listsNow().map(({ replicas }) => replicas)
+          for (const stage of isLost ? LOST_DEPARTURES : DEPARTURES.slice(0, -LOST_DEPARTURES.length)) {
+            additions.learn(additions.advanced({ member: founders, stage }))
+            const step = departureStep(stage)
+            const isOpening = step === 'placed' || step === 'closed' || step === 'gathering'
+            for (const [partition, { replicas, opening = 0 }] of listsNow().entries()) {
+              const [old, last] = [full[partition] ?? [], before[partition] ?? []]
+              const heirs = last.filter((replica) => !old.includes(replica))
+              expect(heirs.length).toBe(old.includes(founders) ? 1 : 0)
+              expect(replicas).toEqual(step === 'leaving' ? old : last)
+              expect(opening).toBe(isOpening && heirs.length > 0 ? 1 << replicas.indexOf(heirs[0] as number) : 0)
+            }
           }
-        }
-        expect(listsNow().map(({ replicas }) => replicas)).toEqual(before)
-      },
-    ),
-  )
-})
+          expect(listsNow().map(({ replicas }) => replicas)).toEqual(before)
+        },
+      ),
+    )
+  },
+)

@@ -8,6 +8,7 @@ import { CountQuorum, firstPositions, type ListQuorum } from '../../../../src/co
 import { choose } from '../../../../src/core/model/quorum/tally.ts'
 import { holds } from '../../../property.ts'
 import { anyExpression, LETTERS, meetsAt, positionsIn, setsOf } from './any-quorum.ts'
+import { SEARCH } from '../../../effort.ts'
 
 const some = fc.integer({ min: 1, max: 7 }).chain(anyExpression)
 const NAMES = LETTERS.slice(0, 7)
@@ -23,7 +24,7 @@ function compiled(text: string, names: string): ListQuorum {
 }
 
 describe('compiled', () => {
-  test('any expression: met by the sets that meet it by name, wherever the names stand in the list', () => {
+  test('any expression: met by the sets that meet it by name, wherever the names stand in the list', SEARCH, () => {
     holds(
       fc.property(some, fc.shuffledSubarray([...NAMES], { minLength: 7 }), (expression, names) => {
         const quorum = compile(expression, { names })

@@ -18,6 +18,7 @@ import { parseExpression } from '../../../../src/core/model/quorum/parse-express
 import { printExpression } from '../../../../src/core/model/quorum/print-expression.ts'
 import { holds } from '../../../property.ts'
 import { anyExpression, meetsAt, positionsIn, setsOf } from './any-quorum.ts'
+import { SEARCH } from '../../../effort.ts'
 
 const some = fc.integer({ min: 1, max: 7 }).chain(anyExpression)
 const [a, b, c] = [name('a'), name('b'), name('c')]
@@ -72,7 +73,7 @@ describe('the dual', () => {
     expect(printExpression(dual(parseExpression(text)))).toBe(expected)
   })
 
-  test('is met exactly by the sets whose complement does not meet the expression', () => {
+  test('is met exactly by the sets whose complement does not meet the expression', SEARCH, () => {
     holds(
       fc.property(some, (expression) => {
         const opposite = dual(expression)
@@ -125,7 +126,7 @@ describe('the printed form', () => {
     expect(parsed('3 of (@us*2, a)')).toBe('3 of (d*2, e*2, a)')
   })
 
-  test('asks for the same, is stable, and is read back as the normalised expression', () => {
+  test('asks for the same, is stable, and is read back as the normalised expression', SEARCH, () => {
     holds(
       fc.property(some, (expression) => {
         const normal = normalised(expression)

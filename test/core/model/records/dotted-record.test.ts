@@ -19,6 +19,7 @@ import { holds } from '../../../property.ts'
 import { canonicalOf, dotName, type DotSet } from './dot-sets.ts'
 import { anyMoves, Play, type Pair } from './dotted-play.ts'
 import { replacedIn, seenBy, siblingsIn } from './history-model.ts'
+import { SEARCH } from '../../../effort.ts'
 
 const RUNS = { numRuns: 400 }
 
@@ -53,7 +54,7 @@ function merged(records: readonly DottedRecord[]): DottedRecord {
 }
 
 describe('dotted records and causal histories', () => {
-  test('random histories: every copy, after every move, holds the writes that no known write has seen', () => {
+  test('random histories: every copy, after every move, holds the writes that no known write has seen', SEARCH, () => {
     const seen = { siblings: 0, retriesOfSiblings: 0, retriesOfReplaced: 0, clouds: 0, replaced: 0 }
     holds(
       fc.property(anyMoves, (moves) => {
@@ -97,7 +98,7 @@ describe('dotted records and causal histories', () => {
     )
   })
 
-  test('random histories: what was overwritten at a copy never rises there', () => {
+  test('random histories: what was overwritten at a copy never rises there', SEARCH, () => {
     holds(
       fc.property(anyMoves, (moves) => {
         const play = new Play()
@@ -357,47 +358,51 @@ describe('what a replica remembers of its own writes', () => {
     expect(mayHaveForgotten(write(record, 99), 0)).toBe(true)
   })
 
-  test('any writes at any times: what is remembered, and what may be forgotten, is what a slow list says', () => {
-    const step = fc.record({
-      mine: fc.boolean(),
-      at: fc.integer({ min: 1, max: 25 }),
-      blind: fc.oneof({ weight: 1, arbitrary: fc.constant(true) }, { weight: 3, arbitrary: fc.constant(false) }),
-    })
-    const seen = { full: 0, forgotten: 0, remembered: 0 }
-    holds(
-      fc.property(fc.array(step, { minLength: 20, maxLength: 60, size: 'max' }), (steps) => {
-        let record = EMPTY_RECORD
-        /** Everything of its own that was ever replaced, newest first; of the same time, the one replaced later. */
-        let list: { at: number; op: number }[] = []
-        steps.forEach(({ mine, at, blind }, i) => {
-          const context = blind ? EMPTY_CONTEXT : record.context
-          const before = record.siblings
-          record = mergeAt(ME, record, mint(record, mine ? ME : 8, { op: i + 1, at, value: null, context }))
-          const gone = blind ? [] : before.filter(({ actor }) => actor === ME)
-          for (const one of gone) list = [one, ...list].toSorted((a, b) => b.at - a.at)
-          const newest = list.slice(0, REPLACED_MAX)
-          expect(record.replaced.filter((_, at3) => at3 % 3 === 1)).toEqual(newest.map(({ op }) => op))
-          const forgotten = list.slice(REPLACED_MAX)
-          const isFull = newest.length === REPLACED_MAX
-          if (isFull) seen.full++
-          for (let time = 0; time <= 26; time++) {
-            expect(mayHaveForgotten(record, time)).toBe(isFull && time <= (newest.at(-1)?.at as number))
-          }
-          for (const one of forgotten) {
-            seen.forgotten++
-            expect(dotOf(record, { op: one.op, actor: ME })).toBeUndefined()
-            expect(mayHaveForgotten(record, one.at)).toBe(true)
-          }
-          for (const one of newest) {
-            seen.remembered++
-            expect(dotOf(record, { op: one.op, actor: ME })?.actor).toBe(ME)
-          }
-        })
-      }),
-      { numRuns: 100 },
-    )
-    for (const [what, times] of Object.entries(seen)) expect(times, what).toBeGreaterThan(500)
-  })
+  test(
+    'any writes at any times: what is remembered, and what may be forgotten, is what a slow list says',
+    SEARCH,
+    () => {
+      const step = fc.record({
+        mine: fc.boolean(),
+        at: fc.integer({ min: 1, max: 25 }),
+        blind: fc.oneof({ weight: 1, arbitrary: fc.constant(true) }, { weight: 3, arbitrary: fc.constant(false) }),
+      })
+      const seen = { full: 0, forgotten: 0, remembered: 0 }
+      holds(
+        fc.property(fc.array(step, { minLength: 20, maxLength: 60, size: 'max' }), (steps) => {
+          let record = EMPTY_RECORD
+          /** Everything of its own that was ever replaced, newest first; of the same time, the one replaced later. */
+          let list: { at: number; op: number }[] = []
+          steps.forEach(({ mine, at, blind }, i) => {
+            const context = blind ? EMPTY_CONTEXT : record.context
+            const before = record.siblings
+            record = mergeAt(ME, record, mint(record, mine ? ME : 8, { op: i + 1, at, value: null, context }))
+            const gone = blind ? [] : before.filter(({ actor }) => actor === ME)
+            for (const one of gone) list = [one, ...list].toSorted((a, b) => b.at - a.at)
+            const newest = list.slice(0, REPLACED_MAX)
+            expect(record.replaced.filter((_, at3) => at3 % 3 === 1)).toEqual(newest.map(({ op }) => op))
+            const forgotten = list.slice(REPLACED_MAX)
+            const isFull = newest.length === REPLACED_MAX
+            if (isFull) seen.full++
+            for (let time = 0; time <= 26; time++) {
+              expect(mayHaveForgotten(record, time)).toBe(isFull && time <= (newest.at(-1)?.at as number))
+            }
+            for (const one of forgotten) {
+              seen.forgotten++
+              expect(dotOf(record, { op: one.op, actor: ME })).toBeUndefined()
+              expect(mayHaveForgotten(record, one.at)).toBe(true)
+            }
+            for (const one of newest) {
+              seen.remembered++
+              expect(dotOf(record, { op: one.op, actor: ME })?.actor).toBe(ME)
+            }
+          })
+        }),
+        { numRuns: 100 },
+      )
+      for (const [what, times] of Object.entries(seen)) expect(times, what).toBeGreaterThan(500)
+    },
+  )
 })
 
 test('delta: a context that already names the dot stays as it is', () => {

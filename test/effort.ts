@@ -1,0 +1,7 @@
+/** How many examples a test tries: few in `npm test`, and all in `npm run test:long` or with `TEST_EFFORT=long`. */
+export function effort<Amount>(amounts: { readonly quick: Amount; readonly long: Amount }): Amount {
+  return process.env['TEST_EFFORT'] === 'long' ? amounts.long : amounts.quick
+}
+
+/** The options of a test that searches for seconds, beside quicker ones of the same subject. It runs in `npm run test:long`. */
+export const SEARCH = { tags: ['search'] }

@@ -1,0 +1,59 @@
+/**
+ * Where each test file runs. A file belongs to the first list that names it, and to `real` if none does.
+ *
+ * vitest.config.ts says which command runs which lists.
+ */
+const files = (...names: readonly string[]): string[] => names.map((name) => `test/${name}.test.ts`)
+
+export const TIERS = {
+  /** A thread of their own: the core is twice as fast where V8 has seen only the simulator call it. */
+  regressions: files('sim/regressions'),
+  /** A third party's suite, in virtual time. */
+  conformance: files('adapters/level-conformance'),
+  /** Searches over many seeds or orders. */
+  searches: files(
+    'sim/!(transactions|watching|altering|dropping|parts|wrong-approaches)',
+    'core/**/{replace-model,acceptor-model,every-order}',
+    'predict/{trials,recommend,published}',
+  ),
+  /** Minutes of faults on real processes. */
+  campaigns: files('process/campaign'),
+  kills: files('process/kill'),
+  /** They replace modules, so they get the sources. */
+  mocking: files('api/fence-file', 'runtime/storage/{level-sync,power-cut}', 'http/values'),
+  /** They use Vitest's own clock. */
+  fakeTimers: files('api/tickets', 'http/events'),
+  /** Real processes, HTTP and the command line, once each. */
+  smoke: files('smoke'),
+  /** About real sockets, disks, clocks, memory or programs, in folders that otherwise run in virtual time. */
+  real: files(
+    'api/{real-disk,memory}',
+    'runtime/{steady-clock,plain-requests}',
+    'runtime/transport/{dialer,listener,certificates,encryption}',
+    'http/{server,alerts}',
+    'adapters/schedule/killed',
+  ),
+  /** No clock, socket or file decides anything. */
+  computing: files(
+    '{core,scenario,check,quorum,predict,sim,mutants}/**/!(live)',
+    'runtime/codec/*',
+    'runtime/storage/{commit-log-format,crc32c,group-commit,key-table,record-arena,record-table,sorted-keys}',
+    'cli/transfer/{csv,json}',
+    'virtual/{world,cluster}',
+    '{source,errors}',
+  ),
+  /** The real library in a virtual world (run/virtual.ts). */
+  virtual: files('{api,http,runtime}/*', 'runtime/{access,transport}/*', 'adapters/**/*', 'predict/live', 'virtual/*'),
+} as const
+
+export type Tier = keyof typeof TIERS
+
+/** The patterns of a list, for a project of Vitest. */
+export function filesOf(tier: Tier): { readonly include: string[]; readonly exclude: string[] } {
+  const tiers = Object.keys(TIERS) as Tier[]
+  const before = tiers.slice(0, tiers.indexOf(tier)).flatMap((other) => TIERS[other])
+  return { include: TIERS[tier], exclude: before }
+}
+
+/** Files that no list names. */
+export const UNLISTED = { include: files('**/*'), exclude: Object.values(TIERS).flat() }
