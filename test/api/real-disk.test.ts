@@ -36,7 +36,7 @@ test('an older copy of a directory: is moved aside as it is, and the replica get
   const openB = (): Promise<Node> => openNode({ id: 'b', peers: { a: a.url }, dataDir })
   const serveOnce = async (): Promise<number> => {
     await using b = await openB()
-    await until(() => b.status().standing === 'serving')
+    await until(() => b.status().replicas['a']?.state === 'reachable')
     return b.status().incarnation
   }
   const incarnation = await serveOnce()

@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { afterAll, expect, test } from 'vitest'
-import { connect, openNode, type Client } from '../../src/index.ts'
+import { connect, openNode, type Client, type QuorateError } from '../../src/index.ts'
 import { matching } from '../core/matching.ts'
 import { sharedCli } from './built-cli.ts'
 import { Cluster } from './cluster.ts'
@@ -43,6 +43,7 @@ async function unpacked(version: (typeof RELEASES)[number]): Promise<Release> {
 }
 
 let retries: Retries
+let inDoubt: string[]
 
 afterAll(() => {
   killAll()
@@ -97,8 +98,25 @@ function put(client: Client, kind: Kind, key: string): Promise<unknown> {
   return retries.of<unknown>(() => {
     if (kind === 'led') return client.keyspace<string>(kind, { mode: 'cp', leader: true }).put(key, key)
     if (kind === 'registers') return client.keyspace<string>(kind, { mode: 'cp' }).put(key, key)
-    return client.keyspace<string>(kind, { mode: 'ap', conflicts: kind }).put(key, key)
+    return putOnce(client, kind, key)
   })
+}
+
+/**
+ * A replica of 0.2.0 stops without answering the writes that it was to coordinate. They are in doubt, and are repeated with
+ * their `operation` when it is back, as docs/errors.md says.
+ */
+async function putOnce(client: Client, conflicts: 'siblings' | 'lww', key: string): Promise<unknown> {
+  const keyspace = client.keyspace<string>(conflicts, { mode: 'ap', conflicts })
+  try {
+    return await keyspace.put(key, key)
+  } catch (error) {
+    const { retry, operation } = error as QuorateError
+    if (retry !== 'same-operation' || operation === undefined) throw error
+    inDoubt.push(String(error))
+    await until(() => client.members().every(({ state, refuses }) => state === 'reachable' && refuses.length === 0))
+    return keyspace.put(key, key, { operation })
+  }
 }
 
 async function get(client: Client, kind: Kind, key: string): Promise<string | undefined> {
@@ -114,6 +132,7 @@ test.for(RELEASES)(
   'a rolling upgrade from %s: every call gets done, and everything acknowledged is there',
   async (version, { annotate, onTestFinished }) => {
     const { main, connect: connectReleased } = await unpacked(version)
+    inDoubt = []
     retries = new Retries(REFUSALS_MAX, ({ retry }) => retry === 'safe')
     const cluster = await Cluster.start({ main, ids: IDS })
     onTestFinished(() => cluster.close())
@@ -145,6 +164,8 @@ test.for(RELEASES)(
       `${keys.length} keys written and read; ${retries.errors.length} calls were refused. ${retries.errors.join(' ')}`,
     )
     expect(loads.flatMap(({ failures }) => failures)).toEqual([])
+    // One for each client and stop.
+    expect(inDoubt.length, inDoubt.join('\n')).toBeLessThanOrEqual(version === '0.2.0' ? 6 : 0)
     for (const client of clients) {
       for (const { written } of loads) {
         for (const kind of KINDS) {
