@@ -35,11 +35,13 @@ export const TIERS = {
   ),
   /** No clock, socket or file decides anything. */
   computing: files(
-    '{core,scenario,check,quorum,predict,sim,mutants}/**/!(live)',
+    '{core,scenario,check,quorum,sim,mutants}/**/*',
+    'predict/!(live)',
     'runtime/codec/*',
-    'runtime/storage/{commit-log-format,crc32c,group-commit,key-table,record-arena,record-table,sorted-keys}',
+    'runtime/storage/{commit-log-format,crc32c,group-commit,key-table,live-pages,record-arena,record-table,sorted-keys}',
     'cli/transfer/{csv,json}',
     'virtual/{world,cluster}',
+    'library/*',
     '{source,errors}',
   ),
   /** The real library in a virtual world (run/virtual.ts). */

@@ -47,10 +47,10 @@ export class KeyspaceRuns {
   #scans = 0
   #written: Written[] = []
 
-  /** The run in which a key lies, if it holds at this time. */
+  /** The run in which a key lies, if it holds at this time. Also one that ends there, so that a scan can prolong it. */
   at(key: string, nowMs: number): DeadRun | undefined {
     const run = this.#runs[this.#countUpTo(key) - 1]
-    return run !== undefined && compareKeys(key, run.to) < 0 && run.diedAtMs <= nowMs ? run : undefined
+    return run !== undefined && compareKeys(key, run.to) <= 0 && run.diedAtMs <= nowMs ? run : undefined
   }
 
   /** A scan begins, which calls `end` in any case. What it finds is told to `learn` with this number. */
