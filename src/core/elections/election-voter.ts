@@ -6,7 +6,6 @@
  * hold back an answer whose record is not on disk yet.
  */
 import type { Ballot } from '../base/ballot.ts'
-import { digestOfTwo } from '../base/hash.ts'
 import type { ElectionRequest, PreVote, Recollection, Ruled } from '../protocol/election-message.ts'
 import { Voter, isFarAhead, type Ruling } from '../model/leases/voter.ts'
 import {
@@ -32,6 +31,7 @@ import { writeOwn } from '../model/records/own-records.ts'
 import type { RecordWrite, StoredRecord } from '../model/records/record.ts'
 import type { Refusal } from '../protocol/refusal.ts'
 import type { Address, Now, Step } from '../protocol/step.ts'
+import { WaitingLine } from './waiting-line.ts'
 
 export interface ElectionVoterConfig {
   /** The index of this replica. */
@@ -46,25 +46,16 @@ export interface ElectionVoterConfig {
   readonly isFull: () => boolean
 }
 
-/** A candidate that asked for a pre-vote. It is told when the leader resigns. */
-interface Waiter {
-  readonly from: Address
-  readonly id: number
-  readonly proposer: number
-}
-
 /** What is kept in memory of a group. */
 interface Group {
   /** Of its record. */
   readonly key: string
   readonly voter: Voter
-  waiters: Waiter[]
+  readonly line: WaitingLine
   /** The record that was read last, and its content. */
   stored: StoredRecord | undefined
   record: GroupRecord | undefined
 }
-
-const WAITERS_MAX = 64
 
 export class ElectionVoter {
   readonly #config: ElectionVoterConfig
@@ -215,9 +206,7 @@ export class ElectionVoter {
 
   /** The link from this process is gone. */
   forget(from: Address): void {
-    for (const group of this.#groups.values()) {
-      if (group.waiters.length > 0) group.waiters = group.waiters.filter((waiter) => waiter.from !== from)
-    }
+    for (const { line } of this.#groups.values()) line.forget(from)
   }
 
   #preVote(request: PreVote, record: GroupRecord | undefined, at: Received): undefined {
@@ -228,8 +217,9 @@ export class ElectionVoter {
     }
     const group = this.#groupOf(request.group, record)
     // Remembers the candidate even if it would vote for it: another one can win, and resign later.
-    this.#wait(group, request, at.from)
-    return this.#answer(request, record, { granted: group.voter.would(request, record, at.nowMs) }, at)
+    const turnInMs = group.line.asked({ from: at.from, id: request.id, proposer: request.proposer }, at.nowMs)
+    const would = group.voter.would(request, record, at.nowMs)
+    return this.#answer(request, record, { granted: would && turnInMs === 0, turnInMs }, at)
   }
 
   #rule(request: Asking, record: GroupRecord | undefined, at: Received): Refusal | undefined {
@@ -244,9 +234,10 @@ export class ElectionVoter {
       const detail = `the limit of ${groupsMax} groups is reached: reuse one, or raise groupsMax`
       return { code: 'too-many-groups', detail }
     }
-    const { voter } = this.#groupOf(group, record)
+    const { voter, line } = this.#groupOf(group, record)
     const ruling =
       request.kind === 'vote' ? voter.vote(request, record, at.nowMs) : voter.renew(request, record, at.nowMs)
+    if (request.kind === 'renew' && ruling.granted) line.won(request.proposer)
     if (ruling.write !== undefined) {
       // The lease stays granted in memory. It only delays other candidates.
       if (this.#config.isFull()) return { code: 'storage-full', detail: '' }
@@ -276,8 +267,7 @@ export class ElectionVoter {
     const group = this.#groupOf(request.group, record)
     if (!group.voter.resign(request, record, nowMs)) return
     const { generation, led } = record
-    const waiting = group.waiters.splice(0).filter(({ proposer }) => proposer !== request.proposer)
-    for (const [rank, { from, id }] of inTurn(waiting, generation).entries()) {
+    for (const [rank, { from, id }] of group.line.resigned(request.proposer, nowMs).entries()) {
       const leftMs = rank * TURN_MS
       step.send(from, { kind: 'ruled', id, round: 0, granted: rank === 0, generation, led, leftMs })
     }
@@ -286,19 +276,13 @@ export class ElectionVoter {
   #answer(
     { id, round, group }: ElectionRequest,
     record: GroupRecord | undefined,
-    { granted }: Ruling,
+    { granted, turnInMs = 0 }: Ruling & { readonly turnInMs?: number },
     { from, nowMs, step }: Received,
   ): undefined {
     const { generation = 0, led } = record ?? {}
-    const leftMs = record === undefined ? 0 : this.#groupOf(group, record).voter.leftMs(nowMs)
+    const leftMs = record === undefined ? 0 : Math.max(turnInMs, this.#groupOf(group, record).voter.leftMs(nowMs))
     const ruled: Ruled = { kind: 'ruled', id, round, granted, generation, led, leftMs }
     step.send(from, ruled)
-  }
-
-  #wait(group: Group, { id, proposer }: PreVote, from: Address): void {
-    const others = group.waiters.filter((waiter) => waiter.from !== from || waiter.proposer !== proposer)
-    if (others.length >= WAITERS_MAX) others.shift()
-    group.waiters = [...others, { from, id, proposer }]
   }
 
   /** A lease that was granted before a restart ends at the latest one lease after the start. */
@@ -310,22 +294,13 @@ export class ElectionVoter {
     const group = {
       key: groupKey(name),
       voter: new Voter({ drift, nowMs: this.#startedAtMs ?? 0, waitMs }),
-      waiters: [],
+      line: new WaitingLine(),
       stored: undefined,
       record: undefined,
     }
     this.#groups.set(name, group)
     return group
   }
-}
-
-/**
- * The order in which waiting candidates campaign after this term. All voters compute the same order, so the candidates
- * do not compete, and it differs in each term. In Raft, the leader names its successor (Ongaro, 2014, section 3.10).
- */
-function inTurn(waiting: readonly Waiter[], generation: number): readonly Waiter[] {
-  const turn = ({ proposer }: Waiter): number => digestOfTwo(proposer, generation)
-  return waiting.toSorted((one, other) => turn(one) - turn(other))
 }
 
 /** The sender and time of a request, and the step for the answer. */

@@ -160,31 +160,22 @@ describe('a voter', () => {
     expect(bench.ask({ kind: 'look', ...head('group:unknown') })).toMatchObject({ generation: 0, leftMs: 0 })
   })
 
-  test('a resignation: refused candidates are told once, one of them to campaign first', () => {
-    const firsts = Array.from({ length: 20 }, (_, before) => {
-      const generation = before + 1
-      const turns = [2, 3].map((asksFirst) => {
-        const bench = new Bench()
-        bench.ask(vote(generation))
-        const [one, other] = [preVote(asksFirst), preVote(5 - asksFirst)]
-        bench.ask(one, asksFirst)
-        bench.ask(other, 5 - asksFirst)
-        const resign: ElectionRequest = { kind: 'resign', ...head(), generation, proposer: 1 }
-        const told = bench.sent(resign).map(({ to, message }) => ({ to, ruled: message as Ruled }))
-        expect(new Set(told.map(({ ruled }) => ruled.id))).toEqual(new Set([one.id, other.id]))
-        expect(told.map(({ ruled }) => [ruled.granted, ruled.leftMs])).toEqual([
-          [true, 0],
-          [false, 100],
-        ])
-        expect(bench.sent(resign)).toEqual([])
-        return told[0]?.to
-      })
-      // All voters name the same candidate, in whatever order the requests arrived.
-      expect(turns[0]).toBe(turns[1])
-      return turns[0]
-    })
-    expect(new Set(firsts)).toEqual(new Set([2, 3]))
-  })
+  test.for([2, 3])(
+    'a resignation: refused candidates are told once, and %i, which asked first, campaigns first',
+    (first) => {
+      const bench = new Bench()
+      bench.ask(vote(1))
+      const [one, other] = [preVote(first), preVote(5 - first)]
+      bench.ask(one, first)
+      bench.ask(other, 5 - first)
+      const resign: ElectionRequest = { kind: 'resign', ...head(), generation: 1, proposer: 1 }
+      expect(bench.sent(resign)).toMatchObject([
+        { to: first, message: { id: one.id, granted: true, leftMs: 0 } },
+        { to: 5 - first, message: { id: other.id, granted: false, leftMs: 100 } },
+      ])
+      expect(bench.sent(resign)).toEqual([])
+    },
+  )
 
   test('a resignation: later candidates are told too, and the one that resigned is not', () => {
     const bench = new Bench()
