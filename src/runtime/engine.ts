@@ -61,6 +61,7 @@ import type { Telemetry } from './telemetry/telemetry.ts'
 import { Traffic } from './links/traffic.ts'
 import { CLOSE } from './transport/close-codes.ts'
 import type { Link } from './transport/transport.ts'
+import { writeFounders } from '../core/model/membership/founders.ts'
 
 /** Receives the outcome of a call: the `tag` of every call is one of these. What `done` throws harms no other. */
 export interface Ticket {
@@ -142,6 +143,8 @@ export class Engine {
   #whyStopped = ''
   #uninterrupted = false
   #draining = false
+  #isDeaf = false
+  #heldAtStop = 0
   readonly #unforeseen = new Unforeseen()
   readonly #traffic = new Traffic()
 
@@ -298,6 +301,22 @@ export class Engine {
     if (this.#stopped || this.#draining) return
     this.#draining = true
     this.#feed(({ seats }, now, step) => seats.closeAll(now, step))
+  }
+
+  /** The last step of a drain: no request is read any more, so that all that were read can be answered. */
+  stopReading(): void {
+    this.#isDeaf = true
+  }
+
+  /** After `stop`: whether every request that was read from this link has had its answer sent. */
+  hasAnswered(link: Link): boolean {
+    const outbox = this.#outboxes.get(this.#addresses.get(link) ?? -1)
+    return this.#isDeaf && this.#heldAtStop === 0 && outbox?.dropped === 0
+  }
+
+  /** A replica has closed its link, and has not read the requests that it has not answered. */
+  drained(replica: number): void {
+    if (!this.#stopped) this.#feed((coordinator, now, step) => coordinator.drained(replica, now, step))
   }
 
   /** An input of the coordinator that is no message and no call. */
@@ -462,6 +481,13 @@ export class Engine {
     void this.now
   }
 
+  /** Remembers with which members the cluster began. */
+  keepFounders(): void {
+    if (this.#stopped || this.#host === undefined) return
+    this.#host.keep((step) => writeFounders(this.#config.membership, step))
+    void this.now
+  }
+
   /** Remembers that a replica has another process, and calls back once that is on disk. */
   keepSuccession(succession: Succession, done?: () => void): void {
     if (this.#stopped || this.#host === undefined) return
@@ -584,7 +610,8 @@ export class Engine {
   requests(link: Link, memberIndex: number, bytes: Uint8Array): void {
     const from = this.#addresses.get(link)
     const outbox = from === undefined ? undefined : this.#outboxes.get(from)
-    if (from === undefined || outbox === undefined || this.#stopped || !this.#gatekeeper.takes(link)) return
+    if (from === undefined || outbox === undefined || this.#stopped || this.#isDeaf || !this.#gatekeeper.takes(link))
+      return
     const { coordinator, membership, limits } = this.#config
     const reader = new ByteReader(bytes)
     readFrameHead(reader, membership.epoch)
@@ -659,6 +686,7 @@ export class Engine {
       coordinator.close(now, step)
       if (isCrash) step.clearSends()
     })
+    this.#heldAtStop = this.held
     this.#flush()
     this.#host?.stop()
     this.#stopped = true

@@ -113,7 +113,8 @@ describe('an older copy of the data', () => {
     await seen(cluster.node('b'), { a: REACHABLE, c: REACHABLE })
     expect((await here.get('new', { level: 'all' })).siblings).toEqual(['w'])
     // What was set aside is as it was: still the replica's own, of the incarnation that it was.
-    const aside = await openNode({ id: 'b', dataDir: join(dataDir, 'b.older-copy-1') })
+    const nowhere = { a: 'ws://127.0.0.1:1', c: 'ws://127.0.0.1:2' }
+    const aside = await openNode({ id: 'b', peers: nowhere, dataDir: join(dataDir, 'b.older-copy-1') })
     expect(aside.status().incarnation).toBe(incarnation)
     await aside.close()
   })

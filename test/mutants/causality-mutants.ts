@@ -179,8 +179,8 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
   {
     name: 'erased-dots-unsent',
     file: 'core/ap/dot-assigner.ts',
-    before: 'held ? { floor, record: delta } : { floor }',
-    after: 'held ? { floor, record: delta } : { floor: 0 }',
+    before: '{ floor, record: delta } : { floor }',
+    after: '{ floor, record: delta } : { floor: 0 }',
     breaks: 'the replica that assigns a dot tells the coordinator which dots were removed',
     tests: REAPER,
   },

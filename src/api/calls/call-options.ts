@@ -3,8 +3,8 @@
  */
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { errorFrom, isThenable, shown } from '../../core/base/shape.ts'
-import { checkFields, checkTimeout, type Repair } from '../../core/model/options/options.ts'
-import type { Level } from '../../core/model/quorum/level.ts'
+import { checkFields, checkTimeout, checkTtl, type Repair } from '../../core/model/options/options.ts'
+import { ANY, type Level } from '../../core/model/quorum/level.ts'
 import { checkText, type KeyLimits } from './key-text.ts'
 import { checkSignal, onAbort } from '../../runtime/system/abort-signals.ts'
 
@@ -42,10 +42,10 @@ export interface PutOptions extends CallOptions {
   /** The identity of this write, from `operation(key)` or from an error. A retry with it applies at most once. */
   readonly operation?: string
   /**
-   * How long the value stays, in milliseconds; `Infinity` for always. The keyspace's `ttlMs` by default. A retry must
-   * give the same. Not for deletes.
+   * How long the value stays, in milliseconds; `Infinity` for always. The keyspace's `ttlMs` by default. `'keep'` keeps
+   * the time that the present value has left, and reads the key for that. A retry must give the same. Not for deletes.
    */
-  readonly ttlMs?: number
+  readonly ttlMs?: number | 'keep'
 }
 
 /** Contexts and operations belong to one key: in `putMany` a session threads the contexts. */
@@ -78,13 +78,13 @@ export interface UpdateOptions extends CallOptions {
   readonly fence?: number
   /**
    * How long the value stays, in milliseconds; `Infinity` for always. By default a put takes the keyspace's `ttlMs`, and
-   * an update keeps the time that was left. A retry must give the same. Not for deletes.
+   * an update keeps the time that was left, as every write does with `'keep'`. A retry must give the same. Not for deletes.
    */
-  readonly ttlMs?: number
+  readonly ttlMs?: number | 'keep'
 }
 
-/** Of a transaction. */
-export type TransactOptions = Pick<UpdateOptions, 'fence' | 'signal' | 'timeoutMs'>
+/** Of a transaction. A `ttlMs` is for all values that it writes. */
+export type TransactOptions = Pick<UpdateOptions, 'fence' | 'ttlMs' | 'signal' | 'timeoutMs'>
 
 export interface ChangeOptions extends UpdateOptions {
   /** Changes the key only if it has this revision; 0 if it must not exist. Otherwise `QUORATE_CONDITION_FAILED`. */
@@ -101,7 +101,7 @@ export const GET_FIELDS: readonly string[] = [...CALL_FIELDS, 'r', 'read', 'repa
 export const PUT_FIELDS: readonly string[] = [...CALL_FIELDS, 'w', 'write', 'context', 'operation', 'ttlMs']
 export const LOOK_FIELDS: readonly string[] = CALL_FIELDS
 export const CHANGE_FIELDS: readonly string[] = ['ifRevision', 'operation', 'fence', 'ttlMs', 'signal', 'timeoutMs']
-export const TRANSACT_FIELDS: readonly string[] = ['fence', 'signal', 'timeoutMs']
+export const TRANSACT_FIELDS: readonly string[] = ['fence', 'ttlMs', 'signal', 'timeoutMs']
 export const RANGE_FIELDS: readonly string[] = ['signal', 'timeoutMs', 'prefix', 'after', 'limit']
 export const SCAN_FIELDS: readonly string[] = [...CALL_FIELDS, 'prefix', 'after', 'limit']
 
@@ -275,4 +275,26 @@ export function levelIn(
   const level = name === undefined ? undefined : options[name]
   if (level === undefined || typeof level === 'number' || typeof level === 'string') return level
   throw invalid(`${shown(level)} is not a level: use a number of replicas, a word such as quorum, or an expression`)
+}
+
+/** The `ttlMs` of a call. Throws `QUORATE_INVALID_OPTION`. */
+export function ttlIn({ ttlMs }: Pick<PutOptions, 'ttlMs'>): number | 'keep' | undefined {
+  return ttlMs === undefined || ttlMs === 'keep' ? ttlMs : checkTtl(ttlMs)
+}
+
+/** When a value ends, as a put says it. Neither field means the keyspace's `ttlMs`. */
+export interface Lifetime {
+  readonly ttlMs?: number | undefined
+  /** In Unix milliseconds. */
+  readonly expires?: number | undefined
+}
+
+/** The lifetime that keeps an expiry time: `Infinity` of a value that stays, `undefined` of a key without a value. */
+export function keeping(expires: number | undefined): Lifetime {
+  return expires === Infinity ? { ttlMs: Infinity } : { expires }
+}
+
+/** The level at which a call reads that also writes at this one. */
+export function readLevelOf(level: Level | undefined): Level | undefined {
+  return level === ANY ? 'one' : level
 }

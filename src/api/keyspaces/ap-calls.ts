@@ -21,7 +21,7 @@ import { Finisher } from '../calls/tickets.ts'
 
 /** Without what the session tells. */
 type AskedGet = Omit<GetCall, 'kind' | 'tag' | 'atLeast' | 'throughHome'>
-type AskedPut = Omit<PutCall, 'kind' | 'tag' | 'session' | 'replaces'>
+type AskedPut = Omit<PutCall, 'kind' | 'tag' | 'session' | 'replaces' | 'placement'>
 
 export class ApGet<V> extends Finisher<Entry<V>> implements GetCall {
   readonly kind = 'get'
@@ -65,6 +65,7 @@ export class ApPut extends Finisher<Put> implements PutCall {
   readonly value: Uint8Array | null
   readonly context: CausalContext | undefined
   readonly ttlMs: number | undefined
+  readonly expires: number | undefined
   readonly operation: OperationId | undefined
   readonly session: string | undefined
   readonly #session: Session | undefined
@@ -79,6 +80,7 @@ export class ApPut extends Finisher<Put> implements PutCall {
     this.value = asked.value
     this.context = asked.context ?? session?.seen(asked.keyspace.name, asked.key)
     this.ttlMs = asked.ttlMs
+    this.expires = asked.expires
     this.operation = asked.operation
     this.session = session?.id
     this.#session = session

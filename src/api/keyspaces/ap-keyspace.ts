@@ -8,14 +8,17 @@ import { invalid } from '../../core/base/errors.ts'
 import type { CausalContext } from '../../core/model/records/causal-context.ts'
 import { parseOperationName, type OperationId } from '../../core/requests/operation-name.ts'
 import type { GetResult } from '../../core/ap/get.ts'
-import { checkRepair, checkTtl } from '../../core/model/options/options.ts'
+import { checkRepair } from '../../core/model/options/options.ts'
 import type { Level } from '../../core/model/quorum/level.ts'
 import {
   Allowance,
   checkChange,
   checked,
   GET_FIELDS,
+  keeping,
   levelIn,
+  readLevelOf,
+  ttlIn,
   NOTHING,
   optionsOf,
   PUT_FIELDS,
@@ -39,6 +42,7 @@ import { newOperation, pagesOf, whenOpen, writeMany, type KeyspaceConfig } from 
 import {
   changes,
   watch,
+  watching,
   type ChangeMark,
   type ChangesOptions,
   type Cursored,
@@ -131,7 +135,7 @@ export class ApKeyspace<V = unknown> {
       return taken
     })
     const allowance = new Allowance(options)
-    const entry = await this.get(key, allowance.left)
+    const entry = await this.get(key, { ...allowance.left, ...readAt(options) })
     const { value } = entry
     if (entry.conflict && value === undefined) {
       const what = this.#config.resolve === undefined ? '`resolve` is not set' : '`resolve` returned undefined'
@@ -141,7 +145,8 @@ export class ApKeyspace<V = unknown> {
       )
     }
     const made = await allowance.spentOn(change(value))
-    return this.put(key, made, { context: entry.context, ...options, ...allowance.left })
+    const bytes = checked(() => encodeValue(made, this.#config.limits.valueBytesMax))
+    return this.#write(key, bytes, { context: entry.context, ...options, ...allowance.left }, entry)
   }
 
   /**
@@ -177,13 +182,15 @@ export class ApKeyspace<V = unknown> {
    * Watches a key, or all keys with a prefix: their entries first, then each change. A slow reader gets the latest entry of
    * each key. Without a value, `kind` is `delete`.
    */
-  watch(options?: WatchOptions): AsyncGenerator<KeyEvent<Entry<V>>> {
-    return watch(this.source, options)
+  watch(options?: WatchOptions): AsyncGenerator<KeyEvent<Entry<V>>>
+  watch(options?: WatchOptions, ...more: unknown[]): AsyncGenerator<KeyEvent<Entry<V>>> {
+    return watching([options, ...more], (stop) => watch(this.source, options, stop))
   }
 
   /** Like `watch`, with cursors from which a later watcher can go on, and marks where changes may be missing. */
-  changes(options?: ChangesOptions): AsyncGenerator<(KeyEvent<Entry<V>> & Cursored) | ChangeMark> {
-    return changes(this.source, options)
+  changes(options?: ChangesOptions): AsyncGenerator<(KeyEvent<Entry<V>> & Cursored) | ChangeMark>
+  changes(options?: ChangesOptions, ...more: unknown[]): AsyncGenerator<(KeyEvent<Entry<V>> & Cursored) | ChangeMark> {
+    return watching([options, ...more], (stop) => changes(this.source, options, stop))
   }
 
   /** @internal What a watcher reads. */
@@ -215,15 +222,27 @@ export class ApKeyspace<V = unknown> {
     }
   }
 
-  #write(key: string, value: Uint8Array | null, given: PutOptions): Promise<Put> {
+  /** @param read the entry whose expiry time `ttlMs: 'keep'` keeps, if the key was read already */
+  #write(key: string, value: Uint8Array | null, given: PutOptions, read?: Entry<V>): Promise<Put> {
     const options = optionsOf(given, PUT_FIELDS, 'a put')
-    const { level, operation, seen: context, ttlMs } = this.#planOf(key, options)
+    const { level, operation, seen: context, ttlMs: asked } = this.#planOf(key, options)
+    if (asked === 'keep' && value !== null && read === undefined) return this.#writeKeeping(key, value, options)
+    const kept = asked === 'keep' ? keeping(read?.newestExpires) : undefined
+    const [ttlMs, expires] = [asked === 'keep' ? kept?.ttlMs : asked, kept?.expires]
     const { session, engine } = this.#config
     const { timeoutMs } = options
     return whenOpen(this.#config, options, (keyspace) => {
-      const call = new ApPut({ keyspace, key, timeoutMs, level, value, context, ttlMs, operation }, session)
+      const call = new ApPut({ keyspace, key, timeoutMs, level, value, context, ttlMs, expires, operation }, session)
       return start(engine, call, options.signal)
     })
+  }
+
+  async #writeKeeping(key: string, value: Uint8Array, options: PutOptions): Promise<Put> {
+    const allowance = new Allowance(options)
+    // Not through the session, whose write would then replace versions that the program has not seen.
+    const reader = new ApKeyspace<V>({ ...this.#config, session: undefined })
+    const read = await reader.get(key, { ...allowance.left, ...readAt(options) })
+    return this.#write(key, value, { ...options, ...allowance.left }, read)
   }
 
   /** What a write is to be, from its options. Throws for what cannot be. */
@@ -235,9 +254,15 @@ export class ApKeyspace<V = unknown> {
       operation: options.operation === undefined ? undefined : parseOperationName(options.operation),
       seen:
         options.context === undefined ? undefined : parseContextToken(options.context, { keyspace: this.name, key }),
-      ttlMs: options.ttlMs === undefined ? undefined : checkTtl(options.ttlMs),
+      ttlMs: ttlIn(options),
     }
   }
+}
+
+/** A write that has to read first does so at its `level`. */
+function readAt(options: PutOptions): Pick<GetOptions, 'level'> {
+  const level = readLevelOf(options.level)
+  return level === undefined ? NOTHING : { level }
 }
 
 interface WritePlan {
@@ -245,5 +270,5 @@ interface WritePlan {
   readonly operation: OperationId | undefined
   /** What the writer has seen, where it says so. */
   readonly seen: CausalContext | undefined
-  readonly ttlMs: number | undefined
+  readonly ttlMs: number | 'keep' | undefined
 }

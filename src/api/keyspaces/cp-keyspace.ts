@@ -14,7 +14,6 @@ import { ruleOnToken } from '../../core/model/paxos/fencing-token.ts'
 import type { Leader } from '../../core/model/leases/group.ts'
 import type { Keyspace } from '../../core/requests/keyspace.ts'
 import type { ChangeCall } from '../../core/requests/coordinator-calls.ts'
-import { checkTtl } from '../../core/model/options/options.ts'
 import { parseOperationName } from '../../core/requests/operation-name.ts'
 import type { ScanResult } from '../../core/ap/scan.ts'
 import {
@@ -29,6 +28,7 @@ import {
   rangeOf,
   refused,
   TRANSACT_FIELDS,
+  ttlIn,
   type ChangeOptions,
   type LookOptions,
   type RangeOptions,
@@ -54,6 +54,7 @@ import { newOperation, pagesOf, whenOpen, type KeyspaceConfig } from './keyspace
 import {
   changes,
   watch,
+  watching,
   type ChangeMark,
   type ChangesOptions,
   type Cursored,
@@ -256,13 +257,18 @@ export class CpKeyspace<V = unknown> {
    * Watches a key, or all keys with a prefix: their registers first, then each change that was chosen. A slow reader gets
    * the latest state of each key. Without a value, `kind` is `delete`.
    */
-  watch(options?: WatchOptions): AsyncGenerator<KeyEvent<Register<V>>> {
-    return watch(this.source, options)
+  watch(options?: WatchOptions): AsyncGenerator<KeyEvent<Register<V>>>
+  watch(options?: WatchOptions, ...more: unknown[]): AsyncGenerator<KeyEvent<Register<V>>> {
+    return watching([options, ...more], (stop) => watch(this.source, options, stop))
   }
 
   /** Like `watch`, with cursors from which a later watcher can go on, and marks where changes may be missing. */
-  changes(options?: ChangesOptions): AsyncGenerator<(KeyEvent<Register<V>> & Cursored) | ChangeMark> {
-    return changes(this.source, options)
+  changes(options?: ChangesOptions): AsyncGenerator<(KeyEvent<Register<V>> & Cursored) | ChangeMark>
+  changes(
+    options?: ChangesOptions,
+    ...more: unknown[]
+  ): AsyncGenerator<(KeyEvent<Register<V>> & Cursored) | ChangeMark> {
+    return watching([options, ...more], (stop) => changes(this.source, options, stop))
   }
 
   /** @internal What a watcher reads. */
@@ -319,7 +325,17 @@ export class CpKeyspace<V = unknown> {
     if (ifRevision !== undefined && !(Number.isSafeInteger(ifRevision) && ifRevision >= 0)) {
       throw invalid(`ifRevision is ${shown(ifRevision)}: use the revision of a get, or 0 for a key that must not exist`)
     }
-    return this.#change({ key, coding: undefined }, { kind: 'set', value, ifRevision }, options)
+    const where = { key, coding: undefined }
+    if (options.ttlMs !== 'keep' || value === null || ifRevision === 0) {
+      return this.#change(where, { kind: 'set', value, ifRevision }, options)
+    }
+    if (ifRevision === undefined) return this.#change(where, { kind: 'update', change: () => value }, options)
+    // The revision stands for the expiry time as well.
+    const allowance = new Allowance(options)
+    return this.#look(key, allowance.left).then(({ expiresAt }) => {
+      const set = { kind: 'set', value, ifRevision, expires: expiresAt?.getTime() } as const
+      return this.#change(where, set, { ...options, ...allowance.left, ttlMs: Infinity })
+    })
   }
 
   #change<T>({ key, others, coding }: Computed<T>, change: Change, options: UpdateOptions): Promise<Updated<T>> {
@@ -344,7 +360,8 @@ export class CpKeyspace<V = unknown> {
     if (token !== undefined && ruleOnToken(token, undefined) !== 'passes') {
       throw invalid(`fence is ${shown(token)}: use a token, as withLock and campaign give them`)
     }
-    return { operation, token, ttlMs: options.ttlMs === undefined ? undefined : checkTtl(options.ttlMs) }
+    const ttlMs = ttlIn(options)
+    return { operation, token, ttlMs: ttlMs === 'keep' ? undefined : ttlMs }
   }
 
   /** Writes the value of an update, if the key still has what the update has read. */
@@ -354,7 +371,7 @@ export class CpKeyspace<V = unknown> {
     { revision, expires }: Visible,
     options: UpdateOptions,
   ): Promise<Changed | undefined> {
-    const keepsExpiry = options.ttlMs === undefined && revision > 0 && where.others === undefined
+    const keepsExpiry = typeof options.ttlMs !== 'number' && revision > 0 && where.others === undefined
     const bytes = checked(() => where.coding.encode(value))
     const set = { kind: 'set', value: bytes, ifRevision: revision } as const
     try {

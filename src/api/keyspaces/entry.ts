@@ -14,6 +14,7 @@ import type { LwwRecord, StoredRecord, Version } from '../../core/model/records/
 import { calendarMs } from '../../runtime/system/wall-clock.ts'
 import { contextToken, type Place } from './context-token.ts'
 import { decodeValue } from '../values/value-codec.ts'
+import { compareRanks, highestOf, rankOf, withoutSpentCopies, type Rank } from '../../core/model/records/rank.ts'
 
 /** When and by whom a version was written. */
 export interface VersionOrigin {
@@ -99,7 +100,7 @@ export class Entry<V> {
   }
 
   /**
-   * The value that a map gives: the merged one, or else the version that was written last. `undefined` if that is a
+   * The value that a map gives: the merged one, or else the version with the highest rank. `undefined` if that is a
    * delete.
    */
   get newest(): V | undefined {
@@ -107,7 +108,13 @@ export class Entry<V> {
     if (newest === undefined) return undefined
     if (this.#live().length === 1) return this.siblings[0]
     const { value } = this
-    return value === undefined ? (decodeValue(newest.value as Uint8Array) as V) : value
+    return value === undefined ? this.highest : value
+  }
+
+  /** @internal The value of the version with the highest rank, without `resolve`. */
+  get highest(): V | undefined {
+    const value = this.#newestVersion()?.value
+    return value === undefined || value === null ? undefined : (decodeValue(value) as V)
   }
 
   /** @internal Whether `newest` is a value, without decoding it. */
@@ -115,12 +122,24 @@ export class Entry<V> {
     return this.#newestVersion() !== undefined
   }
 
-  /** The live version that was written last; nothing if a delete is later, and no `resolve` is asked. */
+  /** @internal When the value of `newest` expires, in Unix milliseconds; `Infinity` if it stays. */
+  get newestExpires(): number | undefined {
+    const newest = this.#newestVersion()
+    return newest === undefined ? undefined : (newest.expires ?? Infinity)
+  }
+
+  /** @internal `versions` from the lowest rank to the highest. */
+  get rankedVersions(): readonly VersionInfo<V>[] {
+    const ranks = this.#counted().map(rankOf)
+    const ranked = this.versions.map((version, at) => ({ version, rank: ranks[at] as Rank }))
+    return ranked.toSorted((a, b) => compareRanks(a.rank, b.rank)).map(({ version }) => version)
+  }
+
+  /** The live version with the highest rank; nothing if a delete ranks higher, and no `resolve` is asked. */
   #newestVersion(): Version | undefined {
-    const versions = this.#resolve === undefined ? versionsOf(this.#record) : this.#live()
-    if (versions.length === 0) return undefined
-    const newest = versions.reduce((a, b) => (b.at >= a.at ? b : a))
-    return this.#isGone(newest) ? undefined : newest
+    const versions = this.#resolve === undefined ? this.#counted() : this.#live()
+    const newest = highestOf(versions)
+    return newest === undefined || this.#isGone(newest) ? undefined : newest
   }
 
   /** What `resolve` threw, or `QUORATE_INVALID_OPTION` if it returned a promise. */
@@ -141,7 +160,7 @@ export class Entry<V> {
 
   /** When and by whom each version was written, tombstones included. */
   get versions(): readonly VersionInfo<V>[] {
-    return versionsOf(this.#record).map((version) => {
+    return this.#counted().map((version) => {
       const origin = originOf(version, this.#readAtMs)
       const value = origin.deleted ? undefined : (decodeValue(version.value as Uint8Array) as V)
       return { value, ...origin }
@@ -157,7 +176,7 @@ export class Entry<V> {
   toJSON(): Record<string, unknown> {
     const { found, deleted, conflict, siblings, context, receipt, resolveError } = this
     const value = resolveError === undefined ? this.value : undefined
-    const versions = versionsOf(this.#record).map((version) => originOf(version, this.#readAtMs))
+    const versions = this.#counted().map((version) => originOf(version, this.#readAtMs))
     const told = { found, deleted, conflict, value, siblings, versions, context, receipt }
     return resolveError === undefined ? told : { ...told, resolveError: resolveError.message }
   }
@@ -170,8 +189,12 @@ export class Entry<V> {
     ))
   }
 
+  #counted(): readonly Version[] {
+    return withoutSpentCopies(versionsOf(this.#record))
+  }
+
   #live(): readonly Version[] {
-    return (this.#versions ??= versionsOf(this.#record).filter((version) => !this.#isGone(version)))
+    return (this.#versions ??= this.#counted().filter((version) => !this.#isGone(version)))
   }
 
   #isGone(version: Version): boolean {

@@ -29,13 +29,15 @@ export interface Cursor {
 
 export function cursorText(
   place: CursorPlace,
-  { positions, after }: Progress,
+  { positions, after, expires }: Progress,
   at: { readonly epoch: number; readonly keyspace: Pick<Keyspace, 'fingerprint'> },
 ): string {
   const { clusterId, name, isKey, prefix } = place
   const belongs = [VERSION, hashString(clusterId), name, isKey ? 1 : 0, prefix, at.epoch, at.keyspace.fingerprint]
   const flat = positions.flatMap(({ replica, run, since }) => [replica, run, since])
-  return Buffer.from(JSON.stringify([...belongs, flat, after ?? null])).toString('base64url')
+  return Buffer.from(
+    JSON.stringify([...belongs, flat, after ?? null, ...(expires === undefined ? [] : [expires])]),
+  ).toString('base64url')
 }
 
 /** Throws `QUORATE_INVALID_OPTION` for text that is no cursor, or one of something else. */
@@ -43,9 +45,9 @@ export function parseCursor(text: unknown, place: CursorPlace): Cursor {
   if (typeof text !== 'string' || text.length > CURSOR_CHARS_MAX || !/^[A-Za-z0-9_-]+$/.test(text)) {
     throw invalid(`since is ${shown(text)}, which is no cursor: ${ADVICE}`)
   }
-  const [version, cluster, name, isKey, prefix, epoch, fingerprint, flat, after, ...more] = fieldsOf(text)
+  const [version, cluster, name, isKey, prefix, epoch, fingerprint, flat, after, expires = 0, ...more] = fieldsOf(text)
   const positions = positionsOf(flat)
-  const isWhole = Number.isSafeInteger(epoch) && Number.isSafeInteger(fingerprint) && more.length === 0
+  const isWhole = [epoch, fingerprint, expires].every((number) => Number.isSafeInteger(number)) && more.length === 0
   const isSound = version === VERSION && isWhole && (after === null || typeof after === 'string')
   if (!isSound || positions === undefined || typeof name !== 'string' || typeof prefix !== 'string') {
     throw invalid(`since is no cursor of this version: ${ADVICE}`)
@@ -56,7 +58,11 @@ export function parseCursor(text: unknown, place: CursorPlace): Cursor {
     const of = isKey === 1 ? 'key' : 'prefix'
     throw invalid(`since is a cursor for ${of} ${JSON.stringify(prefix)}: watch the same with it`)
   }
-  const progress = typeof after === 'string' ? { positions, after } : { positions }
+  const progress = {
+    positions,
+    ...(typeof after === 'string' && { after }),
+    ...(expires !== 0 && { expires: expires as number }),
+  }
   return { progress, epoch: epoch as number, fingerprint: fingerprint as number }
 }
 

@@ -76,13 +76,35 @@ const READS_MAX = 16
 /** Between attempts to read a key while too few replicas answer. */
 const PAUSE_MS = 250
 
+/**
+ * A watcher as the application gets it. `return` of a generator would wait behind a `next` that waits for a change, so it
+ * stops the watcher first.
+ *
+ * Throws `QUORATE_INVALID_OPTION` for a callback among the arguments, at once: its caller does not iterate.
+ */
+export function watching<Event>(
+  given: readonly unknown[],
+  run: (stop: AbortSignal) => AsyncGenerator<Event>,
+): AsyncGenerator<Event> {
+  if (given.some((argument) => typeof argument === 'function')) {
+    throw invalid("a watcher takes no callback: use for await (const change of map.watch({ key: '…' }))")
+  }
+  const stop = new AbortController()
+  const events = run(stop.signal)
+  const [end, fail] = [events.return.bind(events), events.throw.bind(events)]
+  events.return = (value) => (stop.abort(), end(value))
+  events.throw = (error) => (stop.abort(), fail(error))
+  return events
+}
+
 /** The states of keys, and nothing else: a gap is closed by reading everything again, and telling the differences. */
 export async function* watch<Entry>(
   source: FollowSource<Entry>,
-  given: WatchOptions = NOTHING,
+  given: WatchOptions | undefined,
+  stop: AbortSignal,
 ): AsyncGenerator<KeyEvent<Entry>> {
-  const options = checked(() => optionsOf(given, WATCH_FIELDS, 'a watch'))
-  const watcher = new Watcher(source, options, true)
+  const options = checked(() => optionsOf<WatchOptions>(given === undefined ? NOTHING : given, WATCH_FIELDS, 'a watch'))
+  const watcher = new Watcher(source, options, { remembers: true, stop })
   for await (const told of watcher.run()) {
     if ('entry' in told) yield { kind: told.kind, key: told.key, entry: told.entry }
   }
@@ -91,16 +113,20 @@ export async function* watch<Entry>(
 /** With cursors, and with marks where changes may be missing. */
 export async function* changes<Entry>(
   source: FollowSource<Entry>,
-  given: ChangesOptions = NOTHING,
+  given: ChangesOptions | undefined,
+  stop: AbortSignal,
 ): AsyncGenerator<Told<Entry>> {
-  const options = checked(() => optionsOf(given, CHANGES_FIELDS, 'a watch'))
-  yield* new Watcher(source, options, false).run()
+  const options = checked(() =>
+    optionsOf<ChangesOptions>(given === undefined ? NOTHING : given, CHANGES_FIELDS, 'a watch'),
+  )
+  yield* new Watcher(source, options, { remembers: false, stop }).run()
 }
 
 class Watcher<Entry> implements Sink {
   readonly #source: FollowSource<Entry>
   readonly #range: WatchedRange
-  readonly #signal: AbortSignal | undefined
+  /** The application's, and that of `watching`. */
+  readonly #signals: readonly AbortSignal[]
   readonly #cursor: Cursor | undefined
   readonly #remembers: boolean
   #feed!: Feed
@@ -111,11 +137,15 @@ class Watcher<Entry> implements Sink {
   #error: Error | undefined
   #wake: (() => void) | undefined
 
-  constructor(source: FollowSource<Entry>, options: ChangesOptions, remembers: boolean) {
+  constructor(
+    source: FollowSource<Entry>,
+    options: ChangesOptions,
+    { remembers, stop }: { readonly remembers: boolean; readonly stop: AbortSignal },
+  ) {
     const { config } = source
     const { key, prefix = '', signal, since } = options
     this.#source = source
-    this.#signal = signal
+    this.#signals = signal === undefined ? [stop] : [signal, stop]
     this.#remembers = remembers
     this.#range = checked(() => {
       if (key === undefined) return { prefix: rangeOf({ prefix }, config.limits).prefix, isKey: false }
@@ -137,10 +167,10 @@ class Watcher<Entry> implements Sink {
 
   async *run(): AsyncGenerator<Told<Entry>> {
     const { config } = this.#source
-    if (this.#signal?.aborted) return
+    if (this.#isStopped) return
     this.#keyspace = await whenOpen(config, NOTHING, (keyspace) => Promise.resolve(keyspace))
     this.#join()
-    const deaf = this.#signal && onAbort(this.#signal, () => this.#wake?.())
+    const listening = this.#signals.map((signal) => onAbort(signal, () => this.#wake?.()))
     try {
       while (!this.#isOver()) {
         this.#follower.tick(calendarMs())
@@ -149,9 +179,13 @@ class Watcher<Entry> implements Sink {
         else yield* this.#carryOut(task)
       }
     } finally {
-      deaf?.()
+      for (const deaf of listening) deaf()
       this.#feed.leave(this)
     }
+  }
+
+  get #isStopped(): boolean {
+    return this.#signals.some(({ aborted }) => aborted)
   }
 
   #join(): void {
@@ -173,7 +207,7 @@ class Watcher<Entry> implements Sink {
 
   /** Whether the signal was aborted. Throws what has ended the feed. */
   #isOver(): boolean {
-    if (this.#signal?.aborted) return true
+    if (this.#isStopped) return true
     if (this.#error !== undefined) throw this.#error
     return false
   }
@@ -243,7 +277,7 @@ class Watcher<Entry> implements Sink {
       try {
         return await read()
       } catch (error) {
-        if (this.#signal?.aborted) return undefined
+        if (this.#isStopped) return undefined
         if (!(error instanceof QuorateError) || error.retry === 'no') throw error
         await new Promise((resolve) => setTimeout(resolve, PAUSE_MS))
       }
@@ -255,8 +289,9 @@ const TIMER_MS_MAX = 2 ** 31 - 1
 
 /** When the next of its values ends, in Unix milliseconds. */
 function nextEndOf(found: Found): number | undefined {
-  if (found.kind === 'register') return undefined
   const nowMs = calendarMs()
+  // A register that is still there has not ended by the leader's clock.
+  if (found.kind === 'register') return found.expires && (found.expires > nowMs ? found.expires : nowMs + PAUSE_MS)
   let endsAtMs = Infinity
   for (const { expires = Infinity } of versionsOf(found.record))
     if (expires > nowMs) endsAtMs = Math.min(endsAtMs, expires)

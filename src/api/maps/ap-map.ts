@@ -3,26 +3,30 @@
  *
  * `core/ap/replacement.ts` says how a write replaces what was acknowledged before it. Updates of one key take turns
  * in this process; those of other processes meet at the replica that assigns their dots, which refuses all but the first.
+ * An update ranks directly above what it read (`core/model/records/rank.ts`), so it undoes no write that it did not see.
  */
 import { setTimeout as pause } from 'node:timers/promises'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { errorFrom } from '../../core/base/shape.ts'
 import { joinContexts, type CausalContext } from '../../core/model/records/causal-context.ts'
-import { contextOf } from '../../core/model/records/merge.ts'
+import { contextOf, versionsOf } from '../../core/model/records/merge.ts'
 import type { Coordinator } from '../../core/coordinator/coordinator.ts'
 import type { GetResult } from '../../core/ap/get.ts'
 import type { Keyspace } from '../../core/requests/keyspace.ts'
 import type { PutResult } from '../../core/ap/put.ts'
 import type { Receipt } from '../../core/requests/receipt.ts'
 import type { Replaces } from '../../core/protocol/message.ts'
-import { checkTtl } from '../../core/model/options/options.ts'
 import type { Level } from '../../core/model/quorum/level.ts'
 import { ApKeyspace, type ApKeyspaceConfig } from '../keyspaces/ap-keyspace.ts'
 import {
   Allowance,
   checkChange,
   checked,
+  keeping,
   levelIn,
+  readLevelOf,
+  ttlIn,
+  type Lifetime,
   NOTHING,
   optionsOf,
   PUT_FIELDS,
@@ -44,6 +48,8 @@ import { Finisher, Plain, start } from '../calls/tickets.ts'
 import { encodeValue } from '../values/value-codec.ts'
 import { writeMany } from '../keyspaces/keyspace-calls.ts'
 import type { FollowSource } from '../keyspaces/watch.ts'
+import { highestRank, type Placement } from '../../core/model/records/rank.ts'
+import type { GetCall } from '../../core/requests/coordinator-calls.ts'
 
 export interface ApMapConfig<V> extends ApKeyspaceConfig<V> {
   readonly coordinator: Coordinator
@@ -62,7 +68,9 @@ const CROWDED_MAX = 16
 interface Writing {
   readonly key: string
   readonly level: Level | undefined
-  readonly ttlMs: number | undefined
+  /** Of the read of an update. */
+  readonly readLevel: Level | undefined
+  readonly ttlMs: number | 'keep' | undefined
   readonly allowance: Allowance
 }
 
@@ -70,7 +78,13 @@ interface PutStep {
   readonly value: Uint8Array | null
   readonly context: CausalContext
   readonly replaces: Replaces
+  readonly placement: Placement | undefined
+  /** With `ttlMs: 'keep'`. */
+  readonly kept?: Lifetime
 }
+
+/** The encoded value of an update. */
+type Make<V> = (entry: Entry<V>) => Uint8Array | Promise<Uint8Array>
 
 export class ApMap<V> implements MapBackend<V> {
   readonly #config: ApMapConfig<V>
@@ -100,7 +114,7 @@ export class ApMap<V> implements MapBackend<V> {
     try {
       const writing = this.#writing(key, options)
       const { valueBytesMax } = this.#config.limits
-      return this.#replace(writing, value === undefined ? null : encodeValue(value, valueBytesMax))
+      return this.#write(writing, value === undefined ? null : encodeValue(value, valueBytesMax))
     } catch (error) {
       return refused(error)
     }
@@ -111,14 +125,29 @@ export class ApMap<V> implements MapBackend<V> {
       checkChange(change)
       return this.#writing(key, options)
     })
-    const { allowance } = writing
+    let value: V | undefined
+    await this.#update(writing, async (entry) => {
+      value = await writing.allowance.spentOn(change(entry.newest))
+      return checked(() => encodeValue(value, this.#config.limits.valueBytesMax))
+    })
+    return value as V
+  }
+
+  /** To keep the expiry time of a value is an update: it depends on what is there. */
+  #write(writing: Writing, value: Uint8Array | null): Promise<Receipt> {
+    return writing.ttlMs === 'keep' && value !== null
+      ? this.#update(writing, () => value)
+      : this.#replace(writing, value)
+  }
+
+  async #update(writing: Writing, make: Make<V>): Promise<Receipt> {
+    const { key, allowance } = writing
     const release = await this.#config.memory.turn(key, (before) => allowance.spentBehind(before))
     try {
       const keyspace = await this.#open(allowance)
-      const replaces = this.#config.coordinator.updateReplaces(keyspace, key)
       for (let attempt = 1; ; attempt++) {
-        const made = await this.#change(keyspace, writing, change, replaces)
-        if (made !== undefined) return made.value
+        const receipt = await this.#attempt(keyspace, writing, make)
+        if (receipt !== undefined) return receipt
         if (attempt >= ATTEMPTS_AT_ONCE) {
           const pauseMs = Math.random() * Math.min(PAUSE_MS_MAX, 2 ** (attempt - ATTEMPTS_AT_ONCE))
           await allowance.spentOn(pause(pauseMs))
@@ -130,23 +159,24 @@ export class ApMap<V> implements MapBackend<V> {
   }
 
   /** One attempt at an update; nothing if another write came first. */
-  async #change(
-    keyspace: Keyspace,
-    writing: Writing,
-    change: MapChange<V>,
-    replaces: Replaces,
-  ): Promise<{ readonly value: V } | undefined> {
-    const { key, allowance } = writing
-    const { record } = await this.#read(keyspace, writing, true)
-    const entry = new Entry<V>(record, { place: { keyspace: this.#config.name, key }, resolve: this.#config.resolve })
-    const value = await allowance.spentOn(change(entry.newest))
-    const bytes = checked(() => encodeValue(value, this.#config.limits.valueBytesMax))
+  async #attempt(keyspace: Keyspace, writing: Writing, make: Make<V>): Promise<Receipt | undefined> {
+    const { coordinator, name, resolve } = this.#config
+    const { key, readLevel: level } = writing
+    const { record, isOutrun } = await this.#read(keyspace, writing, { throughHome: true, level })
+    if (isOutrun === true) return undefined
+    const entry = new Entry<V>(record, { place: { keyspace: name, key }, resolve })
+    const step = {
+      value: await make(entry),
+      context: contextOf(record),
+      replaces: coordinator.updateReplaces(keyspace, key),
+      placement: { kind: 'update', rank: highestRank(versionsOf(record)) },
+      kept: keeping(entry.newestExpires),
+    } as const
     try {
-      await this.#put(keyspace, writing, { value: bytes, context: contextOf(record), replaces })
-      return { value }
+      return (await this.#put(keyspace, writing, step)).receipt
     } catch (error) {
-      const isOutrun = error instanceof QuorateError && error.code === 'QUORATE_CONDITION_FAILED'
-      if (isOutrun && error.outcome === 'none') return undefined
+      const isRefused = error instanceof QuorateError && error.code === 'QUORATE_CONDITION_FAILED'
+      if (isRefused && error.outcome === 'none') return undefined
       throw error
     }
   }
@@ -175,7 +205,7 @@ export class ApMap<V> implements MapBackend<V> {
     const options = checked(() => optionsOf(given, SET_FIELDS, 'a set'))
     const written = writeMany(entries, this.#config.limits, (key) => {
       const writing = this.#writing(key, options)
-      return (value) => this.#replace(writing, value)
+      return (value) => this.#write(writing, value)
     })
     return allOf(await written)
   }
@@ -186,7 +216,12 @@ export class ApMap<V> implements MapBackend<V> {
       config,
       entryOf: (key, found) => {
         const entry = entryOf(key, found)
-        return { isThere: entry.hasNewest, read: () => newestIn(key, entry) }
+        const { resolveError } = entry
+        return {
+          isThere: entry.hasNewest,
+          resolveError,
+          read: () => (resolveError ? entry.highest : entry.newest) as V,
+        }
       },
       isThere: ({ isThere }) => isThere,
     }
@@ -209,8 +244,8 @@ export class ApMap<V> implements MapBackend<V> {
     checkKey(key, limits)
     session?.checkRoom(name, key)
     const options = optionsOf(given === undefined ? NOTHING : given, SET_FIELDS, 'a set')
-    const ttlMs = options.ttlMs === undefined ? undefined : checkTtl(options.ttlMs)
-    return { key, level: levelIn(options), ttlMs, allowance: new Allowance(options) }
+    const readLevel = readLevelOf(options.level)
+    return { key, level: levelIn(options), readLevel, ttlMs: ttlIn(options), allowance: new Allowance(options) }
   }
 
   #open(allowance: Allowance): Keyspace | Promise<Keyspace> {
@@ -229,7 +264,7 @@ export class ApMap<V> implements MapBackend<V> {
     while (step.kind !== 'done') {
       try {
         if (step.kind === 'get') {
-          step = replacement.got(await this.#read(keyspace, writing, crowded > 0))
+          step = replacement.got(await this.#read(keyspace, writing, { throughHome: crowded > 0 }))
           continue
         }
         step = replacement.put(await this.#put(keyspace, writing, { ...step, value }))
@@ -245,19 +280,24 @@ export class ApMap<V> implements MapBackend<V> {
     return step.result.receipt
   }
 
-  #read(keyspace: Keyspace, { key, allowance }: Writing, throughHome: boolean): Promise<GetResult> {
+  #read(
+    keyspace: Keyspace,
+    { key, allowance }: Writing,
+    { throughHome, level }: Pick<GetCall, 'throughHome' | 'level'>,
+  ): Promise<GetResult> {
     const { session, engine, name } = this.#config
     const { signal, timeoutMs } = allowance.left
     const tag = new Plain<GetResult>()
     const atLeast = session?.seen(name, key)
-    return start(engine, { kind: 'get', tag, timeoutMs, keyspace, key, atLeast, throughHome }, signal)
+    return start(engine, { kind: 'get', tag, timeoutMs, keyspace, key, level, atLeast, throughHome }, signal)
   }
 
   #put(keyspace: Keyspace, writing: Writing, step: PutStep): Promise<PutResult> {
     const { session, engine, memory, name } = this.#config
-    const { key, level, ttlMs, allowance } = writing
+    const { key, level, allowance } = writing
     const { signal, timeoutMs } = allowance.left
-    const { value, replaces } = step
+    const { value, replaces, placement, kept } = step
+    const isKept = writing.ttlMs === 'keep'
     const seen = session?.seen(name, key)
     const context = seen === undefined ? step.context : joinContexts(step.context, seen)
     const tag = new Writer({ keyspace: name, key }, memory, session)
@@ -271,7 +311,9 @@ export class ApMap<V> implements MapBackend<V> {
       value,
       context,
       replaces,
-      ttlMs,
+      placement,
+      ttlMs: isKept ? kept?.ttlMs : writing.ttlMs,
+      expires: isKept ? kept?.expires : undefined,
       session: session?.id,
     } as const
     return start(engine, call, signal)

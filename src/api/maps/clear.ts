@@ -11,11 +11,13 @@ import { optionsOf, type CallOptions } from '../calls/call-options.ts'
 export interface ClearOptions extends CallOptions {
   /** Only keys that begin with this. All by default. */
   readonly prefix?: string
+  /** A fencing token for each delete. In a CP keyspace. */
+  readonly fence?: number
   /** Called now and then with the number of keys that are deleted. */
   readonly onProgress?: (deleted: number) => void
 }
 
-const FIELDS: readonly string[] = ['prefix', 'onProgress', 'signal', 'timeoutMs']
+const FIELDS: readonly string[] = ['prefix', 'fence', 'onProgress', 'signal', 'timeoutMs']
 const AT_ONCE = 128
 const PROGRESS_KEYS = 1_000
 
@@ -23,20 +25,21 @@ const PROGRESS_KEYS = 1_000
 export interface Clearing {
   readonly prefix: string
   readonly call: CallOptions
+  readonly fence: number | undefined
   readonly onProgress: (deleted: number) => void
 }
 
 export function clearingOf(options: ClearOptions): Clearing {
-  const { prefix = '', onProgress = (): void => {}, ...call } = optionsOf(options, FIELDS, 'a clear')
+  const { prefix = '', fence, onProgress = (): void => {}, ...call } = optionsOf(options, FIELDS, 'a clear')
   if (typeof onProgress !== 'function') throw invalid(`onProgress is ${shown(onProgress)}: use a function`)
-  return { prefix, call, onProgress }
+  return { prefix, call, fence, onProgress }
 }
 
 /** Gives the number of deleted keys. Rejects with the first error, once no call is under way. */
 export async function clearKeys(
   keys: AsyncIterator<string>,
   remove: (key: string) => Promise<unknown>,
-  onProgress: (deleted: number) => void,
+  { onProgress, inFlightMax }: Pick<Clearing, 'onProgress'> & { readonly inFlightMax: number },
 ): Promise<number> {
   let deleted = 0
   const errors: unknown[] = []
@@ -50,7 +53,7 @@ export async function clearKeys(
       errors.push(error)
     }
   }
-  await Promise.all(Array.from({ length: AT_ONCE }, work))
+  await Promise.all(Array.from({ length: Math.min(AT_ONCE, Math.ceil(inFlightMax / 2)) }, work))
   await keys.return?.()
   if (errors.length > 0) throw errors[0]
   return deleted

@@ -3,7 +3,7 @@
  *
  * What it promises: with strict levels, a `set` or `delete` that begins after another write of the key was acknowledged
  * replaces that write, whichever process made it. Only writes that overlap in time, or that happen on two sides of a
- * partition, become siblings. Without `resolve` the newest version is then the value, and all versions stay until a later
+ * partition, become siblings. Without `resolve` the version with the highest rank is then the value, and all versions stay until a later
  * write has seen them.
  */
 import type { Receipt } from '../../core/requests/receipt.ts'
@@ -12,7 +12,9 @@ import type { CpKeyspaceOptions, KeyspaceOptions } from '../../core/model/option
 import {
   checked,
   givenUpAfter,
+  levelIn,
   NOTHING,
+  readLevelOf,
   within,
   type CallOptions,
   type GetOptions,
@@ -23,14 +25,27 @@ import {
 } from '../calls/call-options.ts'
 import { clearingOf, clearKeys, type ClearOptions } from './clear.ts'
 import type { VersionInfo } from '../keyspaces/entry.ts'
-import type { MapValues, Many } from '../calls/many.ts'
+import { allOf, checkKeys, many, type MapValues, type Many, type ReadyCall } from '../calls/many.ts'
 import { checkSession, type Session } from '../keyspaces/session.ts'
 import type { TransactionChange } from '../values/transaction-values.ts'
-import type { ChangeMark, ChangesOptions, Cursored, FollowSource, WatchOptions } from '../keyspaces/watch.ts'
+import {
+  watching,
+  type ChangeMark,
+  type ChangesOptions,
+  type Cursored,
+  type FollowSource,
+  type WatchOptions,
+} from '../keyspaces/watch.ts'
 import { changesOfValues, watchValues, type MapEvent, type MapFound } from './watch-values.ts'
+import type { Level } from '../../core/model/quorum/level.ts'
 
-/** Those of a keyspace; `mode` is `ap` if it is left out. */
-export type MapOptions<V = unknown> = CpKeyspaceOptions | (Omit<KeyspaceOptions<V>, 'mode'> & { readonly mode?: 'ap' })
+/**
+ * Those of a keyspace; `mode` is `ap` if it is left out. `level` is the default of the map's calls in this program, and is
+ * not registered.
+ */
+export type MapOptions<V = unknown> =
+  | (CpKeyspaceOptions & Pick<LookOptions, 'level'>)
+  | (Omit<KeyspaceOptions<V>, 'mode'> & { readonly mode?: 'ap' } & Pick<GetOptions, 'level'>)
 
 /** Of a read: those of the keyspace's mode. `level` is `linearizable` or `stale` in a CP keyspace. */
 export type MapGetOptions = GetOptions | LookOptions
@@ -85,6 +100,13 @@ export interface MapBackend<V> {
   readonly source: FollowSource<MapFound<V>>
 }
 
+/** What a map has from its store and its options. */
+export interface MapSettings {
+  readonly inFlightMax: number
+  /** Of calls that name none. */
+  readonly level?: Level | undefined
+}
+
 export class ReplicatedMap<V = unknown> {
   /** The keyspace's name. */
   readonly name: string
@@ -92,9 +114,16 @@ export class ReplicatedMap<V = unknown> {
   readonly #backend: () => MapBackend<V> | Promise<MapBackend<V>>
 
   readonly #timeoutMs: number
+  readonly #settings: MapSettings
 
   /** Use `store.map`. */
-  constructor(name: string, backend: () => MapBackend<V> | Promise<MapBackend<V>>, timeoutMs: number) {
+  constructor(
+    name: string,
+    backend: () => MapBackend<V> | Promise<MapBackend<V>>,
+    timeoutMs: number,
+    settings: MapSettings = { inFlightMax: Infinity },
+  ) {
+    this.#settings = settings
     this.name = name
     this.#backend = backend
     this.#timeoutMs = timeoutMs
@@ -111,12 +140,13 @@ export class ReplicatedMap<V = unknown> {
         return known instanceof Promise ? known.then((later) => later.with(given)) : known.with(given)
       },
       this.#timeoutMs,
+      this.#settings,
     )
   }
 
   /** The value, or `undefined` for a key that is not there. */
   get(key: string, options?: MapGetOptions): Promise<V | undefined> {
-    return this.#run(options, (backend) => backend.get(key, options))
+    return this.#run(options, (backend) => backend.get(key, this.#leveled(options, 'read')))
   }
 
   /** Whether the key is there. */
@@ -127,12 +157,12 @@ export class ReplicatedMap<V = unknown> {
   /** Writes a value in place of whatever was there. The receipt says which replicas have it. */
   set(key: string, value: V, options?: MapSetOptions): Promise<Receipt> {
     if (value === undefined) return Promise.reject(invalid('a value is undefined: use null, or delete the key'))
-    return this.#run(options, (backend) => backend.write(key, value, options))
+    return this.#run(options, (backend) => backend.write(key, value, this.#leveled(options, 'write')))
   }
 
   /** Deletes a key, whether it is there or not. */
   delete(key: string, options?: MapSetOptions): Promise<Receipt> {
-    return this.#run(options, (backend) => backend.write(key, undefined, options))
+    return this.#run(options, (backend) => backend.write(key, undefined, this.#leveled(options, 'write')))
   }
 
   /**
@@ -140,9 +170,16 @@ export class ReplicatedMap<V = unknown> {
    * that of each call; after an error, the same again deletes the rest.
    */
   async clear(options: ClearOptions = NOTHING): Promise<number> {
-    const { prefix, call, onProgress } = checked(() => clearingOf(options))
+    const { prefix, call, fence, onProgress } = checked(() => clearingOf(options))
     const keys = this.keys({ prefix, ...call })
-    return clearKeys(keys, (key) => this.delete(key, call), onProgress)
+    const deleting = fence === undefined ? call : { ...call, fence }
+    return clearKeys(keys, (key) => this.delete(key, deleting), { onProgress, ...this.#settings })
+  }
+
+  /** @internal Deletes many keys, as `setMany` sets them. */
+  async deleteMany(keys: readonly string[]): Promise<void> {
+    const prepare = (key: string): ReadyCall<Receipt> => ({ bytes: key.length, run: () => this.delete(key) })
+    allOf(await many({ keys: checked(() => checkKeys(keys)), inFlightMax: this.#settings.inFlightMax, prepare }))
   }
 
   /**
@@ -156,7 +193,7 @@ export class ReplicatedMap<V = unknown> {
   async update(key: string, change: MapChange<V>, options?: MapSetOptions): Promise<V> {
     const hasLimit = checked(() => typeof change !== 'function' || options?.timeoutMs !== undefined)
     const made = hasLimit ? change : givenUpAfter(this.#timeoutMs, change)
-    return this.#run(options, (backend) => backend.update(key, made, options))
+    return this.#run(options, (backend) => backend.update(key, made, this.#leveled(options, 'write')))
   }
 
   /**
@@ -175,7 +212,7 @@ export class ReplicatedMap<V = unknown> {
 
   /** The value of each key that is there. A key that could not be read is in `errors`, and `get` throws its error. */
   getMany(keys: readonly string[], options?: MapGetOptions): Promise<MapValues<V>> {
-    return this.#run(options, (backend) => backend.getMany(keys, options))
+    return this.#run(options, (backend) => backend.getMany(keys, this.#leveled(options, 'read')))
   }
 
   /** Sets many keys, each on its own: pairs, a `Map`, or an object. Rejects if any key could not be set, and names it. */
@@ -186,14 +223,14 @@ export class ReplicatedMap<V = unknown> {
     return this.#run(options, async (backend) => {
       return backend.setMany(
         checked(() => pairsOf(entries)),
-        options,
+        this.#leveled(options, 'write'),
       )
     })
   }
 
   /** The receipt, siblings and versions behind a value. */
   details(key: string, options?: MapGetOptions): Promise<MapDetails<V>> {
-    return this.#run(options, (backend) => backend.details(key, options))
+    return this.#run(options, (backend) => backend.details(key, this.#leveled(options, 'read')))
   }
 
   /**
@@ -223,9 +260,9 @@ export class ReplicatedMap<V = unknown> {
    * A slow reader gets the latest value of each key, and what was there in between is skipped. A watched key that does not
    * exist is told as deleted.
    */
-  async *watch(options?: WatchOptions): AsyncGenerator<MapEvent<V>> {
-    const { source } = await this.#backend()
-    yield* watchValues(source, options)
+  watch(options?: WatchOptions): AsyncGenerator<MapEvent<V>>
+  watch(options?: WatchOptions, ...more: unknown[]): AsyncGenerator<MapEvent<V>> {
+    return watching([options, ...more], (stop) => watchValues(this.#source, options, stop))
   }
 
   /**
@@ -233,10 +270,12 @@ export class ReplicatedMap<V = unknown> {
    * restart and through other replicas. What cannot be told exactly begins with `{ kind: 'gap' }`, and the present state
    * follows up to `{ kind: 'synced' }`.
    */
-  async *changes(options?: ChangesOptions): AsyncGenerator<(MapEvent<V> & Cursored) | ChangeMark> {
-    const { source } = await this.#backend()
-    yield* changesOfValues(source, options)
+  changes(options?: ChangesOptions): AsyncGenerator<(MapEvent<V> & Cursored) | ChangeMark>
+  changes(options?: ChangesOptions, ...more: unknown[]): AsyncGenerator<(MapEvent<V> & Cursored) | ChangeMark> {
+    return watching([options, ...more], (stop) => changesOfValues(this.#source, options, stop))
   }
+
+  readonly #source = async (): Promise<FollowSource<MapFound<V>>> => (await this.#backend()).source
 
   /** Keys in order. */
   async *keys(options?: MapRangeOptions): AsyncGenerator<string> {
@@ -246,7 +285,7 @@ export class ReplicatedMap<V = unknown> {
   /** @internal Entries whose values are read one by one. */
   async *walk(options?: MapRangeOptions): AsyncGenerator<MapEntry<V>> {
     const backend = await this.#backend()
-    yield* backend.entries(options)
+    yield* backend.entries(this.#leveled(options, 'scan'))
   }
 
   /** Values in the order of their keys. */
@@ -256,6 +295,23 @@ export class ReplicatedMap<V = unknown> {
 
   [Symbol.asyncIterator](): AsyncGenerator<[key: string, value: V]> {
     return this.entries()
+  }
+
+  /** With the map's level, unless the call names one. The levels of a CP keyspace are for reads of keys only. */
+  #leveled<Options extends CallOptions>(
+    options: Options | undefined,
+    call: 'read' | 'scan' | 'write',
+  ): Options | undefined {
+    const { level } = this.#settings
+    if (level === undefined || (call !== 'read' && (level === 'stale' || level === 'linearizable'))) return options
+    if (options !== undefined && (typeof options !== 'object' || options === null)) return options
+    try {
+      if (levelIn((options ?? NOTHING) as GetOptions) !== undefined) return options
+      return { ...options, level: call === 'write' ? level : readLevelOf(level) } as Options & GetOptions
+    } catch {
+      // The call meets the same error, and rejects with it.
+      return options
+    }
   }
 
   /** To ask what is registered counts towards the call's time, and its signal ends it. */

@@ -28,6 +28,7 @@ import {
   optionsOf,
   PUT_FIELDS,
   rangeOf,
+  readLevelOf,
   refused,
   SCAN_FIELDS,
   within,
@@ -45,6 +46,8 @@ export interface TypedConfig extends KeyspaceConfig {
   readonly type: Datatype
   readonly coordinator: Coordinator
   readonly session: Session | undefined
+  /** Of calls that name none. */
+  readonly level?: Level | undefined
 }
 
 /** Of a change in a keyspace with a type. */
@@ -73,7 +76,11 @@ export class TypedCalls {
     const options = checked((): Reading => {
       this.#check(key)
       const { repair, ...taken } = optionsOf(given, GET_FIELDS, 'a get')
-      return { ...callOf(taken), level: levelIn(taken), repair: repair && checkRepair(repair) }
+      return {
+        ...callOf(taken),
+        level: levelIn(taken) ?? readLevelOf(this.#config.level),
+        repair: repair && checkRepair(repair),
+      }
     })
     return whenOpen(this.#config, options, (keyspace) => this.#read(keyspace, key, options))
   }
@@ -83,7 +90,11 @@ export class TypedCalls {
     given: ScanOptions = NOTHING,
     read: (versions: readonly Version[]) => Value | undefined,
   ): AsyncGenerator<[key: string, value: Value]> {
-    const options = checked(() => optionsOf(given, SCAN_FIELDS, 'a scan'))
+    const level = readLevelOf(this.#config.level)
+    const options = checked(() => ({
+      ...(level !== undefined && { level }),
+      ...optionsOf(given, SCAN_FIELDS, 'a scan'),
+    }))
     const range = checked(() => rangeOf(options, this.#config.limits))
     let left = range.limit
     for await (const page of pagesOf(this.#config, { ...range, isLive: true }, options)) {
@@ -162,7 +173,7 @@ export class TypedCalls {
     const options = optionsOf(given, MERGE_FIELDS, 'a change')
     const { operation } = options
     const id = operation === undefined ? undefined : parseOperationName(operation)
-    return { ...callOf(options), level: levelIn(options), operation: id }
+    return { ...callOf(options), level: levelIn(options) ?? this.#config.level, operation: id }
   }
 
   #check(key: string): void {

@@ -5,7 +5,7 @@ import { invalid } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
 import { versionsOf } from '../../core/model/records/merge.ts'
 import type { GetResult } from '../../core/ap/get.ts'
-import type { Datatype } from '../../core/model/datatypes/datatype.ts'
+import { hasValue, type Datatype } from '../../core/model/datatypes/datatype.ts'
 import type { Receipt } from '../../core/requests/receipt.ts'
 import { checked, NOTHING, type GetOptions, type ScanOptions } from '../calls/call-options.ts'
 import { clearingOf, clearKeys, type ClearOptions } from './clear.ts'
@@ -14,7 +14,14 @@ import { checkSession, type Session } from '../keyspaces/session.ts'
 import { TypedCalls, type MergeOptions, type TypedConfig } from './typed-calls.ts'
 import { emptyValue, typedValue } from '../values/typed-value.ts'
 import { encodeValue } from '../values/value-codec.ts'
-import type { ChangeMark, ChangesOptions, Cursored, FollowSource, WatchOptions } from '../keyspaces/watch.ts'
+import {
+  watching,
+  type ChangeMark,
+  type ChangesOptions,
+  type Cursored,
+  type FollowSource,
+  type WatchOptions,
+} from '../keyspaces/watch.ts'
 import { changesOfValues, watchValues, type MapEvent, type MapFound } from './watch-values.ts'
 
 /** What a read of a key with a type tells besides the value. */
@@ -70,13 +77,15 @@ export abstract class TypedKeyspace<Value> {
    * that of each call; after an error, the same again deletes the rest.
    */
   async clear(options: ClearOptions = NOTHING): Promise<number> {
-    const { prefix, call, onProgress } = checked(() => clearingOf(options))
+    const { prefix, call, fence, onProgress } = checked(() => clearingOf(options))
+    if (fence !== undefined) throw invalid(`${this.name} has mode ap: a fence needs a keyspace with { mode: 'cp' }`)
     const keys = this.#keys({ prefix, ...call })
-    return clearKeys(keys, (key) => this.delete(key, call), onProgress)
+    return clearKeys(keys, (key) => this.delete(key, call), { onProgress, ...this.config.limits })
   }
 
   async *#keys(options: ScanOptions): AsyncGenerator<string> {
-    for await (const [key] of this.entries(options)) yield key
+    for await (const [key] of this.calls.scan(options, (versions) => hasValue(this.type, versions) || undefined))
+      yield key
   }
 
   /** Keys in order with their values. */
@@ -88,13 +97,15 @@ export abstract class TypedKeyspace<Value> {
    * Watches a key, or all keys with a prefix: the present values first, then each change. A slow reader gets the latest
    * value of each key.
    */
-  watch(options?: WatchOptions): AsyncGenerator<MapEvent<Value>> {
-    return watchValues(this.#source, options)
+  watch(options?: WatchOptions): AsyncGenerator<MapEvent<Value>>
+  watch(options?: WatchOptions, ...more: unknown[]): AsyncGenerator<MapEvent<Value>> {
+    return watching([options, ...more], (stop) => watchValues(() => this.#source, options, stop))
   }
 
   /** Like `watch`, with cursors from which a later watcher can go on, and marks where changes may be missing. */
-  changes(options?: ChangesOptions): AsyncGenerator<(MapEvent<Value> & Cursored) | ChangeMark> {
-    return changesOfValues(this.#source, options)
+  changes(options?: ChangesOptions): AsyncGenerator<(MapEvent<Value> & Cursored) | ChangeMark>
+  changes(options?: ChangesOptions, ...more: unknown[]): AsyncGenerator<(MapEvent<Value> & Cursored) | ChangeMark> {
+    return watching([options, ...more], (stop) => changesOfValues(() => this.#source, options, stop))
   }
 
   /** What a watcher reads. */

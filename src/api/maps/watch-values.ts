@@ -16,29 +16,43 @@ import {
 export interface MapFound<V> {
   readonly isThere: boolean
   readonly read: () => V
+  readonly resolveError?: Error | undefined
 }
 
 /** What a watcher of a map is told: the value of a key, or that it has none any more. */
 export type MapEvent<V> =
-  | { readonly kind: 'set'; readonly key: string; readonly value: V }
+  | {
+      readonly kind: 'set'
+      readonly key: string
+      readonly value: V
+      /** What `resolve` threw for this key. `value` is then that of the sibling with the highest rank. */
+      readonly resolveError?: Error
+    }
   | { readonly kind: 'delete'; readonly key: string; readonly value: undefined }
 
+/** A map may have to ask first in which mode its keyspace is. */
+type LaterSource<V> = () => FollowSource<MapFound<V>> | Promise<FollowSource<MapFound<V>>>
+
 export async function* watchValues<V>(
-  source: FollowSource<MapFound<V>>,
+  source: LaterSource<V>,
   options: WatchOptions | undefined,
+  stop: AbortSignal,
 ): AsyncGenerator<MapEvent<V>> {
-  for await (const told of watch(source, options)) yield eventOf(told)
+  for await (const told of watch(await source(), options, stop)) yield eventOf(told)
 }
 
 export async function* changesOfValues<V>(
-  source: FollowSource<MapFound<V>>,
+  source: LaterSource<V>,
   options: ChangesOptions | undefined,
+  stop: AbortSignal,
 ): AsyncGenerator<(MapEvent<V> & Cursored) | ChangeMark> {
-  for await (const told of changes(source, options)) {
+  for await (const told of changes(await source(), options, stop)) {
     yield 'entry' in told ? { ...eventOf(told), cursor: told.cursor } : told
   }
 }
 
 function eventOf<V>({ kind, key, entry }: KeyEvent<MapFound<V>>): MapEvent<V> {
-  return kind === 'set' ? { kind, key, value: entry.read() } : { kind, key, value: undefined }
+  if (kind === 'delete') return { kind, key, value: undefined }
+  const { resolveError } = entry
+  return { kind, key, value: entry.read(), ...(resolveError && { resolveError }) }
 }

@@ -35,14 +35,21 @@ export async function othersServe(
   }
 }
 
-/** Takes no more calls from now on, and waits until nothing is left or the time is over. Gives what was left last. */
+/**
+ * Takes no more calls from now on, and waits until nothing is left or the time is over. Gives what was left last.
+ *
+ * The replica serves others until this process needs it no longer. Then it reads no more requests, and finishes those that it
+ * has read. So a request without an answer has certainly not happened here, and its coordinator turns to another replica.
+ */
 export async function drain(engine: Engine, left: () => DrainLeft, withinMs: number): Promise<DrainLeft> {
   const endsAtMs = performance.now() + withinMs
   engine.drain()
   for (;;) {
     const now = left()
-    const isDone = now.calls === 0 && now.held === 0 && now.hintBytes === 0
-    if (isDone || performance.now() >= endsAtMs) return now
-    await new Promise((resolve) => setTimeout(resolve, LOOK_MS))
+    const isLate = performance.now() >= endsAtMs
+    const isNeeded = now.calls > 0 || now.hintBytes > 0
+    if (!isNeeded || isLate) engine.stopReading()
+    if ((!isNeeded && now.held === 0) || isLate) return now
+    await new Promise((resolve) => setTimeout(resolve, isNeeded ? LOOK_MS : 1))
   }
 }

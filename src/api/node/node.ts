@@ -55,6 +55,8 @@ import { placeFor } from '../../runtime/membership/take-over.ts'
 import { webSockets } from '../../runtime/transport/web-sockets.ts'
 import { drawIdentity, messageLimits, Wiring, type WiringConfig } from './wiring.ts'
 import { UnfinishedChanges } from './unfinished-alters.ts'
+import { foundersText, readFounders } from '../../core/model/membership/founders.ts'
+import { registeredIn } from '../../core/registry/registered-keyspaces.ts'
 
 /** Where a replica is: its address, or the address with its zone. */
 export type Peer = string | { readonly url: string; readonly zone?: string }
@@ -623,21 +625,17 @@ export async function prepareNode(
   }
   const onOlderCopy = (): void => void node?.beginAnew().catch((error: unknown) => onFatal(cannotGoOn(error)))
   try {
-    const { secret, encrypt, tls, advertise, transport = {} } = options
+    checkFounders(options, storage, membership)
     const known = await identityOf(options, { storage, membership, limits, faults, network, place })
     wiring = new Wiring({
       ...known,
+      ...linksOf(options),
       membership,
       zone,
       limits,
       storage,
-      secret,
       clients,
-      encrypt,
-      tls,
-      advertise,
       faults,
-      transport,
       onFatal,
       onOlderCopy,
       onIdInUse: (member) => onRefused(node?.refusedBy(member)),
@@ -665,6 +663,23 @@ function membersIn({ id, zone = '', peers = {}, joins = false, advertise }: Node
   if (others.length === 0) throw invalid('joins needs `peers`: name the members that the cluster began with')
   if (advertise === undefined) throw invalid('joins needs `advertise`: the address that addMember was given')
   return membershipOf(others)
+}
+
+type Links = Pick<WiringConfig, 'secret' | 'encrypt' | 'tls' | 'advertise' | 'transport'>
+
+function linksOf({ secret, encrypt, tls, advertise, transport = {} }: NodeOptions): Links {
+  return { secret, encrypt, tls, advertise, transport }
+}
+
+/** Data without a keyspace can begin again with other members. */
+function checkFounders({ dataDir }: NodeOptions, storage: Storage, membership: Membership): void {
+  const [had, given] = [readFounders(storage.own()), foundersText(membership)]
+  if (had === undefined || had === given || !storage.own().some((write) => registeredIn(write) !== undefined)) return
+  throw invalid(
+    `the data in ${dataDir} is of a cluster that began with ${had}, and the options name ${given}: its keys would be looked ` +
+      'for on the wrong replicas. Start it with the `peers` that it had. To grow, call addMember (quorate members --add), and ' +
+      'start the new replica with `joins`',
+  )
 }
 
 function tellFatal({ onFatal = surface }: Pick<NodeOptions, 'onFatal'>, error: QuorateError): void {

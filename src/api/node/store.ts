@@ -39,7 +39,7 @@ import { majorityOf } from '../../core/model/quorum/quorum.ts'
 import { alter } from '../keyspaces/alter.ts'
 import { ApKeyspace, type ApKeyspaceConfig } from '../keyspaces/ap-keyspace.ts'
 import { ApMap } from '../maps/ap-map.ts'
-import { checked, NOTHING, optionsOf, type CallOptions } from '../calls/call-options.ts'
+import { levelIn, type GetOptions, checked, NOTHING, optionsOf, type CallOptions } from '../calls/call-options.ts'
 import { CpKeyspace, type CpKeyspaceConfig } from '../keyspaces/cp-keyspace.ts'
 import type { KeyspaceConfig } from '../keyspaces/keyspace-calls.ts'
 import { raise } from '../leadership/raise-generation.ts'
@@ -65,6 +65,7 @@ import {
   type SetKeyspace,
   type TypedKeyspaces,
 } from '../maps/typed-keyspace.ts'
+import type { Level } from '../../core/model/quorum/level.ts'
 
 /** What a coordinator knows of one replica. */
 export interface ReplicaStatus {
@@ -204,15 +205,15 @@ export abstract class Store {
     return checked(() => (isTyped(options) ? this.#typed<V>(name, options) : this.#keyspace(name, options)))
   }
 
-  #typed<V>(name: string, options: TypedKeyspaceOptions): AnyTyped<V> {
+  #typed<V>(name: string, options: TypedKeyspaceOptions, level?: Level): AnyTyped<V> {
     checkName(name)
-    return this.#typedBy(name, resolveTyped(name, options, this.#parts.membership))
+    return this.#typedBy(name, resolveTyped(name, options, this.#parts.membership), level)
   }
 
-  #typedBy<V>(name: string, resolved: ResolvedKeyspace): AnyTyped<V> {
+  #typedBy<V>(name: string, resolved: ResolvedKeyspace, level?: Level): AnyTyped<V> {
     const handle = this.#handleOf(name, this.#openingOf(name, resolved), resolved)
     const type = resolved.definition.type as Datatype
-    return typedKeyspace<V>({ ...handle, type, coordinator: this.#parts.coordinator, session: undefined })
+    return typedKeyspace<V>({ ...handle, type, coordinator: this.#parts.coordinator, session: undefined, level })
   }
 
   /** @internal Opens a keyspace as it is registered. `undefined` if it has no type. */
@@ -228,31 +229,40 @@ export abstract class Store {
   }
 
   /** A keyspace whose values are numbers that are added to. */
-  map(name: string, options: TypedKeyspaceOptions<'counter'>): CounterKeyspace
+  map(name: string, options: TypedKeyspaceOptions<'counter'> & Pick<GetOptions, 'level'>): CounterKeyspace
   /** A keyspace whose values are sets. */
-  map<V = unknown>(name: string, options: TypedKeyspaceOptions<'set'>): SetKeyspace<V>
+  map<V = unknown>(name: string, options: TypedKeyspaceOptions<'set'> & Pick<GetOptions, 'level'>): SetKeyspace<V>
   /** A keyspace whose values are objects that are written field by field. */
-  map<V = unknown>(name: string, options: TypedKeyspaceOptions<'map'>): MapKeyspace<V>
+  map<V = unknown>(name: string, options: TypedKeyspaceOptions<'map'> & Pick<GetOptions, 'level'>): MapKeyspace<V>
   /**
    * Opens a replicated map: `get`, `set`, `update` and `delete` with plain values. Takes the options of a keyspace,
    * with `mode: 'ap'` by default. Without options it uses what is registered under the name, in either mode.
+   * `level` is the default of its calls.
    */
   map<V = unknown>(name: string, options?: MapOptions<V>): ReplicatedMap<V>
   map<V = unknown>(name: string, options?: MapOptions<V> | TypedKeyspaceOptions): ReplicatedMap<V> | AnyTyped<V> {
-    return checked(() => (isTyped(options) ? this.#typed<V>(name, options) : this.#map(name, options)))
+    return checked(() => {
+      checkName(name)
+      if (options === undefined) return this.#map<V>(name, undefined, undefined)
+      checkObject(options, 'the argument with the options of a map')
+      const { level: given, ...others } = options as MapOptions<V>
+      const level = given === undefined ? undefined : levelIn({ level: given })
+      if (isTyped(others)) return this.#typed<V>(name, others, level)
+      // A level alone says nothing about the keyspace.
+      return this.#map(name, level !== undefined && Object.keys(others).length === 0 ? undefined : others, level)
+    })
   }
 
-  #map<V>(name: string, options: MapOptions<V> | undefined): ReplicatedMap<V> {
-    checkName(name)
+  #map<V>(name: string, options: MapOptions<V> | undefined, level: Level | undefined): ReplicatedMap<V> {
     const { limits } = this.#parts
-    if (options === undefined) return new ReplicatedMap(name, this.#adoptedMap<V>(name), limits.timeoutMs)
-    checkObject(options, 'the argument with the options of a map')
+    const settings = { inFlightMax: limits.inFlightMax, level }
+    if (options === undefined) return new ReplicatedMap(name, this.#adoptedMap<V>(name), limits.timeoutMs, settings)
     const chosen = { ...options, mode: options.mode ?? 'ap' } as AnyKeyspaceOptions<V>
     const backend =
       chosen.mode === 'cp'
         ? new CpMap<V>(this.keyspace<V>(name, chosen), limits)
         : this.#apMap(name, this.#apConfig(name, chosen))
-    return new ReplicatedMap(name, () => backend, chosen.timeoutMs ?? limits.timeoutMs)
+    return new ReplicatedMap(name, () => backend, chosen.timeoutMs ?? limits.timeoutMs, settings)
   }
 
   /** Asks the cluster what is registered with the first call, and again if it could not be told. */

@@ -60,6 +60,7 @@ import type {
 } from '../../runtime/transport/transport.ts'
 import { webSockets } from '../../runtime/transport/web-sockets.ts'
 import { currentSystem } from '../../runtime/host-system.ts'
+import { foundersText, readFounders } from '../../core/model/membership/founders.ts'
 
 export interface WiringConfig {
   readonly identity: LinkIdentity
@@ -95,6 +96,8 @@ export interface WiringConfig {
   readonly keepsPlacesMs?: number | undefined
 }
 
+/** The reason of a goodbye after which no request is in doubt. Earlier releases take it for any other. */
+const DRAINED = 'the replica has drained'
 const PROTOCOL_ERROR = 1002
 const REACH_LOOK_MS = 20
 const IN_DOUBT = 'members may have begun to refuse its earlier process'
@@ -179,15 +182,17 @@ export class Wiring {
     for (const { definition, confirmed } of replica?.keyspaces() ?? []) {
       if (confirmed) this.coordinator.leaders.registered(definition)
     }
-    this.#keepKnown()
+    this.#keepKnown(storage)
   }
 
   /** Successions come first: a process that has lost this record begins anew, and so must have no other. */
-  #keepKnown(): void {
+  #keepKnown(storage: Storage | undefined): void {
     for (const succession of this.#successions.all) this.engine.keepSuccession(succession)
     for (const address of this.#addresses.all) this.engine.keepAddress(address)
     for (const addition of this.#additions.all)
       this.engine.keepAddition(indexOf(this.#config.membership, addition.id), addition)
+    if (storage?.durable === true && readFounders(storage.own()) !== foundersText(this.#config.membership))
+      this.engine.keepFounders()
   }
 
   /** A member that is being added has reached a stage. */
@@ -287,7 +292,7 @@ export class Wiring {
     this.replica = replica
     this.coordinator.peers.reborn(life)
     this.engine.replaceReplica({ replica, storage })
-    this.#keepKnown()
+    this.#keepKnown(storage)
   }
 
   #replicaOver(storage: Storage, life: Life): Replica {
@@ -445,7 +450,8 @@ export class Wiring {
         up: (link) => {
           if (this.engine.dialed(index, link)) this.#addresses.reached(id)
         },
-        down: (_link, { code }) => {
+        down: (_link, { code, reason }) => {
+          if (code === CLOSE.goingAway && reason.includes(DRAINED)) this.engine.drained(index)
           this.engine.dialed(index, undefined)
           if (code === CLOSE.goingAway) this.engine.saidGoodbye(index)
           if (code === CLOSE.idInUse) this.#config.onIdInUse?.(id)
@@ -585,6 +591,7 @@ export class Wiring {
     this.#isClosed = true
     this.engine.stop(how)
     this.telemetry.close()
+    for (const link of this.#guests) if (this.engine.hasAnswered(link)) link.close(CLOSE.goingAway, DRAINED)
     await Promise.all([...this.#dialers.values()].map((dialer) => dialer.close()))
     await this.#listener?.close()
   }

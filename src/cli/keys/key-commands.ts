@@ -40,7 +40,7 @@ const WRITE_OPTIONS: Readonly<Record<string, Option>> = {
   ...CLIENT_OPTIONS,
 }
 
-const TTL_OPTION: Option = { value: 'N', help: 'time until the value expires; never by default' }
+const TTL_OPTION: Option = { value: 'N', help: 'time until the value expires, or keep; never by default' }
 
 export const MODE_OPTION: Option = { value: 'ap|cp', help: 'mode of a new keyspace, ap or cp; ap by default' }
 

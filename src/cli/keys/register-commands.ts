@@ -78,7 +78,8 @@ export function tellEntry(
 }
 
 /** How long the value of a write stays. */
-export function ttlOf(input: Input): { readonly ttlMs?: number } {
+export function ttlOf(input: Input): { readonly ttlMs?: number | 'keep' } {
+  if (input.text('ttl-ms') === 'keep') return { ttlMs: 'keep' }
   const ttlMs = input.number('ttl-ms', { min: 1, max: Number.MAX_SAFE_INTEGER })
   return ttlMs === undefined ? {} : { ttlMs }
 }

@@ -29,12 +29,8 @@ export async function* outgoingOf(
     return
   }
   for await (const { key, entry } of resumed((after) => keyspace.scan({ ...options, after }))) {
-    yield { key, read: () => oldestFirst(entry.versions) }
+    yield { key, read: () => entry.rankedVersions }
   }
-}
-
-function oldestFirst(versions: readonly VersionInfo<unknown>[]): readonly VersionInfo<unknown>[] {
-  return versions.length === 1 ? versions : versions.toSorted((a, b) => a.timestamp - b.timestamp)
 }
 
 /** A scan that goes on behind the last key when replicas did not answer for a while. */

@@ -23,6 +23,7 @@ import { RecentChanges, ReplayGuard, Retried } from '../requests/replay-guard.ts
 import type { ErasedFloor } from '../tombstones/erased-floor.ts'
 import { whyOverBudget } from './sibling-budget.ts'
 import type { Address, Step } from '../protocol/step.ts'
+import { highestRank, placed } from '../model/records/rank.ts'
 
 export interface DotAssignerConfig {
   /** The incarnation is the actor of the dots. */
@@ -97,14 +98,17 @@ export class DotAssigner {
     const held = replacesUnseen(request, current)
     const seen = held ? joinContexts(request.context, current.context) : request.context
     const context = withAllUpTo(seen, { actor: incarnation, counter: floor })
-    const delta = this.#deltaOf({ ...request, context }, current, type)
+    // What replaces a version ranks above it, whatever the clocks say.
+    const outranks = request.replaces === 'held' && type === undefined
+    const by = outranks ? placed(request, { kind: 'above', rank: highestRank(current.siblings) }) : request.by
+    const delta = this.#deltaOf({ ...request, by, context }, current, type)
     if (delta === undefined) return TOO_LARGE
     if (request.again) this.#retried.note(request)
     const record = before === undefined ? delta : mergeAt(incarnation, current, delta)
     change({ keyspace, key, record }, before, step)
     const dot = delta.siblings[0] as Dot
     if (type !== undefined) this.#changes.note(request, dot.counter)
-    step.send(from, minted(request, dot, held ? { floor, record: delta } : { floor }))
+    step.send(from, minted(request, dot, held || by !== request.by ? { floor, record: delta } : { floor }))
     return undefined
   }
 

@@ -28,11 +28,14 @@ import type { View } from '../peers/peers.ts'
 import { Operation, unknownFor, type OperationAnswer } from '../requests/operation.ts'
 import { NOBODY, Receipt } from '../requests/receipt.ts'
 import type { Turn } from '../requests/turn.ts'
+import { FEATURES } from '../protocol/features.ts'
 
 export interface GetResult {
   readonly kind: 'get'
   readonly record: StoredRecord | undefined
   readonly receipt: Receipt
+  /** With `asksBeside`: whether a replica that was repaired holds a write which the record lacks. */
+  readonly isOutrun?: boolean
 }
 
 export interface GetPlan {
@@ -45,6 +48,8 @@ export interface GetPlan {
   readonly preferred: number
   /** The result must include this: how a session reads its own writes. */
   readonly atLeast: CausalContext | undefined
+  /** Whether replicas that are repaired tell what else they hold. */
+  readonly asksBeside?: boolean | undefined
   readonly times: { readonly nowMs: number; readonly timeoutMs: number }
 }
 
@@ -72,6 +77,7 @@ export class Get extends Operation {
   #leftOut = 0
   /** Whether a quorum has answered, but without what the session has seen. */
   #lacksSeen = false
+  #isOutrun = false
 
   constructor(plan: GetPlan) {
     super(plan.list, plan.times)
@@ -114,7 +120,7 @@ export class Get extends Operation {
 
   override receive(position: number, answer: OperationAnswer, turn: Turn): void {
     if (answer.kind === 'read-answer') this.#told(position, answer, turn)
-    else if (answer.kind === 'written' && answer.round === this.round) this.#wasRepaired(position, turn)
+    else if (answer.kind === 'written' && answer.round === this.round) this.#wasRepaired(position, answer.beside, turn)
   }
 
   override lost(position: number, turn: Turn): void {
@@ -184,7 +190,9 @@ export class Get extends Operation {
       if (!(positions & (1 << position))) continue
       const where = { id, round, keyspace: keyspace.fingerprint, key }
       const asOf = turn.clockAt(position)
-      turn.sendTo(position, { kind: 'write', ...where, record, asOf, repairs: true, asksBeside: false })
+      const asksBeside =
+        this.plan.asksBeside === true && record.kind === 'dotted' && turn.knows(position, FEATURES.replaces)
+      turn.sendTo(position, { kind: 'write', ...where, record, asOf, repairs: true, asksBeside })
       replicas.push(turn.view.names[list.replicas[position] as number] as string)
     }
     turn.notify({ kind: 'repair', keyspace: keyspace.name, key, replicas })
@@ -402,8 +410,9 @@ export class Get extends Operation {
     return true
   }
 
-  #wasRepaired(position: number, turn: Turn): void {
+  #wasRepaired(position: number, beside: CausalContext | undefined, turn: Turn): void {
     if (!this.#isRepairing) return
+    if (beside !== undefined && !covers(contextOf(this.#merged), beside)) this.#isOutrun = true
     this.#repaired |= 1 << position
     this.#checkRepair(1 << position, turn)
   }
@@ -435,7 +444,7 @@ export class Get extends Operation {
       ms: turn.view.nowMs - this.startedAtMs,
       settled: isSettled,
     })
-    turn.end({ kind: 'get', record, receipt } satisfies GetResult)
+    turn.end({ kind: 'get', record, receipt, isOutrun: this.#isOutrun } satisfies GetResult)
     if (record?.kind === 'lww') turn.observe(record.at)
     else if (record?.kind === 'dotted' && record.siblings.length > 1) {
       turn.notify({ kind: 'siblings', keyspace: keyspace.name, key, count: record.siblings.length })

@@ -42,6 +42,9 @@ import { Operation, type Failure, type OperationAnswer } from '../requests/opera
 import { NOBODY, Receipt } from '../requests/receipt.ts'
 import type { Turn } from '../requests/turn.ts'
 import { chooseCoordinating, commonCoordinating, positionOf } from './coordinating-replica.ts'
+import { authorText } from '../model/records/author.ts'
+import { compareRanks, highestOf, placed, rankOf, type Rank } from '../model/records/rank.ts'
+import type { PutCall } from '../requests/coordinator-calls.ts'
 
 /** The record has gone to all replicas, so only a lost message is a reason to send it again. */
 export const RESEND_MS = 500
@@ -57,6 +60,10 @@ export interface PutResult {
   readonly beside?: CausalContext | undefined
   /** Whether a write quorum could tell that, or, with `lww`, whether there is a newer write. */
   readonly isTold?: boolean
+  /** With `beside`: the rank of this write. */
+  readonly rank?: Rank | undefined
+  /** The highest rank that replicas hold, if this write has not ranked highest at a write quorum (replacement.ts). */
+  readonly outrankedBy?: Rank | undefined
 }
 
 export interface PutPlan {
@@ -100,10 +107,16 @@ export class Put extends Operation {
   #life: Life | undefined
   /** How many times it was asked for a dot. */
   #asks = 0
+  /** Whether a link to it broke meanwhile, so that it may have assigned the dot without this process hearing of it. */
+  #mayBeUnanswered = false
   readonly #fallbacks: Fallbacks | undefined
   /** Whether answers were overdue, so that fallbacks may replace silent replicas as well. */
   #isOverdue = false
   #beside: CausalContext | undefined
+  /** Positions at which this write has never ranked highest, the highest rank there, and what they hold beside it. */
+  #outranked = 0
+  #outrankedBy: Rank | undefined
+  #besideOutranked: CausalContext | undefined
   /** Positions that are recovering, and cannot tell what they hold beside the write. */
   #untold = 0
   /** With `lww`: the newest write that a replica has in place of this one. */
@@ -176,11 +189,20 @@ export class Put extends Operation {
     } else if (answer.round !== this.round) return
     else if (answer.kind === 'written') this.#stored(position, answer.beside, turn)
     else if (answer.kind === 'read-answer' && answer.record?.kind === 'lww') this.#lostTo(answer.record, turn)
+    else if (answer.kind === 'read-answer' && answer.record?.kind === 'dotted')
+      this.#heldHigher(position, answer.record)
   }
 
   override lost(position: number, turn: Turn): void {
     this.failed |= 1 << position
     if (this.#record !== undefined) this.#useFallbacks(turn)
+    else if (position === this.#coordinating) this.#mayBeUnanswered = true
+  }
+
+  /** No request for the dot has arrived, unless one went over an earlier link. Another replica can then assign it. */
+  override unread(position: number, turn: Turn): void {
+    if (this.#record !== undefined || position !== this.#coordinating || this.#isRetry || this.#mayBeUnanswered) return
+    this.#turnElsewhere(position, turn)
   }
 
   /**
@@ -210,6 +232,7 @@ export class Put extends Operation {
   /** Repeats requests without an answer, which is idempotent, and includes replicas that can be reached again. */
   override hedge(turn: Turn): void {
     if (this.#record === undefined) this.#askForDot(turn)
+    else if (this.#outranked !== 0 && this.quorum.met(this.answered)) this.#checkQuorum(turn)
     else if (this.#fallbacks === undefined || this.#isOverdue || !this.plan.write.sloppy) this.#sendToAll(turn)
     else {
       this.#isOverdue = true
@@ -360,13 +383,17 @@ export class Put extends Operation {
     if (isCertain) this.refusedForGood |= 1 << position
     const outgrows = code === 'too-large' && this.plan.replaces === 'merges'
     const isSameElsewhere = code === 'too-many-siblings' || outgrows || isOutrun
-    if (isCertain && !isSameElsewhere) {
-      this.#incarnation = 0
-      this.#asks = 0
-      this.#askForDot(turn)
-      return
-    }
-    this.fail(failureOf(code), turn)
+    if (isCertain && !isSameElsewhere) this.#turnElsewhere(position, turn)
+    else this.fail(failureOf(code), turn)
+  }
+
+  /** The write has certainly not happened at this position. */
+  #turnElsewhere(position: number, turn: Turn): void {
+    this.failed |= 1 << position
+    this.refusedForGood |= 1 << position
+    this.#incarnation = 0
+    this.#asks = 0
+    this.#askForDot(turn)
   }
 
   /** Sends the record to replicas of the key that do not have it yet, and hints for those that cannot be reached. */
@@ -451,7 +478,33 @@ export class Put extends Operation {
   #heldBeside(position: number, beside: CausalContext, turn: Turn): void {
     if (isClock(beside)) this.#lostTo(stampIn(beside), turn)
     else if (isEmpty(beside)) this.#untold |= 1 << position
+    else if (this.#outranked & (1 << position))
+      this.#besideOutranked = joinContexts(this.#besideOutranked ?? beside, beside)
     else this.#beside = joinContexts(this.#beside ?? EMPTY_CONTEXT, beside)
+  }
+
+  /** Comes ahead of the replica's `written`. */
+  #heldHigher(position: number, { siblings }: DottedRecord): void {
+    const highest = highestOf(siblings)
+    if (highest === undefined || this.#dot === undefined || isSameDot(highest, this.#dot)) return
+    if (this.answered & (1 << position)) return
+    const rank = rankOf(highest)
+    this.#outranked |= 1 << position
+    if (this.#outrankedBy === undefined || compareRanks(rank, this.#outrankedBy) > 0) this.#outrankedBy = rank
+  }
+
+  /**
+   * Whether further answers can still show that the write has ranked highest at a write quorum. It waits for them during
+   * half of its time at most.
+   */
+  #awaitsFirstPlaces(turn: Turn): boolean {
+    const first = this.answered & ~this.#outranked
+    if (this.#outranked === 0 || !this.plan.write.tellsAll || this.quorum.met(first)) return false
+    const pending = this.asked & ~this.answered & ~this.failed & turn.view.usable
+    const untilMs = this.deadlineMs - this.timeoutMs / 2
+    if (turn.monoMs >= untilMs || !this.quorum.met(first | pending)) return false
+    this.hedgeAtMs = Math.min(this.hedgeAtMs, untilMs)
+    return true
   }
 
   /** A replica has a newer `lww` write, and keeps it. The next write from this process gets a later timestamp. */
@@ -466,6 +519,7 @@ export class Put extends Operation {
     const expected = this.plan.write.sloppy ? 0 : view.expected
     const possible = this.possible | ((view.usable | expected) & ~this.failed)
     const state = tally(this.quorum, { answered: this.answered, possible })
+    if (state === 'won' && this.#awaitsFirstPlaces(turn)) return
     if (state === 'won') this.#succeed({ isSloppy: false }, turn)
     else if (state === 'lost' || this.#isOverdue) this.#checkSloppyQuorum(state, turn)
   }
@@ -536,7 +590,21 @@ export class Put extends Operation {
       newerAt: this.#disputed === 0 ? this.#newer?.at : undefined,
     })
     const isTold = this.#untold === 0 || this.quorum.met(this.counted & ~this.#untold)
-    turn.end(new Stored(this.#seen, this.#identity, { receipt, beside: this.#beside, isTold }))
+    const isFirst = this.#outranked === 0 || this.quorum.met(this.counted & ~this.#outranked)
+    const higher = isFirst ? undefined : this.#besideOutranked
+    const beside = higher === undefined ? this.#beside : joinContexts(higher, this.#beside ?? EMPTY_CONTEXT)
+    const outrankedBy = isFirst ? undefined : this.#outrankedBy
+    turn.end(
+      new Stored(this.#seen, this.#identity, { receipt, beside, isTold, rank: beside && this.#rank, outrankedBy }),
+    )
+  }
+
+  /** As the coordinating replica has stored it. */
+  get #rank(): Rank | undefined {
+    const [record, dot] = [this.#record, this.#dot]
+    if (record?.kind !== 'dotted' || dot === undefined) return undefined
+    const own = record.siblings.find((sibling) => isSameDot(sibling, dot))
+    return own === undefined ? { at: this.plan.at, actor: dot.actor, step: 0 } : rankOf(own)
   }
 
   /** Without the value, which would be kept for as long as the result. */
@@ -553,19 +621,23 @@ class Stored implements PutResult {
   readonly receipt: Receipt
   readonly beside: CausalContext | undefined
   readonly isTold: boolean
+  readonly rank: Rank | undefined
+  readonly outrankedBy: Rank | undefined
   readonly #seen: CausalContext
   readonly #write: Dot | Stamp
 
   constructor(
     seen: CausalContext,
     write: Dot | Stamp,
-    { receipt, beside, isTold }: Pick<PutResult, 'receipt' | 'beside' | 'isTold'>,
+    { receipt, beside, isTold, rank, outrankedBy }: Omit<PutResult, 'kind' | 'context'>,
   ) {
     this.#seen = seen
     this.#write = write
     this.receipt = receipt
     this.beside = beside
     this.isTold = isTold === true
+    this.rank = rank
+    this.outrankedBy = outrankedBy
   }
 
   get context(): CausalContext {
@@ -588,6 +660,16 @@ const CONTEXT_TOO_FAR: Failure = {
   why:
     'the context has a timestamp more than driftMsMax ahead of the clock here, and too few replicas hold the write ' +
     'that it names to accept one after it: correct the clocks',
+}
+
+/** The `by` of a write: the coordinator's id, the session's, and the rank if the call asks for one. */
+export function authorOf(
+  { session, placement, keyspace }: PutCall,
+  { name, at, op }: { readonly name: string; readonly at: number; readonly op: number },
+): string {
+  const by = session === undefined ? name : authorText({ coordinator: name, session })
+  const isRanked = placement !== undefined && keyspace.definition.conflicts === 'siblings'
+  return isRanked ? (placed({ by, at, op }, placement) ?? by) : by
 }
 
 /** Whether the answer contains the write itself, with all that it replaces, and not a record that includes it. */

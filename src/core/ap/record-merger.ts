@@ -21,6 +21,8 @@ import type { ReplicaRegisters } from '../registers/acceptors.ts'
 import type { Recovery } from '../recovery/recovery.ts'
 import type { Now, Step } from '../protocol/step.ts'
 import { besideChange, besideValue } from './concurrent-versions.ts'
+import { FirstPlaces, withoutValues } from './first-places.ts'
+import { highestOf } from '../model/records/rank.ts'
 
 /** A write of a coordinator, a hint, or a record from anti-entropy. */
 export type Mergeable = RecordWrite & Partial<Pick<Write, 'owner' | 'repairs' | 'id'>>
@@ -43,7 +45,16 @@ export interface RecordMergerConfig {
   readonly change: (change: RecordChange, before: StoredRecord | Stamp | undefined, step: Step) => void
 }
 
+/** What a replica holds beside a write. */
+export interface Beside {
+  /** As in `Written`. */
+  readonly context: CausalContext | undefined
+  /** The dots and ranks of its siblings, if the write may never have ranked highest here. */
+  readonly higher?: DottedRecord
+}
+
 export class RecordMerger {
+  readonly #firstPlaces = new FirstPlaces()
   readonly #config: RecordMergerConfig
   /** The record that was merged last, and the result. */
   #written: StoredRecord | undefined
@@ -57,10 +68,19 @@ export class RecordMerger {
    * The siblings of the write that was merged last (`Written`). To be read directly after `merge`, since the storage
    * shows a change only after the step.
    */
-  besideOf({ type }: KeyspaceDefinition): CausalContext | undefined {
+  besideOf({ type }: KeyspaceDefinition, { repairs }: Pick<Write, 'repairs'>): Beside {
     const [written, result] = [this.#written, this.#result]
-    if (!isDotted(written) || !isDotted(result)) return undefined
-    return type === undefined ? besideValue(written, result) : besideChange(written, result)
+    if (!isDotted(written) || !isDotted(result)) return { context: undefined }
+    if (type !== undefined) return { context: besideChange(written, result) }
+    const context = besideValue(written, result)
+    if (context === undefined || repairs) return { context }
+    const [only, second] = written.siblings
+    const op = second === undefined ? only?.op : undefined
+    if (op === highestOf(result.siblings)?.op) return { context }
+    const earlier = op === undefined ? undefined : this.#firstPlaces.of(op)
+    return earlier === undefined
+      ? { context, higher: withoutValues(result) }
+      : { context: besideValue(written, earlier) }
   }
 
   /** Merges a record, and stores a hint if it has an owner. Returns the reason if it was refused. */
@@ -91,6 +111,7 @@ export class RecordMerger {
       const wrong = this.#config.hints.store(write, held, { now, definition, step })
       if (wrong !== undefined) return wrong
     }
+    if (isDotted(next) && definition.type === undefined && write.repairs !== false) this.#firstPlaces.note(next)
     if (next !== undefined) this.#config.change({ keyspace, key, record: next }, before, step)
     return undefined
   }

@@ -550,6 +550,17 @@ export class Coordinator {
     if (isLast) this.#pingOne(replica, now, step)
   }
 
+  /** A replica has drained: it has answered every request that it read. The host calls `linked` next. */
+  drained(replica: number, now: Now, step: Step): void {
+    this.#plainCalls.leaveAll()
+    for (const operation of this.#inFlight.all()) {
+      const position = operation.list.replicas.indexOf(replica)
+      const isAwaited = position >= 0 && (operation.asked & ~operation.answered & (1 << position)) !== 0
+      if (isAwaited && this.#inFlight.has(operation))
+        this.#giveTurn(operation, (turn) => operation.unread(position, turn), now, step)
+    }
+  }
+
   /** The host tries to establish the link to a replica: calls that need it wait for it. */
   linking(replica: number, now: Now, step: Step): void {
     this.#peers.linking(replica, now.monoMs)

@@ -1,7 +1,6 @@
 /**
  * Makes of each call the operation that it asks for, and gives writes their identities and stamps.
  */
-import { authorText } from '../model/records/author.ts'
 import { invalid, QuorateError } from '../base/errors.ts'
 import type { Random } from '../base/random.ts'
 import { CLOCK_ACTOR, EMPTY_CONTEXT, seenUpTo, type CausalContext } from '../model/records/causal-context.ts'
@@ -20,7 +19,7 @@ import { Open } from '../registry/open.ts'
 import type { OperationId } from '../requests/operation-name.ts'
 import type { Operation } from '../requests/operation.ts'
 import type { Peers } from '../peers/peers.ts'
-import { Put } from '../ap/put.ts'
+import { authorOf, Put } from '../ap/put.ts'
 import { FEATURES } from '../protocol/features.ts'
 import type { Change } from '../model/paxos/change.ts'
 import type { RegisterOperation, Rounds } from '../registers/register-operation.ts'
@@ -127,7 +126,17 @@ export class Operations {
         const drawn = read.quorum.met(share) ? share : 0
         const preferred = call.throughHome === true ? this.#throughHome(read.quorum, list, nowMs) : drawn
         const times = { nowMs, timeoutMs: call.timeoutMs ?? keyspace.timeoutMs }
-        return new Get({ keyspace, key: call.key, list, read, repair, preferred, atLeast, times })
+        return new Get({
+          keyspace,
+          key: call.key,
+          list,
+          read,
+          repair,
+          preferred,
+          atLeast,
+          times,
+          asksBeside: call.throughHome,
+        })
       }
       case 'put':
         return this.#put(call, now)
@@ -205,10 +214,11 @@ export class Operations {
     if (operation !== undefined && keyspace.definition.conflicts === 'lww') this.#checkAge(operation.at, now)
     const op = operation?.op ?? this.#config.random.identity()
     const at = operation?.at ?? this.#config.clock.next(now)
-    const expires = value === null ? undefined : expiryOf(call, at, now.wallMs + this.#config.options.driftMsMax)
+    const expires =
+      value === null ? undefined : (call.expires ?? expiryOf(call, at, now.wallMs + this.#config.options.driftMsMax))
     const times = { nowMs: now.monoMs, timeoutMs: call.timeoutMs ?? keyspace.timeoutMs }
     const reach = keyspace.isSloppy ? keyspace.reachOf(list) : undefined
-    const by = authorText({ coordinator: this.#config.name, session: call.session })
+    const by = authorOf(call, { name: this.#config.name, at, op })
     const home = operation?.home
     // Named one by one: to spread a part of it would take as long as all the rest.
     const what = { keyspace, key, list, reach, write, op, at, after, by, value, expires, home, seen, replaces, times }
@@ -264,6 +274,10 @@ export class Operations {
       this.#checkFeature(keyspace, list, FEATURES.expiringRegisters, 'ttlMs for registers')
     }
     if (isRestored) return change
+    if (call.others !== undefined && ttlMs !== undefined) {
+      this.#checkFeature(keyspace, list, FEATURES.renewals, 'ttlMs for transactions')
+      return { ...change, expires, renews: true }
+    }
     if (change.kind === 'set') return expires === undefined ? change : { ...change, expires }
     return { ...change, expires, keepsExpiry: ttlMs === undefined && call.others === undefined }
   }

@@ -32,7 +32,7 @@ import { PlainGet } from './fast-get.ts'
 import { PlainPlaces, type PlainTimes } from './call-ring.ts'
 import { PlainPut } from './fast-put.ts'
 import { PlainSiblingPut } from './fast-sibling-put.ts'
-import { isWrite, RESEND_MS } from '../ap/put.ts'
+import { authorOf, isWrite, RESEND_MS } from '../ap/put.ts'
 
 const PUT_IDS = PLAIN_IDS
 const GET_IDS = PLAIN_IDS + 2 ** 50
@@ -85,7 +85,10 @@ export class PlainCalls {
   #put(call: PutCall, now: Now, step: Step): number {
     const { keyspace, key, value, context } = call
     const isPlain =
-      value !== null && call.level === undefined && call.ttlMs === undefined && call.operation === undefined
+      value !== null &&
+      call.level === undefined &&
+      (call.ttlMs ?? call.expires) === undefined &&
+      call.operation === undefined
     if (!isPlain || !keyspace.hasPlainPuts) return 0
     const { peers, clock, random, name } = this.#host
     const list = keyspace.listOf(key)
@@ -128,9 +131,12 @@ export class PlainCalls {
 
   /** `#put` with siblings. */
   #mint(call: PutCall, now: Now, step: Step): number {
-    const { keyspace, key, value, context = EMPTY_CONTEXT, replaces, session } = call
+    const { keyspace, key, value, context = EMPTY_CONTEXT, replaces } = call
     const isPlain =
-      value !== null && call.level === undefined && call.ttlMs === undefined && call.operation === undefined
+      value !== null &&
+      call.level === undefined &&
+      (call.ttlMs ?? call.expires) === undefined &&
+      call.operation === undefined
     if (!isPlain || isClock(context) || !this.#puts.hasRoom) return 0
     const { peers, clock, random, name } = this.#host
     const list = keyspace.listOf(key)
@@ -146,7 +152,7 @@ export class PlainCalls {
     if (life === undefined || choice.quorum.met(1 << coordinating) || !choice.quorum.met(view.usable)) return 0
     const op = random.identity()
     const at = clock.next(now)
-    const by = session === undefined ? name : authorText({ coordinator: name, session })
+    const by = authorOf(call, { name, at, op })
     const id = this.#puts.nextId
     const { incarnation, run } = life
     const mint = {

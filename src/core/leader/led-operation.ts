@@ -288,9 +288,9 @@ export class LedOperation extends RegisterWrite {
       case 'cancel':
         return { kind: 'cancel' }
       case 'set': {
-        const { value, ifRevision, expires, isUpdate = false } = change
+        const { value, ifRevision, expires, isUpdate = false, renews } = change
         super.proposed({ kind: 'applied', now: { value, revision: 0 } }, undefined)
-        return { kind: 'set', value, ifRevision, expires, isUpdate }
+        return { kind: 'set', value, ifRevision, expires, isUpdate, ...(renews && { renews }) }
       }
       case 'restore':
         super.proposed({ kind: 'applied', now: { value: change.value, revision: 0 } }, undefined)
@@ -299,7 +299,14 @@ export class LedOperation extends RegisterWrite {
         if (this.#read === undefined || this.#newValue === undefined) return { kind: 'read', isFresh: false }
         super.proposed({ kind: 'applied', now: { value: this.#newValue, revision: 0 } }, undefined)
         const expires = updatedExpiry(change, this.#read)
-        return { kind: 'set', value: this.#newValue, ifRevision: this.#read.revision, expires, isUpdate: true }
+        return {
+          kind: 'set',
+          value: this.#newValue,
+          ifRevision: this.#read.revision,
+          expires,
+          isUpdate: true,
+          ...(change.renews && { renews: true }),
+        }
       }
     }
   }

@@ -58,7 +58,10 @@ export class TransactionBatch {
     if (state !== joined) {
       if (this.#sizeBytes + sizeBytes > this.#sizeBytesMax) return false
       this.#sizeBytes += sizeBytes
-      splitState(state, before, attempt).forEach((after, i) => this.#change(entries[i] as LedEntry, after, attempt))
+      const renews = 'renews' in attempt.change && attempt.change.renews
+      splitState(state, before, attempt, { renews }).forEach((after, i) =>
+        this.#change(entries[i] as LedEntry, after, attempt),
+      )
     }
     call.proposed(verdict, { ballot: this.ballot, revision: state.revision })
     this.decided.push({ operation: call, verdict })

@@ -50,6 +50,8 @@ export const FEATURES = {
   heirs: 2_097_152,
   /** `acquainted` with `registrations`. */
   registrations: 4_194_304,
+  /** `submit` of a transaction that gives all its values an expiry time. */
+  renewals: 8_388_608,
 } as const
 
 /**

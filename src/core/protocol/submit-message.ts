@@ -28,6 +28,8 @@ type OneWish =
       /** When the value expires, in Unix milliseconds. Only for leaders that support it (features.ts). */
       readonly expires?: number | undefined
       readonly isUpdate: boolean
+      /** As in `Change`. Only for leaders that support it (features.ts). */
+      readonly renews?: boolean
     }
   | { readonly kind: 'cancel' }
   /** Only for leaders that support it (features.ts), and not for transactions. */

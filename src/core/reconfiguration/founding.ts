@@ -3,7 +3,8 @@
  *
  * There is nobody to ask, so each process tells all others what it has chosen, and its choices are promises:
  *
- * 1. The first by name of those that hear each other draws a plan for exactly as many processes as there are replicas.
+ * 1. The first by name of those that hear each other draws a plan for exactly as many processes as there are replicas, unless
+ *    it hears of a plan that is under way.
  * 2. Each of them *grants* it, and grants no other meanwhile.
  * 3. A process that has heard of all grants *takes* its place. One that waits in vain *declines*. Neither is undone.
  * 4. The cluster is founded once a majority has taken its places, and a plan is over once a majority has declined it.
@@ -162,7 +163,8 @@ export class Founding {
 
   #propose(nowMs: number): void {
     const { self, size, random } = this.#config
-    if (nowMs < this.#proposesAtMs) return
+    const isUnderWay = this.#present(nowMs).some(({ plan, choice }) => plan !== undefined && choice !== 'declined')
+    if (nowMs < this.#proposesAtMs || isUnderWay) return
     const free = this.#present(nowMs).filter(({ plan, hears }) => plan === undefined && hears.includes(self.name))
     if (free.some(({ name }) => name < self.name)) return
     const chosen: Said[] = []

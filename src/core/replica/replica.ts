@@ -8,7 +8,7 @@
  * This file passes each message to the part that handles it, and checks first whether the replica knows the keyspace
  * and may serve it.
  */
-import { clockContext, EMPTY_CONTEXT, type CausalContext } from '../model/records/causal-context.ts'
+import { clockContext, EMPTY_CONTEXT } from '../model/records/causal-context.ts'
 import { digestLww, isNewer, type Stamp } from '../model/records/lww-record.ts'
 import { ABSENT, digestOf } from '../model/records/merge.ts'
 import { HANDOFF_IDS } from '../hints/handoff.ts'
@@ -54,7 +54,7 @@ import { AcceptorRecovery } from '../recovery/acceptor-recovery.ts'
 import { Relocation } from '../reconfiguration/relocation.ts'
 import { ReplicaRegisters } from '../registers/acceptors.ts'
 import { visibleRevision } from '../model/paxos/register-state.ts'
-import { RecordMerger, wrongKind } from '../ap/record-merger.ts'
+import { RecordMerger, type Beside, wrongKind } from '../ap/record-merger.ts'
 import { DotAssigner } from '../ap/dot-assigner.ts'
 import { readKeys } from '../ap/read-keys.ts'
 import type { RefusalCode } from '../protocol/refusal.ts'
@@ -572,14 +572,17 @@ export class Replica {
       if (isNew && newer !== undefined && reason.code === 'clock-ahead') this.#tellNewer(request, newer, from, step)
       return this.#refuse(request, reason.code, reason.detail, from, step)
     }
-    const beside = request.asksBeside === true ? this.#besideWrite(definition, newer) : undefined
-    step.send(from, { kind: 'written', id: request.id, round: request.round, beside })
+    const { id, round } = request
+    const beside = request.asksBeside === true ? this.#besideWrite(request, definition, newer) : undefined
+    const record = beside?.higher
+    if (record !== undefined) step.send(from, { kind: 'read-answer', id, round, digest: digestOf(record), record })
+    step.send(from, { kind: 'written', id, round, beside: beside?.context })
   }
 
   /** The versions that the write did not replace. Empty if the replica may have lost some. */
-  #besideWrite(definition: KeyspaceDefinition, newer: Stamp | undefined): CausalContext | undefined {
-    if (newer !== undefined) return clockContext(newer)
-    return this.#isServing(definition) ? this.#merger.besideOf(definition) : EMPTY_CONTEXT
+  #besideWrite(request: Write, definition: KeyspaceDefinition, newer: Stamp | undefined): Beside {
+    if (newer !== undefined) return { context: clockContext(newer) }
+    return this.#isServing(definition) ? this.#merger.besideOf(definition, request) : { context: EMPTY_CONTEXT }
   }
 
   #isServing(definition: KeyspaceDefinition): boolean {

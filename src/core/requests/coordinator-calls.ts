@@ -10,6 +10,7 @@ import type { OperationId } from './operation-name.ts'
 import type { Repair } from '../model/options/options.ts'
 import type { DottedRecord, LwwRecord } from '../model/records/record.ts'
 import type { Level } from '../model/quorum/level.ts'
+import type { Placement } from '../model/records/rank.ts'
 
 interface CallBase {
   /** Comes back with the reply. */
@@ -27,7 +28,10 @@ export interface GetCall extends KeyCall {
   readonly kind: 'get'
   readonly repair?: Repair | undefined
   readonly atLeast?: CausalContext | undefined
-  /** Whether to ask the replica that assigns dots to writes which replace the `current` version, among others. */
+  /**
+   * For the read of an update. It asks the replica that assigns dots to writes which replace the `current` version, among
+   * others, and its result says whether a repair met a further write.
+   */
   readonly throughHome?: boolean | undefined
 }
 
@@ -38,6 +42,10 @@ export interface PutCall extends KeyCall {
   readonly context?: CausalContext | undefined
   /** What it replaces beside what `context` has seen: nothing by default. In keyspaces with siblings. */
   readonly replaces?: Replaces | undefined
+  /** Where it ranks among siblings. By its timestamp by default. */
+  readonly placement?: Placement | undefined
+  /** When the value expires, in Unix milliseconds, in place of `ttlMs`. */
+  readonly expires?: number | undefined
   /** How long the value is to stay; the keyspace's by default, `Infinity` for always. */
   readonly ttlMs?: number | undefined
   /** The id of the session that writes. */

@@ -166,6 +166,9 @@ export abstract class Operation {
   /** A replica refuses connections from this process, or the other way round. */
   barred(_turn: Turn): void {}
 
+  /** A replica has closed without reading the request that it has not answered. `lost` follows. */
+  unread(_position: number, _turn: Turn): void {}
+
   /** A replica that was asked and has not answered is gone: it could not be reached again. */
   deserted(_position: number, _turn: Turn): void {}
 

@@ -19,6 +19,11 @@ export interface Progress {
   readonly positions: readonly LogPosition[]
   /** The last key of the present state that was told. Omitted once it is complete. */
   readonly after?: string | undefined
+  /**
+   * No value that was told expires earlier, in Unix milliseconds. Expiry changes no record, so replicas do not tell it: a later
+   * watcher reports a gap at this time. Omitted if all values stay.
+   */
+  readonly expires?: number | undefined
 }
 
 /** What the host does next: read a page of the range, read keys, or tell the application. */
@@ -77,6 +82,11 @@ export class Follower {
   readonly #plan: FollowerPlan
   /** When keys have to be read again, in Unix milliseconds. */
   readonly #due = new Map<string, number>()
+  /** When the told values expire, and a time that none of these is before. */
+  readonly #expiries = new Map<string, number>()
+  #expiresAtMs = Infinity
+  /** The same time for what an earlier watcher has told, of which this one knows no keys. */
+  #inheritedExpiryMs: number
   readonly #awaited = new Map<string, Awaited>()
   /** The oldest is first. */
   readonly #owed = new Map<string, Owed>()
@@ -103,6 +113,7 @@ export class Follower {
     this.#plan = plan
     this.#confirmed = this.#sealed = plan.from?.positions ?? []
     this.#passedKey = plan.from?.after
+    this.#inheritedExpiryMs = plan.from?.expires ?? Infinity
   }
 
   /** The number of keys that it remembers. */
@@ -112,13 +123,14 @@ export class Follower {
 
   /** When `tick` has to be called, in Unix milliseconds. */
   get dueAtMs(): number {
-    return this.#dueAtMs
+    return this.#isGapDue ? this.#dueAtMs : Math.min(this.#dueAtMs, this.#inheritedExpiryMs)
   }
 
   get progress(): Progress {
     const [oldest] = this.#owed.values()
     const [positions, after] = [oldest?.since ?? this.#confirmed, this.#passedKey]
-    return after === undefined ? { positions } : { positions, after }
+    const expires = Math.min(this.#expiresAtMs, this.#inheritedExpiryMs)
+    return { positions, ...(after !== undefined && { after }), ...(expires !== Infinity && { expires }) }
   }
 
   /** The listener has begun. */
@@ -147,6 +159,7 @@ export class Follower {
   /** Takes up the keys that have to be read again by now: values have ended, or revisions are awaited. */
   tick(wallMs: number): void {
     this.#wallMs = wallMs
+    if (wallMs >= this.#inheritedExpiryMs) this.gap()
     if (wallMs < this.#dueAtMs) return
     this.#dueAtMs = Infinity
     for (const [key, atMs] of this.#due) {
@@ -164,6 +177,8 @@ export class Follower {
     if (!this.#hasBegun) return undefined
     if (this.#isGapDue) {
       this.#isGapDue = false
+      this.#expiries.clear()
+      this.#expiresAtMs = this.#inheritedExpiryMs = Infinity
       this.#readAll(this.#plan.positions(), '')
       if (!this.#plan.remembers) {
         this.#told.clear()
@@ -215,14 +230,19 @@ export class Follower {
    * then that after this key.
    */
   passed(key: string, { version, expires }: KeyState): boolean {
-    const dueAtMs = this.#plan.hasRevisions ? this.#lookAgainAt(key, version) : expires
+    const againAtMs = this.#plan.hasRevisions ? this.#lookAgainAt(key, version) : undefined
+    const dueAtMs = Math.min(againAtMs ?? Infinity, expires ?? Infinity)
+    if (expires === undefined) this.#expiries.delete(key)
+    else this.#expiries.set(key, expires)
+    this.#expiresAtMs = Math.min(this.#expiresAtMs, expires ?? Infinity)
     if (this.#scanAfter !== undefined) this.#passedKey = key
     else if (--this.#left === 0 && this.#batch.length === 0) {
       this.#confirmed = this.#sealed
       this.#passedKey = undefined
+      if (this.#expiresAtMs <= this.#wallMs) this.#expiresAtMs = earliestOf(this.#expiries.values())
     }
     this.#unseen.delete(key)
-    if (dueAtMs === undefined) this.#due.delete(key)
+    if (dueAtMs === Infinity) this.#due.delete(key)
     else {
       this.#due.set(key, dueAtMs)
       this.#dueAtMs = Math.min(this.#dueAtMs, dueAtMs)
@@ -277,4 +297,10 @@ export class Follower {
 /** Whether a read that found version `found` shows this one, or a later one. */
 function isShown(version: number, found: number): boolean {
   return found === version || (version > 0 && found > version)
+}
+
+function earliestOf(times: Iterable<number>): number {
+  let earliest = Infinity
+  for (const time of times) earliest = Math.min(earliest, time)
+  return earliest
 }

@@ -50,7 +50,8 @@ export function callOptionsOf(
 }
 
 /** How long the value of a write stays. */
-export function ttlIn(query: ReadonlyMap<string, string>): number | undefined {
+export function ttlIn(query: ReadonlyMap<string, string>): number | 'keep' | undefined {
+  if (query.get('ttlMs') === 'keep') return 'keep'
   return numberIn(query, 'ttlMs', { min: 1, max: Number.MAX_SAFE_INTEGER })
 }
 

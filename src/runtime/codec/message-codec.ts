@@ -86,7 +86,7 @@ export const JOINED_MAX = 65_535
 /** In wire order, behind the bit that says whether a mint is a retry. */
 /** By the upper bits of a mint's last byte; the lowest one says whether it was asked for before. */
 export const REPLACES: readonly Replaces[] = ['seen', 'held', 'current', 'merges']
-const REPAIRS = 1
+export const REPAIRS = 1
 const ASKS_BESIDE = 2
 /** The highest flags of a write. */
 export const WRITE_FLAGS: number = REPAIRS | ASKS_BESIDE

@@ -21,6 +21,7 @@ const WISHES = oneOf(['read', 'set', 'cancel', 'transact', 'restore'], (index) =
 /** What a set says beside its value. */
 const HAS_CONDITION = 1
 const IS_UPDATE = 2
+const RENEWS = 4
 
 /** The further keys of a transaction, which stand ahead of what is asked. */
 const otherKeys = list(
@@ -42,8 +43,8 @@ const wish: Field<Wish> = {
     if (asked.kind === 'read') flag.write(writer, asked.isFresh)
     if (asked.kind === 'restore') visible.write(writer, asked)
     if (asked.kind !== 'set') return
-    const { ifRevision, isUpdate } = asked
-    writer.uint8((ifRevision === undefined ? 0 : HAS_CONDITION) | (isUpdate ? IS_UPDATE : 0))
+    const { ifRevision, isUpdate, renews } = asked
+    writer.uint8((ifRevision === undefined ? 0 : HAS_CONDITION) | (isUpdate ? IS_UPDATE : 0) | (renews ? RENEWS : 0))
     if (ifRevision !== undefined) writer.float64(ifRevision)
     writeExpiring(writer, asked)
   },
@@ -59,10 +60,11 @@ const wish: Field<Wish> = {
       return { kind, ...visible.read(reader, limits, earlier) }
     }
     const flags = reader.uint8()
-    if (flags > (HAS_CONDITION | IS_UPDATE)) throw new Malformed(`unknown flags ${flags} in a change`)
+    if (flags > (HAS_CONDITION | IS_UPDATE | RENEWS)) throw new Malformed(`unknown flags ${flags} in a change`)
     const ifRevision = flags & HAS_CONDITION ? reader.whole() : undefined
     const isUpdate = (flags & IS_UPDATE) !== 0
     const { value, expires } = readExpiring(reader, limits)
+    if (flags & RENEWS) return { kind, value, expires, ifRevision, isUpdate, others, renews: true }
     return { kind, value, expires, ifRevision, isUpdate, others }
   },
 }

@@ -15,7 +15,7 @@ import type { Now } from '../../core/protocol/step.ts'
 import type { Replica } from '../../core/replica/replica.ts'
 import type { Door } from '../access/request-filter.ts'
 import type { ByteReader } from '../codec/bytes.ts'
-import { KIND, WRITE_FLAGS, type MessageLimits } from '../codec/message-codec.ts'
+import { KIND, REPAIRS, WRITE_FLAGS, type MessageLimits } from '../codec/message-codec.ts'
 import { AMEND_KIND } from '../codec/message-tables.ts'
 import { DOTTED_KINDS, LWW_LAYOUT } from '../codec/record-codec.ts'
 import { endOfValue, isContent, isWholeNumber } from './sole-sibling.ts'
@@ -136,7 +136,10 @@ export class PlainRequests {
     const recordStart = (request.recordStart = request.keyEnd + 1)
     const markAt = recordStart + LWW_LAYOUT.markAt
     if (markAt >= bytes.length || (bytes[request.keyEnd] as number) > WRITE_FLAGS) return -1
-    if (bytes[recordStart] === DOTTED_KINDS.travelling) return this.#writeSibling(start, asker, now)
+    if (bytes[recordStart] === DOTTED_KINDS.travelling) {
+      // The general way remembers what a repair has brought (core/ap/first-places.ts).
+      return (bytes[request.keyEnd] as number) & REPAIRS ? -1 : this.#writeSibling(start, asker, now)
+    }
     if (bytes[recordStart + LWW_LAYOUT.kindAt] !== LWW_LAYOUT.kind) return -1
     const end = (request.recordEnd = endOfValue(bytes, view, markAt, bytes.length))
     if (end < 0 || !isContent(bytes, view, markAt, this.#limits)) return -1

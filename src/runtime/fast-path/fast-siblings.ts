@@ -3,7 +3,7 @@
  * coordinating replica assigns the dot, and the others take the record as it is.
  *
  * Whatever leaves more than one version goes the general way, and so do a key's first write at its coordinating replica,
- * retries, deletes, values that expire and keyspaces with a type.
+ * retries, repairs, deletes, values that expire and keyspaces with a type.
  */
 import { ABSENT } from '../../core/model/records/merge.ts'
 import { REPLACED_MAX } from '../../core/model/records/dotted-record.ts'
@@ -159,6 +159,7 @@ export class PlainSiblings {
     const held = this.#held
     const record = this.#records.findInPlace(keyspace, request, held)
     if (record < 0 || this.#hasHad(op) || !this.#isNewest()) return -1
+    if (replaces === 'held' && !held.isBelow(at)) return -1
     const context = this.#context
     context.view = view
     context.vectorAt = vectorAt

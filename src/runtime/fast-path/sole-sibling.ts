@@ -8,6 +8,7 @@ import type { ByteWriter } from '../codec/bytes.ts'
 import { isPrintable } from '../codec/names.ts'
 import { DOTTED_KINDS } from '../codec/record-codec.ts'
 import { hasAuthor, isPlainMark, type RecordLimits } from '../codec/value-bytes.ts'
+import { AHEAD_MARK } from '../../core/model/records/rank.ts'
 
 const COUNT_BYTES = 2
 const NUMBER_BYTES = 8
@@ -17,6 +18,7 @@ const VALUE_LENGTH_BYTES = 4
 /** No single dots, and one sibling: two numbers of 16 bits, read as one of 32. */
 const SOLE = 0x0001_0000
 
+const AHEAD = AHEAD_MARK.codePointAt(0)
 const NO_BYTES = new Uint8Array(0)
 
 export class SoleSibling {
@@ -71,6 +73,13 @@ export class SoleSibling {
 
   get at(): number {
     return this.view.getFloat64(this.dotAt + 3 * NUMBER_BYTES, true)
+  }
+
+  /** Whether a write with this timestamp certainly ranks above the version (core/model/records/rank.ts). */
+  isBelow(at: number): boolean {
+    const { bytes, markAt } = this
+    const lastOfAuthor = hasAuthor(bytes[markAt] as number) ? bytes[markAt + 1 + (bytes[markAt + 1] as number)] : 0
+    return this.at < at && lastOfAuthor !== AHEAD
   }
 
   /** Whether this is what `writeRecord` writes, within the limits: `read` has only found out where everything stands. */

@@ -12,7 +12,7 @@ import { FEATURES } from '../../core/protocol/features.ts'
 import type { KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
 import type { Advanced, AdvanceRequest } from '../../core/protocol/message.ts'
 import { POSITIONS_MAX } from '../../core/model/quorum/quorum.ts'
-import { whyNotAdded, whyNotLeft, whyVoterStays } from '../../core/model/membership/resize-checks.ts'
+import { whyNotAdded, whyNotGivenUp, whyNotLeft, whyVoterStays } from '../../core/model/membership/resize-checks.ts'
 import type { Admit, Admitted } from '../codec/message-tables.ts'
 import type { Outbox } from '../links/outbox.ts'
 import { CLOSE } from '../transport/close-codes.ts'
@@ -182,11 +182,13 @@ export class MemberKeeper {
       }
     }
     if (heir !== heirFor(member, membership)) return { why: 'it knows other members', isFinal: false }
+    const isAbsent = isLostAt(stepsOf(stage))
     for (const definition of definitions()) {
-      const why = whyNotLeft(definition, membership, member)
+      const why =
+        whyNotLeft(definition, membership, member) ??
+        (isAbsent ? whyNotGivenUp(definition, membership, member) : undefined)
       if (why !== undefined) return { why, isFinal: true }
     }
-    const isAbsent = isLostAt(stepsOf(stage))
     const why =
       this.#olderProcess(heir < 0 ? FEATURES.departures : FEATURES.heirs, 'that a member leaves') ??
       obstacle(isAbsent ? member : -1)

@@ -63,9 +63,10 @@ function joinShares(a: Share, b: Share): Share {
 /** The state after an addition with this dot. */
 export function addTo(state: CounterState, { actor, counter }: Dot, amount: number): CounterState {
   const before = state.find((share) => share.actor === actor)
-  if (before === undefined) {
+  // A share of which nothing counts begins again, and so has the whole range.
+  if (before === undefined || !counts(before)) {
     const first = { actor, counter, sum: amount, deletedTo: 2 * counter - 1, deletedSum: 0 }
-    return [...state, first].toSorted((a, b) => a.actor - b.actor)
+    return [...state.filter((share) => share !== before), first].toSorted((a, b) => a.actor - b.actor)
   }
   const after = { ...before, counter, sum: before.sum + amount }
   return state.map((share) => (share === before ? after : share))
@@ -76,12 +77,17 @@ export function resetCounter(state: CounterState): CounterState {
   return state.map((share) => ({ ...share, deletedTo: 2 * share.counter, deletedSum: share.sum }))
 }
 
-/** The value, or `undefined` if nothing was added, or not since the last delete. */
-export function totalOf(state: CounterState): number | undefined {
-  let total: number | undefined
-  for (const { counter, sum, deletedTo, deletedSum } of state) {
-    if (2 * counter > deletedTo) total = (total ?? 0) + sum - deletedSum
-  }
+function counts({ counter, deletedTo }: Share): boolean {
+  return 2 * counter > deletedTo
+}
+
+/**
+ * The value, or `undefined` if nothing was added, or not since the last delete. Shares that were added to at the same time
+ * can exceed the exact numbers together.
+ */
+export function totalOf(state: CounterState): bigint | undefined {
+  let total: bigint | undefined
+  for (const share of state) if (counts(share)) total = (total ?? 0n) + BigInt(share.sum) - BigInt(share.deletedSum)
   return total
 }
 

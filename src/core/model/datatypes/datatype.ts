@@ -33,6 +33,7 @@ import {
   type FieldState,
 } from './field-state.ts'
 import { damaged, fieldBytes, NUMBER_BYTES, StateReader, StateWriter } from './state-bytes.ts'
+import { QuorateError } from '../../base/errors.ts'
 
 /** What the values of a keyspace with a type are. */
 export type Datatype = 'counter' | 'set' | 'map'
@@ -126,9 +127,11 @@ function countedOn(held: readonly Uint8Array[], change: Change, dot: Dot): After
   if (change.kind !== 'add' && change.kind !== 'clear') throw damaged()
   const before = counterOf(held)
   const state = change.kind === 'add' ? addTo(before, dot, change.amount) : resetCounter(before)
+  if (!state.every(({ sum }) => Number.isSafeInteger(sum))) return undefined
   const total = totalOf(state)
-  const isExact = Number.isSafeInteger(total ?? 0) && state.every(({ sum }) => Number.isSafeInteger(sum))
-  return isExact ? { value: encodeCounter(state), isEmpty: total === undefined } : undefined
+  // A counter that has merged beyond the range can come back.
+  const isAllowed = Number.isSafeInteger(Number(total ?? 0n)) || (total ?? 0n) ** 2n < (totalOf(before) ?? 0n) ** 2n
+  return isAllowed ? { value: encodeCounter(state), isEmpty: total === undefined } : undefined
 }
 
 function withFields(held: readonly Uint8Array[], change: Change, write: Dot & { readonly at: number }): After {
@@ -137,9 +140,19 @@ function withFields(held: readonly Uint8Array[], change: Change, write: Dot & { 
   return { value: encodeFields(state), isEmpty: state.fields.length === 0 }
 }
 
-/** The value of a counter, or `undefined` if there is none. */
+/** The value of a counter, or `undefined` if there is none. Throws `QUORATE_LIMIT` for one that is no exact number. */
 export function readCounter(versions: readonly Version[]): number | undefined {
-  return totalOf(counterOf(statesOf(versions)))
+  const total = totalOf(counterOf(statesOf(versions)))
+  if (total === undefined) return undefined
+  if (Number.isSafeInteger(Number(total))) return Number(total)
+  const message = `concurrent additions have brought the counter to ${total}, which is no exact number: subtract from it, or delete it`
+  throw new QuorateError('QUORATE_LIMIT', message)
+}
+
+/** Whether the key is there. */
+export function hasValue(type: Datatype, versions: readonly Version[]): boolean {
+  const states = statesOf(versions)
+  return type === 'counter' ? totalOf(counterOf(states)) !== undefined : fieldsOf(states).fields.length > 0
 }
 
 /** Gives different bytes different texts, which UTF-8 does not. */

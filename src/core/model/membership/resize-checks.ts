@@ -58,6 +58,20 @@ export function whyNotLeft(definition: KeyspaceDefinition, membership: Membershi
     : `the quorums of keyspace ${name} (${read}, ${write}) would no longer meet: keys would move to other zones`
 }
 
+/** Why this member cannot be removed while it is away, and so hands nothing over; `undefined` if it can. */
+export function whyNotGivenUp(
+  definition: KeyspaceDefinition,
+  membership: Membership,
+  member: number,
+): string | undefined {
+  const { lists } = placementOf(definition, membership)
+  if (!lists.some(({ replicas }) => replicas.length === 1 && replicas[0] === member)) return undefined
+  return (
+    `it cannot be reached, and holds the only copy of keys of keyspace ${definition.name}: start it, and remove it then. ` +
+    'If its data is lost for good, drop that keyspace or use replaceMember first'
+  )
+}
+
 /** Why there cannot be such a keyspace during the change of the members that is under way; `undefined` if there can. */
 export function whyNotDuringChange(definition: KeyspaceDefinition, membership: Membership): string | undefined {
   const member = membership.members.findIndex(isChangingMember)

@@ -41,6 +41,8 @@ export type Change =
       readonly expires?: number | undefined
       /** An attempt of an `update`, which is repeated if the revision has changed. */
       readonly isUpdate?: boolean
+      /** In a transaction: whether `expires` is for all of its values, and not only for new keys. */
+      readonly renews?: boolean
     }
   /**
    * Sets the result of a function of the current value. The function can be called more than once, and an error that it
@@ -52,6 +54,8 @@ export type Change =
       readonly expires?: number | undefined
       /** Whether a value that replaces another one expires when that would have. `expires` is then for new keys. */
       readonly keepsExpiry?: boolean
+      /** As in `set`. */
+      readonly renews?: boolean
     }
   | RestoreChange
   /** Resolves an operation in doubt: afterwards it either is known to be applied, or can never be applied. */

@@ -62,16 +62,17 @@ export function joinStates(states: readonly RegisterState[], { op, at }: Operati
   }
 }
 
-/** Each register after the operation has changed the joined one to this state. A value that stays keeps its expiry time. */
+/** Each register after the operation has changed the joined one to this state. Unless the operation `renews` them, values keep their expiry times. */
 export function splitState(
   joined: RegisterState,
   before: readonly RegisterState[],
   by: OperationStamp & { readonly token?: number | undefined },
+  { renews = false }: { readonly renews?: boolean | undefined } = {},
 ): RegisterState[] {
   const values = unpackValues(joined.value ?? new Uint8Array())
   return before.map((state, i) => {
     const value = values[i] ?? null
-    const expires = state.value === null ? joined.expires : state.expires
+    const expires = renews || state.value === null ? joined.expires : state.expires
     return withChange(state, value, { ...by, expires: value === null ? undefined : expires })
   })
 }

@@ -19,14 +19,22 @@ export const AUTHOR_LENGTH_MAX = 129
 
 const SLASH = '/'
 
+/** Begins the rank of a version, if it has one (rank.ts). No id contains it. */
+export const RANK_MARK = '~'
+
+export function withoutRank(text: string): string {
+  const at = text.indexOf(RANK_MARK)
+  return at < 0 ? text : text.slice(0, at)
+}
+
 export function authorText({ coordinator, session }: Author): string {
   return session === undefined ? coordinator : `${coordinator}${SLASH}${session}`
 }
 
 /** Undoes `authorText`. */
-export function parseAuthor(text: string): Author {
+export function parseAuthor(stored: string): Author {
+  const text = withoutRank(stored)
   const at = text.indexOf(SLASH)
-  return at < 0
-    ? { coordinator: text, session: undefined }
-    : { coordinator: text.slice(0, at), session: text.slice(at + 1) }
+  if (at < 0) return { coordinator: text, session: undefined }
+  return { coordinator: text.slice(0, at), session: text.slice(at + 1) || undefined }
 }

@@ -219,8 +219,8 @@ export class Caller {
         }
         const next = step ?? replacement.begin()
         if (next.kind !== 'put') return { kind: 'get', tag, keyspace, key, timeoutMs }
-        const { context, replaces } = next
-        return { kind: 'put', tag, keyspace, key, level, value: bytes, context, replaces, timeoutMs }
+        const { context, replaces, placement } = next
+        return { kind: 'put', tag, keyspace, key, level, value: bytes, context, replaces, placement, timeoutMs }
       }
       this.#call(how, make, (result) => {
         if (!isResult(result)) {
