@@ -5,7 +5,6 @@
 import type { EventEmitter } from 'node:events'
 import { errorFrom } from '../core/base/shape.ts'
 import type { ReplicatedMap } from '../api/maps/map.ts'
-import { deleteKeys } from './delete-keys.ts'
 
 /** As much of a session as decides how long it stays. */
 export interface SessionData {
@@ -68,7 +67,11 @@ export function quorateSessions<Base extends EventEmitter>(
         sessions.delete(id).then(() => undefined),
         answer,
       ),
-    clear: (answer) => tell(deleteKeys(map, ''), answer),
+    clear: (answer) =>
+      tell(
+        map.clear().then(() => undefined),
+        answer,
+      ),
   }
   return Object.assign(new (session.Store as new () => Base)(), calls)
 }

@@ -4,7 +4,8 @@
  * For Keyv 5 and 6, which give the time to live in milliseconds.
  */
 import type { ReplicatedMap } from '../api/maps/map.ts'
-import { deleteKeys } from './delete-keys.ts'
+import { invalid } from '../core/base/errors.ts'
+import { lifeOf, setItems } from './set-items.ts'
 
 export interface KeyvItem {
   readonly key: string
@@ -21,13 +22,15 @@ export class KeyvQuorate {
    */
   declare namespace?: string | undefined
   readonly #map: ReplicatedMap
+  readonly #earlierNamespaces = new Set<string>()
 
   constructor(map: ReplicatedMap) {
     this.#map = map
   }
 
-  /** For Keyv, which listens for errors. Here every error is that of a call. */
+  /** Each Keyv listens for errors, and then sets its namespace. Here every error is that of a call. */
   on(): this {
+    if (this.namespace !== undefined) this.#earlierNamespaces.add(this.namespace)
     return this
   }
 
@@ -47,9 +50,10 @@ export class KeyvQuorate {
   }
 
   async setMany(items: readonly KeyvItem[]): Promise<boolean[]> {
-    // One after the other for a key that is there twice: the last value stays.
-    const last = new Map(items.map((item) => [item.key, item]))
-    await Promise.all([...last.values()].map(({ key, value, ttl }) => this.set(key, value, ttl)))
+    await setItems(
+      this.#map,
+      items.map(({ key, value, ttl }) => ({ key, value, ttlMs: ttl })),
+    )
     return items.map(() => true)
   }
 
@@ -70,26 +74,37 @@ export class KeyvQuorate {
 
   /** Whether any of the keys was there. */
   async deleteMany(keys: readonly string[]): Promise<boolean> {
-    const deleted = await Promise.all(keys.map((key) => this.delete(key)))
-    return deleted.includes(true)
+    const unique = [...new Set(keys)]
+    const values = await this.#map.getMany(unique)
+    const there = unique.filter((key) => values.get(key) !== undefined)
+    await this.#map.deleteMany(there)
+    return there.length > 0
   }
 
   /** Deletes all keys, or with Keyv 5 those of its namespace. */
   async clear(): Promise<void> {
-    await deleteKeys(this.#map, prefixOf(this.namespace))
+    this.#checkOneNamespace('clear')
+    await this.#map.clear({ prefix: prefixOf(this.namespace) })
   }
 
   /** Keys in order. */
   async *iterator(namespace?: string): AsyncGenerator<[key: string, value: unknown]> {
+    this.#checkOneNamespace('iterate over')
     yield* this.#map.entries({ prefix: prefixOf(namespace) })
+  }
+
+  /** Keyv does not say which of its instances calls. */
+  #checkOneNamespace(action: string): void {
+    const all = new Set([...this.#earlierNamespaces, this.namespace])
+    if (all.size === 1) return
+    throw invalid(
+      `the namespaces ${[...all].join(' and ')} share one KeyvQuorate, so it cannot tell which to ${action}: ` +
+        'give each Keyv an adapter of its own, which can be over the same map',
+    )
   }
 }
 
 /** Keyv 5 puts one colon behind the namespace, and Keyv 6 two. */
 function prefixOf(namespace: string | undefined): string {
   return namespace === undefined || namespace === '' ? '' : `${namespace}:`
-}
-
-function lifeOf(ttlMs: number | undefined): { readonly ttlMs?: number } {
-  return ttlMs === undefined || ttlMs <= 0 ? {} : { ttlMs }
 }

@@ -20,7 +20,8 @@ import {
 export type { AbstractDatabaseOptions, AbstractLevel } from 'abstract-level'
 
 const PAGE = 256
-const AT_ONCE = 1_024
+/** What the map's bulk calls take. */
+const BULK_KEYS = 100_000
 
 type Operation =
   | { readonly type: 'put'; readonly key: Buffer; readonly value: Buffer }
@@ -71,14 +72,11 @@ export class QuorateLevel<K = string, V = string> extends AbstractLevel<Buffer, 
 
   /** @internal Of several operations on one key only the last takes place. */
   async _batch(operations: readonly Operation[]): Promise<void> {
-    const last = [...new Map(operations.map((operation) => [textOfKey(operation.key), operation])).values()]
-    for (let at = 0; at < last.length; at += AT_ONCE) {
-      await Promise.all(
-        last.slice(at, at + AT_ONCE).map((operation) => {
-          const text = textOfKey(operation.key)
-          return operation.type === 'put' ? this.#map.set(text, operation.value) : this.#map.delete(text)
-        }),
-      )
+    const last = [...new Map(operations.map((operation) => [textOfKey(operation.key), operation]))]
+    for (let at = 0; at < last.length; at += BULK_KEYS) {
+      const part = last.slice(at, at + BULK_KEYS)
+      await this.#map.setMany(part.flatMap(([text, one]) => (one.type === 'put' ? [[text, one.value] as const] : [])))
+      await this.#map.deleteMany(part.flatMap(([text, { type }]) => (type === 'del' ? [text] : [])))
     }
   }
 
@@ -87,7 +85,7 @@ export class QuorateLevel<K = string, V = string> extends AbstractLevel<Buffer, 
     let left = limit < 0 ? Infinity : limit
     for await (const page of pagesOf(this.#map, rangeOf(options), reverse)) {
       const keys = page.slice(0, left)
-      await Promise.all(keys.map(([text]) => this.#map.delete(text)))
+      await this.#map.deleteMany(keys.map(([text]) => text))
       left -= keys.length
       if (left === 0) return
     }

@@ -20,18 +20,21 @@ const KEPT_MS = 86_400_000
  * and emits `execution:skipped`.
  */
 export function quorateCoordinator(store: Store): QuorateCoordinator {
-  const runs = store.keyspace<string>('quorate-node-cron', { mode: 'cp' })
   const shouldRun = async (key: string): Promise<boolean> => {
     const by = randomUUID()
-    for (;;) {
+    for (let attempt = 1; ; attempt++) {
       try {
-        await runs.put(key, by, { ifRevision: 0, ttlMs: KEPT_MS })
+        // Opened for each run, since a handle ends when its keyspace is dropped.
+        await store
+          .keyspace<string>('quorate-node-cron', { mode: 'cp' })
+          .put(key, by, { ifRevision: 0, ttlMs: KEPT_MS })
         return true
       } catch (error) {
         if (!(error instanceof QuorateError)) throw error
         // The write of an earlier round can have succeeded although its answer was lost.
         if (error.code === 'QUORATE_CONDITION_FAILED') return error.current?.value === by
-        if (error.outcome === 'none') throw error
+        const isReopened = error.code === 'QUORATE_KEYSPACE_DROPPED' && attempt === 1
+        if (error.outcome === 'none' && !isReopened) throw error
       }
     }
   }

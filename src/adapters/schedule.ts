@@ -1,6 +1,7 @@
 /**
  * Jobs that run once in a fleet, although every process schedules them.
  */
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { setTimeout as sleepFor } from 'node:timers/promises'
 import { invalid } from '../core/base/errors.ts'
 import { errorFrom, shown } from '../core/base/shape.ts'
@@ -11,6 +12,7 @@ import type { Store } from '../api/node/store.ts'
 import { surface } from '../runtime/system/uncaught-errors.ts'
 import { Runner, type Plan, type Settled } from './schedule/runner.ts'
 import { at, every, type DueTimes } from './schedule/timetable.ts'
+import type { CpKeyspace } from '../api/keyspaces/cp-keyspace.ts'
 
 export type { DueTimes } from './schedule/timetable.ts'
 
@@ -43,7 +45,7 @@ export interface ScheduledRun extends Lock {
 
 /** A job in this process. */
 export interface ScheduledJob extends AsyncDisposable {
-  /** Aborts the signal of a run that is under way, and resolves when it has ended. Other processes go on. */
+  /** Aborts the signal of a run that is under way, and resolves when it has ended; at once if the job itself calls it. Other processes go on. */
   readonly close: () => Promise<void>
 }
 
@@ -68,14 +70,16 @@ export function once(
   options: ScheduleOptions,
   job: (run: ScheduledRun) => unknown,
 ): ScheduledJob {
-  const plan = planOf(name, options, job)
+  const running = new AsyncLocalStorage<true>()
+  const plan = withinRun(planOf(name, options, job), running)
   const lock = checkName(`schedule.${name}`, 'a lock name')
   const stop = new AbortController()
-  const registers = store.keyspace<Settled>('quorate-schedule', { mode: 'cp' })
+  // Opened for each call, since a handle ends when its keyspace is dropped.
+  const registers = (): CpKeyspace<Settled> => store.keyspace<Settled>('quorate-schedule', { mode: 'cp' })
   const runner = new Runner(
     plan,
     {
-      registers,
+      registers: { get: (key) => registers().get(key), put: (key, value, how) => registers().put(key, value, how) },
       nowMs: Date.now,
       sleep,
       withLock: (work, held) => store.withLock(lock, work, held),
@@ -85,9 +89,14 @@ export function once(
   const ended = runner.run()
   const close = (): Promise<void> => {
     stop.abort()
-    return ended
+    return running.getStore() === true ? Promise.resolve() : ended
   }
   return { close, [Symbol.asyncDispose]: close }
+}
+
+/** Lets `close` know that the job itself calls it. The context is tracked only during a run, since that slows all promises. */
+function withinRun(plan: Plan, running: AsyncLocalStorage<true>): Plan {
+  return { ...plan, job: (due, lock) => running.run(true, () => plan.job(due, lock)).finally(() => running.disable()) }
 }
 
 function planOf(name: string, options: ScheduleOptions, job: (run: ScheduledRun) => unknown): Plan {

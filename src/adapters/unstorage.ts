@@ -2,10 +2,10 @@
  * A replicated map as a driver of unstorage, `createStorage({ driver: quorateDriver(store.map('files')) })`.
  */
 import type { ReplicatedMap } from '../api/maps/map.ts'
-import { deleteKeys } from './delete-keys.ts'
+import { lifeOf, setItems } from './set-items.ts'
 
 export interface ItemOptions {
-  /** How long the value stays, in seconds as in other drivers. Always by default. */
+  /** How long the value stays, in seconds as in other drivers. Always by default, and with 0. */
   readonly ttl?: number
 }
 
@@ -23,6 +23,10 @@ export interface QuorateDriver {
   /** Values that were set with `setItemRaw` come back equal, without JSON in between. */
   readonly getItemRaw: (key: string) => Promise<unknown>
   readonly setItem: (key: string, value: string, options?: ItemOptions) => Promise<void>
+  readonly setItems?: (
+    items: readonly (DriverItem & { readonly value: string })[],
+    options?: ItemOptions,
+  ) => Promise<void>
   readonly setItemRaw: (key: string, value: unknown, options?: ItemOptions) => Promise<void>
   readonly removeItem: (key: string) => Promise<void>
   readonly getKeys: (base?: string) => Promise<string[]>
@@ -32,7 +36,7 @@ export interface QuorateDriver {
 /** The map stays open when the storage is disposed of: it belongs to its store. */
 export function quorateDriver(map: ReplicatedMap): QuorateDriver {
   const set = async (key: string, value: unknown, { ttl }: ItemOptions = {}): Promise<void> => {
-    await map.set(key, value, ttl === undefined ? {} : { ttlMs: ttl * 1_000 })
+    await map.set(key, value, lifeOf(ttl && ttl * 1_000))
   }
   const get = async (key: string): Promise<string | null> => ((await map.get(key)) ?? null) as string | null
   return {
@@ -46,6 +50,13 @@ export function quorateDriver(map: ReplicatedMap): QuorateDriver {
       return items.map(({ key }) => ({ key, value: (values.get(key) ?? null) as string | null }))
     },
     setItem: set,
+    setItems: (items, common) => {
+      const each = items.map(({ key, value, options }) => {
+        const ttl = options?.ttl ?? common?.ttl
+        return { key, value, ttlMs: ttl && ttl * 1_000 }
+      })
+      return setItems(map, each)
+    },
     setItemRaw: set,
     removeItem: async (key) => {
       await map.delete(key)
@@ -55,6 +66,6 @@ export function quorateDriver(map: ReplicatedMap): QuorateDriver {
       for await (const key of map.keys({ prefix: base })) keys.push(key)
       return keys
     },
-    clear: (base = '') => deleteKeys(map, base),
+    clear: async (base = '') => void (await map.clear({ prefix: base })),
   }
 }

@@ -21,6 +21,8 @@ export interface Settled {
   readonly due: number
   /** The attempt that settled it. */
   readonly by: string
+  /** The due time that follows by the schedule of that attempt. Release 0.2.0 does not store it. */
+  readonly next?: number
 }
 
 export interface Surroundings {
@@ -60,6 +62,7 @@ const LASTING: ReadonlySet<unknown> = new Set<ErrorCode>([
 ])
 /** What is told only if it goes on for half a minute: replicas may be starting. */
 const PASSING: ReadonlySet<unknown> = new Set<ErrorCode>([
+  'QUORATE_KEYSPACE_DROPPED',
   'QUORATE_OVERLOADED',
   'QUORATE_PREEMPTED',
   'QUORATE_UNAVAILABLE',
@@ -72,6 +75,7 @@ export class Runner {
   readonly #plan: Plan
   readonly #around: Surroundings
   readonly #stop: AbortSignal
+  readonly #startedAtMs: number
   /** What the register had at the last look. */
   #seen: Settled | undefined
   /** The last attempt of this process to settle a due time before its job, until it is known what became of it. */
@@ -84,6 +88,7 @@ export class Runner {
     this.#plan = plan
     this.#around = around
     this.#stop = stop
+    this.#startedAtMs = around.nowMs()
   }
 
   /** Resolves after the signal is aborted, and a job that is under way has ended. */
@@ -121,7 +126,9 @@ export class Runner {
     const { next, lateMs } = this.#plan
     // An attempt whose answer was lost has settled this due time for this process.
     if (settled.by === this.#attempt && now - settled.due <= lateMs) return settled.due
-    const due = latestDue(next, settled.due, now)
+    // A schedule that was changed has no past: nobody has missed its earlier due times.
+    const isChanged = settled.next !== undefined && settled.next !== next(settled.due)
+    const due = latestDue(next, isChanged ? Math.max(settled.due, this.#startedAtMs) : settled.due, now)
     return due === undefined || now - due > lateMs ? undefined : due
   }
 
@@ -142,8 +149,8 @@ export class Runner {
     const { registers, nowMs } = this.#around
     const next = this.#plan.next(settled.due)
     const ttlMs = KEPT_MS + Math.max(0, (next === Infinity ? settled.due : next) - nowMs())
-    await registers.put(this.#plan.name, settled, { ifRevision: revision, ttlMs })
-    this.#seen = settled
+    await registers.put(this.#plan.name, { ...settled, next }, { ifRevision: revision, ttlMs })
+    this.#seen = { ...settled, next }
   }
 
   async #hold(lock: Lock): Promise<void> {
