@@ -34,7 +34,7 @@ export type {
   QuorumTexts,
 } from './core/model/options/quorum-options.ts'
 export type { AlterOptions } from './core/model/options/alter-options.ts'
-export type { Level, LevelWord } from './core/model/quorum/level.ts'
+export type { CheckedLevel, Level, LevelWord, Shortened } from './core/model/quorum/level.ts'
 export type { ApKeyspace } from './api/keyspaces/ap-keyspace.ts'
 export type {
   CallOptions,

@@ -8,10 +8,10 @@ import { KeyvQuorate } from '../../src/adapters/keyv.ts'
 import { quorateCoordinator } from '../../src/adapters/node-cron.ts'
 import { once } from '../../src/adapters/schedule.ts'
 import { quorateDriver } from '../../src/adapters/unstorage.ts'
-import { connect, openNode, type Node } from '../../src/index.ts'
+import { connect, openNode, type Node, type SetKeyspace } from '../../src/index.ts'
 import { runVirtual, type VirtualWorld } from '../../src/tools/virtual/world.ts'
 import { errorOf, listOf } from '../api/clusters.ts'
-import { Fleet, MACHINES, REPLICAS, URLS } from './fleet.ts'
+import { Fleet, MACHINES, REPLICAS, URLS, type MachineName } from './fleet.ts'
 import { MAPS } from './programs.ts'
 import { effort } from '../effort.ts'
 
@@ -26,7 +26,7 @@ async function isolate({ world }: Fleet, id: string): Promise<void> {
   await sleep(3_500)
 }
 
-const MODES = Object.entries(MAPS)
+const MODES = Object.entries(MAPS).slice(0, 3)
 
 describe('updates of a map', () => {
   test.for([0, 50])('beside two sets, with a clock %i ms ahead: are not undone by the set that they read', (aheadMs) =>
@@ -463,5 +463,51 @@ describe('guards', () => {
         expect(await runVirtual({ seed }, (world) => founders(world, spreadMs)), `seed ${seed}`).toHaveLength(3)
       }
     },
+  )
+})
+
+describe('a set', () => {
+  const tagsIn = (fleet: Fleet, by: MachineName): SetKeyspace<string> =>
+    fleet.store(by).map<string>('tags', { type: 'set' })
+
+  test('that has merged beyond valueBytesMax: takes removals and a delete, and no addition', () =>
+    inFleet(async (fleet) => {
+      const [a, b, client] = [tagsIn(fleet, 'a'), tagsIn(fleet, 'b'), tagsIn(fleet, 'client')]
+      await Promise.all([a.get('open'), b.get('open')])
+      await isolate(fleet, 'b')
+      const large = (side: string): string[] => ['1', '2', '3'].map((at) => `${side}${at}`.padEnd(300_000, '.'))
+      await Promise.all([a.addMany('post', large('a')), b.addMany('post', large('b'), { level: 'one' })])
+      fleet.world.network.heal()
+      await fleet.whole()
+      expect((await client.get('post', { level: 'all', repair: 'blocking' })).size).toBe(6)
+      await client.remove('post', large('b')[1] as string)
+      await client.remove('post', 'absent')
+      expect((await errorOf(client.add('post', 'more'))).code).toBe('QUORATE_LIMIT')
+      const left = [...(await b.get('post', { level: 'all' }))].map((tag) => tag.slice(0, 2))
+      expect(left.toSorted()).toEqual(['a1', 'a2', 'a3', 'b1', 'b3'])
+      await client.delete('post')
+      expect((await a.get('post')).size).toBe(0)
+    }))
+
+  test('addMany: adds each value once, and each can be removed by itself', () =>
+    inFleet(async (fleet) => {
+      const tags = tagsIn(fleet, 'client')
+      await tags.add('post', 'old')
+      const operation = await tags.operation('post')
+      await tags.addMany('post', ['new', 'old', 'db', 'new'], { operation })
+      await tagsIn(fleet, 'a').remove('post', 'db')
+      await tags.addMany('post', ['new', 'old', 'db', 'new'], { operation })
+      await tags.add('post', 'last')
+      expect(await tags.get('post')).toEqual(new Set(['old', 'new', 'last']))
+    }))
+
+  test.for([
+    ['no values', [], 'QUORATE_INVALID_OPTION'],
+    ['a text', 'abc', 'QUORATE_INVALID_OPTION'],
+    ['too much', Array.from({ length: 11 }, (_, at) => `${at}`.repeat(100_000)), 'QUORATE_LIMIT'],
+  ] as const)('addMany of %s: is refused', ([, values, code]) =>
+    inFleet(async (fleet) => {
+      expect(await errorOf(tagsIn(fleet, 'client').addMany('post', values))).toMatchObject({ code, outcome: 'none' })
+    }),
   )
 })

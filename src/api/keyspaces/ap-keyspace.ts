@@ -9,7 +9,6 @@ import type { CausalContext } from '../../core/model/records/causal-context.ts'
 import { parseOperationName, type OperationId } from '../../core/requests/operation-name.ts'
 import type { GetResult } from '../../core/ap/get.ts'
 import { checkRepair } from '../../core/model/options/options.ts'
-import type { Level } from '../../core/model/quorum/level.ts'
 import {
   Allowance,
   checkChange,
@@ -50,6 +49,7 @@ import {
   type KeyEvent,
   type WatchOptions,
 } from './watch.ts'
+import type { CheckedLevel, Level } from '../../core/model/quorum/level.ts'
 
 export interface ApKeyspaceConfig<V> extends KeyspaceConfig {
   readonly resolve: ((siblings: V[]) => V) | undefined
@@ -80,7 +80,7 @@ export class ApKeyspace<V = unknown> {
   }
 
   /** Reads a key. For a key that was never written or was deleted the entry has `found: false`. */
-  get(key: string, given: GetOptions = NOTHING): Promise<Entry<V>> {
+  get<L extends Level>(key: string, given: GetOptions & CheckedLevel<L> = NOTHING): Promise<Entry<V>> {
     try {
       const { session, resolve } = this.#config
       checkKey(key, this.#config.limits)
@@ -99,7 +99,7 @@ export class ApKeyspace<V = unknown> {
   }
 
   /** Writes a value. It replaces what `context` has seen; other versions stay as siblings. */
-  put(key: string, value: V, options: PutOptions = NOTHING): Promise<Put> {
+  put<L extends Level>(key: string, value: V, options: PutOptions & CheckedLevel<L> = NOTHING): Promise<Put> {
     try {
       return this.#write(key, encodeValue(value, this.#config.limits.valueBytesMax), options)
     } catch (error) {
@@ -108,7 +108,7 @@ export class ApKeyspace<V = unknown> {
   }
 
   /** Deletes a key: the tombstone replaces what `context` has seen; other versions stay. */
-  delete(key: string, options: PutOptions = NOTHING): Promise<Put> {
+  delete<L extends Level>(key: string, options: PutOptions & CheckedLevel<L> = NOTHING): Promise<Put> {
     try {
       return this.#write(key, null, options)
     } catch (error) {
@@ -123,10 +123,10 @@ export class ApKeyspace<V = unknown> {
    * It is no transaction: of two concurrent updates siblings keep both results, and `lww` keeps one. `timeoutMs` covers
    * the whole update.
    */
-  async update(
+  async update<L extends Level>(
     key: string,
     change: (value: V | undefined) => V | Promise<V>,
-    given: PutOptions = NOTHING,
+    given: PutOptions & CheckedLevel<L> = NOTHING,
   ): Promise<Put> {
     const options = checked(() => {
       checkChange(change)
@@ -153,12 +153,15 @@ export class ApKeyspace<V = unknown> {
    * Reads many keys with the same options. Keys that fail are in `errors`. Rejects only if a key is given twice, or
    * more than 100,000 are.
    */
-  async getMany(keys: readonly string[], given: GetOptions = NOTHING): Promise<Many<Entry<V>>> {
+  async getMany<L extends Level>(
+    keys: readonly string[],
+    given: GetOptions & CheckedLevel<L> = NOTHING,
+  ): Promise<Many<Entry<V>>> {
     const options = checked(() => optionsOf(given, GET_FIELDS, 'a get'))
     const { inFlightMax } = this.#config.limits
     const sizes = new AnswerSizes()
     const read = async (key: string): Promise<Entry<V>> => {
-      const entry = await this.get(key, options)
+      const entry = await this.get<L>(key, options)
       sizes.add(entry.sizeBytes)
       return entry
     }
@@ -170,9 +173,9 @@ export class ApKeyspace<V = unknown> {
    * Writes many keys with the same options, each on its own: some can succeed and others fail. Rejects only as
    * `getMany` does.
    */
-  async putMany(
+  async putMany<L extends Level>(
     entries: Iterable<readonly [key: string, value: V]>,
-    given: PutManyOptions = NOTHING,
+    given: PutManyOptions & CheckedLevel<L> = NOTHING,
   ): Promise<Many<Put>> {
     const options = checked(() => optionsOf(given, PUT_FIELDS, 'a put'))
     return writeMany(entries, this.#config.limits, (key) => (value) => this.#write(key, value, options))
@@ -208,7 +211,9 @@ export class ApKeyspace<V = unknown> {
   }
 
   /** Keys and entries in key order, without deleted keys. */
-  async *scan(given: ScanOptions = NOTHING): AsyncGenerator<{ readonly key: string; readonly entry: Entry<V> }> {
+  async *scan<L extends Level>(
+    given: ScanOptions & CheckedLevel<L> = NOTHING,
+  ): AsyncGenerator<{ readonly key: string; readonly entry: Entry<V> }> {
     const options = checked(() => optionsOf(given, SCAN_FIELDS, 'a scan'))
     const range = checked(() => rangeOf(options, this.#config.limits))
     let left = range.limit

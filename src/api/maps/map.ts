@@ -37,7 +37,7 @@ import {
   type WatchOptions,
 } from '../keyspaces/watch.ts'
 import { changesOfValues, watchValues, type MapEvent, type MapFound } from './watch-values.ts'
-import type { Level } from '../../core/model/quorum/level.ts'
+import type { CheckedLevel, Level } from '../../core/model/quorum/level.ts'
 
 /**
  * Those of a keyspace; `mode` is `ap` if it is left out. `level` is the default of the map's calls in this program, and is
@@ -145,23 +145,23 @@ export class ReplicatedMap<V = unknown> {
   }
 
   /** The value, or `undefined` for a key that is not there. */
-  get(key: string, options?: MapGetOptions): Promise<V | undefined> {
+  get<L extends Level>(key: string, options?: MapGetOptions & CheckedLevel<L>): Promise<V | undefined> {
     return this.#run(options, (backend) => backend.get(key, this.#leveled(options, 'read')))
   }
 
   /** Whether the key is there. */
-  async has(key: string, options?: MapGetOptions): Promise<boolean> {
-    return (await this.get(key, options)) !== undefined
+  async has<L extends Level>(key: string, options?: MapGetOptions & CheckedLevel<L>): Promise<boolean> {
+    return (await this.get<L>(key, options)) !== undefined
   }
 
   /** Writes a value in place of whatever was there. The receipt says which replicas have it. */
-  set(key: string, value: V, options?: MapSetOptions): Promise<Receipt> {
+  set<L extends Level>(key: string, value: V, options?: MapSetOptions & CheckedLevel<L>): Promise<Receipt> {
     if (value === undefined) return Promise.reject(invalid('a value is undefined: use null, or delete the key'))
     return this.#run(options, (backend) => backend.write(key, value, this.#leveled(options, 'write')))
   }
 
   /** Deletes a key, whether it is there or not. */
-  delete(key: string, options?: MapSetOptions): Promise<Receipt> {
+  delete<L extends Level>(key: string, options?: MapSetOptions & CheckedLevel<L>): Promise<Receipt> {
     return this.#run(options, (backend) => backend.write(key, undefined, this.#leveled(options, 'write')))
   }
 
@@ -190,7 +190,11 @@ export class ReplicatedMap<V = unknown> {
    * On two sides of a partition an AP keyspace accepts updates on both, which then are siblings; `lww` keeps one of two
    * updates that overlap. For exact counts across partitions use `mode: 'cp'`.
    */
-  async update(key: string, change: MapChange<V>, options?: MapSetOptions): Promise<V> {
+  async update<L extends Level>(
+    key: string,
+    change: MapChange<V>,
+    options?: MapSetOptions & CheckedLevel<L>,
+  ): Promise<V> {
     const hasLimit = checked(() => typeof change !== 'function' || options?.timeoutMs !== undefined)
     const made = hasLimit ? change : givenUpAfter(this.#timeoutMs, change)
     return this.#run(options, (backend) => backend.update(key, made, this.#leveled(options, 'write')))
@@ -211,14 +215,14 @@ export class ReplicatedMap<V = unknown> {
   }
 
   /** The value of each key that is there. A key that could not be read is in `errors`, and `get` throws its error. */
-  getMany(keys: readonly string[], options?: MapGetOptions): Promise<MapValues<V>> {
+  getMany<L extends Level>(keys: readonly string[], options?: MapGetOptions & CheckedLevel<L>): Promise<MapValues<V>> {
     return this.#run(options, (backend) => backend.getMany(keys, this.#leveled(options, 'read')))
   }
 
   /** Sets many keys, each on its own: pairs, a `Map`, or an object. Rejects if any key could not be set, and names it. */
-  setMany(
+  setMany<L extends Level>(
     entries: Iterable<readonly [key: string, value: V]> | Readonly<Record<string, V>>,
-    options?: MapSetOptions,
+    options?: MapSetOptions & CheckedLevel<L>,
   ): Promise<Many<Receipt>> {
     return this.#run(options, async (backend) => {
       return backend.setMany(
@@ -229,7 +233,7 @@ export class ReplicatedMap<V = unknown> {
   }
 
   /** The receipt, siblings and versions behind a value. */
-  details(key: string, options?: MapGetOptions): Promise<MapDetails<V>> {
+  details<L extends Level>(key: string, options?: MapGetOptions & CheckedLevel<L>): Promise<MapDetails<V>> {
     return this.#run(options, (backend) => backend.details(key, this.#leveled(options, 'read')))
   }
 
@@ -237,7 +241,9 @@ export class ReplicatedMap<V = unknown> {
    * Keys in order with their values. A value that cannot be decoded does not keep the others back: its error is thrown
    * after the last of them.
    */
-  async *entries(options?: MapRangeOptions): AsyncGenerator<[key: string, value: V]> {
+  async *entries<L extends Level>(
+    options?: MapRangeOptions & CheckedLevel<L>,
+  ): AsyncGenerator<[key: string, value: V]> {
     let failure: QuorateError | undefined
     for await (const { key, read } of this.walk(options)) {
       let value: V
@@ -278,7 +284,7 @@ export class ReplicatedMap<V = unknown> {
   readonly #source = async (): Promise<FollowSource<MapFound<V>>> => (await this.#backend()).source
 
   /** Keys in order. */
-  async *keys(options?: MapRangeOptions): AsyncGenerator<string> {
+  async *keys<L extends Level>(options?: MapRangeOptions & CheckedLevel<L>): AsyncGenerator<string> {
     for await (const { key } of this.walk(options)) yield key
   }
 
@@ -289,8 +295,8 @@ export class ReplicatedMap<V = unknown> {
   }
 
   /** Values in the order of their keys. */
-  async *values(options?: MapRangeOptions): AsyncGenerator<V> {
-    for await (const [, value] of this.entries(options)) yield value
+  async *values<L extends Level>(options?: MapRangeOptions & CheckedLevel<L>): AsyncGenerator<V> {
+    for await (const [, value] of this.entries<L>(options)) yield value
   }
 
   [Symbol.asyncIterator](): AsyncGenerator<[key: string, value: V]> {

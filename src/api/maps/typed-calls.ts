@@ -5,6 +5,7 @@
  * addition needs no more. What replaces earlier changes has to see all that were acknowledged: if another replica tells
  * of any that the coordinating one did not hold, the key is read, and the change is made again on what was read.
  */
+import { QuorateError } from '../../core/base/errors.ts'
 import { contextOf, versionsOf } from '../../core/model/records/merge.ts'
 import type { Coordinator } from '../../core/coordinator/coordinator.ts'
 import type { GetResult } from '../../core/ap/get.ts'
@@ -111,9 +112,13 @@ export class TypedCalls {
   add(key: string, change: () => Change, given: MergeOptions = NOTHING): Promise<Receipt> {
     try {
       const options = this.#writing(key, given)
-      const value = encodeChange(change(), [])
+      const made = change()
+      const value = encodeChange(made, [])
       const tag = new ReceiptFinisher(this.#config, key)
-      return whenOpen(this.#config, options, (keyspace) => this.#write(keyspace, { key, value, tag }, options))
+      return whenOpen(this.#config, options, (keyspace) => {
+        const isUnderstood = made.kind !== 'put-all' || this.#config.coordinator.takesLargeChanges(keyspace, key)
+        return isUnderstood ? this.#write(keyspace, { key, value, tag }, options) : Promise.reject(tooOld(keyspace))
+      })
     } catch (error) {
       return refused(error)
     }
@@ -126,7 +131,8 @@ export class TypedCalls {
     const { level } = options
     const allowance = new Allowance(options)
     const keyspace = opened() ?? (await within(open(), allowance.left))
-    const replacing = new ReplacingChange(change, coordinator.replacement({ keyspace, key, level }, undefined))
+    const replacement = coordinator.replacement({ keyspace, key, level }, undefined)
+    const replacing = new ReplacingChange(change, replacement, coordinator.takesLargeChanges(keyspace, key))
     let { operation } = options
     let step = replacing.begin(session !== undefined)
     let hasWritten = false
@@ -188,6 +194,11 @@ interface TypedWrite<Out> {
   /** Of the read that the change brings along. */
   readonly context?: CausalContext | undefined
   readonly tag: Finisher<Out>
+}
+
+function tooOld({ name }: Keyspace): QuorateError {
+  const message = `${name}: a replica of the key runs a release without addMany; nothing was sent: upgrade it`
+  return new QuorateError('QUORATE_UNAVAILABLE', message, { retry: 'safe' })
 }
 
 function callOf({ signal, timeoutMs }: CallOptions): CallOptions {

@@ -1,7 +1,7 @@
 /**
  * The application's handles for AP keyspaces with a type: counters, sets and maps of fields.
  */
-import { invalid } from '../../core/base/errors.ts'
+import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
 import { versionsOf } from '../../core/model/records/merge.ts'
 import type { GetResult } from '../../core/ap/get.ts'
@@ -23,6 +23,8 @@ import {
   type WatchOptions,
 } from '../keyspaces/watch.ts'
 import { changesOfValues, watchValues, type MapEvent, type MapFound } from './watch-values.ts'
+import { fieldBytes } from '../../core/model/datatypes/state-bytes.ts'
+import type { CheckedLevel, Level } from '../../core/model/quorum/level.ts'
 
 /** What a read of a key with a type tells besides the value. */
 export interface TypedDetails<Value> {
@@ -56,19 +58,19 @@ export abstract class TypedKeyspace<Value> {
   }
 
   /** The value: 0 or empty for a key that is not there. */
-  async get(key: string, options?: GetOptions): Promise<Value> {
-    return (await this.details(key, options)).value
+  async get<L extends Level>(key: string, options?: GetOptions & CheckedLevel<L>): Promise<Value> {
+    return (await this.details<L>(key, options)).value
   }
 
   /** The value, whether the key is there, and the receipt. */
-  async details(key: string, options?: GetOptions): Promise<TypedDetails<Value>> {
+  async details<L extends Level>(key: string, options?: GetOptions & CheckedLevel<L>): Promise<TypedDetails<Value>> {
     const { record, receipt } = await this.calls.get(key, options)
     const value = typedValue(this.type, versionsOf(record))
     return { found: value !== undefined, value: (value ?? emptyValue(this.type)) as Value, receipt }
   }
 
   /** Deletes a key. What is added at the same time stays if the delete has not seen it. */
-  delete(key: string, options?: MergeOptions): Promise<Receipt> {
+  delete<L extends Level>(key: string, options?: MergeOptions & CheckedLevel<L>): Promise<Receipt> {
     return this.calls.replace(key, () => ({ kind: 'clear' }), options)
   }
 
@@ -89,7 +91,7 @@ export abstract class TypedKeyspace<Value> {
   }
 
   /** Keys in order with their values. */
-  entries(options?: ScanOptions): AsyncGenerator<[key: string, value: Value]> {
+  entries<L extends Level>(options?: ScanOptions & CheckedLevel<L>): AsyncGenerator<[key: string, value: Value]> {
     return this.calls.scan(options, (versions) => typedValue(this.type, versions) as Value | undefined)
   }
 
@@ -148,7 +150,7 @@ export class CounterKeyspace extends TypedKeyspace<number> {
   }
 
   /** Adds a whole number, which can be negative. It counts once, however often the request is repeated on its way. */
-  add(key: string, amount = 1, options?: MergeOptions): Promise<Receipt> {
+  add<L extends Level>(key: string, amount = 1, options?: MergeOptions & CheckedLevel<L>): Promise<Receipt> {
     const change = (): { readonly kind: 'add'; readonly amount: number } => {
       if (Number.isSafeInteger(amount)) return { kind: 'add', amount }
       throw invalid(`amount is ${shown(amount)}: use a whole number, such as cents in place of euros`)
@@ -165,12 +167,39 @@ export class SetKeyspace<V = unknown> extends TypedKeyspace<Set<V>> {
   }
 
   /** Adds a value. It stays until a `remove` or `delete` that has seen it. */
-  add(key: string, value: V, options?: MergeOptions): Promise<Receipt> {
+  add<L extends Level>(key: string, value: V, options?: MergeOptions & CheckedLevel<L>): Promise<Receipt> {
     return this.calls.add(key, () => ({ kind: 'put', name: this.encoded(value), content: NO_CONTENT }), options)
   }
 
+  /** Adds one or more values in one change: a reader sees all of them or none. */
+  addMany<L extends Level>(
+    key: string,
+    values: Iterable<V>,
+    options?: MergeOptions & CheckedLevel<L>,
+  ): Promise<Receipt> {
+    return this.calls.add(key, () => ({ kind: 'put-all', names: this.#namesOf(values) }), options)
+  }
+
+  #namesOf(values: Iterable<V>): Uint8Array[] {
+    if (typeof values !== 'object' || values === null || !(Symbol.iterator in values)) {
+      throw invalid(`values is ${shown(values)}: use an array or a Set`)
+    }
+    const { valueBytesMax } = this.config.limits
+    const names: Uint8Array[] = []
+    let sizeBytes = 0
+    for (const value of values) {
+      const name = this.encoded(value)
+      names.push(name)
+      if ((sizeBytes += fieldBytes(name)) <= valueBytesMax) continue
+      const message = `the values take more than ${valueBytesMax} bytes: spread them over keys, or raise valueBytesMax`
+      throw new QuorateError('QUORATE_LIMIT', message)
+    }
+    if (names.length === 0) throw invalid('values is empty: give at least one')
+    return names
+  }
+
   /** Removes a value, whether it is there or not. If it is added at the same time, it stays. */
-  remove(key: string, value: V, options?: MergeOptions): Promise<Receipt> {
+  remove<L extends Level>(key: string, value: V, options?: MergeOptions & CheckedLevel<L>): Promise<Receipt> {
     return this.calls.replace(key, () => ({ kind: 'remove', name: this.encoded(value) }), options)
   }
 }
@@ -183,7 +212,12 @@ export class MapKeyspace<V = unknown> extends TypedKeyspace<Record<string, V>> {
   }
 
   /** Writes a field. Of values that are written at the same time, the later one by the clock is read. */
-  set(key: string, field: string, value: V, options?: MergeOptions): Promise<Receipt> {
+  set<L extends Level>(
+    key: string,
+    field: string,
+    value: V,
+    options?: MergeOptions & CheckedLevel<L>,
+  ): Promise<Receipt> {
     const change = (): { readonly kind: 'put'; readonly name: Uint8Array; readonly content: Uint8Array } => {
       return { kind: 'put', name: this.#nameOf(field), content: this.encoded(value) }
     }
@@ -191,7 +225,7 @@ export class MapKeyspace<V = unknown> extends TypedKeyspace<Record<string, V>> {
   }
 
   /** Removes a field, whether it is there or not. A value that is written at the same time stays. */
-  remove(key: string, field: string, options?: MergeOptions): Promise<Receipt> {
+  remove<L extends Level>(key: string, field: string, options?: MergeOptions & CheckedLevel<L>): Promise<Receipt> {
     return this.calls.replace(key, () => ({ kind: 'remove', name: this.#nameOf(field) }), options)
   }
 

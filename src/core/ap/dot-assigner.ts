@@ -122,9 +122,7 @@ export class DotAssigner {
     const { life, options } = this.#config
     const { value } = write
     if (type === undefined || value === null) return mint(current, life.incarnation, write)
-    const delta = mintChange(type, current, life.incarnation, { ...write, value })
-    const sizeBytes = delta?.siblings[0]?.value?.length ?? Infinity
-    return sizeBytes > options.valueBytesMax ? undefined : delta
+    return mintChange(type, current, life.incarnation, { ...write, value, bytesMax: options.valueBytesMax })
   }
 
   /** Why a write without a dot is refused. A request that was refused once is not accepted later either. */

@@ -24,8 +24,10 @@ const GET: ChangeStep = { kind: 'get' }
 export class ReplacingChange {
   readonly #change: Change
   readonly #replacement: Replacement
+  readonly #takesLarge: boolean
 
-  constructor(change: Change, replacement: Replacement) {
+  constructor(change: Change, replacement: Replacement, takesLarge = false) {
+    this.#takesLarge = takesLarge
     this.#change = change
     this.#replacement = replacement
   }
@@ -45,6 +47,10 @@ export class ReplacingChange {
   }
 
   #put(read: StoredRecord | undefined): ChangeStep {
-    return { kind: 'put', value: encodeChange(this.#change, versionsOf(read)), context: read && contextOf(read) }
+    return {
+      kind: 'put',
+      value: encodeChange(this.#change, versionsOf(read), this.#takesLarge),
+      context: read && contextOf(read),
+    }
   }
 }

@@ -236,6 +236,11 @@ export class Coordinator {
     return this.#replaces(keyspace.listOf(key)) ? 'current' : 'seen'
   }
 
+  /** Whether all replicas of the key have `FEATURES.largeChanges`. */
+  takesLargeChanges(keyspace: Keyspace, key: string): boolean {
+    return keyspace.listOf(key).replicas.every((replica) => this.#peers.knows(replica, FEATURES.largeChanges))
+  }
+
   #replaces({ replicas }: PreferenceList): boolean {
     return replicas.every((replica) => this.#peers.knows(replica, FEATURES.replaces))
   }

@@ -52,6 +52,8 @@ export const FEATURES = {
   registrations: 4_194_304,
   /** `submit` of a transaction that gives all its values an expiry time. */
   renewals: 8_388_608,
+  /** Changes that add many values to a set, and states beyond `valueBytesMax` (datatypes/datatype.ts). */
+  largeChanges: 16_777_216,
 } as const
 
 /**

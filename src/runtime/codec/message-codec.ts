@@ -46,7 +46,7 @@ import {
 import { readKey } from './protocol-fields.ts'
 import { readContext, readRecord, writeContext, writeRecord } from './record-codec.ts'
 import { readBallot, readBirths, readState, writeBallot, writeState } from './register-codec.ts'
-import { readAuthor, readExpiry, readMark, readValue, writeContent, type RecordLimits } from './value-bytes.ts'
+import { readAuthor, readExpiry, readMark, readSiblingValue, writeContent, type RecordLimits } from './value-bytes.ts'
 
 export type { MessageLimits } from './fields.ts'
 export type { WireMessage } from './message-tables.ts'
@@ -366,7 +366,7 @@ function readMint(reader: ByteReader, limits: MessageLimits, { id, round }: Head
   const mark = readMark(reader)
   const by = readAuthor(reader, mark)
   const expires = readExpiry(reader, mark)
-  const value = readValue(reader, mark, limits)
+  const value = readSiblingValue(reader, mark, limits)
   const flags = reader.uint8()
   if (flags >> 1 >= REPLACES.length) throw new Malformed(`unknown flags ${flags} in a request for a dot`)
   const again = (flags & 1) !== 0

@@ -13,7 +13,15 @@ import { REPLACED_MAX } from '../../core/model/records/dotted-record.ts'
 import type { DottedRecord, LwwRecord, Sibling, StoredRecord } from '../../core/model/records/record.ts'
 import { Malformed, type ByteReader, type ByteWriter } from './bytes.ts'
 import { readBallot, readCopy, writeBallot, writeCopy } from './register-codec.ts'
-import { readAuthor, readExpiry, readMark, readValue, writeContent, type RecordLimits } from './value-bytes.ts'
+import {
+  readAuthor,
+  readExpiry,
+  readMark,
+  readSiblingValue,
+  readValue,
+  writeContent,
+  type RecordLimits,
+} from './value-bytes.ts'
 
 /** The widest limits that the format has room for. */
 export const RECORD_LIMITS: RecordLimits = { valueBytesMax: 2 ** 30, entriesMax: 16_384 }
@@ -199,7 +207,7 @@ function readDotted(reader: ByteReader, limits: RecordLimits): DottedRecord {
     const mark = readMark(reader)
     const by = readAuthor(reader, mark)
     const expires = readExpiry(reader, mark)
-    const sibling = { actor, counter, op, at, by, value: readValue(reader, mark, limits), expires }
+    const sibling = { actor, counter, op, at, by, value: readSiblingValue(reader, mark, limits), expires }
     if (counter === 0 || !hasDot(context, sibling)) throw new Malformed('a sibling is not covered by its context')
     const last = siblings.at(-1)
     if (last !== undefined && (last.actor > actor || (last.actor === actor && last.counter >= counter))) {

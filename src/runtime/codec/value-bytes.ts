@@ -3,6 +3,7 @@
  */
 import { AUTHOR_LENGTH_MAX } from '../../core/model/records/author.ts'
 import { Malformed, type ByteReader, type ByteWriter } from './bytes.ts'
+import { mayBeState } from '../../core/model/datatypes/state-bytes.ts'
 
 /** Sizes above which a record is refused when it is read. */
 export interface RecordLimits {
@@ -63,4 +64,11 @@ export function readExpiry(reader: ByteReader, mark: number): number | undefined
 /** The bytes of a value, or `null` for a tombstone. */
 export function readValue(reader: ByteReader, mark: number, limits: RecordLimits): Uint8Array | null {
   return mark & HAS_VALUE ? reader.bytes(limits.valueBytesMax) : null
+}
+
+/** Of a sibling. The state of a set or map can merge beyond the limit of a value, and has to travel in order to shrink. */
+export function readSiblingValue(reader: ByteReader, mark: number, limits: RecordLimits): Uint8Array | null {
+  const value = mark & HAS_VALUE ? reader.bytes(Infinity) : null
+  if (value === null || value.length <= limits.valueBytesMax || mayBeState(value)) return value
+  throw new Malformed(`${value.length} bytes are over the limit of ${limits.valueBytesMax}`)
 }

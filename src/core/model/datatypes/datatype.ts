@@ -12,6 +12,7 @@
  * did. A change that has to see more than the coordinating replica may hold, such as a delete, brings the states and the
  * context of a read with it.
  */
+import { withAllUpTo } from '../records/causal-context.ts'
 import { deltaOf, nextDot, type Dot, type UnmintedWrite } from '../records/dotted-record.ts'
 import type { DottedRecord, Version } from '../records/record.ts'
 import {
@@ -24,6 +25,9 @@ import {
   type CounterState,
 } from './counter-state.ts'
 import {
+  bytesOf,
+  putAll,
+  textOf,
   decodeFields,
   encodeFields,
   joinFields,
@@ -46,8 +50,12 @@ export type Change =
   | { readonly kind: 'put'; readonly name: Uint8Array; readonly content: Uint8Array }
   | { readonly kind: 'remove'; readonly name: Uint8Array }
   | { readonly kind: 'clear' }
+  /** Several values of a set. Each gets a dot, and the write has the last one. */
+  | { readonly kind: 'put-all'; readonly names: readonly Uint8Array[] }
 
-const KINDS = ['add', 'put', 'remove', 'clear'] as const
+const KINDS = ['add', 'put', 'remove', 'clear', 'put-all'] as const
+/** Beside the kind: all replicas of the key take states beyond `valueBytesMax` (`FEATURES.largeChanges`). */
+const TAKES_LARGE = 0x80
 
 /**
  * When a state without a value expires: at the first millisecond, so it is a tombstone by every clock. It keeps its bytes,
@@ -56,31 +64,36 @@ const KINDS = ['add', 'put', 'remove', 'clear'] as const
 const LONG_AGO = 1
 
 /** A change as it travels to the coordinating replica, with the versions that the writer has read. */
-export function encodeChange(change: Change, read: readonly Version[]): Uint8Array {
+export function encodeChange(change: Change, read: readonly Version[], takesLarge = false): Uint8Array {
   const states = read.flatMap(({ value }) => (value === null ? [] : [value]))
-  const fields = 'name' in change ? [change.name, ...('content' in change ? [change.content] : [])] : []
-  const parts = [...fields, ...states]
+  const parts = [...partsOf(change), ...states]
   const sizeBytes = parts.reduce((sum, part) => sum + fieldBytes(part), 1 + NUMBER_BYTES)
   const writer = new StateWriter(sizeBytes)
-  writer.uint8(KINDS.indexOf(change.kind))
-  writer.number(change.kind === 'add' ? change.amount : 0)
+  writer.uint8(KINDS.indexOf(change.kind) | (takesLarge ? TAKES_LARGE : 0))
+  writer.number(change.kind === 'add' ? change.amount : change.kind === 'put-all' ? change.names.length : 0)
   for (const part of parts) writer.field(part)
   return writer.bytes
 }
 
+function partsOf(change: Change): readonly Uint8Array[] {
+  if (change.kind === 'put-all') return change.names
+  return 'name' in change ? [change.name, ...('content' in change ? [change.content] : [])] : []
+}
+
 interface Request {
   readonly change: Change
+  readonly takesLarge: boolean
   readonly states: readonly Uint8Array[]
 }
 
 function decodeChange(bytes: Uint8Array): Request {
   const reader = new StateReader(bytes)
-  const kind = KINDS[reader.uint8()]
+  const head = reader.uint8()
   const amount = reader.number()
-  const change = changeOf(kind, amount, reader)
+  const change = changeOf(KINDS[head & ~TAKES_LARGE], amount, reader)
   const states: Uint8Array[] = []
   while (!reader.done) states.push(reader.field())
-  return { change, states }
+  return { change, takesLarge: (head & TAKES_LARGE) !== 0, states }
 }
 
 function changeOf(kind: Change['kind'] | undefined, amount: number, reader: StateReader): Change {
@@ -93,6 +106,11 @@ function changeOf(kind: Change['kind'] | undefined, amount: number, reader: Stat
       return { kind, name: reader.field() }
     case 'clear':
       return { kind }
+    case 'put-all': {
+      const names = [reader.field()]
+      while (names.length < amount) names.push(reader.field())
+      return { kind, names }
+    }
     case undefined:
       throw damaged()
   }
@@ -100,25 +118,30 @@ function changeOf(kind: Change['kind'] | undefined, amount: number, reader: Stat
 
 /**
  * Like `mint` (records/dotted-record.ts), for a write whose value is a change: its context has to include that of the
- * record. `undefined` if a counter would leave the range of exact numbers. Throws `QUORATE_STORAGE` for bytes that are no
- * change of this type.
+ * record. `undefined` if a counter would leave the range of exact numbers, or a state would grow beyond `bytesMax`. One that
+ * has merged beyond it can shrink. Throws `QUORATE_STORAGE` for bytes that are no change of this type.
  */
 export function mintChange(
   type: Datatype,
   record: DottedRecord,
   actor: number,
-  write: UnmintedWrite & { readonly value: Uint8Array },
+  write: UnmintedWrite & { readonly value: Uint8Array; readonly bytesMax?: number },
 ): DottedRecord | undefined {
-  const dot = nextDot(record, actor, write.context)
-  const { change, states } = decodeChange(write.value)
+  const first = nextDot(record, actor, write.context)
+  const { change, takesLarge, states } = decodeChange(write.value)
   const held = [...statesOf(record.siblings), ...states]
-  const after = type === 'counter' ? countedOn(held, change, dot) : withFields(held, change, { ...dot, at: write.at })
+  const after =
+    type === 'counter' ? countedOn(held, change, first) : withFields(held, change, { ...first, at: write.at })
   if (after === undefined) return undefined
-  const { value, isEmpty } = after
-  return deltaOf({ ...write, value, expires: isEmpty ? LONG_AGO : undefined }, dot)
+  const { value, isEmpty, hasGrown } = after
+  if (value.length > (write.bytesMax ?? Infinity) && (hasGrown || !takesLarge)) return undefined
+  const dot = change.kind === 'put-all' ? { actor, counter: first.counter + change.names.length - 1 } : first
+  const context = dot === first ? write.context : withAllUpTo(write.context, dot)
+  return deltaOf({ ...write, context, value, expires: isEmpty ? LONG_AGO : undefined }, dot)
 }
 
 interface After {
+  readonly hasGrown: boolean
   readonly value: Uint8Array
   readonly isEmpty: boolean
 }
@@ -131,13 +154,20 @@ function countedOn(held: readonly Uint8Array[], change: Change, dot: Dot): After
   const total = totalOf(state)
   // A counter that has merged beyond the range can come back.
   const isAllowed = Number.isSafeInteger(Number(total ?? 0n)) || (total ?? 0n) ** 2n < (totalOf(before) ?? 0n) ** 2n
-  return isAllowed ? { value: encodeCounter(state), isEmpty: total === undefined } : undefined
+  return isAllowed
+    ? { value: encodeCounter(state), isEmpty: total === undefined, hasGrown: change.kind === 'add' }
+    : undefined
 }
 
 function withFields(held: readonly Uint8Array[], change: Change, write: Dot & { readonly at: number }): After {
   if (change.kind === 'add') throw damaged()
-  const state = replaceFields(fieldsOf(held), write, change.kind === 'clear' ? {} : change)
-  return { value: encodeFields(state), isEmpty: state.fields.length === 0 }
+  const before = fieldsOf(held)
+  const state =
+    change.kind === 'put-all'
+      ? putAll(before, write, change.names)
+      : replaceFields(before, write, change.kind === 'clear' ? {} : change)
+  const hasGrown = bytesOf(state.fields) > bytesOf(before.fields)
+  return { value: encodeFields(state), isEmpty: state.fields.length === 0, hasGrown }
 }
 
 /** The value of a counter, or `undefined` if there is none. Throws `QUORATE_LIMIT` for one that is no exact number. */
@@ -155,13 +185,10 @@ export function hasValue(type: Datatype, versions: readonly Version[]): boolean 
   return type === 'counter' ? totalOf(counterOf(states)) !== undefined : fieldsOf(states).fields.length > 0
 }
 
-/** Gives different bytes different texts, which UTF-8 does not. */
-const latin1 = new TextDecoder('latin1')
-
 /** The fields of a set or map, the earliest write first. Of several contents of a field only the latest is left. */
 export function readFields(versions: readonly Version[]): readonly Field[] {
   const latest = new Map<string, Field>()
-  for (const field of fieldsOf(statesOf(versions)).fields.toSorted(byTime)) latest.set(latin1.decode(field.name), field)
+  for (const field of fieldsOf(statesOf(versions)).fields.toSorted(byTime)) latest.set(textOf(field.name), field)
   return [...latest.values()]
 }
 

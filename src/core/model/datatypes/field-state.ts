@@ -20,7 +20,7 @@ export interface Field extends Dot {
 export interface FieldState {
   /** Without gaps: a write includes all that its coordinating replica wrote before. */
   readonly seen: CausalContext
-  /** Sorted by dot. Each write puts at most one field. */
+  /** Sorted by dot. No two have the same. */
   readonly fields: readonly Field[]
 }
 
@@ -55,10 +55,34 @@ export function replaceFields(
   return { seen, fields: fields.toSpliced(place < 0 ? fields.length : place, 0, put) }
 }
 
+/** The state after a write that puts these values into a set. Their dots begin with the given one. */
+export function putAll(
+  state: FieldState,
+  { actor, counter, at }: Pick<Field, 'actor' | 'counter' | 'at'>,
+  names: readonly Uint8Array[],
+): FieldState {
+  const content = new Uint8Array(0)
+  const put = new Map(
+    names.map((name, index) => [textOf(name), { actor, counter: counter + index, at, name, content }]),
+  )
+  const others = state.fields.filter(({ name }) => !put.has(textOf(name)))
+  const seen = withAllUpTo(state.seen, { actor, counter: counter + names.length - 1 })
+  return { seen, fields: [...others, ...put.values()].toSorted(byDot) }
+}
+
+const latin1 = new TextDecoder('latin1')
+
+/** Gives different bytes different texts, which UTF-8 does not. */
+export function textOf(name: Uint8Array): string {
+  return latin1.decode(name)
+}
+
+export function bytesOf(fields: readonly Field[]): number {
+  return fields.reduce((sum, { name, content }) => sum + 3 * NUMBER_BYTES + fieldBytes(name) + fieldBytes(content), 0)
+}
+
 export function encodeFields({ seen: { vector }, fields }: FieldState): Uint8Array {
-  let sizeBytes = 4 + vector.length * NUMBER_BYTES
-  for (const { name, content } of fields) sizeBytes += 3 * NUMBER_BYTES + fieldBytes(name) + fieldBytes(content)
-  const writer = new StateWriter(sizeBytes)
+  const writer = new StateWriter(4 + vector.length * NUMBER_BYTES + bytesOf(fields))
   writer.uint32(vector.length)
   for (const number of vector) writer.number(number)
   for (const { actor, counter, at, name, content } of fields) {

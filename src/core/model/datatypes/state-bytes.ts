@@ -11,6 +11,11 @@ const HEAD_BYTES = 5
 
 export const NUMBER_BYTES = 8
 
+/** Whether the value stands in the frame of a state. */
+export function mayBeState(value: Uint8Array): boolean {
+  return value[0] === BIN_32
+}
+
 /** How many bytes `field` writes. */
 export function fieldBytes({ length }: Uint8Array): number {
   return 4 + length

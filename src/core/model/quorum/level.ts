@@ -32,6 +32,27 @@ export type Level = LevelWord | typeof ANY | number | (string & Record<never, ne
 
 export type LevelWord = (typeof WORDS)[number]
 
+/** The text, and the text without each one of its characters. */
+export type Shortened<Text extends string> = Text extends `${infer First}${infer Rest}`
+  ? Rest | `${First}${Shortened<Rest>}`
+  : ''
+
+/**
+ * Refuses a literal that is one slip of the keyboard away from a level word. Any other text passes: it can be an
+ * expression, or the id of a replica.
+ */
+export interface CheckedLevel<Given> {
+  readonly level?: Given extends LevelWord | typeof ANY | `${string}${' ' | '(' | '@' | ','}${string}`
+    ? Given
+    : Given extends `${string}${string}${infer Rest}`
+      ? [Rest extends '' ? never : Shortened<Lowercase<Given>> & Shortened<LevelWord | 'linearizable'>] extends [never]
+        ? Given
+        : Given extends 'linearizable'
+          ? Given
+          : LevelWord
+      : Given
+}
+
 /** The replicas of a key and their zones. */
 export interface Layout {
   /** The ids of the preference list. */
