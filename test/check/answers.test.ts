@@ -1,7 +1,6 @@
 /** Judges of single answers: nothing made up, nothing twice, nothing beside its own successor. */
 import { checkNoDominated, checkNoInvented } from '../../src/tools/check/index.ts'
 import { caseTable } from './case-table.ts'
-import type { Recorder, Started } from './recorder.ts'
 
 caseTable('no invented values', checkNoInvented, [
   ['a value that was put passes', [], (tell) => tell.put('v1').get(['v1']).final(['v1'])],
@@ -147,46 +146,15 @@ caseTable(
   { conflicts: 'lww' },
 )
 
-/** Two writes of maps. The second has read the first, which is acknowledged before the second begins. */
-function secondSet(tell: Recorder, { isEarly }: { readonly isEarly: boolean }): Started {
-  tell.put('v1', { replaces: true })
-  return tell.startPut('v2', { replaces: true, saw: ['v1'], sawEarly: isEarly ? ['v1'] : [] })
-}
-
 caseTable('no dominated values, writes of maps', checkNoDominated, [
   [
-    'a second copy beside a write under way that saw the first copy passes',
-    [],
+    'a value beside a write that saw it before it was acknowledged is caught',
+    ['dominated'],
     (tell) => {
-      const set = secondSet(tell, { isEarly: true })
-      tell.get(['v1', 'v2'])
+      const set = tell.startPut('v1', { replaces: true })
+      tell.put('v2', { saw: ['v1'], sawEarly: ['v1'] })
       set.ok()
-      tell.get(['v1', 'v2'], { strict: false }).get(['v2']).final(['v2'])
-    },
-  ],
-  [
-    'the same is caught if the write saw the last copy',
-    ['dominated'],
-    (tell) => {
-      const set = secondSet(tell, { isEarly: false })
       tell.get(['v1', 'v2'])
-      set.ok()
-    },
-  ],
-  [
-    'the same is caught in a strict read after the acknowledgement',
-    ['dominated'],
-    (tell) => {
-      secondSet(tell, { isEarly: true }).ok()
-      tell.get(['v1', 'v2'])
-    },
-  ],
-  [
-    'the same is caught in the end',
-    ['dominated'],
-    (tell) => {
-      secondSet(tell, { isEarly: true }).ok()
-      tell.final(['v1', 'v2'])
     },
   ],
 ])

@@ -306,11 +306,11 @@ caseTable(
   LWW,
 )
 
-/** A map's write that is read and replaced before it ends, and then shows again, since it was stored twice. */
+/** A map's write that is replaced by another one before it ends, and then shows again, since it was stored twice. */
 function storedTwice(strict: boolean): (tell: Recorder) => void {
   return (tell) => {
     const set = tell.startPut('v1', { replaces: true, strict })
-    tell.get(['v1']).put('v2', { saw: ['v1'] })
+    tell.get(['v1']).put('v2', { replaces: true })
     set.ok()
     tell.get(['v2']).get(['v1', 'v2'])
   }

@@ -1,6 +1,5 @@
 /** One seed decides everything: run twice, it gives the same history and the same hash over all that happened. */
-import { expect, test, vi } from 'vitest'
-import { Replica } from '../../src/core/replica/replica.ts'
+import { expect, test } from 'vitest'
 import { simulate } from '../../src/tools/sim/index.ts'
 
 const SEEDS = Array.from({ length: 12 }, (_, i) => i + 1)
@@ -22,23 +21,6 @@ test('determinism: other seeds give other runs', () => {
 
 test('determinism: messages that cannot be changed give the same run, so nobody changes one', () => {
   for (const { seed, traceHash } of RUNS) expect(simulate({ seed, freezes: true }).traceHash).toBe(traceHash)
-})
-
-test('determinism: the quick way of plain requests gives the same run as the general one', () => {
-  const quick = vi.spyOn(Replica.prototype, 'wrotePlainly')
-  for (const seed of [1, 2, 3]) {
-    const options = { seed, keyspace: { mode: 'cp', leader: true } } as const
-    expect(simulate({ ...options, plainly: false }).traceHash).toBe(simulate(options).traceHash)
-  }
-  expect(quick.mock.calls.length, 'changes of leaders').toBeGreaterThan(10)
-  for (const seed of SEEDS) {
-    const options = { seed, keyspace: { conflicts: 'lww' } } as const
-    quick.mockClear()
-    const run = simulate(options)
-    expect(quick.mock.calls.length, `seed ${seed}`).toBeGreaterThan(10)
-    expect(simulate({ ...options, plainly: false }).traceHash).toBe(run.traceHash)
-  }
-  quick.mockRestore()
 })
 
 test('determinism: what was drawn prints as JSON', () => {

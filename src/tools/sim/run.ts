@@ -87,7 +87,7 @@ export interface SimulateOptions {
   readonly breakage?: Breakage
   /** Freezes every message, to find code that changes one. Slow. */
   readonly freezes?: boolean
-  /** Whether plain requests take the quick way, as in production; true by default. The run is the same without. */
+  /** @deprecated The run is the same with any value. */
   readonly plainly?: boolean
 }
 
@@ -465,7 +465,6 @@ class Run {
       clock:
         this.#options.breakage === 'lease-on-wall-clock' ? new WallClock(plan.offsetMs) : new NodeClock(plan.offsetMs),
       disk: plan.isReplica ? new SimDisk(random.fork()) : undefined,
-      plainly: this.#options.plainly ?? true,
       isAltered: this.#options.alters === true,
       breakage: this.#options.breakage,
     })
@@ -486,12 +485,13 @@ class Run {
     let left = workload.operations
     const isOver = (): boolean => this.#simulator.nowUs >= workload.durationMs * 1000
     const take = (): boolean => left-- > 0 && !isOver()
+    const usesMap = this.#streams.maps.chance(workload.mapRate)
     this.#processes = workload.clients
     return Array.from({ length: workload.clients }, (_, process) => {
       const shared = { plan: workload, around, hosts: this.#hosts, readers, take, isOver }
       const parts = { ...shared, process, random: random.fork(), home: random.pick(this.#hosts) }
       if (mode === 'cp') return workload.transfers ? new TransferClient(parts) : new RegisterClient(parts)
-      return new Client({ ...parts, usesMap: this.#streams.maps.chance(workload.mapRate) })
+      return new Client({ ...parts, usesMap })
     })
   }
 

@@ -120,7 +120,6 @@ export class Lab {
       disk: isReplica ? new SimDisk(random.fork()) : undefined,
       flushMs: profile.flushMs,
       joinsEffects: false,
-      plainly: true,
       keyspace: this.#keyspace,
       adopts: false,
       breakage: undefined,

@@ -65,7 +65,7 @@ export function checkNoDominated(history: History | HistoryIndex, options?: Judg
 function reportDominated(at: { readonly key: KeyHistory; readonly answer: Answer; readonly findings: Findings }): void {
   const { key, answer, findings } = at
   for (const earlier of answer.ids) {
-    const later = answer.ids.find((id) => isReplacedIn(at, id, earlier))
+    const later = answer.ids.find((id) => key.saw(id, earlier))
     if (later === undefined) continue
     const [old, young] = [key.write(earlier), key.write(later)]
     findings.add({
@@ -75,18 +75,4 @@ function reportDominated(at: { readonly key: KeyHistory; readonly answer: Answer
       lines: [...answer.lines, ...old.lines, ...young.lines],
     })
   }
-}
-
-/**
- * A map's write may need a second copy to replace what was acknowledged before it. Only an answer that is bound to hold that
- * copy shows whether it did.
- */
-function isReplacedIn(
-  { key, answer }: { readonly key: KeyHistory; readonly answer: Answer },
-  later: number,
-  earlier: number,
-): boolean {
-  if (key.replacedForGood(later).has(earlier)) return true
-  const isBound = answer.kind === 'final' || (answer.strict && key.write(later).strictAckRank < answer.startRank)
-  return isBound && key.saw(later, earlier) && key.replaced(later, earlier)
 }

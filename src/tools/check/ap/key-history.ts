@@ -18,7 +18,7 @@ export interface Write {
   readonly session: string | undefined
   readonly happened: Happened
   readonly saw: readonly string[]
-  /** Those of them that may be stored once more. */
+  /** @deprecated No rule reads it. */
   readonly sawEarly: readonly string[]
   /** Whether it is to replace what was acknowledged before it began; it may replace what overlaps it as well. */
   readonly replaces: boolean
@@ -79,7 +79,6 @@ export class KeyHistory {
   /** Writes that may have replaced others which they have not seen. */
   readonly #replacing: readonly Write[]
   #ancestors: readonly BitSet[] | undefined
-  #settled: readonly BitSet[] | undefined
   #deletedFrom: Float64Array | undefined
 
   constructor(material: KeyMaterial) {
@@ -107,23 +106,16 @@ export class KeyHistory {
 
   /** All that a write saw. */
   ancestors(id: number): BitSet {
-    this.#ancestors ??= this.#findAncestors(() => true)
+    this.#ancestors ??= this.#findAncestors()
     return this.#ancestors[id] ?? NOTHING
   }
 
-  /**
-   * All that a write replaces for good. A write that `replaces` may be stored a second time before it is acknowledged, and
-   * then stands beside those that saw it the first time.
-   */
+  /** @deprecated The same as `ancestors`. */
   replacedForGood(id: number): BitSet {
-    if (this.#replacing.length === 0) return this.ancestors(id)
-    this.#settled ??= this.#findAncestors((write, seen) => {
-      return !seen.replaces || (seen.ackRank <= write.startRank && !write.sawEarly.includes(seen.value))
-    })
-    return this.#settled[id] ?? NOTHING
+    return this.ancestors(id)
   }
 
-  /** Whether the first write replaced the second for good. */
+  /** Whether the first write replaced the second. */
   replaced(later: number, earlier: number): boolean {
     return this.replacedBy(later).has(earlier)
   }
@@ -135,11 +127,11 @@ export class KeyHistory {
 
   /** All that a write is to replace once it is acknowledged. */
   replacedBy(id: number): BitSet {
-    const settled = this.replacedForGood(id)
+    const seen = this.ancestors(id)
     const { replaces, strictAckRank, startRank } = this.write(id)
-    if (!replaces || strictAckRank === Infinity) return settled
+    if (!replaces || strictAckRank === Infinity) return seen
     const all = new BitSet(id)
-    all.addAll(settled)
+    all.addAll(seen)
     for (const earlier of this.writes.slice(0, id)) if (earlier.strictAckRank < startRank) all.add(earlier.id)
     return all
   }
@@ -173,15 +165,14 @@ export class KeyHistory {
     })
   }
 
-  #findAncestors(counts: (write: Write, seen: Write) => boolean): BitSet[] {
+  #findAncestors(): BitSet[] {
     const ancestors: BitSet[] = []
-    for (const write of this.writes) {
-      const { id, happened, saw } = write
+    for (const { id, happened, saw } of this.writes) {
       // What began later, or not at all, cannot have been seen, whatever the line says.
       const parents = saw
         .map((value) => this.find(value))
         .filter((seen): seen is Write => seen !== undefined && seen.id < id)
-      const real = parents.filter((seen) => seen.happened !== 'no' && counts(write, seen))
+      const real = parents.filter((seen) => seen.happened !== 'no')
       const all = real.length === 0 || happened === 'no' ? NOTHING : new BitSet(id)
       for (const parent of real) {
         if (all === NOTHING) continue

@@ -63,7 +63,7 @@ class SiblingKnowledge implements Knowledge {
     this.learned.add(write.id)
     this.#order.push(write)
     if (this.#replaced.has(write.id)) return
-    this.#replaced.addAll(this.#key.replacedForGood(write.id))
+    this.#replaced.addAll(this.#key.ancestors(write.id))
     this.#frontier = this.#frontier.filter(({ id }) => !this.#replaced.has(id))
     if (write.f === 'put') this.#frontier.push(write)
   }
@@ -113,7 +113,7 @@ class RegisterKnowledge implements Knowledge {
     if (this.learned.has(write.id)) return
     this.learned.add(write.id)
     this.#order.push(write)
-    this.#replaced.addAll(this.#key.replacedForGood(write.id))
+    this.#replaced.addAll(this.#key.ancestors(write.id))
     if (this.#latest === undefined || write.startedAt > this.#latest.startedAt) this.#latest = write
   }
 

@@ -37,10 +37,7 @@ export interface InvokeWriteLine extends OperationLine {
   readonly f: 'put' | 'delete'
   readonly value: string
   readonly saw?: readonly string[]
-  /**
-   * Those of `saw` that may have been stored once more since, where their writes replace: shown before these ended, or by a
-   * read that was not strict.
-   */
+  /** @deprecated Ignored: a value must not show beside a write that saw it. */
   readonly sawEarly?: readonly string[]
   /** Whether it is to replace every write that was acknowledged before it began, as the writes of a map do. */
   readonly replaces?: boolean

@@ -40,7 +40,7 @@ export interface WorkloadPlan {
   readonly retryRate: number
   readonly retryMs: number
   readonly isLww: boolean
-  /** The share of clients that write as maps do. */
+  /** The chance that the clients write as `set` and `delete` of a map do. */
   readonly mapRate: number
   /** The share of values in registers that expire. 0 unless given. */
   readonly expiryRate: number

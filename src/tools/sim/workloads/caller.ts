@@ -52,8 +52,6 @@ export interface GetSetting {
   readonly key: string
   readonly repair: Repair | undefined
   readonly atLeast: Seen | undefined
-  /** Whether an update of a map follows. */
-  readonly throughHome?: boolean
 }
 
 export interface PutSetting {
@@ -66,8 +64,6 @@ export interface PutSetting {
   readonly follows: Seen | undefined
   /** The identity of an earlier attempt, or `plan` to request one from the coordinator first. */
   readonly operation: OperationId | 'plan' | undefined
-  /** Whether this is the write of a map's update, which fails if the key has changed since it was read. */
-  readonly updates?: boolean
 }
 
 /** A `set` or `delete` of a map. */
@@ -128,14 +124,13 @@ export class Caller {
   }
 
   get(setting: GetSetting, done: (outcome: GetOutcome) => void): void {
-    const { how, key, atLeast, repair, throughHome } = setting
+    const { how, key, atLeast, repair } = setting
     const { level, timeoutMs } = how
     const { recorder, texts, isStrict } = this.#around
     const fields = this.#fields(how, { f: 'get', key, value: undefined, saw: atLeast?.values, op: undefined })
-    const began = recorder.moment()
-    recorder.invoke(fields, began)
+    recorder.invoke(fields)
     const make: CallMaker = ({ keyspace, tag }) => {
-      return { kind: 'get', tag, keyspace, key, level, repair, atLeast: atLeast?.context, throughHome, timeoutMs }
+      return { kind: 'get', tag, keyspace, key, level, repair, atLeast: atLeast?.context, timeoutMs }
     }
     this.#call(how, make, (result) => {
       if (!isResult(result)) {
@@ -148,7 +143,7 @@ export class Caller {
       const values = texts.valuesOf(record)
       const strict = isStrict('read', receipt)
       recorder.complete(fields, { type: 'ok', values, strict })
-      done({ seen: { context: contextOf(record), values, early: recorder.earlyAmong(values, began, strict) }, why: '' })
+      done({ seen: { context: contextOf(record), values }, why: '' })
     })
   }
 
@@ -158,15 +153,13 @@ export class Caller {
     const { recorder, texts, isStrict } = this.#around
     let operation = setting.operation === 'plan' ? undefined : setting.operation
     const op = operation === undefined ? undefined : operationName(operation)
-    const saw = { saw: follows?.values, sawEarly: follows?.early }
-    const fields = this.#fields(how, { f: isDelete ? 'delete' : 'put', key, value, ...saw, op })
+    const fields = this.#fields(how, { f: isDelete ? 'delete' : 'put', key, value, saw: follows?.values, op })
     const bytes = isDelete ? null : texts.bytesOf(value)
     recorder.invoke(fields)
     const make: CallMaker = ({ coordinator, keyspace, now, tag }) => {
       if (setting.operation === 'plan') operation = planned({ coordinator, keyspace, key, now })
       const context = follows?.context
-      const replaces = setting.updates === true ? coordinator.updateReplaces(keyspace, key) : undefined
-      return { kind: 'put', tag, keyspace, key, level, value: bytes, context, replaces, operation, timeoutMs }
+      return { kind: 'put', tag, keyspace, key, level, value: bytes, context, operation, timeoutMs }
     }
     this.#call(how, make, (result) => {
       if (!isResult(result)) {
@@ -180,7 +173,7 @@ export class Caller {
       const { context, receipt } = result as PutResult
       recorder.complete(fields, { type: 'ok', values: undefined, strict: isStrict('write', receipt) })
       const values = [...(follows?.values ?? []), value]
-      done({ kind: 'ok', seen: { context, values, early: follows?.early ?? [] }, operation, why: '' })
+      done({ kind: 'ok', seen: { context, values }, operation, why: '' })
     })
   }
 
@@ -193,7 +186,6 @@ export class Caller {
       key,
       value,
       saw: follows?.values,
-      sawEarly: follows?.early,
       replaces: true,
       op: undefined,
     } as const
@@ -206,7 +198,7 @@ export class Caller {
         const { context, receipt } = step.result
         recorder.complete(fields, { type: 'ok', values: undefined, strict: isStrict('write', receipt) })
         const values = [...(follows?.values ?? []), ...(isDelete ? [] : [value])]
-        const seen = { context, values, early: follows?.early ?? [] }
+        const seen = { context, values }
         return done({ kind: 'ok', seen, operation: undefined, why: '' })
       }
       const make: CallMaker = ({ coordinator, keyspace, tag }) => {
@@ -270,7 +262,7 @@ export class Caller {
 
   #fields(
     { host, session, level }: Manner,
-    what: Pick<InvokeFields, 'f' | 'key' | 'value' | 'saw' | 'sawEarly' | 'replaces' | 'op'>,
+    what: Pick<InvokeFields, 'f' | 'key' | 'value' | 'saw' | 'replaces' | 'op'>,
   ): InvokeFields {
     return { process: this.process, node: host.config.name, session, level, ...what }
   }

@@ -20,7 +20,7 @@ export interface ClientParts {
   /** Takes one of the remaining operations. Returns false if there are none, or if the first phase is over. */
   readonly take: () => boolean
   readonly isOver: () => boolean
-  /** Whether it writes as a map does while it has no session. */
+  /** Whether it writes as a map does. It then has no session. */
   readonly usesMap?: boolean
 }
 

@@ -51,7 +51,7 @@ export class Client extends ClientBase {
   }
 
   override start(): void {
-    if (this.random.chance(this.parts.plan.sessionRate)) this.#newSession()
+    if (this.random.chance(this.parts.plan.sessionRate) && !this.#usesMap) this.#newSession()
     super.start()
   }
 
@@ -62,18 +62,19 @@ export class Client extends ClientBase {
     this.isBusy = true
     if (kind === 'get') this.#get(key, () => this.next())
     else if (kind === 'scan') this.#scan('')
-    else if (kind === 'update') this.#get(key, (seen) => this.#afterRead(key, seen), true)
+    else if (kind === 'update') this.#get(key, (seen) => this.#afterRead(key, seen))
     else this.#write({ key, isDelete: kind === 'delete', follows: kind === 'blind' ? undefined : this.#last.get(key) })
   }
 
-  #get(key: string, then: (seen: Seen | undefined) => void, updates = false): void {
+  #get(key: string, then: (seen: Seen | undefined) => void): void {
     const session = this.#session
     const guards = session?.promises.includes('mr') ?? false
     const how = this.#manner(session, this.parts.plan.readLevels)
     if (how === undefined) return
     const atLeast = guards ? session?.seen.get(key) : undefined
-    this.#caller.get({ how, key, repair: undefined, atLeast, throughHome: updates && this.#usesMap }, ({ seen }) => {
-      if (seen !== undefined) this.#see(session, key, seen)
+    this.#caller.get({ how, key, repair: undefined, atLeast }, ({ seen }) => {
+      // A map remembers its own writes only.
+      if (seen !== undefined && !this.#usesMap) this.#see(session, key, seen)
       then(seen)
     })
   }
@@ -85,24 +86,12 @@ export class Client extends ClientBase {
       return
     }
     this.parts.around.simulator.after(this.random.fraction() * 5, () => {
-      if (this.#usesMap) this.#update(key, seen)
-      else this.#write({ key, isDelete: false, follows: seen })
+      this.#write({ key, isDelete: false, follows: this.#usesMap ? this.#last.get(key) : seen })
     })
   }
 
   get #usesMap(): boolean {
-    return this.parts.usesMap === true && this.#session === undefined
-  }
-
-  /** The write of a map's update, once. */
-  #update(key: string, follows: Seen): void {
-    const how = this.#manner(undefined, this.parts.plan.writeLevels)
-    if (how === undefined) return
-    const write = { key, value: this.#newValue(false), isDelete: false, operation: undefined, updates: true }
-    this.#caller.put({ how, ...write, follows }, ({ seen }) => {
-      if (seen !== undefined) this.#see(undefined, key, seen)
-      this.next()
-    })
+    return this.parts.usesMap === true
   }
 
   #replace({ key, isDelete, follows }: Pick<Write, 'key' | 'isDelete' | 'follows'>): void {

@@ -15,23 +15,13 @@ import { hashString } from '../../../core/base/hash.ts'
 export interface Seen {
   readonly context: CausalContext
   readonly values: readonly string[]
-  /**
-   * Values of writes that replace earlier ones (as maps do), where another copy of the value with another dot may be the
-   * last: the write had not ended, or a read that is not strict found an old copy.
-   */
-  readonly early: readonly string[]
 }
-
-const NOTHING: readonly string[] = []
 
 export function joinSeen(a: Seen | undefined, b: Seen): Seen {
   if (a === undefined) return b
-  const isSettled = ({ values, early }: Seen, value: string): boolean =>
-    values.includes(value) && !early.includes(value)
-  const early = [...new Set([...a.early, ...b.early])].filter((value) => !isSettled(a, value) && !isSettled(b, value))
   const more = b.values.filter((value) => !a.values.includes(value))
   const values = more.length === 0 ? a.values : [...a.values, ...more]
-  return { context: joinContexts(a.context, b.context), values, early }
+  return { context: joinContexts(a.context, b.context), values }
 }
 
 /** The common fields of all lines of an operation. */
@@ -48,7 +38,6 @@ export interface InvokeFields extends OperationFields {
   /** The written value. `undefined` for a get. */
   readonly value: string | undefined
   readonly saw: readonly string[] | undefined
-  readonly sawEarly?: readonly string[] | undefined
   /** Whether it has to replace all writes that were acknowledged before it began. */
   readonly replaces?: boolean
   /** The identity shared by all attempts, if it is known before the call. */
@@ -78,8 +67,6 @@ export class Recorder {
   readonly #simulator: Simulator
   readonly #entries: Entry[] = []
   #order = 0
-  /** By value: when a write that replaces earlier ones ended; Infinity if it has not ended. */
-  readonly #ends = new Map<string, number>()
 
   constructor(simulator: Simulator) {
     this.#simulator = simulator
@@ -88,12 +75,6 @@ export class Recorder {
   /** All lines in the order in which they happened. */
   lines(): HistoryLine[] {
     return this.#entries.toSorted((a, b) => a.order - b.order).map(({ line }) => line)
-  }
-
-  /** The values that a read which began at this moment may have found in an earlier copy (`Seen.early`). */
-  earlyAmong(values: readonly string[], { order }: Moment, isStrict: boolean): readonly string[] {
-    if (this.#ends.size === 0) return NOTHING
-    return values.filter((value) => (this.#ends.get(value) ?? -1) > (isStrict ? order : -1))
   }
 
   /** The current position. */
@@ -115,23 +96,16 @@ export class Recorder {
   }
 
   invoke(fields: InvokeFields, at: Moment = this.moment()): void {
-    const { value, saw, sawEarly = [], op, f, replaces } = fields
-    if (replaces === true && value !== undefined) this.#ends.set(value, Infinity)
+    const { value, saw, op, f, replaces } = fields
     const shared = sharedBy(fields, at)
     const optional = { ...(saw !== undefined && { saw }), ...(op !== undefined && { op }) }
     if (f === 'get') this.#add(at, { type: 'invoke', ...shared, f, value: null, ...optional })
-    else {
-      const more = { ...(sawEarly.length > 0 && { sawEarly }), ...(replaces && { replaces }) }
-      this.#add(at, { type: 'invoke', ...shared, f, value: value ?? '', ...optional, ...more })
-    }
+    else this.#add(at, { type: 'invoke', ...shared, f, value: value ?? '', ...optional, ...(replaces && { replaces }) })
   }
 
   complete(fields: InvokeFields, end: End, at: Moment = this.moment()): void {
     const { f, value } = fields
     const shared = sharedBy(fields, at)
-    // Fallback replicas may still hold the second copy of a write that they were counted for.
-    const isEverywhere = end.type === 'ok' ? end.strict : end.type === 'fail'
-    if (isEverywhere && value !== undefined && this.#ends.has(value)) this.#ends.set(value, at.order)
     if (end.type !== 'ok') {
       this[end.type]++
       const line = { type: end.type, ...shared, f, value: value ?? null, reason: end.reason }

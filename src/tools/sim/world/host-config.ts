@@ -36,8 +36,6 @@ export interface HostConfig {
   readonly flushMs: number
   /** How the process waits for the disk (process.ts). */
   readonly joinsEffects: boolean
-  /** Whether plain requests take the quick way (fast-requests.ts). */
-  readonly plainly: boolean
   /** The keyspace to open. */
   readonly keyspace: ResolvedKeyspace
   /** Whether it opens the keyspace without options, and so adopts the registered ones. */

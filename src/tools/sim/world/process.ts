@@ -70,7 +70,6 @@ import { UNWRITTEN } from '../../../core/model/paxos/register-state.ts'
 import type { SimDisk } from './disk.ts'
 import type { HostConfig } from './host-config.ts'
 import type { Endpoint, Letter, Parcel } from './network.ts'
-import { takePlainly } from './fast-requests.ts'
 
 /** What a member is asked to store of one that is to go. */
 export type Removal = 'removing' | 'removed' | Departure
@@ -334,18 +333,10 @@ export class Process {
     if (this.#config.breakage === 'alter-unrefused') message = withPresentName(message, this.#replica)
     this.#act((replica, step) => {
       this.#isAsked = message.kind === 'prepare' || message.kind === 'accept' || message.kind === 'amend'
-      const isTaken = peer !== undefined && this.#takesPlainly(message, replica, from, now, step)
-      if (!isTaken) replica.receive(message, from, now, step, peer)
+      replica.receive(message, from, now, step, peer)
       if (message.kind === 'accept' || message.kind === 'amend') this.#fencing.answered(message, step.messages)
       this.#isAsked = false
     }, message)
-  }
-
-  /** Like a host of production, which does so with requests from other processes. */
-  #takesPlainly(message: ToReplica, replica: Replica, from: Address, now: Now, step: Step): boolean {
-    const { disk, plainly, breakage } = this.#config
-    if (!plainly || disk === undefined || breakage !== undefined) return false
-    return takePlainly(message, { replica, disk, from, now, step })
   }
 
   call(ticket: Ticket, call: Call, now: Now): void {
