@@ -1,8 +1,9 @@
 /** Which returned values the manual allows. Each rule gives what it has found, as sentences. */
 import { isDeepStrictEqual } from 'node:util'
 import { QuorateError } from '../../src/index.ts'
-import type { MapName } from './programs.ts'
-import { KEY, MAP_NAMES, type Observed, type Recorded } from './run.ts'
+import { KEY } from './calls.ts'
+import type { Call, MapName, Program } from './programs.ts'
+import { isDropped, type Observed, type Recorded } from './run.ts'
 
 type Value = string | undefined
 
@@ -17,7 +18,7 @@ interface KeyCall extends Pick<Recorded, 'beganAtMs' | 'endedAtMs'> {
 function keyCallOf({ call, name, outcome, result, beganAtMs, endedAtMs }: Recorded): KeyCall {
   const isInDoubt = outcome !== 'ok'
   const apply = (value: Value): Value | false => {
-    if (call.kind === 'get') return value === result && value
+    if (call.kind === 'get' || call.kind === 'scan') return value === result && value
     if (call.kind === 'set' || call.kind === 'delete') return call.kind === 'set' ? name : undefined
     const made = `${value ?? 'none'}+${name}`
     return (isInDoubt || made === result) && made
@@ -55,15 +56,27 @@ function story(calls: readonly Recorded[]): string {
   return lines.join('\n')
 }
 
+/** A `clear` is a delete of the key, or a read that finds nothing. */
 function callsOn({ calls }: Observed, map: MapName): readonly Recorded[] {
-  return calls.filter(({ call, outcome }) => {
-    const hasEffect = call.kind === 'get' ? outcome === 'ok' : outcome !== 'none'
-    return 'map' in call && call.map === map && call.kind !== 'set-brief' && hasEffect
+  return calls.flatMap((one) => {
+    const { call, outcome, result } = one
+    if (!('map' in call) || call.map !== map || call.kind === 'set-brief') return []
+    if (call.kind === 'get' || call.kind === 'scan') return outcome === 'ok' ? [one] : []
+    if (outcome === 'none') return []
+    if (call.kind !== 'clear') return [one]
+    const as: Call = result === 0 ? { kind: 'scan', map } : { kind: 'delete', map, way: 'map' }
+    return [{ ...one, call: as, result: undefined }]
   })
 }
 
+const isRead = ({ call }: Recorded): boolean => call.kind === 'get' || call.kind === 'scan'
+
+function lastOf({ maps }: Observed, map: MapName): Value {
+  return maps.get(map)?.['client']?.[KEY]
+}
+
 function ordered(observed: Observed, map: MapName, calls: readonly Recorded[]): readonly string[] {
-  const last = observed.entries[map][0]?.[KEY]
+  const last = lastOf(observed, map)
   const final: KeyCall = {
     beganAtMs: Number.MAX_VALUE,
     endedAtMs: Number.MAX_VALUE,
@@ -90,8 +103,51 @@ function mapIsOrdered(observed: Observed): readonly string[] {
   return ordered(
     observed,
     'plain',
-    calls.filter((one) => one.call.kind !== 'get' || !isDuringSet(one)),
+    calls.filter((one) => one.call.kind !== 'scan' && (one.call.kind !== 'get' || !isDuringSet(one))),
   )
+}
+
+/** docs/levels.md: under any faults a strict read sees, and a write replaces, what was acknowledged before it began. */
+function readsAreFresh(observed: Observed): readonly string[] {
+  const calls = callsOn(observed, 'plain')
+  const writes = calls.filter((one) => !isRead(one))
+  const isStale = (value: unknown, atMs: number): boolean => {
+    const name = typeof value === 'string' ? value.split('+').at(-1) : undefined
+    const sources = writes.filter((one) => (name === undefined ? one.call.kind === 'delete' : one.name === name))
+    const endsMs = sources.map(({ outcome, endedAtMs }) => (outcome === 'ok' ? endedAtMs : Infinity))
+    const endMs = Math.max(-Infinity, ...endsMs)
+    return writes.some(({ outcome, beganAtMs, endedAtMs }) => outcome === 'ok' && endMs < beganAtMs && endedAtMs < atMs)
+  }
+  const stale = calls.filter((one) => isRead(one) && isStale(one.result, one.beganAtMs)).map(({ name }) => name)
+  if (isStale(lastOf(observed, 'plain'), Infinity)) stale.push(`the last read, of ${lastOf(observed, 'plain')},`)
+  return stale.map((name) => `${name} misses a write that was acknowledged before it:\n${story(calls)}`)
+}
+
+/** docs/levels.md: at any level a write is replaced only by one that had seen it, and a session reads its own writes. */
+function weakCallsLoseNothing({ calls, merged, hasLostDisk }: Observed): readonly string[] {
+  return calls.flatMap(({ call, name, outcome, result }) => {
+    if (outcome !== 'ok') return []
+    if (call.kind === 'session' && result !== true) return [`the session of ${name} does not read its write`]
+    return call.kind === 'merge' && !hasLostDisk && !merged.includes(name) ? [`resolve never gets ${name}`] : []
+  })
+}
+
+/** docs/keyspaces.md: a drop removes what was written before it, and nothing that was written after it. */
+function dropsAreExact({ calls, notes }: Observed): readonly string[] {
+  const drops = calls.filter(({ call, outcome }) => call.kind === 'drop' && outcome !== 'none')
+  return calls.flatMap(({ call, name, outcome, beganAtMs, endedAtMs }) => {
+    if (call.kind !== 'note' || outcome !== 'ok') return []
+    const isBefore = drops.some((drop) => drop.outcome === 'ok' && endedAtMs < drop.beganAtMs)
+    const isAfter = drops.every((drop) => drop.outcome === 'ok' && drop.endedAtMs < beganAtMs)
+    if (notes.includes(name)) return isBefore ? [`${name} outlives a drop`] : []
+    return isAfter ? [`${name} is lost, and no drop came after it`] : []
+  })
+}
+
+/** docs/adapters.md: the rate limiter gives no count twice. */
+function hitsAreCounted({ calls }: Observed): readonly string[] {
+  const hits = calls.filter(({ call, outcome }) => call.kind === 'hit' && outcome === 'ok')
+  return new Set(hits.map(({ result }) => result)).size === hits.length ? [] : ['two hits have one count']
 }
 
 /** docs/errors.md: a call ends, and fails only with a code. */
@@ -104,15 +160,19 @@ function callsEnd({ calls }: Observed): readonly string[] {
 
 function noCallFails({ calls }: Observed): readonly string[] {
   return calls.flatMap(({ by, call, error }) =>
-    error === undefined ? [] : [`${call.kind} by ${by}: ${(error as Error).message}`],
+    error === undefined || (call.kind === 'note' && isDropped(error))
+      ? []
+      : [`${call.kind} by ${by}: ${(error as Error).message}`],
   )
 }
 
 /** docs/errors.md: with outcome `none` nothing was written. */
-function failedWritesStayAway({ calls, entries, tags }: Observed): readonly string[] {
+function failedWritesStayAway({ calls, maps, tags, merged, notes }: Observed): readonly string[] {
   const values = [
     ...calls.map(({ result }) => result),
-    ...Object.values(entries).flatMap((all) => all.flatMap((one): unknown[] => Object.values(one))),
+    ...[...maps.values()].flatMap((views) => Object.values(views).flatMap((view) => Object.values(view))),
+    ...merged,
+    ...notes,
     ...tags,
   ]
   const names = new Set(values.flatMap((value) => (typeof value === 'string' ? value.split('+') : [])))
@@ -128,7 +188,10 @@ function changesCountOnce({ calls, count, tags, accounts: [from = 0, to = 0] }: 
     const sure = made.filter(({ outcome }) => outcome === 'ok').length
     return total >= sure && total <= made.length ? [] : [`${sure} to ${made.length} of ${kind} came to ${total}`]
   }
-  const lost = calls.filter(({ call, name, outcome }) => call.kind === 'tag' && outcome === 'ok' && !tags.has(name))
+  const lost = calls.filter(({ call, name, outcome }) => {
+    const parts = call.kind === 'tag-many' ? [name, `${name}+too`] : call.kind === 'tag' ? [name] : []
+    return (outcome === 'ok' || parts.some((part) => tags.has(part))) && !parts.every((part) => tags.has(part))
+  })
   const torn = from + to === 0 ? [] : [`the accounts have ${from} and ${to}`]
   return [
     ...counts('count', count),
@@ -151,12 +214,11 @@ function tokensRise({ calls }: Observed): readonly string[] {
 }
 
 /** docs/watching.md and docs/keyspaces.md: in the end readers and watchers agree, and expired values are gone for both. */
-function allAgree({ entries, watched }: Observed): readonly string[] {
-  return MAP_NAMES.flatMap((map) => {
-    const value = entries[map][0]?.[KEY]
+function allAgree(observed: Observed): readonly string[] {
+  return [...observed.maps].flatMap(([map, views]) => {
+    const value = lastOf(observed, map)
     const expected = value === undefined ? {} : { [KEY]: value }
-    const views = Object.entries({ client: entries[map][0], node: entries[map][1], ...watched[map] })
-    const wrong = views.filter(([, view]) => !isDeepStrictEqual(view, expected))
+    const wrong = Object.entries(views).filter(([, view]) => !isDeepStrictEqual(view, expected))
     return wrong.map(
       ([who, view]) => `${map} has ${JSON.stringify(expected)}, and the ${who} view ${JSON.stringify(view)}`,
     )
@@ -176,8 +238,12 @@ const ALWAYS = [
   tokensRise,
   allAgree,
   jobsRunOnce,
+  readsAreFresh,
+  weakCallsLoseNothing,
+  dropsAreExact,
+  hitsAreCounted,
 ]
 
-export function findings(observed: Observed, { isHealthy }: { readonly isHealthy: boolean }): readonly string[] {
+export function findings(observed: Observed, { isHealthy }: Program): readonly string[] {
   return [...ALWAYS, ...(isHealthy ? [noCallFails, mapIsOrdered] : [])].flatMap((rule) => rule(observed))
 }

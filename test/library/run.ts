@@ -1,16 +1,16 @@
 /** Runs a program on real nodes in a virtual world, and records what its callers see. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { once } from '../../src/adapters/schedule.ts'
-import { QuorateError, type ReplicatedMap, type Store } from '../../src/index.ts'
+import { QuorateError, type ReplicatedMap } from '../../src/index.ts'
 import { runVirtual } from '../../src/tools/virtual/world.ts'
 import { Fleet, MACHINES, REPLICAS, type MachineName, type ReplicaId } from './fleet.ts'
+import { accountsIn, BRIEF_MS, carryOut, KEY, mapIn, mergedIn } from './calls.ts'
 import { MAPS, type Call, type Fault, type MapName, type Program } from './programs.ts'
 
-export const KEY = 'key'
-export const MAP_NAMES = Object.keys(MAPS) as MapName[]
-const BRIEF_MS = 2_000
 /** Far beyond the time limit of any call. */
 const HANG_MS = 60_000
+/** A leader may have to be elected first. */
+const PATIENTLY = { timeoutMs: 30_000 }
 
 export interface Recorded {
   readonly by: MachineName
@@ -28,45 +28,16 @@ export interface Recorded {
 
 export interface Observed {
   readonly calls: readonly Recorded[]
-  /** After all faults have healed: the entries of each map through each process, and as watchers know them. */
-  readonly entries: Readonly<Record<MapName, readonly Record<string, string>[]>>
-  readonly watched: Readonly<Record<MapName, { readonly live: object; readonly resumed: object }>>
+  /** After all faults have healed: the entries of each map that was used, through two processes and as watchers know them. */
+  readonly maps: ReadonlyMap<MapName, Readonly<Record<string, Record<string, string>>>>
   readonly count: number
   readonly tags: ReadonlySet<string>
   readonly accounts: readonly (number | undefined)[]
+  readonly merged: readonly string[]
+  readonly notes: readonly string[]
+  readonly hasLostDisk: boolean
   /** The due times for which the scheduled job began. */
   readonly dues: readonly number[]
-}
-
-const mapIn = (store: Store, name: MapName): ReplicatedMap<string> => store.map<string>(name, MAPS[name])
-const accountsIn = (store: Store): ReplicatedMap<number> => store.map<number>('accounts', MAPS.led)
-
-function carryOut(store: Store, { call, name }: Recorded): Promise<unknown> {
-  const append = (value = 'none'): string => `${value}+${name}`
-  switch (call.kind) {
-    case 'get':
-      return mapIn(store, call.map).get(KEY)
-    case 'set':
-      return mapIn(store, call.map).set(KEY, name)
-    case 'set-brief':
-      return mapIn(store, call.map).set(name, name, { ttlMs: BRIEF_MS })
-    case 'delete':
-      return mapIn(store, call.map).delete(KEY)
-    case 'update':
-      return mapIn(store, call.map).update(KEY, append)
-    case 'slow-update':
-      return mapIn(store, call.map).update(KEY, (value) => sleep(15, append(value)))
-    case 'count':
-      return store.map('counts', { type: 'counter' }).add(KEY, 1)
-    case 'tag':
-      return store.map<string>('tags', { type: 'set' }).add(KEY, name)
-    case 'transfer':
-      return accountsIn(store).transact(['from', 'to'], ([from = 0, to = 0]) => [from - 1, to + 1])
-    case 'lock':
-      return store.withLock('lock', ({ token }) => sleep(5, token), { timeoutMs: 20_000 })
-    case 'alter':
-      return store.alterKeyspace('plain', { r: 1, w: 3 }).then(() => store.alterKeyspace('plain', { r: 2, w: 2 }))
-  }
 }
 
 /** Keeps a copy of a map from its changes, as a cache would. */
@@ -92,26 +63,23 @@ class Run {
   /** Replicas that are being restarted. */
   readonly #away = new Map<ReplicaId, Promise<void>>()
 
+  readonly #jobs = new Map<MachineName, ReturnType<typeof once>>()
+  #hasLostDisk = false
+
   constructor(fleet: Fleet) {
     this.#fleet = fleet
   }
 
   async play({ steps }: Program): Promise<Observed> {
-    const { world } = this.#fleet
     const client = this.#fleet.store('client')
-    await Promise.all(MAP_NAMES.map((name) => mapIn(client, name).get(KEY)))
+    const names = [...new Set(steps.flatMap((step) => ('call' in step && 'map' in step.call ? [step.call.map] : [])))]
+    await Promise.all([...names, 'plain' as const].map((name) => mapIn(client, name).get(KEY)))
     const [interrupt, end] = [new AbortController(), new AbortController()]
-    const mirrors = MAP_NAMES.map((name) => ({
-      name,
-      map: mapIn(client, name),
-      live: new Mirror(),
-      resumed: new Mirror(),
-    }))
+    const mirrors = names.map((name) => ({ name, map: mapIn(client, name), live: new Mirror(), resumed: new Mirror() }))
     const following = mirrors.flatMap(({ map, live, resumed }) => [
       live.follow(map, end.signal),
       resumed.follow(map, interrupt.signal),
     ])
-    const jobs = (['a', 'client'] as const).map((name) => this.#schedule(name))
     for (const [index, step] of steps.entries()) {
       if (step.afterMs > 0) await sleep(step.afterMs)
       if ('fault' in step) this.#strike(step.fault)
@@ -119,31 +87,46 @@ class Run {
     }
     await sleep(300)
     interrupt.abort()
-    for (const job of jobs) void job.close()
-    this.#heal()
-    await Promise.all(this.#away.values())
-    const isOpen = ({ outcome, isKilled }: Recorded): boolean => outcome === 'open' && isKilled !== true
-    for (const endMs = world.elapsedMs + HANG_MS; this.#calls.some(isOpen) && world.elapsedMs < endMs;) await sleep(50)
-    await this.#fleet.whole()
-    await sleep(BRIEF_MS + 500)
-    // Writes that failed below their level are settled by a read of all replicas.
-    await mapIn(client, 'plain').get(KEY, { level: 'all' })
-    const observed = await this.#observe()
+    await this.#settle(names)
+    const [read, observed] = [await Promise.all(names.map((name) => this.#entries(name))), await this.#observe()]
     following.push(...mirrors.map(({ map, resumed }) => resumed.follow(map, end.signal)))
     await sleep(2_000)
     end.abort()
     await Promise.all(following)
-    const watched = mirrors.map(({ name, live, resumed }) => {
-      return [name, { live: Object.fromEntries(live.entries), resumed: Object.fromEntries(resumed.entries) }]
+    const maps = mirrors.map(({ name, live, resumed }, at) => {
+      const watched = { live: Object.fromEntries(live.entries), resumed: Object.fromEntries(resumed.entries) }
+      return [name, { ...read[at], ...watched }] as const
     })
-    return { ...observed, watched: Object.fromEntries(watched) as Observed['watched'] }
+    return { ...observed, maps: new Map(maps) }
   }
 
-  #schedule(name: MachineName): ReturnType<typeof once> {
+  /** Heals all faults, and waits until calls have ended, hints are delivered and brief values have expired. */
+  async #settle(names: readonly MapName[]): Promise<void> {
+    const { world } = this.#fleet
+    for (const job of this.#jobs.values()) void job.close()
+    this.#heal()
+    await Promise.all(this.#away.values())
+    const isOpen = ({ outcome, isKilled }: Recorded): boolean => outcome === 'open' && isKilled !== true
+    const hasHints = (id: ReplicaId): boolean =>
+      Object.values(this.#fleet.node(id).health().hintBytes).some((bytes) => bytes > 0)
+    const isBusy = (): boolean => this.#calls.some(isOpen) || REPLICAS.some(hasHints)
+    for (const endMs = world.elapsedMs + HANG_MS; isBusy() && world.elapsedMs < endMs;) await sleep(50)
+    await this.#fleet.whole()
+    await sleep(this.#has('set-brief') ? BRIEF_MS + 500 : 500)
+    // Writes that failed below their level are settled by a read of all replicas.
+    for (const name of names.filter((one) => !('mode' in MAPS[one]))) {
+      await mapIn(this.#fleet.store('client'), name).get(KEY, { level: 'all' })
+    }
+  }
+
+  #has(...kinds: readonly Call['kind'][]): boolean {
+    return this.#calls.some(({ call }) => kinds.includes(call.kind))
+  }
+
+  #schedule(name: MachineName): void {
     const job = ({ due }: { readonly due: Date }): number => this.#dues.push(due.getTime())
-    return this.#fleet.world
-      .machine(name)
-      .run(() => once(this.#fleet.store(name), 'job', { every: 700, onError: () => {} }, job))
+    if (!this.#jobs.has(name))
+      this.#jobs.set(name, once(this.#fleet.store(name), 'job', { every: 700, onError: () => {} }, job))
   }
 
   #begin(by: MachineName, call: Call, name: string): void {
@@ -158,8 +141,10 @@ class Run {
       ended({ error, outcome: error instanceof QuorateError && error.outcome === 'none' ? 'none' : 'unknown' })
     }
     // From a timer of that machine, so that a process which is paused makes no call.
-    const made = (): void =>
-      void carryOut(this.#fleet.store(by), recorded).then((result) => ended({ result, outcome: 'ok' }), failed)
+    const made = (): void => {
+      if (call.kind === 'job') this.#schedule(by)
+      void carryOut(this.#fleet.store(by), call, name).then((result) => ended({ result, outcome: 'ok' }), failed)
+    }
     world.machine(by).run(() => setImmediate(made))
   }
 
@@ -190,12 +175,16 @@ class Run {
     }
   }
 
-  async #restart(id: ReplicaId, how: 'crash' | 'drain'): Promise<void> {
+  async #restart(id: ReplicaId, how: 'crash' | 'drain' | 'wipe'): Promise<void> {
     const machine = this.#fleet.world.machine(id)
     if (how === 'drain') await machine.run(() => this.#fleet.node(id).drain())
     // A call that the drain has ended may still be on its way to the caller.
     await sleep(how === 'drain' ? 50 : 0)
     machine.crash()
+    this.#jobs.delete(id)
+    // A write at `quorum` survives the loss of one disk.
+    if (how === 'wipe' && !this.#hasLostDisk) machine.disk.remove('data')
+    this.#hasLostDisk ||= how === 'wipe'
     for (const call of this.#calls) if (call.by === id && call.outcome === 'open') call.isKilled = true
     await sleep(200)
     await this.#fleet.open(id)
@@ -206,23 +195,41 @@ class Run {
     for (const id of REPLICAS) this.#fleet.world.machine(id).resume()
   }
 
-  async #observe(): Promise<Omit<Observed, 'watched'>> {
-    const client = this.#fleet.store('client')
-    // A leader may have to be elected first.
-    const patiently = { timeoutMs: 30_000 }
-    const entries = { plain: [], registers: [], led: [] } as Record<MapName, Record<string, string>[]>
-    for (const name of MAP_NAMES) {
-      for (const by of ['client', 'b'] as const) {
-        const found: Record<string, string> = {}
-        for await (const [key, value] of mapIn(this.#fleet.store(by), name).entries(patiently)) found[key] = value
-        entries[name].push(found)
-      }
-    }
-    const accounts = await accountsIn(client).transact(['from', 'to'], () => {}, patiently)
-    const count = await client.map('counts', { type: 'counter' }).get(KEY, { level: 'all' })
-    const tags = await client.map<string>('tags', { type: 'set' }).get(KEY, { level: 'all' })
-    return { calls: this.#calls, entries, count, tags, accounts, dues: this.#dues }
+  async #entries(name: MapName): Promise<Record<string, Record<string, string>>> {
+    const through = async (by: MachineName): Promise<Record<string, string>> =>
+      Object.fromEntries(await listOf(mapIn(this.#fleet.store(by), name).entries(PATIENTLY)))
+    return { client: await through('client'), node: await through('b') }
   }
+
+  async #observe(): Promise<Omit<Observed, 'maps'>> {
+    const client = this.#fleet.store('client')
+    const all = { level: 'all' }
+    const has = this.#has.bind(this)
+    // A handle that was made before its process has heard of a drop fails.
+    const notes = (): Promise<string[]> => listOf(client.map('notes').keys(all))
+    return {
+      calls: this.#calls,
+      accounts: has('transfer') ? await accountsIn(client).transact(['from', 'to'], () => {}, PATIENTLY) : [],
+      count: has('count') ? await client.map('counts', { type: 'counter' }).get(KEY, all) : 0,
+      tags: has('tag', 'tag-many') ? await client.map<string>('tags', { type: 'set' }).get(KEY, all) : new Set(),
+      merged: has('merge') ? ((await mergedIn(client).get(KEY, all)) ?? []) : [],
+      notes: has('note')
+        ? await notes().catch((error: unknown) => (isDropped(error) ? notes() : Promise.reject(error)))
+        : [],
+      hasLostDisk: this.#hasLostDisk,
+      dues: this.#dues,
+    }
+  }
+}
+
+export function isDropped(error: unknown): boolean {
+  return error instanceof QuorateError && error.code === 'QUORATE_KEYSPACE_DROPPED'
+}
+
+async function listOf<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
+  const list: Item[] = []
+  for await (const item of items) list.push(item)
+  return list
 }
 
 export function run(program: Program): Promise<Observed> {

@@ -8,7 +8,8 @@ import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, wr
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { mutated, type Mutant } from './mutant.ts'
-import type { Order, Outcome } from './tester.ts'
+import { withSwitches, type Drawn } from './draw.ts'
+import type { Order, Outcome, Reach } from './tester.ts'
 
 const COPIED = ['src', 'test', 'examples', 'bench', 'docs', 'package.json', 'tsconfig.json']
 /** A run on a mutant may take this long, and so many times what the same run took on the unchanged source. */
@@ -18,6 +19,15 @@ const RUN_FACTOR = 5
 const FIRST_RUN_MS = 1_800_000
 const PROFILES = ['ap', 'sloppy', 'cp', 'leader']
 const RUNS = 30
+/** The tests that judge drawn mutants. */
+const JUDGES =
+  /^(core|scenario|library|api|adapters|runtime|sim\/(regressions|transactions|watching)|http\/http-access)/
+/** A drawn mutant meets the quickest tests that reach it: in a first round, and in a second for those that survive. */
+const ROUNDS = [
+  { filesMax: 2, msMax: 1_000 },
+  { filesMax: 12, msMax: 12_000 },
+]
+const DRAWN_RUN_MS = 15_000
 
 /** Who noticed a mutant, and at which stage. */
 export interface Catch {
@@ -34,7 +44,9 @@ export class Laboratory {
   #tester: ChildProcess | undefined
   /** Once the tester has ended. */
   #testerEnd: Promise<Outcome> | undefined
-  #changed: string[] = []
+  readonly #changed: string[] = []
+  /** Once drawn mutants are in the source. */
+  #reaches: readonly Reach[] | undefined
   /** By run: how long it took on the unchanged source, where it passes. */
   readonly #usualMs = new Map<string, number>()
 
@@ -48,15 +60,52 @@ export class Laboratory {
   async try(mutant: Mutant): Promise<Catch | undefined> {
     const stages = [
       ['its tests', mutant.tests],
-      ['the tests of the core', this.#coreTests()],
+      ['the tests of the core', this.#testFiles(/^(core|scenario)/)],
     ] as const
     for (const [stage, files] of stages) {
-      const by = await this.#compare(mutant, files.join(), (limitMs) => this.#test(files, limitMs))
+      const by = await this.#compare(mutant, files.join(), (limitMs) => this.#test({ files }, limitMs))
       if (by !== undefined) return { stage, by }
     }
     for (const profile of PROFILES) {
       const by = await this.#compare(mutant, profile, (limitMs) => this.#simulate(profile, limitMs))
       if (by !== undefined) return { stage: 'a simulation', by }
+    }
+    return undefined
+  }
+
+  /** Builds all of them into the source, each with a switch, and finds out which tests reach them. */
+  async prepare(mutants: readonly Drawn[]): Promise<void> {
+    for (const file of new Set(mutants.map((mutant) => mutant.file))) {
+      const [whole, its] = [path.join(this.#tree, 'src', file), mutants.filter((mutant) => mutant.file === file)]
+      writeFileSync(whole, withSwitches(readFileSync(whole, 'utf8'), its))
+    }
+    this.#reaches = []
+    const { failed, reaches = [] } = await this.#order({ files: this.#testFiles(JUDGES) }, FIRST_RUN_MS)
+    if (failed !== undefined) throw new Error(`this fails on the unchanged source: ${failed}`)
+    this.#reaches = reaches.toSorted((a, b) => a.ms - b.ms)
+  }
+
+  /** Like `try`, after `prepare`. */
+  async tryDrawn({ name }: Drawn): Promise<Catch | undefined> {
+    const left = new Set(this.#reaches?.filter(({ mutants }) => mutants.includes(name)))
+    for (const { filesMax, msMax } of ROUNDS) {
+      const [files, testIds] = [new Set<string>(), [] as string[]]
+      let ms = 0
+      for (const test of left) {
+        if (ms > msMax || (files.size === filesMax && !files.has(test.file))) continue
+        files.add(test.file)
+        testIds.push(test.id)
+        ms += test.ms
+        left.delete(test)
+      }
+      if (files.size === 0) break
+      const limitMs = DRAWN_RUN_MS + RUN_FACTOR * (ms + 500 * files.size)
+      const by = await this.#test({ files: [...files], testIds, mutant: name }, limitMs)
+      if (by === undefined) continue
+      // A test can depend on one before it that was left out.
+      const failing = [...files].filter((file) => by.startsWith(file))
+      if (failing.length === 0 || by !== (await this.#test({ files: failing, testIds }, limitMs)))
+        return { stage: 'its tests', by }
     }
     return undefined
   }
@@ -70,12 +119,9 @@ export class Laboratory {
     rmSync(this.#tree, { recursive: true, force: true })
   }
 
-  #coreTests(): readonly string[] {
-    const files = ['core', 'scenario'].flatMap((folder) => {
-      const names = readdirSync(path.join(this.#tree, 'test', folder), { recursive: true, encoding: 'utf8' })
-      return names.map((name) => path.join(folder, name))
-    })
-    return files.filter((name) => name.endsWith('.test.ts')).toSorted()
+  #testFiles(pattern: RegExp): readonly string[] {
+    const names = readdirSync(path.join(this.#tree, 'test'), { recursive: true, encoding: 'utf8' })
+    return names.filter((name) => name.endsWith('.test.ts') && pattern.test(name)).toSorted()
   }
 
   /** Runs something on the mutant, and before that on the unchanged source if that was not done yet. */
@@ -100,22 +146,34 @@ export class Laboratory {
     }
   }
 
-  async #test(files: readonly string[], limitMs: number): Promise<string | undefined> {
+  async #test(order: Omit<Order, 'changed'>, limitMs: number): Promise<string | undefined> {
+    return (await this.#order(order, limitMs)).failed
+  }
+
+  async #order(order: Omit<Order, 'changed'>, limitMs: number): Promise<Outcome> {
     const tester = await this.#started()
-    const order: Order = { files, changed: this.#changed }
-    this.#changed = []
     const answered = once(tester, 'message').then(([outcome]) => outcome as Outcome)
-    tester.send(order)
-    return within(limitMs, tester, async () => (await Promise.race([answered, this.#testerEnd]))?.failed)
+    tester.send({ ...order, changed: this.#changed.splice(0) })
+    let outcome: Outcome | undefined
+    const failed = await within(
+      limitMs,
+      tester,
+      async () => (outcome = await Promise.race([answered, this.#testerEnd]))?.failed,
+    )
+    return { ...outcome, failed }
   }
 
   async #started(): Promise<ChildProcess> {
     if (this.#tester?.connected === true) return this.#tester
-    const tester = fork(path.join(this.#tree, 'test/mutants/tester.ts'), {
-      cwd: this.#tree,
-      execArgv: ['--import', 'tsx'],
-      stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
-    })
+    const tester = fork(
+      path.join(this.#tree, 'test/mutants/tester.ts'),
+      [this.#reaches === undefined ? 'mutants' : 'drawn'],
+      {
+        cwd: this.#tree,
+        execArgv: ['--import', 'tsx'],
+        stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
+      },
+    )
     this.#tester = tester
     this.#testerEnd = once(tester, 'exit').then(() => ({ failed: 'the process of the tests ended' }))
     await once(tester, 'message')

@@ -4,6 +4,8 @@
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { Output } from '../../src/cli/terminal/output.ts'
+import { draw, type Drawn } from './draw.ts'
+import { EQUIVALENT } from './equivalent.ts'
 import { Laboratory, type Catch } from './laboratory.ts'
 import { mutated, type Mutant } from './mutant.ts'
 import { MUTANTS } from './mutants.ts'
@@ -13,6 +15,7 @@ const HELP = `npm run mutants -- [options]
 Changes one place of the source at a time, in a temporary copy, so that a rule is broken on which data depends. Then it
 runs the tests that should notice, the tests of the core, and a short simulation, until one of them fails.
 
+  --drawn       in their place 200 that are drawn mechanically, each against the tests that reach it
   --only NAME   this mutant alone; may be given several times
   --json        prints the results as JSON
   --help        this text
@@ -26,6 +29,7 @@ interface Result extends Pick<Mutant, 'name' | 'file' | 'breaks' | 'equivalent'>
   readonly caught?: Catch
 }
 
+const SAMPLE = 200
 const SOURCE = fileURLToPath(new URL('../..', import.meta.url))
 
 /** The command line, or the table, made no sense; the message says what would. */
@@ -33,16 +37,27 @@ class UsageError extends Error {
   override readonly name = 'UsageError'
 }
 
-function parse(): { readonly only: readonly string[]; readonly json: boolean; readonly help: boolean } {
+function parse(): {
+  readonly only: readonly string[]
+  readonly json: boolean
+  readonly help: boolean
+  readonly isDrawn: boolean
+} {
   try {
     const { values } = parseArgs({
       options: {
         only: { type: 'string', multiple: true },
+        drawn: { type: 'boolean' },
         json: { type: 'boolean' },
         help: { type: 'boolean', short: 'h' },
       },
     })
-    return { only: values.only ?? [], json: values.json === true, help: values.help === true }
+    return {
+      only: values.only ?? [],
+      json: values.json === true,
+      help: values.help === true,
+      isDrawn: values.drawn === true,
+    }
   } catch (error) {
     throw new UsageError((error as Error).message)
   }
@@ -62,25 +77,42 @@ function chosen(only: readonly string[]): readonly Mutant[] {
   return MUTANTS.filter(({ name }) => only.length === 0 || only.includes(name))
 }
 
+type DrawnMutant = Drawn & Pick<Mutant, 'breaks' | 'equivalent'>
+
+function drawn(only: readonly string[]): readonly DrawnMutant[] {
+  const sample = draw(SOURCE, SAMPLE)
+  const unknown = only.filter((name) => !sample.some((mutant) => mutant.name === name))
+  if (unknown.length > 0) throw new UsageError(`the sample has no mutant ${unknown.join(', ')}`)
+  return sample
+    .filter(({ name }) => only.length === 0 || only.includes(name))
+    .map((mutant) => {
+      const { name, file, line, change } = mutant
+      const equivalent = EQUIVALENT[name]
+      return { ...mutant, breaks: `src/${file}:${line} ${change}`, ...(equivalent !== undefined && { equivalent }) }
+    })
+}
+
 function textOf({ name, breaks, caught, equivalent }: Result): string {
   if (caught !== undefined) return `caught    ${name}: by ${caught.stage}, ${caught.by}`
   return equivalent === undefined ? `SURVIVES  ${name}: ${breaks}` : `same      ${name}: ${equivalent}`
 }
 
 async function main(): Promise<void> {
-  const { only, json, help } = parse()
+  const { only, json, help, isDrawn } = parse()
   if (help) {
     process.stdout.write(HELP)
     return
   }
   const output = new Output({ json, stdout: process.stdout, stderr: process.stderr })
-  const mutants = chosen(only)
+  const mutants = isDrawn ? drawn(only) : chosen(only)
   const laboratory = new Laboratory(SOURCE)
   const results: Result[] = []
   try {
+    if (isDrawn) output.progress('running all tests once, to see which reach each mutant')
+    if (isDrawn) await laboratory.prepare(mutants as readonly DrawnMutant[])
     for (const mutant of mutants) {
       output.progress(`${results.length} of ${mutants.length} done, now: ${mutant.name}`)
-      const caught = await laboratory.try(mutant)
+      const caught = await ('switched' in mutant ? laboratory.tryDrawn(mutant) : laboratory.try(mutant))
       const { name, file, breaks, equivalent } = mutant
       const result = { name, file, breaks, ...(equivalent !== undefined && { equivalent }), ...(caught && { caught }) }
       results.push(result)

@@ -1,0 +1,105 @@
+/** What each call of a program does with the public API. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { QuorateRateLimit, type Hits } from '../../src/adapters/express-rate-limit.ts'
+import { KeyvQuorate } from '../../src/adapters/keyv.ts'
+import { quorateDriver } from '../../src/adapters/unstorage.ts'
+import type { ReplicatedMap, Store } from '../../src/index.ts'
+import { MAPS, type Call, type MapName, type Way } from './programs.ts'
+
+export const KEY = 'key'
+export const BRIEF_MS = 2_000
+
+export const mapIn = (store: Store, name: MapName): ReplicatedMap<string> => store.map<string>(name, MAPS[name])
+export const accountsIn = (store: Store): ReplicatedMap<number> => store.map<number>('accounts', MAPS.led)
+
+const union = (lists: readonly string[][]): string[] => [...new Set(lists.flat())].toSorted()
+
+/** Its calls go to one replica, and siblings are merged. */
+export const mergedIn = (store: Store): ReplicatedMap<string[]> =>
+  store.map<string[]>('merged', { level: 'one', resolve: union })
+
+function get(map: ReplicatedMap, way: Way): Promise<unknown> {
+  if (way === 'many') return map.getMany([KEY, 'none']).then((values) => values.get(KEY))
+  if (way === 'keyv') return new KeyvQuorate(map).getMany([KEY]).then(([value]) => value)
+  if (way === 'map') return map.get(KEY)
+  return quorateDriver(map)
+    .getItem(KEY)
+    .then((value) => value ?? undefined)
+}
+
+function set(map: ReplicatedMap, way: Way, value: string): Promise<unknown> {
+  if (way === 'many') return map.setMany([[KEY, value]])
+  if (way === 'keyv') return new KeyvQuorate(map).setMany([{ key: KEY, value }])
+  return way === 'map' ? map.set(KEY, value) : quorateDriver(map).setItem(KEY, value)
+}
+
+function onMap(
+  map: ReplicatedMap<string>,
+  call: Extract<Call, { readonly map: MapName }>,
+  name: string,
+): Promise<unknown> {
+  const append = (value = 'none'): string => `${value}+${name}`
+  const untyped = map as ReplicatedMap
+  switch (call.kind) {
+    case 'get':
+      return get(untyped, call.way)
+    case 'set':
+      return set(untyped, call.way, name)
+    case 'delete':
+      return call.way === 'map' ? map.delete(KEY) : quorateDriver(untyped).removeItem(KEY)
+    case 'set-brief':
+      return map.set(name, name, { ttlMs: BRIEF_MS })
+    case 'update':
+      return map.update(KEY, append)
+    case 'slow-update':
+      return map.update(KEY, (value) => sleep(15, append(value)))
+    case 'scan':
+      return map
+        .values({ prefix: KEY })
+        .next()
+        .then(({ value }): unknown => value)
+    case 'clear':
+      return map.clear({ prefix: KEY })
+  }
+}
+
+/** Resolves with what a session reads of its own write, both at `one`. */
+async function readOwnWrite(store: Store, name: string): Promise<unknown> {
+  const map = store.map('own', { level: 'one' }).with(store.session())
+  await map.set(name, true)
+  return map.get(name)
+}
+
+/** `name` is unique. A job is started by run.ts, which has to stop it. */
+export function carryOut(store: Store, call: Call, name: string): Promise<unknown> {
+  if ('map' in call) return onMap(mapIn(store, call.map), call, name)
+  switch (call.kind) {
+    case 'count':
+      return store.map('counts', { type: 'counter' }).add(KEY, 1)
+    case 'tag':
+      return store.map<string>('tags', { type: 'set' }).add(KEY, name)
+    case 'tag-many':
+      return store.map<string>('tags', { type: 'set' }).addMany(KEY, [name, `${name}+too`])
+    case 'transfer':
+      return accountsIn(store).transact(['from', 'to'], ([from = 0, to = 0]) => [from - 1, to + 1])
+    case 'lock':
+      return store.withLock('lock', ({ token }) => sleep(5, token), { timeoutMs: 20_000 })
+    case 'hit': {
+      const limit = new QuorateRateLimit(store.keyspace<Hits>('hits', MAPS.registers))
+      limit.init({ windowMs: 3_600_000 })
+      return limit.increment(KEY).then(({ totalHits }) => totalHits)
+    }
+    case 'merge':
+      return mergedIn(store).update(KEY, (names = []) => [...names, name])
+    case 'session':
+      return readOwnWrite(store, name)
+    case 'note':
+      return store.map('notes').set(name, true)
+    case 'drop':
+      return store.dropKeyspace('notes')
+    case 'alter':
+      return store.alterKeyspace('plain', { r: 1, w: 3 }).then(() => store.alterKeyspace('plain', { r: 2, w: 2 }))
+    case 'job':
+      return Promise.resolve()
+  }
+}

@@ -1,0 +1,91 @@
+/**
+ * Mutants that nobody chose: all places of some files at which a condition can be fixed, a bound moved or a statement left out,
+ * and a sample of them. A place keeps its name, and so its chance, while its file changes around it.
+ */
+import { createHash } from 'node:crypto'
+import { readdirSync, readFileSync } from 'node:fs'
+import path from 'node:path'
+import { parseSync, Visitor, type Expression, type Span } from 'oxc-parser'
+
+/** Below `src`. */
+const DRAWN_FROM =
+  /^(core\/(leader|registers|elections|watch|fast-path)\/|runtime\/(fast-path|access)\/|runtime\/storage\/disk\/(commit-log|group-commit|dirty-keys|level-save)|core\/model\/options\/rights).*\.ts$/
+
+export interface Drawn extends Span {
+  readonly name: string
+  /** Below `src`. */
+  readonly file: string
+  readonly line: number
+  /** What is changed, for people. */
+  readonly change: string
+  /** The code with a switch: `mutate` gives its second argument, or the third if this mutant is on. */
+  readonly switched: string
+}
+
+const BOUNDS: Readonly<Record<string, string>> = { '<': '<=', '<=': '<', '>': '>=', '>=': '>' }
+
+function placesIn(file: string, text: string): Drawn[] {
+  const places: Drawn[] = []
+  const seen = new Map<string, number>()
+  const code = ({ start, end }: Span): string => text.slice(start, end)
+  const add = ({ start, end }: Span, how: string, switched: (name: string) => string): void => {
+    const change = `${code({ start, end }).replaceAll(/\s+/g, ' ')} → ${how}`
+    seen.set(change, (seen.get(change) ?? 0) + 1)
+    const name = createHash('sha256')
+      .update(`${file} ${change} ${seen.get(change)}`)
+      .digest('hex')
+      .slice(0, 8)
+    const line = text.slice(0, start).split('\n').length
+    places.push({ name, file, line, start, end, change, switched: switched(`'${name}'`) })
+  }
+  const fix = (test: Expression, value: boolean): void =>
+    add(test, `${value}`, (name) => `mutate(${name}, Boolean(${code(test)}), ${value})`)
+  const branch = ({ test }: { readonly test: Expression }): void => [true, false].forEach((value) => fix(test, value))
+  new Visitor({
+    IfStatement: branch,
+    ConditionalExpression: branch,
+    LogicalExpression: ({ operator, left, right }) => {
+      const tests = [left, right].filter(({ type }) => type === 'BinaryExpression' || type === 'UnaryExpression')
+      if (operator !== '??') for (const test of tests) fix(test, operator === '&&')
+    },
+    BinaryExpression: (node) => {
+      const other = BOUNDS[node.operator]
+      const both = (name: string): string => `(a, b) => mutate(${name}, a ${node.operator} b, a ${other} b)`
+      if (other !== undefined)
+        add(node, other, (name) => `applyBound(${both(name)}, ${code(node.left)}, ${code(node.right)})`)
+    },
+    ExpressionStatement: (node) => {
+      if (!code(node).startsWith('super('))
+        add(node, 'nothing', (name) => `{ if (mutate(${name}, true, false)) ${code(node)} }`)
+    },
+  }).visit(parseSync(file, text).program)
+  return places
+}
+
+/** The places whose names come first, without those that overlap an earlier one. */
+export function draw(tree: string, count: number): readonly Drawn[] {
+  const source = path.join(tree, 'src')
+  const names = readdirSync(source, { recursive: true, encoding: 'utf8' }).map((name) => name.replaceAll('\\', '/'))
+  const files = names.filter((file) => DRAWN_FROM.test(file))
+  const places = files.flatMap((file) => placesIn(file, readFileSync(path.join(source, file), 'utf8')))
+  const sample: Drawn[] = []
+  for (const place of places.toSorted((a, b) => (a.name < b.name ? -1 : 1))) {
+    const overlaps = ({ file, start, end }: Drawn): boolean =>
+      file === place.file && start < place.end && place.start < end
+    if (sample.length < count && !sample.some(overlaps)) sample.push(place)
+  }
+  return sample
+}
+
+const SWITCH = `
+function mutate(name, usual, mutated) { return globalThis.mutate?.(name, usual, mutated) ?? usual }
+function applyBound(compare, a, b) { return compare(a, b) }
+`
+
+/** The text of a file with the switches of its mutants. */
+export function withSwitches(text: string, mutants: readonly Drawn[]): string {
+  const lastFirst = mutants.toSorted((a, b) => b.start - a.start)
+  return (
+    lastFirst.reduce((all, { start, end, switched }) => all.slice(0, start) + switched + all.slice(end), text) + SWITCH
+  )
+}

@@ -1,0 +1,2 @@
+/** Drawn mutants that change no result, by name, and why. */
+export const EQUIVALENT: Readonly<Record<string, string>> = {}
