@@ -33,6 +33,7 @@ spec:
             - --discover=quorate:7101
             - --listen=0.0.0.0:7101
             - --http=0.0.0.0:7201
+            - --http-auth
             - --lease-ms-max=10000
             - --wait
           env:

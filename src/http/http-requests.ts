@@ -41,13 +41,19 @@ import { reportOf } from './routes/report.ts'
 import { checkRequest } from './request/request-guard.ts'
 import { askForSecret } from './request/secret-guard.ts'
 import { WatchRoutes } from './routes/watch-routes.ts'
+import { visibleHealth } from './routes/visible-health.ts'
+import type { Health } from '../api/status/health.ts'
 
 export interface RequestOptions {
   readonly store: Store
   /** Names in the `Host` header that mean this server, besides `localhost` and addresses. */
   readonly hostNames: readonly string[]
   /** What requests have to send. Nothing by default. */
-  readonly secret?: string
+  readonly secret?: string | undefined
+  /** Whether `/ready` and `/metrics` need no `secret`, as at a port of its own. False by default. */
+  readonly isProbed?: boolean
+  /** Whether other machines can reach it. False by default. */
+  readonly isExposed?: boolean
   /** What `GET /status` shows. `store.status()` by default. */
   readonly status?: () => object
   /** What the page shows. This process alone by default. */
@@ -106,7 +112,7 @@ export class HttpRequests {
     const { store } = options
     const limits = resolveHttpLimits(options.limits)
     this.#options = options
-    this.#access = new HttpAccess(store, options.secret)
+    this.#access = new HttpAccess(store, options.secret, options.isExposed)
     this.#streams = new EventStreams(limits, (tell) => store.observe(tell))
     const self = { id: store.id, report: async () => reportOf(store) }
     this.#cluster = new ClusterRoutes(options.cluster ?? new ClusterWatch({ sources: [self] }), limits)
@@ -123,6 +129,7 @@ export class HttpRequests {
   /** Ends all streams. */
   close(): void {
     this.#stopObserving()
+    this.#access.close()
     this.#streams.close()
     this.#watch.close()
     this.#cluster.close()
@@ -141,13 +148,18 @@ export class HttpRequests {
 
   async #answer(request: IncomingMessage, response: ServerResponse): Promise<Answer | undefined> {
     try {
-      const { secret, hostNames } = this.#options
+      const { secret, hostNames, isProbed } = this.#options
       const sender = this.#access.senderOf(request)
-      const isOpen = secret === undefined && (sender === 'everything' || isProbe(request))
+      const isOpen =
+        sender === 'nothing'
+          ? isProbed === true && isProbe(request, secret)
+          : secret === undefined && sender === 'everything'
       if (sender === 'nothing' && !isOpen) return askForSecret()
       checkRequest(request, isOpen ? hostNames : undefined)
       const address = parseAddress(request.url ?? '/')
+      if (typeof sender === 'object' || address.parts[0] === 'watch') this.#access.follow(response)
       if (typeof sender === 'object') await this.#access.check(sender, request.method ?? 'GET', address)
+      if (response.destroyed) return undefined
       return await this.#route(request, address, response)
     } catch (error) {
       if (response.headersSent) throw error
@@ -207,15 +219,16 @@ export class HttpRequests {
   ): Promise<Answer | undefined> | Answer | undefined {
     const { store, status = () => store.status(), path = '' } = this.#options
     const { accept, host = '' } = request.headers
+    const health = (): Health => visibleHealth(store.health(), this.#access.senderOf(request))
     switch (page) {
       case 'status':
         return jsonAnswer(200, status())
       case 'ready':
-        return readyAnswer(store.health())
+        return readyAnswer(health())
       case 'report':
         return jsonAnswer(200, reportOf(store))
       case 'metrics':
-        return { ...textAnswer(metricsText(store.status(), store.health())), contentType: METRICS_TYPE }
+        return { ...textAnswer(metricsText(store.status(), health())), contentType: METRICS_TYPE }
       case 'events':
         this.#streams.checkRoom()
         return this.#openStream(response, method, () => this.#streams.open(response))
@@ -273,6 +286,7 @@ export class HttpRequests {
   }
 
   #openStream(response: ServerResponse, method: string, open: () => void): undefined {
+    this.#access.follow(response)
     // It ends with the connection. In chunks, each event would take three writes to the socket.
     response.removeHeader('transfer-encoding')
     response.writeHead(200, { ...HEADERS, 'content-type': 'text/event-stream', connection: 'close' })
@@ -293,9 +307,9 @@ function headersOf({ body, contentType, headers }: Answer): string[] {
   return list
 }
 
-/** What asks whether the process is ready has no secret, and learns nothing else. */
-function isProbe({ url = '' }: IncomingMessage): boolean {
-  return /^\/ready(?:\?|$)/.test(url)
+/** Probes have no secret. Nor have scrapes where the only one is that of the cluster, which gives all rights. */
+function isProbe({ url = '' }: IncomingMessage, secret: string | undefined): boolean {
+  return (secret === undefined ? /^\/ready(?:\?|$)/ : /^\/(?:ready|metrics)(?:\?|$)/).test(url)
 }
 
 /** Whether paths that begin so are about keys. */

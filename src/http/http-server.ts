@@ -1,15 +1,15 @@
 /**
  * The HTTP side of a node, or of any process with a store, at a port of its own. http-requests.ts answers.
  *
- * It listens on loopback by default and does not authenticate requests: on another address, put a proxy that does in
- * front. The caller closes it before the store.
+ * It listens on loopback by default. Requests are authenticated only with a `secret`, or if the node has clients.
+ * The caller closes it before the store.
  */
 import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import type { Duplex } from 'node:stream'
 import { invalid, QuorateError } from '../core/base/errors.ts'
 import type { Store } from '../api/node/store.ts'
-import { listenError } from '../runtime/transport/limits.ts'
+import { isLoopback, listenError } from '../runtime/transport/limits.ts'
 import type { ClusterView } from './dashboard/cluster-view.ts'
 import { resolveHttpLimits, type HttpLimits } from './request/http-limits.ts'
 import { HttpRequests } from './http-requests.ts'
@@ -26,6 +26,8 @@ export interface HttpOptions {
    * Any other name is refused, because a page could have made its own name point here.
    */
   readonly hostNames?: readonly string[]
+  /** What requests have to send, but for probes and scrapes. Nothing by default. */
+  readonly secret?: string | undefined
   /** What `GET /status` shows. `store.status()` by default. */
   readonly status?: () => object
   /** What the page shows. This process alone by default. */
@@ -65,7 +67,12 @@ class HttpServer implements HttpSide {
     const { host, hostNames = [] } = options
     this.#options = options
     this.#host = host
-    this.#requests = new HttpRequests({ ...options, hostNames: [host, ...hostNames] })
+    this.#requests = new HttpRequests({
+      ...options,
+      hostNames: [host, ...hostNames],
+      isProbed: true,
+      isExposed: !isLoopback(host),
+    })
     const { headMsMax, connectionsMax, timeoutMsMax, heartbeatMs } = resolveHttpLimits(options.limits)
     const times = { headersTimeout: headMsMax, requestTimeout: 3 * headMsMax, connectionsCheckingInterval: CHECK_MS }
     this.#server = createServer(times, (request, response) => void this.#requests.serve(request, response))

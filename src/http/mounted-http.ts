@@ -11,6 +11,7 @@ import type { Store } from '../api/node/store.ts'
 import { checkShared, PATH } from '../runtime/transport/address.ts'
 import { claimRequests } from '../runtime/transport/shared-server.ts'
 import { HttpRequests } from './http-requests.ts'
+import { SECRET_LENGTH_MIN } from '../runtime/access/short-secret.ts'
 
 export interface MountOptions {
   /** A node or a client, whose keyspaces are served. */
@@ -30,8 +31,6 @@ export interface MountedHttp {
   /** Ends event streams and gives the path back. Close it before the store. */
   close(): void
 }
-
-const SECRET_LENGTH_MIN = 16
 
 /**
  * Serves the HTTP API and the page of `quorate serve --http` below a path of the application's server.

@@ -40,5 +40,6 @@ export async function right(
   await carts.set('a', 'b', { level: text === '' ? 'any' : 'local-quorum' })
   await carts.set('a', 'b', set)
   await carts.set('a', 'b', { ...set, ttlMs: 1 })
-  await carts.get('a', text === '' ? undefined : ({} as NonNullable<Parameters<typeof carts.get>[1]>))
+  const passOn = (...given: Parameters<typeof carts.get>): Promise<unknown> => carts.get(...given)
+  await passOn('a', { level: 'one' })
 }

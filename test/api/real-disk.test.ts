@@ -1,5 +1,6 @@
 /** Local clusters over real directories, on the real clock. What is no matter of files runs on the virtual disk elsewhere. */
-import { cp, mkdtemp, open, readdir, readFile, rm } from 'node:fs/promises'
+import { randomBytes } from 'node:crypto'
+import { cp, mkdtemp, open, readdir, readFile, rm, stat } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
@@ -127,3 +128,28 @@ async function spoil(directory: string, text: string): Promise<void> {
   }
   expect(spoiled).toBe(1)
 }
+
+test.concurrent.for(['drop', 'clear'])(
+  'disk space: comes back after a %s, without further writes',
+  async (how, { onTestFinished: atEnd }) => {
+    const dataDir = await mkdtemp(join(tmpdir(), 'quorate-'))
+    await using node = await openNode({ id: 'a', dataDir })
+    atEnd(() => rm(dataDir, { recursive: true }))
+    const blobs = node.map('blobs')
+    await node.map('other').set('stays', 1)
+    await blobs.setMany(Array.from({ length: 200 }, (_, at) => [`${at}`, randomBytes(100_000)] as const))
+    const usedBytes = async (): Promise<number> => {
+      const sizes = (await readdir(dataDir)).map((name) =>
+        stat(join(dataDir, name)).then(
+          ({ size }) => size,
+          () => 0,
+        ),
+      )
+      return (await Promise.all(sizes)).reduce((sum, size) => sum + size)
+    }
+    expect(await usedBytes()).toBeGreaterThan(20_000_000)
+    await (how === 'drop' ? node.dropKeyspace('blobs') : blobs.clear())
+    await until(async () => (await usedBytes()) < 1_000_000)
+    expect(await node.map('other').get('stays')).toBe(1)
+  },
+)

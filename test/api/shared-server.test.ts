@@ -120,3 +120,15 @@ test('a server that begins to listen later: the node has its path, and then its 
   open.push(client)
   expect(await client.map('carts').get('alice')).toBeUndefined()
 })
+
+test('a second server that passes its upgrades on, as Fastify has for localhost: leads to the node too', async () => {
+  const [main, second] = [createServer().listen(0), createServer().listen(0)]
+  second.on('upgrade', main.emit.bind(main, 'upgrade'))
+  await Promise.all([once(main, 'listening'), once(second, 'listening')])
+  const shared = { secret: 'a secret of this cluster' }
+  await using node = await openNode({ id: 'a', server: main, ...shared })
+  const url = `ws://127.0.0.1:${(second.address() as AddressInfo).port}/quorate`
+  await using client = await connect({ replicas: { [node.id]: url }, ...shared })
+  expect(await client.map('carts').has('alice')).toBe(false)
+  for (const server of [main, second]) server.close()
+})

@@ -2,7 +2,7 @@
  * The files of `examples/deploy`, without the engines that read them: processes with their command lines, each with an address
  * of its own, and the probes and signals that the files ask for.
  */
-import { spawn, type ChildProcess } from 'node:child_process'
+import { spawn, spawnSync, type ChildProcess } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
@@ -15,6 +15,9 @@ import { freePorts } from '../process/ports.ts'
 const FILES = fileURLToPath(new URL('../../examples/deploy/', import.meta.url))
 /** So that nobody waits for what takes ten seconds in production. */
 const QUICK = ['--heartbeat-ms', '200', '--timeout-ms', '400', '--lease-ms-max', '500']
+
+const SECRET = 'a secret of this test'
+const headers = { authorization: `Bearer ${SECRET}` }
 
 const main = sharedCli()
 const running = new Set<ChildProcess>()
@@ -85,7 +88,7 @@ class Site {
         .replaceAll('10.0.0.', '127.7.1.')
         .replace(/^\/(?:data|var\/lib\/quorate)$/, path.join(folder, kind))
     })
-    const env = { ...process.env, QUORATE_SECRET: 'a secret of this test', NAMES: namesFile() }
+    const env = { ...process.env, QUORATE_SECRET: SECRET, NAMES: namesFile() }
     const child = spawn(
       process.execPath,
       ['--import', path.join(folder, 'names.mjs'), main, 'serve', ...words, ...QUICK],
@@ -130,7 +133,7 @@ async function ready(...units: readonly Unit[]): Promise<void> {
 
 /** Which replica a unit is. */
 async function idOf({ url }: Unit): Promise<string> {
-  return ((await (await fetch(`${url}/status`)).json()) as { readonly id: string }).id
+  return ((await (await fetch(`${url}/status`, { headers })).json()) as { readonly id: string }).id
 }
 
 test('a pod, a container and a machine: find each other, and are replaced and restarted without a loss', async () => {
@@ -142,8 +145,16 @@ test('a pod, a container and a machine: find each other, and are replaced and re
   const pod = site.start('pod', 4)
   const container = site.start('container', 5)
   await ready(pod, container, machine)
-  const written = await fetch(`${pod.url}/map/stock/apples?mode=cp&timeoutMs=60000`, { method: 'PUT', body: '7' })
+  const written = await fetch(`${pod.url}/map/stock/apples?mode=cp&timeoutMs=60000`, {
+    method: 'PUT',
+    body: '7',
+    headers,
+  })
   expect(written.status).toBe(200)
+  for (const { url } of [pod, container, machine]) {
+    const [read, scrape] = [await fetch(`${url}/map/stock/apples`), await fetch(`${url}/metrics`)]
+    expect([read.status, scrape.status, (await scrape.text()).includes('stock')]).toEqual([401, 200, false])
+  }
   const id = await idOf(pod)
   const kept = await idOf(container)
   // A pod is replaced by one without data, and a container is made anew with its volume. Both have other addresses.
@@ -153,5 +164,19 @@ test('a pod, a container and a machine: find each other, and are replaced and re
   await ready(next, again, machine)
   expect([await idOf(next), await idOf(again)]).toEqual([id, kept])
   for (const one of [next, again])
-    expect(await (await fetch(`${one.url}/map/stock/apples?timeoutMs=60000`)).json()).toBe(7)
+    expect(await (await fetch(`${one.url}/map/stock/apples?timeoutMs=60000`, { headers })).json()).toBe(7)
+})
+
+const COMPOSE = [['docker', 'compose'], ['docker-compose']].find(
+  ([program = '', ...words]) => spawnSync(program, [...words, 'version']).status === 0,
+)
+
+test.skipIf(COMPOSE === undefined)('compose.yaml: is valid, and each replica has a named volume of its own', () => {
+  const [program = '', ...words] = COMPOSE ?? []
+  const env = { ...process.env, QUORATE_SECRET: SECRET }
+  const { stdout } = spawnSync(program, [...words, 'config', '--format', 'json'], { cwd: FILES, env, encoding: 'utf8' })
+  const { services } = JSON.parse(stdout) as { services: Record<string, { volumes: { source: string }[] }> }
+  expect(new Set(Object.values(services).map(({ volumes }) => volumes[0]?.source))).toEqual(
+    new Set(['one', 'two', 'three']),
+  )
 })

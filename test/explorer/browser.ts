@@ -15,7 +15,7 @@ if (chromiumPath === undefined) {
   console.log('no chromium is installed: the tests of the page in a browser are skipped (apt-get install chromium)')
 }
 
-const ARGS = [
+export const ARGS = [
   '--no-sandbox',
   '--disable-gpu',
   '--disable-quic',

@@ -1,6 +1,6 @@
 /** Bytes as text: UTF-8 and UTF-16, with a byte-order mark and without. */
 import { expect, test } from 'vitest'
-import { decodeText } from '../../src/http/json/text-encoding.ts'
+import { decodeText } from '../../src/runtime/system/text-encoding.ts'
 
 const TEXT = '{"größe": "µs 漢"}'
 const little = Buffer.from(TEXT, 'utf16le')

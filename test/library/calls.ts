@@ -5,6 +5,9 @@ import { KeyvQuorate } from '../../src/adapters/keyv.ts'
 import { quorateDriver } from '../../src/adapters/unstorage.ts'
 import type { ReplicatedMap, Store } from '../../src/index.ts'
 import { MAPS, type Call, type MapName, type Way } from './programs.ts'
+import { BackupKeyspace, keyspaceToRestore, type KeyCopy } from '../../src/api/backup/backup.ts'
+import { originOf } from '../../src/api/backup/restore-options.ts'
+import { afterDrops, type KeyspaceDefinition } from '../../src/core/model/options/keyspace-definition.ts'
 
 export const KEY = 'key'
 export const BRIEF_MS = 2_000
@@ -70,6 +73,24 @@ async function readOwnWrite(store: Store, name: string): Promise<unknown> {
   return map.get(name)
 }
 
+/** Saves all keyspaces, and merges them into the cluster again a little later, which no caller can notice. */
+async function restoreLater(store: Store): Promise<void> {
+  const origin = originOf(store.backupAccess)
+  const definitions = (await store.listKeyspaces()).filter(({ name }) => name !== 'notes')
+  const restore = async (definition: KeyspaceDefinition): Promise<void> => {
+    const copies: KeyCopy[] = []
+    for await (const copy of new BackupKeyspace(store, definition).copies('')) copies.push(copy)
+    await sleep(100)
+    const keyspace = await keyspaceToRestore(
+      store,
+      { definition: afterDrops(definition, 0), drops: 0, former: undefined },
+      origin,
+    )
+    for (const copy of copies) await keyspace.restore(copy)
+  }
+  await Promise.all(definitions.map(restore))
+}
+
 /** `name` is unique. A job is started by run.ts, which has to stop it. */
 export function carryOut(store: Store, call: Call, name: string): Promise<unknown> {
   if ('map' in call) return onMap(mapIn(store, call.map), call, name)
@@ -99,6 +120,8 @@ export function carryOut(store: Store, call: Call, name: string): Promise<unknow
       return store.dropKeyspace('notes')
     case 'alter':
       return store.alterKeyspace('plain', { r: 1, w: 3 }).then(() => store.alterKeyspace('plain', { r: 2, w: 2 }))
+    case 'restore':
+      return restoreLater(store)
     case 'job':
       return Promise.resolve()
   }

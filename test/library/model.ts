@@ -4,7 +4,7 @@ import { programs, type Program } from './programs.ts'
 import { findings } from './rules.ts'
 import { run } from './run.ts'
 
-export function keepsPromises(setting: Pick<Program, 'isHealthy'>): fc.IAsyncProperty<[Program]> {
+function keepsPromises(setting: Pick<Program, 'isHealthy'>): fc.IAsyncProperty<[Program]> {
   return fc.asyncProperty(programs(setting), async (program) => {
     const found = findings(await run(program), program)
     if (found.length > 0) throw new Error(found.join('\n'))
@@ -14,7 +14,7 @@ export function keepsPromises(setting: Pick<Program, 'isHealthy'>): fc.IAsyncPro
 /** Runs the program of a seed; even seeds have a healthy cluster. Resolves with the shrunk program if it breaks a rule. */
 export async function judgeSeed(seed: number): Promise<string | undefined> {
   const property = keepsPromises({ isHealthy: seed % 2 === 0 })
-  const { counterexample, errorInstance } = await fc.check(property, { seed, numRuns: 1, unbiased: true })
+  const { counterexample, errorInstance } = await fc.check(property, { seed, numRuns: 1, plugins: [fc.unbiased()] })
   if (counterexample === null) return undefined
   const steps = counterexample[0].steps.map((step, at) => `  v${at} ${JSON.stringify(step)}`)
   return [errorInstance instanceof Error ? errorInstance.message : String(errorInstance), ...steps].join('\n')

@@ -28,6 +28,7 @@ const FEATURES = [
   'note',
   'drop',
   'alter',
+  'restore',
 ] as const
 
 export type Call =

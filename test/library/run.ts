@@ -214,7 +214,7 @@ class Run {
       tags: has('tag', 'tag-many') ? await client.map<string>('tags', { type: 'set' }).get(KEY, all) : new Set(),
       merged: has('merge') ? ((await mergedIn(client).get(KEY, all)) ?? []) : [],
       notes: has('note')
-        ? await notes().catch((error: unknown) => (isDropped(error) ? notes() : Promise.reject(error)))
+        ? await notes().catch((error: Error) => (isDropped(error) ? notes() : Promise.reject(error)))
         : [],
       hasLostDisk: this.#hasLostDisk,
       dues: this.#dues,

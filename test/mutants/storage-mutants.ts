@@ -124,7 +124,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   {
     name: 'log-unsynced',
     file: 'runtime/storage/disk/commit-log-file.ts',
-    before: 'O_EXCL | (O_DSYNC ?? 0)',
+    before: 'O_EXCL | (WRITES_FLUSH ? O_DSYNC : 0)',
     after: 'O_EXCL',
     breaks: 'the commit log is flushed before its changes are called durable',
     tests: POWER_CUT,

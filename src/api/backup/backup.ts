@@ -5,10 +5,10 @@ import type { GetResult } from '../../core/ap/get.ts'
 import type { ScanResult } from '../../core/ap/scan.ts'
 import { NO_BALLOT } from '../../core/base/ballot.ts'
 import { covers } from '../../core/model/records/causal-context.ts'
-import { contextOf } from '../../core/model/records/merge.ts'
-import type { KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
+import { contextOf, versionsOf } from '../../core/model/records/merge.ts'
+import { optionsFingerprint, type KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
 import type { RegisterRecord, StoredRecord } from '../../core/model/records/record.ts'
-import { UNWRITTEN } from '../../core/model/paxos/register-state.ts'
+import { newestOf, UNWRITTEN } from '../../core/model/paxos/register-state.ts'
 import type { RegisterResult } from '../../core/registers/register-write.ts'
 import { slotKey } from '../../core/model/records/journal-key.ts'
 import { allOf, many } from '../calls/many.ts'
@@ -17,6 +17,12 @@ import { pagesOf, whenOpen, type KeyspaceConfig } from '../keyspaces/keyspace-ca
 import { checkKey } from '../calls/key-text.ts'
 import { Plain, start } from '../calls/tickets.ts'
 import type { Store } from '../node/store.ts'
+import { withoutDroppedDots } from '../../core/ap/dropped-dots.ts'
+import { QuorateError } from '../../core/base/errors.ts'
+import { stepOf } from '../../core/model/options/revision.ts'
+import { stampOf } from '../../core/model/records/hybrid-time.ts'
+import { highestOf } from '../../core/model/records/rank.ts'
+import { optionsFor, type Origin, type SavedOptions } from './restore-options.ts'
 
 /** What a backup has of one key. */
 export interface KeyCopy {
@@ -31,12 +37,23 @@ export interface SavedKeyspace {
   copies(after: string): AsyncIterable<KeyCopy>
 }
 
+/**
+ * What became of a key of a backup.
+ *
+ * - `outdated`: the cluster has a newer write or delete, which stays.
+ * - `deleted`: the same for a delete so old that its tombstone is collected.
+ */
+export type Restored = 'restored' | 'outdated' | 'deleted'
+
 /** A keyspace that is backed up, or restored. */
 export class BackupKeyspace implements SavedKeyspace {
   readonly definition: KeyspaceDefinition
   readonly #config: KeyspaceConfig
+  readonly #isUnrelated: boolean
 
-  constructor(store: Store, definition: KeyspaceDefinition) {
+  /** @param isUnrelated whether what is restored was written in another keyspace of this name. */
+  constructor(store: Store, definition: KeyspaceDefinition, isUnrelated = false) {
+    this.#isUnrelated = isUnrelated
     this.definition = definition
     this.#config = store.handle(definition)
   }
@@ -54,25 +71,31 @@ export class BackupKeyspace implements SavedKeyspace {
     }
   }
 
-  /**
-   * Merges the copy into what the cluster has. Can be repeated. Returns false if the key was deleted since, so long ago that
-   * its tombstone is collected, and stays deleted.
-   */
-  async restore({ key, record }: KeyCopy): Promise<boolean> {
+  /** Merges the copy into what the cluster has. Can be repeated. */
+  async restore({ key, record }: KeyCopy): Promise<Restored> {
     checkKey(key, this.#config.limits)
     return whenOpen(this.#config, NOTHING, async (keyspace) => {
       const { engine } = this.#config
       const where = { keyspace, key }
       if (record.kind !== 'register') {
-        const call = { kind: 'restore', tag: new Plain<GetResult>(), ...where, record } as const
+        const saved = record.kind === 'lww' ? record : withoutDroppedDots(record, keyspace.definition)
+        const call = { kind: 'restore', tag: new Plain<GetResult>(), ...where, record: saved } as const
         const { record: held } = await start(engine, call, undefined)
-        return record.kind === 'lww' || covers(contextOf(held), record.context)
+        if (saved.kind === 'dotted' && !covers(contextOf(held), saved.context)) return 'deleted'
+        const [now, then] = [highestOf(versionsOf(held)), highestOf(versionsOf(saved))]
+        return this.definition.type !== undefined || isSame(now?.value, then?.value) ? 'restored' : 'outdated'
       }
-      const { value, revision, expires, token } = record.state
-      const change = { kind: 'restore', value, revision, expires } as const
+      const { value, revision, expires, token, forgottenAt } = record.state
+      const change = {
+        kind: 'restore',
+        value,
+        revision,
+        expires,
+        ...(this.#isUnrelated && { writtenAt: forgottenAt }),
+      } as const
       const call = { kind: 'change', tag: new Plain<RegisterResult>(), ...where, change } as const
-      await start(engine, token === 0 ? call : { ...call, token }, undefined)
-      return true
+      const now = await start(engine, token === 0 ? call : { ...call, token }, undefined)
+      return isSame(now.value, value) || (expires ?? Infinity) <= Date.now() ? 'restored' : 'outdated'
     })
   }
 
@@ -96,16 +119,52 @@ export class BackupKeyspace implements SavedKeyspace {
   }
 }
 
-/** Reads do not tell the revision of a deleted register, nor the token: both are those that the scan found. */
+function isSame(a: Uint8Array | null | undefined, b: Uint8Array | null | undefined): boolean {
+  return a && b ? Buffer.compare(a, b) === 0 : !a && !b
+}
+
+/**
+ * Reads do not tell the revision of a deleted register, its token, or when it was changed: these are what the scan found,
+ * unless the register has changed since. `forgottenAt` of the copy is that time.
+ */
 function copyOf(key: string, { state }: RegisterRecord, { value = null, revision, expires }: RegisterResult): KeyCopy {
   const deletedAt = state.value === null ? state.revision : state.revision + 1
-  const now = { ...UNWRITTEN, value, expires, revision: value === null ? deletedAt : revision, token: state.token }
+  const hasChanged = value !== null && revision !== state.revision
+  const forgottenAt = Math.max(newestOf(state), hasChanged ? stampOf(Date.now()) : 0)
+  const now = {
+    ...UNWRITTEN,
+    value,
+    expires,
+    revision: value === null ? deletedAt : revision,
+    token: state.token,
+    forgottenAt,
+  }
   return { key, record: { kind: 'register', promised: NO_BALLOT, accepted: NO_BALLOT, state: now } }
 }
 
-/** The keyspace of a backup in this cluster: with the options that it has there, if the values are of the same kind. */
-export async function keyspaceToRestore(store: Store, saved: KeyspaceDefinition): Promise<BackupKeyspace> {
-  const there = await store.registered(saved.name)
-  const isSameKind = there?.conflicts === saved.conflicts && there.type === saved.type
-  return new BackupKeyspace(store, there !== undefined && isSameKind ? there : saved)
+/**
+ * The keyspace of a backup in this cluster: with the options that it has there, if the values are of the same kind. One that
+ * is missing is registered, also if the backup has no keys of it.
+ */
+export async function keyspaceToRestore(store: Store, saved: SavedOptions, origin: Origin): Promise<BackupKeyspace> {
+  const access = store.backupAccess
+  const wanted = optionsFor(access.membership, saved, origin)
+  const { former, ...options } = wanted
+  const there = await store.registered(options.name)
+  const isSameKind = there?.conflicts === options.conflicts && there.type === options.type
+  let definition = there !== undefined && isSameKind ? there : (await store.handle(options).open()).definition
+  const isAsSaved = optionsFingerprint(definition) === optionsFingerprint(options)
+  const isAltered = definition.revised !== undefined && stepOf(definition.revised) === 0
+  if (former !== undefined && isAsSaved && !isAltered)
+    definition = await access.alter(definition, wanted).catch(unlessForbidden(definition))
+  const isSameCluster = origin.incarnations.some((incarnation) => access.incarnations.includes(incarnation))
+  return new BackupKeyspace(store, definition, !isSameCluster || (definition.drops ?? 0) !== saved.drops)
+}
+
+/** A client that may only write keys still gets those back. */
+function unlessForbidden(definition: KeyspaceDefinition): (error: unknown) => KeyspaceDefinition {
+  return (error) => {
+    if (error instanceof QuorateError && error.code === 'QUORATE_FORBIDDEN') return definition
+    throw error
+  }
 }

@@ -155,7 +155,10 @@ export class SurvivingKeyspace implements SavedKeyspace {
     this.#saw(newestOf(state))
     this.count++
     const { value, revision, expires, token } = state
-    return { key, record: { ...NOTHING, state: { ...UNWRITTEN, value, revision, expires, token } } }
+    return {
+      key,
+      record: { ...NOTHING, state: { ...UNWRITTEN, value, revision, expires, token, forgottenAt: newestOf(state) } },
+    }
   }
 
   #saw(at: number): void {

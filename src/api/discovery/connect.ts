@@ -11,6 +11,8 @@ import { webSockets } from '../../runtime/transport/web-sockets.ts'
 import { drawIdentity, messageLimits } from '../node/wiring.ts'
 import { Gathering } from './peer-search.ts'
 import { checkMeant, drawName, type JoinOptions } from './join.ts'
+import { askingFor, checkCertificates } from '../../runtime/transport/certificates.ts'
+import { nameIn } from './finder.ts'
 
 /** Options of a client that finds the replicas. */
 export interface FindOptions extends Omit<ClientOptions, 'replicas' | 'zone' | 'clusterId'> {
@@ -33,7 +35,9 @@ export async function connectFound(options: FindOptions): Promise<Client> {
   const beside = ['replicas', 'zone', 'clusterId'].find((name) => name in rest)
   if (beside !== undefined) throw invalid(`${beside} and discover exclude each other: leave one of them out`)
   const { heartbeatMs, timeoutMs, ...limits } = resolveCore(pickCore(options))
-  const { secret, encrypt, tls, transport } = rest
+  const { secret, encrypt, transport } = rest
+  checkCertificates(rest.tls, ['ca'])
+  const tls = askingFor(nameIn(discover), rest.tls)
   const gathering = new Gathering({
     name: rest.id ?? drawName(),
     clusterId: cluster,
@@ -53,7 +57,7 @@ export async function connectFound(options: FindOptions): Promise<Client> {
   try {
     await gathering.begin()
     const replicas = await found(gathering, { ids, heartbeatMs, timeoutMs })
-    return await connect({ ...rest, clusterId: cluster, replicas })
+    return await connect({ ...rest, ...(tls && { tls }), clusterId: cluster, replicas })
   } finally {
     await gathering.close()
   }

@@ -1,11 +1,12 @@
 /**
  * Where the processes of a cluster may be: what `discover` leads to, as addresses that can be dialed.
  */
-import { lookup, resolveSrv } from 'node:dns/promises'
+import { lookup } from 'node:dns/promises'
 import { isIPv6 } from 'node:net'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { errorFrom, shown } from '../../core/base/shape.ts'
 import { addressProblem } from '../../runtime/transport/address.ts'
+import { searchSrv } from './search-list.ts'
 
 /**
  * A name with a port, such as `shop:7101`, whose addresses are those of the processes; the name of SRV records, which begins
@@ -40,6 +41,15 @@ function checkUrls(urls: unknown, what: string): readonly string[] {
   return urls as readonly string[]
 }
 
+/** The name to which certificates are made out: the host, or the domain of the SRV records (RFC 6125, 6.2.1). */
+export function nameIn(discover: unknown): string | undefined {
+  if (typeof discover !== 'string') return undefined
+  return (SERVICE.test(discover) ? discover.replace(/^(?:_[^.]*\.)+/, '') : NAME.exec(discover)?.[1])?.replace(
+    /\.$/,
+    '',
+  )
+}
+
 /** What cannot be found now may be there later, so only a function that makes no sense throws. */
 export async function find(
   discover: Discover,
@@ -53,7 +63,7 @@ export async function find(
     }
     if (typeof discover !== 'string') return { urls: discover }
     if (SERVICE.test(discover)) {
-      const records = await resolveSrv(discover)
+      const records = await searchSrv(discover)
       return { urls: records.map(({ name, port }) => `${scheme}://${name}:${port}`).slice(0, URLS_MAX) }
     }
     const [, name = '', port = ''] = NAME.exec(discover) ?? []

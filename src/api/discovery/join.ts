@@ -16,10 +16,11 @@ import { checkSignal } from '../../runtime/system/abort-signals.ts'
 import type { Network } from '../../runtime/transport/transport.ts'
 import { webSockets } from '../../runtime/transport/web-sockets.ts'
 import { drawIdentity, messageLimits } from '../node/wiring.ts'
-import { checkDiscover, type Discover } from './finder.ts'
+import { checkDiscover, type Discover, nameIn } from './finder.ts'
 import { Gathering, type Finding } from './peer-search.ts'
 import { leavePlace, readPlace, replicaDirectory, writePlace, type HeldPlace } from './place-file.ts'
 import { takeSite, type TakenSite } from './listen-address.ts'
+import { askingFor } from '../../runtime/transport/certificates.ts'
 
 /** Options of a process that finds the others, and its own id. */
 export interface JoinOptions extends Omit<
@@ -247,7 +248,8 @@ class Joining {
 
   async #gather(): Promise<{ readonly why: string; readonly isFull: boolean } | undefined> {
     const { options, membership, limits, silentMs, network } = this.#plan
-    const { cluster: clusterId, discover, listen, advertise, secret, encrypt, tls, transport } = options
+    const { cluster: clusterId, discover, listen, advertise, secret, encrypt, transport } = options
+    const tls = askingFor(nameIn(discover), options.tls)
     const seed = drawIdentity()
     const name = this.#name
     const common = { secret, encrypt, tls: () => tls, limits: transport, discover, network }
@@ -343,6 +345,7 @@ class Joining {
     if (dataDir !== undefined && this.#held === undefined) await this.#write({ id, founding, peers, process }, false)
     const options = {
       ...node,
+      ...(node.tls && { tls: askingFor(nameIn(this.#plan.options.discover), node.tls) }),
       ...(dataDir !== undefined && { dataDir: replicaDirectory(dataDir) }),
       id,
       process,

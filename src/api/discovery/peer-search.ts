@@ -294,7 +294,8 @@ export class Gathering {
       const { discover, tls } = this.#config
       const { urls, problem } = await find(discover, {
         self: this.#site?.url ?? '',
-        isSecure: tls?.()?.cert !== undefined,
+        // A client has no certificate of its own.
+        isSecure: (this.#site === undefined ? tls?.() : tls?.()?.cert) !== undefined,
       })
       this.#listed = urls
       this.#problem = problem

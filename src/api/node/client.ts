@@ -13,6 +13,7 @@ import { checkCertificates, type Certificates } from '../../runtime/transport/ce
 import type { TransportLimits } from '../../runtime/transport/transport.ts'
 import { webSockets } from '../../runtime/transport/web-sockets.ts'
 import { drawIdentity, messageLimits, Wiring } from './wiring.ts'
+import type { ReplicaSettings, Sizes } from '../../runtime/transport/transport.ts'
 
 export interface ClientOptions extends CoreOptions {
   /** The addresses of all replicas by id, with their zones. */
@@ -70,6 +71,16 @@ export class Client extends Store {
    */
   retryLinks(): void {
     this.#wiring.retryLinks()
+  }
+
+  /** @internal */
+  get sizes(): Sizes {
+    return this.#wiring.settings.sizes
+  }
+
+  /** @internal */
+  get settingsOfReplicas(): ReadonlyMap<string, ReplicaSettings> {
+    return this.#wiring.settingsOfReplicas
   }
 
   /** Ends calls in flight with `QUORATE_CLOSED` and closes the links. Can be called twice. */

@@ -57,6 +57,7 @@ import { drawIdentity, messageLimits, Wiring, type WiringConfig } from './wiring
 import { UnfinishedChanges } from './unfinished-alters.ts'
 import { foundersText, readFounders } from '../../core/model/membership/founders.ts'
 import { registeredIn } from '../../core/registry/registered-keyspaces.ts'
+import { warnOfShortSecret } from '../../runtime/access/short-secret.ts'
 
 /** Where a replica is: its address, or the address with its zone. */
 export type Peer = string | { readonly url: string; readonly zone?: string }
@@ -304,6 +305,11 @@ export class Node extends Store {
   /** @internal Clients with a secret of their own, if the node was given any. */
   get clients(): ClientTable | undefined {
     return this.#wiring.clients
+  }
+
+  /** @internal What the HTTP side needs beside `clients`. */
+  get httpHooks(): Pick<Wiring, 'clientListeners' | 'settings'> {
+    return this.#wiring
   }
 
   override health(): Health {
@@ -607,6 +613,7 @@ export async function prepareNode(
   const { id, zone = '', clusterId = CLUSTER_ID } = options
   const membership = membersIn(options)
   const clients = options.clients === undefined ? undefined : new ClientTable(options.clients, options.secret)
+  warnOfShortSecret(options.secret)
   const { disk = fileSystem } = currentSystem()
   const storage = await openStorage(options, disk)
   let wiring: Wiring | undefined

@@ -66,6 +66,7 @@ import {
   type TypedKeyspaces,
 } from '../maps/typed-keyspace.ts'
 import type { Level } from '../../core/model/quorum/level.ts'
+import type { WantedOptions } from '../../core/registry/revision-steps.ts'
 
 /** What a coordinator knows of one replica. */
 export interface ReplicaStatus {
@@ -149,6 +150,13 @@ interface Opening {
 }
 
 /** How a member that does not serve yet is listed. */
+/** @internal What backup and restore need of a store beyond its keyspaces. */
+export interface BackupAccess {
+  readonly membership: Membership
+  readonly incarnations: readonly number[]
+  readonly alter: (present: KeyspaceDefinition, wanted: WantedOptions) => Promise<KeyspaceDefinition>
+}
+
 const JOINS = {
   known: 'copying',
   placed: 'moving',
@@ -447,6 +455,16 @@ export abstract class Store {
       reached: voters.length - away.length,
       refusing: voters.filter((index) => peers.absences[index]?.isRefusal === true).length,
       reasons: Object.fromEntries(away),
+    }
+  }
+
+  /** @internal */
+  get backupAccess(): BackupAccess {
+    const { coordinator, engine, limits, membership } = this.#parts
+    return {
+      membership,
+      incarnations: coordinator.peers.incarnations(),
+      alter: (present, wanted) => alter({ coordinator, config: { engine, limits }, present, wanted }, NOTHING),
     }
   }
 

@@ -45,7 +45,7 @@ import { succeed } from '../../runtime/membership/take-over.ts'
 import { surface } from '../../runtime/system/uncaught-errors.ts'
 import { Telemetry } from '../../runtime/telemetry/telemetry.ts'
 import { advertisedProblem } from '../../runtime/transport/advertised.ts'
-import type { Certificates } from '../../runtime/transport/certificates.ts'
+import { askingFor, nameAskedFor, type Certificates } from '../../runtime/transport/certificates.ts'
 import { CLOSE } from '../../runtime/transport/close-codes.ts'
 import type { LinkFaults } from '../../runtime/transport/faults.ts'
 import type {
@@ -61,6 +61,8 @@ import type {
 import { webSockets } from '../../runtime/transport/web-sockets.ts'
 import { currentSystem } from '../../runtime/host-system.ts'
 import { foundersText, readFounders } from '../../core/model/membership/founders.ts'
+import { resolveLimits } from '../../runtime/transport/limits.ts'
+import type { ReplicaSettings } from '../../runtime/transport/transport.ts'
 
 export interface WiringConfig {
   readonly identity: LinkIdentity
@@ -124,6 +126,9 @@ export class Wiring {
   readonly #addresses: Addresses<Link>
   readonly #successions: Successions
   readonly #additions: Additions
+  readonly settings: ReplicaSettings
+  /** Called when the clients were replaced. */
+  readonly clientListeners: Set<() => void> = new Set()
   #listener: Listener | undefined
   #certificates: Certificates | undefined
   #clients: ClientTable | undefined
@@ -136,6 +141,9 @@ export class Wiring {
   constructor(config: WiringConfig) {
     const { membership, zone, limits, storage, identity } = config
     this.#config = config
+    const { keyBytesMax, valueBytesMax } = limits
+    const { frameBytesMax } = resolveLimits(config.transport)
+    this.settings = { sizes: { keyBytesMax, valueBytesMax, frameBytesMax }, isHttpOpen: false }
     this.#certificates = config.tls
     this.#clients = config.clients
     // Observers end with `stop`, and a program may have any number of them.
@@ -382,7 +390,7 @@ export class Wiring {
 
   /** For new links; those that are up go on. */
   renew(certificates: Certificates): void {
-    this.#certificates = certificates
+    this.#certificates = askingFor(nameAskedFor(this.#certificates), certificates)
     this.#listener?.renew?.(certificates)
   }
 
@@ -392,6 +400,7 @@ export class Wiring {
     const clients = new ClientTable(given, this.#config.secret)
     this.#clients = clients
     this.engine.expelClients((name) => !clients.hasSame(before?.get(name)))
+    for (const listener of this.clientListeners) listener()
   }
 
   /** Clients with a secret of their own. */
@@ -404,7 +413,7 @@ export class Wiring {
     const { identity, secret, encrypt, faults, transport, membership, network = webSockets } = this.#config
     this.#listener = await network.listen({
       ...address,
-      local: identity,
+      local: { ...identity, settings: this.settings },
       secret,
       clients: (keyId) => this.#clients?.withKey(keyId),
       encrypt,
@@ -474,6 +483,12 @@ export class Wiring {
       if (dialer.link === undefined) this.engine.system.run(() => dialer.hasten?.({ anew: true }))
       else this.engine.dialed(index, dialer.link)
     }
+  }
+
+  /** By id, of the replicas that have told theirs. */
+  get settingsOfReplicas(): ReadonlyMap<string, ReplicaSettings> {
+    const remotes = [...this.#dialers.values()].flatMap(({ link }) => link?.remote ?? [])
+    return new Map(remotes.flatMap(({ id, settings }) => (settings === undefined ? [] : [[id, settings]])))
   }
 
   /** Why there are no links to some replicas, in the order of these. */

@@ -1,6 +1,7 @@
 /**
  * Commands that are clients of a cluster: which one, and how they connect.
  */
+import { isDeepStrictEqual } from 'node:util'
 import { QuorateError } from '../../core/base/errors.ts'
 import type { Client } from '../../api/node/client.ts'
 import type { Peer } from '../../api/node/node.ts'
@@ -55,7 +56,7 @@ async function targetOf(input: Input): Promise<Target> {
   return discover(input.number('port', { min: 1, max: 65_535 }) ?? DEFAULT_PORT)
 }
 
-/** Runs with a connected client, and closes it. */
+/** Runs with a connected client that has the cluster's limits of size, and closes it. */
 export async function withClient<T>(input: Input, run: (client: Client) => Promise<T>): Promise<T> {
   const timeoutMs = input.number('timeout', { min: 1, max: 3_600_000 })
   const sought = findOptions(input, ['replica', 'port', 'cluster-id'])
@@ -70,9 +71,15 @@ export async function withClient<T>(input: Input, run: (client: Client) => Promi
   }
   // Loaded here, so that help and mistakes are answered at once.
   const { connect } = await import('../../api/open.ts')
-  const client = await connect(
-    sought === undefined ? { replicas: target?.replicas ?? {}, ...options } : { ...sought, ...options },
-  )
+  const given = sought === undefined ? { replicas: target?.replicas ?? {}, ...options } : { ...sought, ...options }
+  let client = await connect(given)
+  const [{ sizes } = { sizes: undefined }] = client.settingsOfReplicas.values()
+  if (sizes !== undefined && !isDeepStrictEqual(sizes, client.sizes)) {
+    await client.close()
+    const { frameBytesMax, ...limits } = sizes
+    const queueBytesMax = Math.max(frameBytesMax, client.sizes.frameBytesMax)
+    client = await connect({ ...given, ...limits, transport: { frameBytesMax, queueBytesMax } })
+  }
   try {
     return await run(client)
   } finally {

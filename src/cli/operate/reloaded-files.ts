@@ -10,21 +10,25 @@ import type { Output } from '../terminal/output.ts'
 export interface FileUser {
   readonly files: readonly string[]
   /** Reads the files and uses them. Throws if that cannot be. */
-  readonly use: () => void
+  readonly use: () => void | Promise<void>
 }
+
+type Reloaded = FileUser & { used: string; failed: string }
 
 const LOOK_MS = 1_000
 
 export class ReloadedFiles {
   readonly #output: Output
-  readonly #users: readonly (FileUser & { used: string; failed: string })[]
+  readonly #users: readonly Reloaded[]
   readonly #timer: NodeJS.Timeout
+  /** One at a time, so that an older content never follows a newer one. */
+  #reading = Promise.resolve()
 
   /** @param users have used their files already */
   constructor(users: readonly FileUser[], output: Output) {
     this.#output = output
     this.#users = users.map((user) => ({ ...user, used: stampOf(user), failed: '' }))
-    this.#timer = setInterval(() => this.#look(), LOOK_MS).unref()
+    this.#timer = setInterval(() => this.#inTurn((user) => this.#look(user)), LOOK_MS).unref()
     process.on('SIGHUP', this.#readAll)
   }
 
@@ -33,23 +37,23 @@ export class ReloadedFiles {
     process.off('SIGHUP', this.#readAll)
   }
 
-  readonly #readAll = (): void => {
-    for (const user of this.#users) this.#read(user, stampOf(user), true)
+  readonly #readAll = (): void => this.#inTurn((user) => this.#read(user, stampOf(user), true))
+
+  #inTurn(work: (user: Reloaded) => Promise<void>): void {
+    for (const user of this.#users) this.#reading = this.#reading.then(() => work(user))
   }
 
   /** Files that belong together change one after the other: a mistake is told if it is still there at the next look. */
-  #look(): void {
-    for (const user of this.#users) {
-      const stamp = stampOf(user)
-      if (stamp !== user.used) this.#read(user, stamp, stamp === user.failed)
-    }
+  async #look(user: Reloaded): Promise<void> {
+    const stamp = stampOf(user)
+    if (stamp !== user.used) await this.#read(user, stamp, stamp === user.failed)
   }
 
-  #read(user: FileUser & { used: string; failed: string }, stamp: string, tellsFailure: boolean): void {
+  async #read(user: Reloaded, stamp: string, tellsFailure: boolean): Promise<void> {
     const { files } = user
     const names = files.join(', ')
     try {
-      user.use()
+      await user.use()
       this.#output.tell({ event: 'reloaded', files }, `read again, and in use: ${names}`)
       user.used = stamp
     } catch (error) {
@@ -70,8 +74,12 @@ export class ReloadedFiles {
 function stampOf({ files }: FileUser): string {
   return files
     .map((file) => {
-      const { mtimeMs = 0, size = 0, ino = 0 } = statSync(file, { throwIfNoEntry: false }) ?? {}
-      return `${mtimeMs} ${size} ${ino}`
+      try {
+        const { ctimeMs, mtimeMs, size, ino } = statSync(file)
+        return `${ctimeMs} ${mtimeMs} ${size} ${ino}`
+      } catch (error) {
+        return (error as NodeJS.ErrnoException).code
+      }
     })
     .join()
 }

@@ -1,14 +1,14 @@
 /**
  * `quorate serve`: one replica in this process, until it is told to stop or its storage fails.
  */
-import type { HttpSide } from '../../http/http-server.ts'
+import type { HttpOptions, HttpSide } from '../../http/http-server.ts'
 import { QuorateError } from '../../core/base/errors.ts'
 import type { CoreOptions } from '../../core/model/options/options.ts'
 import type { JoinOptions } from '../../api/discovery/join.ts'
 import type { Node, NodeOptions } from '../../api/node/node.ts'
 import { ClusterWatch, httpSource } from '../../http/dashboard/cluster-watch.ts'
 import { reportOf } from '../../http/routes/report.ts'
-import { httpCredentials, readClients } from '../connection/client-access.ts'
+import { httpCredentials, openHttpWarning, readClients } from '../connection/client-access.ts'
 import { CLUSTER_ID_OPTION } from '../connection/cluster-client.ts'
 import { usage, type Command, type Input } from '../terminal/command.ts'
 import { FIND_OPTIONS, findOptions } from '../connection/find-options.ts'
@@ -54,6 +54,9 @@ export const serveCommand: Command = {
     },
     zone: { value: 'NAME', help: 'zone of this replica; zones are used once every replica has one' },
     http: { value: '[HOST:]PORT', help: 'address of the dashboard, metrics and HTTP API; on 127.0.0.1 by default' },
+    'http-auth': {
+      help: 'HTTP requests need QUORATE_SECRET as a bearer token or password; /ready and /metrics need none',
+    },
     'http-name': {
       value: 'NAME',
       multiple: true,
@@ -87,7 +90,7 @@ export const serveCommand: Command = {
   notes: `Start all replicas with the same ids and zones. To listen on an address other than loopback, set QUORATE_SECRET to at
 least 16 random characters, the same for all replicas and clients. With --clients, each client has a secret and rights:
 [{"name":"shop","secret":"…","may":["read flags/*","write carts/*","lead reports"]}]. HTTP requests then need them as well.
-Without it they are not authenticated: on an address other than loopback, put a proxy that asks for a password in front.
+Without it and without --http-auth, anybody who reaches the HTTP side can read, write and drop keyspaces.
 Files for --clients and --tls-… are read again when they change, and with SIGHUP.
 SIGTERM and Ctrl-C stop the replica: it resigns as leader, delivers its hints, and finishes calls in flight. Acknowledged
 writes are on disk before that.
@@ -164,7 +167,8 @@ function usersOf(node: Node, input: Input): readonly FileUser[] {
   const [clients] = filesIn(input, ['clients'])
   const certificates = filesIn(input, CERTIFICATE_FILES)
   const users: FileUser[] = []
-  if (clients !== undefined) users.push({ files: [clients], use: () => node.setClients(readClients(clients)) })
+  if (clients !== undefined)
+    users.push({ files: [clients], use: async () => node.setClients(await readClients(clients)) })
   if (certificates.length > 0) {
     users.push({ files: certificates, use: () => node.setSecureContext(linkOptions(input).tls ?? {}) })
   }
@@ -189,10 +193,9 @@ async function openReplica(
   const dataDir = input.text('data')
   const zone = input.text('zone')
   const clusterId = input.text('cluster-id')
-  const httpAt = input.text('http')
   const clients = input.text('clients')
   const secret = process.env['QUORATE_SECRET']
-  const address = httpAt === undefined ? undefined : parseListen(httpAt, 'http')
+  const address = httpOf(input, secret)
   const common = {
     onFatal: hooks.onFatal,
     ...(listen !== undefined && { listen: parseListen(listen, 'listen') }),
@@ -201,7 +204,7 @@ async function openReplica(
     ...(advertise !== undefined && { advertise }),
     ...(dataDir !== undefined && { dataDir }),
     ...(secret !== undefined && { secret }),
-    ...(clients !== undefined && { clients: readClients(clients) }),
+    ...(clients !== undefined && { clients: await readClients(clients) }),
   }
   const options: NodeOptions | JoinOptions =
     found === undefined
@@ -222,19 +225,20 @@ async function openReplica(
   observed(node)
   try {
     if (address === undefined) return { node, http: undefined }
-    return {
-      node,
-      http: await startHttp({
-        store: node,
-        ...address,
-        hostNames: input.texts('http-name'),
-        cluster: watchFrom(node, input),
-      }),
-    }
+    return { node, http: await startHttp({ store: node, ...address, cluster: watchFrom(node, input, address.secret) }) }
   } catch (error) {
     await node.close()
     throw error
   }
+}
+
+function httpOf(input: Input, secret: string | undefined): Omit<HttpOptions, 'store'> | undefined {
+  const [at, asksSecret] = [input.text('http'), input.flag('http-auth')]
+  if (asksSecret && (!secret || at === undefined)) {
+    throw usage(serveCommand, '--http-auth needs --http, and the secret of the cluster in QUORATE_SECRET')
+  }
+  if (at === undefined) return undefined
+  return { ...parseListen(at, 'http'), hostNames: input.texts('http-name'), secret: asksSecret ? secret : undefined }
 }
 
 /** Where it listens is only found for a replica without an id. */
@@ -272,13 +276,15 @@ function tellReady({ node, http }: OpenReplica, input: Input, output: Output): v
     { event: 'ready', id, url, http: http?.url, data, pid: process.pid },
     `replica ${id} serves ${url}${web} (${where})`,
   )
+  if (!node.httpHooks.settings.isHttpOpen) return
+  output.tell({ event: 'warning', reason: openHttpWarning(id) }, `warning: ${openHttpWarning(id)}`)
 }
 
 /** What the page shows: this replica, and those that are named besides. */
-function watchFrom(node: Node, input: Input): ClusterWatch {
+function watchFrom(node: Node, input: Input, secret: string | undefined): ClusterWatch {
   const own = { id: node.id, report: async () => reportOf(node) }
   const others = Object.entries(parseWatched(input.texts('watch'))).map(([id, url]) => {
-    return httpSource(id, url, httpCredentials())
+    return httpSource(id, url, httpCredentials(secret))
   })
   return new ClusterWatch({ sources: [own, ...others] })
 }

@@ -6,6 +6,8 @@ import type { ReplicaStatus } from '../../api/node/store.ts'
 import { CLIENT_NOTES, CLIENT_OPTIONS, withClient } from '../connection/cluster-client.ts'
 import type { Command } from '../terminal/command.ts'
 import type { Output, Style } from '../terminal/output.ts'
+import { secretWarning } from '../../runtime/access/short-secret.ts'
+import { openHttpWarning } from '../connection/client-access.ts'
 
 const STYLES: Readonly<Record<ReplicaStatus['state'], Style>> = {
   reachable: 'green',
@@ -31,8 +33,17 @@ ${CLIENT_NOTES}`,
       const up = replicas.filter(([, { state }]) => state === 'reachable').length
       const head = `cluster ${status.clusterId}: ${up} of ${replicas.length} replicas reachable`
       const rows = replicas.map(([id, replica]) => rowOf(id, replica, output))
-      output.tell({ ...status, urls }, [output.style('bold', head), ...rows].join('\n'))
+      const warnings = warningsOf(client)
+      const lines = warnings.map((warning) => `${output.style('yellow', 'warning:')} ${warning}`)
+      output.tell({ ...status, urls, warnings }, [output.style('bold', head), ...rows, ...lines].join('\n'))
     }),
+}
+
+function warningsOf(client: Client): readonly string[] {
+  const open = [...client.settingsOfReplicas].flatMap(([id, { isHttpOpen }]) =>
+    isHttpOpen ? [openHttpWarning(id)] : [],
+  )
+  return [...open, secretWarning(process.env['QUORATE_SECRET']) ?? []].flat()
 }
 
 function rowOf(

@@ -6,7 +6,7 @@ import type { HistoryLine, RegisterValue, Staleness } from '../../tools/check/in
 import { usage, type Command, type Input } from '../terminal/command.ts'
 import { Failed } from '../terminal/failure.ts'
 import type { Output } from '../terminal/output.ts'
-import { readText } from '../terminal/text-file.ts'
+import { readText } from '../../runtime/system/text-file.ts'
 import { undecidedIn, violationsIn, type Verdicts } from './verdicts.ts'
 
 const STEPS = 2_000_000
@@ -38,7 +38,7 @@ async function check(input: Input, output: Output): Promise<void> {
   // Loaded here, so that the other commands do without it.
   const checkers = await import('../../tools/check/index.ts')
   const file = input.positional(0)
-  const { history, cut } = linesOf(file, checkers)
+  const { history, cut } = await linesOf(file, checkers)
   const verdicts = attempt(file, () => verdictsOf(history, input, checkers))
   const staleness = history.some((line) => 'f' in line && line.f === 'get')
     ? checkers.measureStaleness(history, judgeOptions(input))
@@ -57,10 +57,10 @@ interface Lines {
  * The recorder may have been stopped in the middle of its last line. Without an event at the end less is known, so no
  * finding can be wrong for it.
  */
-function linesOf(file: string, { isJepsen, parseHistory, parseJepsen }: Module): Lines {
+async function linesOf(file: string, { isJepsen, parseHistory, parseJepsen }: Module): Promise<Lines> {
   let text: string
   try {
-    text = readText(file)
+    text = await readText(file, { otherwise: 'guess', charsMax: 500 * 2 ** 20, lineCharsMax: 32 * 2 ** 20 })
   } catch (error) {
     throw wrong(`the history cannot be read: ${(error as Error).message}`)
   }

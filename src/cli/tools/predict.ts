@@ -14,7 +14,8 @@ import type {
 import { decimalOf, usage, type Command, type Input } from '../terminal/command.ts'
 import { Failed } from '../terminal/failure.ts'
 import type { Output } from '../terminal/output.ts'
-import { readText } from '../terminal/text-file.ts'
+import { readText } from '../../runtime/system/text-file.ts'
+import { LATENCY_FILE } from '../../tools/predict/file-limits.ts'
 
 export const predictCommand: Command = {
   name: 'predict',
@@ -64,7 +65,7 @@ async function runPredict(input: Input, output: Output): Promise<void> {
   // Loaded here, so that the other commands do without it.
   const predict = await import('../../tools/predict/index.ts')
   if (input.flag('published')) return tellPublished({ input, output, predict })
-  const options = optionsOf(input, predict)
+  const options = await optionsOf(input, predict)
   const name = nameOf(input)
   if (input.text('recommend') !== undefined) return tellRecommended({ input, output, predict, options, name })
   for (const option of ['read-fraction', 'w-min']) {
@@ -147,11 +148,11 @@ async function finish(trials: Trials, output: Output, before: string): Promise<v
 
 type Choice<Name extends 'reads' | 'writes'> = NonNullable<TrialsOptions[Name]>
 
-function optionsOf(input: Input, predict: Module): TrialsOptions {
+async function optionsOf(input: Input, predict: Module): Promise<TrialsOptions> {
   const [reads, writes] = [input.text('reads'), input.text('writes')]
   return {
     n: input.number('n', { min: 1, max: 31 }) ?? 3,
-    latencies: latenciesOf(input, predict),
+    latencies: await latenciesOf(input, predict),
     ...(reads !== undefined && { reads: reads as Choice<'reads'> }),
     ...(writes !== undefined && { writes: writes as Choice<'writes'> }),
     ...countsOf(input),
@@ -164,19 +165,19 @@ function countsOf(input: Input): { readonly trials?: number; readonly seed?: num
   return { ...(trials !== undefined && { trials }), ...(seed !== undefined && { seed }) }
 }
 
-function latenciesOf(input: Input, predict: Module): Latencies | readonly ReplicaLatencies[] {
+async function latenciesOf(input: Input, predict: Module): Promise<Latencies | readonly ReplicaLatencies[]> {
   const [file, profile] = [input.text('file'), input.text('profile')]
   if (file !== undefined) {
-    const text = textIn(file)
+    const text = await textIn(file)
     return attempt(() => predict.parseLatencies(text, profile), `${file}: `)
   }
   if (profile !== undefined) return attempt(() => predict.profile(profile), '--profile: ')
   throw wrong(`no latencies are given: use --profile with ${predict.profileNames.join(', ')}, or --file`)
 }
 
-function textIn(file: string): string {
+async function textIn(file: string): Promise<string> {
   try {
-    return readText(file)
+    return await readText(file, LATENCY_FILE)
   } catch (error) {
     throw wrong(`--file cannot be read: ${(error as Error).message}`)
   }

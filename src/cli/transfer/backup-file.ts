@@ -1,11 +1,12 @@
 /**
  * The file of a backup: lines of JSON, in UTF-8.
  *
- * - The first line tells the format and its version.
+ * - The first line tells the format, its version, and of which cluster it is.
  * - Each keyspace begins with a line that has its definition.
  * - A line for each key: the key, and its record as replicas send it, in base64.
  * - The last line has the number of keys, so a file that was cut off is recognised.
  */
+import { statSync } from 'node:fs'
 import { invalid } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
 import {
@@ -18,10 +19,9 @@ import type { KeyCopy, SavedKeyspace } from '../../api/backup/backup.ts'
 import { ByteReader, ByteWriter, Malformed } from '../../runtime/codec/bytes.ts'
 import { readRecord, RECORD_LIMITS, writeRecord } from '../../runtime/codec/record-codec.ts'
 import type { Placed } from './batches.ts'
-import { faultAt } from './incoming.ts'
-import { linesOf, type JsonText } from './json-elements.ts'
 import { resumed } from './outgoing.ts'
-import { textOf } from './text-source.ts'
+import { faultAt, linesOf, textOf, type Line } from '../../runtime/system/text-file.ts'
+import type { Origin, SavedOptions } from '../../api/backup/restore-options.ts'
 
 const VERSION = 1
 const PIECE_CHARS = 64 * 1024
@@ -31,13 +31,15 @@ const KIND_OF = { siblings: 'dotted', lww: 'lww', registers: 'register' } as con
 export async function* backupText(
   keyspaces: readonly SavedKeyspace[],
   step: (saved: number) => void,
+  origin?: Origin,
 ): AsyncGenerator<string> {
   const writer = new ByteWriter()
   let saved = 0
-  let piece = `${JSON.stringify({ quorate: 'backup', version: VERSION })}\n`
+  let piece = `${JSON.stringify({ quorate: 'backup', version: VERSION, ...origin })}\n`
   for (const keyspace of keyspaces) {
-    // How many were dropped before is the affair of the cluster that takes it.
-    piece += `{"keyspace":${definitionText(afterDrops(keyspace.definition, 0))}}\n`
+    const { definition } = keyspace
+    const options: unknown = JSON.parse(definitionText(afterDrops(definition, 0)))
+    piece += `${JSON.stringify({ keyspace: options, drops: definition.drops, former: definition.revised?.former })}\n`
     for await (const { key, record } of resumed((after) => keyspace.copies(after))) {
       writer.reset()
       writeRecord(writer, record)
@@ -57,23 +59,30 @@ export type SavedKey = KeyCopy & Placed
 
 /** What a file holds: keyspaces, each followed by its keys. */
 export type Part =
-  | { readonly kind: 'keyspace'; readonly definition: KeyspaceDefinition }
+  | { readonly kind: 'keyspace'; readonly saved: SavedOptions; readonly origin: Origin }
   | { readonly kind: 'keys'; readonly keys: readonly SavedKey[] }
 
 const END = /\{"end":\d+\}\s*$/
 
-/** Throws if the file was cut off, before anything is made of it. The standard input can be read only once. */
-export async function checkWhole(file: string): Promise<void> {
-  if (file === '-') return
-  let tail = ''
-  for await (const piece of textOf(file, undefined)) tail = (tail + piece).slice(-64)
-  if (!END.test(tail)) throw invalid(`${file} has no last line with the number of keys: it is no whole backup`)
+/** Throws if the file was cut off, before anything is made of it. The standard input and pipes can be read only once. */
+export async function checkWhole(file: string, lineCharsMax: number): Promise<void> {
+  if (file === '-' || statSync(file, { throwIfNoEntry: false })?.isFile() === false) return
+  let last = ''
+  let isFirst = true
+  for await (const lines of linesOf(textOf(file), lineCharsMax)) {
+    const [first] = lines
+    if (isFirst && first !== undefined) originIn(parsed(first.text) ?? {}, first.line)
+    isFirst &&= first === undefined
+    last = lines.at(-1)?.text ?? last
+  }
+  if (!END.test(last.slice(-64)))
+    throw invalid(`${file} has no last line with the number of keys: it is no whole backup`)
 }
 
 /** Throws `QUORATE_INVALID_OPTION` with the line of a fault. */
-export async function* partsOf(file: string): AsyncGenerator<Part> {
+export async function* partsOf(file: string, lineCharsMax: number): AsyncGenerator<Part> {
   const reader = new PartReader()
-  for await (const lines of linesOf(textOf(file, undefined))) yield* reader.read(lines)
+  for await (const lines of linesOf(textOf(file), lineCharsMax)) yield* reader.read(lines)
   reader.end()
 }
 
@@ -81,9 +90,10 @@ class PartReader {
   #line = 0
   #count = 0
   #isEnded = false
+  #origin: Origin = { incarnations: [], n: undefined }
   #definition: KeyspaceDefinition | undefined;
 
-  *read(lines: readonly JsonText[]): Generator<Part> {
+  *read(lines: readonly Line[]): Generator<Part> {
     let keys: SavedKey[] = []
     for (const each of lines) {
       const found = this.#parse(each)
@@ -94,7 +104,7 @@ class PartReader {
       }
       yield { kind: 'keys', keys }
       keys = []
-      yield { kind: 'keyspace', definition: found }
+      yield { kind: 'keyspace', saved: found, origin: this.#origin }
     }
     yield { kind: 'keys', keys }
   }
@@ -103,16 +113,19 @@ class PartReader {
     if (!this.#isEnded) throw faultAt(this.#line + 1, 'the file is cut off here')
   }
 
-  #parse({ line, text, isLast }: JsonText): SavedKey | KeyspaceDefinition | undefined {
+  #parse({ line, text, isLast }: Line): SavedKey | SavedOptions | undefined {
     if (this.#isEnded) throw faultAt(line, 'something follows the last line of the backup')
     const content = parsed(text)
     if (content === undefined) throw faultAt(line, isLast ? 'the file is cut off here' : 'this line is damaged')
     const isFirst = this.#line === 0
     this.#line = line
-    if (isFirst) return checkHead(content, line)
+    if (isFirst) return void (this.#origin = originIn(content, line))
     if (Array.isArray(content)) return this.#keyOf(content as readonly unknown[], line, text.length)
-    const { keyspace, end } = content as { readonly keyspace?: unknown; readonly end?: unknown }
-    if (end === undefined) return (this.#definition = definitionOf(keyspace, line))
+    const { keyspace, drops, former, end } = content as Readonly<Record<string, unknown>>
+    if (end === undefined) {
+      this.#definition = definitionOf(keyspace, line)
+      return { definition: this.#definition, drops: wholeIn(drops) ?? 0, former: wholeIn(former) }
+    }
     if (end !== this.#count)
       throw faultAt(line, `the backup had ${shown(end)} keys, and ${this.#count} are in the file`)
     this.#isEnded = true
@@ -143,10 +156,15 @@ function parsed(text: string): object | undefined {
   }
 }
 
-function checkHead(content: object, line: number): undefined {
-  const { quorate, version } = content as { readonly quorate?: unknown; readonly version?: unknown }
+function wholeIn(field: unknown): number | undefined {
+  return Number.isSafeInteger(field) && (field as number) > 0 ? (field as number) : undefined
+}
+
+function originIn(content: object, line: number): Origin {
+  const { quorate, version, incarnations, n } = content as Readonly<Record<string, unknown>>
   if (quorate !== 'backup') throw faultAt(line, 'this is no file of quorate backup; for other files use quorate import')
-  if (version === VERSION) return
+  if (version === VERSION)
+    return { incarnations: Array.isArray(incarnations) ? (incarnations as number[]) : [], n: wholeIn(n) }
   throw faultAt(line, `the backup has format ${shown(version)}, and this release reads format ${VERSION}`)
 }
 

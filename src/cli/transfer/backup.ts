@@ -11,6 +11,7 @@ import { Failed } from '../terminal/failure.ts'
 import { backupText } from './backup-file.ts'
 import { entryCount, Progress } from '../terminal/progress.ts'
 import { save } from './save.ts'
+import { originOf } from '../../api/backup/restore-options.ts'
 
 export const backupCommand: Command = {
   name: 'backup',
@@ -33,7 +34,8 @@ ${CLIENT_NOTES}`,
       const keyspaces = definitions.map((definition) => new BackupKeyspace(client, definition))
       const progress = new Progress(output)
       let saved = 0
-      const source = Readable.from(backupText(keyspaces, (count) => progress.show('saved', (saved = count))))
+      const step = (count: number): void => progress.show('saved', (saved = count))
+      const source = Readable.from(backupText(keyspaces, step, originOf(client.backupAccess)))
       if (file === '-') return output.tellContent(source)
       await save(source, file)
       output.tell({ saved }, `saved ${entryCount(saved)} of ${names.join(', ')} to ${file}`)

@@ -9,13 +9,16 @@ import { shown } from '../../core/base/shape.ts'
 import { parseValue } from '../../http/json/json-value.ts'
 import { numberOf, type NumberStyle } from './cell-number.ts'
 import { columnOf, KEY_COLUMN, REST_COLUMN, unguarded, VALUE_COLUMN, type Column } from './csv-cells.ts'
-import { entriesOf, faultAt, keyFrom, type Incoming, type ReadOptions } from './incoming.ts'
-import { newlinesIn } from './text-source.ts'
+import { entriesOf, keyFrom, type Incoming, type ReadOptions } from './incoming.ts'
+import { faultAt, newlinesIn, tooLong } from '../../runtime/system/text-file.ts'
 
 const DELIMITERS = [',', ';', '\t', '|'] as const
 /** So many rows can come before the titles. */
 const ROWS_ABOVE = 30
-const ROW_CHARS_MAX = 64 * 1024 * 1024
+/** As in spreadsheets. */
+const COLUMNS_MAX = 16_384
+const TOTALS =
+  /^\s*(?:(?:grand |sub-?)?totals?|sum|summe|gesamt(?:summe|ergebnis)?|insgesamt|totale|totaal|somme|suma)\s*:?\s*$/i
 
 interface Row {
   readonly line: number
@@ -32,11 +35,17 @@ export async function* csvEntries(
   const form = await formOf(head, titles)
   const style: NumberStyle = { decimal: options.decimal, isCommaSeparated: form.delimiter === ',' }
   let table: Table | undefined
-  yield* entriesOf(rowsOf(text, form), (row) => {
-    if (table !== undefined) return row.cells.some((cell) => cell.trim() !== '') ? table.entryOf(row) : undefined
+  let last: Row | undefined
+  yield* entriesOf(rowsOf(text, form, options.entryCharsMax), (row) => {
+    if (row.cells.every((cell) => cell.trim() === '')) return undefined
+    if (table !== undefined) return table.entryOf((last = row))
     if (titles.areIn(row.cells)) table = new Table(row, titles, { ...options, style })
+    else if (!row.cells[0]?.startsWith('sep=')) options.omissions.note('rows above the titles are left out', row.line)
     return undefined
   })
+  if (last !== undefined && TOTALS.test(last.cells.find((cell) => cell.trim() !== '') ?? '')) {
+    options.omissions.note('the last row looks like one of totals, and was imported as an entry', last.line)
+  }
 }
 
 /** Which columns must be there. */
@@ -88,9 +97,9 @@ async function formOf(head: string, titles: Titles): Promise<CsvForm> {
 
 async function firstRows(head: string, delimiter: string): Promise<readonly Row[]> {
   const rows: Row[] = []
-  const whole = head.slice(0, head.lastIndexOf('\n') + 1) || head
+  const whole = head.slice(0, Math.max(head.lastIndexOf('\n'), head.lastIndexOf('\r')) + 1) || head
   try {
-    for await (const batch of rowsOf([whole], { delimiter, isSpaced: false })) {
+    for await (const batch of rowsOf([whole], { delimiter, isSpaced: false }, Infinity)) {
       rows.push(...batch.slice(0, ROWS_ABOVE - rows.length))
       if (rows.length === ROWS_ABOVE) break
     }
@@ -103,17 +112,20 @@ async function firstRows(head: string, delimiter: string): Promise<readonly Row[
 async function* rowsOf(
   text: AsyncIterable<string> | readonly string[],
   { delimiter, isSpaced }: CsvForm,
+  charsMax: number,
 ): AsyncGenerator<Row[]> {
   const parser = new Parser({
     delimiter,
     ltrim: isSpaced,
-    record_delimiter: '\n',
+    record_delimiter: ['\r\n', '\n', '\r'],
     relax_column_count: true,
-    max_record_size: ROW_CHARS_MAX,
   })
   let rows: Row[] = []
   let line = 1
+  /** Since the last row ended. */
+  let chars = 0
   parser.on('data', (cells: readonly string[]) => {
+    chars = 0
     rows.push({ line, cells })
     line += 1 + cells.reduce((lines, cell) => lines + newlinesIn(cell), 0)
   })
@@ -122,9 +134,13 @@ async function* rowsOf(
   ended.catch(() => {})
   try {
     for await (const piece of text) {
+      chars += piece.length
       await new Promise<void>((resolve, reject) => {
         parser.write(piece, (error) => (error ? reject(error) : resolve()))
       })
+      if (chars > charsMax) throw tooLong(line, 'row', charsMax)
+      if (cellsSoFar(parser) > COLUMNS_MAX)
+        throw faultAt(line, `the row has more than ${COLUMNS_MAX} cells, which is the limit`)
       const parsed = rows
       rows = []
       yield parsed
@@ -136,6 +152,11 @@ async function* rowsOf(
     throw error instanceof QuorateError ? error : faultAt(line, problemOf(error as CsvError))
   }
   yield rows
+}
+
+/** Of the row that has not ended. `max_record_size` of the parser counts no delimiters. */
+function cellsSoFar(parser: Parser): number {
+  return (parser as { readonly state?: { readonly record?: readonly string[] } }).state?.record?.length ?? 0
 }
 
 function problemOf({ code, message }: CsvError): string {
@@ -162,7 +183,8 @@ class Table {
       return numbers.delete(lower(column.name)) ? { ...column, kind: 'number' } : column
     })
     const names = this.#columns.map(({ name }) => name)
-    const twice = names.find((name, at) => name !== '' && names.indexOf(name) !== at)
+    const seen = new Set<string>()
+    const twice = names.find((name) => name !== '' && seen.size === seen.add(name).size)
     if (twice !== undefined) throw faultAt(line, `two columns have the title ${shown(twice)}`)
     const [missing] = numbers
     if (missing !== undefined) throw faultAt(line, `no column has the title ${shown(missing)} that --number names`)
@@ -195,7 +217,11 @@ class Table {
       if (column.name === REST_COLUMN) rest = this.#valueOf(cell, { ...column, kind: 'json' }, line)
       else fields.push([column.name, this.#valueOf(cell, column, line)])
     }
-    const key = keyFrom(this.#keyParts(cells), [...this.#key.keys()], line)
+    const key = keyFrom(
+      this.#keyParts(cells),
+      { keyFields: [...this.#key.keys()], keySeparator: this.#options.keySeparator },
+      line,
+    )
     return { line, key, versions: [{ value: this.#put(fields, rest) }], chars }
   }
 

@@ -110,7 +110,7 @@ function kindOf(values: readonly unknown[]): CellKind {
 function cellOf(value: unknown, kind: CellKind): string {
   if (kind === 'json') return valueText(value)
   if (kind === 'number') return typeof value === 'number' && Number.isFinite(value) ? String(value) : ''
-  // Line ends of other kinds become `\n` when a file is read.
+  // Spreadsheets turn other line ends into `\n`.
   return typeof value === 'string' && !value.includes('\r') ? guarded(value) : ''
 }
 

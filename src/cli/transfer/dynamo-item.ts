@@ -4,7 +4,14 @@
 import { QuorateError } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
 import { parseValue } from '../../http/json/json-value.ts'
-import { faultAt } from './incoming.ts'
+import { faultAt } from '../../runtime/system/text-file.ts'
+
+/** Whether a line has the shape of an export: nothing but an item, whose attributes each have one type. */
+export function isItem({ Item, ...others }: Readonly<Record<string, unknown>>): boolean {
+  if (typeof Item !== 'object' || Item === null || Object.keys(others).length > 0) return false
+  const isTyped = (attribute: unknown): boolean => /^[A-Z]{1,4}$/.test(Object.keys(Object(attribute) as object).join())
+  return Object.values(Item).every(isTyped)
+}
 
 /** The attributes of an item by name, as values of JavaScript. */
 export function itemOf(item: unknown, line: number): ReadonlyMap<string, unknown> {

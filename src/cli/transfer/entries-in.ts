@@ -1,24 +1,22 @@
 /**
- * The entries of a file whose format is told by its first characters.
+ * The entries of a file in any of the formats.
  */
 import { invalid } from '../../core/base/errors.ts'
 import { csvEntries } from './csv-entries.ts'
 import type { Incoming, ReadOptions } from './incoming.ts'
 import { jsonEntries } from './json-entries.ts'
-import { textOf } from './text-source.ts'
+import { textOf, tooLong } from '../../runtime/system/text-file.ts'
 
 /** Holds the titles of a table, whatever stands above them. */
 const HEAD_CHARS = 64 * 1024
 
-export async function* entriesIn(
-  file: string,
-  options: ReadOptions & { readonly encoding: string | undefined },
-): AsyncGenerator<readonly Incoming[]> {
-  const pieces = textOf(file, options.encoding)
+export async function* entriesIn(file: string, options: ReadOptions): AsyncGenerator<readonly Incoming[]> {
+  const pieces = textOf(file, { encoding: options.encoding, otherwise: 'ask-for-encoding' })
   let read = ''
   let failure: { readonly error: unknown } | undefined
   try {
-    while (read.length < HEAD_CHARS) {
+    while (read.trimStart().length < HEAD_CHARS) {
+      if (read.length > options.entryCharsMax) throw tooLong(1, 'blank space', options.entryCharsMax)
       const next = await pieces.next()
       if (next.done === true) break
       read += next.value
@@ -28,11 +26,14 @@ export async function* entriesIn(
     failure = { error }
   }
   const head = read.trimStart()
+  // The export of a keyspace without entries.
+  if (read === '' && failure === undefined) return
   if (head === '') throw failure === undefined ? invalid(`${file} is empty`) : failure.error
   const text = (async function* () {
     yield read
     if (failure !== undefined) throw failure.error
     yield* pieces
   })()
-  yield* /^[[{]/.test(head) ? jsonEntries(head, text, options) : csvEntries(read, text, options)
+  const isJson = options.format === undefined ? /^[[{]/.test(head) : options.format !== 'csv'
+  yield* isJson ? jsonEntries(head, text, options) : csvEntries(read, text, options)
 }

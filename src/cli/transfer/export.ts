@@ -18,6 +18,7 @@ import { entryCount, Progress } from '../terminal/progress.ts'
 import { save } from './save.ts'
 import { typedOutgoing } from './typed-entries.ts'
 import { typedIn } from '../keys/typed-commands.ts'
+import { majorityOf } from '../../core/model/quorum/quorum.ts'
 
 export const exportCommand: Command = {
   name: 'export',
@@ -49,6 +50,7 @@ ${CLIENT_NOTES}`,
       const source = Readable.from(exporter.pieces())
       await (file === '-' ? output.tellContent(source) : save(source, file))
       if (form.remark !== undefined) output.remark(form.remark)
+      await tellOptions(client, name, output)
       tellEnd(exporter, { name, file, output })
     })
   },
@@ -60,6 +62,30 @@ async function entriesOf(client: Client, name: string, range: ScanOptions): Prom
   const keyspace = await existing(client, name)
   if (range.level !== undefined && keyspace.mode === 'cp') throw invalid('--level is not for registers')
   return outgoingOf(keyspace, range)
+}
+
+/** A file has entries only, and an import makes a default map of them unless it is told otherwise. */
+async function tellOptions(client: Client, name: string, output: Output): Promise<void> {
+  const {
+    mode,
+    conflicts,
+    type,
+    leader,
+    sloppy,
+    requireFence,
+    n = 1,
+    read,
+    write,
+  } = (await client.registered(name)) ?? {}
+  const hasUsualQuorums = read === write && read === `${majorityOf(n)}`
+  const flag = mode === 'cp' ? '--mode cp' : type === undefined ? undefined : `--type ${type}`
+  const others = Object.entries({ leader, sloppy, requireFence, lww: conflicts === 'lww', quorums: !hasUsualQuorums })
+  const names = others.flatMap(([option, isOn]) => (isOn === true ? [option] : []))
+  if (names.length > 0) {
+    output.remark(
+      `The file has no options of ${name} (${names.join(', ')}): open the new keyspace before you import, or use quorate backup.`,
+    )
+  } else if (flag !== undefined) output.remark(`To import it into a new keyspace, give ${flag}.`)
 }
 
 function isCsvWanted(input: Input): boolean {

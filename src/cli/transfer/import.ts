@@ -12,10 +12,11 @@ import { MODE_OPTION, modeOf } from '../keys/key-commands.ts'
 import type { Output } from '../terminal/output.ts'
 import { entriesIn } from './entries-in.ts'
 import { Importer, type Writable } from './importer.ts'
-import type { ReadOptions } from './incoming.ts'
+import { FORMATS, Omissions, type ReadOptions } from './incoming.ts'
 import { entryCount, Progress } from '../terminal/progress.ts'
 import { typedTarget } from './typed-entries.ts'
 import { typedIn } from '../keys/typed-commands.ts'
+import { Failed } from '../terminal/failure.ts'
 
 export const importCommand: Command = {
   name: 'import',
@@ -23,6 +24,8 @@ export const importCommand: Command = {
   positionals: ['KEYSPACE', 'FILE'],
   options: {
     key: { value: 'FIELD', multiple: true, help: 'field or column that is the key; "key" by default' },
+    'key-separator': { value: 'TEXT', help: 'what joins several fields of a key; / by default' },
+    format: { value: 'FORMAT', help: `${FORMATS.join(', ')}; recognized by default` },
     number: { value: 'COLUMN', multiple: true, help: 'column of a CSV file that holds numbers; others hold texts' },
     decimal: { value: 'MARK', help: 'decimal mark of a CSV file, if a number such as 1.234 leaves it open' },
     encoding: { value: 'NAME', help: 'encoding of the file; UTF-8 or UTF-16 by default' },
@@ -46,7 +49,11 @@ ${CLIENT_NOTES}`,
   },
 }
 
-type Options = ReadOptions & { readonly encoding: string | undefined }
+type Options = Omit<ReadOptions, 'entryCharsMax'>
+
+/** JSON can need six characters for a byte, and siblings stand in one line. */
+const CHARS_PER_VALUE_BYTE = 8
+const ENTRY_CHARS = { min: 8 * 2 ** 20, max: 500 * 2 ** 20 }
 
 function readOptionsOf(input: Input): Options {
   const decimal = input.text('decimal')
@@ -59,7 +66,14 @@ function readOptionsOf(input: Input): Options {
   } catch {
     throw usage(importCommand, `--encoding is ${JSON.stringify(encoding)}: use a name such as windows-1252`)
   }
-  return { keyFields: input.texts('key'), numberColumns: input.texts('number'), decimal, encoding }
+  const named = input.text('format')
+  const format = FORMATS.find((one) => one === (named === 'jsonl' ? 'json' : named))
+  if (named !== undefined && format === undefined)
+    throw usage(importCommand, `--format is ${JSON.stringify(named)}: use ${FORMATS.join(', ')}`)
+  const keySeparator = input.text('key-separator') ?? '/'
+  if (keySeparator === '') throw usage(importCommand, '--key-separator is empty: use a text such as # or ::')
+  const columns = { keyFields: input.texts('key'), numberColumns: input.texts('number') }
+  return { ...columns, keySeparator, format, decimal, encoding, omissions: new Omissions() }
 }
 
 async function importInto(
@@ -73,14 +87,27 @@ async function importInto(
     level: levelOf(input).level,
   })
   const progress = new Progress(output)
+  const needed = CHARS_PER_VALUE_BYTE * client.sizes.valueBytesMax
+  const entryCharsMax = Math.min(Math.max(needed, ENTRY_CHARS.min), ENTRY_CHARS.max)
   try {
-    await importAll(importer, entriesIn(file, options), () => progress.show('imported', importer.written))
+    await importAll(importer, entriesIn(file, { ...options, entryCharsMax }), () =>
+      progress.show('imported', importer.written),
+    )
   } catch (error) {
     throw error instanceof QuorateError ? withCount(error, importer.written) : error
   }
   const { written, expired } = importer
   const late = expired === 0 ? '' : `; ${expired} had expired`
-  output.tell({ imported: written, expired }, `imported ${entryCount(written)} into ${name}${late}`)
+  const notes = options.omissions.all
+  const data = { imported: written, expired, ...(notes.length > 0 && { notes }) }
+  const said = `imported ${entryCount(written)} into ${name}${late}`
+  const sentences = notes.map(
+    ({ what, count, line }) => `${what} (${count === 1 ? '' : `${count}, from `}line ${line})`,
+  )
+  if (notes.some(({ isLoss }) => isLoss)) throw new Failed(`${said}. Left out: ${sentences.join('; ')}.`, data)
+  output.tell(data, said)
+  if (written + expired === 0) output.remark(`${file === '-' ? 'The input' : file} has no entries.`)
+  for (const sentence of sentences) output.remark(`Note: ${sentence}.`)
 }
 
 async function targetOf(client: Client, name: string, input: Input): Promise<Writable> {

@@ -1,8 +1,8 @@
 /**
  * What a file holds, entry by entry, whichever format it has.
  */
-import { invalid, type QuorateError } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
+import { faultAt } from '../../runtime/system/text-file.ts'
 
 /** One value of a key, or a delete that is concurrent with the other versions. */
 export interface IncomingVersion {
@@ -22,7 +22,17 @@ export interface Incoming {
   readonly chars: number
 }
 
+export const FORMATS = ['json', 'csv', 'etcd', 'consul', 'dynamodb'] as const
+
 export interface ReadOptions {
+  /** Recognised by default. `json` is lines or a list of objects. */
+  readonly format: (typeof FORMATS)[number] | undefined
+  readonly encoding: string | undefined
+  /** Of a line, a row or an element of a list. */
+  readonly entryCharsMax: number
+  readonly omissions: Omissions
+  /** What stands between the parts of a key. */
+  readonly keySeparator: string
   /** The fields that make up the key, for files that do not call it `key`. */
   readonly keyFields: readonly string[]
   /** Columns that hold numbers, in a CSV file. */
@@ -31,9 +41,25 @@ export interface ReadOptions {
   readonly decimal: '.' | ',' | undefined
 }
 
-/** A problem of the file. The line goes first, since it is what the reader looks for. */
-export function faultAt(line: number, problem: string): QuorateError {
-  return invalid(`line ${line}: ${problem}`)
+/** What a file has that is not imported as one might expect, counted by what is said of it. */
+export class Omissions {
+  readonly #found = new Map<string, { count: number; readonly line: number; readonly isLoss: boolean }>()
+
+  /** `isLoss`: an entry is missing, so the command fails in the end. */
+  note(what: string, line: number, isLoss = false): void {
+    const found = this.#found.get(what) ?? { count: 0, line, isLoss }
+    found.count++
+    this.#found.set(what, found)
+  }
+
+  get all(): readonly {
+    readonly what: string
+    readonly count: number
+    readonly line: number
+    readonly isLoss: boolean
+  }[] {
+    return [...this.#found].map(([what, found]) => ({ what, ...found }))
+  }
 }
 
 /**
@@ -58,11 +84,13 @@ export async function* entriesOf<R>(
   }
 }
 
-const BETWEEN = '/'
-
-/** The key of an entry whose fields are known by name. Several fields are joined by a slash. */
-export function keyFrom(fields: ReadonlyMap<string, unknown>, names: readonly string[], line: number): string {
-  const parts = names.map((name) => {
+/** The key of an entry whose fields are known by name. Several fields are joined. */
+export function keyFrom(
+  fields: ReadonlyMap<string, unknown>,
+  { keyFields: names, keySeparator }: Pick<ReadOptions, 'keyFields' | 'keySeparator'>,
+  line: number,
+): string {
+  const parts = names.map((name, at) => {
     const part = fields.get(name)
     if (part === undefined || part === '') throw faultAt(line, `${shown(name)} is missing, and it is to be the key`)
     if (typeof part !== 'string' && typeof part !== 'number' && typeof part !== 'bigint') {
@@ -70,10 +98,14 @@ export function keyFrom(fields: ReadonlyMap<string, unknown>, names: readonly st
     }
     const text = String(part)
     // Otherwise two entries could get one key, and the second would replace the first.
-    if (names.length > 1 && text.includes(BETWEEN)) {
-      throw faultAt(line, `${shown(name)} is ${shown(text)}: parts of a key cannot contain "${BETWEEN}"`)
+    if (at < names.length - 1 && `${text}${keySeparator}`.indexOf(keySeparator) < text.length) {
+      const advice = 'name another one with --key-separator'
+      throw faultAt(
+        line,
+        `${shown(name)} is ${shown(text)}, and ${shown(keySeparator)} stands between the parts of a key: ${advice}`,
+      )
     }
     return text
   })
-  return parts.join(BETWEEN)
+  return parts.join(keySeparator)
 }

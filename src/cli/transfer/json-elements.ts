@@ -1,100 +1,110 @@
 /**
- * The parts of a JSON text that is too large to be parsed at once, each with the line where it begins.
+ * The parts of a JSON text that is too large to be parsed at once: the elements of its lists, each as a text with its line.
+ *
+ * Parts are given as texts, with their numbers as they were written, so that the caller can refuse what would be rounded.
  */
-import { faultAt } from './incoming.ts'
+import { Tokenizer, TokenParser, TokenType, type ParsedTokenInfo } from '@streamparser/json'
+import { QuorateError } from '../../core/base/errors.ts'
+import { faultAt, tooLong, type Line } from '../../runtime/system/text-file.ts'
 
-export interface JsonText {
-  readonly line: number
-  readonly text: string
-  /** Whether the file ends behind it without a line end: it may be cut off. */
-  readonly isLast: boolean
+export interface JsonPart extends Line {
+  /** In a text that is an object: the field that it is the value of, or an element of. */
+  readonly field: string | undefined
+  readonly isElement: boolean
 }
 
-/** Strings are at most twice as long in Node.js. */
-const PART_CHARS_MAX = 256 * 1024 * 1024
-
-function checkLength(part: string, line: number): void {
-  if (part.length <= PART_CHARS_MAX) return
-  throw faultAt(line, `the entry that begins here has more than ${PART_CHARS_MAX} characters`)
-}
-
-/** The lines that are not empty. */
-export async function* linesOf(pieces: AsyncIterable<string>): AsyncGenerator<readonly JsonText[]> {
-  let line = 1
-  let rest = ''
-  for await (const piece of pieces) {
-    if (!piece.includes('\n')) {
-      rest += piece
-      checkLength(rest, line)
-      continue
+/** The elements of a list; of an object, the elements of the fields that are lists, and the other fields whole. */
+export async function* partsOf(pieces: AsyncIterable<string>, charsMax: number): AsyncGenerator<readonly JsonPart[]> {
+  const splitter = new Splitter(charsMax)
+  try {
+    for await (const piece of pieces) {
+      splitter.write(piece)
+      yield splitter.parts.splice(0)
     }
-    const texts = (rest + piece).split('\n')
-    rest = texts.pop() as string
-    const lines: JsonText[] = []
-    for (const text of texts) {
-      if (text.trim() !== '') lines.push({ line, text, isLast: false })
-      line++
-    }
-    yield lines
+    splitter.end()
+  } catch (error) {
+    yield splitter.parts
+    if (error instanceof QuorateError) throw error
+    throw faultAt(
+      splitter.line,
+      `no valid JSON: ${(error as Error).message.replace(/ (at position|in state) .*/s, '')}`,
+    )
   }
-  if (rest.trim() !== '') yield [{ line, text: rest, isLast: true }]
 }
 
-/** The objects in arrays that have so many brackets around them; whatever else there is, is left out. */
-export async function* elementsOf(
-  pieces: AsyncIterable<string>,
-  brackets: number,
-): AsyncGenerator<readonly JsonText[]> {
-  const splitter = new Splitter(brackets)
-  for await (const piece of pieces) yield splitter.push(piece)
-  splitter.end()
-}
+class Splitter extends Tokenizer {
+  readonly parts: JsonPart[] = []
+  line = 1
+  readonly #charsMax: number
+  /** Checks the tokens around the parts, with a `null` in the place of each. */
+  readonly #frame = new TokenParser({ paths: [], keepStack: false, separator: '' })
+  /** The brackets around the parts. */
+  readonly #open: TokenType[] = []
+  #field: string | undefined
+  #previous: TokenType | undefined
+  #number = ''
+  #part: { readonly line: number; readonly tokens: string[]; depth: number } | undefined
+  /** Since the last part ended. */
+  #chars = 0
 
-class Splitter {
-  readonly #brackets: number
-  #text = ''
-  /** Where to go on in the text; behind its end after a backslash. */
-  #at = 0
-  #line = 1
-  #depth = 0
-  #isInString = false
-  /** The element that has begun, from the beginning of the text. */
-  #begun: number | undefined
-
-  constructor(brackets: number) {
-    this.#brackets = brackets
+  constructor(charsMax: number) {
+    super({ stringBufferSize: 64 * 1024 })
+    this.#charsMax = charsMax
   }
 
-  push(piece: string): readonly JsonText[] {
-    const found: JsonText[] = []
-    const text = this.#text + piece
-    let begin = 0
-    let at = this.#at
-    for (; at < text.length; at++) {
-      const char = text[at]
-      if (char === '\n') this.#line++
-      if (this.#isInString) {
-        if (char === '\\') at++
-        else if (char === '"') this.#isInString = false
-      } else if (char === '"') this.#isInString = true
-      else if (char === '{' || char === '[') {
-        if (this.#depth === this.#brackets && char === '{') [begin, this.#begun] = [at, this.#line]
-        this.#depth++
-      } else if (char === '}' || char === ']') {
-        this.#depth--
-        if (this.#begun === undefined || this.#depth !== this.#brackets) continue
-        found.push({ line: this.#begun, text: text.slice(begin, at + 1), isLast: false })
-        this.#begun = undefined
-      }
+  override write(piece: string): void {
+    for (const text of piece.split(/(?<=\n|\r(?!\n))/)) {
+      this.#chars += text.length
+      super.write(text)
+      if (this.#chars > this.#charsMax) throw tooLong(this.#part?.line ?? this.line, 'entry', this.#charsMax)
+      if (text.endsWith('\n') || text.endsWith('\r')) this.line++
     }
-    const kept = this.#begun === undefined ? text.length : begin
-    this.#text = text.slice(kept)
-    this.#at = at - kept
-    checkLength(this.#text, this.#line)
-    return found
   }
 
-  end(): void {
-    if (this.#depth > 0) throw faultAt(this.#line, 'the file ends before its JSON does: it is cut off')
+  override end(): void {
+    if (this.#open.length > 0) throw faultAt(this.line, 'the file ends before its JSON does: it is cut off')
+    super.end()
+  }
+
+  protected override parseNumber(text: string): number {
+    this.#number = text
+    return 0
+  }
+
+  override onToken(info: ParsedTokenInfo): void {
+    const { token, value } = info
+    const opens = token === TokenType.LEFT_BRACE || token === TokenType.LEFT_BRACKET
+    const closes = token === TokenType.RIGHT_BRACE || token === TokenType.RIGHT_BRACKET
+    const isInList = this.#open.at(-1) === TokenType.LEFT_BRACKET
+    if (this.#part === undefined && !closes && token !== TokenType.COMMA && token !== TokenType.COLON) {
+      const isField = this.#previous === TokenType.COLON && token !== TokenType.LEFT_BRACKET
+      if (isInList || isField) this.#part = { line: this.line, tokens: [], depth: 0 }
+      else if (this.#open.length === 0 && !opens) throw faultAt(this.line, 'a value stands outside the list')
+      else if (token === TokenType.STRING) this.#field = value as string
+    }
+    this.#previous = token
+    const part = this.#part
+    if (part === undefined) {
+      this.#frame.write(info)
+      if (opens) this.#open.push(token)
+      else if (closes && this.#open.pop() === TokenType.LEFT_BRACE) this.#field = undefined
+      return
+    }
+    part.tokens.push(
+      token === TokenType.NUMBER ? this.#number : token === TokenType.STRING ? JSON.stringify(value) : String(value),
+    )
+    part.depth += opens ? 1 : closes ? -1 : 0
+    if (part.depth > 0) return
+    // With spaces, two numbers without a comma do not become one.
+    this.parts.push({
+      line: part.line,
+      text: part.tokens.join(' '),
+      isLast: false,
+      field: this.#field,
+      isElement: isInList,
+    })
+    this.#frame.write({ token: TokenType.NULL, value: null })
+    this.#part = undefined
+    this.#chars = 0
   }
 }

@@ -5,36 +5,77 @@ import { QuorateError } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
 import { parseValue } from '../../http/json/json-value.ts'
 import { decodeValue } from '../../api/values/value-codec.ts'
-import { entriesOf, faultAt, keyFrom, type Incoming, type IncomingVersion, type ReadOptions } from './incoming.ts'
-import { elementsOf, linesOf, type JsonText } from './json-elements.ts'
-import { itemOf } from './dynamo-item.ts'
+import { entriesOf, keyFrom, type Incoming, type IncomingVersion, type ReadOptions } from './incoming.ts'
+import { faultAt, linesOf, type Line } from '../../runtime/system/text-file.ts'
+import { partsOf, type JsonPart } from './json-elements.ts'
+import { isItem, itemOf } from './dynamo-item.ts'
 
 type Fields = Readonly<Record<string, unknown>>
 
-/** Around each entry in a list, such as that of Consul, and in the answer of etcd: `{"header":{…},"kvs":[…]}`. */
-const BRACKETS = { list: 1, etcd: 2 }
+/** The fields that each store writes for an entry. Consul Enterprise adds the last two. */
+const PAIR_FIELDS = {
+  etcd: ['key', 'create_revision', 'mod_revision', 'version', 'value', 'lease'],
+  consul: ['key', 'flags', 'value', 'namespace', 'partition'],
+}
 
-/** Consul writes the fields in this order. */
-const CONSUL = /^\[\s*\{\s*"key"\s*:\s*"(?:[^"\\]|\\.)*"\s*,\s*"flags"\s*:/
+/** How an answer of etcd begins. `etcdEntry` checks the rest. */
+const ETCD =
+  /^\{\s*(?:"(?:count|more)"\s*:\s*\w+\s*,\s*)*(?:"kvs"\s*:\s*\[|"header"\s*:\s*\{\s*"(?:cluster_id|member_id|revision|raft_term)")/
 
-/** @param head the beginning of the text, from its first character on. */
+/**
+ * A format is taken if the first entry has its whole shape, and every further entry must have that shape too.
+ *
+ * @param head the beginning of the text, from its first character on.
+ */
 export function jsonEntries(
   head: string,
   text: AsyncIterable<string>,
-  { keyFields }: ReadOptions,
+  options: ReadOptions,
 ): AsyncGenerator<readonly Incoming[]> {
-  const entryOf = keyFields.length > 0 ? (part: JsonText) => objectEntry(part, keyFields) : ownEntry
-  if (head.startsWith('[')) {
-    return entriesOf(elementsOf(text, BRACKETS.list), CONSUL.test(head) ? (part) => pairOf(part, 'consul') : entryOf)
+  const { keyFields, entryCharsMax, omissions } = options
+  let { format } = options
+  const entryOf = (part: Line): Incoming => (keyFields.length > 0 ? objectEntry(part, options) : ownEntry(part))
+  if (format === 'etcd' || (format === undefined && keyFields.length === 0 && ETCD.test(head))) {
+    return entriesOf(partsOf(text, entryCharsMax), (part) => etcdEntry(part, options))
   }
-  if (/^\{\s*"(?:header|kvs)"\s*:/.test(head)) {
-    return entriesOf(elementsOf(text, BRACKETS.etcd), (part) => pairOf(part, 'etcd'))
+  if (format === 'consul' || (head.startsWith('[') && format !== 'dynamodb')) {
+    return entriesOf(partsOf(text, entryCharsMax), (part) => {
+      if (part.field !== undefined) throw faultAt(part.line, 'this is no element of a list')
+      if (!part.text.startsWith('{')) {
+        omissions.note('elements that are no objects', part.line, true)
+        return undefined
+      }
+      format ??= keyFields.length === 0 && isConsulPair(parsed(part, JSON.parse)) ? 'consul' : 'json'
+      return format === 'consul' ? pairOf(part, 'consul', options) : entryOf(part)
+    })
   }
-  if (/^\{\s*"Item"\s*:/.test(head)) return entriesOf(linesOf(text), (part) => dynamoEntry(part, keyFields))
-  return entriesOf(linesOf(text), entryOf)
+  return entriesOf(linesOf(text, entryCharsMax), (part) => {
+    format ??= isItem(parsed(part, JSON.parse)) ? 'dynamodb' : 'json'
+    return format === 'dynamodb' ? dynamoEntry(part, options) : entryOf(part)
+  })
 }
 
-function parsed({ line, text, isLast }: JsonText, parse: (text: string) => unknown): Fields {
+function isConsulPair(fields: Fields): boolean {
+  const { key, flags, value } = fields
+  const hasTypes = typeof key === 'string' && typeof flags === 'number' && (value === null || typeof value === 'string')
+  return hasTypes && Object.keys(fields).every((name) => PAIR_FIELDS.consul.includes(name))
+}
+
+function etcdEntry(part: JsonPart, options: ReadOptions): Incoming | undefined {
+  const { field = '', isElement, line, text } = part
+  if (field === 'kvs' && isElement) return pairOf(part, 'etcd', options)
+  if (isElement || !['header', 'more', 'count'].includes(field)) {
+    throw faultAt(
+      line,
+      `no answer of etcdctl get -w json: it has the field ${shown(field)}. For other objects use --key`,
+    )
+  }
+  if (field === 'more' && text === 'true')
+    options.omissions.note('etcd has more keys than the file, which was made with --limit', line)
+  return undefined
+}
+
+function parsed({ line, text, isLast }: Line, parse: (text: string) => unknown): Fields {
   let value: unknown
   try {
     value = parse(text)
@@ -48,9 +89,9 @@ function parsed({ line, text, isLast }: JsonText, parse: (text: string) => unkno
 }
 
 /** An object of another program, whole, under the key that is one of its fields. */
-function objectEntry(part: JsonText, keyFields: readonly string[]): Incoming {
+function objectEntry(part: Line, options: ReadOptions): Incoming {
   const value = parsed(part, parseValue)
-  const key = keyFrom(new Map(Object.entries(value)), keyFields, part.line)
+  const key = keyFrom(new Map(Object.entries(value)), options, part.line)
   return { line: part.line, key, versions: [{ value }], chars: part.text.length }
 }
 
@@ -59,7 +100,7 @@ const ENTRY_FIELDS = ['key', ...VERSION_FIELDS, 'siblings']
 const SIBLING_FIELDS = [...VERSION_FIELDS, 'deleted']
 
 /** A line of `quorate export`. */
-function ownEntry(part: JsonText): Incoming {
+function ownEntry(part: Line): Incoming {
   const { line } = part
   const fields = parsed(part, parseValue)
   const { key, siblings } = fields
@@ -108,18 +149,21 @@ function decoded(encoded: unknown, line: number): unknown {
   }
 }
 
-const BASE64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/
+const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/
 
 function bytesOf(base64: unknown): Buffer {
-  if (typeof base64 !== 'string' || !BASE64.test(base64)) throw new TypeError('no base64')
+  if (typeof base64 !== 'string' || base64.length % 4 !== 0 || !BASE64.test(base64)) throw new TypeError('no base64')
   return Buffer.from(base64, 'base64')
 }
 
 /** A pair of etcd or Consul: both write keys and values as bytes, in base64, except for the keys of Consul. */
-function pairOf(part: JsonText, store: 'etcd' | 'consul'): Incoming {
+function pairOf(part: Line, store: 'etcd' | 'consul', { omissions }: ReadOptions): Incoming {
   const { line } = part
   // Revisions and flags can have more digits than a number keeps, and are not imported.
   const fields = parsed(part, JSON.parse)
+  checkFields(fields, PAIR_FIELDS[store], line)
+  if (fields['lease']) omissions.note('leases of etcd are left out, so these keys do not expire', line)
+  if (fields['flags']) omissions.note('flags of Consul are left out', line)
   const source = store === 'etcd' ? 'etcdctl get -w json' : 'consul kv export'
   const key = store === 'etcd' ? textOf(fields['key'], source, line) : fields['key']
   if (typeof key !== 'string') throw faultAt(line, `no entry as ${source} writes it: "key" is missing`)
@@ -147,14 +191,16 @@ function textOrBytes(base64: unknown, source: string, line: number): string | Ui
   }
 }
 
-function dynamoEntry(part: JsonText, keyFields: readonly string[]): Incoming {
+function dynamoEntry(part: Line, options: ReadOptions): Incoming {
   const { line } = part
-  const { Item } = parsed(part, JSON.parse)
-  const item = itemOf(Item, line)
+  const { keyFields } = options
+  const fields = parsed(part, JSON.parse)
+  checkFields(fields, ['Item'], line)
+  const item = itemOf(fields['Item'], line)
   const names = [...item.keys()].join(', ')
   if (keyFields.length === 0) {
     throw faultAt(line, `name the partition key of the table with --key, and then its sort key if it has one: ${names}`)
   }
-  const key = keyFrom(item, keyFields, line)
+  const key = keyFrom(item, options, line)
   return { line, key, versions: [{ value: Object.fromEntries(item) }], chars: part.text.length }
 }

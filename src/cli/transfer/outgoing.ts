@@ -24,7 +24,7 @@ export async function* outgoingOf(
 ): AsyncGenerator<Outgoing> {
   if (keyspace.mode === 'cp') {
     for await (const { key, entry } of resumed((after) => keyspace.scan({ ...options, after }))) {
-      yield { key, read: () => [{ value: entry.value, deleted: false, expiresAt: undefined }] }
+      yield { key, read: () => [{ value: entry.value, deleted: false, expiresAt: entry.expiresAt }] }
     }
     return
   }

@@ -8,9 +8,12 @@ import { keyspaceToRestore, type BackupKeyspace } from '../../api/backup/backup.
 import type { Client } from '../../api/node/client.ts'
 import { CLIENT_NOTES, CLIENT_OPTIONS, withClient } from '../connection/cluster-client.ts'
 import type { Command } from '../terminal/command.ts'
-import { checkWhole, partsOf, type SavedKey } from './backup-file.ts'
+import { checkWhole, partsOf, type Part, type SavedKey } from './backup-file.ts'
 import { Batches } from './batches.ts'
 import { entryCount, Progress } from '../terminal/progress.ts'
+import { shown } from '../../core/base/shape.ts'
+import { optionsFingerprint, type KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
+import type { Output } from '../terminal/output.ts'
 
 export const restoreCommand: Command = {
   name: 'restore',
@@ -23,7 +26,8 @@ export const restoreCommand: Command = {
     ...CLIENT_OPTIONS,
   },
   notes: `FILE is - for the standard input. Writes and deletes that are newer than the backup stay. Keyspaces that are missing are
-registered with their old options. A restore that failed can be repeated. All replicas must be up when it begins.
+registered with their old options, fitted to the size of the cluster.
+A restore that failed can be repeated. All replicas must be up when it begins.
 In a new cluster the tokens of locks and leaders begin at 1, and registers refuse them if they have seen higher ones. So name
 the locks and groups whose tokens you pass as \`fence\`.
 ${CLIENT_NOTES}`,
@@ -33,13 +37,15 @@ ${CLIENT_NOTES}`,
     const used = input.number('token', { min: 1, max: GENERATION_AHEAD_MAX - 1 }) ?? 0
     const locks = input.texts('lock').map((name) => checkName(name, 'a lock name'))
     const groups = input.texts('group').map((name) => checkName(name, 'a group name'))
-    await checkWhole(file)
     await withClient(input, async (client) => {
+      // A record has to fit into a frame, and stands in base64.
+      const lineCharsMax = 1.5 * client.sizes.frameBytesMax
+      await checkWhole(file, lineCharsMax)
       const progress = new Progress(output)
       const restorer = new Restorer(client)
       try {
-        for await (const part of partsOf(file)) {
-          await (part.kind === 'keys' ? restorer.add(part.keys) : restorer.begin(part.definition))
+        for await (const part of partsOf(file, lineCharsMax)) {
+          await (part.kind === 'keys' ? restorer.add(part.keys) : restorer.begin(part))
           progress.show('restored', restorer.restored)
         }
         await restorer.flush()
@@ -49,11 +55,21 @@ ${CLIENT_NOTES}`,
       } catch (error) {
         throw error instanceof QuorateError ? withCount(error, restorer.restored) : error
       }
-      const { restored, deleted } = restorer
-      const rest = deleted === 0 ? '' : `; ${deleted} stay deleted`
-      output.tell({ restored, deleted }, `restored ${entryCount(restored)}${rest}`)
+      tellEnd(restorer, output)
     })
   },
+}
+
+function tellEnd({ restored, outdated, deleted, first, changed }: Restorer, output: Output): void {
+  const parts = [
+    `restored ${entryCount(restored)}`,
+    outdated > 0 && `${outdated} of them gave way to a newer write or delete, such as ${first.outdated}`,
+    deleted > 0 && `${deleted} stay deleted, such as ${first.deleted}`,
+  ]
+  output.tell({ restored, deleted, outdated }, parts.filter(Boolean).join('; '))
+  for (const { name, n, read, write } of changed) {
+    output.remark(`Keyspace ${name} has other options than in the backup: n ${n}, reads ${read}, writes ${write}.`)
+  }
 }
 
 class Restorer {
@@ -64,18 +80,28 @@ class Restorer {
   token = 0
   /** Keys that were deleted since the backup, and whose tombstones are collected. */
   deleted = 0
+  /** Of the restored keys, those that have a newer write or delete. */
+  outdated = 0
+  readonly first = { outdated: '', deleted: '' }
+  /** Keyspaces that have other options here. */
+  readonly changed: KeyspaceDefinition[] = []
   readonly #batches = new Batches<SavedKey>(async (saved) => {
-    if ((await this.#keyspace?.restore(saved)) === true) this.restored++
-    else this.deleted++
+    const keyspace = this.#keyspace as BackupKeyspace
+    const became = await keyspace.restore(saved)
+    if (became !== 'deleted') this.restored++
+    if (became !== 'restored' && this[became]++ === 0)
+      this.first[became] = `${shown(saved.key)} in ${keyspace.definition.name}`
   })
 
   constructor(client: Client) {
     this.#client = client
   }
 
-  async begin(definition: Parameters<typeof keyspaceToRestore>[1]): Promise<void> {
+  async begin({ saved, origin }: Part & { readonly kind: 'keyspace' }): Promise<void> {
     await this.flush()
-    this.#keyspace = await keyspaceToRestore(this.#client, definition)
+    this.#keyspace = await keyspaceToRestore(this.#client, saved, origin)
+    const { definition } = this.#keyspace
+    if (optionsFingerprint(definition) !== optionsFingerprint(saved.definition)) this.changed.push(definition)
   }
 
   add(keys: readonly SavedKey[]): Promise<void> {

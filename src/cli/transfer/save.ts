@@ -1,25 +1,56 @@
 /**
- * Saves what comes out of a keyspace. A file that was not finished never has the name of a whole one.
+ * Saves what comes out of a keyspace. A file that is not whole and on the disk never has the name of the one before it.
  */
-import { createWriteStream } from 'node:fs'
-import { rename, unlink } from 'node:fs/promises'
-import type { Readable } from 'node:stream'
+import { createWriteStream, type Stats } from 'node:fs'
+import { open, realpath, rename, rm, stat } from 'node:fs/promises'
+import type { Readable, Writable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { createGzip } from 'node:zlib'
 import { QuorateError } from '../../core/base/errors.ts'
+import { keepName } from '../../runtime/system/sync-name.ts'
 
-/** Compresses it if the name ends with `.gz`. */
+/** Compresses it if the name ends with `.gz`. A link stays a link, and a pipe or device is written to. */
 export async function save(source: Readable, file: string): Promise<void> {
-  const part = `${file}.part`
+  const write = (target: Writable): Promise<void> =>
+    /\.gz$/i.test(file) ? pipeline(source, createGzip(), target) : pipeline(source, target)
   try {
-    const target = createWriteStream(part)
-    await (/\.gz$/i.test(file) ? pipeline(source, createGzip(), target) : pipeline(source, target))
-    await rename(part, file)
+    const before = await stat(file).catch(() => undefined)
+    if (before === undefined) await replace(file, undefined, write)
+    else if (before.isFile()) await replace(await realpath(file), before, write)
+    else await write(createWriteStream(file))
   } catch (error) {
-    await unlink(part).catch(() => {})
     if (error instanceof QuorateError) throw error
     throw new QuorateError('QUORATE_STORAGE', `${file} cannot be written: ${(error as Error).message}`, {
       cause: error,
     })
+  }
+}
+
+async function replace(
+  file: string,
+  before: Stats | undefined,
+  write: (target: Writable) => Promise<void>,
+): Promise<void> {
+  const part = `${file}.part`
+  try {
+    // One that was left behind may have another mode.
+    await rm(part, { force: true })
+    const handle = await open(part, 'wx', before === undefined ? 0o666 : 0o600)
+    try {
+      await write(createWriteStream(part, { flags: 'r+' }))
+      if (before !== undefined) {
+        // Only root can give a file away.
+        await handle.chown(before.uid, before.gid).catch(() => {})
+        await handle.chmod(before.mode)
+      }
+      await handle.sync()
+    } finally {
+      await handle.close()
+    }
+    await rename(part, file)
+    keepName(file)
+  } catch (error) {
+    await rm(part, { force: true }).catch(() => {})
+    throw error
   }
 }

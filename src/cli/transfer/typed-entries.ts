@@ -2,7 +2,7 @@
  * Keyspaces with a type in files: a counter is a number, a set is a list, and a map is an object.
  */
 import { isDeepStrictEqual } from 'node:util'
-import { invalid } from '../../core/base/errors.ts'
+import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
 import type { Receipt } from '../../core/requests/receipt.ts'
 import type { AnyTyped } from '../../http/json/typed-change.ts'
@@ -10,6 +10,8 @@ import type { ScanOptions } from '../../api/calls/call-options.ts'
 import { CounterKeyspace, SetKeyspace, type MapKeyspace } from '../../api/maps/typed-keyspace.ts'
 import type { Writable } from './importer.ts'
 import { resumed, type Outgoing } from './outgoing.ts'
+import { encodeValue } from '../../api/values/value-codec.ts'
+import { textOf } from '../../core/model/datatypes/field-state.ts'
 
 /** The entries of a keyspace with a type, in key order. */
 export async function* typedOutgoing(
@@ -29,7 +31,9 @@ export async function* typedOutgoing(
 export function typedTarget(keyspace: AnyTyped): Writable {
   return {
     has: async (key) => (await keyspace.details(key)).found,
-    set: (key, value) => {
+    set: async (key, value, options) => {
+      if (options?.ttlMs !== undefined)
+        throw invalid(`the entry has "expiresAt", and values of a ${keyspace.type} do not expire`)
       if (keyspace instanceof CounterKeyspace) return setCounter(keyspace, key, value)
       return keyspace instanceof SetKeyspace ? setSet(keyspace, key, value) : setMap(keyspace, key, value)
     },
@@ -42,19 +46,32 @@ async function setCounter(keyspace: CounterKeyspace, key: string, value: unknown
 }
 
 async function setSet(keyspace: SetKeyspace, key: string, value: unknown): Promise<Receipt> {
-  if (!Array.isArray(value)) throw invalid(`${shown(value)} is no value of a set: it has a list`)
-  const wanted = value as readonly unknown[]
+  if (!Array.isArray(value) && !(value instanceof Set))
+    throw invalid(`${shown(value)} is no value of a set: it has a list`)
   const details = await keyspace.details(key)
-  const held = [...details.value]
+  const [wanted, held] = [byBytes(value as Iterable<unknown>), byBytes(details.value)]
+  const missing = [...wanted].flatMap(([bytes, one]) => (held.has(bytes) ? [] : [one]))
   let { receipt } = details
-  for (const one of wanted) if (!includes(held, one)) receipt = await keyspace.add(key, one)
-  for (const one of held) if (!includes(wanted, one)) receipt = await keyspace.remove(key, one)
-  return receipt
+  for (const [bytes, one] of held) if (!wanted.has(bytes)) receipt = await keyspace.remove(key, one)
+  if (missing.length === 0) return receipt
+  try {
+    return await keyspace.addMany(key, missing)
+  } catch (error) {
+    // Replicas of 0.2.0 take one at a time.
+    if (!(error instanceof QuorateError) || error.code !== 'QUORATE_UNAVAILABLE' || error.outcome !== 'none')
+      throw error
+    for (const one of missing) receipt = await keyspace.add(key, one)
+    return receipt
+  }
 }
 
 async function setMap(keyspace: MapKeyspace, key: string, value: unknown): Promise<Receipt> {
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) {
-    throw invalid(`${shown(value)} is no value of a map: it has an object`)
+  if (
+    typeof value !== 'object' ||
+    value === null ||
+    ![Object.prototype, null].includes(Object.getPrototypeOf(value) as null)
+  ) {
+    throw invalid(`${shown(value)} is no value of a map: it has a plain object`)
   }
   const details = await keyspace.details(key)
   let { receipt } = details
@@ -67,6 +84,6 @@ async function setMap(keyspace: MapKeyspace, key: string, value: unknown): Promi
   return receipt
 }
 
-function includes(values: readonly unknown[], wanted: unknown): boolean {
-  return values.some((value) => isDeepStrictEqual(value, wanted))
+function byBytes(values: Iterable<unknown>): ReadonlyMap<string, unknown> {
+  return new Map([...values].map((value) => [textOf(encodeValue(value, Infinity)), value]))
 }

@@ -48,7 +48,7 @@ export interface MintState {
  * The dots of a keyspace are numbered above those of the earlier ones of its name, which were dropped. So a context from
  * before replaces nothing.
  */
-const DOTS_PER_KEYSPACE = 2 ** 32
+export const DOTS_PER_KEYSPACE: number = 2 ** 32
 
 export class DotAssigner {
   readonly #config: DotAssignerConfig

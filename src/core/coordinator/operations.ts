@@ -273,7 +273,11 @@ export class Operations {
     if (expires !== undefined) {
       this.#checkFeature(keyspace, list, FEATURES.expiringRegisters, 'ttlMs for registers')
     }
-    if (isRestored) return change
+    if (isRestored) {
+      const { peers } = this.#config
+      const isOlder = keyspace.isLed && list.replicas.some((replica) => !peers.knows(replica, FEATURES.datedRestores))
+      return isOlder ? { ...change, writtenAt: undefined } : change
+    }
     if (call.others !== undefined && ttlMs !== undefined) {
       this.#checkFeature(keyspace, list, FEATURES.renewals, 'ttlMs for transactions')
       return { ...change, expires, renews: true }

@@ -264,6 +264,11 @@ export class Peers {
     }
   }
 
+  /** Those of the replicas that have been heard from. */
+  incarnations(): readonly number[] {
+    return this.#lives.flatMap((life) => (life === undefined || life.incarnation === 0 ? [] : [life.incarnation]))
+  }
+
   /** Whether a replica supports a feature; true until it has announced its features. */
   knows(replica: number, feature: number): boolean {
     return replica === this.#local || ((this.#features[replica] as number) & feature) !== 0

@@ -54,6 +54,10 @@ export const FEATURES = {
   renewals: 8_388_608,
   /** Changes that add many values to a set, and states beyond `valueBytesMax` (datatypes/datatype.ts). */
   largeChanges: 16_777_216,
+  /** `submit` with the state of a backup and the time of its last change. */
+  datedRestores: 33_554_432,
+  /** A `welcome` with the replica's settings (runtime/transport/handshake-frame.ts). */
+  settings: 67_108_864,
 } as const
 
 /**

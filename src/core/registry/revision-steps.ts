@@ -15,6 +15,9 @@ import {
 } from '../model/options/keyspace-definition.ts'
 import { stepOf, type QuorumPair, type Revision } from '../model/options/revision.ts'
 
+/** With `former`, programs that name the options of that fingerprint are to go on working, as after a change from those. */
+export type WantedOptions = KeyspaceDefinition & { readonly former?: number }
+
 /** Whether both have the same options, whatever became of their keyspaces. */
 function hasSameOptions(one: KeyspaceDefinition, other: KeyspaceDefinition): boolean {
   return definitionText(afterDrops(one, 0)) === definitionText(afterDrops(other, 0))
@@ -33,13 +36,14 @@ export function fits(wanted: KeyspaceDefinition, registered: KeyspaceDefinition)
  */
 export function stepAfter(
   present: KeyspaceDefinition,
-  wanted: KeyspaceDefinition,
+  wanted: WantedOptions,
   isCopied: boolean,
 ): KeyspaceDefinition | 'copy' | undefined {
   const { revised } = present
   const step = stepOf(revised)
   if (revised === undefined || step === 0) {
-    return hasSameOptions(present, wanted) ? undefined : firstStep(present, wanted)
+    const hasFormer = wanted.former === undefined || wanted.former === revised?.former
+    return hasSameOptions(present, wanted) && hasFormer ? undefined : firstStep(present, wanted)
   }
   if (step === 2 && !isCopied && needsCopy(present)) return 'copy'
   const { before, ...rest } = revised
@@ -48,7 +52,7 @@ export function stepAfter(
 }
 
 /** The definition with which a change begins. */
-export function firstStep(present: KeyspaceDefinition, wanted: KeyspaceDefinition): KeyspaceDefinition {
+export function firstStep(present: KeyspaceDefinition, { former, ...wanted }: WantedOptions): KeyspaceDefinition {
   const { read, write, drops, sloppy, revised } = present
   const hadHints = sloppy === true || revised?.hadHints === true
   return {
@@ -57,7 +61,7 @@ export function firstStep(present: KeyspaceDefinition, wanted: KeyspaceDefinitio
       number: (revised?.number ?? 0) + 1,
       origin: definitionFingerprint(present),
       after: requestFingerprint(present),
-      former: optionsFingerprint(present),
+      former: former ?? optionsFingerprint(present),
       before: { read, write },
       ...(hadHints && { hadHints }),
       ...(wasNamed(present) && { wasNamed: true }),

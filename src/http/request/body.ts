@@ -5,7 +5,7 @@ import type { IncomingMessage } from 'node:http'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import type { HttpLimits } from './http-limits.ts'
 import { parseValue } from '../json/json-value.ts'
-import { decodeText } from '../json/text-encoding.ts'
+import { decodeText } from '../../runtime/system/text-encoding.ts'
 
 export class Bodies {
   readonly #limits: HttpLimits

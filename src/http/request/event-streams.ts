@@ -34,6 +34,12 @@ interface Reader {
 /** Calls back with each event until the function that it gives is called. */
 type Source = (tell: (event: object) => void) => () => void
 
+/** A reader that has stopped reading would never take the end. */
+export function endStream(response: ServerResponse): void {
+  if (response.writableNeedDrain) response.destroy()
+  else response.end()
+}
+
 export class EventStreams {
   readonly #limits: HttpLimits
   readonly #source: Source
@@ -41,6 +47,7 @@ export class EventStreams {
   #leave: (() => void) | undefined
   readonly #heartbeat: NodeJS.Timeout
   #id = 0
+  #isClosed = false
   /** Events that no reader was sent yet, and until when they are kept back. */
   #joined = { text: '', count: 0 }
   #joining: NodeJS.Timeout | undefined
@@ -70,6 +77,7 @@ export class EventStreams {
 
   /** Takes over a response until either side ends it. Begins with what happened before. */
   open(response: ServerResponse, before: readonly object[] = []): void {
+    if (this.#isClosed) return endStream(response)
     if (this.#readers.size >= this.#limits.streamsMax) this.#makeRoom()
     // What happened before it came is not for the new reader.
     this.#flush()
@@ -96,7 +104,8 @@ export class EventStreams {
     clearInterval(this.#heartbeat)
     this.#flush()
     this.#stop()
-    for (const { response } of this.#readers) response.end()
+    for (const { response } of this.#readers) endStream(response)
+    this.#isClosed = true
   }
 
   #stop(): void {

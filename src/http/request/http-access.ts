@@ -4,14 +4,15 @@
  * They send their name and secret as a bearer token `NAME:SECRET`, or as user and password, for which browsers ask. The node
  * makes the calls with all rights of its own, so each request is checked here.
  */
-import type { IncomingMessage } from 'node:http'
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import { QuorateError } from '../../core/base/errors.ts'
 import type { Rights } from '../../core/model/options/rights.ts'
 import type { ClientTable, KnownClient } from '../../runtime/access/client-table.ts'
 import { whyForbidden } from '../../runtime/access/granted-rights.ts'
 import type { Store } from '../../api/node/store.ts'
-import type { RequestAddress } from './address.ts'
+import { parseAddress, type RequestAddress } from './address.ts'
 import { knowsSecret, sentIn } from './secret-guard.ts'
+import type { Node } from '../../api/node/node.ts'
 
 /** `everything` where no rights are asked for, or with the secret of the HTTP side. `nothing` for an unknown sender. */
 export type Sender = 'everything' | 'nothing' | KnownClient
@@ -48,16 +49,54 @@ const NEEDS: Readonly<Record<string, (asked: Asked) => string | undefined>> = {
   cluster: readsAll,
 }
 
+interface NodeParts {
+  readonly clients?: ClientTable | undefined
+  readonly httpHooks?: Node['httpHooks']
+}
+
 export class HttpAccess {
-  readonly #store: Store
+  readonly #store: Store & NodeParts
   readonly #secret: string | undefined
   /** Keyspaces that are known to be registered. */
   readonly #registered = new Set<string>()
+  readonly #isExposed: boolean
+  /** Streams, and requests of clients that are under way. */
+  readonly #open = new Set<ServerResponse>()
 
-  /** @param secret what gives all rights here */
-  constructor(store: Store, secret: string | undefined) {
+  /**
+   * @param secret what gives all rights here
+   * @param isExposed whether other machines can reach this server
+   */
+  constructor(store: Store, secret: string | undefined, isExposed = false) {
     this.#store = store
     this.#secret = secret
+    this.#isExposed = isExposed
+    this.#store.httpHooks?.clientListeners.add(this.#review)
+    this.#review()
+  }
+
+  close(): void {
+    this.#store.httpHooks?.clientListeners.delete(this.#review)
+  }
+
+  /** Ends the response as soon as its sender loses the right to it. */
+  follow(response: ServerResponse): void {
+    if (this.#open.has(response) || response.destroyed) return
+    this.#open.add(response)
+    response.once('close', () => this.#open.delete(response))
+  }
+
+  readonly #review = (): void => {
+    const { httpHooks, clients } = this.#store
+    if (this.#isExposed && httpHooks !== undefined)
+      httpHooks.settings.isHttpOpen = this.#secret === undefined && clients === undefined
+    for (const response of this.#open) {
+      const { method = 'GET', url = '/' } = response.req
+      const sender = this.senderOf(response.req)
+      const isAllowed =
+        typeof sender === 'object' ? lackOf(sender, method, parseAddress(url)) === undefined : sender === 'everything'
+      if (!isAllowed) response.destroy()
+    }
   }
 
   /** A keyspace was dropped. */
@@ -66,16 +105,17 @@ export class HttpAccess {
   }
 
   senderOf(request: IncomingMessage): Sender {
-    const clients = clientsOf(this.#store)
+    const { clients } = this.#store
     if (this.#secret !== undefined ? knowsSecret(request, this.#secret) : clients === undefined) return 'everything'
     const [, name, secret] = /^([^:]+):([^]+)$/.exec(sentIn(request) ?? '') ?? []
     return (name !== undefined && secret !== undefined && clients?.named(name, secret)) || 'nothing'
   }
 
   /** Throws `QUORATE_FORBIDDEN` if the client may not make this request. */
-  async check(client: KnownClient, method: string, { path, parts, query }: RequestAddress): Promise<void> {
+  async check(client: KnownClient, method: string, address: RequestAddress): Promise<void> {
     const { rights } = client
-    const lacks = (NEEDS[parts[0] ?? ''] ?? writesAll)({ parts, query, method, rights })
+    const { path, parts } = address
+    const lacks = lackOf(client, method, address)
     if (lacks !== undefined) throw forbidden(client, `${method} ${path}`, lacks)
     if (method !== 'PUT' && method !== 'POST') return
     const [, keyspace = ''] = parts
@@ -88,8 +128,9 @@ export class HttpAccess {
   }
 }
 
-function clientsOf(store: Store & { readonly clients?: ClientTable | undefined }): ClientTable | undefined {
-  return store.clients
+function lackOf({ rights }: KnownClient, method: string, { parts, query }: RequestAddress): string | undefined {
+  const [first = ''] = parts
+  return ((Object.hasOwn(NEEDS, first) && NEEDS[first]) || writesAll)({ parts, query, method, rights })
 }
 
 function forbidden({ name }: KnownClient, what: string, lacks: string): QuorateError {

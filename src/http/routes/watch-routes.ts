@@ -5,10 +5,14 @@
  * Each event has a change as JSON, and its cursor as `id`. Browsers send the last one back as `Last-Event-ID` when they
  * reconnect, so they go on without a gap; other clients can give it as `?since=`. A client that reads slowly gets the latest
  * value of each key, and one that reads nothing for two heartbeats is disconnected.
+ *
+ * `EventSource` gives up for good at any status but 200, and comes back after a stream has ended. So it is told of what can
+ * pass, such as too few replicas or a map that is not there yet, in a stream that ends.
  */
 import { once } from 'node:events'
 import type { ServerResponse } from 'node:http'
-import { QuorateError } from '../../core/base/errors.ts'
+import { setTimeout as pause } from 'node:timers/promises'
+import { QuorateError, type ErrorCode } from '../../core/base/errors.ts'
 import { errorFrom } from '../../core/base/shape.ts'
 import type { ReplicatedMap } from '../../api/maps/map.ts'
 import type { Store } from '../../api/node/store.ts'
@@ -19,20 +23,36 @@ import type { AnyTyped } from '../json/typed-change.ts'
 import type { HttpLimits } from '../request/http-limits.ts'
 import { valueText } from '../json/json-text.ts'
 import type { KeyRequest } from '../request/kv-request.ts'
+import { endStream } from '../request/event-streams.ts'
+import type { KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
 
 type Changes = ReturnType<(ReplicatedMap | AnyTyped)['changes']>
+
+/** How long the head waits for an error of the request, which comes in place of the first change. */
+const HEAD_MS = 100
+const PASSING: ReadonlySet<unknown> = new Set<ErrorCode>([
+  'QUORATE_UNAVAILABLE',
+  'QUORATE_TIMEOUT',
+  'QUORATE_OVERLOADED',
+  'QUORATE_PREEMPTED',
+  'QUORATE_CLOSED',
+  'QUORATE_ABORTED',
+  'QUORATE_KEYSPACE_DROPPED',
+])
 
 interface Watching {
   readonly changes: Changes
   readonly first: Awaited<ReturnType<Changes['next']>>
-  /** Aborted when the client has gone. */
-  readonly signal: AbortSignal
 }
+
+type WatchRequest = Omit<KeyRequest, 'body' | 'signal'>
 
 export class WatchRoutes {
   readonly #store: Store
   readonly #limits: HttpLimits
-  readonly #watchers = new Set<ServerResponse>()
+  /** Aborted when the stream ends. */
+  readonly #watchers = new Map<ServerResponse, AbortController>()
+  #isClosed = false
 
   constructor(store: Store, limits: HttpLimits) {
     this.#store = store
@@ -43,51 +63,66 @@ export class WatchRoutes {
    * Takes over the response until either side ends it, unless there is something wrong with the request. `begin` sends its
    * head.
    */
-  async open(
-    request: Omit<KeyRequest, 'body' | 'signal'>,
-    response: ServerResponse,
-    begin: () => void,
-  ): Promise<Answer | undefined> {
-    const { keyspace: name, key } = request
-    checkQuery(request.query, key === '' ? ['prefix', 'since'] : ['since'])
-    this.#checkRoom()
-    const definition = await this.#store.registered(name)
-    if (definition === undefined) return jsonAnswer(404, { reason: 'no-such-map' })
+  async open(request: WatchRequest, response: ServerResponse, begin: () => void): Promise<Answer | undefined> {
+    const { key, query, headers } = request
+    checkQuery(query, key === '' ? ['prefix', 'since'] : ['since'])
+    const isEventSource = headers.accept?.includes('text/event-stream') === true || 'last-event-id' in headers
     const ending = new AbortController()
-    response.once('close', () => ending.abort())
-    const values = this.#store.typedAs(definition) ?? this.#store.map(name)
-    const changes = values.changes({ ...optionsOf(request), signal: ending.signal })
-    // Errors of the request come with the first change, and need a status of their own.
-    const first = await changes.next()
-    this.#checkRoom()
-    this.#watchers.add(response)
-    response.once('close', () => this.#watchers.delete(response))
+    response.once('close', () => {
+      this.#watchers.delete(response)
+      ending.abort()
+    })
+    const definition = this.#admit(response, ending).then(() => this.#store.registered(request.keyspace))
+    const watching = definition.then(
+      (found) => found && this.#watch(found, { ...optionsOf(request), signal: ending.signal }),
+    )
+    const early = watching.catch((error: unknown) => errorFrom(error))
+    if (!isEventSource && (await definition) === undefined) return jsonAnswer(404, { reason: 'no-such-map' })
+    const failure = await Promise.race([early, pause(HEAD_MS, undefined, { ref: false })])
+    if (failure instanceof Error && !(isEventSource && PASSING.has((failure as QuorateError).code))) throw failure
     begin()
     // Nothing follows the head that a HEAD asks for.
-    if (!response.writableEnded) void this.#tell(response, { changes, first, signal: ending.signal })
+    if (!response.writableEnded) void this.#tell(response, watching, ending.signal)
     return undefined
   }
 
   close(): void {
-    for (const response of this.#watchers) response.end()
+    this.#isClosed = true
+    for (const [response, ending] of this.#watchers) {
+      ending.abort()
+      if (response.headersSent) endStream(response)
+    }
   }
 
-  #checkRoom(): void {
+  async #admit(response: ServerResponse, ending: AbortController): Promise<void> {
     const { streamsMax } = this.#limits
-    if (this.#watchers.size < streamsMax) return
-    throw new QuorateError('QUORATE_OVERLOADED', `${streamsMax} keys are watched already: close one`, { retry: 'safe' })
+    if (this.#isClosed) throw new QuorateError('QUORATE_CLOSED', 'the HTTP side is closed')
+    if (this.#watchers.size >= streamsMax) {
+      throw new QuorateError('QUORATE_OVERLOADED', `${streamsMax} keys are watched already: close one`, {
+        retry: 'safe',
+      })
+    }
+    this.#watchers.set(response, ending)
   }
 
-  async #tell(response: ServerResponse, { changes, first, signal }: Watching): Promise<void> {
+  async #watch(definition: KeyspaceDefinition, options: ChangesOptions): Promise<Watching> {
+    const changes = (this.#store.typedAs(definition) ?? this.#store.map(definition.name)).changes(options)
+    return { changes, first: await changes.next() }
+  }
+
+  async #tell(response: ServerResponse, watching: Promise<Watching | undefined>, signal: AbortSignal): Promise<void> {
     const heartbeat = this.#beat(response)
     response.write('retry: 1000\n\n')
     try {
-      for (let next = first; next.done !== true; next = await changes.next()) {
+      if (signal.aborted) return
+      const { changes, first } = (await watching) ?? {}
+      if (changes === undefined || first === undefined) return void response.write(': no such map yet\n\n')
+      for (let next = first; next.done !== true && !signal.aborted; next = await changes.next()) {
         const { cursor, ...change } = next.value
         if (!response.write(`id: ${cursor}\ndata: ${valueText(change)}\n\n`)) await once(response, 'drain', { signal })
       }
     } catch (error) {
-      if (!response.destroyed) response.write(`data: ${valueText({ kind: 'failed', error: errorFrom(error) })}\n\n`)
+      if (!signal.aborted) response.write(`data: ${valueText({ kind: 'failed', error: errorFrom(error) })}\n\n`)
     } finally {
       clearInterval(heartbeat)
       response.end()
@@ -100,7 +135,7 @@ export class WatchRoutes {
     const beat = (): void => {
       if (response.writableNeedDrain && isStalled) response.destroy()
       isStalled = response.writableNeedDrain
-      if (!isStalled) response.write(': still here\n\n')
+      if (!isStalled && !response.writableEnded) response.write(': still here\n\n')
     }
     return setInterval(beat, this.#limits.heartbeatMs).unref()
   }

@@ -5,12 +5,12 @@
  */
 import { createHash, timingSafeEqual } from 'node:crypto'
 import { invalid } from '../../core/base/errors.ts'
-import { checkList, checkObject, shown } from '../../core/base/shape.ts'
+import { shown } from '../../core/base/shape.ts'
 import { checkId } from '../../core/model/membership/membership.ts'
-import { checkFields } from '../../core/model/options/options.ts'
 import { Rights } from '../../core/model/options/rights.ts'
 import { RIGHT_BYTES_MAX, RIGHTS_MAX } from '../codec/message-tables.ts'
 import { keyIdOf } from '../transport/key-id.ts'
+import { SECRET_LENGTH_MIN } from './short-secret.ts'
 
 /** A client with a secret of its own. The same on every node. */
 export interface ClientAccess {
@@ -33,8 +33,8 @@ export interface KnownClient {
   readonly rights: Rights
 }
 
-const SECRET_LENGTH_MIN = 16
 const CLIENTS_MAX = 10_000
+const EXAMPLE = '{ "name": …, "secret": …, "may": […] }'
 const FIELDS = ['name', 'secret', 'may']
 
 export class ClientTable {
@@ -43,7 +43,7 @@ export class ClientTable {
 
   /** Throws `QUORATE_INVALID_OPTION`. No message shows a secret. */
   constructor(clients: unknown, secret: unknown) {
-    checkList(clients, 'clients')
+    if (!Array.isArray(clients)) throw invalid(`clients is of another shape: give a list of ${EXAMPLE}`)
     if (secret === undefined || secret === null) {
       throw invalid('clients needs a `secret` for the cluster too, or a client could leave its own out and be a member')
     }
@@ -82,22 +82,50 @@ export class ClientTable {
   }
 }
 
+/** A secret can stand anywhere in what has the wrong shape, so messages show only names and rights that are well-formed. */
 function knownClient(client: unknown, where: string): KnownClient {
-  checkObject(client, where)
-  checkFields(client, FIELDS, where)
+  if (typeof client !== 'object' || client === null || Symbol.iterator in client)
+    throw invalid(`${where} is no object: give ${EXAMPLE}`)
+  const other = Object.keys(client).find((field) => !FIELDS.includes(field))
+  if (other !== undefined) throw invalid(`${harmless(other)} is not an option of ${where}: use ${FIELDS.join(', ')}`)
   const { name, secret, may } = client as { readonly [Field in keyof ClientAccess]?: unknown }
-  checkId(name, `a name for ${where}`)
-  const named = `clients.${name as string}`
+  try {
+    checkId(name, 'a name')
+  } catch {
+    throw invalid(
+      `${harmless(name)} is not a name for ${where}: use up to 64 letters, digits, dots, dashes, underscores`,
+    )
+  }
+  // Name and secret may have changed places.
+  const named = (name as string).length < SECRET_LENGTH_MIN ? `clients.${name as string}` : where
   if (typeof secret !== 'string' || secret.length < SECRET_LENGTH_MIN) {
     throw invalid(`${named}.secret is too short, or missing: give at least ${SECRET_LENGTH_MIN} random characters`)
   }
-  checkList(may, `${named}.may`)
+  if (!Array.isArray(may)) throw invalid(`${named}.may is ${harmless(may)}: give a list`)
   if (may.length > RIGHTS_MAX) throw invalid(`${named}.may has ${may.length} rights: ${RIGHTS_MAX} are allowed`)
+  const wrong: unknown = may.find(
+    (right) => typeof right !== 'string' || !/^(read|write|lead) /.test(right) || right.includes(secret),
+  )
+  if (wrong !== undefined) {
+    throw invalid(
+      `${named}.may has ${harmless(wrong)}: use rights such as "read flags/*", "write carts/*" or "lead reports"`,
+    )
+  }
   const rights = new Rights(may, `${named}.may`)
   const texts = may as readonly string[]
   const long = texts.find((right) => Buffer.byteLength(right) > RIGHT_BYTES_MAX)
   if (long !== undefined) throw invalid(`${named}.may has ${shown(long)}: a right has at most ${RIGHT_BYTES_MAX} bytes`)
   return { name: name as string, secret, may: [...texts], rights }
+}
+
+/** The value if it is too short to hold a secret. */
+function harmless(value: unknown): string {
+  const text = shown(value)
+  return text.length < SECRET_LENGTH_MIN + 2
+    ? text
+    : typeof value === 'string'
+      ? `a text of ${value.length} characters`
+      : 'another kind of value'
 }
 
 /** Only texts of one length can be compared in the same time. */

@@ -17,7 +17,10 @@ import { fields, flag, list, oneOf, only, uint8, union, whole, type Field } from
 import { generation, leader, readKey, replicas, someKey, term } from './protocol-fields.ts'
 import { readExpiring, writeExpiring } from './register-codec.ts'
 
-const WISHES = oneOf(['read', 'set', 'cancel', 'transact', 'restore'], (index) => `unknown value ${index} for \`wish\``)
+const WISHES = oneOf(
+  ['read', 'set', 'cancel', 'transact', 'restore', 'dated'],
+  (index) => `unknown value ${index} for \`wish\``,
+)
 /** What a set says beside its value. */
 const HAS_CONDITION = 1
 const IS_UPDATE = 2
@@ -39,7 +42,9 @@ const wish: Field<Wish> = {
       WISHES.write(writer, 'transact')
       otherKeys.write(writer, asked.others)
     }
-    WISHES.write(writer, asked.kind)
+    const writtenAt = asked.kind === 'restore' ? asked.writtenAt : undefined
+    WISHES.write(writer, writtenAt === undefined ? asked.kind : 'dated')
+    if (writtenAt !== undefined) writer.float64(writtenAt)
     if (asked.kind === 'read') flag.write(writer, asked.isFresh)
     if (asked.kind === 'restore') visible.write(writer, asked)
     if (asked.kind !== 'set') return
@@ -55,9 +60,10 @@ const wish: Field<Wish> = {
     if (kind === 'transact') throw new Malformed('a transaction contains another one')
     if (kind === 'read') return { kind, isFresh: reader.flag(), others }
     if (kind === 'cancel') return { kind, others }
-    if (kind === 'restore') {
+    if (kind === 'restore' || kind === 'dated') {
       if (others !== undefined) throw new Malformed('a transaction restores nothing')
-      return { kind, ...visible.read(reader, limits, earlier) }
+      const dated = kind === 'dated' && { writtenAt: reader.whole() }
+      return { kind: 'restore', ...dated, ...visible.read(reader, limits, earlier) }
     }
     const flags = reader.uint8()
     if (flags > (HAS_CONDITION | IS_UPDATE | RENEWS)) throw new Malformed(`unknown flags ${flags} in a change`)

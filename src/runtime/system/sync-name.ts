@@ -4,11 +4,14 @@
 import { dirname } from 'node:path'
 import { syncFolder } from './sync-folder.ts'
 
-/** Some file systems cannot flush a name, and the data is then as safe as they are. */
+/** Of file systems that cannot flush a folder, and of folders that may not be read. The data is then as safe as they are. */
+const IMPOSSIBLE: ReadonlySet<unknown> = new Set(['EINVAL', 'ENOTSUP', 'ENOSYS', 'EBADF', 'EISDIR', 'EACCES', 'EPERM'])
+
+/** Throws if the flush has failed. */
 export function keepName(path: string): void {
   try {
     syncFolder(dirname(path))
-  } catch {
-    return
+  } catch (error) {
+    if (!IMPOSSIBLE.has((error as NodeJS.ErrnoException).code)) throw error
   }
 }

@@ -20,6 +20,17 @@ export interface Certificates {
   readonly ca?: string | Buffer
 }
 
+const ASKED_FOR = Symbol('the name that was asked for')
+
+/** Certificates for addresses that a name has led to. One that is made out to this name is accepted at each of them. */
+export function askingFor<Given extends Certificates | undefined>(name: string | undefined, given: Given): Given {
+  return name === undefined || given === undefined ? given : { ...given, [ASKED_FOR]: name }
+}
+
+export function nameAskedFor(given: Certificates | undefined): string | undefined {
+  return (given as { readonly [ASKED_FOR]?: string } | undefined)?.[ASKED_FOR]
+}
+
 /** Throws `QUORATE_INVALID_OPTION` for certificates that cannot be used, or not any more. */
 export function checkCertificates(given: unknown, allowed: readonly string[] = ['key', 'cert', 'ca']): void {
   if (given === undefined) return
@@ -29,7 +40,12 @@ export function checkCertificates(given: unknown, allowed: readonly string[] = [
   if ((key === undefined) !== (cert === undefined)) {
     throw invalid(`tls has ${key === undefined ? 'a cert without its key' : 'a key without its cert'}: give both`)
   }
-  for (const [name, pem] of Object.entries({ cert, ca })) if (pem !== undefined) checkDates(name, pem)
+  if (cert !== undefined) checkDates('cert', [cert])
+  if (ca !== undefined)
+    checkDates(
+      'ca',
+      [ca].flat().flatMap((bundle) => String(bundle).match(PEM) ?? [bundle]),
+    )
   try {
     createSecureContext(given)
   } catch (error) {
@@ -37,14 +53,19 @@ export function checkCertificates(given: unknown, allowed: readonly string[] = [
   }
 }
 
-function checkDates(name: string, pem: string | Buffer): void {
-  let certificate: X509Certificate
-  try {
-    certificate = new X509Certificate(pem)
-  } catch {
-    throw invalid(`tls.${name} is not a certificate in PEM format`)
-  }
-  if (Date.parse(certificate.validTo) < Date.now()) throw invalid(`tls.${name} has expired on ${certificate.validTo}`)
+const PEM = /-----BEGIN [A-Z0-9 ]*CERTIFICATE-----[^-]*-----END [A-Z0-9 ]*CERTIFICATE-----/g
+
+/** One of them has to be valid: a bundle keeps old authorities beside the new ones. */
+function checkDates(name: string, pems: readonly (string | Buffer)[]): void {
+  const ends = pems.flatMap((pem) => {
+    try {
+      return [new X509Certificate(pem).validTo]
+    } catch {
+      return []
+    }
+  })
+  if (ends.length === 0) throw invalid(`tls.${name} is not a certificate in PEM format`)
+  if (ends.every((end) => Date.parse(end) < Date.now())) throw invalid(`tls.${name} has expired on ${ends[0]}`)
 }
 
 /** Codes of Node for certificates that are not accepted (node:tls, "X509 certificate error codes"). */

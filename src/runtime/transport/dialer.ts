@@ -133,7 +133,7 @@ class WebSocketDialer implements Dialer {
           agreed: () => this.#deadline?.advance(),
         })
       : undefined
-    const ws = openWebSocket(this.url, this.#limits, { ca: this.#options.tls?.()?.ca, under, by: local.id })
+    const ws = openWebSocket(this.url, this.#limits, { tls: this.#options.tls?.(), under, by: local.id })
     this.#ws = ws
     if (this.#isPromising) this.#options.handlers.trying?.()
     let socket: Socket | undefined

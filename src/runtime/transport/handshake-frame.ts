@@ -7,7 +7,7 @@
 import { randomFillSync } from 'node:crypto'
 import { Packr, Unpackr } from 'msgpackr'
 import { KEY_ID_BYTES } from './key-id.ts'
-import type { LinkIdentity } from './transport.ts'
+import type { LinkIdentity, ReplicaSettings } from './transport.ts'
 
 /** The version that this side speaks. */
 const PROTOCOL_VERSION = 1
@@ -46,6 +46,8 @@ export interface Introduction {
 export interface Proof {
   readonly kind: 'proof' | 'welcome'
   readonly mac: Uint8Array
+  /** Only in a `welcome`, for a client with `FEATURES.settings`. */
+  readonly settings?: ReplicaSettings | undefined
 }
 
 /** What was read may also be of another version, or nothing that any version writes. */
@@ -99,8 +101,18 @@ export function writeIntroduction({ kind, identity, secured, nonce }: Introducti
   return packr.pack([PROTOCOL_VERSION, KINDS[kind], clusterId, id, role, incarnation, epoch, secured, nonce])
 }
 
-export function writeProof({ kind, mac }: Proof): Uint8Array {
-  return packr.pack([PROTOCOL_VERSION, KINDS[kind], mac])
+export function writeProof({ kind, mac, settings }: Proof): Uint8Array {
+  if (settings === undefined) return packr.pack([PROTOCOL_VERSION, KINDS[kind], mac])
+  const { keyBytesMax, valueBytesMax, frameBytesMax } = settings.sizes
+  return packr.pack([
+    PROTOCOL_VERSION,
+    KINDS[kind],
+    mac,
+    keyBytesMax,
+    valueBytesMax,
+    frameBytesMax,
+    settings.isHttpOpen,
+  ])
 }
 
 /** Never throws: bytes that cannot be read are `malformed`. */
@@ -136,14 +148,20 @@ function introduction(kind: Introduction['kind'], fields: readonly unknown[]): H
 }
 
 function proof(kind: Proof['kind'], fields: readonly unknown[]): HandshakeFrame {
-  const [mac] = fields
-  if (fields.length !== 1 || !isBytes(mac) || mac.length !== PROOF_BYTES) return { kind: 'malformed' }
-  return { kind, mac }
+  const [mac, keyBytesMax, valueBytesMax, frameBytesMax, isHttpOpen] = fields
+  if (!isBytes(mac) || mac.length !== PROOF_BYTES) return { kind: 'malformed' }
+  if (fields.length === 1) return { kind, mac }
+  const hasSizes = isWhole(keyBytesMax) && isWhole(valueBytesMax) && isWhole(frameBytesMax)
+  if (kind !== 'welcome' || fields.length !== 5 || !hasSizes || typeof isHttpOpen !== 'boolean')
+    return { kind: 'malformed' }
+  return { kind, mac, settings: { sizes: { keyBytesMax, valueBytesMax, frameBytesMax }, isHttpOpen } }
 }
 
 /** Whether every field is of its type and within its length, for identities from outside and for our own alike. */
 export function isIdentity(identity: {
-  readonly [Field in keyof Required<LinkIdentity> as Field extends 'succession' | 'founding' ? never : Field]: unknown
+  readonly [
+    Field in keyof Required<LinkIdentity> as Field extends 'succession' | 'founding' | 'settings' ? never : Field
+  ]: unknown
 }): identity is LinkIdentity {
   const { clusterId, id, role, incarnation, epoch } = identity
   return (

@@ -15,7 +15,7 @@
  * A client may have a secret of its own. It says which one it means, and both sides then use that one.
  */
 import { createHmac, timingSafeEqual } from 'node:crypto'
-import { ALL_FEATURES, WANTS_ENCRYPTION } from '../../core/protocol/features.ts'
+import { ALL_FEATURES, FEATURES, WANTS_ENCRYPTION } from '../../core/protocol/features.ts'
 import { CLOSE, refusalFor, type HandshakeRefusal } from './close-codes.ts'
 import {
   drawNonce,
@@ -99,7 +99,8 @@ export class DialerHandshake implements Handshake {
     const mac = prove({ as: 'listener', side: this.#side, hello: this.opening, challenge: challenge.bytes })
     if (!timingSafeEqual(mac, frame.mac)) return { kind: 'refused', refusal: refusalFor(CLOSE.secretWrong) }
     const { remote, features } = challenge
-    return { kind: 'done', remote, features, frame: undefined }
+    const { settings } = frame
+    return { kind: 'done', remote: { ...remote, ...(settings && { settings }) }, features, frame: undefined }
   }
 
   #strange({ identity }: Introduction): HandshakeRefusal | undefined {
@@ -152,7 +153,9 @@ export class ListenerHandshake implements Handshake {
     const said = { side: client === undefined ? this.#side : { ...this.#side, ...client }, hello, challenge }
     if (!timingSafeEqual(prove({ as: 'dialer', ...said }), frame.mac))
       return { kind: 'refused', refusal: refusalFor(CLOSE.secretWrong) }
-    const welcome = writeProof({ kind: 'welcome', mac: prove({ as: 'listener', ...said }) })
+    const isTold = remote.role === 'client' && (features & FEATURES.settings) !== 0
+    const settings = isTold ? this.#side.local.settings : undefined
+    const welcome = writeProof({ kind: 'welcome', mac: prove({ as: 'listener', ...said }), settings })
     return { kind: 'done', remote, features, frame: welcome, client: client?.name }
   }
 }

@@ -82,6 +82,18 @@ class Claims {
     return undefined
   }
 
+  /**
+   * Returns false for what is left to the other listeners. It is a listener too: Node emits upgrades only to servers that have
+   * one, and Fastify passes on those of its second address through an `emit` that it has bound before.
+   */
+  readonly #takeUpgrade = (request: IncomingMessage, socket: Socket, head: Buffer): boolean => {
+    const take = this.#taker(request)
+    if (take !== undefined) take(request, socket, head)
+    else if (this.#hasOtherListeners) return false
+    else answerAsUsual(this.#server, request, socket, head)
+    return true
+  }
+
   #intercept(): () => void {
     const server = this.#server
     const before = Object.getOwnPropertyDescriptor(server, 'emit')
@@ -95,21 +107,16 @@ class Claims {
         takeRequest(request, response)
         return true
       }
-      if (event !== 'upgrade') return emit(event, ...rest)
-      const [request, socket, head] = rest as [IncomingMessage, Socket, Buffer]
-      const take = this.#taker(request)
-      if (take !== undefined) take(request, socket, head)
-      else if (this.#hasOtherListeners) return emit(event, ...rest)
-      else answerAsUsual(server, request, socket, head)
-      return true
+      if (event === 'upgrade' && this.#takeUpgrade(...(rest as Parameters<TakeUpgrade>))) return true
+      return emit(event, ...rest)
     }
     server.emit = intercepted as Server['emit']
-    server.on('upgrade', ignore)
+    server.on('upgrade', this.#takeUpgrade)
     const chosen = (request: IncomingMessage): boolean =>
       this.#taker(request) !== undefined || (this.#hasOtherListeners && choose?.(request) === true)
     if (choose !== undefined) server.shouldUpgradeCallback = chosen
     return () => {
-      server.off('upgrade', ignore)
+      server.off('upgrade', this.#takeUpgrade)
       if (server.shouldUpgradeCallback === chosen && choose !== undefined) server.shouldUpgradeCallback = choose
       // Another package may have put its own in front. Without paths this one only passes events on.
       if (server.emit !== intercepted) return
@@ -119,12 +126,9 @@ class Claims {
   }
 
   get #hasOtherListeners(): boolean {
-    return this.#server.listeners('upgrade').some((listener) => listener !== ignore)
+    return this.#server.listeners('upgrade').some((listener) => listener !== this.#takeUpgrade)
   }
 }
-
-/** Node emits upgrades only to servers that listen to them. */
-function ignore(): void {}
 
 /** Headers that concern the upgrade alone (RFC 9110, 7.8, and RFC 7540, 3.2.1). */
 const OF_UPGRADE = /^(?:connection|upgrade|http2-settings)$/i

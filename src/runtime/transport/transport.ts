@@ -25,6 +25,20 @@ export interface LinkIdentity {
   readonly succession?: number
   /** The number under which processes without names have founded the cluster; left out in other clusters, and by clients. */
   readonly founding?: number
+  /** A replica tells it to clients that have proved their secret. */
+  readonly settings?: ReplicaSettings
+}
+
+export interface ReplicaSettings {
+  readonly sizes: Sizes
+  /** Whether other machines can use its HTTP side without a secret. */
+  isHttpOpen: boolean
+}
+
+export interface Sizes {
+  readonly keyBytesMax: number
+  readonly valueBytesMax: number
+  readonly frameBytesMax: number
 }
 
 /** A client with a secret of its own. */

@@ -7,7 +7,8 @@
  */
 import type { IncomingMessage } from 'node:http'
 import type { Duplex } from 'node:stream'
-import type { Certificates } from './certificates.ts'
+import { checkServerIdentity, type PeerCertificate } from 'node:tls'
+import { nameAskedFor, type Certificates } from './certificates.ts'
 import { CHECKSUM_BYTES } from './checksum.ts'
 import { CLOSE } from './close-codes.ts'
 import type { EncryptedConnection } from './encryption.ts'
@@ -46,11 +47,11 @@ export function openWebSocket(
   url: string,
   limits: TransportLimits,
   {
-    ca,
+    tls,
     under,
     by,
   }: {
-    readonly ca?: Certificates['ca']
+    readonly tls?: Certificates | undefined
     readonly under?: EncryptedConnection | undefined
     /** The id of this process. */
     readonly by: string
@@ -58,7 +59,13 @@ export function openWebSocket(
 ): WebSocket {
   const headers = { 'user-agent': userAgentOf(by) }
   const shared = { ...sharedOptions(limits), headers, followRedirects: false, generateMask: () => {} }
-  const options = { ...shared, ...(ca && { ca }) }
+  const [ca, name] = [tls?.ca, nameAskedFor(tls)]
+  const byName = name !== undefined && {
+    checkServerIdentity: (host: string, certificate: PeerCertificate) =>
+      checkServerIdentity(host, certificate) && checkServerIdentity(name, certificate),
+  }
+  // The types of `ws` have another signature for it than `node:tls`, to which it is passed on.
+  const options = { ...shared, ...(ca && { ca }), ...(byName as object) }
   if (under === undefined) return new WebSocket(url, options)
   const ws = new WebSocket(url, { ...options, createConnection: under.createConnection })
   ws.once('close', () => under.abort())

@@ -1,11 +1,16 @@
 /**
  * Latencies from the text of a file: a profile in JSON, or what was measured, in JSON or as columns.
  */
+import { parse } from 'csv-parse/sync'
 import { invalid } from '../../core/base/errors.ts'
 import { latenciesOfRows, type Row } from './latency-table.ts'
 import type { Latencies, ReplicaLatencies } from './latencies.ts'
 import { parseProfile } from './profile-file.ts'
+import { ROW_CHARS_MAX, ROWS_MAX } from './file-limits.ts'
 
+/** The first rows decide what stands between columns. */
+const SAMPLE_ROWS = 1_000
+const LENIENT = { record_delimiter: '\n', trim: true, relax_quotes: true, relax_column_count: true } as const
 const SEPARATORS = [';', '\t', ','] as const
 /** More digits in front are seconds since 1970, in a column of their own. */
 const DECIMAL_COMMA = /^"?[+-]?(?:\d{1,8}|\d{1,3}(?:[.' ]\d{3})+),\d+\s*[a-zµμ]*"?$/i
@@ -49,6 +54,8 @@ function isMeasured(given: unknown): boolean {
 }
 
 function rowsOfList(list: readonly unknown[]): Row[] {
+  if (list.length > ROWS_MAX)
+    throw invalid(`the list has more than ${ROWS_MAX} items, which is the limit: keep a sample`)
   const titles = [...new Set(list.flatMap((item) => (isObject(item) ? Object.keys(item) : [])))]
   const rows = list.map((item, at): Row => {
     const cells = isObject(item) ? titles.map((title) => item[title]) : Array.isArray(item) ? item : [item]
@@ -67,15 +74,33 @@ function isObject(item: unknown): item is Readonly<Record<string, unknown>> {
 }
 
 function rowsOfText(text: string): Row[] {
-  const lines = text.split(/\r\n|\r|\n/).map((row, at) => ({ place: `line ${at + 1}`, row }))
-  // Spreadsheets may name the separator in a first line of its own.
-  const [, told] = /^"?sep=(.)"?$/.exec(lines[0]?.row.trim() ?? '') ?? []
-  const filled = lines.slice(told === undefined ? 0 : 1).filter(({ row }) => /[^\s;,]/.test(row))
-  const separator = told ?? separatorIn(filled.map(({ row }) => row))
-  return filled.map(({ place, row }) => ({
-    place,
-    cells: separator === undefined ? [unquoted(row)] : cellsOf(row, separator),
-  }))
+  const filled: { readonly place: string; readonly row: string }[] = []
+  let [line, told] = [0, undefined as string | undefined]
+  for (const [, row = ''] of text.matchAll(/([^\r\n]*)(?:\r\n?|\n|$)/g)) {
+    const place = `line ${++line}`
+    if (row.length > ROW_CHARS_MAX)
+      throw invalid(`${place}: the row has more than ${ROW_CHARS_MAX} characters, which is the limit`)
+    if (line > ROWS_MAX + 1)
+      throw invalid(`${place}: the file has more than ${ROWS_MAX} rows, which is the limit: keep a sample`)
+    // Spreadsheets may name the separator in a first line of its own.
+    if (line === 1) told = /^"?sep=(.)"?$/.exec(row.trim())?.[1]
+    if (/[^\s;,]/.test(row) && (line > 1 || told === undefined)) filled.push({ place, row })
+  }
+  const separator = told ?? separatorIn(filled.slice(0, SAMPLE_ROWS).map(({ row }) => row)) ?? '\0'
+  const places = filled.map(({ place }) => place)
+  const rows: Row[] = []
+  const take = (cells: string[]): null => {
+    rows.push({ place: places[line] as string, cells })
+    line += cells.join().split('\n').length
+    return null
+  }
+  line = 0
+  try {
+    parse(filled.map(({ row }) => row).join('\n'), { ...LENIENT, delimiter: separator, on_record: take })
+  } catch (error) {
+    throw invalid(`${places[line]}: ${(error as Error).message.replace(/:.*/s, '').toLowerCase()}`)
+  }
+  return rows
 }
 
 /**
@@ -83,29 +108,16 @@ function rowsOfText(text: string): Row[] {
  * unless the titles have one too or the rows begin with times.
  */
 function separatorIn(rows: readonly string[]): string | undefined {
-  const separator = SEPARATORS.find((one) => rows.some((row) => cellsOf(row, one).length > 1))
+  const separator = SEPARATORS.find((one) => rows.some((row) => widthOf(row, one) > 1))
   if (separator !== ',') return separator
   const others = rows.filter((row) => row.replace(UNIT_BEHIND, '').includes(',') && !DECIMAL_COMMA.test(row.trim()))
   return others.length === 0 ? undefined : ','
 }
 
-function cellsOf(row: string, separator: string): string[] {
-  const cells: string[] = []
-  let [cell, isQuoted] = ['', false]
-  for (const char of row) {
-    if (char === '"') isQuoted = !isQuoted
-    if (char !== separator || isQuoted) cell += char
-    else {
-      cells.push(unquoted(cell))
-      cell = ''
-    }
+function widthOf(row: string, delimiter: string): number {
+  try {
+    return row.includes(delimiter) ? (parse(row, { ...LENIENT, delimiter })[0]?.length ?? 0) : 1
+  } catch {
+    return 1
   }
-  return [...cells, unquoted(cell)]
-}
-
-function unquoted(cell: string): string {
-  return cell
-    .trim()
-    .replace(/^"(.*)"$/, '$1')
-    .replaceAll('""', '"')
 }

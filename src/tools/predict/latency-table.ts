@@ -19,10 +19,14 @@ interface Column {
 
 /** How monitoring systems write that nothing was measured. */
 const NOTHING = /^(?:|-|nan|null|none|n\/a|undefined)$/i
+/** How they write a call that has failed, which is no title. */
+const FAILED = /^(?:timeout|timed out|failed|inf|infinity)$/i
 const TIME = /^@?(?:time|timestamp|date|datetime|zeit|datum|epoch)$/i
 const LATENCY = /latenc|latenz|elapsed|duration|dauer|round.?trip|rtt/
 /** Seconds since 1970 are larger than any latency. */
 const EPOCH_MIN = 1e9
+/** A column is one of numbers if half of its first cells are. */
+const SAMPLE_CELLS = 1_000
 const LEGS = ['w', 'a', 'r', 's'] as const
 
 /**
@@ -72,7 +76,7 @@ function halfOf(column: Column, mark: DecimalMark): Samples {
 
 /** Titles are the last row before the first one with a number. */
 function columnsOf(rows: readonly Row[]): Column[] {
-  const begin = rows.findIndex(({ cells }) => cells.some((cell) => isNumber(cell)))
+  const begin = rows.findIndex(({ cells }, at) => cells.some((cell) => isNumber(cell) || (at > 0 && FAILED.test(cell))))
   const [first] = rows
   if (begin === -1 || first === undefined) {
     const found = first === undefined ? 'it is empty' : `${first.place} is ${shown(first.cells.join(' '))}`
@@ -80,7 +84,7 @@ function columnsOf(rows: readonly Row[]): Column[] {
   }
   const titles = rows[begin - 1]?.cells ?? []
   const body = rows.slice(begin)
-  const width = Math.max(...body.map(({ cells }) => cells.length))
+  const width = body.reduce((most, { cells }) => Math.max(most, cells.length), 0)
   return Array.from({ length: width }, (_, at) => {
     const values = body.map(({ place, cells }) => ({ place, text: (cells[at] ?? '').trim() }))
     return { title: titles[at] ?? '', values: values.filter(({ text }) => !NOTHING.test(text)) }
@@ -90,8 +94,10 @@ function columnsOf(rows: readonly Row[]): Column[] {
 /** Whether a column can hold latencies, and not times of day, names or nothing. */
 function isMeasured({ title, values }: Column, width: number): boolean {
   if (width === 1) return true
-  const [first] = values
-  if (first === undefined || TIME.test(title.trim()) || !isNumber(first.text)) return false
+  const sample = values.slice(0, SAMPLE_CELLS)
+  const numbers = sample.filter(({ text }) => isNumber(text) || FAILED.test(text))
+  const [first] = numbers
+  if (first === undefined || TIME.test(title.trim()) || 2 * numbers.length < sample.length) return false
   return !(Number(first.text) >= EPOCH_MIN)
 }
 
@@ -118,7 +124,11 @@ function samplesOf({ title, values }: Column, mark: DecimalMark): Samples {
   const unitMs = unitIn(title) ?? 1
   const ms = values.map(({ place, text }) => {
     const value = millisecondsOf(text, mark, unitMs)
-    if (value === undefined) throw invalid(`${place}: ${shown(text)} is not a latency such as 12.5 or 850 µs`)
+    if (value === undefined) {
+      const count = values.filter((cell) => !isNumber(cell.text)).length
+      const more = count > 1 ? `; the column has ${count} such cells` : ''
+      throw invalid(`${place}: ${shown(text)} is not a latency such as 12.5 or 850 µs${more}`)
+    }
     if (value < 0) throw invalid(`${place}: the latency ${shown(text)} is negative`)
     return value
   })

@@ -1,13 +1,21 @@
 /**
  * `quorate backup` and `quorate restore` between real clusters.
  */
+import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
-import { readFileSync } from 'node:fs'
+import { chmodSync, lstatSync, readFileSync, statSync, symlinkSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { gunzipSync } from 'node:zlib'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { backupCommand } from '../../../src/cli/transfer/backup.ts'
 import { restoreCommand } from '../../../src/cli/transfer/restore.ts'
-import { startLocalCluster, type Elected, type LocalCluster, type Store } from '../../../src/index.ts'
+import {
+  startLocalCluster,
+  type Elected,
+  type LocalCluster,
+  type ReplicatedMap,
+  type Store,
+} from '../../../src/index.ts'
 import { fileOf } from './files.ts'
 import { runCommand, type Ran } from './run-command.ts'
 
@@ -64,7 +72,7 @@ test('a new cluster: has siblings, deletes, counters and registers again, and re
   expect(saved).toEqual({ code: 0, stdout: `saved 10 entries of ${NAMES.join(', ')} to ${file}\n`, stderr: '' })
   const { carts, likes, notes, stock, orders } = keyspacesOf(next.store)
   // The leader then knows the register, but not what the backup includes.
-  await orders.put('milk', 0)
+  await orders.get('milk')
   for (let times = 0; times < 2; times++) {
     expect(await restore(next, file)).toEqual({ code: 0, stdout: 'restored 10 entries\n', stderr: '' })
     expect(new Set((await carts.get('alice')).siblings)).toEqual(new Set(['milk', 'tea']))
@@ -157,4 +165,38 @@ test('a file that is cut off or damaged: is refused before anything is written, 
   expect((await restore(next, damaged)).stderr).toMatch(/line 3: this line is damaged/)
   expect((await restore(next, fileOf('{"key":"a","value":1}\n{"end":1}'))).stderr).toMatch(/line 1: .*quorate import/)
   expect(await next.store.keyspace('fresh').get('alice')).toMatchObject({ found: false })
+})
+
+test('registers of another cluster: the later change stays, whichever has the higher revision', async () => {
+  const [there, here] = [old, next].map(({ store }) => store.map<string>('both', { mode: 'cp' })) as [
+    ReplicatedMap,
+    ReplicatedMap,
+  ]
+  for (const value of ['1', '2', '3', '4'])
+    await Promise.all([there.set('newer here', value), here.set('newer there', value)])
+  await sleep(5)
+  await Promise.all([there.set('newer there', 'later'), here.set('newer here', 'later')])
+  const both = fileOf('')
+  await runCommand(backupCommand, old, [both, '--keyspace', 'both'])
+  const { stdout } = await restore(next, both)
+  expect(stdout).toBe(
+    'restored 2 entries; 1 of them gave way to a newer write or delete, such as "newer here" in both\n',
+  )
+  expect([await here.get('newer here'), await here.get('newer there')]).toEqual(['later', 'later'])
+})
+
+test('a file that is replaced: keeps its mode, and a link stays a link', async () => {
+  const [target, link] = [fileOf('old'), `${fileOf('')}.link`]
+  chmodSync(target, 0o640)
+  symlinkSync(target, link)
+  expect((await runCommand(backupCommand, old, [link])).code).toBe(0)
+  expect([statSync(target).mode & 0o777, lstatSync(link).isSymbolicLink()]).toEqual([0o640, true])
+  expect(readFileSync(target, 'utf8')).toMatch(/^\{"quorate":"backup"/)
+})
+
+test('a named pipe: carries a backup to a restore, and stays a pipe', async () => {
+  const pipe = `${fileOf('')}.pipe`
+  execFileSync('mkfifo', [pipe])
+  const ran = await Promise.all([runCommand(backupCommand, old, [pipe, '--keyspace', 'likes']), restore(next, pipe)])
+  expect([...ran.map(({ code }) => code), statSync(pipe).isFIFO()]).toEqual([0, 0, true])
 })

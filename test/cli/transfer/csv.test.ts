@@ -17,8 +17,8 @@ test.each<readonly [string, string | Uint8Array, Options]>([
   ['a byte-order mark', `\uFEFF${CLEAN}`, {}],
   ['UTF-16', Buffer.from(`\uFEFF${CLEAN}`, 'utf16le'), {}],
   ['a code page that is named', Buffer.from(CLEAN, 'latin1'), { encoding: 'windows-1252' }],
-  ['CRLF', CLEAN.replaceAll('\n', '\r\n'), {}],
-  ['CR', CLEAN.replaceAll('\n', '\r'), {}],
+  ['CRLF', CLEAN.replaceAll(/\n(?!second)/g, '\r\n'), {}],
+  ['CR', CLEAN.replaceAll(/\n(?!second)/g, '\r'), {}],
   ['semicolons and decimal commas', withCommas, {}],
   ['thousands in groups', withCommas.replace('1200,25', '1.200,25'), {}],
   ['tabs', CLEAN.replaceAll(',', '\t'), {}],
@@ -36,6 +36,18 @@ describe('problems', () => {
     ['cut off in a row', 'key,a,b\nx,1,2\ny,1', /^line 3: 2 cells for 3 columns/, {}],
     ['cut off in a quoted cell', 'key,a\nx,1\n\ny,"1\n2\n', /^line 4: the file ends within a cell/, {}],
     ['another encoding', Buffer.from('key,a\nx,1\ny,\u00e4\n', 'latin1'), /^line 3: .*--encoding windows-1252/, {}],
+    [
+      'a row of delimiters without end',
+      `key,a\nx,1\ny${','.repeat(600_000)}`,
+      /^line 3: the row has more than 16384 cells/,
+      {},
+    ],
+    [
+      'a cell without end',
+      `key,a\nx,"${'x\n'.repeat(2 ** 20)}`,
+      /^line 2: the row .* more than 1048576 characters/,
+      {},
+    ],
     ['no column for the key', 'id,a\nx,1\n', /^line 1: no column has the title "key".*--key.*"id", "a"/, {}],
     ['two columns of one name', 'key,a,a\nx,1,2\n', /^line 1: two columns have the title "a"/, {}],
     ['a cell without a column', 'key,a\nx,1,2\n', /^line 2: "2" stands in a column without a title/, {}],
@@ -64,7 +76,10 @@ test('--key: the column is the key and stays a field; several are joined', async
   const file = 'id,lang\n7,de\n'
   expect((await read(file, { key: ['id'] })).entries).toEqual({ 7: { id: '7', lang: 'de' } })
   expect((await read(file, { key: ['id', 'lang'] })).entries).toEqual({ '7/de': { id: '7', lang: 'de' } })
-  expect((await read('id,lang\n7,d/e\n', { key: ['id', 'lang'] })).problem).toMatch(/^line 2: "lang" is "d\/e"/)
+  const slashed = 'id,lang\n7,d/e\n'
+  expect((await read(slashed, { key: ['id', 'lang'] })).entries).toHaveProperty(['7/d/e'])
+  expect((await read(slashed, { key: ['lang', 'id'] })).problem).toMatch(/^line 2: "lang" is "d\/e".*--key-separator/)
+  expect((await read(slashed, { key: ['lang', 'id'], keySeparator: '#' })).entries).toHaveProperty(['d/e#7'])
 })
 
 function csvOf(values: readonly (readonly [string, unknown])[]): string {
@@ -113,4 +128,20 @@ test('any JSON values: written as CSV, they are read back', async () => {
       expect(await read(csvOf(given))).toMatchObject({ entries: Object.fromEntries(given), problem: undefined })
     }),
   )
+})
+
+test('line ends in quoted cells: stay as they are, and count as lines', async () => {
+  const found = await read('key,value\r\n"a\nb",1\r\n"a\r\nb",2\r\n"a\rb",3\r\n')
+  expect(found).toEqual({ entries: { 'a\nb': '1', 'a\r\nb': '2', 'a\rb': '3' }, lines: [2, 4, 6], problem: undefined })
+})
+
+test('rows above the titles, and a row of totals: are told', async () => {
+  expect((await read('Stock\nMay\nkey,value\na,1\nTotal,1\n\n')).notes).toEqual([
+    '2 from line 1: rows above the titles are left out',
+    '1 from line 5: the last row looks like one of totals, and was imported as an entry',
+  ])
+})
+
+test('a first title in brackets: is read with --format csv', async () => {
+  expect((await read('[n],key\n1,a\n', { format: 'csv' })).entries).toEqual({ a: { '[n]': '1' } })
 })

@@ -118,6 +118,42 @@ test.each<readonly [string, string | Uint8Array, RegExp]>([
   if (!name.includes('compressed')) expect(found.entries).toEqual({ a: 1 })
 })
 
-test('an empty file: is refused', async () => {
+test.for([
+  ['header', '{"header":{"revision":1},"id":"a"}', { header: { revision: 1 }, id: 'a' }],
+  ['Item', '{"Item":"Pencil","id":"a"}', { Item: 'Pencil', id: 'a' }],
+  ['key, before flags', '[{"key":"k","flags":1,"id":"a"}]', { key: 'k', flags: 1, id: 'a' }],
+] as const)('objects whose first field is %s: are whole values', async ([, text, value]) => {
+  expect(await read(text, { key: ['id'] })).toEqual({ entries: { a: value }, lines: [1], problem: undefined })
+})
+
+test.for([
+  ['{"header":{"revision":1},"id":"a"}', /^line 1: no answer of etcdctl .*"id"/],
+  ['[{"key":"a","flags":0,"value":""},\n{"key":"b","flags":0,"value":"","ttl":1}]', /^line 2: unknown field "ttl"/],
+  ['[{"key":"a","value":1}\n{"key":"b","value":1}]', /^line 2: no valid JSON/],
+  ['[{"key":"a","value":[1 2]}]', /^line 1: no valid JSON/],
+  ['[\n{"key":"a","value":12345678901234567890}]', /^line 2: .*digits/],
+  [`[\n{"key":"a","value":"${'x'.repeat(2 ** 21)}`, /^line 2: the entry .* more than 1048576 characters/],
+  [`${LINE}{"key":"a","value":"${'x'.repeat(2 ** 21)}`, /^line 2: the line .* more than 1048576 characters/],
+] as const)('a file that only begins like a format (%#): is refused', async ([text, problem]) => {
+  expect((await read(text)).problem).toMatch(problem)
+})
+
+test.for([
+  ['[1,\n{"key":"a","value":"b"},[2],null]', ['3 from line 1: elements that are no objects']],
+  ['[{"key":"a","flags":7,"value":"Yg=="}]', ['1 from line 1: flags of Consul are left out']],
+  [
+    '{"kvs":[{"key":"YQ==","value":"Yg==","lease":2868127417790673418}],"more":true}',
+    [
+      '1 from line 1: leases of etcd are left out, so these keys do not expire',
+      '1 from line 1: etcd has more keys than the file, which was made with --limit',
+    ],
+  ],
+] as const)('what is left out of %s: is counted', async ([text, notes]) => {
+  expect(await read(text)).toMatchObject({ entries: { a: 'b' }, notes, problem: undefined })
+})
+
+test('a file without a byte is an empty export, and one of blanks is refused', async () => {
+  expect(await read('')).toEqual({ entries: {}, lines: [], problem: undefined })
+  expect((await read(`${'\n'.repeat(300_000)}${LINE}`)).entries).toEqual({ a: 1 })
   expect((await read('\n \n')).problem).toMatch(/is empty$/)
 })

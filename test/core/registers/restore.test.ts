@@ -28,6 +28,20 @@ test.each<readonly [string, RegisterState, RestoreChange, Partial<RegisterState>
   ['higher revision: stays', written, BACKUP, written],
   ['deleted with the same revision: stays', { ...written, value: null, revision: 5 }, BACKUP, { value: null }],
   ['garbage-collected: comes back above all revisions', erasedState(30, 40), BACKUP, { value: OLD, revision: 31 }],
+  ['another cluster, later here: stays, with its lower revision', behind, { ...BACKUP, writtenAt: 49 }, behind],
+  [
+    'another cluster, later there: gets the next revision',
+    written,
+    { ...BACKUP, writtenAt: 51 },
+    { value: OLD, revision: 7 },
+  ],
+  ['a backup without times: what was written here stays', behind, { ...BACKUP, writtenAt: 0 }, behind],
+  [
+    'a backup without times: replaces an older one',
+    restored(UNWRITTEN, { ...DELETED, revision: 2 }),
+    { ...BACKUP, writtenAt: 0 },
+    { value: OLD },
+  ],
   ['garbage-collected: a delete changes nothing', erasedState(30, 40), DELETED, { value: null, revision: 30 }],
 ])('%s', (_, state, change, expected) => {
   const once = restored(state, change)

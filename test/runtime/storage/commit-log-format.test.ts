@@ -87,6 +87,28 @@ describe('the frames of a commit log', () => {
     }
   })
 
+  it.each([0, 0xa5])(
+    'a large last one, of which any run of sectors has the byte %i from before: is left out',
+    (before) => {
+      const log = Buffer.concat([BEGINNING, frame(['big='.padEnd(200_000, 'x')]), Buffer.alloc(4_096)])
+      for (let from = 1; from < 48; from++) {
+        for (let to = from + 1; to < 49; to++) {
+          expect(
+            [...framesOf(Buffer.from(log).fill(before, from * 4_096, to * 4_096), true)],
+            `${from} to ${to}`,
+          ).toHaveLength(2)
+        }
+      }
+    },
+  )
+
+  it('damage before a last one that is torn: is refused', () => {
+    const damaged = Buffer.from(LOG)
+      .fill(1, BEGINNING.length - 6, BEGINNING.length)
+      .fill(0, 512)
+    expect(read(damaged)).toMatch(/^it differs from what was written/)
+  })
+
   it('room for more behind the last one: does not matter, whatever log it is', () => {
     const filled = Buffer.concat([LOG, Buffer.alloc(5000)])
     for (const isLast of [true, false]) expect(read(filled, isLast)).toEqual(GROUPS)

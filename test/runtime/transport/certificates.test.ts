@@ -1,9 +1,12 @@
 /** Links over `wss://` with certificates of the application, which are replaced while the node runs. */
+import dns from 'node:dns/promises'
 import { readFileSync } from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
 import { connect as connectTls } from 'node:tls'
-import { afterEach, describe, expect, test } from 'vitest'
+import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { matching } from '../../core/matching.ts'
 import { connect, openNode, type Certificates, type Node } from '../../../src/index.ts'
+import { freePorts } from '../../process/ports.ts'
 
 const secret = 'a secret of the tests'
 const open: { close(): Promise<void> }[] = []
@@ -54,6 +57,34 @@ test('an authority that the client does not know: refused at once, with the reas
   await expect(connect({ replicas: { a: node.url }, secret })).rejects.toMatchObject({
     code: 'QUORATE_UNAUTHORIZED',
     message: matching(/its certificate is not accepted/),
+  })
+})
+
+test('authorities with one that has expired in front: are taken', async () => {
+  const bundle = pem('expired.pem') + ca
+  const node = await startNode({ ...certificatesOf('valid'), ca: bundle })
+  await using client = await connect({ replicas: { a: node.url }, secret, tls: { ca: bundle } })
+  expect(await client.map('carts').get('alice')).toBeUndefined()
+})
+
+describe('discover with certificates for localhost, at an address that they do not name', () => {
+  const found = async (name: string): Promise<unknown> => {
+    const [port] = await freePorts(1)
+    const where = { cluster: 'shop', discover: `${name}:${port}`, size: 1, secret }
+    const asked = vi.spyOn(dns, 'lookup').mockResolvedValue([{ address: '127.0.0.2', family: 4 }] as never)
+    syncBuiltinESMExports()
+    onTestFinished(() => (asked.mockRestore(), syncBuiltinESMExports()))
+    open.push(await openNode({ ...where, tls: certificatesOf('valid') }))
+    await using client = await connect({ ...where, tls: { ca } })
+    return await client.map('carts').has('alice')
+  }
+
+  test('by that name: a client finds the replica', async () => {
+    expect(await found('localhost')).toBe(false)
+  })
+
+  test('by another name: the certificate is refused', async () => {
+    await expect(found('shop')).rejects.toThrow(/certificate is not accepted.*shop/)
   })
 })
 

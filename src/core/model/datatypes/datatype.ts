@@ -12,8 +12,8 @@
  * did. A change that has to see more than the coordinating replica may hold, such as a delete, brings the states and the
  * context of a read with it.
  */
-import { withAllUpTo } from '../records/causal-context.ts'
-import { deltaOf, nextDot, type Dot, type UnmintedWrite } from '../records/dotted-record.ts'
+import { renamedPairs, withAllUpTo } from '../records/causal-context.ts'
+import { byDot, deltaOf, nextDot, type Dot, type UnmintedWrite } from '../records/dotted-record.ts'
 import type { DottedRecord, Version } from '../records/record.ts'
 import {
   addTo,
@@ -190,6 +190,15 @@ export function readFields(versions: readonly Version[]): readonly Field[] {
   const latest = new Map<string, Field>()
   for (const field of fieldsOf(statesOf(versions)).fields.toSorted(byTime)) latest.set(textOf(field.name), field)
   return [...latest.values()]
+}
+
+/** The same state with other actors. */
+export function renameActors(type: Datatype, state: Uint8Array, rename: (actor: number) => number): Uint8Array {
+  const renamed = <Part extends Dot>(parts: readonly Part[]): Part[] =>
+    parts.map((part) => ({ ...part, actor: rename(part.actor) })).toSorted(byDot)
+  if (type === 'counter') return encodeCounter(renamed(decodeCounter(state)))
+  const { seen, fields } = decodeFields(state)
+  return encodeFields({ seen: { ...seen, vector: renamedPairs(seen.vector, rename) }, fields: renamed(fields) })
 }
 
 function statesOf(versions: readonly Version[]): Uint8Array[] {

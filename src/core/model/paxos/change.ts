@@ -64,14 +64,18 @@ export type Change =
   | { readonly kind: 'read'; readonly isFresh?: boolean }
 
 /**
- * Gives the register the state of a backup, unless it has that revision or a higher one. The attempt's fencing token is that
- * of the backup.
+ * Gives the register the state of a backup, unless its own is as new. The attempt's fencing token is that of the backup.
  */
 export interface RestoreChange {
   readonly kind: 'restore'
   readonly value: Uint8Array | null
   readonly revision: number
   readonly expires?: number | undefined
+  /**
+   * For a backup of another cluster, or from before a drop, whose revisions say nothing here: the hybrid time of the
+   * register's last change, which decides in their place. 0 if the backup does not tell.
+   */
+  readonly writtenAt?: number | undefined
 }
 
 /** Replaces the value, and does not list the operation. For the journal of a leader's transactions. */
@@ -203,24 +207,30 @@ export function decide(state: RegisterState, attempt: Attempt, passed: readonly 
 }
 
 /**
- * The operations that the backup included are not known any more. So those that began before the restore count as forgotten:
- * a retry reports that its outcome is unknown, and is not applied a second time.
+ * The operations that the backup included are not known any more. So those that began before its last change, or
+ * else before the restore, count as forgotten: a retry reports that its outcome is unknown, and is not applied a second time.
  */
 function restored(state: RegisterState, change: RestoreChange, { at, token = 0 }: Attempt): Decision {
-  const isUnwritten = isErased(state)
-  const isBehind = state.revision < change.revision || (isUnwritten && change.value !== null)
-  if (!isBehind) return { state, verdict: { kind: 'read', now: visibleIn(state) } }
+  if (!isBehind(state, change)) return { state, verdict: { kind: 'read', now: visibleIn(state) } }
   const next: RegisterState = {
     value: change.value,
     expires: change.expires,
-    // The revisions of garbage-collected registers are not used again.
-    revision: isUnwritten ? Math.max(state.revision + 1, change.revision) : change.revision,
+    // No revision is used again, not even that of a garbage-collected register.
+    revision: Math.max(state.revision + 1, change.revision),
     operations: [],
-    forgottenAt: Math.max(newestOf(state), at),
+    forgottenAt: Math.max(newestOf(state), change.writtenAt || at),
     proposers: state.proposers,
     token: Math.max(state.token, token),
   }
   return { state: next, verdict: { kind: 'applied', now: visibleIn(next) } }
+}
+
+function isBehind(state: RegisterState, { value, revision, writtenAt }: RestoreChange): boolean {
+  const isLower = state.revision < revision
+  if (isErased(state)) return isLower || value !== null
+  if (writtenAt === undefined || state.revision === 0) return isLower
+  if (writtenAt === 0) return isLower && state.operations.length === 0
+  return newestOf(state) < writtenAt || (newestOf(state) === writtenAt && isLower)
 }
 
 function applied(

@@ -187,3 +187,9 @@ function compact(vector: readonly number[], ...clouds: readonly (readonly number
   })
   return { vector: seen.vector, cloud }
 }
+
+/** A vector or a cloud with other actors, sorted again. */
+export function renamedPairs(pairs: readonly number[], rename: (actor: number) => number): readonly number[] {
+  const renamed = pairs.flatMap((actor, i) => (i % 2 === 0 ? [[rename(actor), pairs[i + 1] as number] as const] : []))
+  return renamed.toSorted(([a], [b]) => a - b).flat()
+}

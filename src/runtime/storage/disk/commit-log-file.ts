@@ -12,9 +12,13 @@ import { keepName } from '../../system/sync-name.ts'
 const closeFile = promisify(close)
 const openFile = promisify(open)
 
-/** A write that returns once it is on the disk saves a system call, and the way through the thread pool. Linux has it. */
+/**
+ * A write that returns once it is on the disk saves a system call, and the way through the thread pool. On macOS it leaves the
+ * bytes in the drive's cache, which only `F_FULLFSYNC` empties; libuv's `fsync` and `fdatasync` ask for that.
+ */
+const WRITES_FLUSH = process.platform === 'linux'
 const { O_WRONLY, O_CREAT, O_EXCL, O_DSYNC } = constants
-const FLAGS = O_WRONLY | O_CREAT | O_EXCL | (O_DSYNC ?? 0)
+const FLAGS = O_WRONLY | O_CREAT | O_EXCL | (WRITES_FLUSH ? O_DSYNC : 0)
 
 /**
  * A file is filled this far ahead. To flush what lies within a file takes about two thirds of the time, because the file
@@ -37,7 +41,12 @@ export async function logsIn(directory: string): Promise<readonly number[]> {
 
 /** A log that stays behind does no harm: the identity of the directory says which ones count. */
 export async function removeLogs(directory: string, numbers: readonly number[]): Promise<void> {
-  await Promise.allSettled(numbers.map((number) => rm(join(directory, logName(number)))))
+  const remove = async (file: string): Promise<void> => {
+    // LevelDB's own flush has left its copy in the drive's cache.
+    if (process.platform === 'darwin') keepName(file)
+    await rm(file)
+  }
+  await Promise.allSettled(numbers.map((number) => remove(join(directory, logName(number)))))
 }
 
 export class CommitLogFile {
@@ -85,7 +94,7 @@ export class CommitLogFile {
     writev(this.#descriptor, buffers, position, (error, written) => {
       const left = error === null && written < sizeOf(buffers) ? Buffer.concat(buffers).subarray(written) : undefined
       if (left !== undefined) this.#write([left], position + written, done)
-      else if (error !== null || O_DSYNC !== undefined) done(error)
+      else if (error !== null || WRITES_FLUSH) done(error)
       else fdatasync(this.#descriptor, done)
     })
   }

@@ -2,8 +2,8 @@
  * The bytes of a commit log: changes that were made durable before LevelDB has them.
  *
  * A log is a row of frames. Each has the changes of one group commit, and is durable before the next one is written. So a
- * power cut can only harm the last frame, and nobody was told that it is stored. What is wrong before another frame, or
- * by a single byte, was written whole and has rotted.
+ * power cut can only harm the last frame, and nobody was told that it is stored. What is wrong before another frame was
+ * written whole and has rotted. So has a last frame that is wrong by a single byte, where no tear can look like that.
  *
  * A frame is a checksum (CRC-32C, as LevelDB stores it) over the rest, the log's mark, the size of the changes, and the
  * changes. The mark is eight random bytes. It tells the frames of this log from those of older ones, which a disk may
@@ -15,12 +15,19 @@ import { readKept, RECORD_LIMITS, writeKept } from '../../codec/record-codec.ts'
 import { crc32c, isOneByteOff, masked } from './crc32c.ts'
 import { TEXT_LENGTH_BYTES } from '../memory/record-arena.ts'
 import type { EncodedRequest } from '../storage.ts'
+import { hasBlankSector } from './sectors.ts'
 
 export const MARK_BYTES = 8
 const MARK_AT = 4
 const SIZE_AT = MARK_AT + MARK_BYTES
 /** The size of an empty frame. */
 export const HEADER_BYTES: number = SIZE_AT + 4
+
+/**
+ * Any wrong bytes look like a single one with a chance of 255 in 2^32 for each byte of the frame: 1 % for 200 kB. Beyond this
+ * size, the checksum alone does not tell rot from a tear.
+ */
+const SURE_BYTES = 4_096
 
 /** Frames are mostly smaller; the memory of larger ones is given back. */
 const KEPT_BYTES = 1024 * 1024
@@ -121,12 +128,12 @@ function isWritten(log: Buffer, at: number, mark: Buffer): boolean {
 
 /** Whether this is a frame that was never finished, rather than one that has changed since. */
 function isTorn(log: Buffer, at: number, mark: Buffer): boolean {
+  // A later frame was begun, whatever became of it.
+  if (log.includes(mark, at + SIZE_AT)) return false
   const end = endOf(log, at)
-  if (end <= log.length && isOneByteOff(log, { start: at + MARK_AT, end, stored: log.readUInt32LE(at) })) return false
-  for (let next = log.indexOf(mark, at + SIZE_AT); next >= 0; next = log.indexOf(mark, next + 1)) {
-    if (isWritten(log, next - MARK_AT, mark)) return false
-  }
-  return true
+  if (end > log.length || hasBlankSector(log, { start: at, end })) return true
+  if (end - at > SURE_BYTES && isZero(log, end)) return true
+  return !isOneByteOff(log, { start: at + MARK_AT, end, stored: log.readUInt32LE(at) })
 }
 
 function isZero(log: Buffer, start: number): boolean {

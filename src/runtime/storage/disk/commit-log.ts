@@ -65,6 +65,7 @@ export class CommitLog {
   /** Once LevelDB has the records of the older log. */
   #taken: Promise<void> = Promise.resolve()
   #checkpoint: Promise<void> = Promise.resolve()
+  #isCheckpointDue = false
   #failure: Error | undefined
 
   constructor(options: CommitLogOptions) {
@@ -75,7 +76,8 @@ export class CommitLog {
 
   /** Begins a group of changes; the one before it is on its way, and the one before that is written. */
   begin(): LogBatch {
-    if (this.#older === undefined && this.#isFull(1)) {
+    if (this.#older === undefined && (this.#isCheckpointDue || this.#isFull(1))) {
+      this.#isCheckpointDue = false
       this.#older = this.#dirty
       this.#dirty = new DirtyKeys(this.#older.log + 1)
     }
@@ -97,6 +99,16 @@ export class CommitLog {
       },
       write: () => this.#write(frame, dirty),
     }
+  }
+
+  /** Resolves when LevelDB has all that was staged so far. `stage` has to stage any change, with which the next log begins. */
+  async checkpoint(stage: () => void): Promise<void> {
+    await this.#options.flush()
+    await this.#checkpoint
+    this.#isCheckpointDue = true
+    stage()
+    await this.#options.flush()
+    await this.#checkpoint
   }
 
   /** The keys of a keyspace with a record that LevelDB may not have. */

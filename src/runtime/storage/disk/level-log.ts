@@ -9,6 +9,7 @@
 import { Malformed } from '../../codec/bytes.ts'
 import { crc32c, isOneByteOff, unmask } from './crc32c.ts'
 import { VarintReader } from './varint.ts'
+import { hasBlankSector } from './sectors.ts'
 
 const BLOCK_BYTES = 32 * 1024
 const HEADER_BYTES = 7
@@ -61,7 +62,11 @@ function isWritten(log: Buffer, at: number): boolean {
 
 function hasRotted(log: Buffer, at: number): boolean {
   const start = at + HEADER_BYTES
-  return isOneByteOff(log, { start: start - 1, end: start + log.readUInt16LE(at + 4), stored: log.readUInt32LE(at) })
+  const end = start + log.readUInt16LE(at + 4)
+  return (
+    !hasBlankSector(log, { start: at, end }) &&
+    isOneByteOff(log, { start: start - 1, end, stored: log.readUInt32LE(at) })
+  )
 }
 
 /** Whether another record begins behind this place. Its header may be what is wrong, so every byte may begin one. */

@@ -38,6 +38,7 @@ import type {
   Storage,
   StorageIdentity,
 } from '../storage.ts'
+import { Compaction } from './compaction.ts'
 
 export interface LevelStorageOptions extends DirectoryOptions {
   /** How much memory records may take. 64 MiB by default. */
@@ -50,6 +51,9 @@ export interface LevelStorageOptions extends DirectoryOptions {
    */
   readonly reserveBytes?: number
 }
+
+/** Erases a record that no replica has. */
+const NO_CHANGE = { keyspace: 0, key: '/none', record: undefined }
 
 const MEBIBYTE = 1024 * 1024
 
@@ -90,6 +94,7 @@ class LevelStorage implements Storage {
   readonly #deadRuns = new DeadRuns()
   readonly #copier = new RecordCopier()
   readonly #log: CommitLog
+  readonly #compaction: Compaction
   readonly #commits: GroupCommit<Known, LogBatch>
   #own: readonly RecordWrite[] = []
   #touchedStaged = false
@@ -106,6 +111,7 @@ class LevelStorage implements Storage {
     const flush = (): Promise<void> => this.#flush()
     const log = new CommitLog({ directory, database, identity, file, table, dirtyBytesMax, flush })
     this.#log = log
+    this.#compaction = new Compaction(database, () => log.checkpoint(() => this.stage(NO_CHANGE)))
     const commits = new GroupCommit<Known, LogBatch>({
       begin: () => log.begin(),
       durable: (changes) => table.settled(changes),
@@ -145,7 +151,9 @@ class LevelStorage implements Storage {
     const keys = this.#table.keysOf(change.keyspace)
     const { key, record } = change
     if (record === undefined || keys.all.get(key)?.hasRecord !== true) this.#places.note(change)
-    if (record !== undefined) this.#deadRuns.wrote(change.keyspace, key, diesAt(record))
+    const diesAtMs = record === undefined ? 0 : diesAt(record)
+    if (record !== undefined) this.#deadRuns.wrote(change.keyspace, key, diesAtMs)
+    if (diesAtMs <= 1) this.#compaction.note(change, keys.all.get(key)?.record)
     const known = this.#table.stage(keys, key, record === undefined ? undefined : this.#copier.copy(record))
     this.#commits.add(known).put(change, known)
   }
@@ -220,6 +228,7 @@ class LevelStorage implements Storage {
   /** A database that cannot be closed stays locked until the process ends. */
   async #close(): Promise<void> {
     this.#places.close()
+    await this.#compaction.close()
     await this.#flush().catch(() => {})
     await this.#log.close()
     await this.#database.close()

@@ -1,10 +1,11 @@
 /**
  * What the network and the disks are like: three plain ones, the published fits, and what a file gives.
  */
-import { readFile } from 'node:fs/promises'
+import { readText } from '../../../runtime/system/text-file.ts'
 import type { Random } from '../../../core/base/random.ts'
 import { profiles as PUBLISHED, type Latencies, type ReplicaLatencies } from '../../predict/index.ts'
-import { parseProfile } from '../../predict/profile-file.ts'
+import { LATENCY_FILE } from '../../predict/file-limits.ts'
+import { parseLatencies } from '../../predict/latency-file.ts'
 import type { Message } from '../../../core/protocol/message.ts'
 import { drawMs } from './draws.ts'
 
@@ -79,7 +80,7 @@ const NAME = /^[\w.-]{1,32}$/
 
 /** A profile from a file as `quorate predict --file` takes it; throws a sentence that says what is wrong with it. */
 export async function profileFrom(file: string, name?: string): Promise<Profile> {
-  const legs = parseProfile(JSON.parse(await readFile(file, 'utf8')), name)
+  const legs = parseLatencies(await readText(file, LATENCY_FILE), name)
   if (name !== undefined && !NAME.test(name)) throw new Error(`${JSON.stringify(name)} is not a name of a profile`)
   const random = { fraction: () => 0.5 } as Random
   const first = Array.isArray(legs) ? (legs[0] as ReplicaLatencies) : (legs as Latencies)

@@ -18,7 +18,7 @@ export interface Write {
   readonly session: string | undefined
   readonly happened: Happened
   readonly saw: readonly string[]
-  /** @deprecated No rule reads it. */
+  /** As in the history. No rule reads it. */
   readonly sawEarly: readonly string[]
   /** Whether it is to replace what was acknowledged before it began; it may replace what overlaps it as well. */
   readonly replaces: boolean

@@ -1,0 +1,20 @@
+/**
+ * A short secret can be guessed from one recorded handshake. That of the cluster is still taken, since clusters run with it.
+ */
+
+export const SECRET_LENGTH_MIN = 16
+
+let hasWarned = false
+
+export function secretWarning(secret: unknown): string | undefined {
+  if (typeof secret !== 'string' || secret === '' || secret.length >= SECRET_LENGTH_MIN) return undefined
+  return `the secret of the cluster is short enough to be guessed: use at least ${SECRET_LENGTH_MIN} random characters`
+}
+
+/** Once in a process. */
+export function warnOfShortSecret(secret: unknown): void {
+  const warning = secretWarning(secret)
+  if (warning === undefined || hasWarned) return
+  hasWarned = true
+  process.emitWarning(warning, 'QuorateWarning')
+}

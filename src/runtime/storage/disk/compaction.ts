@@ -1,0 +1,84 @@
+/**
+ * Gives disk space back after a drop or many deletes. LevelDB does so only as further writes push old files down.
+ *
+ * A range is compacted when deletes have freed half of what it takes, so the work is in proportion to the space gained.
+ */
+import type { RecordChange, StoredRecord } from '../../../core/model/records/record.ts'
+import { compareKeys } from '../../../core/base/key-order.ts'
+import { versionsOf } from '../../../core/model/records/merge.ts'
+import { diskKey, keyspacePrefix, upperBound, type Database } from './level-format.ts'
+
+/** From the first delete to the look at what it is worth. */
+const DELAY_MS = 10_000
+const FREED_BYTES_MIN = 1024 * 1024
+
+interface Deletes {
+  first: string
+  last: string
+  freedBytes: number
+  hasErased: boolean
+}
+
+export class Compaction {
+  readonly #database: Database
+  readonly #checkpoint: () => Promise<void>
+  /** By keyspace. */
+  readonly #deletes = new Map<number, Deletes>()
+  #timer: NodeJS.Timeout | undefined
+  #running = Promise.resolve()
+  #isClosed = false
+
+  constructor(database: Database, checkpoint: () => Promise<void>) {
+    this.#database = database
+    this.#checkpoint = checkpoint
+  }
+
+  /** A key is erased, or gets a tombstone. `before` is its record, if that is in memory. */
+  note({ keyspace, key, record }: RecordChange, before: StoredRecord | undefined): void {
+    if (keyspace === 0) return
+    const deletes = this.#deletes.get(keyspace) ?? { first: key, last: key, freedBytes: 0, hasErased: false }
+    this.#deletes.set(keyspace, deletes)
+    if (compareKeys(key, deletes.first) < 0) deletes.first = key
+    if (compareKeys(key, deletes.last) > 0) deletes.last = key
+    deletes.freedBytes += valueBytesOf(before)
+    deletes.hasErased ||= record === undefined
+    this.#timer ??= setTimeout(() => {
+      this.#timer = undefined
+      // A disk that fails is told by the next commit.
+      this.#running = this.#running.then(() => this.#compact()).catch(() => {})
+    }, DELAY_MS).unref()
+  }
+
+  close(): Promise<void> {
+    this.#isClosed = true
+    clearTimeout(this.#timer)
+    return this.#running
+  }
+
+  async #compact(): Promise<void> {
+    const due = [...this.#deletes].filter(([, { freedBytes, hasErased }]) => hasErased || freedBytes >= FREED_BYTES_MIN)
+    if (due.length > 0 && !this.#isClosed) await this.#checkpoint()
+    for (const [keyspace, deletes] of due) {
+      const range = this.#isClosed ? undefined : await this.#rangeOf(keyspacePrefix(keyspace), deletes)
+      if (range === undefined) continue
+      this.#deletes.delete(keyspace)
+      await this.#database.compactRange(...range)
+    }
+  }
+
+  /** Nothing while it is not worth it. */
+  async #rangeOf(prefix: Buffer, deletes: Deletes): Promise<readonly [Buffer, Buffer] | undefined> {
+    const { first, last, freedBytes, hasErased } = deletes
+    deletes.hasErased = false
+    const all = [prefix, upperBound(prefix, '')] as const
+    if (hasErased && (await this.#database.keys({ gte: all[0], lt: all[1], limit: 1 }).all()).length === 0) return all
+    const range = [diskKey(prefix, first), upperBound(prefix, last)] as const
+    const isWorth = freedBytes >= FREED_BYTES_MIN && 2 * freedBytes >= (await this.#database.approximateSize(...range))
+    return isWorth ? range : undefined
+  }
+}
+
+function valueBytesOf(record: StoredRecord | undefined): number {
+  if (record?.kind === 'register') return record.state.value?.length ?? 0
+  return versionsOf(record).reduce((sum, { value }) => sum + (value?.length ?? 0), 0)
+}

@@ -1,0 +1,192 @@
+/**
+ * The reader of every file that a user brings: decompressed, decoded, piece by piece, and with the line of each fault.
+ */
+import { isUtf8 } from 'node:buffer'
+import { createReadStream } from 'node:fs'
+import { PassThrough, Readable } from 'node:stream'
+import { TextDecoder } from 'node:util'
+import { createGunzip } from 'node:zlib'
+import { invalid, type QuorateError } from '../../core/base/errors.ts'
+import { encodingOf } from './text-encoding.ts'
+
+const CHUNK_BYTES = 256 * 1024
+/** Enough to tell how a file is compressed and encoded. */
+const HEAD_BYTES = 4
+const NEWLINE = 0x0a
+const LINE_END = /\r\n?|\n/
+
+export interface TextOptions {
+  /** UTF-8 or UTF-16 by default. */
+  readonly encoding?: string | undefined
+  /** For what is in neither: `guess` takes a code page of Windows, in which digits and marks are right, whatever the letters are. */
+  readonly otherwise?: 'guess' | 'ask-for-encoding'
+}
+
+export interface Line {
+  /** From 1. */
+  readonly line: number
+  readonly text: string
+  /** Whether the file ends behind it without a line end: it may be cut off. */
+  readonly isLast: boolean
+}
+
+/** A problem of the file. The line goes first, since it is what the reader looks for. */
+export function faultAt(line: number, problem: string): QuorateError {
+  return invalid(`line ${line}: ${problem}`)
+}
+
+export function tooLong(line: number, what: string, charsMax: number): QuorateError {
+  return faultAt(line, `the ${what} that begins here has more than ${charsMax} characters, which is the limit`)
+}
+
+/**
+ * Reads the standard input for `-`. Line ends stay as they are, and none is cut in two. Throws `QUORATE_INVALID_OPTION` with
+ * the line where the file ends too early or is in another encoding.
+ */
+export async function* textOf(file: string, { encoding, otherwise }: TextOptions = {}): AsyncGenerator<string> {
+  let decoder: TextDecoder | undefined
+  let line = 1
+  let held = ''
+  for await (const bytes of unzipped(bytesOf(file), () => line)) {
+    decoder ??= new TextDecoder(encoding ?? encodingOf(bytes), { fatal: true })
+    let text: string
+    try {
+      text = held + decoder.decode(bytes, { stream: true })
+    } catch {
+      if (otherwise !== 'guess' || decoder.encoding !== 'utf-8') throw undecodable(decoder, { bytes, line, otherwise })
+      decoder = new TextDecoder('windows-1252')
+      text = held + decoder.decode(bytes, { stream: true })
+    }
+    held = text.endsWith('\r') ? '\r' : ''
+    const piece = held === '' ? text : text.slice(0, -1)
+    line += newlinesIn(piece)
+    yield piece
+  }
+  try {
+    yield held + (decoder?.decode() ?? '')
+  } catch {
+    if (otherwise !== 'guess') throw faultAt(line, 'the file ends in the middle of a character')
+  }
+}
+
+/** The lines that are not empty. */
+export async function* linesOf(pieces: AsyncIterable<string>, charsMax: number): AsyncGenerator<readonly Line[]> {
+  let line = 1
+  let rest = ''
+  for await (const piece of pieces) {
+    const texts = piece.split(piece.includes('\r') ? LINE_END : '\n')
+    texts[0] = rest + (texts[0] as string)
+    if (texts[0].length > charsMax) throw tooLong(line, 'line', charsMax)
+    rest = texts.pop() as string
+    const lines: Line[] = []
+    for (const text of texts) {
+      if (text.trim() !== '') lines.push({ line, text, isLast: false })
+      line++
+    }
+    yield lines
+  }
+  if (rest.trim() !== '') yield [{ line, text: rest, isLast: true }]
+}
+
+/** The whole text, with `\n` between lines. */
+export async function readText(
+  file: string,
+  options: TextOptions & { readonly charsMax: number; readonly lineCharsMax?: number },
+): Promise<string> {
+  const { charsMax, lineCharsMax = charsMax } = options
+  let text = ''
+  let [line, lineStart] = [1, 0]
+  for await (const read of textOf(file, options)) {
+    const piece = read.includes('\r') ? read.replaceAll(/\r\n?/g, '\n') : read
+    const lastEnd = piece.lastIndexOf('\n')
+    if (lastEnd >= 0) lineStart = text.length + lastEnd + 1
+    text += piece
+    line += newlinesIn(piece)
+    if (text.length - lineStart > lineCharsMax) throw tooLong(line, 'line', lineCharsMax)
+    if (text.length > charsMax) throw faultAt(line, `the file has more than ${charsMax} characters, which is the limit`)
+  }
+  return text
+}
+
+export function newlinesIn(text: string): number {
+  let count = 0
+  for (let at = text.indexOf('\n'); at >= 0; at = text.indexOf('\n', at + 1)) count++
+  for (let at = text.indexOf('\r'); at >= 0; at = text.indexOf('\r', at + 1)) if (text[at + 1] !== '\n') count++
+  return count
+}
+
+function undecodable(
+  { encoding }: TextDecoder,
+  at: { readonly bytes: Buffer; readonly line: number; readonly otherwise: TextOptions['otherwise'] },
+): QuorateError {
+  if (encoding !== 'utf-8') return faultAt(at.line, `what follows is not in ${encoding}`)
+  const or = at.otherwise === undefined ? '' : ', or name its encoding, for example --encoding windows-1252'
+  return faultAt(at.line + linesBeforeFault(at.bytes), `this line is not in UTF-8: save the file as UTF-8${or}`)
+}
+
+/** How many whole lines of UTF-8 come first. Characters that are cut off at the ends are left out of it. */
+function linesBeforeFault(bytes: Buffer): number {
+  let begin = 0
+  while (begin < 3 && ((bytes[begin] ?? 0) & 0xc0) === 0x80) begin++
+  for (let lines = 0; ; lines++) {
+    const end = bytes.indexOf(NEWLINE, begin)
+    if (end < 0 || !isUtf8(bytes.subarray(begin, end))) return lines
+    begin = end + 1
+  }
+}
+
+/** The first piece is long enough to look at. */
+async function* bytesOf(file: string): AsyncGenerator<Buffer> {
+  const stream = file === '-' ? process.stdin : createReadStream(file, { highWaterMark: CHUNK_BYTES })
+  let head: Buffer | undefined = Buffer.alloc(0)
+  try {
+    for await (const chunk of stream as AsyncIterable<Buffer>) {
+      if (head === undefined) yield chunk
+      else {
+        head = Buffer.concat([head, chunk])
+        if (head.length < HEAD_BYTES) continue
+        yield head
+        head = undefined
+      }
+    }
+  } catch (error) {
+    throw invalid(`${file} cannot be read: ${(error as Error).message}`)
+  }
+  if (head !== undefined && head.length > 0) yield head
+}
+
+async function* unzipped(chunks: AsyncGenerator<Buffer>, line: () => number): AsyncGenerator<Buffer> {
+  const first = await chunks.next()
+  if (first.done === true) return
+  const whole = (async function* () {
+    yield first.value
+    yield* chunks
+  })()
+  if (first.value[0] === 0x1f && first.value[1] === 0x8b) yield* gunzipped(whole, line)
+  else yield* whole
+}
+
+/** A stream that fails drops what it holds, so the data goes on to one that only ends. */
+async function* gunzipped(chunks: AsyncIterable<Buffer>, line: () => number): AsyncGenerator<Buffer> {
+  const source = Readable.from(chunks)
+  const gunzip = createGunzip({ chunkSize: CHUNK_BYTES })
+  const data = new PassThrough()
+  let problem: NodeJS.ErrnoException | undefined
+  const end = (error: Error): void => {
+    problem = error
+    data.end()
+  }
+  source.on('error', end)
+  gunzip.on('error', end)
+  source.pipe(gunzip).pipe(data)
+  try {
+    yield* data as AsyncIterable<Buffer>
+  } finally {
+    source.destroy()
+  }
+  if (problem === undefined) return
+  const { code, message } = problem
+  if (code === 'Z_BUF_ERROR') throw faultAt(line(), 'the compressed file is cut off here')
+  if (code?.startsWith('Z_') === true) throw faultAt(line(), `the compressed file is damaged here (${message})`)
+  throw problem
+}

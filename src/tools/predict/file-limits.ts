@@ -1,0 +1,10 @@
+/**
+ * The limits of a file of latencies, which is held in memory as a whole.
+ */
+
+/** For `readText`. */
+export const LATENCY_FILE = { otherwise: 'guess', charsMax: 67_108_864, lineCharsMax: 16_777_216 } as const
+
+export const ROWS_MAX = 500_000
+/** Of a row in a table. */
+export const ROW_CHARS_MAX = 65_536
