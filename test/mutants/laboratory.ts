@@ -22,11 +22,12 @@ const RUNS = 30
 /** The tests that judge drawn mutants. */
 const JUDGES =
   /^(core|scenario|library|api|adapters|runtime|sim\/(regressions|transactions|watching)|http\/http-access)/
-/** A drawn mutant meets the quickest tests that reach it: in a first round, and in a second for those that survive. */
+/** A drawn mutant meets tests that reach it in rounds, each for those that have survived the one before. */
 const ROUNDS = [
-  { filesMax: 2, msMax: 1_000 },
-  { filesMax: 12, msMax: 12_000 },
-]
+  { first: 'nearest', filesMax: 2, msMax: 1_500 },
+  { first: 'nearest', filesMax: 3, msMax: 10_000 },
+  { first: 'quickest', filesMax: 8, msMax: 4_000 },
+] as const
 const DRAWN_RUN_MS = 15_000
 
 /** Who noticed a mutant, and at which stage. */
@@ -45,6 +46,7 @@ export class Laboratory {
   /** Once the tester has ended. */
   #testerEnd: Promise<Outcome> | undefined
   readonly #changed: string[] = []
+  #drawn: readonly Drawn[] = []
   /** Once drawn mutants are in the source. */
   #reaches: readonly Reach[] | undefined
   /** By run: how long it took on the unchanged source, where it passes. */
@@ -79,6 +81,7 @@ export class Laboratory {
       const [whole, its] = [path.join(this.#tree, 'src', file), mutants.filter((mutant) => mutant.file === file)]
       writeFileSync(whole, withSwitches(readFileSync(whole, 'utf8'), its))
     }
+    this.#drawn = mutants
     this.#reaches = []
     const { failed, reaches = [] } = await this.#order({ files: this.#testFiles(JUDGES) }, FIRST_RUN_MS)
     if (failed !== undefined) throw new Error(`this fails on the unchanged source: ${failed}`)
@@ -86,12 +89,14 @@ export class Laboratory {
   }
 
   /** Like `try`, after `prepare`. */
-  async tryDrawn({ name }: Drawn): Promise<Catch | undefined> {
+  async tryDrawn({ name, file: source }: Drawn): Promise<Catch | undefined> {
     const left = new Set(this.#reaches?.filter(({ mutants }) => mutants.includes(name)))
-    for (const { filesMax, msMax } of ROUNDS) {
+    const nearness = this.#nearnessTo(source)
+    const byNearness = (a: Reach, b: Reach): number => (nearness.get(b.file) ?? 0) - (nearness.get(a.file) ?? 0)
+    for (const { first, filesMax, msMax } of ROUNDS) {
       const [files, testIds] = [new Set<string>(), [] as string[]]
       let ms = 0
-      for (const test of left) {
+      for (const test of first === 'nearest' ? [...left].toSorted(byNearness) : left) {
         if (ms > msMax || (files.size === filesMax && !files.has(test.file))) continue
         files.add(test.file)
         testIds.push(test.id)
@@ -108,6 +113,19 @@ export class Laboratory {
         return { stage: 'its tests', by }
     }
     return undefined
+  }
+
+  /** By test file: the mutants of this source's folder that it reaches, times their share of all that it reaches. */
+  #nearnessTo(source: string): ReadonlyMap<string, number> {
+    const near = new Set(
+      this.#drawn.flatMap(({ name, file }) => (path.dirname(file) === path.dirname(source) ? [name] : [])),
+    )
+    const reached = new Map<string, Set<string>>()
+    for (const { file, mutants } of this.#reaches ?? [])
+      reached.set(file, new Set([...(reached.get(file) ?? []), ...mutants]))
+    return new Map(
+      [...reached].map(([file, all]) => [file, [...all].filter((name) => near.has(name)).length ** 2 / all.size]),
+    )
   }
 
   async close(): Promise<void> {

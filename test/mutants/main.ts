@@ -109,7 +109,7 @@ async function main(): Promise<void> {
   const results: Result[] = []
   try {
     if (isDrawn) output.progress('running all tests once, to see which reach each mutant')
-    if (isDrawn) await laboratory.prepare(mutants as readonly DrawnMutant[])
+    if (isDrawn) await laboratory.prepare(draw(SOURCE, SAMPLE))
     for (const mutant of mutants) {
       output.progress(`${results.length} of ${mutants.length} done, now: ${mutant.name}`)
       const caught = await ('switched' in mutant ? laboratory.tryDrawn(mutant) : laboratory.try(mutant))

@@ -149,7 +149,6 @@ interface Opening {
   opened: Keyspace | undefined
 }
 
-/** How a member that does not serve yet is listed. */
 /** @internal What backup and restore need of a store beyond its keyspaces. */
 export interface BackupAccess {
   readonly membership: Membership
@@ -157,6 +156,7 @@ export interface BackupAccess {
   readonly alter: (present: KeyspaceDefinition, wanted: WantedOptions) => Promise<KeyspaceDefinition>
 }
 
+/** How a member that does not serve yet is listed. */
 const JOINS = {
   known: 'copying',
   placed: 'moving',
