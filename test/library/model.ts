@@ -14,10 +14,10 @@ function keepsPromises(setting: Pick<Program, 'isHealthy'>): fc.IAsyncProperty<[
 /** Runs the program of a seed; even seeds have a healthy cluster. Resolves with the shrunk program if it breaks a rule. */
 export async function judgeSeed(seed: number): Promise<string | undefined> {
   const property = keepsPromises({ isHealthy: seed % 2 === 0 })
-  const { counterexample, errorInstance } = await fc.check<[Program]>(property, {
+  const { counterexample, errorInstance } = await fc.check(property, {
     seed,
     numRuns: 1,
-    plugins: [fc.unbiased()],
+    plugins: [fc.unbiased() as fc.Plugin<[Program]>],
   })
   if (counterexample === null) return undefined
   const steps = counterexample[0].steps.map((step, at) => `  v${at} ${JSON.stringify(step)}`)

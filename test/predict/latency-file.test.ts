@@ -81,3 +81,15 @@ test.for([
 ] as const)('%j: is refused', ([text, why]) => {
   expect(() => parseLatencies(text)).toThrow(why)
 })
+
+test.for([
+  ['write,read\ntimeout,1\n50,1\ntimeout,1\n50,1', /^line 2: "timeout" is not a latency.* 2 such cells/],
+  ['latency_s\ntimeout\n5', /^line 2: "timeout" is not a latency/],
+  ['time,ms\n10:00,1\n10:01,2\nTotal,3', /^line 4 is a row of totals/],
+] as const)('a cell or row that is no measurement (%#): is refused, and leaves no column out', ([text, problem]) => {
+  expect(() => parseLatencies(text)).toThrow(problem)
+})
+
+test('200,000 latencies: are an ordinary file', () => {
+  expect(parseLatencies(`ms\n${'2\n'.repeat(200_000)}`)).toMatchObject({ w: { ms: { length: 200_000 } } })
+})

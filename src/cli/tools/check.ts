@@ -60,7 +60,12 @@ interface Lines {
 async function linesOf(file: string, { isJepsen, parseHistory, parseJepsen }: Module): Promise<Lines> {
   let text: string
   try {
-    text = await readText(file, { otherwise: 'guess', charsMax: 500 * 2 ** 20, lineCharsMax: 32 * 2 ** 20 })
+    text = await readText(file, {
+      otherwise: 'guess',
+      charsMax: 500 * 2 ** 20,
+      lineCharsMax: 32 * 2 ** 20,
+      linesMax: 8_000_000,
+    })
   } catch (error) {
     throw wrong(`the history cannot be read: ${(error as Error).message}`)
   }

@@ -11,14 +11,13 @@ import { numberOf, type NumberStyle } from './cell-number.ts'
 import { columnOf, KEY_COLUMN, REST_COLUMN, unguarded, VALUE_COLUMN, type Column } from './csv-cells.ts'
 import { entriesOf, keyFrom, type Incoming, type ReadOptions } from './incoming.ts'
 import { faultAt, newlinesIn, tooLong } from '../../runtime/system/text-file.ts'
+import { isRowOfTotals } from '../../core/base/totals.ts'
 
 const DELIMITERS = [',', ';', '\t', '|'] as const
 /** So many rows can come before the titles. */
 const ROWS_ABOVE = 30
 /** As in spreadsheets. */
 const COLUMNS_MAX = 16_384
-const TOTALS =
-  /^\s*(?:(?:grand |sub-?)?totals?|sum|summe|gesamt(?:summe|ergebnis)?|insgesamt|totale|totaal|somme|suma)\s*:?\s*$/i
 
 interface Row {
   readonly line: number
@@ -43,7 +42,7 @@ export async function* csvEntries(
     else if (!row.cells[0]?.startsWith('sep=')) options.omissions.note('rows above the titles are left out', row.line)
     return undefined
   })
-  if (last !== undefined && TOTALS.test(last.cells.find((cell) => cell.trim() !== '') ?? '')) {
+  if (last !== undefined && isRowOfTotals(last.cells)) {
     options.omissions.note('the last row looks like one of totals, and was imported as an entry', last.line)
   }
 }

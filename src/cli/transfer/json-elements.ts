@@ -13,6 +13,10 @@ export interface JsonPart extends Line {
   readonly isElement: boolean
 }
 
+/** Both are beyond what a value of that size can have, and are reached long before its characters. */
+const DEPTH_MAX = 10_000
+const CHARS_PER_TOKEN = 4
+
 /** The elements of a list; of an object, the elements of the fields that are lists, and the other fields whole. */
 export async function* partsOf(pieces: AsyncIterable<string>, charsMax: number): AsyncGenerator<readonly JsonPart[]> {
   const splitter = new Splitter(charsMax)
@@ -27,7 +31,7 @@ export async function* partsOf(pieces: AsyncIterable<string>, charsMax: number):
     if (error instanceof QuorateError) throw error
     throw faultAt(
       splitter.line,
-      `no valid JSON: ${(error as Error).message.replace(/ (at position|in state) .*/s, '')}`,
+      `no valid JSON: ${(error as Error).message.replace(/ (at (chunk )?position|in state) .*/s, '')}`,
     )
   }
 }
@@ -94,6 +98,9 @@ class Splitter extends Tokenizer {
       token === TokenType.NUMBER ? this.#number : token === TokenType.STRING ? JSON.stringify(value) : String(value),
     )
     part.depth += opens ? 1 : closes ? -1 : 0
+    if (part.depth > DEPTH_MAX || part.tokens.length > this.#charsMax / CHARS_PER_TOKEN) {
+      throw faultAt(part.line, 'the entry that begins here has more parts, or is nested deeper, than a value can')
+    }
     if (part.depth > 0) return
     // With spaces, two numbers without a comma do not become one.
     this.parts.push({

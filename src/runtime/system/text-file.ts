@@ -5,6 +5,7 @@ import { isUtf8 } from 'node:buffer'
 import { createReadStream } from 'node:fs'
 import { PassThrough, Readable } from 'node:stream'
 import { TextDecoder } from 'node:util'
+import { getHeapStatistics } from 'node:v8'
 import { createGunzip } from 'node:zlib'
 import { invalid, type QuorateError } from '../../core/base/errors.ts'
 import { encodingOf } from './text-encoding.ts'
@@ -91,9 +92,12 @@ export async function* linesOf(pieces: AsyncIterable<string>, charsMax: number):
 /** The whole text, with `\n` between lines. */
 export async function readText(
   file: string,
-  options: TextOptions & { readonly charsMax: number; readonly lineCharsMax?: number },
+  options: TextOptions & { readonly charsMax: number; readonly lineCharsMax?: number; readonly linesMax?: number },
 ): Promise<string> {
-  const { charsMax, lineCharsMax = charsMax } = options
+  const { linesMax = Infinity } = options
+  // The text is parsed as a whole, which takes several times its size.
+  const charsMax = Math.min(options.charsMax, Math.floor(getHeapStatistics().heap_size_limit / 8))
+  const { lineCharsMax = charsMax } = options
   let text = ''
   let [line, lineStart] = [1, 0]
   for await (const read of textOf(file, options)) {
@@ -103,7 +107,12 @@ export async function readText(
     text += piece
     line += newlinesIn(piece)
     if (text.length - lineStart > lineCharsMax) throw tooLong(line, 'line', lineCharsMax)
-    if (text.length > charsMax) throw faultAt(line, `the file has more than ${charsMax} characters, which is the limit`)
+    if (line > linesMax) throw faultAt(line, `the file has more than ${linesMax} lines, which is the limit`)
+    if (text.length > charsMax) {
+      const why =
+        charsMax < options.charsMax ? 'for this memory: raise --max-old-space-size of Node.js' : 'of such a file'
+      throw faultAt(line, `the file has more than ${charsMax} characters, the limit ${why}`)
+    }
   }
   return text
 }

@@ -3,7 +3,12 @@
  */
 
 /** For `readText`. */
-export const LATENCY_FILE = { otherwise: 'guess', charsMax: 67_108_864, lineCharsMax: 16_777_216 } as const
+export const LATENCY_FILE = {
+  otherwise: 'guess',
+  charsMax: 67_108_864,
+  lineCharsMax: 16_777_216,
+  linesMax: 4_000_000,
+} as const
 
 export const ROWS_MAX = 500_000
 /** Of a row in a table. */

@@ -5,6 +5,7 @@ import { invalid } from '../../core/base/errors.ts'
 import type { Samples } from './distribution.ts'
 import type { ReplicaLatencies } from './latencies.ts'
 import { decimalMarkOf, millisecondsOf, unitIn, type DecimalMark } from './measured-latency.ts'
+import { isRowOfTotals } from '../../core/base/totals.ts'
 
 /** One row of cells, and where it stands, such as `line 3`. */
 export interface Row {
@@ -84,6 +85,8 @@ function columnsOf(rows: readonly Row[]): Column[] {
   }
   const titles = rows[begin - 1]?.cells ?? []
   const body = rows.slice(begin)
+  const last = body.at(-1) as Row
+  if (isRowOfTotals(last.cells)) throw invalid(`${last.place} is a row of totals, and no measurement: remove it`)
   const width = body.reduce((most, { cells }) => Math.max(most, cells.length), 0)
   return Array.from({ length: width }, (_, at) => {
     const values = body.map(({ place, cells }) => ({ place, text: (cells[at] ?? '').trim() }))
