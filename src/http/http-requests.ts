@@ -152,7 +152,7 @@ export class HttpRequests {
       const sender = this.#access.senderOf(request)
       const isOpen =
         sender === 'nothing'
-          ? isProbed === true && isProbe(request, secret)
+          ? isProbed === true && isProbe(request, !this.#access.hasClients)
           : secret === undefined && sender === 'everything'
       if (sender === 'nothing' && !isOpen) return askForSecret()
       checkRequest(request, isOpen ? hostNames : undefined)
@@ -308,8 +308,8 @@ function headersOf({ body, contentType, headers }: Answer): string[] {
 }
 
 /** Probes have no secret. Nor have scrapes where the only one is that of the cluster, which gives all rights. */
-function isProbe({ url = '' }: IncomingMessage, secret: string | undefined): boolean {
-  return (secret === undefined ? /^\/ready(?:\?|$)/ : /^\/(?:ready|metrics)(?:\?|$)/).test(url)
+function isProbe({ url = '' }: IncomingMessage, isScrapeOpen: boolean): boolean {
+  return (!isScrapeOpen ? /^\/ready(?:\?|$)/ : /^\/(?:ready|metrics)(?:\?|$)/).test(url)
 }
 
 /** Whether paths that begin so are about keys. */

@@ -129,12 +129,12 @@ async function spoil(directory: string, text: string): Promise<void> {
   expect(spoiled).toBe(1)
 }
 
-test.concurrent.for(['drop', 'clear'])(
+test.concurrent.for(['drop', 'clear', 'drop and a restart'])(
   'disk space: comes back after a %s, without further writes',
   async (how, { onTestFinished: atEnd }) => {
     const dataDir = await mkdtemp(join(tmpdir(), 'quorate-'))
-    await using node = await openNode({ id: 'a', dataDir })
-    atEnd(() => rm(dataDir, { recursive: true }))
+    let node = await openNode({ id: 'a', dataDir })
+    atEnd(() => node.close().then(() => rm(dataDir, { recursive: true })))
     const blobs = node.map('blobs')
     await node.map('other').set('stays', 1)
     await blobs.setMany(Array.from({ length: 200 }, (_, at) => [`${at}`, randomBytes(100_000)] as const))
@@ -148,7 +148,10 @@ test.concurrent.for(['drop', 'clear'])(
       return (await Promise.all(sizes)).reduce((sum, size) => sum + size)
     }
     expect(await usedBytes()).toBeGreaterThan(20_000_000)
-    await (how === 'drop' ? node.dropKeyspace('blobs') : blobs.clear())
+    if (how === 'drop and a restart') node = await node.close().then(() => openNode({ id: 'a', dataDir }))
+    await (how === 'clear' ? blobs.clear() : node.dropKeyspace('blobs'))
+    await until(() => node.status().erasing.length === 0)
+    if (how === 'drop and a restart') node = await node.close().then(() => openNode({ id: 'a', dataDir }))
     await until(async () => (await usedBytes()) < 1_000_000)
     expect(await node.map('other').get('stays')).toBe(1)
   },

@@ -8,10 +8,10 @@ test('on a terminal: its own colours are printed, and those of a text are writte
   const written: string[] = []
   const stream = { isTTY: true, write: (text: string) => written.push(text) } as unknown as NodeJS.WriteStream
   const output = new Output({ json: false, stdout: stream, stderr: stream })
-  const text = '\u001B[31m\u009B\r'
+  const text = '\u001B[31m\u009B\r\uFDD0[8m'
   output.tell(undefined, `${output.style('bold', text)}\n\t.`)
   output.fail(text)
   vi.unstubAllEnvs()
-  const shown = String.raw`\u001b[31m\u009b\u000d`
+  const shown = '\\u001b[31m\\u009b\\u000d\uFDD0[8m'
   expect(written).toEqual([`\u001B[1m${shown}\u001B[22m\n\t.\n`, `\u001B[31mquorate:\u001B[39m ${shown}\n`])
 })

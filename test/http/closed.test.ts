@@ -43,7 +43,6 @@ test.for([...READS, ...KEYS, 'POST /map/payroll/k', 'POST /repair', 'POST /admin
 )
 
 test.for([
-  ['nobody', undefined, []],
   ['few', FEW, ['flags']],
   ['the cluster', secret, ['flags', 'payroll', 'takeover']],
 ] as const)('a scrape by %s: names only what it has a right to', async ([, token, names]) => {
@@ -55,8 +54,9 @@ test.for([
 test('a probe without a secret: learns why the process is not ready, and no name', async () => {
   await using alone = await openNode({ id: 'a', secret, peers: { b: 'ws://127.0.0.1:1' } })
   const side = await startHttp({ store: alone, secret })
-  const { status, json } = await ask(`${side.url}/ready`)
+  const [{ status, json }, scrape] = [await ask(`${side.url}/ready`), await ask(`${side.url}/metrics`)]
   await side.close()
+  expect([scrape.status, (await ask(`${http.url}/metrics`)).status], 'without clients, and with').toEqual([200, 401])
   expect([status, json?.['reason']]).toEqual([503, expect.stringContaining('too few replicas can be reached')])
 })
 

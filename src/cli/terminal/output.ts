@@ -9,8 +9,8 @@ import { withoutControls } from './key-words.ts'
 
 export type Style = 'bold' | 'dim' | 'red' | 'green' | 'yellow' | 'cyan'
 
-/** Stands for ESC in styles of our own until they are printed: a noncharacter, which Unicode leaves to programs. */
-const OWN_ESCAPE = '\uFDD0'
+/** Stands for ESC in styles of our own until they are printed. No file can know it. */
+const OWN_ESCAPE = `\uFDD0${Math.random().toString(36).slice(2)}`
 
 export class Output {
   /** Whether results are printed as JSON. */
@@ -37,13 +37,13 @@ export class Output {
   /** A result, or something that happened: `data` with `--json`, else `text`. */
   tell(data: unknown, text: string): void {
     this.clearProgress()
-    this.#stdout.write(`${this.json ? withoutControls(jsonText(data)) : this.#printed(this.#stdout, text)}\n`)
+    this.#stdout.write(`${this.json ? withoutControls(jsonText(data)) : this.#printed(text)}\n`)
   }
 
   /** The same for a result that holds stored values. */
   tellValue(data: unknown, text: string): void {
     this.clearProgress()
-    this.#stdout.write(`${this.json ? withoutControls(valueText(data)) : this.#printed(this.#stdout, text)}\n`)
+    this.#stdout.write(`${this.json ? withoutControls(valueText(data)) : this.#printed(text)}\n`)
   }
 
   /** A result that is a file's content, whatever its format is. */
@@ -56,19 +56,19 @@ export class Output {
   remark(text: string): void {
     if (this.json) return
     this.clearProgress()
-    this.#stderr.write(`${this.#printed(this.#stderr, this.#paint(this.#stderr, 'dim', text))}\n`)
+    this.#stderr.write(`${this.#printed(this.#paint(this.#stderr, 'dim', text))}\n`)
   }
 
   /** The reason of a failure. */
   fail(line: string): void {
     this.clearProgress()
-    this.#stderr.write(`${this.#printed(this.#stderr, `${this.#paint(this.#stderr, 'red', 'quorate:')} ${line}`)}\n`)
+    this.#stderr.write(`${this.#printed(`${this.#paint(this.#stderr, 'red', 'quorate:')} ${line}`)}\n`)
   }
 
   /** A line that the next one replaces. Only printed on a terminal. */
   progress(text: string): void {
     if (!this.#stderr.isTTY || this.json) return
-    this.#stderr.write(`\r\u001B[2K${this.#printed(this.#stderr, text)}`)
+    this.#stderr.write(`\r\u001B[2K${this.#printed(text)}`)
     this.#progress = true
   }
 
@@ -88,11 +88,11 @@ export class Output {
   }
 
   /** Keys, values and lines of files can hold what a terminal would obey. It is printed as JSON would write it. */
-  #printed(stream: NodeJS.WriteStream, text: string): string {
+  #printed(text: string): string {
     const safe = text.replaceAll(
       /[^\P{Cc}\n\t]/gu,
       (control) => `\\u${control.charCodeAt(0).toString(16).padStart(4, '0')}`,
     )
-    return stream.isTTY ? safe.replaceAll(/\uFDD0(?=\[\d\d?m)/g, '\u001B') : safe
+    return safe.replaceAll(OWN_ESCAPE, '\u001B')
   }
 }

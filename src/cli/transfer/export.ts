@@ -19,6 +19,7 @@ import { save } from './save.ts'
 import { typedOutgoing } from './typed-entries.ts'
 import { typedIn } from '../keys/typed-commands.ts'
 import { majorityOf } from '../../core/model/quorum/quorum.ts'
+import { originOf } from '../../api/backup/restore-options.ts'
 
 export const exportCommand: Command = {
   name: 'export',
@@ -50,8 +51,8 @@ ${CLIENT_NOTES}`,
       const source = Readable.from(exporter.pieces())
       await (file === '-' ? output.tellContent(source) : save(source, file))
       if (form.remark !== undefined) output.remark(form.remark)
-      await tellOptions(client, name, output)
-      tellEnd(exporter, { name, file, output })
+      const options = await tellOptions(client, name, output)
+      tellEnd(exporter, { name, file, output, options })
     })
   },
 }
@@ -65,7 +66,7 @@ async function entriesOf(client: Client, name: string, range: ScanOptions): Prom
 }
 
 /** A file has entries only, and an import makes a default map of them unless it is told otherwise. */
-async function tellOptions(client: Client, name: string, output: Output): Promise<void> {
+async function tellOptions(client: Client, name: string, output: Output): Promise<readonly string[]> {
   const {
     mode,
     conflicts,
@@ -79,13 +80,21 @@ async function tellOptions(client: Client, name: string, output: Output): Promis
   } = (await client.registered(name)) ?? {}
   const hasUsualQuorums = read === write && read === `${majorityOf(n)}`
   const flag = mode === 'cp' ? '--mode cp' : type === undefined ? undefined : `--type ${type}`
-  const others = Object.entries({ leader, sloppy, requireFence, lww: conflicts === 'lww', quorums: !hasUsualQuorums })
+  const others = Object.entries({
+    leader,
+    sloppy,
+    requireFence,
+    lww: conflicts === 'lww',
+    n: !leader && n !== originOf(client.backupAccess).n,
+    quorums: !hasUsualQuorums,
+  })
   const names = others.flatMap(([option, isOn]) => (isOn === true ? [option] : []))
   if (names.length > 0) {
     output.remark(
       `The file has no options of ${name} (${names.join(', ')}): open the new keyspace before you import, or use quorate backup.`,
     )
   } else if (flag !== undefined) output.remark(`To import it into a new keyspace, give ${flag}.`)
+  return [...names, ...(mode === 'cp' ? ['mode'] : []), ...(type === undefined ? [] : ['type'])]
 }
 
 function isCsvWanted(input: Input): boolean {
@@ -97,12 +106,21 @@ function isCsvWanted(input: Input): boolean {
 
 function tellEnd(
   { written, unreadable }: Exporter,
-  { name, file, output }: { readonly name: string; readonly file: string; readonly output: Output },
+  {
+    name,
+    file,
+    output,
+    options,
+  }: { readonly name: string; readonly file: string; readonly output: Output; readonly options: readonly string[] },
 ): void {
   if (unreadable !== undefined) {
     const { key, count, error } = unreadable
     const message = `${entryCount(count)} missing in the file, the first of them ${shown(key)}: ${error.message}`
     throw new QuorateError(error.code, message, { cause: error })
   }
-  if (file !== '-') output.tell({ exported: written }, `exported ${entryCount(written)} of ${name} to ${file}`)
+  if (file !== '-')
+    output.tell(
+      { exported: written, ...(options.length > 0 && { optionsLeftOut: options }) },
+      `exported ${entryCount(written)} of ${name} to ${file}`,
+    )
 }

@@ -51,7 +51,7 @@ ${CLIENT_NOTES}`,
 
 type Options = Omit<ReadOptions, 'entryCharsMax'>
 
-/** JSON can need six characters for a byte, and siblings stand in one line. */
+/** JSON can need six characters for a byte. */
 const CHARS_PER_VALUE_BYTE = 8
 const ENTRY_CHARS = { min: 8 * 2 ** 20, max: 500 * 2 ** 20 }
 

@@ -28,7 +28,7 @@ export interface ReadOptions {
   /** Recognised by default. `json` is lines or a list of objects. */
   readonly format: (typeof FORMATS)[number] | undefined
   readonly encoding: string | undefined
-  /** Of a line, a row or an element of a list. */
+  /** Of a row, or an element of a list. */
   readonly entryCharsMax: number
   readonly omissions: Omissions
   /** What stands between the parts of a key. */

@@ -53,6 +53,9 @@ class Splitter extends Tokenizer {
 
   constructor(charsMax: number) {
     super({ stringBufferSize: 64 * 1024 })
+    // Its own decoder drops U+FEFF where a string begins with it, and no option says otherwise.
+    const strings = Reflect.get(this, 'bufferedString') as { decoder: unknown }
+    strings.decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
     this.#charsMax = charsMax
   }
 

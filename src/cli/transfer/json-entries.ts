@@ -18,6 +18,9 @@ const PAIR_FIELDS = {
   consul: ['key', 'flags', 'value', 'namespace', 'partition'],
 }
 
+/** A line of an export has all siblings of its key. */
+const SIBLINGS_ROOM = 4
+
 /** How an answer of etcd begins. `etcdEntry` checks the rest. */
 const ETCD =
   /^\{\s*(?:"(?:count|more)"\s*:\s*\w+\s*,\s*)*(?:"kvs"\s*:\s*\[|"header"\s*:\s*\{\s*"(?:cluster_id|member_id|revision|raft_term)")/
@@ -49,7 +52,7 @@ export function jsonEntries(
       return format === 'consul' ? pairOf(part, 'consul', options) : entryOf(part)
     })
   }
-  return entriesOf(linesOf(text, entryCharsMax), (part) => {
+  return entriesOf(linesOf(text, SIBLINGS_ROOM * entryCharsMax), (part) => {
     format ??= isItem(parsed(part, JSON.parse)) ? 'dynamodb' : 'json'
     return format === 'dynamodb' ? dynamoEntry(part, options) : entryOf(part)
   })

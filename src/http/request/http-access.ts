@@ -75,6 +75,10 @@ export class HttpAccess {
     this.#review()
   }
 
+  get hasClients(): boolean {
+    return this.#store.clients !== undefined
+  }
+
   close(): void {
     this.#store.httpHooks?.clientListeners.delete(this.#review)
   }

@@ -11,6 +11,7 @@ import { backupCommand } from '../../../src/cli/transfer/backup.ts'
 import { restoreCommand } from '../../../src/cli/transfer/restore.ts'
 import {
   startLocalCluster,
+  type CounterKeyspace,
   type Elected,
   type LocalCluster,
   type ReplicatedMap,
@@ -199,4 +200,20 @@ test('a named pipe: carries a backup to a restore, and stays a pipe', async () =
   execFileSync('mkfifo', [pipe])
   const ran = await Promise.all([runCommand(backupCommand, old, [pipe, '--keyspace', 'likes']), restore(next, pipe)])
   expect([...ran.map(({ code }) => code), statSync(pipe).isFIFO()]).toEqual([0, 0, true])
+})
+
+test('backups from before a drop and from after its restore: count each addition once in another cluster', async () => {
+  const visitsIn = ({ store }: LocalCluster): CounterKeyspace => store.map('visits', { type: 'counter' })
+  const files = [fileOf(''), fileOf(''), fileOf('')] as const
+  const saveTo = (to: string): Promise<Ran> => runCommand(backupCommand, old, [to, '--keyspace', 'visits'])
+  await visitsIn(old).add('home', 10)
+  await saveTo(files[0])
+  await old.store.dropKeyspace('visits')
+  await restore(old, files[0])
+  await saveTo(files[1])
+  await visitsIn(old).add('home', 1)
+  await saveTo(files[2])
+  const counts: number[] = []
+  for (const one of [...files, ...files]) counts.push(await restore(next, one).then(() => visitsIn(next).get('home')))
+  expect(counts).toEqual([10, 10, 11, 11, 11, 11])
 })

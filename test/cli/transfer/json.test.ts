@@ -133,7 +133,7 @@ test.for([
   ['[{"key":"a","value":[1 2]}]', /^line 1: no valid JSON/],
   ['[\n{"key":"a","value":12345678901234567890}]', /^line 2: .*digits/],
   [`[\n{"key":"a","value":"${'x'.repeat(2 ** 21)}`, /^line 2: the entry .* more than 1048576 characters/],
-  [`${LINE}{"key":"a","value":"${'x'.repeat(2 ** 21)}`, /^line 2: the line .* more than 1048576 characters/],
+  [`${LINE}{"key":"a","value":"${'x'.repeat(2 ** 23)}`, /^line 2: the line .* more than 4194304 characters/],
 ] as const)('a file that only begins like a format (%#): is refused', async ([text, problem]) => {
   expect((await read(text)).problem).toMatch(problem)
 })
@@ -156,4 +156,10 @@ test('a file without a byte is an empty export, and one of blanks is refused', a
   expect(await read('')).toEqual({ entries: {}, lines: [], problem: undefined })
   expect((await read(`${'\n'.repeat(300_000)}${LINE}`)).entries).toEqual({ a: 1 })
   expect((await read('\n \n')).problem).toMatch(/is empty$/)
+})
+
+test('texts in a list: stay as they are, a byte-order mark and half a character among them', async () => {
+  const entries = { '\uFEFFa': '\uFEFF', a: 'x\uFEFF\n\uFEFF', b: `${'é'.repeat(32_768)}\uFEFF`, c: '\uD800' }
+  const text = JSON.stringify(Object.entries(entries).map(([key, value]) => ({ key, value })))
+  expect((await read(text)).entries).toEqual(entries)
 })

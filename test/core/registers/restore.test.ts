@@ -38,9 +38,15 @@ test.each<readonly [string, RegisterState, RestoreChange, Partial<RegisterState>
   ['a backup without times: what was written here stays', behind, { ...BACKUP, writtenAt: 0 }, behind],
   [
     'a backup without times: replaces an older one',
-    restored(UNWRITTEN, { ...DELETED, revision: 2 }),
+    restored(UNWRITTEN, { ...DELETED, revision: 2, writtenAt: 0 }),
     { ...BACKUP, writtenAt: 0 },
     { value: OLD },
+  ],
+  [
+    'a backup without times: leaves what one with times has brought',
+    restored(UNWRITTEN, { ...DELETED, revision: 2, writtenAt: 9 }),
+    { ...BACKUP, writtenAt: 0 },
+    { value: null },
   ],
   ['garbage-collected: a delete changes nothing', erasedState(30, 40), DELETED, { value: null, revision: 30 }],
 ])('%s', (_, state, change, expected) => {

@@ -20,6 +20,7 @@ import {
   type OperationStamp,
   type ProposedRounds,
 } from './register-state.ts'
+import { stampOf, wallOf } from '../records/hybrid-time.ts'
 
 /** A value and its revision, as the application sees them. */
 export interface Visible {
@@ -218,18 +219,27 @@ function restored(state: RegisterState, change: RestoreChange, { at, token = 0 }
     // No revision is used again, not even that of a garbage-collected register.
     revision: Math.max(state.revision + 1, change.revision),
     operations: [],
-    forgottenAt: Math.max(newestOf(state), change.writtenAt || at),
+    forgottenAt:
+      change.writtenAt === 0
+        ? undated(Math.max(newestOf(state), at))
+        : Math.max(newestOf(state), change.writtenAt ?? at),
     proposers: state.proposers,
     token: Math.max(state.token, token),
   }
   return { state: next, verdict: { kind: 'applied', now: visibleIn(next) } }
 }
 
+/** The last stamp of its millisecond. It marks a state from a backup without times, of which only the revision says how new it is. */
+function undated(stamp: number): number {
+  return stampOf(wallOf(stamp) + 1) - 1
+}
+
 function isBehind(state: RegisterState, { value, revision, writtenAt }: RestoreChange): boolean {
   const isLower = state.revision < revision
   if (isErased(state)) return isLower || value !== null
-  if (writtenAt === undefined || state.revision === 0) return isLower
-  if (writtenAt === 0) return isLower && state.operations.length === 0
+  const isUndated = state.operations.length === 0 && state.forgottenAt === undated(state.forgottenAt)
+  if (writtenAt === undefined || state.revision === 0 || isUndated) return isLower
+  if (writtenAt === 0) return false
   return newestOf(state) < writtenAt || (newestOf(state) === writtenAt && isLower)
 }
 

@@ -11,6 +11,8 @@ import { diskKey, keyspacePrefix, upperBound, type Database } from './level-form
 /** From the first delete to the look at what it is worth. */
 const DELAY_MS = 10_000
 const FREED_BYTES_MIN = 1024 * 1024
+/** Sizes are known by blocks, and a block can hold a large value of a neighbour. */
+const GAP_BYTES_MIN = 4 * FREED_BYTES_MIN
 
 interface Deletes {
   first: string
@@ -27,21 +29,31 @@ export class Compaction {
   #timer: NodeJS.Timeout | undefined
   #running = Promise.resolve()
   #isClosed = false
+  #hasLookedAround = false
 
   constructor(database: Database, checkpoint: () => Promise<void>) {
     this.#database = database
     this.#checkpoint = checkpoint
+    this.#compactLater()
   }
 
   /** A key is erased, or gets a tombstone. `before` is its record, if that is in memory. */
   note({ keyspace, key, record }: RecordChange, before: StoredRecord | undefined): void {
     if (keyspace === 0) return
-    const deletes = this.#deletes.get(keyspace) ?? { first: key, last: key, freedBytes: 0, hasErased: false }
-    this.#deletes.set(keyspace, deletes)
-    if (compareKeys(key, deletes.first) < 0) deletes.first = key
-    if (compareKeys(key, deletes.last) > 0) deletes.last = key
-    deletes.freedBytes += valueBytesOf(before)
-    deletes.hasErased ||= record === undefined
+    this.#count(keyspace, { first: key, last: key, freedBytes: valueBytesOf(before), hasErased: record === undefined })
+    this.#compactLater()
+  }
+
+  #count(keyspace: number, more: Deletes): void {
+    const deletes = this.#deletes.get(keyspace)
+    if (deletes === undefined) return void this.#deletes.set(keyspace, more)
+    if (compareKeys(more.first, deletes.first) < 0) deletes.first = more.first
+    if (compareKeys(more.last, deletes.last) > 0) deletes.last = more.last
+    deletes.freedBytes += more.freedBytes
+    deletes.hasErased ||= more.hasErased
+  }
+
+  #compactLater(): void {
     this.#timer ??= setTimeout(() => {
       this.#timer = undefined
       // A disk that fails is told by the next commit.
@@ -56,20 +68,34 @@ export class Compaction {
   }
 
   async #compact(): Promise<void> {
+    if (!this.#hasLookedAround) await this.#compactGaps()
+    this.#hasLookedAround = true
     const due = [...this.#deletes].filter(([, { freedBytes, hasErased }]) => hasErased || freedBytes >= FREED_BYTES_MIN)
+    // What is deleted from here on is not in the checkpoint.
+    for (const [keyspace] of due) this.#deletes.delete(keyspace)
     if (due.length > 0 && !this.#isClosed) await this.#checkpoint()
     for (const [keyspace, deletes] of due) {
       const range = this.#isClosed ? undefined : await this.#rangeOf(keyspacePrefix(keyspace), deletes)
-      if (range === undefined) continue
-      this.#deletes.delete(keyspace)
-      await this.#database.compactRange(...range)
+      if (range === undefined) this.#count(keyspace, { ...deletes, hasErased: false })
+      else await this.#database.compactRange(...range)
+    }
+  }
+
+  /** The space between keyspaces is that of those which were dropped shortly before the last run ended. */
+  async #compactGaps(): Promise<void> {
+    const end = upperBound(keyspacePrefix(Number.MAX_SAFE_INTEGER), '')
+    for (let from = upperBound(keyspacePrefix(0), ''); !this.#isClosed;) {
+      const [key] = await this.#database.keys({ gt: from, limit: 1 }).all()
+      const to = key?.subarray(0, end.length - 1) ?? end
+      if ((await this.#database.approximateSize(from, to)) >= GAP_BYTES_MIN) await this.#database.compactRange(from, to)
+      if (key === undefined) return
+      from = upperBound(to, '')
     }
   }
 
   /** Nothing while it is not worth it. */
   async #rangeOf(prefix: Buffer, deletes: Deletes): Promise<readonly [Buffer, Buffer] | undefined> {
     const { first, last, freedBytes, hasErased } = deletes
-    deletes.hasErased = false
     const all = [prefix, upperBound(prefix, '')] as const
     if (hasErased && (await this.#database.keys({ gte: all[0], lt: all[1], limit: 1 }).all()).length === 0) return all
     const range = [diskKey(prefix, first), upperBound(prefix, last)] as const
