@@ -49,7 +49,7 @@ export interface RequestOptions {
   /** Names in the `Host` header that mean this server, besides `localhost` and addresses. */
   readonly hostNames: readonly string[]
   /** What requests have to send. Nothing by default. */
-  readonly secret?: string | undefined
+  readonly secret?: string | readonly string[] | undefined
   /** Whether `/ready` and `/metrics` need no `secret`, as at a port of its own. False by default. */
   readonly isProbed?: boolean
   /** Whether other machines can reach it. False by default. */

@@ -27,7 +27,7 @@ export interface HttpOptions {
    */
   readonly hostNames?: readonly string[]
   /** What requests have to send, but for probes and scrapes. Nothing by default. */
-  readonly secret?: string | undefined
+  readonly secret?: string | readonly string[] | undefined
   /** What `GET /status` shows. `store.status()` by default. */
   readonly status?: () => object
   /** What the page shows. This process alone by default. */

@@ -511,3 +511,31 @@ describe('a set', () => {
     }),
   )
 })
+
+test('a client with discover: finds the replicas again after all have moved', () =>
+  runVirtual({ seed: 1 }, async () => {
+    let discovered: string[] = []
+    const where = { cluster: 'shop', size: 3, discover: () => discovered }
+    const startAt = (first: number): Promise<Node[]> => {
+      discovered = [0, 1, 2].map((at) => `ws://127.0.0.1:${first + at}`)
+      return Promise.all(
+        [0, 1, 2].map((at) => openNode({ ...where, listen: { port: first + at }, dataDir: `data-${at}` })),
+      )
+    }
+    const nodes = await startAt(7_100)
+    const carts = (await connect(where)).map('carts')
+    await carts.set('alice', 'milk')
+    await Promise.all(nodes.map((node) => node.close()))
+    await sleep(10_000)
+    await startAt(7_200)
+    await sleep(10_000)
+    expect(await carts.get('alice')).toBe('milk')
+  }))
+
+test('a replica that joins before it was added: is told that the members do not know it', () =>
+  inFleet(async () => {
+    const { message } = await errorOf(
+      openNode({ id: 'd', joins: true, peers: URLS, advertise: 'ws://127.0.0.1:7004', listen: { port: 7_004 } }),
+    )
+    expect(message).toMatch(/they do not know it/)
+  }))

@@ -1,5 +1,5 @@
 /**
- * Connects a client to a cluster of processes without names: finds its replicas first.
+ * Connects a client to a cluster of processes without names: finds its replicas first, and again whenever it has lost them all.
  */
 import { setTimeout as delay } from 'node:timers/promises'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
@@ -38,7 +38,7 @@ export async function connectFound(options: FindOptions): Promise<Client> {
   const { secret, encrypt, transport } = rest
   checkCertificates(rest.tls, ['ca'])
   const tls = askingFor(nameIn(discover), rest.tls)
-  const gathering = new Gathering({
+  const config = {
     name: rest.id ?? drawName(),
     clusterId: cluster,
     membership: membershipOf(ids.map((id) => ({ id, zone: '' }))),
@@ -53,21 +53,32 @@ export async function connectFound(options: FindOptions): Promise<Client> {
     heartbeatMs,
     secret,
     encrypt,
-  })
-  try {
-    await gathering.begin()
-    const replicas = await found(gathering, { ids, heartbeatMs, timeoutMs })
-    return await connect({ ...rest, ...(tls && { tls }), clusterId: cluster, replicas })
-  } finally {
-    await gathering.close()
   }
+  const find = async (signal?: AbortSignal): Promise<Readonly<Record<string, string>>> => {
+    const gathering = new Gathering(config)
+    try {
+      await gathering.begin()
+      return await found(gathering, { ids, heartbeatMs, timeoutMs, signal })
+    } finally {
+      await gathering.close()
+    }
+  }
+  const client = await connect({ ...rest, ...(tls && { tls }), clusterId: cluster, replicas: await find() })
+  // Calls tell of replicas that cannot be reached.
+  void client.seekWith((signal) => find(signal).catch(() => undefined), heartbeatMs)
+  return client
 }
 
 async function found(
   gathering: Gathering,
-  about: { readonly ids: readonly string[]; readonly heartbeatMs: number; readonly timeoutMs: number },
+  about: {
+    readonly ids: readonly string[]
+    readonly heartbeatMs: number
+    readonly timeoutMs: number
+    readonly signal: AbortSignal | undefined
+  },
 ): Promise<Readonly<Record<string, string>>> {
-  const { ids, heartbeatMs, timeoutMs } = about
+  const { ids, heartbeatMs, timeoutMs, signal } = about
   const startedAtMs = performance.now()
   let enoughAtMs = Infinity
   for (;;) {
@@ -88,6 +99,6 @@ async function found(
         retry: 'safe',
       })
     }
-    await delay(LOOK_MS)
+    await delay(LOOK_MS, undefined, { signal })
   }
 }

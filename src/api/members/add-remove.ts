@@ -23,6 +23,7 @@ import type { Admit, Admitted } from '../../runtime/codec/message-tables.ts'
 import { checkSignal } from '../../runtime/system/abort-signals.ts'
 import { advertisedProblem } from '../../runtime/transport/advertised.ts'
 import type { Dialer } from '../../runtime/transport/transport.ts'
+import type { Secret } from '../../runtime/transport/key-id.ts'
 
 export interface AddOptions extends CallOptions {
   /** Where the new member will be reached: its `advertise`. */
@@ -49,7 +50,7 @@ export interface AddingSite {
   readonly membership: Membership
   /** Where the others are reached, by id. */
   readonly addresses: Readonly<Record<string, string>>
-  readonly secret: string | undefined
+  readonly secret: Secret | undefined
 }
 
 const CALL_FIELDS: readonly string[] = ['signal', 'timeoutMs']

@@ -2,6 +2,7 @@
  * A client: a coordinator without a replica, for processes that only use a cluster.
  */
 import { randomBytes } from 'node:crypto'
+import { setTimeout as pause } from 'node:timers/promises'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { checkFields, CORE_FIELDS, resolveCore, type CoreOptions } from '../../core/model/options/options.ts'
 import { checkId, membershipOf } from '../../core/model/membership/membership.ts'
@@ -22,8 +23,8 @@ export interface ClientOptions extends CoreOptions {
   readonly id?: string
   /** The zone of this client, for levels such as `local-quorum`. None by default. */
   readonly zone?: string
-  /** The `secret` of the cluster, or this client's own if the nodes have `clients`. None by default. */
-  readonly secret?: string
+  /** The `secret` of the cluster, or this client's own if the nodes have `clients`. Of a list the first is used. None by default. */
+  readonly secret?: string | readonly string[]
   /**
    * Whether links are encrypted, with a key derived from the `secret`. Only those to other machines by default.
    *
@@ -58,6 +59,7 @@ type StorePartsOfWiring = 'role' | keyof Wiring['storeParts']
 
 export class Client extends Store {
   readonly #wiring: Wiring
+  readonly #closed = new AbortController()
   #closing: Promise<void> | undefined
 
   constructor(parts: Omit<StoreParts, StorePartsOfWiring>, wiring: Wiring) {
@@ -83,8 +85,22 @@ export class Client extends Store {
     return this.#wiring.settingsOfReplicas
   }
 
+  /** @internal While no replica can be reached, asks `find` where they are now. It gives nothing if it cannot tell. */
+  async seekWith(
+    find: (signal: AbortSignal) => Promise<Readonly<Record<string, string>> | undefined>,
+    everyMs: number,
+  ): Promise<void> {
+    const { signal } = this.#closed
+    while (await pause(everyMs, true, { signal, ref: false }).catch(() => false)) {
+      if (Object.values(this.status().replicas).some(({ state }) => state === 'reachable')) continue
+      const urls = await find(signal)
+      if (urls !== undefined && !signal.aborted) this.#wiring.redirect(urls)
+    }
+  }
+
   /** Ends calls in flight with `QUORATE_CLOSED` and closes the links. Can be called twice. */
   override close(): Promise<void> {
+    this.#closed.abort()
     this.#closing ??= this.#wiring.close()
     return this.#closing
   }

@@ -115,8 +115,10 @@ export interface NodeOptions extends CoreOptions {
   /**
    * What all members and clients share: at least 16 random characters. None by default, which allows loopback addresses
    * only.
+   *
+   * Of a list the first is used and all are accepted, so that it can be changed one process at a time.
    */
-  readonly secret?: string
+  readonly secret?: string | readonly string[]
   /**
    * Clients with a secret and rights of their own, the same on all nodes. None by default: then every client has the `secret`
    * and may do everything.

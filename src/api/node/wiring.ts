@@ -63,6 +63,7 @@ import { currentSystem } from '../../runtime/host-system.ts'
 import { foundersText, readFounders } from '../../core/model/membership/founders.ts'
 import { resolveLimits } from '../../runtime/transport/limits.ts'
 import type { ReplicaSettings } from '../../runtime/transport/transport.ts'
+import type { Secret } from '../../runtime/transport/key-id.ts'
 
 export interface WiringConfig {
   readonly identity: LinkIdentity
@@ -70,7 +71,7 @@ export interface WiringConfig {
   readonly zone: string
   readonly limits: ResolvedCore
   readonly storage: Storage | undefined
-  readonly secret: string | undefined
+  readonly secret: Secret | undefined
   /** Clients with a secret of their own. None by default. */
   readonly clients?: ClientTable | undefined
   readonly encrypt: boolean | undefined
@@ -489,6 +490,15 @@ export class Wiring {
   get settingsOfReplicas(): ReadonlyMap<string, ReplicaSettings> {
     const remotes = [...this.#dialers.values()].flatMap(({ link }) => link?.remote ?? [])
     return new Map(remotes.flatMap(({ id, settings }) => (settings === undefined ? [] : [[id, settings]])))
+  }
+
+  /** Dials these addresses for replicas that have no link. */
+  redirect(urls: Readonly<Record<string, string>>): void {
+    for (const [id, url] of Object.entries(urls)) {
+      if (this.#dialers.get(indexOf(this.#config.membership, id))?.link === undefined)
+        this.#addresses.configure(id, url)
+    }
+    this.retryLinks()
   }
 
   /** Why there are no links to some replicas, in the order of these. */

@@ -19,6 +19,7 @@ import { tellNotices, tellTroubles } from './notice-lines.ts'
 import { ReloadedFiles, type FileUser } from './reloaded-files.ts'
 import { StopSignals } from '../terminal/stop-signals.ts'
 import { isSupervised, obeySupervisor, tellSupervisor } from './supervision.ts'
+import { usedOf, type Secret } from '../../runtime/transport/key-id.ts'
 
 /** The time limit for closing. Acknowledged writes are on disk already. */
 const CLOSE_MS = 5_000
@@ -91,6 +92,7 @@ export const serveCommand: Command = {
 least 16 random characters, the same for all replicas and clients. With --clients, each client has a secret and rights:
 [{"name":"shop","secret":"…","may":["read flags/*","write carts/*","lead reports"]}]. HTTP requests then need them as well.
 Without it and without --http-auth, anybody who reaches the HTTP side can read, write and drop keyspaces.
+QUORATE_OTHER_SECRET is accepted as well, while the secret is changed.
 Files for --clients and --tls-… are read again when they change, and with SIGHUP.
 SIGTERM and Ctrl-C stop the replica: it resigns as leader, delivers its hints, and finishes calls in flight. Acknowledged
 writes are on disk before that.
@@ -194,7 +196,7 @@ async function openReplica(
   const zone = input.text('zone')
   const clusterId = input.text('cluster-id')
   const clients = input.text('clients')
-  const secret = process.env['QUORATE_SECRET']
+  const secret = secretOf(process.env)
   const address = httpOf(input, secret)
   const common = {
     onFatal: hooks.onFatal,
@@ -225,14 +227,23 @@ async function openReplica(
   observed(node)
   try {
     if (address === undefined) return { node, http: undefined }
-    return { node, http: await startHttp({ store: node, ...address, cluster: watchFrom(node, input, address.secret) }) }
+    return {
+      node,
+      http: await startHttp({ store: node, ...address, cluster: watchFrom(node, input, usedOf(address.secret)) }),
+    }
   } catch (error) {
     await node.close()
     throw error
   }
 }
 
-function httpOf(input: Input, secret: string | undefined): Omit<HttpOptions, 'store'> | undefined {
+function secretOf({ QUORATE_SECRET: used, QUORATE_OTHER_SECRET: other }: NodeJS.ProcessEnv): Secret | undefined {
+  if (other === undefined || other === '') return used
+  if (used === undefined) throw usage(serveCommand, 'QUORATE_OTHER_SECRET is set, and QUORATE_SECRET is not')
+  return [used, other]
+}
+
+function httpOf(input: Input, secret: Secret | undefined): Omit<HttpOptions, 'store'> | undefined {
   const [at, asksSecret] = [input.text('http'), input.flag('http-auth')]
   if (asksSecret && (!secret || at === undefined)) {
     throw usage(serveCommand, '--http-auth needs --http, and the secret of the cluster in QUORATE_SECRET')

@@ -13,6 +13,7 @@ import type { Store } from '../../api/node/store.ts'
 import { parseAddress, type RequestAddress } from './address.ts'
 import { knowsSecret, sentIn } from './secret-guard.ts'
 import type { Node } from '../../api/node/node.ts'
+import type { Secret } from '../../runtime/transport/key-id.ts'
 
 /** `everything` where no rights are asked for, or with the secret of the HTTP side. `nothing` for an unknown sender. */
 export type Sender = 'everything' | 'nothing' | KnownClient
@@ -56,7 +57,7 @@ interface NodeParts {
 
 export class HttpAccess {
   readonly #store: Store & NodeParts
-  readonly #secret: string | undefined
+  readonly #secret: Secret | undefined
   /** Keyspaces that are known to be registered. */
   readonly #registered = new Set<string>()
   readonly #isExposed: boolean
@@ -67,7 +68,7 @@ export class HttpAccess {
    * @param secret what gives all rights here
    * @param isExposed whether other machines can reach this server
    */
-  constructor(store: Store, secret: string | undefined, isExposed = false) {
+  constructor(store: Store, secret: Secret | undefined, isExposed = false) {
     this.#store = store
     this.#secret = secret
     this.#isExposed = isExposed

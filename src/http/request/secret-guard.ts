@@ -6,13 +6,14 @@ import { createHash, timingSafeEqual } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
 import { QuorateError } from '../../core/base/errors.ts'
 import { jsonAnswer, type Answer } from './answer.ts'
+import { allOf, type Secret } from '../../runtime/transport/key-id.ts'
 
 /** Hashed first, since only texts of one length can be compared in the same time. */
-export function knowsSecret(request: IncomingMessage, secret: string): boolean {
+export function knowsSecret(request: IncomingMessage, secret: Secret): boolean {
   const sent = sentIn(request)
   const isBearer = /^bearer /i.test(request.headers.authorization ?? '')
   const given = isBearer ? sent : /^[^:]*:([^]*)$/.exec(sent ?? '')?.[1]
-  return given !== undefined && timingSafeEqual(hashOf(given), hashOf(secret))
+  return given !== undefined && allOf(secret).some((one) => timingSafeEqual(hashOf(given), hashOf(one)))
 }
 
 /** The bearer token, or user and password with a colon between them. */

@@ -6,7 +6,9 @@ export const SECRET_LENGTH_MIN = 16
 
 let hasWarned = false
 
-export function secretWarning(secret: unknown): string | undefined {
+/** Of a list, the one that is used counts: a short one may stand behind it while it is replaced. */
+export function secretWarning(given: unknown): string | undefined {
+  const secret: unknown = Array.isArray(given) ? given[0] : given
   if (typeof secret !== 'string' || secret === '' || secret.length >= SECRET_LENGTH_MIN) return undefined
   return `the secret of the cluster is short enough to be guessed: use at least ${SECRET_LENGTH_MIN} random characters`
 }

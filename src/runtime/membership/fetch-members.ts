@@ -34,6 +34,7 @@ export async function introduce(plan: IntroductionPlan): Promise<readonly Additi
     if (told.length >= known.length) known = told
   })
   const endsAtMs = performance.now() + WAIT_MS
+  let isReached = false
   try {
     for (;;) {
       const own = known.find((addition) => addition.id === id)
@@ -41,14 +42,14 @@ export async function introduce(plan: IntroductionPlan): Promise<readonly Additi
       if (own !== undefined) return known
       const refused = dialers.map(({ problem }) => problem).find((problem) => isRefusal(problem))
       if (refused !== undefined) throw refused
+      isReached ||= dialers.some(({ link }) => link !== undefined)
       if (performance.now() >= endsAtMs) break
       await delay(LOOK_MS)
     }
   } finally {
     await Promise.all(dialers.map((dialer) => dialer.close()))
   }
-  const reached = dialers.filter(({ link }) => link !== undefined).length
-  const why = reached === 0 ? 'none of them can be reached' : 'they do not know it'
+  const why = isReached ? 'they do not know it' : 'none of them can be reached'
   const message = `replica ${id} cannot join the members that \`peers\` names: ${why}. Add it with addMember first`
   throw new QuorateError('QUORATE_UNAVAILABLE', message, { retry: 'safe' })
 }

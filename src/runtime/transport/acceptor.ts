@@ -16,6 +16,7 @@ import { ListenerHandshake, type HandshakeSide } from './handshake.ts'
 import { isMissing, resolveLimits } from './limits.ts'
 import type { Link, LinkHandlers, ListenOptions, TransportLimits, TransportOptions } from './transport.ts'
 import { upgrader, type Upgrade } from './websocket.ts'
+import { meantOf } from './key-id.ts'
 
 export interface AcceptorOptions extends TransportOptions, Pick<ListenOptions, 'clients'> {
   readonly handlers: LinkHandlers
@@ -49,7 +50,7 @@ export class Acceptor {
     if (request.headers.origin !== undefined) {
       socket.end('HTTP/1.1 403 Forbidden\r\nconnection: close\r\n\r\n')
     } else if (asksForEncryption(request) && !isMissing(secret) && encrypt !== false) {
-      this.#encrypt(request, socket, secret as string)
+      this.#encrypt(request, socket)
     } else {
       const isPlain = !(socket instanceof TLSSocket) && !isMissing(secret) && encrypt !== false
       const encryption = encrypt === true ? 'required' : 'wanted'
@@ -58,7 +59,7 @@ export class Acceptor {
   }
 
   /** Inside of the encryption the same begins again: a request to upgrade, and then a WebSocket. */
-  #encrypt(request: IncomingMessage, seat: Socket, secret: string): void {
+  #encrypt(request: IncomingMessage, seat: Socket): void {
     this.#admission.advanced(seat)
     const inside = createServer((_request, response) => response.writeHead(426, { connection: 'close' }).end())
     inside.on('clientError', () => seat.destroy())
@@ -66,7 +67,8 @@ export class Acceptor {
       const encrypted = socket as TLSSocket
       this.#connect({ request: again, socket: encrypted, head }, seat, { channel: channelOf(encrypted) })
     })
-    const secretFor = (keyId: string): string => this.#options.clients?.(keyId)?.secret ?? secret
+    const secretFor = (keyId: string): string =>
+      this.#options.clients?.(keyId)?.secret ?? (meantOf(this.#options.secret, keyId) as string)
     inside.emit('connection', acceptEncryption(request, seat, secretFor))
   }
 

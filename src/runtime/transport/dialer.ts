@@ -21,6 +21,7 @@ import { StepDeadline } from './step-deadline.ts'
 import type { Dialer, DialFailure, DialOptions, Link, LinkEnd, TransportLimits } from './transport.ts'
 import { unreachedReason } from './unreached.ts'
 import { openWebSocket } from './websocket.ts'
+import { usedOf } from './key-id.ts'
 
 /** Starts to dial, and never gives up. Throws `QUORATE_INVALID_OPTION` for options that cannot be. */
 export function dial(options: DialOptions): Dialer {
@@ -128,10 +129,7 @@ class WebSocketDialer implements Dialer {
     this.#isEncrypted = this.#told?.isEncrypted ?? this.#encrypts
     const { secret, local } = this.#options
     const under = this.#isEncrypted
-      ? encryptedConnection(this.url, secret as string, {
-          isClient: local.role === 'client',
-          agreed: () => this.#deadline?.advance(),
-        })
+      ? encryptedConnection(this.url, usedOf(secret) as string, { agreed: () => this.#deadline?.advance() })
       : undefined
     const ws = openWebSocket(this.url, this.#limits, { tls: this.#options.tls?.(), under, by: local.id })
     this.#ws = ws

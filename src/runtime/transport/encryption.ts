@@ -38,7 +38,7 @@ const SUITE: SecureContextOptions = {
   ca: [],
 }
 const KEY_BYTES = 32
-/** Which key is meant: that of the cluster's secret. A client adds which secret it means (key-id.ts). */
+/** Behind it stands which secret is meant (key-id.ts). */
 const IDENTITY = 'quorate'
 
 /** The other side answers, and does not encrypt links. */
@@ -99,15 +99,14 @@ export interface EncryptedConnection {
 /**
  * Fails with `CannotEncrypt`, `OtherKey`, or what the network says.
  *
- * @param how `isClient`: whether the secret may be one of a client alone. `agreed`: called when the other side has agreed to
- * encrypt, and TLS begins
+ * @param how `agreed`: called when the other side has agreed to encrypt, and TLS begins
  */
 export function encryptedConnection(
   url: string,
   secret: string,
-  { isClient = false, agreed }: { readonly isClient?: boolean; readonly agreed?: () => void } = {},
+  { agreed }: { readonly agreed?: () => void } = {},
 ): EncryptedConnection {
-  const identity = isClient ? `${IDENTITY}:${keyIdOf(secret)}` : IDENTITY
+  const identity = `${IDENTITY}:${keyIdOf(secret)}`
   const headers = {
     connection: 'upgrade',
     upgrade: 'websocket',

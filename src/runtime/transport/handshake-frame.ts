@@ -22,7 +22,7 @@ const NONCE_BYTES_MIN = 16
 const NONCE_BYTES_MAX = 64
 /**
  * What is random in a nonce. Behind it stand the first 16 features, the number of the succession in which the process became
- * this replica, that of the founding, which secret a client means, and the other features. What there is none of is zero.
+ * this replica, that of the founding, which secret a dialer means, and the other features. What there is none of is zero.
  * The first release takes all of it for more of the same.
  */
 const RANDOM_BYTES = 32
@@ -62,7 +62,7 @@ const unpackr = new Unpackr({ useRecords: false, mapsAsObjects: false })
 /**
  * A nonce for an introduction, with the features that this side understands (core/features.ts).
  *
- * @param keyId that of a client's secret (key-id.ts)
+ * @param keyId that of the dialer's secret (key-id.ts)
  */
 export function drawNonce(
   features: number,
@@ -79,7 +79,7 @@ export function drawNonce(
   return nonce
 }
 
-/** Which secret an introduction means; the empty string for that of the cluster, and for earlier releases. */
+/** Which secret an introduction means; the empty string for members of earlier releases. */
 export function keyIdIn({ nonce }: Introduction): string {
   const keyId = Buffer.from(nonce.subarray(KEY_ID_AT, MORE_FEATURES_AT)).toString('hex')
   return keyId === NO_KEY_ID ? '' : keyId

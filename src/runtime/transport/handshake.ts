@@ -12,7 +12,7 @@
  * fresh; and neither side's proof can be sent back as the other's. On an encrypted link it also binds that connection. The dialer proves first: a listener gives strangers
  * nothing that they could try guesses on. Without a secret the key is empty, and the proofs only detect mix-ups.
  *
- * A client may have a secret of its own. It says which one it means, and both sides then use that one.
+ * A client may have a secret of its own, and a cluster two for a while. The dialer says which one it means, and both sides then use that one.
  */
 import { createHmac, timingSafeEqual } from 'node:crypto'
 import { ALL_FEATURES, FEATURES, WANTS_ENCRYPTION } from '../../core/protocol/features.ts'
@@ -27,7 +27,7 @@ import {
   type HandshakeFrame,
   type Introduction,
 } from './handshake-frame.ts'
-import { keyIdOf } from './key-id.ts'
+import { keyIdOf, meantOf, usedOf, type Secret } from './key-id.ts'
 import { ANYBODY, type ClientSecret, type LinkIdentity } from './transport.ts'
 
 /** How the reason begins if another replica answers than was dialed. */
@@ -59,7 +59,7 @@ export interface Handshake {
 /** One side: who it is, and what it knows. */
 export interface HandshakeSide {
   readonly local: LinkIdentity
-  readonly secret?: string | undefined
+  readonly secret?: Secret | undefined
   /** For a listener: the clients that have a secret of their own, by the id of that. */
   readonly clients?: ((keyId: string) => ClientSecret | undefined) | undefined
   /** What this side understands. All that this version does by default. */
@@ -121,6 +121,7 @@ export class ListenerHandshake implements Handshake {
   #introductions:
     | {
         readonly client: ClientSecret | undefined
+        readonly secret: string | undefined
         readonly remote: LinkIdentity
         readonly features: number
         readonly hello: Uint8Array
@@ -145,12 +146,20 @@ export class ListenerHandshake implements Handshake {
       const challenge = introduce('challenge', this.#side)
       // A process that says that it is a node is none if it means a client's secret.
       const client = frame.identity.role === 'client' ? this.#side.clients?.(keyIdIn(frame)) : undefined
-      this.#introductions = { client, remote: frame.identity, features: featuresOf(frame), hello: bytes, challenge }
+      const secret = client?.secret ?? meantOf(this.#side.secret, keyIdIn(frame))
+      this.#introductions = {
+        client,
+        secret,
+        remote: frame.identity,
+        features: featuresOf(frame),
+        hello: bytes,
+        challenge,
+      }
       return { kind: 'send', frame: challenge }
     }
     if (frame.kind !== 'proof') return unexpected(frame)
-    const { client, remote, features, hello, challenge } = this.#introductions
-    const said = { side: client === undefined ? this.#side : { ...this.#side, ...client }, hello, challenge }
+    const { client, secret, remote, features, hello, challenge } = this.#introductions
+    const said = { side: { ...this.#side, secret }, hello, challenge }
     if (!timingSafeEqual(prove({ as: 'dialer', ...said }), frame.mac))
       return { kind: 'refused', refusal: refusalFor(CLOSE.secretWrong) }
     const isTold = remote.role === 'client' && (features & FEATURES.settings) !== 0
@@ -163,7 +172,8 @@ export class ListenerHandshake implements Handshake {
 function introduce(kind: Introduction['kind'], side: HandshakeSide): Uint8Array {
   const { local, secret, encryption, features = ALL_FEATURES } = side
   const announced = encryption === undefined ? features : features | WANTS_ENCRYPTION
-  const keyId = kind === 'hello' && local.role === 'client' && secret !== undefined ? keyIdOf(secret) : ''
+  const used = usedOf(secret)
+  const keyId = kind === 'hello' && used !== undefined ? keyIdOf(used) : ''
   const nonce = drawNonce(announced, local, keyId)
   return writeIntroduction({ kind, identity: local, secured: secret !== undefined, nonce })
 }
@@ -177,7 +187,7 @@ interface Said {
 
 /** The length before the first introduction keeps two conversations with the same bytes in a row apart. */
 function prove({ as, side: { secret, channel }, hello, challenge }: Said): Uint8Array {
-  const hmac = createHmac('sha256', secret ?? '')
+  const hmac = createHmac('sha256', usedOf(secret) ?? '')
     .update(`quorate ${as} ${hello.length} `)
     .update(hello)
     .update(challenge)

@@ -13,6 +13,7 @@ import { isIdentity } from './handshake-frame.ts'
 import type { DialOptions, ListenOptions, TransportLimits } from './transport.ts'
 
 const MIB = 2 ** 20
+const SECRETS_MAX = 4
 
 const DEFAULTS: TransportLimits = {
   frameBytesMax: 16 * MIB,
@@ -67,6 +68,12 @@ function checkMember({ local, secret, encrypt }: DialOptions | ListenOptions): v
 
 /** Its message does not show it. Callers without types may give bytes, or `null` for none. */
 function checkSecret(secret: unknown): void {
+  if (Array.isArray(secret)) {
+    const isList =
+      secret.length > 0 && secret.length <= SECRETS_MAX && secret.every((one) => typeof one === 'string' && one !== '')
+    if (isList) return
+    throw invalid(`\`secret\` is not a text, nor a list of 1 to ${SECRETS_MAX} texts that are not empty.`)
+  }
   if (secret === '') throw invalid('`secret` is empty. Set it to what all members share, or leave it out.')
   const isText = typeof secret === 'string' || secret instanceof Uint8Array
   if (!isText && !isMissing(secret)) throw invalid('`secret` is not a text: give the same one to all members.')

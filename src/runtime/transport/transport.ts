@@ -10,6 +10,7 @@ import type { Server } from 'node:http'
 import type { QuorateError } from '../../core/base/errors.ts'
 import type { Certificates } from './certificates.ts'
 import type { LinkFaults } from './faults.ts'
+import type { Secret } from './key-id.ts'
 
 /** Who stands at one end of a link. */
 export interface LinkIdentity {
@@ -120,7 +121,7 @@ export interface TransportOptions {
    * It never travels; what does is a keyed hash, and whoever can pose as a replica may try guesses on it at leisure:
    * use at least 16 random characters. It proves who connects, and the key of encrypted links is derived from it.
    */
-  readonly secret?: string | undefined
+  readonly secret?: Secret | undefined
   /**
    * Whether links are encrypted. Those to other machines are by default, if there is a secret and the other side can;
    * with `true` all are, or there is no link; with `false` none.
