@@ -20,7 +20,7 @@ export const TIERS = {
   campaigns: files('process/campaign'),
   kills: files('process/kill'),
   /** They replace modules, so they get the sources. */
-  mocking: files('api/fence-file', 'runtime/storage/{level-sync,power-cut}', 'http/values'),
+  mocking: files('api/fence-file', 'runtime/storage/{level-sync,power-cut,sync-name}', 'http/values'),
   /** They use Vitest's own clock. */
   fakeTimers: files('api/tickets', 'http/events'),
   /** Real processes, HTTP and the command line, once each. */

@@ -126,5 +126,11 @@ export function signatureOf(file: SourceFile, member: Syntax): string {
   const body = value?.['body'] as Syntax | null | undefined
   const isField = value && !body && !isOverload(member)
   const end = body?.start ?? (isField ? (typeAnnotation ?? key)?.end : undefined) ?? member.end
-  return file.line({ start: member.start, end }).replaceAll(/^(?:get |\*)|;$/g, '')
+  return (
+    file
+      .line({ start: member.start, end })
+      .replace(/^get (\w+)\(\)/, '$1')
+      // What only checks the spelling of levels is left out.
+      .replaceAll(/^\*|;$|<L extends Level>| & CheckedLevel<L>/g, '')
+  )
 }
