@@ -48,12 +48,12 @@ export class ClientTable {
       throw invalid('clients needs a `secret` for the cluster too, or a client could leave its own out and be a member')
     }
     if (clients.length > CLIENTS_MAX) throw invalid(`clients has ${clients.length} entries: ${CLIENTS_MAX} are allowed`)
-    const clusterKeys = allOf(secret as Secret).map(keyIdOf)
+    const clusterKeys = new Set(allOf(secret as Secret).map(keyIdOf))
     for (const [index, client] of clients.entries()) {
       const known = knownClient(client, `clients[${index}]`)
       const key = keyIdOf(known.secret)
       if (this.#byName.has(known.name)) throw invalid(`clients has ${known.name} twice`)
-      const other = clusterKeys.includes(key) ? 'the cluster' : this.#byKey.get(key)?.name
+      const other = clusterKeys.has(key) ? 'the cluster' : this.#byKey.get(key)?.name
       if (other !== undefined) throw invalid(`clients.${known.name} has the secret of ${other}: give it one of its own`)
       this.#byName.set(known.name, known)
       this.#byKey.set(key, known)

@@ -214,6 +214,9 @@ test('backups from before a drop and from after its restore: count each addition
   await visitsIn(old).add('home', 1)
   await saveTo(files[2])
   const counts: number[] = []
-  for (const one of [...files, ...files]) counts.push(await restore(next, one).then(() => visitsIn(next).get('home')))
+  for (const one of [...files, ...files]) {
+    await restore(next, one)
+    counts.push(await visitsIn(next).get('home'))
+  }
   expect(counts).toEqual([10, 10, 11, 11, 11, 11])
 })

@@ -76,7 +76,7 @@ class Model {
   run(): void {
     const random = this.#random
     // Each run keeps to one kind of call, so that calls of a kind meet.
-    const call = random.pick([this.#value, this.#round, this.#lease]).bind(this)
+    const call = random.pick([this.#value.bind(this), this.#round.bind(this), this.#lease.bind(this)])
     const rate = random.pick([0.05, 0.3])
     const calmTurns = random.pick([0, 40])
     this.#abandonRound()
