@@ -1,12 +1,14 @@
-/** The leader of a keyspace with one acceptor: retries among many other changes, and keys that have to make room. */
+/** The leader of a keyspace with one acceptor: its rounds, the order of calls, retries, and keys that have to make room. */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { membershipOf } from '../../../src/core/model/membership/membership.ts'
 import { Peers } from '../../../src/core/peers/peers.ts'
 import type { Seat } from '../../../src/core/elections/campaigns.ts'
 import { KeyspaceLeader } from '../../../src/core/leader/keyspace-leader.ts'
+import type { LedCall } from '../../../src/core/leader/led-entry.ts'
 import type { Accept, Prepare } from '../../../src/core/protocol/message.ts'
 import { resolveCore, resolveKeyspace } from '../../../src/core/model/options/options.ts'
+import { isJournalKey, slotKey } from '../../../src/core/model/records/journal-key.ts'
 import type { RegisterRecord } from '../../../src/core/model/records/record.ts'
 import { Step } from '../../../src/core/protocol/step.ts'
 import { accept, EMPTY_REGISTER, prepare } from '../../../src/core/model/paxos/acceptor.ts'
@@ -35,8 +37,18 @@ interface Asked {
   readonly isRetry?: boolean
 }
 
+interface Result {
+  /** What the leader has answered. */
+  kind?: string
+  /** Set when the caller no longer waits. */
+  isOver?: boolean
+}
+
 class Bench {
   readonly records = new Map<string, RegisterRecord>()
+  /** The requests that the acceptor has got. */
+  readonly asked: string[] = []
+  resignations = 0
   readonly #step = new Step()
   readonly #requests: { readonly proposal: Proposal; readonly request: Prepare | Accept }[] = []
   readonly #peers = new Peers({ membership, local: 0, life: undefined, options })
@@ -51,21 +63,30 @@ class Bench {
     local: 0,
     run: (proposal) => this.#turn(proposal, (turn) => proposal.begin(turn)),
     drop: () => {},
-    resign: () => {},
+    resign: () => void this.resignations++,
   })
 
-  /** The result gets its `kind` when the leader has answered. */
-  call({ op, at = op, key = 'a', others, change = SET, isRetry = false }: Asked): { kind?: string } {
-    const result: { kind?: string } = {}
+  call({ op, at = op, key = 'a', others, change = SET, isRetry = false }: Asked): Result {
+    const result: Result = {}
     const attempt = { op, at, isRetry, change, proposed: undefined }
-    const failed = (why: string): void => void (result.kind = why)
-    const call = { key, others, attempt, isRetry, isOver: false, proposed: () => {}, failed }
-    this.#leader.serve({ ...call, told: ({ kind }) => void (result.kind = kind) }, NOW, this.#step)
+    const call: LedCall = {
+      key,
+      others,
+      attempt,
+      isRetry,
+      get isOver() {
+        return result.isOver === true
+      },
+      proposed: () => {},
+      failed: (why) => void (result.kind = why),
+      told: ({ kind }) => void (result.kind = kind),
+    }
+    this.#leader.serve(call, NOW, this.#step)
     return result
   }
 
-  /** The acceptor answers until no request for these keys is left. */
-  answer(isAnswered: (key: string) => boolean = () => true): void {
+  /** The acceptor answers until no request for these keys is left. With `isLost` it answers one, and that does not arrive. */
+  answer(isAnswered: (key: string) => boolean = () => true, { isLost = false } = {}): void {
     for (;;) {
       const at = this.#requests.findIndex(({ request }) => isAnswered(request.key))
       const [next] = at < 0 ? [] : this.#requests.splice(at, 1)
@@ -76,7 +97,10 @@ class Bench {
       if (after.kind === 'preempted') throw new Error('the leader has preempted itself')
       this.records.set(request.key, after.record)
       const kind = request.kind === 'prepare' ? 'promised' : 'accepted'
-      this.#turn(proposal, (turn) => proposal.receive(0, { ...after.record, kind, id: 0, round: request.round }, turn))
+      const answer = { ...after.record, kind, id: 0, round: request.round } as const
+      this.asked.push(`${request.kind} ${request.key}`)
+      this.#turn(proposal, (turn) => (isLost ? proposal.lost(0, turn) : proposal.receive(0, answer, turn)))
+      if (isLost) return
     }
   }
 
@@ -151,4 +175,89 @@ test('a transaction that waits while other keys fill the memory: a change of one
   expect(read.kind).toBeUndefined()
   bench.answer()
   expect(read.kind).toBe('read')
+})
+
+/** A leader that has written these keys once. */
+function knowing(...keys: readonly string[]): Bench {
+  const bench = new Bench()
+  for (const [i, key] of keys.entries()) bench.call({ op: 100 + i, key })
+  bench.answer()
+  bench.asked.length = 0
+  return bench
+}
+
+test('a change of a key that the leader knows: takes one round trip', () => {
+  const bench = knowing('a')
+  const change = bench.call({ op: 1 })
+  bench.answer()
+  expect([change.kind, bench.asked]).toEqual(['applied', ['accept a']])
+})
+
+test('a change that was stored, and whose answer was lost: the next one builds on it', () => {
+  const bench = knowing('a')
+  const lost = bench.call({ op: 1 })
+  bench.answer(() => true, { isLost: true })
+  const next = bench.call({ op: 2, change: { ...SET, ifRevision: 2 } })
+  bench.answer()
+  expect([lost.kind, next.kind]).toEqual(['unavailable', 'applied'])
+})
+
+test('two attempts in one round, and a change between them that meets their condition: both fail', () => {
+  const bench = knowing('a')
+  const attempt = { op: 2, change: { ...SET, ifRevision: 3 } }
+  const results = [{ op: 1 }, attempt, { op: 3 }, { ...attempt, isRetry: true }].map((asked) => bench.call(asked))
+  bench.answer()
+  expect(results.map(({ kind }) => kind)).toEqual(['applied', 'condition-failed', 'applied', 'condition-failed'])
+  expect(bench.records.get('a')?.state.revision).toBe(3)
+})
+
+test('a journal that cannot be decoded: the leader resigns, and tells the calls that wait', () => {
+  const bench = new Bench()
+  const state = { ...EMPTY_REGISTER.state, value: packValues([VALUE]), revision: 1 }
+  bench.records.set(slotKey(0), { ...EMPTY_REGISTER, accepted: { counter: 0, proposer: 9, step: 1 }, state })
+  const change = bench.call({ op: 1 })
+  expect(() => bench.answer()).toThrow(SyntaxError)
+  expect([bench.resignations, change.kind]).toEqual([1, 'not-leader'])
+})
+
+test('a read of the journal: is answered once the registers have all that was committed', () => {
+  const bench = knowing('a', 'b')
+  const transaction = bench.call({ ...TRANSACTION, op: 1 })
+  bench.answer(isJournalKey)
+  const read = bench.call({ op: 0, key: slotKey(0), change: { kind: 'read' } })
+  bench.answer((key) => key !== 'b')
+  expect([transaction.kind, read.kind]).toEqual(['applied', undefined])
+  bench.answer()
+  expect(read.kind).toBe('read')
+})
+
+test('a transaction that shares a key with one that waits: comes after it', () => {
+  const bench = knowing('a', 'c')
+  const results = [bench.call({ ...TRANSACTION, op: 1 }), bench.call({ ...TRANSACTION, op: 2, others: ['c'] })]
+  bench.answer((key) => key !== 'b')
+  expect(results).toEqual([{}, {}])
+  bench.answer()
+  expect(results).toEqual([{ kind: 'applied' }, { kind: 'applied' }])
+})
+
+test('transactions of a key that cannot be read, one of them given up: the one behind them goes on', () => {
+  const bench = knowing('a')
+  const first = bench.call({ ...TRANSACTION, op: 1 })
+  bench.call({ ...TRANSACTION, op: 2 }).isOver = true
+  const last = bench.call({ ...TRANSACTION, op: 3, others: ['c'] })
+  bench.answer((key) => key === 'b', { isLost: true })
+  bench.answer()
+  expect([first.kind, last.kind]).toEqual(['unavailable', 'applied'])
+})
+
+test('large transactions: share no journal entry beyond valueBytesMax, and one that is larger by itself fails', () => {
+  const bench = new Bench()
+  const results = [0.4, 0.4, 0.4, 1].map((share, i) => {
+    const value = packValues([new Uint8Array(Math.floor(share * options.valueBytesMax)), VALUE])
+    return bench.call({ op: 1 + i, others: ['b'], change: { ...SET, value } })
+  })
+  bench.answer()
+  expect(results.map(({ kind }) => kind)).toEqual(['applied', 'applied', 'applied', 'too-large'])
+  const entries = [...bench.records].filter(([key, { state }]) => isJournalKey(key) && state.value !== null)
+  expect(entries.reduce((sum, [, { state }]) => sum + state.revision, 0)).toBe(2)
 })

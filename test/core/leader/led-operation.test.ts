@@ -1,4 +1,4 @@
-/** An update of a keyspace with a leader, in the process that made it: which value it returns. */
+/** An update of a keyspace with a leader, in the process that made it: which value it returns, and when it is in doubt. */
 import { expect, test } from 'vitest'
 import { Random } from '../../../src/core/base/random.ts'
 import { membershipOf } from '../../../src/core/model/membership/membership.ts'
@@ -9,6 +9,7 @@ import { Step } from '../../../src/core/protocol/step.ts'
 import type { SubmitResult, Told } from '../../../src/core/protocol/submit-message.ts'
 import { Turn } from '../../../src/core/requests/turn.ts'
 import { WriteClock } from '../../../src/core/requests/write-clock.ts'
+import { matching } from '../matching.ts'
 
 const NO_SEARCH: LeaderSearch = { enqueue: () => {}, left: () => true, answered: () => {} }
 
@@ -88,3 +89,48 @@ test('an update that this process has proposed as the leader: is in doubt, thoug
   answer({ kind: 'unavailable', mayLand: false })
   expect(turn.result).toMatchObject({ code: 'QUORATE_UNAVAILABLE', outcome: 'unknown', retry: 'same-operation' })
 })
+
+test.for([
+  { mayLand: false, outcome: 'none' },
+  { mayLand: true, outcome: 'unknown' },
+])(
+  'a second attempt of an update that fails with mayLand $mayLand: has the outcome $outcome',
+  ({ mayLand, outcome }) => {
+    const { turn, submitted, answer } = updateOf()
+    for (const kind of ['read', 'condition-failed'] as const) {
+      submitted()
+      answer(told({ kind, now: now(5) }))
+    }
+    submitted()
+    answer({ kind: 'unavailable', mayLand })
+    expect(turn.result).toMatchObject({
+      code: 'QUORATE_UNAVAILABLE',
+      outcome,
+      message: matching(/^update in orders: /),
+    })
+  },
+)
+
+test('an attempt without an answer, and one that is turned down twice: the first can still take effect', () => {
+  const { operation, turn, submitted, answer } = updateOf()
+  submitted()
+  answer(told({ kind: 'read', now: now(5) }))
+  submitted()
+  submitted()
+  answer({ kind: 'not-leader', isOver: true, mayLand: false, leader: undefined })
+  operation.refused(TO, 'forbidden', turn)
+  expect(turn.result).toMatchObject({ outcome: 'unknown' })
+})
+
+test.for([
+  [{ kind: 'repeated', revision: 6 }, 'unknown'],
+  [{ kind: 'forgotten' }, 'unknown'],
+  [{ kind: 'cancelled' }, 'none'],
+] as const)(
+  'an update that this process finds %o as the leader: has the outcome %s until that is chosen',
+  ([verdict, outcome]) => {
+    const { operation } = updateOf()
+    operation.proposed(verdict, undefined)
+    expect(operation.outcome()).toBe(outcome)
+  },
+)
