@@ -3,6 +3,11 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { Recollection } from '../../../src/core/protocol/election-message.ts'
 import { voterCount } from '../../../src/core/model/leases/group.ts'
+import { ElectionVoter } from '../../../src/core/elections/election-voter.ts'
+import { Additions } from '../../../src/core/model/membership/additions.ts'
+import { membershipOf } from '../../../src/core/model/membership/membership.ts'
+import { resolveCore } from '../../../src/core/model/options/options.ts'
+import { Step } from '../../../src/core/protocol/step.ts'
 import { FLOOR_GAP, VoteRecovery } from '../../../src/core/elections/vote-recovery.ts'
 import { majorityOf } from '../../../src/core/model/quorum/quorum.ts'
 import { holds } from '../../property.ts'
@@ -106,4 +111,34 @@ test('a leader elected with the lost vote: at least one of its voters has answer
     expect(floor).toBe(9 + FLOOR_GAP)
   })
   holds(property, { numRuns: 300 })
+})
+
+describe('a voter of three that has lost its votes, beside an added member', () => {
+  /** It has waited, and has then asked with id 2. */
+  function asking(): { readonly voter: ElectionVoter; readonly hear: (member: number) => boolean } {
+    const membership = membershipOf(['a', 'b', 'c'].map((id) => ({ id, zone: '' })))
+    new Additions(membership).learn([{ id: 'd', zone: '', url: 'ws://d', stage: 'joined' }])
+    const storage = { read: () => undefined, isFull: () => false }
+    const options = resolveCore({})
+    const voter = new ElectionVoter({ index: 0, membership, options, asksOthers: true, ...storage })
+    voter.asks(1, 0)
+    voter.asks(2, 2 * options.leaseMsMax)
+    const hear = (member: number): boolean => {
+      voter.heard(member, { ...OTHER_LIFE, voted: 7, id: 2 }, new Step())
+      return voter.recalls
+    }
+    return { voter, hear }
+  }
+
+  test('the answer of the member, which is no voter: does not count', () => {
+    const { hear } = asking()
+    expect([hear(3), hear(1), hear(2)]).toEqual([false, false, true])
+  })
+
+  test('its floor: is a promise in keyspaces with a leader, also in those that were used before', () => {
+    const { voter, hear } = asking()
+    expect(voter.floorOf('orders').counter).toBe(0)
+    for (const member of [1, 2]) hear(member)
+    expect(voter.floorOf('orders').counter).toBe(7 + FLOOR_GAP)
+  })
 })

@@ -195,6 +195,14 @@ describe('a voter', () => {
     expect(bench.sent({ kind: 'resign', ...head(), generation: 1, proposer: 1 })).toEqual([])
   })
 
+  test('a resignation in a group without a vote: takes no room from other groups', () => {
+    const bench = new Bench({ groupsMax: 1 })
+    expect(bench.sent({ kind: 'resign', ...head('lock:y'), generation: 1, proposer: 1 })).toEqual([])
+    bench.ask(preVote(2))
+    bench.ask(vote(1))
+    expect(bench.sent({ kind: 'resign', ...head(), generation: 1, proposer: 1 })).toHaveLength(1)
+  })
+
   test('a candidate whose link is gone: is not told', () => {
     const bench = new Bench()
     bench.ask(vote(1))
