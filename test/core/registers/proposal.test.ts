@@ -3,10 +3,11 @@ import { expect, test } from 'vitest'
 import { NO_BALLOT, type Ballot } from '../../../src/core/base/ballot.ts'
 import { Random } from '../../../src/core/base/random.ts'
 import { Coordinator } from '../../../src/core/coordinator/coordinator.ts'
-import type { Answer, Prepare } from '../../../src/core/protocol/message.ts'
+import type { Accept, Answer, Prepare } from '../../../src/core/protocol/message.ts'
 import { resolveCore, resolveKeyspace } from '../../../src/core/model/options/options.ts'
 import { membershipOf } from '../../../src/core/model/membership/membership.ts'
-import { UNWRITTEN, withChange } from '../../../src/core/model/paxos/register-state.ts'
+import { erasedState, proposedBy, UNWRITTEN, withChange } from '../../../src/core/model/paxos/register-state.ts'
+import type { RegisterState } from '../../../src/core/model/records/record.ts'
 import { Step } from '../../../src/core/protocol/step.ts'
 
 /** A coordinator of three reachable replicas, with answers written by hand. */
@@ -42,18 +43,24 @@ class Bench {
     return this.#act((step) => this.coordinator.call(call, this.#now, step))
   }
 
+  /** The replica of the process has promised this for the key, and cannot take over what others have accepted. */
+  stuck(promised: Ballot): Step {
+    const stuck = { kind: 'stuck', id: 0, round: 0, definition: this.#keyspace.definition, key: 'k', promised } as const
+    return this.#act((step) => this.coordinator.receive(stuck, 0, this.#now, step))
+  }
+
   receive(answer: Answer, replica: number): Step {
     return this.#act((step) => this.coordinator.receive(answer, replica, this.#now, step))
   }
 
   /** Ticks until the next `prepare`. Returns it with its receivers. */
-  nextRound(): { readonly ballot: Ballot; readonly afterMs: number } {
+  nextRound(): { readonly ballot: Ballot; readonly afterMs: number; readonly step: Step } {
     const sinceMs = this.#nowMs
     while (this.#nowMs < sinceMs + 60_000) {
       this.#nowMs += 5
       const step = this.#act((tick) => this.coordinator.tick(this.#now, tick))
       const [round] = preparesIn(step)
-      if (round !== undefined) return { ballot: round.message.ballot, afterMs: this.#nowMs - sinceMs }
+      if (round !== undefined) return { ballot: round.message.ballot, afterMs: this.#nowMs - sinceMs, step }
     }
     throw new Error('there was no other round within a minute')
   }
@@ -109,3 +116,35 @@ test('a change of what most acceptors hold: goes to them without its earlier ope
   // It may lack other states as well.
   expect(accepts(round()[1])).toEqual({ 0: 'amend 1', 1: 'amend 1', 2: 'accept 2' })
 })
+
+test('a register that is stuck behind a promise: its first round has a higher ballot', () => {
+  const [first] = preparesIn(new Bench().stuck({ counter: 70, proposer: 9, step: 0 }))
+  expect(first?.message.ballot.counter).toBeGreaterThan(70)
+})
+
+test.for([
+  ['finds it applied', true, { kind: 'register', revision: 1 }],
+  ['cannot tell', false, { code: 'QUORATE_UNAVAILABLE', outcome: 'unknown' }],
+] as const)(
+  'a change whose second round %s, and whose third finds it in no list: is not applied again',
+  ([, isListed, result]) => {
+    const bench = new Bench()
+    /** Both phases of the round that this step begins. Returns what it has proposed, and the replies. */
+    const play = (begun: Step, state: RegisterState, kind: 'accepted' | 'preempted') => {
+      const asked = preparesIn(begun)
+      const { id, ballot } = (asked[0] as (typeof asked)[0]).message
+      const accepted = { ...ballot, counter: ballot.counter - 1 }
+      const sent = asked.map(({ to }) => bench.receive({ kind: 'promised', id, round: 0, accepted, state }, to))
+      const { state: proposed } = (sent.at(-1) as Step).messages[0] as Accept
+      const promised = { ...ballot, counter: ballot.counter + 1 }
+      const replies = [0, 1].flatMap((to) => bench.receive({ kind, id, round: 1, promised }, to).replies)
+      return { ballot, proposed, replies }
+    }
+    // So many changes have followed that it names neither their operations nor all of their proposers.
+    const later = { ...erasedState(200, Number.MAX_SAFE_INTEGER), value: new Uint8Array(1) }
+    const first = play(bench.put(), UNWRITTEN, 'preempted')
+    const second = play(bench.nextRound().step, isListed ? first.proposed : later, 'preempted')
+    const third = play(bench.nextRound().step, proposedBy(later, second.ballot), 'accepted')
+    expect([third.proposed.revision, third.replies]).toMatchObject([200, [{ result }]])
+  },
+)

@@ -1,4 +1,4 @@
-/** Calls of a client that lacks a right: reads that a replica finishes for it, and what it is told if replicas refuse. */
+/** Reads of registers that meet trouble, and calls of a client that lacks a right: a replica reads for it, or refuses. */
 import { expect, test } from 'vitest'
 import { QuorateError } from '../../../src/core/base/errors.ts'
 import { Random } from '../../../src/core/base/random.ts'
@@ -120,4 +120,24 @@ test.for([
   expect(error).toBeInstanceOf(QuorateError)
   expect(error).toMatchObject({ code: 'QUORATE_FORBIDDEN', outcome })
   expect(error).toMatchObject({ message: matching('client x lacks a right') })
+})
+
+test('no replica reads for it in time: the error says what it has waited for', () => {
+  const { client } = delegated()
+  client.later(client.keyspace.timeoutMs)
+  const message = matching('no replica could complete the change that is under way')
+  expect(client.results).toMatchObject([{ code: 'QUORATE_TIMEOUT', outcome: 'none', message }])
+})
+
+function look(client: Client, { stale = false } = {}): readonly Sent[] {
+  const call = { kind: 'look', tag: 1, keyspace: client.keyspace, key: 'k', stale } as const
+  return client.run((now, step) => client.coordinator.call(call, now, step))
+}
+
+test('a read that learns of a newer recovery epoch twice: joins a round, and later reads know the epoch', () => {
+  const client = new Client({ mode: 'cp' })
+  const again = client.answer(look(client), () => ({ kind: 'outdated', births: [0, 5] }))
+  expect(kindsOf(again)).toEqual(['inquire', 'inquire'])
+  expect(kindsOf(client.answer(again, () => ({ kind: 'outdated', births: [0, 6] })))).toEqual(['prepare', 'prepare'])
+  expect(look(client, { stale: true })).toMatchObject([{ message: { kind: 'inquire', births: [0, 6] } }])
 })
