@@ -17,6 +17,7 @@ const ADDED = 3
 class Bench {
   readonly #coordinator: Coordinator
   readonly #keyspace: Keyspace
+  readonly #registers: Keyspace
   readonly #additions: Additions
   #monoMs = 100
 
@@ -27,6 +28,7 @@ class Bench {
     this.#coordinator = new Coordinator({ ...place, options, random: new Random(1) })
     const carts = resolveKeyspace('carts', { mode: 'ap', conflicts: 'lww', n: 2, r: 2, w: 2 }, membership)
     this.#keyspace = this.#coordinator.keyspace(carts)
+    this.#registers = this.#coordinator.keyspace(resolveKeyspace('accounts', { mode: 'cp' }, membership))
     this.#additions = new Additions(membership)
     this.step((step) => {
       for (const replica of [0, 1, 2]) this.#meet(replica, step)
@@ -81,6 +83,16 @@ class Bench {
     return this.step((step) => this.#coordinator.receive(answer, from, this.#now, step))
   }
 
+  look(key: string, { stale }: { readonly stale: boolean }): void {
+    const call = { kind: 'look', tag: 'mine', keyspace: this.#registers, key, stale } as const
+    this.step((step) => this.#coordinator.call(call, this.#now, step))
+  }
+
+  watch(key: string): void {
+    const plan = { keyspace: this.#keyspace, prefix: key, isKey: true }
+    this.step((step) => this.#coordinator.listeners.open('mine', plan, this.#now, step))
+  }
+
   cancel(id: number): Step {
     return this.step((step) => this.#coordinator.cancel(id, this.#now, step))
   }
@@ -125,4 +137,36 @@ test.for<readonly ['get' | 'put', Level | undefined]>([
   expect(bench.cancel(id).replies).toEqual([])
   const second = (moved[1] as (typeof moved)[0])[1]
   expect(bench.cancel(second.id).replies).toMatchObject([{ tag: 'mine', result: { code: 'QUORATE_ABORTED' } }])
+})
+
+/** A key of which the added member becomes a replica. */
+function movingKey(): string {
+  const bench = new Bench()
+  bench.advance('placed')
+  return KEYS.find((key) => bench.replicasOf(key).includes(ADDED)) as string
+}
+
+test('a watcher of a key that moves: listens to its present replicas', () => {
+  const [bench, key] = [new Bench(), movingKey()]
+  bench.watch(key)
+  bench.advance('placed')
+  const { to, messages } = bench.advance('closed')
+  expect(to.filter((_, at) => messages[at]?.kind === 'watch')).toEqual(bench.replicasOf(key))
+})
+
+test('a put that is acknowledged by a member without its key: does not count that one', () => {
+  const bench = new Bench()
+  const [write] = sentIn(bench.call({ kind: 'put', key: 'k', level: undefined }).step).values()
+  const steps = [ADDED, ...bench.replicasOf('k')].map((from) => bench.answer(write as Write, from))
+  expect(steps.map(({ replies }) => replies)).toMatchObject([[], [], [{ result: { receipt: { reached: 2 } } }]])
+})
+
+test.for([
+  { stale: false, sends: ['prepare', 'prepare'] },
+  { stale: true, sends: [] },
+])('a read of a register with stale $stale, when keys have moved: sends $sends', ({ stale, sends }) => {
+  const bench = new Bench()
+  bench.look('k', { stale })
+  bench.advance('placed')
+  expect(bench.advance('closed').messages.map(({ kind }) => kind)).toEqual(sends)
 })

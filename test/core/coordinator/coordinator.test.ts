@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { Random } from '../../../src/core/base/random.ts'
 import { Coordinator } from '../../../src/core/coordinator/coordinator.ts'
 import type { Call } from '../../../src/core/requests/coordinator-calls.ts'
-import type { Answer, LocalMessage } from '../../../src/core/protocol/message.ts'
+import type { Answer, LocalMessage, WatchRequest } from '../../../src/core/protocol/message.ts'
 import type { Keyspace } from '../../../src/core/requests/keyspace.ts'
 import type { OperationId } from '../../../src/core/requests/operation-name.ts'
 import {
@@ -119,6 +119,16 @@ describe('when it wants to wake', () => {
     expect(step.replies).toMatchObject([{ tag: 'get', result: { code: 'QUORATE_TIMEOUT' } }])
   })
 
+  test('a watcher that no replica answers: fails at its deadline', () => {
+    const bench = new Bench()
+    const plan = { keyspace: bench.keyspace, prefix: '', isKey: false }
+    bench.step((now, step) => bench.coordinator.listeners.open('watch', plan, now, step))
+    bench.monoMs += bench.keyspace.timeoutMs - 1
+    expect(bench.tick().replies).toEqual([])
+    bench.monoMs += 1
+    expect(bench.tick().replies).toMatchObject([{ tag: 'watch', result: { code: 'QUORATE_UNAVAILABLE' } }])
+  })
+
   test('nothing in flight: only for the next ping', () => {
     const bench = new Bench()
     bench.monoMs += 10
@@ -207,6 +217,15 @@ describe('identities', () => {
 })
 
 describe('what is sent', () => {
+  test('a replica that has answered a watcher: is asked again at once, from the position that it has told', () => {
+    const bench = new Bench()
+    const plan = { keyspace: bench.keyspace, prefix: '', isKey: false }
+    const [first] = bench.step((now, step) => bench.coordinator.listeners.open('watch', plan, now, step)).messages
+    const told = { kind: 'watched', round: 0, run: 1, since: 0, position: 7, isGap: true, changes: [] } as const
+    const { to, messages } = bench.answer(1, { ...told, id: (first as WatchRequest).id })
+    expect([to, messages]).toMatchObject([[1], [{ kind: 'watch', run: 1, since: 7, waits: true }]])
+  })
+
   test('one record to many replicas: each is told its own clock, of before the operation began', () => {
     const bench = new Bench({ conflicts: 'lww' })
     for (const replica of [0, 1, 2]) bench.pong(replica, 5_000 + replica)

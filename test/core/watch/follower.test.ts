@@ -62,3 +62,33 @@ test('a key that changes all the time does not hold back where a later watcher b
     expect(of.progress).toEqual({ positions: AT[i] })
   }
 })
+
+test('values that expire: a later watcher is told the earliest time of those that are left', () => {
+  const { of } = follower()
+  of.changed(['tea', 'milk'].map((key) => ({ key, version: 1 })))
+  of.next()
+  of.passed('tea', { version: 1, expires: 100 })
+  of.passed('milk', { version: 1, expires: 200 })
+  expect(of.progress.expires).toBe(100)
+  of.tick(100)
+  expect(of.next()).toEqual({ kind: 'read', keys: ['tea'] })
+  of.passed('tea', { version: 0 })
+  expect(of.progress.expires).toBe(200)
+})
+
+test('a value that an earlier watcher has told: is a gap at the moment of its expiry', () => {
+  const positions = (): typeof FIRST => FIRST
+  const from = { positions: FIRST, expires: 100 }
+  const of = new Follower({ prefix: '', isKey: false, remembers: false, hasRevisions: false, positions, from })
+  of.began(false)
+  of.tick(99)
+  expect([of.next(), of.dueAtMs]).toEqual([undefined, 100])
+  of.tick(100)
+  expect(of.next()).toEqual({ kind: 'gap' })
+})
+
+test('more than 65,536 keys: the oldest 1,025 are forgotten, and the others are not told again', () => {
+  const { of } = follower()
+  for (let key = 0; key <= 65_536; key++) of.passed(String(key), { version: 1 })
+  expect(['1025', '1024'].map((key) => of.passed(key, { version: 1 }))).toEqual([false, true])
+})

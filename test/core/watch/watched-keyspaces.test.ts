@@ -172,6 +172,18 @@ describe('a replica that is watched', () => {
     expect(told.every(({ isGap, changes }) => !isGap && changes.length === 0)).toBe(true)
   })
 
+  test('a watcher of a quiet key that does not ask again: gets one position, after more than an eighth of the log', () => {
+    const bench = new Bench(64)
+    bench.ask({ run: 0 })
+    bench.ask({ prefix: 'quiet', isKey: true })
+    const told = Array.from({ length: 40 }, (_, i) => {
+      bench.change(`k${i}`)
+      bench.nowMs += 100
+      return bench.tick()
+    })
+    expect(told.flat()).toMatchObject([{ position: 9, changes: [] }])
+  })
+
   test('a connection that closed: is told nothing; an hour without requests ends the log', () => {
     const bench = new Bench()
     bench.ask({ run: 0 })
