@@ -1,4 +1,5 @@
 /** The quick way of a frame and the general one: the same answers, records and hash trees, whatever the frame holds. */
+import { cpSync } from 'node:fs'
 import fc from 'fast-check'
 import { expect, test, vi } from 'vitest'
 import { HashTrees } from '../../src/core/model/hash-tree/hash-tree.ts'
@@ -677,3 +678,69 @@ test('a change of a leader in which one byte is another, or that is cut off: is 
       await compare([LED_BEGINNING, { bytes: changed, atMs: 1 }])
   }
 })
+
+type Plain = 'value' | 'sibling' | 'mint'
+
+/** The write of a key that has seen the one before it. */
+function nthWrite(kind: Plain, n: number, more: object = {}): Message {
+  const place = { id: 10 + n, round: 0, keyspace: KEYSPACES[kind === 'value' ? 0 : 1] as number, key: 'k' }
+  const content = { op: 100 + n, at: stampOf(START_MS) + n, by: 'client', value: Buffer.from(`value ${n}`) }
+  if (kind === 'mint') {
+    // The first dot follows those that were erased.
+    const context = n === 1 ? EMPTY_CONTEXT : { vector: [LIFE.incarnation, n + 1], cloud: [] }
+    return { kind, ...place, ...LIFE, ...content, context, again: false, ...more }
+  }
+  const siblings = [{ actor: 3, counter: n, ...content }]
+  const dotted = { kind: 'dotted', context: { vector: [3, n], cloud: [] }, siblings, replaced: [] } as const
+  const written = kind === 'value' ? ({ kind: 'lww', ...content } as const) : dotted
+  return { kind: 'write', ...place, asOf: LIFE.run, repairs: false, record: written, ...more }
+}
+
+test.for(['value', 'sibling', 'mint'] as const)(
+  'a %s that goes the quick way: is told to watchers alike',
+  async (kind) => {
+    const range = { keyspace: KEYSPACES[kind === 'value' ? 0 : 1] as number, prefix: '', isKey: false }
+    const watch: Message = { kind: 'watch', id: 5, round: 0, ...range, run: LIFE.run, since: 0, waits: false }
+    const sent = [nthWrite(kind, 1), watch, nthWrite(kind, 2), watch].map((message) => ({
+      bytes: frameOf([message]),
+      atMs: 1,
+    }))
+    // With the values that `compare` begins with, and without the first dot of a key.
+    expect(await compare(sent)).toBe(kind === 'mint' ? 2 : 3)
+  },
+)
+
+test.for<readonly [string, Plain, object]>([
+  ['a mint for another run', 'mint', { run: LIFE.run + 1 }],
+  ['a mint for another incarnation', 'mint', { incarnation: LIFE.incarnation + 1 }],
+  ['a mint that deletes', 'mint', { value: null }],
+  ['a mint that expires', 'mint', { expires: START_MS + 50 }],
+  ['a mint of a value beyond the limit', 'mint', { value: Buffer.alloc(201) }],
+  ['a sibling that repairs', 'sibling', { repairs: true }],
+])('%s, of a key that has a value: goes the general way', async ([, kind, more]) => {
+  const sent = [nthWrite(kind, 1), nthWrite(kind, 2, more)].map((message) => ({ bytes: frameOf([message]), atMs: 1 }))
+  expect(await compare(sent)).toBe(await compare(sent.slice(0, 1)))
+})
+
+test.for([1, 2, 9, 20])('a mint that lacks its last %i bytes: goes the general way', async (cut) => {
+  const [first, second] = [1, 2].map((n) => frameOf([nthWrite('mint', n)])) as [Buffer, Buffer]
+  const sent = [first, second.subarray(0, -cut)].map((bytes) => ({ bytes, atMs: 1 }))
+  expect(await compare(sent)).toBe(await compare(sent.slice(0, 1)))
+})
+
+test.for(['value', 'sibling', 'mint'] as const)(
+  'a %s that has gone the quick way: is there after a crash',
+  async (kind) => {
+    const [directory, copy] = [await newDirectory(), await newDirectory()]
+    const side = new Side(await openIn(directory), ALONE, { isQuick: true })
+    for (const messages of [[open(LWW), open(SIBLINGS)], [nthWrite(kind, 1)], [nthWrite(kind, 2)]]) {
+      side.frame(frameOf(messages), 0)
+      await side.settle()
+    }
+    expect(side.quick).toBeGreaterThan(0)
+    cpSync(directory, copy, { recursive: true })
+    const after = new Side(await openIn(copy), ALONE, { isQuick: false })
+    expect(await after.records()).toEqual(await side.records())
+    for (const { storage } of [side, after]) await storage.close()
+  },
+)

@@ -11,6 +11,9 @@ import { digestLww } from '../../../src/core/model/records/lww-record.ts'
 import { ABSENT } from '../../../src/core/model/records/merge.ts'
 import { membershipOf } from '../../../src/core/model/membership/membership.ts'
 import { Coordinator } from '../../../src/core/coordinator/coordinator.ts'
+import { PlainGet } from '../../../src/core/fast-path/fast-get.ts'
+import { PlainPut } from '../../../src/core/fast-path/fast-put.ts'
+import { PlainLook } from '../../../src/core/fast-path/fast-register-read.ts'
 import type {
   Accept,
   Answer,
@@ -32,6 +35,7 @@ import { holds } from '../../property.ts'
 const IDS = ['a', 'b', 'c']
 const WALL = 1_700_000_000_000
 const KEYS = 6
+const PLAIN = [PlainPut, PlainGet, PlainLook]
 /** Answers are overdue in multiples of five milliseconds: so mostly those to one call in a tick. */
 const TICK_MS = 6
 
@@ -95,6 +99,8 @@ class Bench {
   /** What the last event led to. */
   sent: string[] = []
   ended: string[] = []
+  /** How many calls have ended without an operation. */
+  quick = 0
   /** Whether several calls acted in one tick. They do so in an order of their own, which changes whom the next one asks. */
   isMixed = false
   readonly coordinator: Coordinator
@@ -133,6 +139,13 @@ class Bench {
     else if (event.kind === 'cancel' && this.#ids[event.call] !== undefined) {
       this.#act((step) => this.coordinator.cancel(this.#ids[event.call] as number, this.#now, step))
     }
+  }
+
+  /** Time passes without a tick, and then each replica answers the first call, and what that asks next. */
+  answerAfter(ms: number, what: Says): void {
+    this.#now.monoMs += ms
+    for (const index of [...IDS.keys(), ...IDS.keys()])
+      this.#answer({ kind: 'answer', call: 0, replica: index, says: what })
   }
 
   #pass(ms: number): void {
@@ -200,6 +213,7 @@ class Bench {
       this.sent.push(`${to} ${JSON.stringify({ ...message, id: 0 })}`)
     }
     for (const { tag, result } of step.replies) this.ended.push(`${String(tag)} ${shownResult(result)}`)
+    this.quick += step.replies.filter(({ result }) => PLAIN.some((kind) => result instanceof kind)).length
   }
 }
 
@@ -327,4 +341,20 @@ test('a read of a register, whatever two acceptors answer, in either order: ends
     }
   }
   expect(quick).toBeGreaterThan(8)
+})
+
+test.for([
+  ['put', 'done'],
+  ['mint', 'done'],
+  ['get', 'done'],
+  ['get', 'absent'],
+  ['look', 'done'],
+] as const)('a %s that all answer with %s: ends the quick way, alike, and not after its time', ([kind, what]) => {
+  const [quick, general, late] = [new Bench(true), new Bench(false), new Bench(true)]
+  for (const bench of [quick, general, late]) {
+    bench.run({ kind, timeoutMs: 40 })
+    bench.answerAfter(bench === late ? 40 : 3, what)
+  }
+  expect([quick.quick, general.quick, late.ended]).toEqual([1, 0, []])
+  expect([quick.sent, quick.ended]).toEqual([general.sent, general.ended])
 })
