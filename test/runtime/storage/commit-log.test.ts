@@ -93,6 +93,22 @@ describe('commit log', () => {
     }
   })
 
+  it('logs that fill up: one follows the other, and what LevelDB has taken over leaves the memory', async () => {
+    const directory = await newDirectory()
+    const storage = await openIn(directory, { cacheBytesMax: 1 })
+    storage.stage({ keyspace: KEYSPACE, key: 'first', record: lww(1, 'first') })
+    const inMemory = storage.read(KEYSPACE, 'first')
+    const logs = new Set<string>()
+    for (let at = 1; at < 1_000 && logs.size < 3; at++) {
+      await put(storage, 'other', at)
+      for (const log of logsOf(directory)) logs.add(log)
+    }
+    expect(logs.size).toBeGreaterThanOrEqual(3)
+    const fromDisk = storage.read(KEYSPACE, 'first')
+    expect(plain(fromDisk)).toEqual(plain(inMemory))
+    expect(fromDisk).not.toBe(inMemory)
+  })
+
   it('more changes than a log takes: LevelDB gets them meanwhile, and reads, scans and a crash show the latest', async () => {
     const directory = await newDirectory()
     const storage = await openIn(directory, { cacheBytesMax: 200_000 })

@@ -1,6 +1,8 @@
 /** What is called durable has been flushed: LevelDB keeps an unflushed write through a crash of the process only. */
+import { existsSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
-import { expect, test, vi } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { logName, removeLogs } from '../../../src/runtime/storage/disk/commit-log-file.ts'
 import { committed, lww, range } from '../../contract/storage-model.ts'
 import { newDirectory, openIn } from './level-directories.ts'
 
@@ -65,6 +67,17 @@ test('a new directory in a new one: their names are flushed before anything is s
   await storage.close()
   await (await openIn(directory)).close()
   expect(folders).toHaveLength(4)
+})
+
+test('a log that is removed on macOS: its folder is flushed, which empties the cache of the drive', async () => {
+  const directory = await newDirectory()
+  const log = path.join(directory, logName(1))
+  writeFileSync(log, '')
+  folders.length = 0
+  const platform = vi.spyOn(process, 'platform', 'get').mockReturnValue('darwin')
+  onTestFinished(() => platform.mockRestore())
+  await removeLogs(directory, [1])
+  expect([folders, existsSync(log)]).toEqual([[directory], false])
 })
 
 test('LevelDB refuses what a log has: no further write is accepted, and the next start has all that was acknowledged', async () => {
