@@ -165,6 +165,12 @@ test.for([
   ['a short secret', {}, { secret: 'short' }, /clients\.x\.secret is too short/],
   ['the secret of the cluster', {}, { secret }, /clients\.x has the secret of the cluster/],
   ['a right that is none', {}, { may: ['all'] }, /clients\.x\.may has "all"/],
+  [
+    'a right that has their secret',
+    {},
+    { may: ['read a secret of some client'] },
+    /^(?!.*some client).*use rights such as/,
+  ],
   ['a name with spaces', {}, { name: 'a b' }, /not a name for clients\[0\]/],
   ['a misspelt field', {}, { rights: [] }, /"rights" is not an option/],
 ] as const)('clients with %s: the node does not start', async ([, options, client, message]) => {

@@ -2,7 +2,8 @@
 import { once } from 'node:events'
 import { connect, createServer, type AddressInfo, type Server, type Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
-import { afterEach, describe, expect, test } from 'vitest'
+import { afterEach, describe, expect, test, vi } from 'vitest'
+import { warnOfShortSecret } from '../../../src/runtime/access/short-secret.ts'
 import { encryptedConnection } from '../../../src/runtime/transport/encryption.ts'
 import { matching } from '../../core/matching.ts'
 import { closeAll, startDialer, startListener, until, type Watched } from './harness.ts'
@@ -111,6 +112,19 @@ test('another secret: refused at once', async () => {
   const pair = await startThrough({ dialer: { encrypt: true, secret: 'another secret of the tests' } })
   const refused = await pair.dialer.watcher.next('refused')
   expect(refused).toMatchObject({ code: 'QUORATE_UNAUTHORIZED', message: matching('different secrets') })
+})
+
+test('a secret that can be guessed: the process is warned, once', () => {
+  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
+  const warnings = [secret, 'short', 'short'].map((given) => {
+    warnOfShortSecret(given)
+    return warn.mock.calls.length
+  })
+  expect([warnings, warn.mock.lastCall]).toEqual([
+    [0, 1, 1],
+    [matching('short enough to be guessed'), 'QuorateWarning'],
+  ])
+  warn.mockRestore()
 })
 
 test('somebody between who hides that the listener encrypts: there is no link, instead of a plain one', async () => {

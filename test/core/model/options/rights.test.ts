@@ -1,6 +1,7 @@
 /** Rights as texts: what they allow, and which texts are none. */
 import { expect, test } from 'vitest'
 import { Rights } from '../../../../src/core/model/options/rights.ts'
+import { slotKey } from '../../../../src/core/model/records/journal-key.ts'
 import { matching } from '../../matching.ts'
 
 test.for([
@@ -13,6 +14,7 @@ test.for([
   ['read flag*/*', 'flagship', 'dark', 'read'],
   ['read flags/a/b', 'flags', 'a/b', 'read'],
   ['read eu%2Fflags/*', 'eu/flags', 'dark', 'read'],
+  ['read f/*', 'f', 'dark', 'read'],
   ['read *', 'eu/flags', 'dark', 'read'],
   ['write carts/*', 'carts', 'alice', 'write'],
   ['write *', 'carts', 'alice', 'write'],
@@ -32,6 +34,11 @@ test('a prefix: the right has to be for all keys that can begin with it', () => 
     'read flags/*',
     'read flags/us*',
   ])
+})
+
+test('the journal of a leader: needs the right for all keys, whatever prefix it has', () => {
+  const rights = new Rights([`write carts/${slotKey(0)}*`]).in('carts')
+  expect([rights.toRead(slotKey(0)), rights.toWrite(slotKey(0))]).toEqual(['read carts/*', 'write carts/*'])
 })
 
 test('who may write a part of a keyspace cannot choose its options', () => {
