@@ -7,7 +7,7 @@ import { PassThrough, Readable } from 'node:stream'
 import { TextDecoder } from 'node:util'
 import { getHeapStatistics } from 'node:v8'
 import { createGunzip } from 'node:zlib'
-import { invalid, type QuorateError } from '../../core/base/errors.ts'
+import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { encodingOf } from './text-encoding.ts'
 
 const CHUNK_BYTES = 256 * 1024
@@ -21,6 +21,12 @@ export interface TextOptions {
   readonly encoding?: string | undefined
   /** For what is in neither: `guess` takes a code page of Windows, in which digits and marks are right, whatever the letters are. */
   readonly otherwise?: 'guess' | 'ask-for-encoding'
+}
+
+export interface WholeOptions extends TextOptions {
+  readonly charsMax: number
+  readonly lineCharsMax?: number
+  readonly linesMax?: number
 }
 
 export interface Line {
@@ -89,11 +95,14 @@ export async function* linesOf(pieces: AsyncIterable<string>, charsMax: number):
   if (rest.trim() !== '') yield [{ line, text: rest, isLast: true }]
 }
 
-/** The whole text, with `\n` between lines. */
-export async function readText(
-  file: string,
-  options: TextOptions & { readonly charsMax: number; readonly lineCharsMax?: number; readonly linesMax?: number },
-): Promise<string> {
+/** The whole text, with `\n` between lines. Throws the error of the file system as it is, for a caller that names the file. */
+export function readText(file: string, options: WholeOptions): Promise<string> {
+  return wholeText(file, options).catch((error: Error) => {
+    throw error.cause instanceof Error ? error.cause : error
+  })
+}
+
+async function wholeText(file: string, options: WholeOptions): Promise<string> {
   const { linesMax = Infinity } = options
   // The text is parsed as a whole, which takes several times its size.
   const charsMax = Math.min(options.charsMax, Math.floor(getHeapStatistics().heap_size_limit / 8))
@@ -159,7 +168,9 @@ async function* bytesOf(file: string): AsyncGenerator<Buffer> {
       }
     }
   } catch (error) {
-    throw invalid(`${file} cannot be read: ${(error as Error).message}`)
+    throw new QuorateError('QUORATE_INVALID_OPTION', `${file} cannot be read: ${(error as Error).message}`, {
+      cause: error,
+    })
   }
   if (head !== undefined && head.length > 0) yield head
 }
