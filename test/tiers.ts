@@ -28,6 +28,7 @@ export const TIERS = {
   /** About real sockets, disks, clocks, memory or programs, in folders that otherwise run in virtual time. */
   real: files(
     'api/{real-disk,memory}',
+    'virtual/memory',
     'runtime/{steady-clock,plain-requests}',
     'runtime/transport/{dialer,listener,certificates,encryption}',
     'http/{server,alerts}',

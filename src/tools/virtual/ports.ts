@@ -31,6 +31,17 @@ export function isLocalHost(host: string): boolean {
   return LOCAL_HOST.test(host)
 }
 
+/**
+ * An HTTP server looks for slow requests with a real timer, which only its `close` ends. For a process that is killed, or still
+ * runs when its world ends, that would keep the whole world in memory.
+ */
+function stopRealChecks(server: Server): void {
+  const timer = Object.getOwnPropertySymbols(server).find(
+    ({ description }) => description === 'http.server.connectionsCheckingInterval',
+  )
+  if (timer !== undefined) clearInterval(Reflect.get(server, timer) as NodeJS.Timeout)
+}
+
 export class Ports {
   readonly #network: VirtualNetwork
   readonly #byPort = new Map<number, Listening>()
@@ -59,7 +70,10 @@ export class Ports {
       listening: { configurable: true, value: true },
       address: { configurable: true, value: () => address },
     })
-    process.nextTick(() => server.emit('listening'))
+    process.nextTick(() => {
+      server.emit('listening')
+      stopRealChecks(server)
+    })
   }
 
   /** Returns false if the server does not listen here. As in Node.js, it has closed when its last connection has. */
