@@ -9,7 +9,7 @@ import { ARGS, chromiumPath } from './browser.ts'
 test.skipIf(chromiumPath === undefined)(
   'a browser that watches a key: outlasts a missing map, a restart and a lost quorum',
   async () => {
-    await using cluster = await startLocalCluster({ replicas: 3, heartbeatMs: 200, timeoutMs: 1_000 })
+    await using cluster = await startLocalCluster({ replicas: 3 })
     let http = await startHttp({ store: cluster.node('a') })
     const browser = await chromium.launch({ executablePath: chromiumPath as string, args: ARGS })
     onTestFinished(() => browser.close().then(() => http.close()))
@@ -22,16 +22,11 @@ test.skipIf(chromiumPath === undefined)(
     source.onmessage = ({ data }) => heard.push(JSON.parse(data).value ?? JSON.parse(data).kind)
   }`)
     const hears = (what: string): Promise<unknown> => until(() => page.evaluate<boolean>(`heard.includes('${what}')`))
-    const set = (value: string): Promise<unknown> =>
-      until(() =>
-        cluster.store
-          .map('flags')
-          .set('dark', value)
-          .then(Boolean, () => false),
-      )
+    const set = (value: string): Promise<unknown> => cluster.store.map('flags').set('dark', value)
     await hears('open')
     await set('first')
     await hears('first')
+    await hears('synced')
     await http.close()
     cluster.partition(['a'], ['b', 'c'])
     http = await startHttp({ store: cluster.node('a'), port: http.port })
@@ -40,6 +35,9 @@ test.skipIf(chromiumPath === undefined)(
     cluster.heal()
     await set('second')
     await hears('second')
-    expect(await page.evaluate('heard')).not.toContain('first')
+    // It went on from its cursor. The last change before that can come again.
+    const heard = await page.evaluate<string[]>('heard')
+    expect(heard.filter((what) => what === 'gap' || what === 'synced')).toEqual([])
+    expect(heard.at(-1)).toBe('second')
   },
 )

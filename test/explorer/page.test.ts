@@ -49,6 +49,12 @@ describe.skipIf(chromiumPath === undefined)('explorer', () => {
     window.page.locator(`#steps li.now:not(.busy) [data-key=step-${number}]`).waitFor({ timeout: PATIENTLY.timeout })
 
   test('the story: one click, and both sides of a cut accept a write in AP while CP refuses one', async () => {
+    // The story goes on by the clock: its fourth step is held back until the third was looked at.
+    let isHeld = true
+    await window.page.route('**/admin/story', async (route) => {
+      if ((route.request().postDataJSON() as { step: number }).step === 4) await until(() => !isHeld)
+      await route.continue()
+    })
     await window.page.getByRole('button', { name: 'Play the story' }).click()
     await step(3)
     expect(await labels()).toEqual(['2 of 3: a majority', '1 of 3: alone'])
@@ -62,6 +68,7 @@ describe.skipIf(chromiumPath === undefined)('explorer', () => {
     expect(await window.copies('cp')).toEqual({ a: ['plum'], b: ['pear'], c: ['plum'] })
     expect(window.page.url()).toMatch(/#step-3$/)
     await picture(window, 'story-3')
+    isHeld = false
     await step(5)
     await everywhere('ap', 'lemon + plum')
     await everywhere('cp', 'plum')
