@@ -22,8 +22,9 @@ import {
 import { FEATURES } from '../core/protocol/features.ts'
 import type { RequestedSessions } from '../core/anti-entropy/anti-entropy.ts'
 import { writeAddress, type Addresses, type AdvertisedAddress } from '../core/model/membership/addresses.ts'
-import { writeAddition, type Addition, type Additions, type Advance } from '../core/model/membership/additions.ts'
-import type { Membership } from '../core/model/membership/membership.ts'
+import { hasRole, writeLayout, type ClusterLayout } from '../core/model/membership/layout.ts'
+import { isLayoutRequest, type LayoutChosen, type Wish, type Wished } from '../core/protocol/layout-message.ts'
+import type { LayoutChange, Membership } from '../core/model/membership/membership.ts'
 import { writeSuccession, type Succession, type Successions } from '../core/model/membership/successions.ts'
 import type { Seat, Seats, Watch } from '../core/elections/campaigns.ts'
 import type { Notice } from '../core/protocol/notice.ts'
@@ -45,6 +46,7 @@ import {
   readRequest,
   type MessageLimits,
   type RequestMessage,
+  type WireMessage,
 } from './codec/message-codec.ts'
 import { Duties, type LocalReplica } from './links/replica-refusals.ts'
 import { Gatekeeper } from './membership/duplicate-guard.ts'
@@ -53,15 +55,14 @@ import { PlainRequests } from './fast-path/fast-requests.ts'
 import { ReplicaHost, type DamagedRecord } from './replica-host.ts'
 import { Silences } from './membership/vacancies.ts'
 import type { System } from './host-system.ts'
-import type { Admit, Admitted } from './codec/message-tables.ts'
-import { MemberKeeper } from './membership/member-keeper.ts'
+import { LayoutKeeper } from './membership/layout-keeper.ts'
 import { SuccessionKeeper } from './membership/succession-keeper.ts'
 import { Unforeseen } from './system/uncaught-errors.ts'
 import type { Telemetry } from './telemetry/telemetry.ts'
 import { Traffic } from './links/traffic.ts'
 import { CLOSE } from './transport/close-codes.ts'
 import type { Link } from './transport/transport.ts'
-import { writeFounders } from '../core/model/membership/founders.ts'
+import { refusalOf } from './upgrade/older-links.ts'
 
 /** Receives the outcome of a call: the `tag` of every call is one of these. What `done` throws harms no other. */
 export interface Ticket {
@@ -83,9 +84,8 @@ export interface EngineConfig {
   readonly successions: Successions
   /** This replica has another process than before. */
   readonly onSucceeded: (replica: number) => void
-  readonly additions: Additions
-  /** A member that is being added has reached a stage. */
-  readonly onAdvance: (advance: Advance) => void
+  /** Everything here has taken up a later layout. */
+  readonly onLayout: (change: LayoutChange) => void
   readonly onNotice: (notice: Notice) => void
   /** The storage failed: the process must not go on as this replica. */
   readonly onFatal: (error: QuorateError) => void
@@ -128,14 +128,17 @@ export class Engine {
   /** What this process may do itself, if it is such a client. */
   readonly granted: GrantedRights = new GrantedRights()
   readonly #silences: Silences
-  readonly #members: MemberKeeper
+  readonly #layouts: LayoutKeeper
+  /** Who waits for the answer to a wish, by its id. */
+  readonly #wishes = new Map<number, (answer: Wished) => void>()
+  #lastWish = 0
   /** Since when replicas take this process in: they have answered an announcement over the link that is up to them. */
   readonly #acquaintances = new Map<number, number>()
   /** What the replicas refuse, as far as they tell. */
   readonly duties: Duties
   #nextAddress = FIRST_LINK_ADDRESS
   readonly #localRequests: ToReplica[] = []
-  readonly #localAnswers: ToCoordinator[] = []
+  readonly #localAnswers: (ToCoordinator | Wished | LayoutChosen)[] = []
   #pumping = false
   #timer: NodeJS.Timeout | undefined
   #timerAtMs = Infinity
@@ -177,55 +180,57 @@ export class Engine {
     this.#clients = new ClientRequests({
       membership: config.membership,
       successions: config.successions,
-      additions: config.additions,
       clientOf: (name) => config.clientOf?.(name),
       registry: () => this.#replica,
       keyspaceOf: (definition) => config.coordinator.keyspace({ definition, repair: undefined, timeoutMs: undefined }),
       call: (call) => this.call(call),
     })
-    this.#members = new MemberKeeper({
+    this.#layouts = new LayoutKeeper({
       membership: config.membership,
-      known: config.additions,
       outboxes: this.#outboxes,
-      definitions: () => this.#replica?.keyspaces().map(({ definition }) => definition) ?? [],
-      local: this.#localIndex,
-      hasPlaces: config.keepsPlacesMs !== undefined,
-      obstacle: (absent) => this.duties.whyNoMove(config, this.#frameNow.monoMs, absent),
-      isReadyFor: (reached) => this.#replica?.isReadyFor(reached) !== false,
-      // Ends the turn, and flushes.
-      flush: () => void this.now,
-      keep: (member, addition, done) => this.keepAddition(member, addition, done),
-      onAdvance: (advance) => this.#advance(advance),
+      addressOf: (id) => this.addressOf(id) ?? '',
+      onChange: (change) => this.#reconfigured(change),
     })
     if (config.local !== undefined) this.#serve(config.local)
     this.#tick()
   }
 
-  /** A member that is being added has reached a stage: everything here takes that up before the next message. */
-  #advance(advance: Advance): void {
-    const { membership, onAdvance } = this.#config
-    if (advance.stage === 'known') this.#outboxes.set(advance.member, new Outbox(membership.epoch))
-    this.#feed((coordinator, now, step) => coordinator.advanced(advance, now, step))
-    this.#host?.keep((step) => this.#replica?.membersChanged(step))
-    onAdvance(advance)
+  /** Everything here takes a later layout up before the next message. */
+  #reconfigured(change: LayoutChange): void {
+    const { membership, successions, onLayout } = this.#config
+    const { before, gone } = change
+    for (const member of membership.members.keys()) {
+      if (member < before.members.length && !gone.includes(member)) continue
+      if (!this.#outboxes.has(member)) this.#outboxes.set(member, new Outbox(membership.epoch))
+      this.#silences.heard(member, this.system.steadyMs())
+    }
+    this.#successions.forget(gone)
+    this.#host?.keep((step) => {
+      successions.forget(gone, step)
+      this.#replica?.reconfigured(change, step)
+    })
+    successions.forget(gone)
+    this.#feed((coordinator, now, step) => coordinator.reconfigured(change, now, step))
+    for (const member of gone) if (member !== this.#localIndex) this.dialed(member, undefined)
+    onLayout(change)
   }
 
-  /** Asks a member to admit another one. The answer may never come. */
-  admit(member: number, request: Admit, answered: (answer: Admitted) => void): void {
-    if (!this.#stopped) this.#members.ask(member, request, answered)
+  /** Asks a member to grant a wish. The answer may never come. Returns the function that ends the wait. */
+  wish(member: number, wish: Wish, answered: (answer: Wished) => void): () => void {
+    const id = ++this.#lastWish
+    this.#wishes.set(id, answered)
+    this.#feed((_, __, step) => step.send(member, { kind: 'wish', id, wish }))
+    return () => void this.#wishes.delete(id)
   }
 
-  /** Remembers a member that was added, and calls back once that is on disk. A client calls back at once. */
-  keepAddition(member: number, addition: Addition, done?: () => void): void {
-    if (this.#stopped) return
-    if (this.#host === undefined) return done?.()
-    this.#host.keep((step) => writeAddition(member, addition, step), done)
-    void this.now
+  /** A member has told a layout, over a link that is not one of this engine. */
+  learnLayout(layout: ClusterLayout): void {
+    if (!this.#stopped) this.#layouts.learn(layout)
   }
 
-  /** Members were added, or are further on their way. */
-  learnAdditions(told: readonly Addition[]): void {
-    if (!this.#stopped) this.#members.learn(told)
+  /** Whether the process of a member has said goodbye, or has been silent for as long as its place is kept. */
+  hasGone(member: number, nowMs: number): boolean {
+    return !this.#config.coordinator.peers.usable(member, nowMs) && this.#silences.isFree(member, nowMs)
   }
 
   /** The replica here stops; what it has not answered, it never will. */
@@ -433,7 +438,7 @@ export class Engine {
     if (this.#stopped) return true
     const outbox = this.#outboxes.get(index) as Outbox
     outbox.link = link
-    if (link !== undefined && !(this.#members.greet(outbox, true) && this.#successions.greet(outbox, true))) {
+    if (link !== undefined && !(this.#layouts.greet(outbox, true) && this.#successions.greet(outbox, true))) {
       outbox.link = undefined
       return false
     }
@@ -463,7 +468,8 @@ export class Engine {
     const { coordinator, membership } = this.#config
     const { monoMs } = this.#frameNow
     const recovering = membership.members.find(
-      (_, index) => index !== replica && this.duties.recovers(index, membership, monoMs),
+      (_, index) =>
+        index !== replica && hasRole(membership.layout, index) && this.duties.refusedBy(index, monoMs).length > 0,
     )
     return { runs: coordinator.peers.usable(replica, monoMs), recovering: recovering?.id }
   }
@@ -481,10 +487,10 @@ export class Engine {
     void this.now
   }
 
-  /** Remembers with which members the cluster began. */
-  keepFounders(): void {
+  /** Remembers the layout with which this process has opened. */
+  keepLayout(): void {
     if (this.#stopped || this.#host === undefined) return
-    this.#host.keep((step) => writeFounders(this.#config.membership, step))
+    this.#host.keep((step) => writeLayout(this.#config.membership.layout, step))
     void this.now
   }
 
@@ -537,7 +543,7 @@ export class Engine {
   accepted(link: Link, memberIndex: number): void {
     const address = this.#nextAddress++
     const outbox = new Outbox(this.#config.membership.epoch, link)
-    if (!this.#members.greet(outbox, false) || !this.#successions.greet(outbox, false)) return
+    if (!this.#layouts.greet(outbox, false) || !this.#successions.greet(outbox, false)) return
     if (link.client !== undefined && !this.#clients.came(link.client, link, outbox)) return
     this.#outboxes.set(address, outbox)
     this.#addresses.set(link, address)
@@ -577,14 +583,16 @@ export class Engine {
   }
 
   #answered(answer: ReturnType<typeof readAnswer>, index: number, now: Now): void {
+    const { link } = this.#outboxes.get(index) as Outbox
     if (answer.kind === 'refusing') return this.duties.heard(index, answer, now.monoMs)
     if (answer.kind === 'addresses') return answer.addresses.forEach(this.#config.onAddress)
-    if (answer.kind === 'successions') return this.#successions.learn(answer.successions)
+    if (answer.kind === 'successions') return this.#successions.learn(answer.successions, this.#layouts.numberAt(link))
     if (answer.kind === 'granted') return this.granted.told(index, answer)
-    if (answer.kind === 'members') return this.#members.learn(answer.additions)
-    if (answer.kind === 'admitted') return this.#members.answered(answer)
+    if (answer.kind === 'layout') return this.#layouts.learn(answer.layout, link)
+    if (answer.kind === 'members') return this.#layouts.learnAdditions(answer.additions)
+    if (answer.kind === 'wished') return this.#wishes.get(answer.id)?.(answer)
     // Only a process that is no replica yet asks to succeed one.
-    if (answer.kind === 'succeeded') return
+    if (answer.kind === 'succeeded' || answer.kind === 'admitted') return
     if (answer.kind === 'pong') this.#gatekeeper.ponged(index, answer)
     else if (answer.kind === 'acquainted' && !this.#acquaintances.has(index)) {
       this.#acquaintances.set(index, now.monoMs)
@@ -593,7 +601,7 @@ export class Engine {
   }
 
   /** Gives a message to the machine that it is for. */
-  #hand(message: LocalMessage, from: Address, now: Now, peer?: number): void {
+  #hand(message: ToCoordinator | ToReplica, from: Address, now: Now, peer?: number): void {
     if (isToCoordinator(message)) this.#receive(message, from, now)
     else this.#host?.receive(message, from, now, peer)
   }
@@ -606,8 +614,8 @@ export class Engine {
     }
   }
 
-  /** A frame from whoever dialed here, a member or (-1) a client. Throws `Malformed`: the caller closes the link. */
-  requests(link: Link, memberIndex: number, bytes: Uint8Array): void {
+  /** A frame from whoever dialed here. Throws `Malformed`: the caller closes the link. */
+  requests(link: Link, bytes: Uint8Array): void {
     const from = this.#addresses.get(link)
     const outbox = from === undefined ? undefined : this.#outboxes.get(from)
     if (from === undefined || outbox === undefined || this.#stopped || this.#isDeaf || !this.#gatekeeper.takes(link))
@@ -616,41 +624,52 @@ export class Engine {
     const reader = new ByteReader(bytes)
     readFrameHead(reader, membership.epoch)
     const now = this.#frameNow
-    if (memberIndex >= 0) coordinator.peers.heard(memberIndex, now.monoMs)
+    let member = this.#layouts.memberBehind(link)
+    if (member >= 0) coordinator.peers.heard(member, now.monoMs)
     try {
-      for (;;) {
+      while (!this.#stopped) {
         this.#host?.receivePlain(reader, outbox, from, now)
         if (reader.done) break
         const received = readRequest(reader, limits)
         const request = outbox.door === undefined ? received : this.#admit(received, outbox.door, outbox)
         if (request === undefined) continue
         if (request.kind === 'announce') {
-          const announced = { replica: memberIndex, run: request.run }
-          if (!this.#gatekeeper.takesRun(link, announced, now.monoMs)) return
-        } else if (request.kind === 'advertise') {
-          const { url, revision } = request
-          if (memberIndex >= 0) this.#config.onAddress({ id: link.remote.id, url, revision })
-          continue
-        } else if (request.kind === 'inform') {
-          this.#successions.learn(request.successions)
-          continue
-        } else if (request.kind === 'inform-members') {
-          this.#members.learn(request.additions)
-          continue
-        } else if (request.kind === 'admit' || request.kind === 'advance') {
-          this.#members.requested(request, { member: memberIndex, outbox })
-          continue
-        } else if (request.kind === 'succeed') {
-          this.#successions.asked(request, (answer) => {
-            outbox.add(answer)
-            void this.now
-          })
-          continue
+          if (!this.#gatekeeper.takesRun(link, { replica: member, run: request.run }, now.monoMs)) return
         } else if (request.kind === 'ping') this.#tellNews(link, outbox, now)
-        this.#hand(request, from, now, memberIndex)
+        if (!isForHost(request)) this.#hand(request, from, now, member)
+        else {
+          this.#takeUp(request, link, outbox)
+          member = this.#layouts.memberBehind(link)
+        }
       }
     } finally {
       this.#pump()
+    }
+  }
+
+  /** What another process says of the members. */
+  #takeUp(request: HostRequest, link: Link, outbox: Outbox): void {
+    const answer = (message: WireMessage): void => {
+      outbox.add(message)
+      void this.now
+    }
+    switch (request.kind) {
+      case 'advertise': {
+        const { url, revision } = request
+        if (this.#layouts.memberBehind(link) >= 0) this.#config.onAddress({ id: link.remote.id, url, revision })
+        return
+      }
+      case 'inform':
+        return this.#successions.learn(request.successions, this.#layouts.numberAt(link))
+      case 'succeed':
+        return this.#successions.asked(request, answer)
+      case 'inform-layout':
+        return this.#layouts.learn(request.layout, link)
+      case 'inform-members':
+        return this.#layouts.learnAdditions(request.additions)
+      case 'admit':
+        return answer(refusalOf(request))
+      case 'advance':
     }
   }
 
@@ -711,8 +730,11 @@ export class Engine {
       this.#localAnswers.push(message as ToCoordinator)
       return
     }
+    const outbox = this.#outboxes.get(to)
+    // A replica of 0.2.0 would end the link.
+    if (isLayoutRequest(message) && ((outbox?.link?.features ?? 0) & FEATURES.layouts) === 0) return
     try {
-      this.#outboxes.get(to)?.add(message as Message)
+      outbox?.add(message as Message)
     } catch (error) {
       this.#unforeseen.tell(error)
     }
@@ -729,9 +751,11 @@ export class Engine {
         this.#host?.receive(request, this.#localIndex, now)
       }
       for (let answer = this.#localAnswers.shift(); answer; answer = this.#localAnswers.shift()) {
-        this.#receive(answer, this.#localIndex, now)
+        if (answer.kind === 'layout-chosen') this.#layouts.learn(answer.layout)
+        else if (answer.kind === 'wished') this.#wishes.get(answer.id)?.(answer)
+        else this.#receive(answer, this.#localIndex, now)
       }
-    } while (this.#step.hasSends || this.#step.replies.length > 0)
+    } while (this.#step.hasSends || this.#step.replies.length > 0 || this.#step.notices.length > 0)
     this.#pumping = false
     this.#arm()
   }
@@ -816,6 +840,22 @@ export class Engine {
       this.#host?.tick(now)
     })
   }
+}
+
+type HostRequest = Exclude<RequestMessage, Message>
+
+const FOR_HOST: ReadonlySet<string> = new Set<HostRequest['kind']>([
+  'advertise',
+  'inform',
+  'succeed',
+  'inform-layout',
+  'inform-members',
+  'admit',
+  'advance',
+])
+
+function isForHost(request: RequestMessage): request is HostRequest {
+  return FOR_HOST.has(request.kind)
 }
 
 function interrupting(): QuorateError {

@@ -43,7 +43,7 @@ export function optionsFor(
 ): WantedOptions {
   const { n, read, write, leader = false } = definition
   const to = defaultN(membership, leader)
-  const follows = leader || n === origin.n || n > membership.members.length
+  const follows = leader || n === origin.n || n > membership.layout.now.holders.length
   if (!follows || n === to || !/^\d+ \d+$/.test(`${read} ${write}`)) return { ...definition, ...(former && { former }) }
   const scaled = (count: number): string =>
     `${count === majorityOf(n) ? majorityOf(to) : count === n ? to : Math.min(count, to)}`

@@ -13,6 +13,7 @@ import { Gathering } from './peer-search.ts'
 import { checkMeant, drawName, type JoinOptions } from './join.ts'
 import { askingFor, checkCertificates } from '../../runtime/transport/certificates.ts'
 import { nameIn } from './finder.ts'
+import type { Introduced } from '../../runtime/membership/introduction.ts'
 
 /** Options of a client that finds the replicas. */
 export interface FindOptions extends Omit<ClientOptions, 'replicas' | 'zone' | 'clusterId'> {
@@ -54,16 +55,17 @@ export async function connectFound(options: FindOptions): Promise<Client> {
     secret,
     encrypt,
   }
-  const find = async (signal?: AbortSignal): Promise<Readonly<Record<string, string>>> => {
+  const find = async (signal?: AbortSignal): Promise<Introduced> => {
     const gathering = new Gathering(config)
     try {
       await gathering.begin()
-      return await found(gathering, { ids, heartbeatMs, timeoutMs, signal })
+      return await found(gathering, { heartbeatMs, timeoutMs, signal })
     } finally {
       await gathering.close()
     }
   }
-  const client = await connect({ ...rest, ...(tls && { tls }), clusterId: cluster, replicas: await find() })
+  const told = await find()
+  const client = await connect({ ...rest, ...(tls && { tls }), clusterId: cluster, replicas: told.urls }, told)
   // Calls tell of replicas that cannot be reached.
   void client.seekWith((signal) => find(signal).catch(() => undefined), heartbeatMs)
   return client
@@ -72,25 +74,26 @@ export async function connectFound(options: FindOptions): Promise<Client> {
 async function found(
   gathering: Gathering,
   about: {
-    readonly ids: readonly string[]
     readonly heartbeatMs: number
     readonly timeoutMs: number
     readonly signal: AbortSignal | undefined
   },
-): Promise<Readonly<Record<string, string>>> {
-  const { ids, heartbeatMs, timeoutMs, signal } = about
+): Promise<Introduced> {
+  const { heartbeatMs, timeoutMs, signal } = about
   const startedAtMs = performance.now()
   let enoughAtMs = Infinity
   for (;;) {
     const finding = gathering.look()
     const peers = 'peers' in finding ? finding.peers : {}
     const nowMs = performance.now()
-    const count = Object.keys(peers).length
+    const { layout } = gathering
+    const ids = layout.now.holders.map((holder) => layout.members[holder]?.id ?? '')
+    const count = ids.filter((id) => id in peers).length
     if (2 * count > ids.length) enoughAtMs = Math.min(enoughAtMs, nowMs)
     if (count === ids.length || nowMs - enoughAtMs >= GRACE_BEATS * heartbeatMs) {
       const [anywhere = ''] = Object.values(peers)
       // The others tell where a replica is that was not found.
-      return Object.fromEntries(ids.map((id) => [id, peers[id] ?? anywhere]))
+      return { layout, urls: { ...Object.fromEntries(ids.map((id) => [id, anywhere])), ...peers } }
     }
     const why = 'why' in finding ? finding.why : `${count} of ${ids.length} replicas were found`
     if (finding.kind === 'refused') throw new QuorateError(finding.code, `no replica takes this client: ${why}`)

@@ -9,7 +9,9 @@ import { hostname } from 'node:os'
 import { setTimeout as delay } from 'node:timers/promises'
 import { invalid, QuorateError, type ErrorCode } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
-import { membershipOf, type Membership } from '../../core/model/membership/membership.ts'
+import { presentIn, type ClusterLayout } from '../../core/model/membership/layout.ts'
+import { POSITIONS_MAX } from '../../core/model/quorum/quorum.ts'
+import { indexOf, membershipOf, type Membership } from '../../core/model/membership/membership.ts'
 import { checkFields, resolveCore, type ResolvedCore } from '../../core/model/options/options.ts'
 import { checkNode, NODE_FIELDS, openNamed, pickCore, type Node, type NodeOptions } from '../node/node.ts'
 import { checkSignal } from '../../runtime/system/abort-signals.ts'
@@ -21,11 +23,12 @@ import { Gathering, type Finding } from './peer-search.ts'
 import { leavePlace, readPlace, replicaDirectory, writePlace, type HeldPlace } from './place-file.ts'
 import { takeSite, type TakenSite } from './listen-address.ts'
 import { askingFor } from '../../runtime/transport/certificates.ts'
+import { wasRemoved } from '../../runtime/membership/introduction.ts'
 
 /** Options of a process that finds the others, and its own id. */
 export interface JoinOptions extends Omit<
   NodeOptions,
-  'id' | 'process' | 'peers' | 'zone' | 'clusterId' | 'server' | 'path'
+  'id' | 'process' | 'peers' | 'join' | 'zone' | 'clusterId' | 'server' | 'path'
 > {
   /** The name of the cluster, the same for all its processes. Clients have it as `clusterId`. */
   readonly cluster: string
@@ -36,9 +39,10 @@ export interface JoinOptions extends Omit<
    * Unless `listen` is given, the process takes the first of these addresses that belongs to its machine and is free.
    */
   readonly discover: Discover
-  /** How many replicas the cluster has, the same for all processes: 1 to 26. They are called `a`, `b`, `c` and so on. */
+  /** How many processes hold keys, the same for all: 1 to 26. They are called `a`, `b`, `c` and so on. Further ones are spare: they
+   * serve calls, and take over from one that goes. */
   readonly size: number
-  /** Whether to wait when all places are taken. False by default: the call then fails at once. */
+  /** Whether to wait when the cluster takes no further process, or no address is free. False by default: the call then fails at once. */
   readonly wait?: boolean
   /** How long to look for the others, and to wait until they agree, in milliseconds. 120,000 by default, 1 to 3,600,000. */
   readonly joinMs?: number
@@ -52,8 +56,9 @@ export interface JoinOptions extends Omit<
 
 const OWN_FIELDS = ['cluster', 'discover', 'size', 'wait', 'joinMs', 'silentMs', 'onWaiting', 'signal'] as const
 /** What the process finds out, or cannot have. */
-const FOUND_FIELDS = new Set(['id', 'process', 'peers', 'zone', 'clusterId', 'server', 'path'])
+const FOUND_FIELDS = new Set(['id', 'process', 'peers', 'join', 'zone', 'clusterId', 'server', 'path'])
 const SIZE_MAX = 26
+const SPARE_IDS = [...'abcdefghijklmnopqrstuvwxyz', 'aa', 'ab', 'ac', 'ad', 'ae']
 const JOIN_MS = 120_000
 const SPAN_MS_MAX = 3_600_000
 /** How many heartbeats to wait for addresses of replicas that are not known. */
@@ -235,7 +240,7 @@ class Joining {
       case 'free':
         return this.#succeed(finding)
       case 'full':
-        return { why: `all ${this.#plan.options.size} are taken (${listOf(finding.peers)})`, isFull: true }
+        return this.#stand(finding, gathering.layout)
       case 'left-alone':
         await this.#beginAnew()
         return { why: 'the others have gone' }
@@ -264,6 +269,11 @@ class Joining {
     this.#gatheredAtMs = performance.now()
     await this.#gathering.begin(taken.listener)
     return undefined
+  }
+
+  get #holders(): readonly { readonly id: string }[] {
+    const { members, now } = (this.#gathering as Gathering).layout
+    return members.filter((_, index) => now.holders.includes(index))
   }
 
   /** Whether the others had time to tell where the rest is. */
@@ -299,16 +309,30 @@ class Joining {
     return { why: 'the others have gone while the cluster was founded' }
   }
 
+  /** Joins as a spare member, under the first name that is free. */
+  async #stand(
+    { founding, peers, takesSpares }: Extract<Finding, { kind: 'full' }>,
+    layout: ClusterLayout,
+  ): Promise<Attempt> {
+    const id = SPARE_IDS.find((name) => indexOf(layout, name) < 0 && !layout.target.includes(name))
+    if (id === undefined || !takesSpares || presentIn(layout).length >= POSITIONS_MAX) {
+      return { why: `all ${this.#plan.options.size} are taken (${listOf(peers)})`, isFull: true }
+    }
+    const place = { id, founding, peers, process: id }
+    const opened = await this.#open(place, Object.values(peers))
+    return 'why' in opened ? opened : this.#settled(opened, place)
+  }
+
   /** Takes the place of a process that has gone, if the members agree. */
   async #succeed({ ids, founding, peers }: Extract<Finding, { kind: 'free' }>): Promise<Attempt> {
     const id = ids[Math.floor(Math.random() * ids.length)] as string
     const [anywhere = ''] = Object.values(peers)
-    const unknown = this.#plan.membership.members.filter((member) => member.id !== id && peers[member.id] === undefined)
+    const others = this.#holders.filter((member) => member.id !== id)
+    const unknown = others.filter((member) => peers[member.id] === undefined)
     if (unknown.length > 0 && !this.#isLate)
       return { why: `looks for ${unknown.map((member) => member.id).join(', ')}` }
     // An address where another replica answers does no harm, and that of this one is told as soon as it has a process.
-    const others = this.#plan.membership.members.filter((member) => member.id !== id)
-    const known = Object.fromEntries(others.map((member) => [member.id, peers[member.id] ?? anywhere]))
+    const { [id]: _own, ...known } = { ...Object.fromEntries(others.map((member) => [member.id, anywhere])), ...peers }
     const place = { id, founding, peers: known, process: drawName() }
     const opened = await this.#open(place)
     return 'why' in opened ? opened : this.#settled(opened, place)
@@ -316,10 +340,9 @@ class Joining {
 
   /** Over its data, to its own place. Others that return as well may have new addresses, so they are waited for. */
   async #return(gathering: Gathering, held: HeldPlace, finding: Finding): Promise<Attempt> {
-    const { membership } = this.#plan
     if (gathering.wasReplaced(held.id, held.process)) return this.#leave()
     const found = 'peers' in finding ? finding.peers : {}
-    const missing = membership.members.filter(({ id }) => id !== held.id && found[id] === undefined)
+    const missing = this.#holders.filter(({ id }) => id !== held.id && found[id] === undefined)
     if (missing.length > 0 && !this.#isLate) return { why: `looks for ${missing.map(({ id }) => id).join(', ')}` }
     const { [held.id]: _own, ...peers } = { ...held.peers, ...found }
     const place = { ...held, peers }
@@ -336,7 +359,7 @@ class Joining {
     return { why: 'another process has the place that this one had' }
   }
 
-  async #open({ id, founding, peers, process }: PlaceTaken): Promise<Attempt> {
+  async #open({ id, founding, peers, process }: PlaceTaken, join?: readonly string[]): Promise<Attempt> {
     const { node, network, silentMs } = this.#plan
     const gathering = this.#gathering as Gathering
     const { host, port, url } = this.#site as TakenSite['site']
@@ -352,6 +375,7 @@ class Joining {
       peers: elsewhere(peers, url),
       advertise: url,
       listen: { host, port },
+      ...(join && { join }),
     }
     const place = { founding, keepsPlacesMs: silentMs, onRefused: (why: typeof refused) => void (refused = why) }
     const passing: Network = {
@@ -359,12 +383,16 @@ class Joining {
       dial: (dialing) => network.dial(dialing),
     }
     try {
-      return await openNamed(options, { network: passing, place })
+      return await openNamed(options, { network: passing, place, told: { layout: gathering.layout, urls: {} } })
     } catch (error) {
-      const isPassing = error instanceof QuorateError && (refused !== undefined || error.retry === 'safe')
+      const isRemoved = error instanceof QuorateError && error.message === wasRemoved(id).message
+      // Another process may have drawn the same name.
+      const isOutrun = join !== undefined && error instanceof QuorateError && error.message.includes(`${id} was added`)
+      const isPassing =
+        error instanceof QuorateError && (refused !== undefined || error.retry === 'safe' || isRemoved || isOutrun)
       if (!isPassing) throw error
       if (this.#held === undefined && dataDir !== undefined) await leavePlace(dataDir)
-      return { why: error.message.replace(/\.$/, ''), isLost: refused === 'replaced' }
+      return { why: error.message.replace(/\.$/, ''), isLost: isRemoved || refused === 'replaced' }
     }
   }
 
@@ -388,7 +416,7 @@ function elsewhere(peers: HeldPlace['peers'], own: string): HeldPlace['peers'] {
 
 /** How many replicas there are, and how many can be reached and refuse nothing. */
 function countOf(node: Node): { readonly all: number; readonly served: number } {
-  const replicas = Object.values(node.status().replicas)
+  const replicas = node.members().filter(({ spare }) => spare !== true)
   const served = replicas.filter(({ state, refuses }) => state === 'reachable' && refuses.length === 0)
   return { all: replicas.length, served: served.length }
 }

@@ -9,7 +9,10 @@
 import type { ErrorCode } from '../../core/base/errors.ts'
 import { errorFrom } from '../../core/base/shape.ts'
 import { Random } from '../../core/base/random.ts'
-import { indexOf, type Membership } from '../../core/model/membership/membership.ts'
+import type { ClusterLayout } from '../../core/model/membership/layout.ts'
+import { FEATURES } from '../../core/protocol/features.ts'
+import { withAdditions } from '../../runtime/upgrade/additions.ts'
+import { adopt, indexOf, type Membership } from '../../core/model/membership/membership.ts'
 import { Successions } from '../../core/model/membership/successions.ts'
 import { Founding } from '../../core/reconfiguration/founding.ts'
 import { majorityOf } from '../../core/model/quorum/quorum.ts'
@@ -57,7 +60,8 @@ export interface Site {
 export type Finding =
   | { readonly kind: 'founded'; readonly id: string; readonly founding: number; readonly peers: Peers }
   | { readonly kind: 'free'; readonly ids: readonly string[]; readonly founding: number; readonly peers: Peers }
-  | { readonly kind: 'full'; readonly peers: Peers }
+  /** `takesSpares` unless replicas of 0.2.0 are among them. */
+  | { readonly kind: 'full'; readonly founding: number; readonly peers: Peers; readonly takesSpares: boolean }
   | { readonly kind: 'left-alone' }
   /** Whoever was found refuses this process. */
   | { readonly kind: 'refused'; readonly code: ErrorCode; readonly why: string }
@@ -73,7 +77,7 @@ interface Contact {
   /** When it was tried first, or answered last. -Infinity after a goodbye. */
   awaitedFromMs: number
   hasAnswered: boolean
-  /** When anything was received last. */
+  /** When anything was received last. A replica counts from its first frame on, which has its layout. */
   heardAtMs: number
   /** Why the last attempt failed, for people. */
   failure: string | undefined
@@ -111,9 +115,10 @@ export class Gathering {
   #failure: Error | undefined
 
   constructor(config: GatheringConfig, site?: Site) {
-    const { name, membership, heartbeatMs, seed } = config
+    const { name, heartbeatMs, seed } = config
+    const membership = { ...config.membership }
     this.#site = site
-    this.#config = config
+    this.#config = { ...config, membership }
     if (site !== undefined) this.#own.add(placeOf(site.url))
     this.#successions = new Successions(membership)
     this.#founding = new Founding({
@@ -139,6 +144,11 @@ export class Gathering {
     return (await listener.passOn?.(options)) as Listener
   }
 
+  /** The latest that replicas have told. */
+  get layout(): ClusterLayout {
+    return this.#config.membership.layout
+  }
+
   /** Whether it was closed, or a node has its port. */
   get isOver(): boolean {
     return this.#isOver
@@ -159,8 +169,8 @@ export class Gathering {
     const nowMs = performance.now()
     this.#meet(nowMs)
     const { founded } = this.#founding
-    const { members } = this.#config.membership
     if (founded !== undefined) {
+      const members = this.layout.founders
       const ids = founded.fellows.map(({ name, url }, at) => ({ name, url, id: (members[at] as { id: string }).id }))
       const { id } = ids.find(({ name }) => name === this.#config.name) as { readonly id: string }
       const peers = Object.fromEntries(ids.filter((one) => one.id !== id).map((one) => [one.id, one.url]))
@@ -180,16 +190,21 @@ export class Gathering {
     if (second !== undefined && second[1] === count) {
       return { kind: 'waiting', why: 'the addresses lead to two clusters of this name: stop one of them', peers }
     }
-    const taken = new Set([...replicas.values()].filter((one) => (one.founding ?? 0) === founding).map(({ id }) => id))
-    if (taken.size === members.length) return { kind: 'full', peers }
-    const ids = members.map(({ id }) => id).filter((id) => !taken.has(id))
+    const there = [...replicas.values()].filter((one) => (one.founding ?? 0) === founding).map(({ id }) => id)
+    const members = this.layout.target.filter((id) => indexOf(this.layout, id) >= 0)
+    const taken = new Set(there.filter((id) => members.includes(id)))
+    const takesSpares = [...this.#contacts.values()].every(
+      ({ dialer: { link } }) => ((link?.features ?? -1) & FEATURES.layouts) !== 0,
+    )
+    if (taken.size === members.length) return { kind: 'full', founding, peers, takesSpares }
+    const ids = members.filter((id) => !taken.has(id))
     if (!this.#isClear(nowMs)) {
       return { kind: 'waiting', why: `looks whether the process of ${ids.join(' or ')} has gone`, peers }
     }
     // With fewer, the earlier process and those that are away could be a majority
     // (core/reconfiguration/succession-quorum.ts).
     const needed = members.length - majorityOf(members.length) + 1
-    if (taken.size >= needed) return { kind: 'free', ids, founding, peers }
+    if (new Set(there).size >= needed) return { kind: 'free', ids, founding, peers }
     const why =
       `only ${[...taken].join(', ')} of ${members.length} replicas can be reached, and ${needed} are needed to give a place away. ` +
       'Start the others over their data, or stop all to begin without it'
@@ -215,15 +230,16 @@ export class Gathering {
       (one) => one.founding === (this.#config.holds?.founding ?? founding),
     )
     const linked = [...replicas].filter(([, one]) => (one.founding ?? 0) === founding)
+    const isMember = ([id]: readonly [string, string]): boolean => indexOf(this.layout, id) >= 0
     return Object.fromEntries([
-      ...this.#told,
+      ...[...this.#told].filter(isMember),
       ...returning.map(({ id, url }) => [id, url] as const),
       ...linked.map(([url, { id }]) => [id, url] as const),
     ])
   }
 
   #why(nowMs: number): string {
-    const places = this.#config.membership.members.length
+    const places = this.layout.founders.length
     const { hears } = this.#founding.says(nowMs)
     const silent = [...this.#contacts.values()].filter(({ dialer: { link } }) => link === undefined)
     const nobodyAt = silent.filter(isNobody).map(({ url }) => url)
@@ -252,7 +268,8 @@ export class Gathering {
     return this.#hasFound && [...this.#contacts.values()].every((contact) => this.#isKnown(contact, nowMs))
   }
 
-  #isKnown({ dialer: { link, problem }, awaitedFromMs, hasAnswered }: Contact, nowMs: number): boolean {
+  #isKnown({ dialer: { link, problem }, awaitedFromMs, hasAnswered, heardAtMs }: Contact, nowMs: number): boolean {
+    if (link?.remote.role === 'node' && heardAtMs === -Infinity) return false
     if (link !== undefined || nowMs - awaitedFromMs >= this.#config.silentMs) return true
     if (problem === undefined) return false
     if (problem.code !== 'QUORATE_UNAVAILABLE') return true
@@ -338,9 +355,12 @@ export class Gathering {
         remoteId: ANYBODY,
         limits: { ...limits, backoffMsMin: Math.min(50, limits?.backoffMsMin ?? 50), backoffMsMax: BACKOFF_MS },
         handlers: {
-          up: ({ remote }) => {
+          up: (link) => {
+            const { remote } = link
+            if (remote.role === 'node')
+              new Outbox(membership.epoch, link).sendNow({ kind: 'ping', sentAt: performance.now() })
             contact.hasAnswered = true
-            contact.heardAtMs = performance.now()
+            contact.heardAtMs = -Infinity
             contact.awaitedFromMs = Infinity
             if (remote.role === 'client' && remote.id === this.#config.name) this.#own.add(placeOf(url))
           },
@@ -367,12 +387,24 @@ export class Gathering {
     readFrameHead(reader, membership.epoch)
     while (!reader.done) {
       const answer = readAnswer(reader, messages)
+      if (answer.kind === 'layout') this.#learn(answer.layout)
+      if (answer.kind === 'members') this.#learn(withAdditions(this.layout, answer.additions))
       if (answer.kind === 'successions') {
         this.#successions.learn(answer.successions)
         for (const { replica, url } of answer.successions) this.#told.set(replica, url)
       }
       if (answer.kind === 'addresses')
         for (const { id, url } of answer.addresses) if (url !== '') this.#told.set(id, url)
+    }
+  }
+
+  #learn(layout: ClusterLayout): void {
+    if (layout === this.layout || (layout.number > 0 && layout.number <= this.layout.number)) return
+    const { before, gone } = adopt(this.#config.membership, layout)
+    this.#successions.forget(gone)
+    for (const member of gone) this.#told.delete(before.members[member]?.id ?? '')
+    for (const { id, url } of layout.members) {
+      if (url !== undefined && indexOf(layout, id) >= 0 && !this.#told.has(id)) this.#told.set(id, url)
     }
   }
 

@@ -1,49 +1,263 @@
 /**
- * Changes of the members follow each other: a process makes one under a lock of the cluster.
+ * Changes of the members, as a program asks for them: it has one member grant its wish, and then watches the layout.
  *
- * A busy process can lose the lock while members still answer. Each step of a change can be repeated, so it then begins again
- * instead of failing.
+ * The members do the rest (core/reconfiguration), so a change goes on if this process ends.
  */
-import { QuorateError } from '../../core/base/errors.ts'
+import { setTimeout as delay } from 'node:timers/promises'
+import { invalid, QuorateError } from '../../core/base/errors.ts'
+import { shown } from '../../core/base/shape.ts'
+import { isSpare, presentIn, type ClusterLayout } from '../../core/model/membership/layout.ts'
+import { checkId, indexOf, nameIn, type Membership } from '../../core/model/membership/membership.ts'
+import { wantedCopies } from '../../core/model/membership/placement.ts'
+import { definitionFingerprint, type KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
+import { checkFields, checkTimeout } from '../../core/model/options/options.ts'
+import { POSITIONS_MAX } from '../../core/model/quorum/quorum.ts'
+import type { Peers } from '../../core/peers/peers.ts'
+import { FEATURES } from '../../core/protocol/features.ts'
+import type { Wish, Wished } from '../../core/protocol/layout-message.ts'
+import { acceptorsOf } from '../../core/reconfiguration/layout-consensus.ts'
+import { isSettled } from '../../core/reconfiguration/plan.ts'
+import type { Engine } from '../../runtime/engine.ts'
+import { checkSignal } from '../../runtime/system/abort-signals.ts'
+import { advertisedProblem } from '../../runtime/transport/advertised.ts'
+import type { Secret } from '../../runtime/transport/key-id.ts'
+import type { Dialer } from '../../runtime/transport/transport.ts'
 import type { CallOptions } from '../calls/call-options.ts'
-import type { Lock, LockOptions } from '../leadership/lock.ts'
 
-/** What a change is made under. */
-export interface ChangeTurn {
-  readonly endsAtMs: number
-  /** Higher than that of each change before. */
-  readonly token: number
-  /** Whether another process may be making a change. */
-  readonly isLost: () => boolean
+export interface AddOptions extends CallOptions {
+  /** Where the new member will be reached: its `advertise`. */
+  readonly url: string
+  /** Its zone: needed if all members have one. */
+  readonly zone?: string
 }
 
-export type MemberChange = (turn: ChangeTurn) => Promise<void>
+export interface MemberChangesConfig {
+  readonly membership: Membership
+  readonly engine: Engine
+  readonly peers: Peers
+  readonly heartbeatMs: number
+  readonly secret: Secret | undefined
+  /** Where this process reaches a member, itself included; empty if it does not know. */
+  readonly addressOf: (id: string) => string
+  /** Tries to reach a new member, to see who answers there. */
+  readonly dial: (id: string, url: string) => Dialer
+  readonly isClosed: () => boolean
+}
 
-type WithLock = (name: string, work: (lock: Lock) => Promise<void>, options: LockOptions) => Promise<void>
+const CALL_FIELDS: readonly string[] = ['signal', 'timeoutMs']
+/** How long the members have to grant a wish. */
+const WISH_MS = 10_000
+const ASK_MS = 200
+const LOOK_MS = 10
 
-const CHANGE_LOCK = 'quorate.members'
-const CHANGE_MS = 10_000
+export class MemberChanges {
+  /** What the cluster waits for on its way to the target, as it last told a call of this process. */
+  why = ''
+  readonly #config: MemberChangesConfig
 
-export async function inTurn(withLock: WithLock, change: MemberChange, options: CallOptions): Promise<void> {
-  const { signal, timeoutMs = CHANGE_MS } = options
-  const endsAtMs = performance.now() + timeoutMs
-  for (;;) {
-    const leftMs = Math.max(1, Math.ceil(endsAtMs - performance.now()))
-    try {
-      return await withLock(
-        CHANGE_LOCK,
-        (lock) => change({ endsAtMs, token: lock.token, isLost: () => lock.signal.aborted }),
-        {
-          timeoutMs: leftMs,
-          ...(signal && { signal }),
-        },
-      )
-    } catch (error) {
-      if (!(error instanceof QuorateError) || error.code !== 'QUORATE_FENCED') throw error
-      if (performance.now() < endsAtMs) continue
-      const message =
-        'another process may be changing the members. Some of them may know this change already: try again'
-      throw new QuorateError('QUORATE_UNAVAILABLE', message, { retry: 'safe', cause: error })
-    }
+  constructor(config: MemberChangesConfig) {
+    this.#config = config
   }
+
+  get #layout(): ClusterLayout {
+    return this.#config.membership.layout
+  }
+
+  async add(id: string, options: AddOptions): Promise<void> {
+    const { secret, addressOf } = this.#config
+    this.#check(`adding ${id}`, options, ['url', 'zone'], 'a new member')
+    checkId(id, 'the id of a replica')
+    const { url, zone = '' } = options
+    const problem = advertisedProblem(url, { secret })
+    if (problem !== undefined) throw invalid(`url ${problem}`)
+    if (zone !== '') checkId(zone, 'a zone')
+    if (zone === '' && this.#layout.founders[0]?.zone !== '') throw invalid('zone is missing: all members have one')
+    const there = this.#ids.find((other) => other !== id && isSamePlace(addressOf(other), url))
+    if (there !== undefined) throw invalid(`${url} is the address of replica ${there}: give that of ${id}`)
+    await this.#checkPlace(id, options)
+    const urls = this.#layout.members.map((member) => addressOf(member.id))
+    await this.wish({ kind: 'add', id, zone, url, isSpare: false, urls }, `${id} cannot be added`, options)
+  }
+
+  async remove(id: string, options: CallOptions): Promise<void> {
+    this.#check(`removing ${id}`, options, [], 'a removal')
+    checkId(id, 'the id of a replica')
+    const { members, target } = this.#layout
+    if (!members.some((member) => member.id === id) && !target.includes(id))
+      throw invalid(`${id} is no replica of this cluster`)
+    const startedAtMs = performance.now()
+    await this.wish({ kind: 'remove', id }, `${id} cannot be removed`, options)
+    const isOver = (layout: ClusterLayout): boolean => {
+      if (layout.target.includes(id)) throw preempted(layout)
+      return indexOf(layout, id) < 0
+    }
+    await this.#until(isOver, `${id} goes on handing its keys over, and is removed then`, options, startedAtMs)
+  }
+
+  async set(ids: readonly string[], options: CallOptions): Promise<void> {
+    this.#check('changing the members', options, [], 'a change of the members')
+    if (!Array.isArray(ids) || ids.length === 0 || ids.length > POSITIONS_MAX) {
+      throw invalid(`${shown(ids)} is no list of members: give the ids of 1 to ${POSITIONS_MAX} replicas`)
+    }
+    const wanted = [...(ids as readonly string[])]
+    for (const id of wanted) checkId(id, 'the id of a replica')
+    const twice = wanted.find((id, at) => wanted.indexOf(id) !== at)
+    if (twice !== undefined) throw invalid(`replica id ${JSON.stringify(twice)} is given twice`)
+    const startedAtMs = performance.now()
+    await this.wish({ kind: 'set', ids: wanted }, 'the members cannot be changed', options)
+    const isOver = (layout: ClusterLayout): boolean => {
+      if (String(layout.target.toSorted()) !== String(wanted.toSorted())) throw preempted(layout)
+      return isSettled(layout)
+    }
+    await this.#until(isOver, 'the members go on changing', options, startedAtMs)
+  }
+
+  /** Resolves once each key of the keyspace has so many copies, as far as there are members. */
+  async setCopies(definition: KeyspaceDefinition, n: number, options: CallOptions): Promise<void> {
+    this.#config.engine.granted.checkMembership(`changing n of ${definition.name}`)
+    const keyspace = definitionFingerprint(definition)
+    await this.wish({ kind: 'copies', keyspace, n }, `n of keyspace ${definition.name} cannot be changed`, options)
+    const isOver = ({ now, copies }: ClusterLayout): boolean => {
+      if ((copies?.[keyspace] ?? wantedCopies(definition, now)) === n) return copies?.[keyspace] === undefined
+      throw new QuorateError(
+        'QUORATE_PREEMPTED',
+        `another process has changed n of keyspace ${definition.name} meanwhile`,
+      )
+    }
+    await this.#until(isOver, `the keys of ${definition.name} go on moving`, {
+      ...(options.signal && { signal: options.signal }),
+    })
+  }
+
+  /** Gives up the members that cannot be reached, and what only they have. Resolves with their ids once the others serve. */
+  async recover(options: CallOptions): Promise<readonly string[]> {
+    this.#check('recovering', options, [], 'a recovery')
+    const reached = this.#reached
+    const lost = presentIn(this.#layout).flatMap((member) =>
+      reached.includes(member) ? [] : [nameIn(this.#config.membership, member)],
+    )
+    await this.wish({ kind: 'recover', lost }, 'the cluster cannot be recovered', options)
+    const isOver = (layout: ClusterLayout): boolean =>
+      layout.isForced !== true && lost.every((id) => indexOf(layout, id) < 0)
+    await this.#until(isOver, 'the members go on recovering', options)
+    return lost
+  }
+
+  /** Whether a member that can be reached has no keys, and can take over those of another. */
+  get hasSpare(): boolean {
+    return this.#reached.some((member) => isSpare(this.#layout, member))
+  }
+
+  /** Resolves once the layout has it. `what` begins the message of an error. */
+  async wish(wish: Wish, what: string, { signal, timeoutMs = WISH_MS }: CallOptions): Promise<void> {
+    const endsAtMs = performance.now() + timeoutMs
+    let why = 'no member answers'
+    for (let turn = 0; performance.now() < endsAtMs; turn++) {
+      this.#checkOpen(`${what}, or it is not known whether it can`, signal)
+      const answer = await this.#ask(wish, turn, endsAtMs)
+      if (answer?.verdict === 'granted') return
+      if (answer?.verdict === 'refused') throw invalid(`${what}: ${answer.why}`)
+      why = answer?.why ?? why
+      await delay(Math.min(ASK_MS, LOOK_MS * 2 ** turn))
+    }
+    const away = this.#ids.filter((id) => !this.#reached.includes(indexOf(this.#layout, id)))
+    const also = away.length === 0 ? '' : `; ${away.join(', ')} cannot be reached`
+    throw new QuorateError('QUORATE_UNAVAILABLE', `${what} now: ${why}${also}. It may still happen: try again`, {
+      retry: 'safe',
+    })
+  }
+
+  /** The voter that drives is asked first, since it knows best what the cluster waits for. */
+  async #ask(wish: Wish, turn: number, endsAtMs: number): Promise<Wished | undefined> {
+    const { engine, peers, heartbeatMs, isClosed } = this.#config
+    const reached = this.#reached
+    const older = reached.find((member) => !peers.knows(member, FEATURES.layouts))
+    if (older !== undefined) {
+      return {
+        kind: 'wished',
+        id: 0,
+        verdict: 'later',
+        why: `the version of ${peers.names[older]} cannot know of it: upgrade it first`,
+      }
+    }
+    const voters = acceptorsOf(this.#layout).filter((voter) => reached.includes(voter))
+    const asked = (voters.length > 0 ? voters : reached).toSorted((a, b) => a - b)
+    const member = asked[turn % asked.length]
+    if (member === undefined) return undefined
+    let answer: Wished | undefined
+    const forget = engine.wish(member, wish, (wished) => (answer = wished))
+    const untilMs = Math.min(endsAtMs, performance.now() + 3 * heartbeatMs)
+    const waits = (): boolean => answer === undefined && !isClosed() && this.#reached.includes(member)
+    while (waits() && performance.now() < untilMs) await delay(1)
+    forget()
+    return answer
+  }
+
+  /** `goesOn` says what happens if the caller gives up. */
+  async #until(
+    isOver: (layout: ClusterLayout) => boolean,
+    goesOn: string,
+    options: CallOptions,
+    sinceMs = performance.now(),
+  ): Promise<void> {
+    const { timeoutMs = Infinity, signal } = options
+    const endsAtMs = sinceMs + timeoutMs
+    for (let askAtMs = performance.now() + ASK_MS; !isOver(this.#layout); await delay(LOOK_MS)) {
+      this.#checkOpen(goesOn, signal)
+      const nowMs = performance.now()
+      if (nowMs >= endsAtMs) {
+        throw new QuorateError(
+          'QUORATE_TIMEOUT',
+          `${goesOn}. ${this.why === '' ? 'members() tells how far it is' : `Now ${this.why}`}`,
+        )
+      }
+      if (nowMs < askAtMs) continue
+      askAtMs = nowMs + ASK_MS
+      this.why = (await this.#ask({ kind: 'nothing' }, 0, endsAtMs))?.why ?? this.why
+    }
+    this.why = ''
+  }
+
+  #checkOpen(goesOn: string, signal: AbortSignal | undefined): void {
+    if (signal?.aborted === true) throw new QuorateError('QUORATE_ABORTED', `the wait was aborted; ${goesOn}`)
+    if (this.#config.isClosed()) throw new QuorateError('QUORATE_CLOSED', `this store was closed; ${goesOn}`)
+  }
+
+  #check(what: string, options: CallOptions, fields: readonly string[], of: string): void {
+    this.#config.engine.granted.checkMembership(what)
+    checkFields(options, [...fields, ...CALL_FIELDS], of)
+    checkSignal(options.signal)
+    if (options.timeoutMs !== undefined) checkTimeout(options.timeoutMs)
+  }
+
+  /** Nothing has to answer there yet, but no other process may. */
+  async #checkPlace(id: string, { url, timeoutMs = WISH_MS }: AddOptions): Promise<void> {
+    const endsAtMs = performance.now() + Math.min(timeoutMs / 2, 2 * this.#config.heartbeatMs)
+    const dialer = this.#config.dial(id, url)
+    while (dialer.link === undefined && dialer.problem === undefined && performance.now() < endsAtMs)
+      await delay(LOOK_MS)
+    const { problem } = dialer
+    await dialer.close()
+    if (problem !== undefined && problem.code !== 'QUORATE_UNAVAILABLE') throw problem
+  }
+
+  get #ids(): readonly string[] {
+    return presentIn(this.#layout).map((member) => nameIn(this.#config.membership, member))
+  }
+
+  get #reached(): readonly number[] {
+    const { peers, engine } = this.#config
+    const nowMs = engine.system.steadyMs()
+    return presentIn(this.#layout).filter((member) => peers.usable(member, nowMs))
+  }
+}
+
+function preempted({ target }: ClusterLayout): QuorateError {
+  return new QuorateError('QUORATE_PREEMPTED', `another process has set the members to ${target.join(', ')} meanwhile`)
+}
+
+function isSamePlace(one: string, other: string): boolean {
+  if (!URL.canParse(one)) return false
+  const [{ host, pathname }, there] = [new URL(one), new URL(other)]
+  return host === there.host && pathname === there.pathname
 }

@@ -9,6 +9,7 @@ import type { CallOptions } from '../calls/call-options.ts'
 import type { Duty } from '../../runtime/links/replica-refusals.ts'
 import { checkSignal } from '../../runtime/system/abort-signals.ts'
 import { advertisedProblem } from '../../runtime/transport/advertised.ts'
+import { presentIn } from '../../core/model/membership/layout.ts'
 
 /** A replica of the cluster, and the process that it has now. */
 export interface ClusterMember {
@@ -28,6 +29,8 @@ export interface ClusterMember {
    * while it is removed.
    */
   readonly joins?: 'copying' | 'moving' | 'leaving'
+  /** Only for one that serves calls and has no keys, since the target does not name it. */
+  readonly spare?: true
 }
 
 export interface ReplaceOptions extends CallOptions {
@@ -53,7 +56,9 @@ export function checkReplacement(
   checkId(id, 'the id of a replica')
   if (indexOf(membership, id) < 0) {
     throw invalid(
-      `${id} is no replica of this cluster: its replicas are ${membership.members.map((one) => one.id).join(', ')}`,
+      `${id} is no replica of this cluster: its replicas are ${presentIn(membership)
+        .map((member) => membership.members[member]?.id)
+        .join(', ')}`,
     )
   }
   if (id === self) throw invalid(`replica ${id} is in this process: have it replaced by another member, or by a client`)

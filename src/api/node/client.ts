@@ -5,9 +5,10 @@ import { randomBytes } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { checkFields, CORE_FIELDS, resolveCore, type CoreOptions } from '../../core/model/options/options.ts'
-import { checkId, membershipOf } from '../../core/model/membership/membership.ts'
-import { membersInstead } from '../../runtime/membership/fetch-members.ts'
-import { CLUSTER_ID, pickCore, urlOf, type Peer } from './node.ts'
+import { checkId, indexOf, membershipFor, membershipOf } from '../../core/model/membership/membership.ts'
+import { askForLayout, isOtherMembers, type Introduced } from '../../runtime/membership/introduction.ts'
+import { memberOf, urlsOf, type Peer } from './first-layout.ts'
+import { CLUSTER_ID, pickCore } from './node.ts'
 import { Store, type StoreParts } from './store.ts'
 import { checkAddresses, checkClusterId } from '../../runtime/transport/address.ts'
 import { checkCertificates, type Certificates } from '../../runtime/transport/certificates.ts'
@@ -17,7 +18,7 @@ import { drawIdentity, messageLimits, Wiring } from './wiring.ts'
 import type { ReplicaSettings, Sizes } from '../../runtime/transport/transport.ts'
 
 export interface ClientOptions extends CoreOptions {
-  /** The addresses of all replicas by id, with their zones. */
+  /** The addresses of replicas by id. Any one member is enough: it tells where the others are. */
   readonly replicas: Readonly<Record<string, Peer>>
   /** Its name in logs and in the versions that it writes. `client-` and random characters by default. */
   readonly id?: string
@@ -86,15 +87,14 @@ export class Client extends Store {
   }
 
   /** @internal While no replica can be reached, asks `find` where they are now. It gives nothing if it cannot tell. */
-  async seekWith(
-    find: (signal: AbortSignal) => Promise<Readonly<Record<string, string>> | undefined>,
-    everyMs: number,
-  ): Promise<void> {
+  async seekWith(find: (signal: AbortSignal) => Promise<Introduced | undefined>, everyMs: number): Promise<void> {
     const { signal } = this.#closed
     while (await pause(everyMs, true, { signal, ref: false }).catch(() => false)) {
       if (Object.values(this.status().replicas).some(({ state }) => state === 'reachable')) continue
-      const urls = await find(signal)
-      if (urls !== undefined && !signal.aborted) this.#wiring.redirect(urls)
+      const found = await find(signal)
+      if (found === undefined || signal.aborted) continue
+      this.#wiring.engine.learnLayout(found.layout)
+      this.#wiring.redirect(found.urls)
     }
   }
 
@@ -112,7 +112,7 @@ export class Client extends Store {
  * Throws `QUORATE_UNAVAILABLE` if no replica answers, with the reason for each, `QUORATE_UNAUTHORIZED` or
  * `QUORATE_PROTOCOL` if the replicas refuse this client, and `QUORATE_INVALID_OPTION` for invalid options.
  */
-export async function connect(options: ClientOptions): Promise<Client> {
+export async function connect(options: ClientOptions, told?: Introduced): Promise<Client> {
   checkFields(options, FIELDS, 'a client')
   const limits = resolveCore(pickCore(options))
   if (options.replicas !== undefined) checkAddresses(options.replicas, 'replicas')
@@ -123,9 +123,8 @@ export async function connect(options: ClientOptions): Promise<Client> {
   const { zone = '', clusterId = CLUSTER_ID, secret, encrypt, tls, transport = {} } = options
   const id = options.id ?? `client-${randomBytes(4).toString('hex')}`
   checkId(id, 'a client id')
-  const membership = membershipOf(
-    replicas.map(([name, peer]) => ({ id: name, zone: typeof peer === 'string' ? '' : (peer.zone ?? '') })),
-  )
+  const named = membershipOf(replicas.map(([name, peer]) => memberOf(name, peer)))
+  const membership = told === undefined ? named : membershipFor(told.layout)
   const identity = { clusterId, id, role: 'client', incarnation: drawIdentity(), epoch: membership.epoch } as const
   const onFatal = (): void => {}
   const config = {
@@ -144,36 +143,72 @@ export async function connect(options: ClientOptions): Promise<Client> {
   const wiring = new Wiring(config)
   const client = new Client({ id, clusterId, zone, membership, limits }, wiring)
   try {
-    for (const [name, peer] of replicas) wiring.dial(name, urlOf(peer))
-    wiring.dialAdded()
-    const peers = Object.fromEntries(replicas.map(([name, peer]) => [name, urlOf(peer)]))
-    await wiring.opening(
-      reachable(client, wiring, limits.timeoutMs).catch(async (error: unknown) => {
-        const links = { secret, encrypt, tls: () => tls, limits: transport, faults: undefined, network: webSockets }
-        wiring.engine.learnAdditions(
-          await membersInstead(error, { identity, peers, messages: messageLimits(limits), ...links }),
-        )
-        await reachable(client, wiring, limits.timeoutMs)
-      }),
+    const urls = urlsOf(options.replicas)
+    wiring.dialAll({ ...urls, ...told?.urls })
+    const links = { secret, encrypt, tls: () => tls, limits: transport, faults: undefined, network: webSockets }
+    const plan = {
+      identity,
+      urls: Object.values(urls),
+      assumed: named.layout,
+      messages: messageLimits(limits),
+      ...links,
+    }
+    const ask = async (): Promise<Introduced | undefined> => meantBy(urls, membership.epoch, await askForLayout(plan))
+    const other = await wiring.opening(
+      reachable(client, wiring, limits.timeoutMs, told === undefined ? ask : undefined),
     )
-    return client
+    if (other === undefined) return client
+    await client.close()
+    return await connect({ ...options, id }, other)
   } catch (error) {
     await client.close()
     throw error
   }
 }
 
-async function reachable(client: Client, wiring: Wiring, timeoutMs: number): Promise<void> {
+/**
+ * What a member has told, if that is the cluster which the options mean: a replica is where they say, or one that they name has left
+ * it. Their addresses come first, unless another member is there now.
+ */
+function meantBy(urls: Introduced['urls'], epoch: number, told: Introduced | undefined): Introduced | undefined {
+  if (told === undefined) return undefined
+  const { layout } = told
+  const hasLeft = (id: string): boolean =>
+    [...layout.founders, ...layout.members].some((one) => one.id === id) && indexOf(layout, id) < 0
+  const named = Object.entries(urls)
+  const isMeant = named.some(
+    ([id, url]) => hasLeft(id) || (told.urls[id] === url && membershipFor(layout).epoch !== epoch),
+  )
+  const kept = named.filter(([id, url]) => Object.entries(told.urls).every(([other, at]) => other === id || at !== url))
+  return isMeant ? { layout, urls: { ...told.urls, ...Object.fromEntries(kept) } } : undefined
+}
+
+/** Gives what `ask` has found if replicas refuse the members that the options name. */
+async function reachable(
+  client: Client,
+  wiring: Wiring,
+  timeoutMs: number,
+  ask?: () => Promise<Introduced | undefined>,
+): Promise<Introduced | undefined> {
   const startedAt = performance.now()
+  let asks = ask
   for (;;) {
-    const states = Object.values(client.status().replicas).map(({ state }) => state)
+    const states = client
+      .members()
+      .flatMap(({ state, spare, joins }) => (spare === true || joins === 'copying' ? [] : [state]))
     const up = states.filter((state) => state === 'reachable').length
     const waitedMs = performance.now() - startedAt
-    if (up === states.length || (up > states.length / 2 && waitedMs > GRACE_MS)) return
+    if (up === states.length || (up > states.length / 2 && waitedMs > GRACE_MS)) return undefined
     const { problems } = wiring
+    if (asks !== undefined && up === 0 && problems.some(isOtherMembers)) {
+      const other = await asks()
+      if (other !== undefined) return other
+      asks = undefined
+      continue
+    }
     const refused = problems.filter(({ code }) => code !== 'QUORATE_UNAVAILABLE').length
     if (waitedMs > timeoutMs || up + refused === states.length) {
-      if (up > 0) return
+      if (up > 0) return undefined
       throw unreachable(problems)
     }
     await new Promise((resolve) => setTimeout(resolve, LOOK_MS))

@@ -2,7 +2,13 @@
  * Waiting, before a node closes, for what would otherwise be cut off.
  */
 import type { Engine } from '../../runtime/engine.ts'
+import { setTimeout as delay } from 'node:timers/promises'
+import { QuorateError } from '../../core/base/errors.ts'
+import { hasRole } from '../../core/model/membership/layout.ts'
+import { indexOf, type Membership } from '../../core/model/membership/membership.ts'
+import type { MemberChanges } from '../members/member-changes.ts'
 import type { Store } from './store.ts'
+import type { ClusterMember } from '../members/members.ts'
 
 export const DRAIN_MS = 3_000
 const LOOK_MS = 10
@@ -22,17 +28,71 @@ export interface DrainLeft {
  * serve for two without a break.
  */
 export async function othersServe(
-  store: Pick<Store, 'id' | 'status'>,
+  store: Pick<Store, 'id' | 'members'>,
   { heartbeatMs, withinMs }: { readonly heartbeatMs: number; readonly withinMs: number },
 ): Promise<void> {
   const endsAtMs = performance.now() + withinMs
   let sinceMs = performance.now()
   for (let nowMs = sinceMs; nowMs < endsAtMs && nowMs - sinceMs < 2 * heartbeatMs; nowMs = performance.now()) {
-    const { [store.id]: _own, ...others } = store.status().replicas
-    const serve = Object.values(others).every(({ state, refuses }) => state === 'reachable' && refuses.length === 0)
-    if (!serve) sinceMs = nowMs
-    await new Promise((resolve) => setTimeout(resolve, LOOK_MS))
+    if (notServing(store).length > 0) sinceMs = nowMs
+    await delay(LOOK_MS)
   }
+}
+
+function notServing(store: Pick<Store, 'id' | 'members'>): readonly ClusterMember[] {
+  return store.members().filter(({ id, state, refuses, spare, joins }) => {
+    return id !== store.id && spare !== true && joins !== 'copying' && (state !== 'reachable' || refuses.length > 0)
+  })
+}
+
+export interface HandOverPlan {
+  readonly changes: MemberChanges
+  readonly membership: Membership
+  readonly isDurable: boolean
+  readonly heartbeatMs: number
+  readonly withinMs: number
+  readonly othersWithinMs: number
+}
+
+/** Processes in memory go one at a time: each holds this lock until it has closed. */
+const TURN_LOCK = 'quorate.drain'
+
+/**
+ * Waits until a process without an id can go: a spare one has its keys, or all others serve. Without `othersWithinMs` it waits only
+ * for what is under way. Gives the reason if it has to go before, and acknowledged writes may go with it.
+ */
+export async function handOver(store: Store, plan: HandOverPlan): Promise<QuorateError | undefined> {
+  const { changes, membership, isDurable, heartbeatMs, withinMs, othersWithinMs } = plan
+  const { id } = store
+  const endsAtMs = performance.now() + (othersWithinMs || withinMs)
+  const leftMs = (): number => Math.max(1, Math.ceil(endsAtMs - performance.now()))
+  let hasTurn = isDurable || othersWithinMs === 0
+  const holdsTurn = (): Promise<never> => new Promise(() => (hasTurn = true))
+  if (!hasTurn) store.withLock(TURN_LOCK, holdsTurn, { timeoutMs: leftMs() }).catch(() => {})
+  let calmSinceMs = performance.now()
+  for (; performance.now() < endsAtMs; await delay(LOOK_MS)) {
+    const { layout } = membership
+    const member = indexOf(layout, id)
+    const isLeaving = layout.members[member]?.isLeaving !== undefined
+    const holds = hasRole(layout, member)
+    if (member < 0 || (isLeaving && !holds)) return undefined
+    if (!isLeaving && (!layout.target.includes(id) || changes.hasSpare)) {
+      const isGranted = await changes
+        .wish({ kind: 'hand-over', id }, id, { timeoutMs: Math.min(leftMs(), heartbeatMs) })
+        .then(
+          () => true,
+          () => false,
+        )
+      if (!holds && !isGranted) return undefined
+    }
+    const others = notServing(store).filter(({ state }) => othersWithinMs > 0 || state === 'reachable')
+    if (others.length > 0 || isLeaving || changes.hasSpare || !hasTurn) calmSinceMs = performance.now()
+    else if (performance.now() - calmSinceMs >= (othersWithinMs > 0 ? 2 * heartbeatMs : 0)) return undefined
+  }
+  const others = notServing(store).map((other) => other.id)
+  if (isDurable || others.length === 0 || othersWithinMs === 0) return undefined
+  const message = `replica ${id} closes although no other process has taken its keys, and ${others.join(', ')} do not serve: its data is in memory, so acknowledged writes may be lost`
+  return new QuorateError('QUORATE_UNAVAILABLE', message)
 }
 
 /**

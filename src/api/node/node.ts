@@ -13,8 +13,9 @@ import {
   type CoreOptions,
   type ResolvedCore,
 } from '../../core/model/options/options.ts'
-import { checkId, indexOf, membershipOf, type Member, type Membership } from '../../core/model/membership/membership.ts'
-import { Additions, readAdditions, type Addition } from '../../core/model/membership/additions.ts'
+import { checkId, indexOf, membershipFor, type Membership } from '../../core/model/membership/membership.ts'
+import { isPresent } from '../../core/model/membership/layout.ts'
+import { inEffect } from '../../core/model/membership/placement.ts'
 import { readSuccessions, Successions } from '../../core/model/membership/successions.ts'
 import type { KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
 import type { ExchangeSummary, Standing } from '../../core/protocol/notice.ts'
@@ -23,7 +24,7 @@ import type { DamagedRecord } from '../../runtime/replica-host.ts'
 import { ClientTable, type ClientAccess } from '../../runtime/access/client-table.ts'
 import { checked } from '../calls/call-options.ts'
 import { copyOf, type Copy } from './local-copy.ts'
-import { drain, DRAIN_MS, othersServe, type DrainLeft } from './drain.ts'
+import { drain, DRAIN_MS, handOver, othersServe, type DrainLeft } from './drain.ts'
 import type { Duty } from '../../runtime/links/replica-refusals.ts'
 import type { StopOptions } from '../../runtime/engine.ts'
 import type { Health, KeyspaceHealth } from '../status/health.ts'
@@ -45,22 +46,31 @@ import {
   type RunningExchange,
 } from './repair.ts'
 import { Store, type StoreStatus } from './store.ts'
-import { checkAddresses, checkClusterId, checkListenAt, checkShared, PATH } from '../../runtime/transport/address.ts'
+import {
+  addressProblem,
+  checkAddresses,
+  checkClusterId,
+  checkListenAt,
+  checkShared,
+  PATH,
+} from '../../runtime/transport/address.ts'
 import { checkAdvertised } from '../../runtime/transport/advertised.ts'
 import { checkCertificates, type Certificates } from '../../runtime/transport/certificates.ts'
 import type { LinkFaults } from '../../runtime/transport/faults.ts'
 import type { LinkIdentity, Network, TransportLimits } from '../../runtime/transport/transport.ts'
-import { introduce, wasRemoved } from '../../runtime/membership/fetch-members.ts'
+import {
+  askForLayout,
+  isOtherMembers,
+  type Introduced,
+  type IntroductionPlan,
+} from '../../runtime/membership/introduction.ts'
+import { FIRST_START_BEATS } from '../../runtime/membership/removed-founders.ts'
 import { placeFor } from '../../runtime/membership/take-over.ts'
 import { webSockets } from '../../runtime/transport/web-sockets.ts'
 import { drawIdentity, messageLimits, Wiring, type WiringConfig } from './wiring.ts'
 import { UnfinishedChanges } from './unfinished-alters.ts'
-import { foundersText, readFounders } from '../../core/model/membership/founders.ts'
-import { registeredIn } from '../../core/registry/registered-keyspaces.ts'
+import { assumedLayout, firstLayoutOf, isBound, memberOf, newPeers, urlOf, urlsOf, type Peer } from './first-layout.ts'
 import { warnOfShortSecret } from '../../runtime/access/short-secret.ts'
-
-/** Where a replica is: its address, or the address with its zone. */
-export type Peer = string | { readonly url: string; readonly zone?: string }
 
 export interface NodeOptions extends CoreOptions {
   /** This replica's name, the same at every start: letters, digits, dots, dashes, underscores. */
@@ -96,13 +106,21 @@ export interface NodeOptions extends CoreOptions {
    */
   readonly advertise?: string
   /**
-   * The addresses of the other replicas by id. Every member must be configured with the same ids and zones. None by
-   * default: a cluster of one. A replica that advertises another address is dialed there first.
+   * The addresses of the other replicas by id. None by default: a cluster of one. A replica that advertises another address is
+   * dialed there first.
+   *
+   * The replicas of a new cluster all name each other, with the same zones. Over existing data, a further peer is added to the
+   * cluster: start it afterwards.
    */
   readonly peers?: Readonly<Record<string, Peer>>
   /**
-   * Whether this replica was added to a running cluster with `addMember`. False by default. Then `peers` names the members that
-   * the cluster began with, and `advertise` is needed. Give the same options at every later start.
+   * The address of any member of a running cluster, or several. None by default. The replica then becomes a member, and serves
+   * calls at once. It gets keys when `setMembers` names it, before or after its start. Needs `advertise`, or a port in `listen`.
+   */
+  readonly join?: string | readonly string[]
+  /**
+   * Whether this replica waits to be added to the running cluster of its `peers`, by `addMember` or `setMembers`. False by
+   * default. Needs `advertise`.
    */
   readonly joins?: boolean
   /** The directory for records. In memory by default: they are lost when the process ends. */
@@ -161,6 +179,7 @@ export const NODE_FIELDS: readonly string[] = [
   'path',
   'advertise',
   'peers',
+  'join',
   'joins',
   'dataDir',
   'zone',
@@ -234,6 +253,9 @@ export class Node extends Store {
   /** Once a member has refused this process, since another one runs under its id. */
   #refusal: QuorateError | undefined
   #isMeeting = false
+  #isDraining = false
+  /** Where the members are, as options and other members have said. */
+  readonly #urls: Readonly<Record<string, string>>
   readonly #heartbeatMs: number
   readonly #unfinished: UnfinishedChanges
 
@@ -246,6 +268,7 @@ export class Node extends Store {
     this.#storage = storage
     this.#reopen = parts.reopen
     this.#place = parts.place
+    this.#urls = parts.urls
     this.#unfinished = new UnfinishedChanges({
       registered: () => this.definitions(),
       finish: (name) => this.alterKeyspace(name, {}),
@@ -270,7 +293,7 @@ export class Node extends Store {
       url,
       incarnation,
       durable: this.#storage.durable,
-      registered: keyspaces.map(({ definition }) => definition),
+      registered: keyspaces.map(({ definition }) => inEffect(definition, this.#membership.layout)),
       standing: replica?.recovery?.isInSync === false || this.#refusal !== undefined ? 'catching-up' : 'serving',
       refuses: status.replicas[this.id]?.refuses ?? [],
       ...(this.#refusal && { refused: this.#refusal.message }),
@@ -318,7 +341,7 @@ export class Node extends Store {
     const { members } = this.#membership
     const bytes = this.#wiring.replica?.hintBytes ?? []
     const hintBytes = Object.fromEntries(
-      members.flatMap(({ id, isRemoved }, index) => (isRemoved ? [] : [[id, bytes[index] ?? 0]])),
+      members.flatMap(({ id }, index) => (isPresent(this.#membership, index) ? [[id, bytes[index] ?? 0]] : [])),
     )
     delete hintBytes[this.id]
     return { ...super.health(), hintBytes }
@@ -328,7 +351,8 @@ export class Node extends Store {
     const { replica } = this.#wiring
     const here = this.#storage.full === true ? [STORAGE_FULL] : []
     // Whoever waits for it stops the next process then, which may be the last that remembers.
-    if (this.#place !== undefined && replica?.votes === false) here.push(NO_VOTES)
+    if (replica?.votes === false && (this.#place !== undefined || replica.recovery?.hadEarlierData === true))
+      here.push(NO_VOTES)
     return [...super.obstacles(keyspaces, nowMs), ...here, ...(replica === undefined ? [] : obstaclesAt(replica))]
   }
 
@@ -391,6 +415,9 @@ export class Node extends Store {
    *
    * With `othersWithinMs` it first waits so long for all other replicas to serve, and goes on as usual meanwhile: one that
    * recovers may need what only this one still has.
+   *
+   * A process without an id hands its keys to a spare one, if there is one or one comes in that time. If its data is in memory and
+   * it has to close before that is safe, it says so in a process warning.
    */
   async drain(options: { readonly withinMs?: number; readonly othersWithinMs?: number } = {}): Promise<DrainLeft> {
     const { withinMs, othersWithinMs } = checked(() => {
@@ -398,9 +425,14 @@ export class Node extends Store {
       const { withinMs: within = DRAIN_MS, othersWithinMs: others } = options
       return { withinMs: checkTimeout(within), othersWithinMs: others === undefined ? 0 : checkTimeout(others) }
     })
-    if (this.#closing === undefined && othersWithinMs > 0) {
-      await othersServe(this, { heartbeatMs: this.#heartbeatMs, withinMs: othersWithinMs })
-    }
+    const heartbeatMs = this.#heartbeatMs
+    this.#isDraining = true
+    if (this.#closing === undefined && this.#place !== undefined) {
+      const about = { changes: this.#wiring.changes, membership: this.#membership, isDurable: this.#storage.durable }
+      const danger = await handOver(this, { ...about, heartbeatMs, withinMs, othersWithinMs })
+      if (danger !== undefined) warn(danger)
+    } else if (this.#closing === undefined && othersWithinMs > 0)
+      await othersServe(this, { heartbeatMs, withinMs: othersWithinMs })
     const { engine, coordinator } = this.#wiring
     const left = (): DrainLeft => {
       const { monoMs } = engine.now
@@ -454,7 +486,8 @@ export class Node extends Store {
 
   /** The members have removed this replica. @hidden */
   removed(): QuorateError | undefined {
-    if (this.#closing !== undefined) return undefined
+    if (this.#closing !== undefined || this.#isDraining) return undefined
+    this.#place?.onRefused('replaced')
     return this.#stopFor(`replica ${this.id} was removed from the cluster, and has stopped`)
   }
 
@@ -470,14 +503,31 @@ export class Node extends Store {
    * of them has another process under this id.
    * @hidden
    */
-  meet(): Promise<void> {
-    return this.#wiring.opening(this.#meet())
+  meet(atLeastMs = 0): Promise<void> {
+    return this.#wiring.opening(this.#meet(performance.now() + atLeastMs))
   }
 
-  async #meet(): Promise<void> {
+  /** @internal Whether its options may not name the members as they are: others refuse them, or tell that it is no member. */
+  get isMisplaced(): boolean {
+    return this.#refusal !== undefined || this.#wiring.problems.some(isOtherMembers)
+  }
+
+  /** @internal */
+  get membership(): Membership {
+    return this.#membership
+  }
+
+  /** @internal Whether its data binds it to its cluster. */
+  get isBound(): boolean {
+    return isBound(this.#storage.own())
+  }
+
+  async #meet(earliest: number): Promise<void> {
     const deadline = performance.now() + Math.min(2 * this.#heartbeatMs, MEET_MS_MAX)
+    const isDone = (): boolean =>
+      this.#wiring.hasMet && (performance.now() >= earliest || this.#wiring.replica?.keyspaces().length !== 0)
     this.#isMeeting = true
-    while (this.#closing === undefined && !this.#wiring.hasMet && performance.now() < deadline) await delay(MEET_MS)
+    while (this.#closing === undefined && !isDone() && performance.now() < deadline) await delay(MEET_MS)
     this.#isMeeting = false
     if (this.#refusal === undefined) return
     await this.#closing
@@ -522,8 +572,7 @@ export class Node extends Store {
    * @hidden
    */
   dialPeers(urls: Readonly<Record<string, string>>): void {
-    for (const [id, url] of Object.entries(urls)) if (id !== this.id) this.#wiring.dial(id, url)
-    this.#wiring.dialAdded()
+    this.#wiring.dialAll({ ...this.#urls, ...urls })
   }
 }
 
@@ -531,7 +580,8 @@ interface NodeParts {
   readonly id: string
   readonly clusterId: string
   readonly zone: string
-  readonly membership: ReturnType<typeof membershipOf>
+  readonly membership: Membership
+  readonly urls: Readonly<Record<string, string>>
   readonly limits: ResolvedCore
   readonly wiring: Wiring
   readonly storage: Storage
@@ -558,6 +608,8 @@ interface Hosting {
   /** That of WebSockets by default. In another one, what `listen` and the peers' addresses mean is for it to say. */
   readonly network?: Network
   readonly place?: Place
+  /** What members have told already. */
+  readonly told?: Introduced
 }
 
 interface Reopened {
@@ -578,6 +630,7 @@ export function checkNode(options: NodeOptions): void {
   checkAdvertised(options.advertise, options.secret)
   if (options.process !== undefined) checkId(options.process, 'the name of a process')
   if (options.peers !== undefined) checkAddresses(options.peers, 'peers')
+  if (options.join !== undefined) checkJoin(options.join)
   if (options.clusterId !== undefined) checkClusterId(options.clusterId)
   checkDataDir(options.dataDir)
   const { onFatal } = options
@@ -586,18 +639,86 @@ export function checkNode(options: NodeOptions): void {
   }
 }
 
+function checkJoin(join: unknown): void {
+  const urls: readonly unknown[] = [join].flat()
+  const problem =
+    urls.length === 0 ? 'is empty' : urls.map((url) => addressProblem(url)).find((one) => one !== undefined)
+  if (problem !== undefined) throw invalid(`join ${problem}`)
+}
+
 /** Opens a node that has an id, and connects it to its peers. */
-export async function openNamed(options: NodeOptions, hosting: Hosting = {}): Promise<Node> {
-  checkNode(options)
-  const urls = urlsOf(options.peers ?? {})
-  const node = await prepareNode(options, undefined, hosting.network, hosting.place)
+export async function openNamed(given: NodeOptions, hosting: Hosting = {}): Promise<Node> {
+  checkNode(given)
+  const options = withAdvertise(given)
+  const { network, place, told } = hosting
+  const node = await prepareNode(options, undefined, network, { place, told })
+  const { layout, epoch } = node.membership
+  const mayFound = !node.isBound && told === undefined && layout.number === 0 && layout.members.length > 1
   try {
-    node.dialPeers(urls)
-    await node.meet()
+    node.dialPeers({})
+    const waitMs = mayFound ? FIRST_START_BEATS * resolveCore(pickCore(options)).heartbeatMs : 0
+    const failure = await node.meet(waitMs).catch((error: unknown) => error)
+    const urls = Object.values(urlsOf(options.peers ?? {}))
+    const other =
+      mayFound && node.isMisplaced
+        ? await askForLayout({ ...askingOf(options, { network }), urls, assumed: layout })
+        : undefined
+    const member = other?.layout.members[indexOf(other.layout, options.id)]
+    if (
+      other !== undefined &&
+      member !== undefined &&
+      (member.since !== undefined || membershipFor(other.layout).epoch !== epoch)
+    ) {
+      await node.close()
+      return await openNamed(options, { ...hosting, told: other })
+    }
+    if (failure !== undefined) throw failure
+    if (node.isBound && place === undefined) await grow(node, options)
     return node
   } catch (error) {
     await node.close()
     throw error
+  }
+}
+
+/** A replica that joins has to tell where it is. */
+function withAdvertise(options: NodeOptions): NodeOptions {
+  const { join, advertise, listen, tls } = options
+  const { host = '127.0.0.1', port = 0 } = listen ?? {}
+  if (join === undefined || advertise !== undefined || port === 0 || host === '0.0.0.0' || host === '::') return options
+  return {
+    ...options,
+    advertise: `${tls?.cert === undefined ? 'ws' : 'wss'}://${host.includes(':') ? `[${host}]` : host}:${port}`,
+  }
+}
+
+/** Adds the `peers` that are no members yet. It waits for that only if no other member has to agree. */
+async function grow(node: Node, options: NodeOptions): Promise<void> {
+  const { layout } = node.membership
+  const adding = (async (): Promise<void> => {
+    for (const [id, peer] of newPeers(options, layout)) {
+      const { zone } = memberOf(id, peer)
+      await node.addMember(id, { url: urlOf(peer), ...(zone !== '' && { zone }) })
+    }
+  })().catch((error: unknown) => warn(error as QuorateError))
+  if (layout.now.holders.length === 1) await adding
+}
+
+function askingOf(
+  options: NodeOptions,
+  { network = webSockets, faults }: { network?: Network | undefined; faults?: LinkFaults | undefined },
+): Omit<IntroductionPlan, 'urls' | 'assumed'> {
+  const { id, clusterId = CLUSTER_ID, secret, encrypt, tls, transport } = options
+  const messages = messageLimits(resolveCore(pickCore(options)))
+  return {
+    identity: { clusterId, id, incarnation: drawIdentity() },
+    network,
+    messages,
+    secret,
+    encrypt,
+    tls: () => tls,
+    faults,
+    limits: transport,
   }
 }
 
@@ -609,11 +730,11 @@ export async function prepareNode(
   options: NodeOptions,
   faults?: LinkFaults,
   network?: Network,
-  place?: Place,
+  { place, told }: { readonly place?: Place | undefined; readonly told?: Introduced | undefined } = {},
 ): Promise<Node> {
   const limits = resolveCore(pickCore(options))
   const { id, zone = '', clusterId = CLUSTER_ID } = options
-  const membership = membersIn(options)
+  assumedLayout(options)
   const clients = options.clients === undefined ? undefined : new ClientTable(options.clients, options.secret)
   warnOfShortSecret(options.secret)
   const { disk = fileSystem } = currentSystem()
@@ -634,8 +755,8 @@ export async function prepareNode(
   }
   const onOlderCopy = (): void => void node?.beginAnew().catch((error: unknown) => onFatal(cannotGoOn(error)))
   try {
-    checkFounders(options, storage, membership)
-    const known = await identityOf(options, { storage, membership, limits, faults, network, place })
+    const asking = askingOf(options, { network, faults })
+    const { membership, urls, ...known } = await identityOf(options, { storage, limits, asking, place, told })
     wiring = new Wiring({
       ...known,
       ...linksOf(options),
@@ -654,7 +775,7 @@ export async function prepareNode(
       ...(network && { network }),
     })
     await wiring.listen(placeOf(options))
-    node = new Node({ id, clusterId, zone, membership, limits, wiring, storage, reopen, place })
+    node = new Node({ id, clusterId, zone, membership, urls, limits, wiring, storage, reopen, place })
     return node
   } catch (error) {
     await wiring?.close()
@@ -663,32 +784,10 @@ export async function prepareNode(
   }
 }
 
-/** Those that the cluster began with. */
-function membersIn({ id, zone = '', peers = {}, joins = false, advertise }: NodeOptions): Membership {
-  if (Object.hasOwn(peers, id)) throw invalid(`peers names replica ${id} itself: list only the others`)
-  if (typeof joins !== 'boolean') throw invalid(`joins is ${shown(joins)}: use true or false`)
-  const others = Object.entries(peers).map(([peer, at]) => memberOf(peer, at))
-  if (!joins) return membershipOf([{ id, zone }, ...others])
-  if (others.length === 0) throw invalid('joins needs `peers`: name the members that the cluster began with')
-  if (advertise === undefined) throw invalid('joins needs `advertise`: the address that addMember was given')
-  return membershipOf(others)
-}
-
 type Links = Pick<WiringConfig, 'secret' | 'encrypt' | 'tls' | 'advertise' | 'transport'>
 
 function linksOf({ secret, encrypt, tls, advertise, transport = {} }: NodeOptions): Links {
   return { secret, encrypt, tls, advertise, transport }
-}
-
-/** Data without a keyspace can begin again with other members. */
-function checkFounders({ dataDir }: NodeOptions, storage: Storage, membership: Membership): void {
-  const [had, given] = [readFounders(storage.own()), foundersText(membership)]
-  if (had === undefined || had === given || !storage.own().some((write) => registeredIn(write) !== undefined)) return
-  throw invalid(
-    `the data in ${dataDir} is of a cluster that began with ${had}, and the options name ${given}: its keys would be looked ` +
-      'for on the wrong replicas. Start it with the `peers` that it had. To grow, call addMember (quorate members --add), and ' +
-      'start the new replica with `joins`',
-  )
 }
 
 function tellFatal({ onFatal = surface }: Pick<NodeOptions, 'onFatal'>, error: QuorateError): void {
@@ -706,89 +805,58 @@ function placeOf({ server, path = PATH, listen = {} }: NodeOptions): Parameters<
 
 interface Surroundings {
   readonly storage: Storage
-  readonly membership: Membership
   readonly limits: ResolvedCore
-  readonly faults: LinkFaults | undefined
-  readonly network: Network | undefined
+  readonly asking: Omit<IntroductionPlan, 'urls' | 'assumed'>
   readonly place: Place | undefined
+  readonly told: Introduced | undefined
 }
 
-/** The members that were added, this one among them. At its first start it asks the others. */
-async function additionsFor(
-  options: NodeOptions,
-  { storage, membership, limits, faults, network = webSockets }: Surroundings,
-): Promise<readonly Addition[]> {
-  const { id, clusterId = CLUSTER_ID, peers = {}, secret, encrypt, tls, transport } = options
-  const stored = readAdditions(storage.own())
-  if (stored.some((addition) => addition.id === id)) return stored
-  return introduce({
-    identity: { clusterId, id, role: 'client', incarnation: drawIdentity(), epoch: membership.epoch },
-    peers: urlsOf(peers),
-    network,
-    messages: messageLimits(limits),
-    secret,
-    encrypt,
-    tls: () => tls,
-    faults,
-    limits: transport,
+type Identified = Pick<WiringConfig, 'identity' | 'successions' | 'membership'> & Pick<Introduced, 'urls'>
+
+/** Who this process is to the others. If it is new to them, or replaces another one, it asks them first. */
+async function identityOf(options: NodeOptions, around: Surroundings): Promise<Identified> {
+  const { storage, limits, asking, place, told } = around
+  const { id, clusterId = CLUSTER_ID, process = id, advertise: url } = options
+  const { layout, urls } = await firstLayoutOf(options, {
+    own: storage.own(),
+    told,
+    asking,
+    hasDrawnId: place !== undefined,
   })
-}
-
-function urlsOf(peers: Readonly<Record<string, Peer>>): Readonly<Record<string, string>> {
-  return Object.fromEntries(Object.entries(peers).map(([peer, place]) => [peer, urlOf(place)]))
-}
-
-/** Who this process is to the others. If it replaces another one, it asks them first. */
-async function identityOf(
-  options: NodeOptions,
-  around: Surroundings,
-): Promise<Pick<WiringConfig, 'identity' | 'successions' | 'additions'>> {
-  const { storage, membership, limits, faults, network = webSockets, place } = around
-  const additions = options.joins === true ? await additionsFor(options, around) : readAdditions(storage.own())
-  new Additions(membership).learn(additions)
-  if (additions.some((one) => one.id === options.id && one.stage === 'removed')) throw wasRemoved(options.id)
-  const {
-    id,
-    clusterId = CLUSTER_ID,
-    process = id,
-    advertise: url,
-    peers = {},
-    secret,
-    encrypt,
-    tls,
-    transport,
-  } = options
+  const membership = membershipFor(layout)
   const { incarnation } = storage.identity
-  const { epoch } = membership
   const founding = place?.founding ?? 0
-  const identity: LinkIdentity = {
+  const first: LinkIdentity = {
     clusterId,
     id,
     role: 'node',
     incarnation,
-    epoch,
+    epoch: membership.epoch,
     ...(founding !== 0 && { founding }),
   }
-  const successions = await placeFor(storage, {
-    identity,
+  const { [id]: _own, ...peers } = urls
+  const plan = {
+    ...asking,
+    identity: first,
     membership,
-    additions,
     process,
     url,
-    peers: urlsOf(peers),
-    network,
-    messages: messageLimits(limits),
+    peers,
     heartbeatMs: limits.heartbeatMs,
     seed: drawIdentity(),
-    secret,
-    encrypt,
-    tls: () => tls,
-    faults,
-    limits: transport,
+  }
+  const successions = await placeFor(storage, plan).catch(async (error: unknown) => {
+    const isOutdated = told === undefined && error instanceof QuorateError && isOtherMembers(error)
+    const later = isOutdated
+      ? await askForLayout({ ...asking, urls: Object.values(peers), assumed: layout })
+      : undefined
+    if (later === undefined) throw error
+    return later
   })
+  if ('layout' in successions) return identityOf(options, { ...around, told: successions })
   const known = new Successions(membership, [...readSuccessions(storage.own()), ...successions])
   const succession = known.numberOf(indexOf(membership, id))
-  return { identity: succession === 0 ? identity : { ...identity, succession }, successions, additions }
+  return { identity: succession === 0 ? first : { ...first, succession }, successions, membership, urls }
 }
 
 async function openStorage(options: NodeOptions, disk: Disk): Promise<Storage> {
@@ -807,14 +875,6 @@ function cannotGoOn(cause: unknown): QuorateError {
   const why = cause instanceof Error ? cause.message : String(cause)
   const message = `the data of this replica is an older copy and cannot be moved away, so the replica stops: ${why}`
   return new QuorateError('QUORATE_STORAGE', message, { cause })
-}
-
-function memberOf(id: string, peer: Peer): Member {
-  return { id, zone: typeof peer === 'string' ? '' : (peer.zone ?? '') }
-}
-
-export function urlOf(peer: Peer): string {
-  return typeof peer === 'string' ? peer : peer.url
 }
 
 /** The options of the core among those of a node or client. */

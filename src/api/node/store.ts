@@ -24,7 +24,7 @@ import {
   type TypedKeyspaceOptions,
 } from '../../core/model/options/options.ts'
 import { alteredDefinition, type AlterOptions } from '../../core/model/options/alter-options.ts'
-import { firstStep } from '../../core/registry/revision-steps.ts'
+import { firstStep, stepAfter } from '../../core/registry/revision-steps.ts'
 import { proveQuorums } from '../../core/model/membership/prove-quorums.ts'
 import {
   definitionFingerprint,
@@ -32,9 +32,10 @@ import {
   type KeyspaceDefinition,
 } from '../../core/model/options/keyspace-definition.ts'
 import { groupName, Voters } from '../../core/model/leases/group.ts'
-import { nameOfStage, type Progress } from '../../core/model/membership/additions.ts'
+import { isPresent, isSpare, stageOf } from '../../core/model/membership/layout.ts'
+import { inEffect, settledIn, wantedCopies } from '../../core/model/membership/placement.ts'
+import { withCopies } from '../../core/model/options/copies.ts'
 import { indexOf, nameIn, type Membership } from '../../core/model/membership/membership.ts'
-import type { AddOptions } from '../members/add-remove.ts'
 import { majorityOf } from '../../core/model/quorum/quorum.ts'
 import { alter } from '../keyspaces/alter.ts'
 import { ApKeyspace, type ApKeyspaceConfig } from '../keyspaces/ap-keyspace.ts'
@@ -50,7 +51,7 @@ import type { GroupHealth, Health, KeyspaceHealth } from '../status/health.ts'
 import { withLock, type Lock, type LockOptions, type Reach } from '../leadership/lock.ts'
 import { ReplicatedMap, type MapBackend, type MapOptions } from '../maps/map.ts'
 import { MapMemory } from '../maps/map-memory.ts'
-import { inTurn, type MemberChange } from '../members/member-changes.ts'
+import type { AddOptions, MemberChanges } from '../members/member-changes.ts'
 import type { ClusterMember, ReplaceOptions } from '../members/members.ts'
 import { GroupObserver, Seat, type CampaignOptions, type SeatSetting } from '../leadership/seat.ts'
 import { obstaclesOf, type Obstacle } from '../status/readiness.ts'
@@ -94,7 +95,7 @@ export interface StoreStatus {
   readonly id: string
   readonly role: 'node' | 'client'
   readonly clusterId: string
-  /** The fingerprint of the list of members. It is equal in all processes of a cluster. */
+  /** The fingerprint of the members that the cluster began with. It is equal in all processes of a cluster. */
   readonly epoch: number
   readonly zone: string
   readonly replicas: Readonly<Record<string, ReplicaStatus>>
@@ -116,11 +117,7 @@ export interface StoreParts {
   /** Told to by the engine. */
   readonly notices: EventEmitter<{ notice: [Notice] }>
   readonly replace: (id: string, options: ReplaceOptions) => Promise<void>
-  readonly adding: (id: string, options: AddOptions) => MemberChange
-  readonly removing: (id: string, options: CallOptions) => MemberChange
-  /** Resolves once the member is removed. */
-  readonly departed: (id: string, options: CallOptions) => Promise<void>
-  readonly stageOf: (member: number) => Progress
+  readonly changes: MemberChanges
 }
 
 const DROP_FIELDS = ['signal', 'timeoutMs'] as const
@@ -341,10 +338,16 @@ export abstract class Store {
 
   /** The options that the cluster has registered for a keyspace, or `undefined`. Registers nothing. */
   async registered(name: string): Promise<KeyspaceDefinition | undefined> {
-    return this.#register(
+    const definition = await this.#register(
       checked(() => checkName(name)),
       undefined,
     )
+    return definition && this.#inEffect(definition)
+  }
+
+  /** Programs see the `n` and the quorums that calls count with now. */
+  #inEffect(definition: KeyspaceDefinition): KeyspaceDefinition {
+    return inEffect(definition, this.#parts.membership.layout)
   }
 
   /**
@@ -357,7 +360,7 @@ export abstract class Store {
     const { signal, timeoutMs } = checked(() => optionsOf(given, DROP_FIELDS, 'a list of keyspaces'))
     const call = { kind: 'enumerate', tag: new Plain<EnumerateResult>(), timeoutMs } as const
     const { definitions } = await start(this.#parts.engine, call, signal)
-    return definitions
+    return definitions.map((definition) => this.#inEffect(definition))
   }
 
   /**
@@ -382,7 +385,7 @@ export abstract class Store {
   }
 
   /**
-   * Changes options of a keyspace while it is in use: its quorums, `sloppy` and `requireFence`. Calls go on, and strict reads
+   * Changes options of a keyspace while it is in use: its `n`, its quorums, `sloppy` and `requireFence`. Calls go on, and strict reads
    * show every acknowledged write throughout. Programs that name the options from before keep working, and use the new ones.
    *
    * All replicas have to take part. If one cannot be reached in the middle, calls need the quorums from before and the new ones
@@ -393,19 +396,33 @@ export abstract class Store {
    */
   async alterKeyspace(name: string, options: AlterOptions, given: CallOptions = NOTHING): Promise<AlteredKeyspace> {
     const how = checked(() => optionsOf(given, DROP_FIELDS, 'an alteration'))
-    const { coordinator, engine, limits, membership } = this.#parts
-    const present = await this.registered(name)
+    const { coordinator, engine, limits, membership, changes } = this.#parts
+    const present = await this.#register(
+      checked(() => checkName(name)),
+      undefined,
+    )
     if (present === undefined) {
       throw invalid(`keyspace ${name} is not registered: it gets its options when it is first used`)
     }
+    const { layout } = membership
+    const before =
+      present.leader === true ? this.#inEffect(present) : withCopies(present, wantedCopies(present, layout.now))
     const wanted = checked(() => {
-      const definition = alteredDefinition(present, options, membership)
-      // The keys stay where they are, which can be elsewhere than those of a new keyspace with these options.
-      proveQuorums({ definition: firstStep(present, definition) }, membership)
+      const definition = alteredDefinition(before, options, membership)
+      // The keys stay among the same members, which can be others than those of a new keyspace with these options.
+      const now = { ...layout.now, copies: { [definitionFingerprint(present)]: definition.n } }
+      proveQuorums({ definition: firstStep(present, definition) }, settledIn(layout, now))
       return definition
     })
-    const definition = await alter({ coordinator, config: { engine, limits }, present, wanted }, how)
-    return { changed: definition.revised?.number !== present.revised?.number, definition }
+    const moves = wanted.n !== before.n
+    if (moves) await changes.setCopies(present, wanted.n, how)
+    // Another n alone needs no step of all replicas.
+    const isDone = moves && stepAfter(present, wanted, false) === undefined
+    const definition = isDone ? present : await alter({ coordinator, config: { engine, limits }, present, wanted }, how)
+    return {
+      changed: moves || definition.revised?.number !== present.revised?.number,
+      definition: this.#inEffect(definition),
+    }
   }
 
   /**
@@ -464,7 +481,10 @@ export abstract class Store {
     return {
       membership,
       incarnations: coordinator.peers.incarnations(),
-      alter: (present, wanted) => alter({ coordinator, config: { engine, limits }, present, wanted }, NOTHING),
+      alter: async (known, wanted) => {
+        const present = (await this.#register(known.name, undefined)) ?? known
+        return this.#inEffect(await alter({ coordinator, config: { engine, limits }, present, wanted }, NOTHING))
+      },
     }
   }
 
@@ -500,7 +520,7 @@ export abstract class Store {
     const { monoMs } = engine.now
     const replicas: Record<string, ReplicaStatus> = {}
     membership.members.forEach((member, index) => {
-      if (member.isRemoved === true) return
+      if (!isPresent(membership, index)) return
       replicas[member.id] = {
         state: coordinator.peers.state(index, monoMs),
         reason: coordinator.peers.reason(index, monoMs),
@@ -512,65 +532,66 @@ export abstract class Store {
         refuses: engine.duties.refusedBy(index, monoMs),
       }
     })
-    const keyspaces = [...this.#openings.values()].flatMap(({ opened }) => {
-      return opened === undefined || coordinator.hasDropped(opened) ? [] : [coordinator.present(opened).definition]
-    })
+    const keyspaces = this.#opened().map((definition) => this.#inEffect(definition))
     const { epoch } = membership
     return { id, role, clusterId, epoch, zone, replicas, inFlight: coordinator.inFlight, keyspaces }
   }
 
+  #opened(): readonly KeyspaceDefinition[] {
+    const { coordinator } = this.#parts
+    return [...this.#openings.values()].flatMap(({ opened }) => {
+      return opened === undefined || coordinator.hasDropped(opened) ? [] : [coordinator.present(opened).definition]
+    })
+  }
+
   /** The replicas of the cluster, and which process each of them has now. */
   members(): readonly ClusterMember[] {
-    const { membership, stageOf } = this.#parts
+    const { layout } = this.#parts.membership
     return Object.entries(this.status().replicas).map(([id, { process, url, zone, state, refuses }]) => {
-      const stage = nameOfStage(stageOf(indexOf(membership, id)))
+      const stage = stageOf(layout, indexOf(layout, id))
       const about = { id, process, url, zone, state, refuses }
+      if (isSpare(layout, indexOf(layout, id))) return { ...about, spare: true }
       return stage === 'joined' ? about : { ...about, joins: JOINS[stage] }
     })
   }
 
   /**
-   * Adds a member while calls go on. Its process is started afterwards, with `openNode({ id, joins: true, advertise: url })` and
-   * the first members as its `peers`. It copies the keys that it will hold, and then takes its place by itself; `members()` and
-   * notices of the kind `member` tell how far it is. The others keep their options.
+   * Makes these replicas the members with keys, while calls go on, and resolves once they are. Those that are new start with `join`,
+   * before or after this call. The others hand their keys over once all are there, and then stop. The voters follow.
    *
-   * All members have to agree. Throws `QUORATE_UNAVAILABLE` with their reasons, for example if one cannot be reached or another
-   * member is being added, and `QUORATE_INVALID_OPTION` for an id or address that is in use, or if the quorums of a keyspace would
-   * no longer meet. Nothing has changed then. Also throws `QUORATE_ABORTED` and `QUORATE_CLOSED`.
+   * A majority of the voters has to agree, and each key that moves needs a quorum of its replicas. The members see to the rest,
+   * whatever becomes of this process.
+   *
+   * Throws `QUORATE_INVALID_OPTION` if a keyspace would not fit these members, or acknowledged writes would be given up;
+   * `QUORATE_UNAVAILABLE` if too few voters agree; `QUORATE_PREEMPTED` if another process sets other members meanwhile. After
+   * `QUORATE_TIMEOUT`, which needs `timeoutMs`, `QUORATE_ABORTED` and `QUORATE_CLOSED`, what has begun goes on.
    */
-  async addMember(id: string, options: AddOptions): Promise<void> {
-    const change = this.#parts.adding(id, options)
-    await inTurn((name, work, how) => this.withLock(name, work, how), change, options)
+  setMembers(ids: readonly string[], options: CallOptions = {}): Promise<void> {
+    return this.#parts.changes.set(ids, options)
   }
 
   /**
-   * Removes a member while calls go on. The others take its keys over; then its process stops, and the promise resolves.
-   * `members()` tells how far it is. Its id is not used again. One that cannot be reached is removed as well: what only it had
-   * acknowledged is lost, which is nothing with `w` of 2 or more.
+   * Adds a member at a known address, and resolves before it has keys. Its process is started afterwards, with `join` or `joins`.
+   * `members()` and notices of the kind `member` tell how far it is.
    *
-   * A cluster keeps as many voters as it began with, so one of them leaves only once a member was added that takes its position.
-   * That member votes after `leaseMsMax`.
-   *
-   * All other members have to agree. Throws `QUORATE_INVALID_OPTION` for a voter whose position no member can take, and if the
-   * quorums of a keyspace would no longer meet. Throws `QUORATE_UNAVAILABLE` with the reasons of the members that do not agree
-   * now; repeat the call then. Also throws `QUORATE_TIMEOUT` if `timeoutMs` is given and over,
-   * `QUORATE_ABORTED` and `QUORATE_CLOSED`: what has begun goes on by itself.
+   * Throws as `setMembers` does, and `QUORATE_INVALID_OPTION` for an id or address that is in use.
    */
-  async removeMember(id: string, options: CallOptions = {}): Promise<void> {
-    const { removing, departed, membership, stageOf } = this.#parts
-    const change = removing(id, options)
-    const isLeaving = (): boolean => nameOfStage(stageOf(indexOf(membership, id))) === 'leaving'
-    for (let hasAsked = false; !hasAsked;) {
-      try {
-        await inTurn((name, work, how) => this.withLock(name, work, how), change, options)
-        hasAsked = true
-      } catch (error) {
-        // The others have begun to take over what a lost member had, and need more time.
-        const isUnderWay = isLeaving() && options.timeoutMs === undefined
-        if (!isUnderWay || (error as QuorateError).code !== 'QUORATE_UNAVAILABLE') throw error
-      }
-    }
-    await departed(id, options)
+  addMember(id: string, options: AddOptions): Promise<void> {
+    return this.#parts.changes.add(id, options)
+  }
+
+  /**
+   * Removes a member, whether it can be reached or not, and resolves once the others have its keys. Its process then stops.
+   *
+   * Throws as `setMembers` does.
+   */
+  removeMember(id: string, options: CallOptions = {}): Promise<void> {
+    return this.#parts.changes.remove(id, options)
+  }
+
+  /** @internal */
+  get memberChanges(): MemberChanges {
+    return this.#parts.changes
   }
 
   /**
@@ -612,7 +633,7 @@ export abstract class Store {
     return {
       ready: obstacles.length === 0,
       obstacles,
-      keyspaces,
+      keyspaces: keyspaces.map(({ definition, margins }) => ({ definition: this.#inEffect(definition), margins })),
       groups: this.#groups(monoMs),
       calls: times.series,
       failed: Object.fromEntries(tallies.failed),
@@ -639,7 +660,7 @@ export abstract class Store {
     const { coordinator, engine, membership } = this.#parts
     if (!engine.takesCalls) return [{ code: 'closing', message: 'this process is closing, and accepts no more calls' }]
     if (keyspaces.length === 0) {
-      const present = membership.members.flatMap(({ isRemoved }, index) => (isRemoved === true ? [] : [index]))
+      const present = membership.layout.now.holders
       const [members, reached] = [
         present.length,
         present.filter((index) => coordinator.peers.usable(index, nowMs)).length,
@@ -662,7 +683,7 @@ export abstract class Store {
 
   /** Keyspaces that are known here. */
   protected definitions(): readonly KeyspaceDefinition[] {
-    return this.status().keyspaces
+    return this.#opened()
   }
 
   #groups(nowMs: number): readonly GroupHealth[] {

@@ -1,43 +1,31 @@
 /**
  * Machines, engine and links of one process, put together: what nodes and clients are made of.
  */
-import { setTimeout as delay } from 'node:timers/promises'
 import { EventEmitter } from 'node:events'
 import { randomBytes } from 'node:crypto'
 import { QuorateError } from '../../core/base/errors.ts'
 import { Random } from '../../core/base/random.ts'
 import {
-  Additions,
-  hasJoined,
-  nameOfStage,
-  readAdditions,
-  type Addition,
-  type Advance,
-} from '../../core/model/membership/additions.ts'
-import { stepsOf } from '../../core/model/membership/departure.ts'
+  isPresent,
+  presentIn,
+  readLayout,
+  stageOf,
+  type Member,
+  type Stage,
+} from '../../core/model/membership/layout.ts'
 import { Addresses, readAddresses, type AdvertisedAddress } from '../../core/model/membership/addresses.ts'
 import { readSuccessions, Successions, type Succession } from '../../core/model/membership/successions.ts'
 import { Coordinator } from '../../core/coordinator/coordinator.ts'
 import type { Life } from '../../core/protocol/message.ts'
 import type { Notice } from '../../core/protocol/notice.ts'
 import type { ResolvedCore } from '../../core/model/options/options.ts'
-import { indexOf, nameIn, type Membership } from '../../core/model/membership/membership.ts'
+import { indexOf, nameIn, type LayoutChange, type Membership } from '../../core/model/membership/membership.ts'
 import { Replica } from '../../core/replica/replica.ts'
-import {
-  admitted,
-  checkAddition,
-  checkRemoval,
-  departed,
-  removed,
-  type AddingPlan,
-  type AddOptions,
-} from '../members/add-remove.ts'
-import type { CallOptions } from '../calls/call-options.ts'
 import { Malformed } from '../../runtime/codec/bytes.ts'
 import type { MessageLimits } from '../../runtime/codec/message-codec.ts'
 import { ClientTable, type ClientAccess } from '../../runtime/access/client-table.ts'
 import { Engine, type StopOptions } from '../../runtime/engine.ts'
-import type { ChangeTurn, MemberChange } from '../members/member-changes.ts'
+import { MemberChanges } from '../members/member-changes.ts'
 import { checkReplacement, type ReplaceOptions } from '../members/members.ts'
 import type { Storage } from '../../runtime/storage/storage.ts'
 import type { StoreParts } from './store.ts'
@@ -48,6 +36,7 @@ import { advertisedProblem } from '../../runtime/transport/advertised.ts'
 import { askingFor, nameAskedFor, type Certificates } from '../../runtime/transport/certificates.ts'
 import { CLOSE } from '../../runtime/transport/close-codes.ts'
 import type { LinkFaults } from '../../runtime/transport/faults.ts'
+import { ANYBODY } from '../../runtime/transport/transport.ts'
 import type {
   Dialer,
   DialOptions,
@@ -60,7 +49,7 @@ import type {
 } from '../../runtime/transport/transport.ts'
 import { webSockets } from '../../runtime/transport/web-sockets.ts'
 import { currentSystem } from '../../runtime/host-system.ts'
-import { foundersText, readFounders } from '../../core/model/membership/founders.ts'
+import { RemovedFounders } from '../../runtime/membership/removed-founders.ts'
 import { resolveLimits } from '../../runtime/transport/limits.ts'
 import type { ReplicaSettings } from '../../runtime/transport/transport.ts'
 import type { Secret } from '../../runtime/transport/key-id.ts'
@@ -89,8 +78,6 @@ export interface WiringConfig {
   readonly onOlderCopy?: () => void
   /** What is known beside what the storage has. */
   readonly successions?: readonly Succession[]
-  /** The same for members that were added. */
-  readonly additions?: readonly Addition[]
   /** Another process of this name is the replica now. */
   readonly onSucceeded?: (process: string) => void
   /** The replica here was removed from the cluster. */
@@ -102,7 +89,6 @@ export interface WiringConfig {
 /** The reason of a goodbye after which no request is in doubt. Earlier releases take it for any other. */
 const DRAINED = 'the replica has drained'
 const PROTOCOL_ERROR = 1002
-const REACH_LOOK_MS = 20
 const IN_DOUBT = 'members may have begun to refuse its earlier process'
 /** Siblings in a record: what every replica of a key has taken at its bound, once they are joined. */
 const ENTRIES_MAX = 16_384
@@ -126,7 +112,10 @@ export class Wiring {
   readonly #guests = new Set<Link>()
   readonly #addresses: Addresses<Link>
   readonly #successions: Successions
-  readonly #additions: Additions
+  readonly changes: MemberChanges
+  readonly #removedFounders: RemovedFounders
+  /** By id: where members are, as options and other members have said. */
+  #urls: Readonly<Record<string, string>> = {}
   readonly settings: ReplicaSettings
   /** Called when the clients were replaced. */
   readonly clientListeners: Set<() => void> = new Set()
@@ -149,9 +138,6 @@ export class Wiring {
     this.#clients = config.clients
     // Observers end with `stop`, and a program may have any number of them.
     this.notices.setMaxListeners(0)
-    // First, since all else is made for these members.
-    this.#additions = new Additions(membership, readAdditions(storage?.own() ?? []))
-    this.#additions.learn(config.additions ?? [])
     const local = storage === undefined ? -1 : indexOf(membership, identity.id)
     const random = new Random(drawIdentity())
     const life = storage && { incarnation: storage.identity.incarnation, run: drawIdentity() }
@@ -180,8 +166,7 @@ export class Wiring {
       onAddress: (told) => this.#learn(told),
       successions: this.#successions,
       onSucceeded: (index) => this.#succeeded(index),
-      additions: this.#additions,
-      onAdvance: (advance) => this.#advanced(advance),
+      onLayout: (change) => this.#reconfigured(change),
       onNotice: (notice) => this.tell(notice),
       onFatal: config.onFatal,
       keepsPlacesMs: config.keepsPlacesMs,
@@ -191,58 +176,102 @@ export class Wiring {
     for (const { definition, confirmed } of replica?.keyspaces() ?? []) {
       if (confirmed) this.coordinator.leaders.registered(definition)
     }
+    this.changes = this.#memberChanges()
+    this.#removedFounders = this.#tellingRemoved(local)
     this.#keepKnown(storage)
+  }
+
+  #memberChanges(): MemberChanges {
+    const { membership, limits, secret } = this.#config
+    const handlers = { up: () => {}, down: () => {}, frame: () => {}, refused: () => {} }
+    return new MemberChanges({
+      membership,
+      engine: this.engine,
+      peers: this.coordinator.peers,
+      heartbeatMs: limits.heartbeatMs,
+      secret,
+      addressOf: (id) => this.#addressOf(id),
+      dial: (remoteId, url) => this.#dialAsClient({ url, remoteId, handlers }),
+      isClosed: () => this.#isClosed,
+    })
+  }
+
+  #tellingRemoved(local: number): RemovedFounders {
+    const { membership, limits, transport } = this.#config
+    return new RemovedFounders({
+      membership,
+      local,
+      heartbeatMs: limits.heartbeatMs,
+      addressOf: (id) => this.#addressOf(id),
+      dial: (url, own, handlers) =>
+        this.#dialAsClient({ url, remoteId: ANYBODY, handlers, limits: { ...transport, ...own } }),
+    })
+  }
+
+  #dialAsClient(options: Pick<DialOptions, 'url' | 'remoteId' | 'handlers' | 'limits'>): Dialer {
+    const { identity, secret, encrypt, faults, transport, network = webSockets } = this.#config
+    const { clusterId, id, epoch } = identity
+    const local = { clusterId, id, role: 'client', incarnation: drawIdentity(), epoch } as const
+    const links = { secret, encrypt, tls: () => this.#certificates, faults, limits: transport }
+    return this.engine.system.run(() => network.dial({ ...links, local, ...options }))
+  }
+
+  /** Where this process reaches a member, or has reached one that was removed; empty if it does not know. */
+  #addressOf(id: string): string {
+    const { identity, membership, advertise, storage } = this.#config
+    const isHere = storage !== undefined && id === identity.id
+    const known = isHere ? (advertise ?? fromHere(this.url)) : (this.engine.addressOf(id) ?? this.#urls[id])
+    return known ?? membership.members.find((member) => member.id === id)?.url ?? ''
   }
 
   /** Successions come first: a process that has lost this record begins anew, and so must have no other. */
   #keepKnown(storage: Storage | undefined): void {
     for (const succession of this.#successions.all) this.engine.keepSuccession(succession)
     for (const address of this.#addresses.all) this.engine.keepAddress(address)
-    for (const addition of this.#additions.all)
-      this.engine.keepAddition(indexOf(this.#config.membership, addition.id), addition)
-    if (storage?.durable === true && readFounders(storage.own()) !== foundersText(this.#config.membership))
-      this.engine.keepFounders()
+    if (storage?.durable !== true) return
+    const { layout } = this.#config.membership
+    if (JSON.stringify(readLayout(storage.own())) !== JSON.stringify(layout)) this.engine.keepLayout()
   }
 
-  /** A member that is being added has reached a stage. */
-  #advanced({ member, stage }: Advance): void {
-    const { id, url } = this.#additions.of(member)
-    if (stepsOf(stage) <= 0) this.#tell({ kind: 'member', replica: id, stage: nameOfStage(stage) })
-    if (stage === 'known' && this.#isOpen) this.dial(id, url)
-    if (stage !== 'removed') return
-    void this.#dialers.get(member)?.close()
-    this.#dialers.delete(member)
-    if (this.replica !== undefined && this.#config.identity.id === id) this.#config.onRemoved?.()
-  }
-
-  /** Keeps links to the members that were added, which options do not name. */
-  dialAdded(): void {
-    const { identity, storage } = this.#config
-    this.#isOpen = true
-    for (const { id, url } of this.#additions.all) {
-      if (url !== '' && (storage === undefined || id !== identity.id)) this.dial(id, url)
+  #reconfigured({ before, gone }: LayoutChange): void {
+    const { membership, identity, onRemoved } = this.#config
+    const { layout } = membership
+    for (const member of gone) {
+      void this.#dialers.get(member)?.close()
+      this.#dialers.delete(member)
+      if (isPresent(before, member))
+        this.#tell({ kind: 'member', replica: before.members[member]?.id ?? '', stage: 'removed' })
     }
+    for (const member of presentIn(layout)) {
+      const { id, url } = layout.members[member] as Member
+      const isNew = member >= before.members.length || gone.includes(member)
+      for (const stage of stagesBetween(isNew ? undefined : stageOf(before, member), stageOf(layout, member))) {
+        this.#tell({ kind: 'member', replica: id, stage })
+      }
+      if (isNew && url !== undefined) this.#urls = { ...this.#urls, [id]: url }
+    }
+    if (this.replica !== undefined && gone.includes(indexOf(before, identity.id))) onRemoved?.()
+    else if (this.#isOpen && !this.#isClosed) this.dialAll({})
+  }
+
+  /** Keeps links to all members: at these addresses, by id, or else at those in the layout. */
+  dialAll(urls: Readonly<Record<string, string>>): void {
+    const { identity, storage, membership } = this.#config
+    this.#isOpen = true
+    this.#urls = { ...this.#urls, ...urls }
+    for (const member of presentIn(membership)) {
+      const { id, url: added } = membership.members[member] as Member
+      const url = this.#urls[id] ?? added ?? (this.#addresses.preferred(id) || undefined)
+      const isHere = storage !== undefined && id === identity.id
+      if (url !== undefined && !isHere && !this.#dialers.has(member)) this.#dial(member, url)
+    }
+    this.#removedFounders.follow()
   }
 
   /** What a store needs of this. */
-  get storeParts(): Pick<
-    StoreParts,
-    'coordinator' | 'engine' | 'notices' | 'replace' | 'adding' | 'removing' | 'departed' | 'stageOf'
-  > {
-    const { coordinator, engine, notices } = this
-    return {
-      coordinator,
-      engine,
-      notices,
-      replace: (id, how) => this.replace(id, how),
-      adding: (id, how) => this.adding(id, how),
-      removing: (id, how) => this.removing(id, how),
-      departed: (id, options) => {
-        const member = indexOf(this.#config.membership, id)
-        return departed(id, { options, stage: () => this.#additions.stageOf(member), isClosed: () => this.#isClosed })
-      },
-      stageOf: (member) => this.#additions.stageOf(member),
-    }
+  get storeParts(): Pick<StoreParts, 'coordinator' | 'engine' | 'notices' | 'replace' | 'changes'> {
+    const { coordinator, engine, notices, changes } = this
+    return { coordinator, engine, notices, changes, replace: (id, how) => this.replace(id, how) }
   }
 
   #succeeded(index: number): void {
@@ -310,11 +339,11 @@ export class Wiring {
     const usable = (index: number, nowMs: number): boolean => peers.usable(index, nowMs)
     const breaksOf = (index: number): number => peers.breaksOf(index)
     const local = indexOf(membership, identity.id)
-    const isJoining = !hasJoined(this.#additions.stageOf(local))
     const asOf = (index: number, sinceMs: number, nowMs: number): number => peers.asOf(index, sinceMs, nowMs)
     return new Replica({
       index: local,
-      isJoining,
+      hasGone:
+        this.#config.keepsPlacesMs === undefined ? undefined : (member, nowMs) => this.engine.hasGone(member, nowMs),
       whoLacks: (feature) => this.#whoLacks(feature),
       life,
       membership,
@@ -326,8 +355,8 @@ export class Wiring {
   }
 
   #whoLacks(feature: number): string | undefined {
-    for (const { features, remote } of this.#guests) if ((features & feature) === 0) return remote.id
-    return undefined
+    const links = [...this.#guests, ...[...this.#dialers.values()].flatMap(({ link }) => link ?? [])]
+    return links.find(({ features }) => (features & feature) === 0)?.remote.id
   }
 
   /** For observers of this process. */
@@ -340,10 +369,10 @@ export class Wiring {
    * A store can only be observed once it is open, and much is noticed before: those who observe it right away are told
    * that too.
    */
-  async opening(opened: Promise<void>): Promise<void> {
+  async opening<T>(opened: Promise<T>): Promise<T> {
     this.#early = []
     try {
-      await opened
+      return await opened
     } finally {
       setImmediate(() => {
         const early = this.#early ?? []
@@ -434,17 +463,17 @@ export class Wiring {
           this.engine.gone(link)
         },
         frame: (link, bytes) => {
-          guarded(link, () => this.engine.requests(link, memberBehind(link, membership), bytes))
+          guarded(link, () => this.engine.requests(link, bytes))
         },
       },
     })
   }
 
-  /** Keeps a link to a replica, unless it was removed. */
-  dial(id: string, url: string): void {
+  #dial(index: number, url: string): void {
     const { identity, secret, encrypt, faults, transport, membership, network = webSockets } = this.#config
-    const index = indexOf(membership, id)
-    if (this.#additions.stageOf(index) === 'removed') return
+    const id = nameIn(membership, index)
+    // The link to a member that was removed closes while its index may have another one.
+    const isOurs = (): boolean => this.#dialers.get(index) === dialer
     this.#addresses.configure(id, url)
     const options: DialOptions = {
       url,
@@ -461,21 +490,20 @@ export class Wiring {
           if (this.engine.dialed(index, link)) this.#addresses.reached(id)
         },
         down: (_link, { code, reason }) => {
+          if (!isOurs()) return
           if (code === CLOSE.goingAway && reason.includes(DRAINED)) this.engine.drained(index)
           this.engine.dialed(index, undefined)
           if (code === CLOSE.goingAway) this.engine.saidGoodbye(index)
           if (code === CLOSE.idInUse) this.#config.onIdInUse?.(id)
         },
-        frame: (link, bytes) => guarded(link, () => this.engine.answers(index, bytes)),
+        frame: (link, bytes) => void (isOurs() && guarded(link, () => this.engine.answers(index, bytes))),
         refused: (error) => this.#tell({ kind: 'refused', replica: id, reason: error.message }),
         trying: () => this.engine.linking(index, undefined),
         failed: (why) => this.engine.linking(index, why),
       },
     }
-    this.#dialers.set(
-      index,
-      this.engine.system.run(() => network.dial(options)),
-    )
+    const dialer = this.engine.system.run(() => network.dial(options))
+    this.#dialers.set(index, dialer)
   }
 
   /** The network may be another than it was: every replica that does not answer is tried at once. */
@@ -494,6 +522,7 @@ export class Wiring {
 
   /** Dials these addresses for replicas that have no link. */
   redirect(urls: Readonly<Record<string, string>>): void {
+    this.dialAll(urls)
     for (const [id, url] of Object.entries(urls)) {
       if (this.#dialers.get(indexOf(this.#config.membership, id))?.link === undefined)
         this.#addresses.configure(id, url)
@@ -524,7 +553,6 @@ export class Wiring {
         epoch: membership.epoch,
       },
       membership,
-      additions: this.#additions.all,
       process,
       url: options.url,
       peers: Object.fromEntries([...others, ...here].filter(([other]) => other !== id)),
@@ -547,70 +575,6 @@ export class Wiring {
     this.engine.learnSuccessions(successions)
   }
 
-  /** Checks what is known of a new member, and gives the change that has the others admit it. It begins later. */
-  adding(id: string, options: AddOptions): MemberChange {
-    this.engine.granted.checkMembership(`adding ${id}`)
-    const { identity, membership, secret, encrypt, faults, transport, network = webSockets } = this.#config
-    const others = [...this.#dialers].map(([index, dialer]) => [nameIn(membership, index), dialer.url] as const)
-    const url = this.#config.advertise ?? fromHere(this.url)
-    const addresses = Object.fromEntries([...others, ...(url === '' ? [] : [[identity.id, url] as const])])
-    const addition = checkAddition(id, options, { membership, addresses, secret })
-    const { role, clusterId, epoch } = { ...identity, role: 'client' } as const
-    return async (at) => {
-      await admitted(addition, at.endsAtMs, {
-        ...this.#changing(`adding ${id}`, options, at),
-        dial: (remoteId, place) => {
-          const local = { clusterId, id: identity.id, role, incarnation: drawIdentity(), epoch }
-          const links = { secret, encrypt, tls: () => this.#certificates, faults, limits: transport }
-          const handlers = { up: () => {}, down: () => {}, frame: () => {}, refused: () => {} }
-          return network.dial({ url: place, remoteId, local, ...links, handlers })
-        },
-      })
-      const known = this.#additions.all
-      this.engine.learnAdditions(known.some((other) => other.id === id) ? known : [...known, addition])
-    }
-  }
-
-  /** Gives the change that has the others remove a member. One that holds keys hands them over afterwards. */
-  removing(id: string, options: CallOptions): MemberChange {
-    this.engine.granted.checkMembership(`removing ${id}`)
-    const { membership } = this.#config
-    const check = (): Addition => checkRemoval(id, options, { membership, additions: this.#additions })
-    check()
-    return async (at) => {
-      const { heartbeatMs } = this.#config.limits
-      const isAbsent = !(await this.#reaches(indexOf(membership, id), at.endsAtMs))
-      const plan = { ...this.#changing(`removing ${id}`, options, at), isAbsent, heartbeatMs }
-      const leaver = check()
-      const stage = await removed(leaver, at.endsAtMs, plan)
-      this.engine.learnAdditions(this.#additions.advanced({ ...leaver, member: indexOf(membership, id), stage }))
-    }
-  }
-
-  /** Whether a member can be reached, soon after the start as well. */
-  async #reaches(member: number, endsAtMs: number): Promise<boolean> {
-    const { peers } = this.coordinator
-    const triesUntilMs = Math.min(endsAtMs, performance.now() + 2 * this.#config.limits.heartbeatMs)
-    while (!peers.usable(member, this.engine.now.monoMs) && performance.now() < triesUntilMs) await delay(REACH_LOOK_MS)
-    return peers.usable(member, this.engine.now.monoMs)
-  }
-
-  /** What all changes of the members need. */
-  #changing(what: string, { signal }: CallOptions, { token, isLost }: ChangeTurn): Omit<AddingPlan, 'dial'> {
-    return {
-      membership: this.#config.membership,
-      admit: (member, request, answered) => this.engine.admit(member, request, answered),
-      token,
-      drawId: drawIdentity,
-      givenUp: () => {
-        if (signal?.aborted === true) return new QuorateError('QUORATE_ABORTED', `${what} was aborted`)
-        if (this.#isClosed) return new QuorateError('QUORATE_CLOSED', 'this store was closed')
-        if (!isLost()) return undefined
-        return new QuorateError('QUORATE_FENCED', `${what}: another process may be changing the members`)
-      },
-    }
-  }
-
   /** Ends calls, links and timers, in that order; the storage stays the caller's. */
   async close(how: StopOptions = { isCrash: false }): Promise<void> {
     this.#isClosed = true
@@ -618,13 +582,23 @@ export class Wiring {
     this.telemetry.close()
     for (const link of this.#guests) if (this.engine.hasAnswered(link)) link.close(CLOSE.goingAway, DRAINED)
     await Promise.all([...this.#dialers.values()].map((dialer) => dialer.close()))
-    await this.#listener?.close()
+    await Promise.all([this.#removedFounders.close(), this.#listener?.close()])
   }
 }
 
 /** The index of the member that dialed; -1 for a client. */
 function memberBehind({ remote }: Link, membership: Membership): number {
   return remote.role === 'node' ? indexOf(membership, remote.id) : -1
+}
+
+const ON_THE_WAY: readonly Stage[] = ['known', 'placed', 'closed', 'joined']
+
+/** Observers hear of each stage, although a layout can take a member through several. */
+function stagesBetween(before: Stage | undefined, stage: Stage): readonly Stage[] {
+  const from = before === undefined ? 0 : ON_THE_WAY.indexOf(before) + 1
+  const passed = ON_THE_WAY.slice(from, ON_THE_WAY.indexOf(stage) + 1)
+  if (before === stage || (before === 'leaving' && stage === 'removing')) return []
+  return passed.length > 0 && (before === undefined || from > 0) ? passed : [stage]
 }
 
 /** The address at which this machine reaches what listens at all of its addresses. */

@@ -4,7 +4,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { QuorateError } from '../../core/base/errors.ts'
 import type { Client } from '../../api/node/client.ts'
-import type { Peer } from '../../api/node/node.ts'
+import type { Peer } from '../../api/node/first-layout.ts'
 import type { Level } from '../../core/model/quorum/level.ts'
 import type { Input, Option } from '../terminal/command.ts'
 import { FIND_OPTIONS, findOptions } from './find-options.ts'

@@ -2,7 +2,7 @@
  * Replicas and addresses as they are written on the command line: `b=ws://host:port`, `b@eu=ws://host:port`,
  * `host:port`.
  */
-import type { Peer } from '../../api/node/node.ts'
+import type { Peer } from '../../api/node/first-layout.ts'
 import { addressProblem } from '../../runtime/transport/address.ts'
 import { UsageError } from '../terminal/failure.ts'
 

@@ -31,8 +31,8 @@ import type { Scan } from '../protocol/message.ts'
 import type { Recovery } from '../recovery/recovery.ts'
 import type { ExchangeSummary } from '../protocol/notice.ts'
 import type { ResolvedCore } from '../model/options/options.ts'
-import type { Membership } from '../model/membership/membership.ts'
-import { staysOnVoters } from '../model/membership/placement.ts'
+import { isPresent, rolesInUse } from '../model/membership/layout.ts'
+import type { LayoutChange, Membership } from '../model/membership/membership.ts'
 import type { RecordWrite } from '../model/records/record.ts'
 import type { MessageAge } from '../tombstones/message-age.ts'
 import type { Address, LookEffect, Now, Step } from '../protocol/step.ts'
@@ -152,8 +152,6 @@ export class AntiEntropy {
   readonly #missed: MissedWrites
   readonly #last = new Map<number, LastSession>()
   #running: Running | undefined
-  /** How many members it knows. */
-  #members: number
   #sequence = 0
   #lookIds = 0
   #questionIds: number | undefined
@@ -186,7 +184,6 @@ export class AntiEntropy {
       definitionsHash,
     })
     const peers = membership.members.map((_, peer) => peer).filter((peer) => peer !== index)
-    this.#members = membership.members.length
     this.#schedule = new SessionSchedule({ peers, periodMs: options.exchangeMs, random, usable })
     this.#missed = this.#missedWrites(owner.changes)
   }
@@ -244,20 +241,16 @@ export class AntiEntropy {
     this.#maintenance.begin([...this.#owner.definitions.keys()])
   }
 
-  /**
-   * A member was added, or keys are placed there now: partitions are shared with others. What was under way no longer fits
-   * the answers.
-   */
-  membersChanged(): void {
+  /** The membership has a later layout. If partitions are shared with others now, what was under way no longer fits the answers. */
+  reconfigured({ before, hasMoved }: LayoutChange): void {
     const { membership, definitions, index } = this.#owner
     const { length } = membership.members
-    this.#running = undefined
+    if (hasMoved) this.#running = undefined
     this.#missed.membersChanged()
-    if (length === this.#members) return
-    for (let peer = this.#members; peer < length; peer++) if (peer !== index) this.#schedule.add(peer)
-    this.#members = length
-    // From the first addition on, keyspaces that stay on the voters have a tree of their own.
-    if ([...definitions.values()].some((definition) => staysOnVoters(definition, membership))) this.redefined()
+    for (let peer = before.members.length; peer < length; peer++) if (peer !== index) this.#schedule.add(peer)
+    const hasOtherTree = (definition: KeyspaceDefinition): boolean =>
+      treeNumberOf(definition, membership) !== treeNumberOf(definition, { layout: before })
+    if ([...definitions.values(), ...this.#leaving.values()].some(hasOtherTree)) this.redefined()
   }
 
   /**
@@ -420,9 +413,11 @@ export class AntiEntropy {
     const nowMs = now.monoMs
     while (this.#running === undefined && this.#isReady) {
       // One that is being added asks the others, one after the other.
-      const { members } = this.#owner.membership
+      const roles = rolesInUse(this.#owner.membership.layout)
       const isFree = (other: number): boolean => {
-        return this.#shares(other) && !this.#missed.isBringing(other) && members[other]?.isJoining !== true
+        return (
+          this.#shares(other) && !this.#missed.isBringing(other) && roles.some(({ holders }) => holders.includes(other))
+        )
       }
       const peer = this.#schedule.next(nowMs, isFree)
       if (peer === undefined) return
@@ -573,7 +568,7 @@ export class AntiEntropy {
 
   /** Whether both replicas hold common partitions. A replica without any keyspace asks every peer for definitions. */
   #shares(peer: number): boolean {
-    if (this.#owner.definitions.size === 0) return peer !== this.#owner.index
+    if (this.#owner.definitions.size === 0) return peer !== this.#owner.index && isPresent(this.#owner.membership, peer)
     const { definitions, membership } = this.#owner
     const copies = new Set([...definitions.values()].map((definition) => treeNumberOf(definition, membership)))
     return [...copies].some((n) => this.#sharing.of(n, { peer }).length > 0)

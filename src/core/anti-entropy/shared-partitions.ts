@@ -5,18 +5,25 @@
  * from those that hold it now.
  */
 import { append } from '../base/append.ts'
-import type { Member, Membership } from '../model/membership/membership.ts'
-import { PARTITIONS, Placement, staysOnVoters, withoutLeaving } from '../model/membership/placement.ts'
+import type { ClusterLayout } from '../model/membership/layout.ts'
+import type { Membership } from '../model/membership/membership.ts'
+import { PARTITIONS, Placement, staysOnVoters, wantedCopies } from '../model/membership/placement.ts'
 import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import { POSITIONS_MAX } from '../model/quorum/quorum.ts'
 
 /** Added to n for keyspaces that stay on the voters, once other keyspaces with the same n have keys elsewhere. */
 const ON_VOTERS = POSITIONS_MAX + 1
 
-/** Which hash tree has the records of a keyspace: keyspaces with the same number have their keys on the same members. */
-export function treeNumberOf(definition: KeyspaceDefinition, membership: Membership): number {
-  const hasAdded = membership.members.length > membership.founders
-  return hasAdded && staysOnVoters(definition, membership) ? definition.n + ON_VOTERS : definition.n
+/**
+ * Which hash tree has the records of a keyspace: keyspaces with the same number have their keys on the same members. While `n`
+ * changes, that of the higher one.
+ */
+export function treeNumberOf(definition: KeyspaceDefinition, { layout }: Pick<Membership, 'layout'>): number {
+  const { now, next = now, former } = layout
+  // Processes of 0.2.0 count like this.
+  const n =
+    former === undefined ? Math.max(wantedCopies(definition, now), wantedCopies(definition, next)) : definition.n
+  return former !== '' && staysOnVoters(definition, layout) ? n + ON_VOTERS : n
 }
 
 /** The placement that such a number stands for. */
@@ -29,14 +36,14 @@ export function placementFor(copies: number, membership: Membership): Placement 
 export class SharedPartitions {
   readonly #membership: Membership
   readonly #self: number
-  /** Of which members `#known` is. */
-  #members: readonly Member[]
+  /** Of which layout `#known` is. */
+  #layout: ClusterLayout
   readonly #known = new Map<number, Map<number, readonly number[]>>()
 
   /** @param self The index of this replica. */
   constructor(membership: Membership, self: number) {
     this.#membership = membership
-    this.#members = membership.members
+    this.#layout = membership.layout
     this.#self = self
   }
 
@@ -45,11 +52,11 @@ export class SharedPartitions {
    * invalid.
    */
   of(copies: number, { peer }: { readonly peer: number }): readonly number[] {
-    const { members } = this.#membership
+    const { layout } = this.#membership
     const n = copies > ON_VOTERS ? copies - ON_VOTERS : copies
-    if (!Number.isInteger(n) || n < 1 || n > members.length || peer === this.#self) return []
-    if (this.#members !== members) this.#known.clear()
-    this.#members = members
+    if (!Number.isInteger(n) || n < 1 || n > POSITIONS_MAX || peer === this.#self) return []
+    if (this.#layout !== layout) this.#known.clear()
+    this.#layout = layout
     let byPeer = this.#known.get(copies)
     if (byPeer === undefined) this.#known.set(copies, (byPeer = this.#work(copies)))
     return byPeer.get(peer) ?? []
@@ -57,27 +64,12 @@ export class SharedPartitions {
 
   #work(copies: number): Map<number, readonly number[]> {
     const byPeer = new Map<number, number[]>()
-    const placements = [this.#members, ...this.#otherMembers].map((members) => {
-      return placementFor(copies, { ...this.#membership, members })
-    })
+    const placement = placementFor(copies, this.#membership)
     for (let partition = 0; partition < PARTITIONS; partition++) {
-      const holders = placements.reduce((all, placement) => all | placement.holdersOf(partition), 0)
+      const holders = placement.holdersOf(partition)
       if (!(holders & (1 << this.#self))) continue
-      for (let peer = 0; peer < this.#members.length; peer++) if (holders & (1 << peer)) append(byPeer, peer, partition)
+      for (const peer of this.#layout.members.keys()) if (holders & (1 << peer)) append(byPeer, peer, partition)
     }
     return byPeer
-  }
-
-  /** The members before and after a change that is under way. Whoever holds a partition in either case has a part in it. */
-  get #otherMembers(): readonly (readonly Member[])[] {
-    const members = this.#members
-    if (members.some(({ isJoining, isRemoved }) => isJoining === true && isRemoved !== true)) {
-      return [members.map((member) => (member.isRemoved === true ? member : { id: member.id, zone: member.zone }))]
-    }
-    if (members.some(({ isOpening }) => isOpening === true)) {
-      return [members.map(({ isOpening, ...member }) => (isOpening === true ? { ...member, isJoining: true } : member))]
-    }
-    if (members.every(({ leaves }) => leaves === undefined)) return []
-    return [members.map(({ leaves: _steps, ...member }) => member), withoutLeaving(members)]
   }
 }

@@ -39,11 +39,9 @@ import type { OperationId } from '../requests/operation-name.ts'
 import { Replacement } from '../ap/replacement.ts'
 import type { RegisterResult } from '../registers/register-write.ts'
 import type { ResolvedCore, ResolvedKeyspace } from '../model/options/options.ts'
-import type { Advance } from '../model/membership/additions.ts'
-import { departureStep } from '../model/membership/departure.ts'
-import { nameIn, type Membership } from '../model/membership/membership.ts'
-import { isFullVoter } from '../model/membership/voters.ts'
-import { placementOf, type PreferenceList } from '../model/membership/placement.ts'
+import { isPresent } from '../model/membership/layout.ts'
+import type { LayoutChange, Membership } from '../model/membership/membership.ts'
+import { isSameList, partsOf, placementOf, type PreferenceList } from '../model/membership/placement.ts'
 import type { Level } from '../model/quorum/level.ts'
 import { Reply, type Address, type Now, type Step } from '../protocol/step.ts'
 
@@ -85,8 +83,6 @@ export class Coordinator {
   readonly #window: CallWindow
   readonly #held = new Set<Operation>()
   readonly #hedges = new HedgeBudget()
-  /** Operations that began before keys moved to other replicas. */
-  #earlier: readonly Operation[] = []
   #isBeginningHeld = false
   /** How long the last of them waited; 0 if none waits. */
   #heldMs = 0
@@ -140,7 +136,7 @@ export class Coordinator {
       ...host,
       name: config.name,
       local,
-      campaigns: () => isFullVoter(local, config.membership),
+      campaigns: () => config.membership.layout.now.voters.includes(local),
       options,
       seats: this.seats,
       inFlight: () => this.#inFlight.all(),
@@ -264,7 +260,7 @@ export class Coordinator {
       return 0
     }
     operation.tag = call.tag
-    if ('keyspace' in call) operation.call = call
+    operation.call = call
     if (!this.#inFlight.add(operation)) {
       const limit = this.#config.options.inFlightMax
       const message = `${limit} calls are in flight already: wait for some to end, or raise inFlightMax`
@@ -593,7 +589,7 @@ export class Coordinator {
       peers: this.#peers,
       options,
       opened: this.#opened,
-      isRemoved: (owner) => membership.members[owner]?.isRemoved === true,
+      isRemoved: (owner) => !isPresent(membership, owner),
       holdersOf: ({ keyspace, key }) => {
         const definition = this.#opened.get(keyspace)
         return definition === undefined ? [] : placementOf(definition, membership).listOf(key).replicas
@@ -634,47 +630,35 @@ export class Coordinator {
     this.seats.succeeded(replica)
   }
 
-  /** A member that is added or leaves has reached a stage (membership/additions.ts). The membership has it already. */
-  advanced({ member, stage: reached }: Advance, now: Now, step: Step): void {
-    // To calls it is the same whether keys move to a new member or to an heir.
-    const stage = departureStep(reached) ?? reached
-    this.seats.membersChanged()
+  /** The membership has a later layout. No answer that follows may count beside those that earlier quorums were made of. */
+  reconfigured({ before, gone, renewed, hasOtherQuorums }: LayoutChange, now: Now, step: Step): void {
+    for (let index = before.members.length; index < this.#config.membership.members.length; index++) this.#window.add()
+    this.#peers.reconfigured(gone, step)
+    this.#handoff?.membersChanged()
+    if (!hasOtherQuorums && gone.length + renewed.length === 0) return
+    const isNext = this.#config.membership.layout.number === before.number + 1
+    this.#plainCalls.leaveAll()
+    const earlier = this.#inFlight.all()
+    if (hasOtherQuorums) this.seats.reconfigured(now, step)
+    else for (const replica of renewed) this.seats.succeeded(replica)
     this.leaders.membersChanged(now, step)
-    if (stage === 'known') {
-      this.#peers.add(nameIn(this.#config.membership, member))
-      this.#window.add()
-      this.#handoff?.membersChanged()
-    } else if (stage === 'placed') {
-      this.#plainCalls.leaveAll()
-      // A scan goes by what each replica has now.
-      for (const operation of this.#inFlight.all()) if (operation.kind === 'scan') this.#displace(operation, now, step)
-      this.#earlier = this.#inFlight.all()
-    } else if (stage === 'closed') {
-      for (const operation of this.#earlier) this.#displace(operation, now, step)
-      this.#earlier = []
-      this.listeners.renew(now, step)
-    } else if (stage === 'joined') {
-      // Those that began meanwhile did without the replicas that serve now.
-      for (const operation of this.#inFlight.all()) {
-        if (operation.list.opening !== undefined) this.#displace(operation, now, step)
-      }
-    } else if (stage === 'removed') this.#peers.remove(member, step)
+    for (const operation of earlier) {
+      const { list, tookMs } = operation
+      const isVoid =
+        renewed.some((replica) => (tookMs[list.replicas.indexOf(replica)] ?? -1) >= 0) ||
+        (list.joint !== undefined && gone.some((replica) => list.replicas.includes(replica)))
+      if (isVoid || (hasOtherQuorums && !(isNext && hasPresentQuorum(operation)))) this.#displace(operation, now, step)
+    }
+    if (hasOtherQuorums) this.listeners.renew(now, step)
   }
 
-  /** Keys have moved. What asked the earlier replicas of its key begins anew, or goes on in its own way. */
+  /** The operation begins anew, or goes on in its own way. */
   #displace(operation: Operation, now: Now, step: Step): void {
     if (!this.#inFlight.has(operation)) return
-    const { call, list } = operation
-    if (operation.kind === 'open') {
-      operation.list = this.#operations.voters
-      if (operation.list === list) return
-    }
+    const { call } = operation
     if (call === undefined || call.kind === 'look' || call.kind === 'change') {
-      return this.#giveTurn(operation, (turn) => operation.displaced(turn), now, step)
-    }
-    const present = 'key' in call ? call.keyspace.listOf(call.key) : undefined
-    const isSame = present?.replicas.every((replica, position) => replica === list.replicas[position]) === true
-    if (!isSame || present?.opening !== list.opening) this.#callAnew(operation, now, step)
+      this.#giveTurn(operation, (turn) => operation.displaced(turn), now, step)
+    } else this.#callAnew(operation, now, step)
   }
 
   /** Deadlines, hedges, heartbeats. */
@@ -774,9 +758,9 @@ export class Coordinator {
   }
 
   #ping(now: Now, step: Step): void {
-    const { members } = this.#config.membership
-    for (let replica = 0; replica < members.length; replica++) {
-      if (replica !== this.#config.local) this.#pingOne(replica, now, step)
+    const { membership, local } = this.#config
+    for (let replica = 0; replica < membership.members.length; replica++) {
+      if (replica !== local && isPresent(membership, replica)) this.#pingOne(replica, now, step)
     }
   }
 
@@ -784,4 +768,11 @@ export class Coordinator {
     this.#window.pinged(replica, now.monoMs)
     step.send(replica, { kind: 'ping', sentAt: now.monoMs })
   }
+}
+
+/** Whether it needs a quorum of the replicas that its key has now. One that needs another quorum as well can go on. */
+function hasPresentQuorum({ call, list }: Operation): boolean {
+  if (call === undefined || !('key' in call)) return false
+  const present = call.keyspace.listOf(call.key)
+  return partsOf(list).some((part) => isSameList(part, present))
 }

@@ -10,7 +10,6 @@ import { Get } from '../ap/get.ts'
 import { chooseCoordinating, commonCoordinating } from '../ap/coordinating-replica.ts'
 import type { Keyspace } from '../requests/keyspace.ts'
 import { isJournalKey } from '../model/records/journal-key.ts'
-import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import { LedOperation, type LeaderSearch } from '../leader/led-operation.ts'
 import { AlterKeyspace } from '../registry/alter.ts'
 import { DropKeyspace } from '../registry/drop.ts'
@@ -29,10 +28,11 @@ import { Restore } from '../ap/restore.ts'
 import { LiveScan } from '../ap/live-scan.ts'
 import { Scan } from '../ap/scan.ts'
 import type { ResolvedCore } from '../model/options/options.ts'
-import { isChangingMember, type Member, type Membership } from '../model/membership/membership.ts'
-import { isOpeningVoter, votersOf } from '../model/membership/voters.ts'
+import { rolesInUse, type ClusterLayout } from '../model/membership/layout.ts'
+import type { Membership } from '../model/membership/membership.ts'
+import { voterMajority, votersOf } from '../model/membership/voters.ts'
 import type { PreferenceList } from '../model/membership/placement.ts'
-import type { Quorum } from '../model/quorum/quorum.ts'
+import type { ListQuorum, Quorum } from '../model/quorum/quorum.ts'
 import { choose } from '../model/quorum/tally.ts'
 import type { Now } from '../protocol/step.ts'
 import type { WriteClock } from '../requests/write-clock.ts'
@@ -53,47 +53,17 @@ export interface OperationsConfig {
 
 export class Operations {
   readonly #config: OperationsConfig
-  #voters: PreferenceList
-  #everybody: PreferenceList
-  #placed: PreferenceList
-  /** Of which members these are. */
-  #members: readonly Member[]
+  #lists: MemberLists
 
   constructor(config: OperationsConfig) {
-    const { membership } = config
     this.#config = config
-    this.#members = membership.members
-    this.#voters = voterListOf(membership)
-    this.#everybody = wholeListOf(membership)
-    this.#placed = withKeysOf(membership)
+    this.#lists = listsOf(config.membership.layout)
   }
 
-  /** All members, as if they were one preference list. Their positions are their indexes. */
-  get everybody(): PreferenceList {
-    this.#renewLists()
-    return this.#everybody
-  }
-
-  /** The same for the voters. It is another object only if they have changed. */
-  get voters(): PreferenceList {
-    this.#renewLists()
-    return this.#voters
-  }
-
-  get #withKeys(): PreferenceList {
-    this.#renewLists()
-    return this.#placed
-  }
-
-  #renewLists(): void {
-    const { membership } = this.#config
-    if (membership.members === this.#members) return
-    this.#members = membership.members
-    this.#everybody = wholeListOf(membership)
-    this.#placed = withKeysOf(membership)
-    const voters = voterListOf(membership)
-    const isSame = voters.opening === this.#voters.opening && voters.replicas.join() === this.#voters.replicas.join()
-    if (!isSame) this.#voters = voters
+  get #members(): MemberLists {
+    const { layout } = this.#config.membership
+    if (this.#lists.layout !== layout) this.#lists = listsOf(layout)
+    return this.#lists
   }
 
   /**
@@ -153,7 +123,7 @@ export class Operations {
       case 'scan': {
         const { keyspace, level, prefix, after, limit } = call
         const times = { nowMs, timeoutMs: call.timeoutMs ?? keyspace.timeoutMs }
-        const plan = { keyspace, list: this.everybody, level, prefix, after, limit, times }
+        const plan = { keyspace, list: this.#members.everybody, level, prefix, after, limit, times }
         return call.isLive === true ? new LiveScan(plan, now.wallMs) : new Scan(plan)
       }
       default:
@@ -164,32 +134,25 @@ export class Operations {
   /** Other members learn definitions from the voters, so that majorities stay the same. */
   #ofRegistry(call: Extract<Call, { kind: 'open' | 'drop' | 'enumerate' | 'alter' }>, nowMs: number): Operation {
     const times = { nowMs, timeoutMs: call.timeoutMs ?? this.#config.options.timeoutMs }
+    const { layout, voters, holders } = this.#members
+    const among = (list: PreferenceList): { readonly list: PreferenceList; readonly majority: ListQuorum } => {
+      return { list, majority: voterMajority(layout, list.replicas) }
+    }
     switch (call.kind) {
       case 'open': {
         const { name, definition } = call
-        return new Open({ name, definition, drops: this.#config.dropsOf(name), list: this.voters, times })
+        return new Open({ name, definition, drops: this.#config.dropsOf(name), layout, ...among(voters), times })
       }
       case 'drop':
-        return new DropKeyspace({ name: call.name, list: this.#withKeys, voters: this.voters, times })
+        return new DropKeyspace({ name: call.name, drops: call.drops, ...among(holders), times })
       case 'enumerate':
-        return new EnumerateKeyspaces({ list: this.voters, times })
+        return new EnumerateKeyspaces({ ...among(voters), times })
       case 'alter': {
         const { present, wanted, isCopied } = call
-        this.#checkMembers(present)
         const nonce = this.#config.random.uint32()
-        return new AlterKeyspace({ present, wanted, isCopied, nonce, list: this.#withKeys, times })
+        return new AlterKeyspace({ present, wanted, isCopied, nonce, list: holders, times })
       }
     }
-  }
-
-  /** Keys would have other replicas while their quorums change. */
-  #checkMembers({ name }: KeyspaceDefinition): void {
-    const { members } = this.#config.membership
-    const changing = members.find(isChangingMember)
-    if (changing === undefined) return
-    const change = changing.leaves === undefined ? 'added' : 'removed'
-    const message = `alter ${name}: ${changing.id} is being ${change}; nothing was sent: wait until that is done`
-    throw new QuorateError('QUORATE_UNAVAILABLE', message, { retry: 'safe' })
   }
 
   /** A quorum that contains the replica which assigns dots to writes that replace the current version; 0 if there is none. */
@@ -319,29 +282,23 @@ export class Operations {
   }
 }
 
-/** Up to the last one that has keys. */
-function wholeListOf({ members }: Membership): PreferenceList {
-  const last = members.findLastIndex(({ isJoining }) => isJoining !== true)
-  return listOver([...members.keys()].slice(0, last + 1), members)
+/** Members as if they were one preference list. */
+interface MemberLists {
+  readonly layout: ClusterLayout
+  /** Their positions are their indexes. */
+  readonly everybody: PreferenceList
+  readonly holders: PreferenceList
+  readonly voters: PreferenceList
 }
 
-function voterListOf(membership: Membership): PreferenceList {
-  const { members } = membership
-  const list = listOver(votersOf(membership), members)
-  const position = list.replicas.findIndex((voter) => isOpeningVoter(voter, members))
-  return position < 0 ? list : { ...list, opening: 1 << position }
-}
-
-/** Only members with keys. */
-function withKeysOf({ members }: Membership): PreferenceList {
-  return listOver(
-    [...members.keys()].filter((index) => members[index]?.isJoining !== true),
-    members,
-  )
-}
-
-function listOver(replicas: readonly number[], members: readonly Member[]): PreferenceList {
-  return { partition: -1, replicas, zones: replicas.map((index) => members[index]?.zone ?? ''), fallbacks: [] }
+function listsOf(layout: ClusterLayout): MemberLists {
+  const { members } = layout
+  const listOver = (replicas: readonly number[]): PreferenceList => {
+    return { partition: -1, replicas, zones: replicas.map((index) => members[index]?.zone ?? ''), fallbacks: [] }
+  }
+  const holders = [...new Set(rolesInUse(layout).flatMap((roles) => roles.holders))]
+  const everybody = [...members.keys()].slice(0, Math.max(...holders) + 1)
+  return { layout, everybody: listOver(everybody), holders: listOver(holders), voters: listOver(votersOf(layout)) }
 }
 
 const READ = { kind: 'read' } as const

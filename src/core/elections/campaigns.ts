@@ -14,8 +14,8 @@ import { Observer } from '../model/leases/observer.ts'
 import type { Refused } from '../protocol/message.ts'
 import type { ResolvedCore } from '../model/options/options.ts'
 import type { Membership } from '../model/membership/membership.ts'
-import type { PreferenceList } from '../model/membership/placement.ts'
-import { CountQuorum, firstPositions, majorityOf, type Quorum } from '../model/quorum/quorum.ts'
+import { majorityIn, type PreferenceList } from '../model/membership/placement.ts'
+import { type Quorum } from '../model/quorum/quorum.ts'
 import { Reply, type Now, type Step } from '../protocol/step.ts'
 import { CHECKS_PER_HEARTBEAT, LOW_LEASE_SHARE } from '../model/leases/timing.ts'
 
@@ -43,8 +43,8 @@ export interface SeatPlan {
   readonly fences: boolean
   /** Its terms are higher than this: the last term of a group that is restored from a backup. 0 by default. */
   readonly above?: number | undefined
-  /** The quorums that elect, and that grant a lease. Majorities by default. */
-  readonly quorums?: { readonly electing: Quorum; readonly granting: Quorum }
+  /** The quorums that elect, and that grant a lease, among these voters. Majorities by default. */
+  readonly quorums?: ((list: PreferenceList) => { readonly electing: Quorum; readonly granting: Quorum }) | undefined
 }
 
 /** What seats and observers have in common. */
@@ -63,6 +63,7 @@ export interface Seat extends Participant {
   readonly proposer: number
   readonly holder: string
   readonly leaseMs: number
+  readonly quorums: SeatPlan['quorums']
   /** Why a voter refused last. */
   refusal: string | undefined
   isLow: boolean
@@ -112,18 +113,15 @@ export class Seats {
   }
 
   /** Begins to campaign. Throws `QUORATE_OVERLOADED`. */
-  open({ tag, group, holder, leaseMs, fences, above, quorums: given }: SeatPlan, now: Now, step: Step): Seat {
+  open({ tag, group, holder, leaseMs, fences, above, quorums }: SeatPlan, now: Now, step: Step): Seat {
     this.#checkRoom()
     const list = this.#voters.listOf(group)
-    const voters = list.replicas.length
-    const majority = new CountQuorum(majorityOf(voters), firstPositions(voters))
     const proposer = this.#config.random.identity()
     const drift = this.#config.options.clockDriftMax
-    const quorums = { voters, ...(given ?? { electing: majority, granting: majority }) }
     const random = this.#config.random.fork()
-    const settings = { proposer, holder, ...quorums, leaseMs, drift, fences, above, random }
+    const settings = { proposer, holder, ...votersIn(list, quorums), leaseMs, drift, fences, above, random }
     const candidate = this.#config.candidate?.(settings) ?? new Candidate(settings)
-    const named = { group, tag, list, proposer, holder, leaseMs }
+    const named = { group, tag, list, proposer, holder, leaseMs, quorums }
     const seat: Seat = { candidate, ...named, asked: [], told: undefined, refusal: undefined, isLow: false }
     this.#seats.add(seat)
     this.#tick(seat, now, step)
@@ -189,14 +187,17 @@ export class Seats {
     }
   }
 
-  /** A voter may have left. Its heir has its position, and what it has granted no longer counts beside later answers. */
-  membersChanged(): void {
-    for (const participant of [...this.#seats, ...this.#watches]) {
-      const before = participant.list.replicas
-      participant.list = this.#voters.listOf(participant.group)
-      for (const [position, voter] of participant.list.replicas.entries()) {
-        if (voter !== before[position] && 'candidate' in participant) participant.candidate.forget(position)
-      }
+  /** There may be other voters. */
+  reconfigured(now: Now, step: Step): void {
+    for (const watch of this.#watches) {
+      watch.list = this.#voters.listOf(watch.group)
+      watch.observer.reconfigure(watch.list.replicas.length)
+      step.wakeAt = Math.min(step.wakeAt, now.monoMs)
+    }
+    for (const seat of this.#seats) {
+      seat.list = this.#voters.listOf(seat.group)
+      const voters = votersIn(seat.list, seat.quorums)
+      this.#decide(seat, (agenda) => seat.candidate.reconfigure(voters, now.monoMs, agenda), now, step)
     }
   }
 
@@ -330,6 +331,14 @@ export class Seats {
     }
     seat.isLow = isLow
   }
+}
+
+function votersIn(
+  list: PreferenceList,
+  quorums: SeatPlan['quorums'],
+): Pick<CandidateConfig, 'voters' | 'electing' | 'granting'> {
+  const majority = majorityIn(list)
+  return { voters: list.replicas.length, ...(quorums?.(list) ?? { electing: majority, granting: majority }) }
 }
 
 /** A refusal says nothing about the group. */

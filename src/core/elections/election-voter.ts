@@ -23,10 +23,13 @@ import {
 } from '../model/leases/group.ts'
 import { voterMs } from '../model/leases/lease.ts'
 import { TURN_MS } from '../model/leases/timing.ts'
-import { VoteRecovery } from './vote-recovery.ts'
+import { areEnough, FLOOR_GAP, VoteRecovery } from './vote-recovery.ts'
+import { mergeVotes, VoteTransfer, type Vote } from './vote-transfer.ts'
 import type { ResolvedCore } from '../model/options/options.ts'
-import type { Membership } from '../model/membership/membership.ts'
-import { predecessorOf, votersOf } from '../model/membership/voters.ts'
+import type { Roles } from '../model/membership/layout.ts'
+import type { LayoutChange, Membership } from '../model/membership/membership.ts'
+import type { GroupVote, Recall, Recalled } from '../protocol/layout-message.ts'
+import { meetsAllElections, votersOf } from '../model/membership/voters.ts'
 import { writeOwn } from '../model/records/own-records.ts'
 import type { RecordWrite, StoredRecord } from '../model/records/record.ts'
 import type { Refusal } from '../protocol/refusal.ts'
@@ -37,7 +40,9 @@ export interface ElectionVoterConfig {
   /** The index of this replica. */
   readonly index: number
   readonly membership: Membership
-  readonly options: Pick<ResolvedCore, 'clockDriftMax' | 'leaseMsMax' | 'groupsMax'>
+  readonly options: Pick<ResolvedCore, 'clockDriftMax' | 'leaseMsMax' | 'groupsMax' | 'heartbeatMs'>
+  /** That of this process. */
+  readonly run: number
   /** Reads one of the replica's own records. */
   readonly read: (key: string) => StoredRecord | undefined
   /** Whether it asks other members for lost votes. A replica without others cannot. */
@@ -57,6 +62,10 @@ interface Group {
   record: GroupRecord | undefined
 }
 
+/** Groups in one answer. */
+const VOTES_MAX = 1_024
+const NO_VOTE: Vote = { generation: 0, proposer: 0, holder: '', leaseMs: 0, led: undefined, leftMs: 0 }
+
 export class ElectionVoter {
   readonly #config: ElectionVoterConfig
   readonly #voters: Voters
@@ -69,35 +78,31 @@ export class ElectionVoter {
   #recovery: VoteRecovery | undefined
   /** It votes only in terms above this, in all groups. */
   #floor = 0
-  #hasFloor = false
-  /** For an heir: since when it knows that its predecessor is removed. */
-  inheritedAtMs: number | undefined
+  /** Whether it began as the only member. */
+  #isAlone: boolean
+  /** While it copies the votes of others. */
+  #transfer: VoteTransfer | undefined
+  #lastId = 0
   #voted = 0
   /** Results of `floorOf`, which every change in a keyspace with a leader needs. */
   readonly #floors = new Map<string, Ballot>()
 
   constructor(config: ElectionVoterConfig) {
     const { membership, options, asksOthers, index } = config
-    const { founders: members } = membership
     this.#config = config
     this.#voters = new Voters(membership)
     const waitMs = voterMs(options.leaseMsMax, options.clockDriftMax)
-    const isVoter = members > 1 && index < members
-    this.#recovery = asksOthers && isVoter ? new VoteRecovery({ members, waitMs }) : undefined
-    this.membersChanged()
+    const isAlone = String(membership.layout.now.holders) === String(index)
+    this.#recovery = asksOthers && !isAlone ? new VoteRecovery({ index, waitMs }) : undefined
+    this.#isAlone = isAlone
   }
 
-  /** A member that was added may have the position of a voter now, and none of its votes. */
-  membersChanged(): void {
-    const { membership, options, index } = this.#config
-    if (index < membership.founders || this.#hasFloor || !votersOf(membership).includes(index)) return
-    const waitMs = voterMs(options.leaseMsMax, options.clockDriftMax)
-    this.#recovery ??= new VoteRecovery({ members: membership.founders, waitMs })
-  }
-
-  /** Whether it is the heir of a voter, and does not vote yet. */
-  get inherits(): boolean {
-    return this.#recovery !== undefined && this.#config.index >= this.#config.membership.founders
+  /** The membership has a later layout. Copies so far may be from before the others knew of it. */
+  reconfigured({ hasOtherQuorums }: LayoutChange, step: Step): void {
+    if (hasOtherQuorums) this.#transfer = undefined
+    // It has voted by itself, and after a restart has nobody to ask for these votes.
+    if (this.#isAlone) writeFloor(this.#floor, step)
+    this.#isAlone = false
   }
 
   /** Loads one of the replica's own records. Returns false if it is not about votes. */
@@ -112,9 +117,9 @@ export class ElectionVoter {
     return floor !== undefined || group !== undefined
   }
 
-  /** Whether it has all its votes, or a floor above them. */
+  /** Whether it has all its votes, or a floor above them, or is no voter. */
   get recalls(): boolean {
-    return this.#recovery === undefined
+    return this.#recovery === undefined || !votersOf(this.#config.membership.layout).includes(this.#config.index)
   }
 
   /** The highest term in which it voted, or its floor. */
@@ -125,25 +130,104 @@ export class ElectionVoter {
   /** Another member is being asked for votes, with this request id. */
   asks(id: number, nowMs: number): void {
     this.runs(nowMs)
-    const { index, membership } = this.#config
-    const { inherits } = this
-    if (inherits && predecessorOf(index, membership.members) < 0) this.inheritedAtMs ??= nowMs
-    this.#recovery?.asks(id, nowMs - ((inherits ? this.inheritedAtMs : this.#startedAtMs) ?? nowMs))
+    this.#recovery?.asks(id, nowMs - (this.#startedAtMs ?? nowMs))
   }
 
   /** The member has answered. */
   heard(member: number, answer: Recollection & { readonly id: number }, step: Step): void {
-    const position = votersOf(this.#config.membership).indexOf(member)
-    const recollection = this.inherits ? { ...answer, hadAnother: true } : answer
-    const floor = position < 0 ? undefined : this.#recovery?.heard(position, answer.id, recollection)
-    if (floor === undefined) return
+    const { index, membership } = this.#config
+    const { layout } = membership
+    // In 0.2.0 an added member took the place of a voter without its votes.
+    const hadAnother = answer.hadAnother || (layout.former !== undefined && index >= layout.founders.length)
+    const floor = this.#recovery?.heard(member, { ...answer, hadAnother }, layout)
+    if (floor !== undefined) this.#keepFloor(floor, step)
+  }
+
+  /** A layout records this incarnation. To be called with every tick from then on. */
+  recorded(hadAnother: boolean, nowMs: number, step: Step): void {
+    if (this.#recovery === undefined) return
+    const { layout } = this.#config.membership
+    const hasLost = hadAnother && !this.recalls
+    if (!hasLost || areEnough(layout, this.#copy(votersOf(layout), nowMs, step).recalling)) this.#keepFloor(0, step)
+  }
+
+  /**
+   * Copies the votes of the voters before a move. To be called with every tick until it returns true.
+   *
+   * @param givenUp members that are not waited for, as a set of indexes
+   */
+  copies(before: Roles, givenUp: number, nowMs: number, step: Step): boolean {
+    const { index, membership } = this.#config
+    const { heard, recalling } = this.#copy(before.voters, nowMs, step)
+    if (membership.layout.isForced !== true)
+      return meetsAllElections(before, recalling | givenUp | (this.recalls ? 1 << index : 0))
+    return before.voters.every((voter) => voter === index || (heard | givenUp) & (1 << voter))
+  }
+
+  /** Terms may have been won of which nobody knows any more. */
+  beginAbove(step: Step): void {
+    this.#keepFloor(this.voted + FLOOR_GAP, step)
+  }
+
+  #copy(voters: readonly number[], nowMs: number, step: Step): VoteTransfer {
+    const { index, options, run } = this.#config
+    this.#transfer ??= new VoteTransfer(() => (run % 2 ** 24) * 2 ** 28 + ++this.#lastId, options.heartbeatMs / 4)
+    this.#transfer.tick(
+      voters.filter((voter) => voter !== index),
+      nowMs,
+      step,
+    )
+    return this.#transfer
+  }
+
+  /** Another voter asks for the votes of this one. */
+  recall({ id, from }: Recall, recalls: boolean, nowMs: number): Recalled {
+    this.runs(nowMs)
+    const groups = [...this.#recorded].slice(from, from + VOTES_MAX)
+    const votes = groups.map((group): GroupVote => ({ group, ...this.#voteIn(group, nowMs) }))
+    const about = { run: this.#config.run, recalls: recalls && this.recalls, floor: this.#floor }
+    return { kind: 'recalled', id, ...about, votes, isLast: from + groups.length >= this.#recorded.size }
+  }
+
+  /** Takes over what another voter has told. A lease counts from now, as if it was granted here. */
+  recalled(answer: Recalled, member: number, nowMs: number, step: Step): void {
+    if (this.#transfer?.answered(answer, member, nowMs, step) !== true) return
+    this.runs(nowMs)
+    for (const { group, ...other } of answer.votes) {
+      const own = this.#voteIn(group, nowMs)
+      const { leftMs, ...record } = mergeVotes(own, other)
+      this.#groupOf(group, this.#recordOf(group)).voter.takeOver(
+        { ...record, leftMs: leftMs > own.leftMs ? leftMs : 0 },
+        nowMs,
+      )
+      if (JSON.stringify({ ...own, ...record }) !== JSON.stringify(own)) this.#store(group, record, step)
+    }
+    if (answer.floor <= this.#floor) return
+    this.#floor = answer.floor
+    this.#floors.clear()
+    // A stored floor also says that no votes are missing.
+    if (this.#recovery === undefined) writeFloor(this.#floor, step)
+  }
+
+  #voteIn(group: string, nowMs: number): Vote {
+    const record = this.#recordOf(group)
+    return record === undefined ? NO_VOTE : { ...record, leftMs: this.#groupOf(group, record).voter.leftMs(nowMs) }
+  }
+
+  #store(group: string, record: GroupRecord, step: Step): void {
+    this.#recorded.add(group)
+    this.#floors.clear()
+    this.#voted = Math.max(this.#voted, record.generation)
+    writeOwn(groupKey(group), groupToRecord(record), step)
+  }
+
+  #keepFloor(floor: number, step: Step): void {
     this.#recalled(Math.max(floor, this.#floor))
     writeFloor(this.#floor, step)
   }
 
   #recalled(floor: number): void {
     this.#floor = floor
-    this.#hasFloor = true
     this.#floors.clear()
     this.#recovery = undefined
   }
@@ -241,10 +325,7 @@ export class ElectionVoter {
     if (ruling.write !== undefined) {
       // The lease stays granted in memory. It only delays other candidates.
       if (this.#config.isFull()) return { code: 'storage-full', detail: '' }
-      this.#recorded.add(group)
-      this.#floors.clear()
-      this.#voted = Math.max(this.#voted, generation)
-      writeOwn(groupKey(group), groupToRecord(ruling.write), at.step)
+      this.#store(group, ruling.write, at.step)
       const { holder } = ruling.write
       at.step.notices.push({
         kind: 'vote',

@@ -13,23 +13,22 @@
  *   answered. The floor lies above all these terms, with a gap for terms that no member remembers because a majority
  *   lost its votes or clocks were off by more than their bound.
  *
- * The heir of a voter that has left is in the same situation as a later incarnation (membership/voters.ts). Its wait
- * begins once its predecessor is removed: by then every quorum has a voter that tells candidates of the change.
+ * That wait is needed only where no layout can be chosen. Once one records the later incarnation, it copies the votes of the
+ * others instead (vote-transfer.ts).
  *
  * Not all members have to answer. Suppose that a leader was elected with a lost vote. Its quorum is a majority m of the
  * group's voters, so m - 1 of the others voted for it. If at most m - 2 members have not answered, one of these voters
  * has, and reported this term or a higher one: it remembers its votes, or has a floor above them.
  */
-import { count, majorityOf } from '../model/quorum/quorum.ts'
+import { givenUpIn, rolesInUse, setOf, type ClusterLayout } from '../model/membership/layout.ts'
+import { meetsAllElections, votersOf } from '../model/membership/voters.ts'
 import type { Recollection } from '../protocol/election-message.ts'
-import { voterCount } from '../model/leases/group.ts'
 
 /** No cluster holds a million elections in one group between two answers. */
 export const FLOOR_GAP: number = 2 ** 20
 
 export class VoteRecovery {
-  readonly #others: number
-  readonly #enough: number
+  readonly #index: number
   readonly #waitMs: number
   /** Requests from this id on were sent after the wait. */
   #countsFrom = Infinity
@@ -43,10 +42,8 @@ export class VoteRecovery {
   #recalling = 0
 
   /** @param waitMs how long a lease that an earlier incarnation granted can last from the start of this one on */
-  constructor(settings: { readonly members: number; readonly waitMs: number }) {
-    const { members, waitMs } = settings
-    this.#others = members - 1
-    this.#enough = Math.min(this.#others, members - majorityOf(voterCount(members)) + 1)
+  constructor({ index, waitMs }: { readonly index: number; readonly waitMs: number }) {
+    this.#index = index
     this.#waitMs = waitMs
   }
 
@@ -55,9 +52,10 @@ export class VoteRecovery {
     if (sinceStartMs >= this.#waitMs && this.#countsFrom === Infinity) this.#countsFrom = id
   }
 
-  /** The voter at this position has answered the request with this id. Returns the floor once enough have answered. */
-  heard(position: number, id: number, { voted, recalls, hadAnother }: Recollection): number | undefined {
-    const bit = 1 << position
+  /** This member has answered the request with this id. Returns the floor once enough have answered. */
+  heard(member: number, answer: Recollection & { readonly id: number }, layout: ClusterLayout): number | undefined {
+    const { id, voted, recalls, hadAnother } = answer
+    const bit = 1 << member
     this.#heard |= bit
     this.#hadAnother ||= hadAnother
     this.#highest = Math.max(this.#highest, voted)
@@ -65,8 +63,15 @@ export class VoteRecovery {
       this.#late |= bit
       this.#recalling = recalls ? this.#recalling | bit : this.#recalling & ~bit
     }
-    if (!this.#hadAnother) return count(this.#heard) >= this.#enough ? 0 : undefined
-    const isEnough = count(this.#recalling) >= this.#enough || count(this.#late) === this.#others
-    return isEnough ? this.#highest + FLOOR_GAP : undefined
+    const givenUp = layout.isForced === true ? 0 : givenUpIn(layout)
+    const areAll = (members: number): boolean => (setOf(votersOf(layout)) & ~members & ~(1 << this.#index)) === 0
+    if (!this.#hadAnother)
+      return areEnough(layout, this.#heard | givenUp) || areAll(this.#heard | givenUp) ? 0 : undefined
+    return areEnough(layout, this.#recalling) || areAll(this.#late) ? this.#highest + FLOOR_GAP : undefined
   }
+}
+
+/** Whether these voters know of every term in which another one can have been needed. */
+export function areEnough(layout: ClusterLayout, members: number): boolean {
+  return rolesInUse(layout).every((roles) => meetsAllElections(roles, members))
 }

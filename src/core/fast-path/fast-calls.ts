@@ -93,7 +93,12 @@ export class PlainCalls {
     const { peers, clock, random, name } = this.#host
     const list = keyspace.listOf(key)
     const view = peers.view(list, now.monoMs)
-    if (view.usable !== firstPositions(list.replicas.length) || !(view.features & FEATURES.replaces)) return 0
+    if (
+      list.joint !== undefined ||
+      view.usable !== firstPositions(list.replicas.length) ||
+      !(view.features & FEATURES.replaces)
+    )
+      return 0
     const choice = keyspace.writeChoice(list, undefined)
     const timeoutMs = call.timeoutMs ?? keyspace.timeoutMs
     if (!choice.quorum.met(view.usable) || !this.#puts.hasRoom) return 0
@@ -141,7 +146,12 @@ export class PlainCalls {
     const { peers, clock, random, name } = this.#host
     const list = keyspace.listOf(key)
     const view = peers.view(list, now.monoMs)
-    if (view.usable !== firstPositions(list.replicas.length) || !(view.features & FEATURES.plainMints)) return 0
+    if (
+      list.joint !== undefined ||
+      view.usable !== firstPositions(list.replicas.length) ||
+      !(view.features & FEATURES.plainMints)
+    )
+      return 0
     // What all replicas get alike is packed once.
     if (hasRuns(context.cloud) && !(view.features & FEATURES.dotRuns)) return 0
     const choice = keyspace.writeChoice(list, undefined)
@@ -211,6 +221,7 @@ export class PlainCalls {
     if (call.atLeast !== undefined || call.throughHome === true || keyspace.hasStrategy || !this.#gets.hasRoom) return 0
     const { peers } = this.#host
     const list = keyspace.listOf(key)
+    if (list.joint !== undefined) return 0
     const { order, names } = peers.view(list, now.monoMs)
     const choice = keyspace.readChoice(list, call.level)
     const asked = choose(choice.quorum, order)
@@ -237,6 +248,7 @@ export class PlainCalls {
     if (call.stale || keyspace.isLed || !this.#looks.hasRoom) return 0
     const { peers, random } = this.#host
     const list = keyspace.listOf(key)
+    if (list.joint !== undefined) return 0
     const { order, names, births } = peers.view(list, now.monoMs)
     const quorum = phasesOf(keyspace, list).both
     const asked = choose(quorum, order)

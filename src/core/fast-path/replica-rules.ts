@@ -32,6 +32,8 @@ export interface PlainRulesParts {
   readonly acceptorRecovery: AcceptorRecovery
   readonly voter: ElectionVoter
   readonly isServing: (definition: KeyspaceDefinition) => boolean
+  /** Whether there are keys for which the replica may assign no dots (reconfiguration/range-eraser.ts). */
+  readonly holdsForgotten: (keyspace: number) => boolean
 }
 
 export class PlainRules {
@@ -63,8 +65,10 @@ export class PlainRules {
    * @param asOf as in the write; `undefined` for one that asks for its dot
    */
   takesSiblings(keyspace: number, { asOf }: { readonly asOf: number | undefined }, now: Now): boolean {
-    const isChange = asOf === undefined && this.#parts.keyspaces.definitionOf(keyspace)?.type !== undefined
-    return !isChange && this.#stores(asOf, now) && this.reads(keyspace, now) === 'siblings'
+    const { keyspaces, holdsForgotten } = this.#parts
+    const needsMore =
+      asOf === undefined && (keyspaces.definitionOf(keyspace)?.type !== undefined || holdsForgotten(keyspace))
+    return !needsMore && this.#stores(asOf, now) && this.reads(keyspace, now) === 'siblings'
   }
 
   /** Of which kind the records of this keyspace are, if each read is answered with the record as it is, or with its digest. */
@@ -101,7 +105,7 @@ export class PlainRules {
     const { recovery, antiEntropy } = this.#parts.replica
     const definition = this.#parts.keyspaces.definitionOf(keyspace)
     if (definition?.mode !== 'cp' || recovery?.whyClosed !== undefined) return undefined
-    if (recovery !== undefined && (recovery.missing !== undefined || !recovery.mayVote(definition))) return undefined
+    if (recovery !== undefined && !recovery.mayVote(definition)) return undefined
     antiEntropy?.clientServed(now.monoMs)
     return definition
   }

@@ -13,8 +13,9 @@ import { hintBytes, hintKey, hintMarker, hintPrefix, HINTS_KEYSPACE, newestStamp
 import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import type { DropHint, Scan } from '../protocol/message.ts'
 import type { ResolvedCore } from '../model/options/options.ts'
-import type { Member, Membership } from '../model/membership/membership.ts'
-import { placementOf } from '../model/membership/placement.ts'
+import type { Member } from '../model/membership/layout.ts'
+import type { Membership } from '../model/membership/membership.ts'
+import { partitionOf, placementOf } from '../model/membership/placement.ts'
 import { writeOwn } from '../model/records/own-records.ts'
 import type { RecordWrite, StoredRecord } from '../model/records/record.ts'
 import type { Refusal } from '../protocol/refusal.ts'
@@ -159,7 +160,7 @@ export class HintStore {
   ): boolean {
     const { index, incarnation, membership } = this.#config
     if (record?.kind === 'dotted' && highestSeen(record.context, incarnation) > 0) return true
-    if (placementOf(definition, membership).listOf(key).replicas.includes(index)) return true
+    if (placementOf(definition, membership).holdersOf(partitionOf(key)) & (1 << index)) return true
     return membership.members.some(
       ({ id }, other) => other !== owner && this.#sizeIn(hintKey(id, { keyspace, key })) > 0,
     )

@@ -19,14 +19,13 @@ import { LeaderRound, LedOperation, UNAVAILABLE, type LeaderSearch } from './led
 import type { Operation } from '../requests/operation.ts'
 import type { Turn } from '../requests/turn.ts'
 import type { Peers } from '../peers/peers.ts'
-import type { PreferenceList } from '../model/membership/placement.ts'
+import { majorityIn, type PreferenceList } from '../model/membership/placement.ts'
 import type { Proposal } from '../registers/proposal.ts'
 import { BothQuorums } from '../model/quorum/both-quorums.ts'
 import { phasesOf } from '../registers/register-operation.ts'
 import { FRESH_READ, RegisterRepairs } from '../registers/register-repairs.ts'
 import { LEADER_POLL_MS } from '../registers/retry.ts'
 import type { ResolvedCore } from '../model/options/options.ts'
-import { CountQuorum, firstPositions, majorityOf } from '../model/quorum/quorum.ts'
 import { ReplayGuard } from '../requests/replay-guard.ts'
 import type { Address, Now, Step } from '../protocol/step.ts'
 
@@ -231,7 +230,7 @@ export class Leaders implements LeaderSearch {
     return sent.toSorted((one, other) => one.serial - other.serial)
   }
 
-  /** A voter may have left: it resigns, its heir campaigns, and calls that were sent to it go to the next leader. */
+  /** A voter may have left: it resigns, a new one campaigns, and calls that were sent to it go to the next leader. */
   membersChanged(now: Now, step: Step): void {
     const { seats, campaigns } = this.#host
     const deserted = this.#host
@@ -286,7 +285,7 @@ export class Leaders implements LeaderSearch {
     const group = groupName('keyspace', keyspace.name)
     const leaseMs = Math.min(LEASE_HEARTBEATS * options.heartbeatMs, options.leaseMsMax)
     const seat = seats.open(
-      { tag: undefined, group, holder, leaseMs, fences: false, quorums: quorumsOf(keyspace) },
+      { tag: undefined, group, holder, leaseMs, fences: false, quorums: () => quorumsOf(keyspace) },
       now,
       step,
     )
@@ -385,8 +384,7 @@ function later(one: Leader | undefined, other: Leader | undefined): Leader | und
 function quorumsOf(keyspace: Keyspace): { readonly electing: BothQuorums; readonly granting: BothQuorums } {
   const list = keyspace.listOf('')
   const { phase1, phase2 } = phasesOf(keyspace, list)
-  const { length } = list.replicas
-  const majority = new CountQuorum(majorityOf(length), firstPositions(length))
+  const majority = majorityIn(list)
   return { electing: new BothQuorums(majority, phase1), granting: new BothQuorums(majority, phase2) }
 }
 

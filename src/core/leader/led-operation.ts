@@ -363,8 +363,8 @@ export class LeaderRound implements Round {
 
   constructor(operation: LedOperation, by: number, leader: number) {
     this.#operation = operation
-    this.asked = this.answered = by === 0 && leader >= 0 ? 1 << leader : by
     const all = firstPositions(operation.list.replicas.length)
+    this.asked = this.answered = by === 0 && leader >= 0 ? 1 << leader : by & all
     this.quorum = by === 0 ? new CountQuorum(1, all, 'the leader') : operation.phases.phase2
   }
 

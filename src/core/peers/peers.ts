@@ -1,13 +1,14 @@
 /**
  * The coordinator's view of the replicas: which can be reached, which are slow, and when to send a hedged request.
  */
-import { joinBirths, NO_BIRTHS, type Births } from '../model/membership/recovery-epochs.ts'
+import { joinBirths, NO_BIRTHS, withoutBirths, type Births } from '../model/membership/recovery-epochs.ts'
 import { ALL_FEATURES } from '../protocol/features.ts'
 import type { Life, Pong } from '../protocol/message.ts'
 import type { Reachability } from '../protocol/notice.ts'
 import { FailureDetector } from './failure-detector.ts'
 import { ReachabilityNotices } from './reachability-notices.ts'
-import type { Membership } from '../model/membership/membership.ts'
+import { isPresent } from '../model/membership/layout.ts'
+import { nameIn, type Membership } from '../model/membership/membership.ts'
 import type { PreferenceList } from '../model/membership/placement.ts'
 import type { Step } from '../protocol/step.ts'
 import { RoundTrips } from './round-trips.ts'
@@ -68,8 +69,6 @@ interface ListView extends View {
   features: number
   nowMs: number
   madeAtMs: number
-  /** As in the preference list. */
-  readonly opening: number
 }
 
 const VIEW_MS = 1
@@ -122,38 +121,51 @@ export class Peers {
     this.absences = this.names.map(() => undefined)
     this.#breaks = this.names.map(() => 0)
     this.#lackedAtMs = this.names.map(() => -Infinity)
-    for (const [index, { isRemoved }] of membership.members.entries()) if (isRemoved === true) this.remove(index)
+    for (const index of this.names.keys()) {
+      if (!isPresent(membership, index)) this.#renew(index)
+      this.#outlook.counts(index, membership.layout.now.holders.includes(index))
+    }
   }
 
-  /** A member was added. */
-  add(id: string): void {
-    this.names.push(id)
-    this.#lives.push(undefined)
-    this.#clocks.push(0)
-    this.#features.push(ALL_FEATURES)
-    this.#states.push('unreachable')
-    this.#breaks.push(0)
-    this.absences.push(undefined)
-    this.#detector.add()
+  /** Members were added or removed. `gone` as in `LayoutChange`. */
+  reconfigured(gone: readonly number[], step: Step): void {
+    for (const index of this.#membership.members.keys()) {
+      if (index >= this.names.length) this.#detector.add()
+      if (index >= this.names.length || gone.includes(index)) this.#renew(index)
+      this.#outlook.counts(index, this.#membership.layout.now.holders.includes(index))
+    }
+    this.#forgetBirths(gone)
+    step.notices.push(...this.#outlook.look(this.#states))
   }
 
-  /** A member was removed. Nothing waits for its incarnation, and its absence is not reported. */
-  remove(replica: number, step?: Step): void {
-    this.#lives[replica] = { incarnation: 0, run: 0 }
-    this.#outlook.remove(replica)
-    step?.notices.push(...this.#outlook.look(this.#states))
+  /** Nothing waits for the incarnation of a member that was removed, and its absence is not reported. */
+  #renew(replica: number): void {
+    const isThere = isPresent(this.#membership, replica)
+    this.names[replica] = nameIn(this.#membership, replica)
+    if (replica === this.#local) return
+    this.#lives[replica] = isThere ? undefined : { incarnation: 0, run: 0 }
+    this.#clocks[replica] = 0
+    this.#features[replica] = ALL_FEATURES
+    this.#states[replica] ??= 'unreachable'
+    this.#breaks[replica] = (this.#breaks[replica] ?? -1) + 1
+    this.absences[replica] = undefined
+  }
+
+  #forgetBirths(members: readonly number[]): void {
+    this.#births = withoutBirths(this.#births, members)
+    for (const view of this.#views.values()) view.births = this.#births
   }
 
   /** The reachable replicas of a list. Updated once a millisecond. */
-  view({ replicas, opening = 0 }: PreferenceList, nowMs: number): View {
+  view({ replicas }: PreferenceList, nowMs: number): View {
     this.#detector.check(nowMs)
-    const view = this.#views.get(replicas) ?? this.#newView(replicas, opening)
+    const view = this.#views.get(replicas) ?? this.#newView(replicas)
     view.nowMs = nowMs
     if (nowMs - view.madeAtMs >= VIEW_MS || this.#changedAtMs >= view.madeAtMs) this.#look(view, replicas, nowMs)
     return view
   }
 
-  #newView(replicas: readonly number[], opening: number): ListView {
+  #newView(replicas: readonly number[]): ListView {
     const lives = this.#lives
     const about = { names: this.names, lives, births: this.#births }
     const view = {
@@ -166,7 +178,6 @@ export class Peers {
       ...about,
       nowMs: 0,
       madeAtMs: -Infinity,
-      opening,
     }
     this.#views.set(replicas, view)
     return view
@@ -180,7 +191,8 @@ export class Peers {
   /** An acceptor reported recovery epochs. Returns whether any was new. */
   learn(births: Births): boolean {
     const known = this.#births
-    this.#births = joinBirths(known, births)
+    const removed = [...this.names.keys()].filter((replica) => !isPresent(this.#membership, replica))
+    this.#births = joinBirths(known, withoutBirths(births, removed))
     for (const view of this.#views.values()) view.births = this.#births
     return this.#births !== known
   }
@@ -347,11 +359,7 @@ export class Peers {
       const replica = replicas[position] as number
       if (replica === this.#local) view.local = position
       else view.features &= this.#features[replica] as number
-      // One that takes the place of another will answer soon. No write may depend on it until then.
-      const isNew = (view.opening & (1 << position)) !== 0
-      const isOpening = isNew || this.#membership.members[replica]?.isOpening === true
-      if (isOpening || this.expected(replica, nowMs)) view.expected |= 1 << position
-      if (isOpening) continue
+      if (this.expected(replica, nowMs)) view.expected |= 1 << position
       if (!this.usable(replica, nowMs)) continue
       view.usable |= 1 << position
       this.#insert(order, replicas, position)
@@ -389,7 +397,7 @@ export class Peers {
     if (state === before) return
     this.#states[replica] = state
     this.#changedAtMs = nowMs
-    if (this.#membership.members[replica]?.isRemoved === true) return
+    if (!isPresent(this.#membership, replica)) return
     step.notices.push({ kind: 'reachability', replica: this.names[replica] as string, state, before })
     step.notices.push(...this.#outlook.look(this.#states))
   }

@@ -20,9 +20,11 @@ export class ReachabilityNotices {
     this.#names = names
   }
 
-  /** A member was removed: it counts for nothing from the next look on. */
-  remove(replica: number): void {
-    this.#removed.add(replica)
+  /** Whether the member with this index counts from the next look on: not one that is removed, or has no keys. */
+  counts(replica: number, isCounted: boolean): void {
+    if (isCounted) this.#removed.delete(replica)
+    else this.#removed.add(replica)
+    if (!isCounted) this.#known.delete(replica)
   }
 
   /** A replica's state has changed. Returns the notices that follow. */

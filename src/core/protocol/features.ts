@@ -58,6 +58,8 @@ export const FEATURES = {
   datedRestores: 33_554_432,
   /** A `welcome` with the replica's settings (runtime/transport/handshake-frame.ts). */
   settings: 67_108_864,
+  /** Numbered layouts, and the messages of layout-message.ts. */
+  layouts: 134_217_728,
 } as const
 
 /**

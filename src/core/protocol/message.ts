@@ -6,7 +6,7 @@
  * definition: a replica that has registered other options under the same name does not know it.
  */
 import type { Ballot } from '../base/ballot.ts'
-import type { Progress } from '../model/membership/additions.ts'
+import type { LayoutAnswer, LayoutChosen, LayoutRequest } from './layout-message.ts'
 import type { Births } from '../model/membership/recovery-epochs.ts'
 import type { CausalContext } from '../model/records/causal-context.ts'
 import type { ElectionRequest, Recollection, Ruled } from './election-message.ts'
@@ -440,27 +440,10 @@ export interface Acquainted extends Recollection {
   readonly known: number
   readonly acceptor: AcceptorTold
   /**
-   * For a receiver that has lost its data, or is an heir: the options of keyspaces that it may have registered, three numbers for each
+   * For a receiver that has lost its data, or may become a voter: the options of keyspaces that it may have registered, three numbers for each
    * (recovery/lost-registrations.ts). Omitted if there are none, and by earlier releases.
    */
   readonly registrations?: readonly number[]
-}
-
-/**
- * A member that is being added has reached a stage, which the receiver has to store. It is for the host, since all processes
- * have to be told before they are told anything else (membership/additions.ts).
- */
-export interface AdvanceRequest {
-  readonly kind: 'advance'
-  /** A whole number that the sender uses once in a run. */
-  readonly id: number
-  readonly stage: Progress
-}
-
-/** The stage is on disk, and known to all processes that the sender answers from now on. */
-export interface Advanced {
-  readonly kind: 'advanced'
-  readonly id: number
 }
 
 /** Asks the local replica for which replicas it stores hints. */
@@ -570,19 +553,19 @@ export type Message =
   | Reap
   | Announce
   | Acquainted
-  | AdvanceRequest
-  | Advanced
+  | LayoutRequest
+  | LayoutAnswer
 /** Requests of a coordinator to the replica in the same process. They have no encoding. */
 export type Errand = Hints | DropHint | Chosen
 /** Messages of a replica to the coordinator in the same process. */
 export type LocalAnswer = Hinted | Stuck | Led
 /** Messages between the coordinator and the replica of one process. */
-export type LocalMessage = Message | Errand | LocalAnswer
+export type LocalMessage = Message | Errand | LocalAnswer | LayoutChosen
 
 /** Messages for a coordinator: answers, and calls for the leader of a keyspace. */
 export type ToCoordinator = Answer | LocalAnswer | Submit
 /** Messages for a replica: requests of coordinators, and messages of other replicas. */
-export type ToReplica = Exclude<LocalMessage, ToCoordinator>
+export type ToReplica = Exclude<LocalMessage, ToCoordinator | LayoutChosen>
 
 /** An object instead of a list, so that the compiler reports a missing kind. */
 const TO_COORDINATOR: Readonly<Record<ToCoordinator['kind'], true>> = {

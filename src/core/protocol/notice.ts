@@ -1,7 +1,7 @@
 /**
  * What coordinators and replicas report for events, metrics and logs. Nothing depends on it for correctness.
  */
-import type { Stage } from '../model/membership/additions.ts'
+import type { Stage } from '../model/membership/layout.ts'
 import type { Leader } from '../model/leases/group.ts'
 
 export type Notice =

@@ -17,13 +17,18 @@ export interface Copying {
   definitionsHash(): number
 }
 
+/** Whether a round needs each of the others, or those that can be reached. */
+type Among = 'all' | 'reachable'
+
 class SessionRound {
+  readonly #among: Among
   readonly #antiEntropy: Copying
   readonly #requested: RequestedSessions
   /** The hash of the definitions that were known here at the beginning. */
   readonly #known: number
 
-  constructor(antiEntropy: Copying) {
+  constructor(antiEntropy: Copying, among: Among) {
+    this.#among = among
     this.#antiEntropy = antiEntropy
     this.#requested = antiEntropy.requestSessions()
     this.#known = antiEntropy.definitionsHash()
@@ -35,32 +40,32 @@ class SessionRound {
     const { peers, from } = this.#requested
     const last = peers.map((peer) => this.#antiEntropy.lastSessions.get(peer))
     if (!last.every((session) => session !== undefined && session.sequence >= from)) return 'running'
-    return last.every((session) => session?.outcome === 'done') ? 'done' : 'failed'
+    const counts = ['done', ...(this.#among === 'all' ? [] : ['unreachable'])]
+    return last.every((session) => counts.includes(session?.outcome ?? '')) ? 'done' : 'failed'
   }
 }
 
-/** Such rounds, until one has succeeded. After one that failed, the next begins a heartbeat later. */
+/** Such rounds, until one has succeeded. After one that failed, the next begins a part of a heartbeat later. */
 export class SessionRounds {
   readonly #antiEntropy: Copying
+  readonly #among: Among
   readonly #pauseMs: number
   #round: SessionRound | undefined
   #beginAtMs = -Infinity
 
-  constructor({
-    antiEntropy,
-    options,
-  }: {
-    readonly antiEntropy: Copying
-    readonly options: { readonly heartbeatMs: number }
-  }) {
+  constructor(
+    { antiEntropy, options }: { readonly antiEntropy: Copying; readonly options: { readonly heartbeatMs: number } },
+    among: Among,
+  ) {
+    this.#among = among
     this.#antiEntropy = antiEntropy
-    this.#pauseMs = options.heartbeatMs
+    this.#pauseMs = among === 'all' ? options.heartbeatMs : options.heartbeatMs / 4
   }
 
   /** Whether one has succeeded. Begins them: to be called with every tick until then. */
   areDone(nowMs: number): boolean {
     if (this.#round === undefined) {
-      if (nowMs >= this.#beginAtMs) this.#round = new SessionRound(this.#antiEntropy)
+      if (nowMs >= this.#beginAtMs) this.#round = new SessionRound(this.#antiEntropy, this.#among)
       return false
     }
     const { outcome } = this.#round

@@ -9,19 +9,19 @@
  */
 import { QuorateError } from '../base/errors.ts'
 import type { Membership } from '../model/membership/membership.ts'
-import { Placement, placementOf, type PreferenceList } from '../model/membership/placement.ts'
+import { partsOf, Placement, placementOf, positionsOf, type PreferenceList } from '../model/membership/placement.ts'
 import { quorumPairs, type KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import type { QuorumPair } from '../model/options/revision.ts'
 import { compile } from '../model/quorum/compile.ts'
 import { findDisjoint, type Sides } from '../model/quorum/intersect.ts'
 import { CountQuorum, firstPositions, majorityOf, type Quorum } from '../model/quorum/quorum.ts'
 import { fitting, layoutOf } from '../model/membership/prove-quorums.ts'
-import { intersects, positionsOf } from '../recovery/recovery-quorum.ts'
+import { intersects } from '../recovery/recovery-quorum.ts'
+import { voterCount } from '../model/membership/voters.ts'
+import { withCopies } from '../model/options/copies.ts'
 
 export interface SuccessionAsked {
   readonly membership: Membership
-  /** How many replicas vote in an election. */
-  readonly voters: number
   readonly definitions: Iterable<KeyspaceDefinition>
   /** The index of the replica that has another process. */
   readonly replica: number
@@ -30,9 +30,9 @@ export interface SuccessionAsked {
 }
 
 /** Whether so many members know of a succession that the earlier process completes no quorum without them. */
-export function isSuccessionKnown({ membership, voters, definitions, replica, informed }: SuccessionAsked): boolean {
+export function isSuccessionKnown({ membership, definitions, replica, informed }: SuccessionAsked): boolean {
   const holds = (placement: Placement, quorumsOf: (list: PreferenceList) => readonly Quorum[]): boolean => {
-    const lists = placement.distinct.filter(({ replicas }) => replicas.includes(replica))
+    const lists = placement.distinct.flatMap(partsOf).filter(({ replicas }) => replicas.includes(replica))
     return lists.every((list) => {
       const self = 1 << list.replicas.indexOf(replica)
       const others = positionsOf(list, informed) & ~self
@@ -41,10 +41,12 @@ export function isSuccessionKnown({ membership, voters, definitions, replica, in
       )
     })
   }
-  if (!holds(new Placement(membership, voters, 'voters'), () => [])) return false
+  if (!holds(new Placement(membership, ({ voters }) => voterCount(voters.length), 'voters'), () => [])) return false
   return [...definitions].every((definition) =>
     holds(placementOf(definition, membership), (list) =>
-      quorumPairs(definition).flatMap((pair) => strictQuorums(pair, list, membership)),
+      quorumPairs(withCopies(definition, list.replicas.length)).flatMap((pair) =>
+        strictQuorums(pair, list, membership),
+      ),
     ),
   )
 }

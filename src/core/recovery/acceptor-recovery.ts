@@ -23,7 +23,7 @@
  * registers, so this knowledge survives disks that are lost one after the other.
  */
 import { type Ballot, NO_BALLOT, compareBallots, higherBallot, isSameBallot } from '../base/ballot.ts'
-import { type Births, NO_BIRTHS, birthOf, withBirth } from '../model/membership/recovery-epochs.ts'
+import { type Births, NO_BIRTHS, birthOf, withBirth, withoutBirths } from '../model/membership/recovery-epochs.ts'
 import type { AcceptorTold, Acquainted, Life } from '../protocol/message.ts'
 import { type Membership, indexOf, nameIn } from '../model/membership/membership.ts'
 import type { RecordWrite, RegisterRecord } from '../model/records/record.ts'
@@ -35,6 +35,7 @@ import { PartitionSet } from './moving-keys.ts'
 import type { PeerProgress } from './peer-progress.ts'
 import type { RecoveryQuorums } from './recovery-quorum.ts'
 import type { Keyspaces } from '../registry/registered-keyspaces.ts'
+import { isPresent } from '../model/membership/layout.ts'
 
 const OWN_KEY = '/acceptor'
 const BOUND_KEY = '/promised'
@@ -195,11 +196,20 @@ export class AcceptorRecovery {
 
   #learn(member: number, { incarnation, birth }: Announced, step: Step): void {
     const { index, membership } = this.#config
-    const isMember = member !== index && member < membership.members.length
+    const isMember = member !== index && isPresent(membership, member)
     if (!isMember || birth <= birthOf(this.#births, member)) return
     this.#births = withBirth(this.#births, member, birth)
     this.#incarnations.set(member, incarnation)
     writeOwn(BIRTH_PREFIX + nameIn(membership, member), numbersRecord(birth, [incarnation]), step)
+  }
+
+  /** A member was removed. A later one with its id or index has lost nothing. */
+  forget(member: number, id: string, step: Step): void {
+    if (member === this.#config.index) return
+    this.#births = withoutBirths(this.#births, [member])
+    if (this.#incarnations.delete(member)) writeOwn(BIRTH_PREFIX + id, undefined, step)
+    if (this.#quorum.delete(member)) writeOwn(QUORUM_PREFIX + id, undefined, step)
+    this.changes++
   }
 
   /** What this acceptor reports to a member that announced itself. */
@@ -244,7 +254,7 @@ export class AcceptorRecovery {
     )
   }
 
-  /** This acceptor takes keys over. Enough of their earlier ones have told what they promised, and transferred what they accepted. */
+  /** Keys of this acceptor get other replicas. Enough of their earlier ones have told what they promised, and transferred what they accepted. */
   inherit(told: readonly AcceptorTold[], partitions: readonly number[], step: Step): void {
     let { counter } = this.#inheritedFloor
     for (const one of told) counter = Math.max(counter, this.#takeFrom(one, step))
@@ -334,6 +344,12 @@ export class AcceptorQuorum {
     for (const member of peers.keys()) if (member !== index) acceptorRecovery.admit(member, abstains, step)
   }
 
+  /** What is lost is given up: this replica votes again with what it has. */
+  giveUp(step: Step): void {
+    const { acceptorRecovery, peers } = this.#config
+    for (const member of peers.keys()) acceptorRecovery.admit(member, [], step)
+  }
+
   /**
    * The quorums of a keyspace change. If this replica votes there, it goes on: the votes that it has lost were counted with
    * quorums from before, of which the recovery quorum has a member each.
@@ -368,7 +384,9 @@ export class AcceptorQuorum {
     this.#completeAt = acceptorRecovery.changes
     let isComplete = this.#complete.get(definition)
     if (isComplete === undefined) {
-      isComplete = quorums.of(definition).isAcceptorQuorum(acceptorRecovery.quorumOf(definitionFingerprint(definition)))
+      const members = acceptorRecovery.quorumOf(definitionFingerprint(definition))
+      // It counts itself only after `giveUp`.
+      isComplete = (members & (1 << this.#config.index)) !== 0 || quorums.of(definition).isAcceptorQuorum(members)
       this.#complete.set(definition, isComplete)
     }
     return isComplete

@@ -63,8 +63,14 @@ export function readSelf({ key, record }: RecordWrite): SelfRecord | undefined {
   }
 }
 
+/** Whether these own records are of a replica that has ever heard of another one. */
+export function hasMetOthers(own: readonly RecordWrite[]): boolean {
+  return own.some((write) => readBootRecord(write) !== undefined || readSelf(write)?.hasMet === true)
+}
+
 /** Stores what a replica knows of another member. */
-export function writeBootRecord(memberId: string, life: BootRecord, step: Step): void {
+export function writeBootRecord(memberId: string, life: BootRecord | undefined, step: Step): void {
+  if (life === undefined) return writeOwn(LIFE_PREFIX + memberId, undefined, step)
   const { incarnation, run, bootCounter, hadAnother = false } = life
   writeOwn(LIFE_PREFIX + memberId, numbersRecord(bootCounter, [incarnation, run, hadAnother ? 1 : 0]), step)
 }

@@ -9,7 +9,7 @@
  * Answers count if they were asked for after the last opening that could count the lost registration, since the rest of that
  * majority has stored its part by then. They are enough if they come from replicas that are in sync and meet every majority
  * without this one, or from all. Replicas pass on what they have learned in this way, so it survives disks that are lost one
- * after the other. The heir of a voter learns in the same way what its predecessor may have registered.
+ * after the other. A member that becomes a voter learns in the same way what the earlier voters may have registered.
  */
 import { fingerprint } from '../base/hash.ts'
 import type { Membership } from '../model/membership/membership.ts'
@@ -68,7 +68,7 @@ export class LostRegistrations {
   /** Whether enough replicas have told. Majorities are those of the voters. */
   get isComplete(): boolean {
     const { index, membership } = this.#config
-    const voters = votersOf(membership)
+    const voters = votersOf(membership.layout)
     const inSync = voters.filter((voter) => this.#heardInSync & (1 << voter)).length
     if (!voters.includes(index) || inSync > voters.length - majorityOf(voters.length)) return true
     return voters.every((voter) => voter === index || (this.#heard & (1 << voter)) !== 0)
@@ -86,11 +86,16 @@ export class LostRegistrations {
     return [...told.map(({ definition }) => registrationOf(definition)), ...this.#possible].flat()
   }
 
-  /** A member has answered an announcement. What it reports is taken only during a recovery. */
-  answered(answer: Acquainted, from: { member: number; isRecovering: boolean }, step: Step): void {
-    const { member, isRecovering } = from
-    const counts = isRecovering && answer.id > this.#ignoredId && votersOf(this.#config.membership).includes(member)
-    const told = counts && !this.isComplete ? registrationsIn(answer.registrations ?? []) : []
+  /** A member has answered an announcement. What it reports is taken only during a recovery, or by a voter in a move. */
+  answered(
+    answer: Acquainted,
+    from: { member: number; isRecovering: boolean; isGathering?: boolean },
+    step: Step,
+  ): void {
+    const { member, isRecovering, isGathering = false } = from
+    const counts =
+      isRecovering && answer.id > this.#ignoredId && votersOf(this.#config.membership.layout).includes(member)
+    const told = isGathering || (counts && !this.isComplete) ? registrationsIn(answer.registrations ?? []) : []
     if (counts) this.#heard |= 1 << member
     if (counts && answer.whole) this.#heardInSync |= 1 << member
     if (told.length === 0 && this.#possible.length === 0) return

@@ -8,6 +8,7 @@ import { NO_BOOT, readBootRecord, writeBootRecord, type BootRecord } from './boo
 import { indexOf, nameIn, type Membership } from '../model/membership/membership.ts'
 import type { RecordWrite } from '../model/records/record.ts'
 import type { Step } from '../protocol/step.ts'
+import { isPresent } from '../model/membership/layout.ts'
 
 export interface MemberHistoryConfig {
   /** The index of this replica. */
@@ -49,6 +50,11 @@ export class MemberHistory {
     writeBootRecord(nameIn(this.#config.membership, member), life, step)
   }
 
+  /** A member was removed. A later one with its id or index has no past. */
+  forget(member: number, id: string, step: Step): void {
+    if (this.#known.delete(member)) writeBootRecord(id, undefined, step)
+  }
+
   /** The known state of all members, including this replica, as a list of numbers. */
   list(own: BootRecord): readonly number[] {
     const list: number[] = []
@@ -68,7 +74,7 @@ export class MemberHistory {
         number,
         number,
       ]
-      if (member >= this.#config.membership.members.length) continue
+      if (!isPresent(this.#config.membership, member)) continue
       this.remember(member, { incarnation, run, bootCounter, ...(had === 1 && { hadAnother: true as const }) }, step)
     }
   }

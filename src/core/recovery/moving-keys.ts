@@ -1,32 +1,30 @@
 /**
- * The keys that move to other replicas now, because a member is added or leaves: who has to know of it, and from whom the
- * replicas that take them over get what they lack.
+ * The keys and votes that get other replicas in a move, and the sets of members that each of its steps needs.
  *
- * While keys move, the list of each differs from the earlier one by one replica. All rules are about quorums of the earlier list:
- * calls that these have completed must not be missed.
+ * Every call that was completed before the move has a quorum of the earlier list. Members that meet all these quorums *seal* it:
+ * they know of each such call, and let no further one be completed. Once a write quorum of the later list has gathered from them,
+ * the earlier list is needed no more.
  */
-import { isLostAt } from '../model/membership/departure.ts'
+import { setOf, type ClusterLayout, type Roles } from '../model/membership/layout.ts'
 import {
-  earlierMembers,
+  PARTITIONS,
   partitionOf,
   placementOf,
-  PARTITIONS,
+  positionsOf,
+  settledIn,
   type PreferenceList,
 } from '../model/membership/placement.ts'
-import type { Membership } from '../model/membership/membership.ts'
+import { meetsAllElections } from '../model/membership/voters.ts'
 import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
-import { firstPositions, type Quorum } from '../model/quorum/quorum.ts'
-import { intersects, positionsOf, quorumsOn, type Sessions } from './recovery-quorum.ts'
+import { firstPositions } from '../model/quorum/quorum.ts'
+import { intersects, quorumsOn, type ListQuorums, type Sessions } from './recovery-quorum.ts'
 
-/** Keys of a keyspace whose replicas were, and are, the same. */
+/** Keys of a keyspace whose replicas were, and will be, the same. */
 interface Part {
   readonly definition: KeyspaceDefinition
-  readonly before: PreferenceList
-  /** The replicas that had the keys and no longer do, and those that have them now instead, as sets of indexes. */
-  readonly losing: number
-  readonly gaining: number
-  readonly reads: readonly Quorum[]
-  readonly writes: readonly Quorum[]
+  readonly before: ListQuorums
+  readonly after: ListQuorums
+  readonly partitions: number[]
 }
 
 export interface GatheredFrom extends Sessions {
@@ -36,68 +34,113 @@ export interface GatheredFrom extends Sessions {
 
 export class MovingKeys {
   readonly #parts: readonly Part[]
-  /** Members that will tell nobody anything any more, as a set. */
-  readonly #lost: number
-  /** By partition: the members that take it over in some keyspace, as a set. */
-  readonly #gaining: readonly number[]
+  readonly #now: Roles
+  readonly #next: Roles
+  readonly #isForced: boolean
 
-  constructor(definitions: Iterable<KeyspaceDefinition>, membership: Membership) {
-    const earlier = { ...membership, members: earlierMembers(membership.members) }
+  constructor(definitions: Iterable<KeyspaceDefinition>, layout: ClusterLayout) {
+    const { now, next = now, isForced = false } = layout
     const parts = new Map<string, Part>()
-    const gaining = Array.from({ length: PARTITIONS }, () => 0)
     for (const definition of definitions) {
-      const [former, present] = [placementOf(definition, earlier), placementOf(definition, membership)]
+      const [former, later] = [
+        placementOf(definition, settledIn(layout, now)),
+        placementOf(definition, settledIn(layout, next)),
+      ]
       for (let partition = 0; partition < PARTITIONS; partition++) {
-        const [had, have] = [former.holdersOf(partition), present.holdersOf(partition)]
-        if ((have & ~had) === 0) continue
-        gaining[partition] = (gaining[partition] as number) | (have & ~had)
+        const [had, have] = [former.holdersOf(partition), later.holdersOf(partition)]
+        if (had === have && !isForced) continue
         const name = `${definition.name} ${had} ${have}`
-        if (parts.has(name)) continue
-        const part = { definition, before: former.listAt(partition), losing: had & ~have, gaining: have & ~had }
-        parts.set(name, { ...part, ...quorumsOn(part.before, definition, earlier) })
+        const on = (list: PreferenceList): ListQuorums => quorumsOn(list, definition, layout)
+        const part = parts.get(name) ?? {
+          definition,
+          before: on(former.listAt(partition)),
+          after: on(later.listAt(partition)),
+          partitions: [],
+        }
+        part.partitions.push(partition)
+        parts.set(name, part)
       }
     }
     this.#parts = [...parts.values()]
-    this.#lost = membership.members.reduce(
-      (set, { leaves = 0 }, member) => (isLostAt(leaves) ? set | (1 << member) : set),
-      0,
-    )
-    this.#gaining = gaining
+    this.#now = now
+    this.#next = next
+    this.#isForced = isForced
   }
 
-  /**
-   * Whether so many members know that the keys move that no call with the earlier replicas can be completed without one of them.
-   * Quorums of replicas that stay are quorums of the present list as well.
-   */
-  isKnownTo(members: number): boolean {
-    return this.#parts.every(({ before, losing, reads, writes }) => {
-      if ((losing & ~members) === 0) return true
-      const positions = positionsOf(before, members)
-      return [...reads, ...writes].every((quorum) => intersects(quorum, positions, before))
+  /** What these members cannot seal; `undefined` if they can seal everything. */
+  whyNotSealedBy(members: number): string | undefined {
+    const lacking = this.#parts.filter((part) => !isSealedBy(part, members))
+    if (lacking.length > 0)
+      return `acknowledged writes of ${namesOf(lacking)} may be on none of the members that are left`
+    return !this.#votersChange || meetsAllElections(this.#now, members) ? undefined : 'too few voters are left'
+  }
+
+  /** For what these members are no quorum after the move; `undefined` if they are one for everything. */
+  whyNotServedBy(members: number): string | undefined {
+    const lacking = this.#parts.filter(({ after: { list, writes } }) => {
+      return !writes.every((write) => write.met(positionsOf(list, members)))
+    })
+    if (lacking.length > 0) return `too few of the replicas that ${namesOf(lacking)} would have can be reached`
+    return !this.#votersChange || meetsAllElections(this.#next, members)
+      ? undefined
+      : 'too few of the next voters can be reached'
+  }
+
+  /** Whether a member has everything that was acknowledged before, of the keys that it will hold. */
+  hasGathered(member: number, { inSync, all, votersOf }: GatheredFrom, givenUp: number): boolean {
+    return this.#partsOf(member).every((part) => {
+      const { list } = part.before
+      const hasAll = positionsOf(list, all | givenUp) === firstPositions(list.replicas.length)
+      if (this.#isForced) return hasAll
+      if (needsVotes(part.definition)) return isSealedBy(part, votersOf(part.definition) | givenUp)
+      // After sessions with all of them no more exists.
+      return hasAll || isSealedBy(part, inSync | givenUp)
     })
   }
 
-  /** Whether a member that takes keys over has everything that was acknowledged before. */
-  hasGathered(member: number, { inSync, all, votersOf }: GatheredFrom): boolean {
-    return this.#parts.every(({ definition, before, gaining, reads, writes }) => {
-      if ((gaining & (1 << member)) === 0) return true
-      // Where one replica alone is a quorum, one that lost its data never votes again.
-      const isVoted = definition.mode === 'cp' && definition.read !== '1' && definition.write !== '1'
-      if (isVoted) {
-        const voters = positionsOf(before, votersOf(definition))
-        return [...reads, ...writes].every((quorum) => intersects(quorum, voters, before))
-      }
-      // Then no more exists.
-      if (positionsOf(before, all | this.#lost) === firstPositions(before.replicas.length)) return true
-      return writes.every((write) => intersects(write, positionsOf(before, inSync), before))
-    })
+  /** The members from which this one gathers, as a set. */
+  sourcesOf(member: number): number {
+    return this.#partsOf(member).reduce((set, { before }) => set | setOf(before.list.replicas), 0)
   }
 
-  /** The partitions that this member takes over. */
+  /** The partitions that this member will hold with other replicas than before. */
+  changedFor(member: number): readonly number[] {
+    return [...new Set(this.#partsOf(member).flatMap(({ partitions }) => partitions))]
+  }
+
+  /** Those of them that it does not hold yet. */
   gainedBy(member: number): readonly number[] {
-    return this.#gaining.flatMap((members, partition) => (members & (1 << member) ? [partition] : []))
+    return this.#partsOf(member).flatMap(({ before, partitions }) =>
+      before.list.replicas.includes(member) ? [] : partitions,
+    )
+  }
+
+  #partsOf(member: number): readonly Part[] {
+    return this.#parts.filter(({ after }) => after.list.replicas.includes(member))
+  }
+
+  get #votersChange(): boolean {
+    return String(this.#now.voters) !== String(this.#next.voters)
   }
 }
+
+/** Where one replica alone is a quorum, one that lost its data never votes again. */
+export function needsVotes({ mode, read, write }: KeyspaceDefinition): boolean {
+  return mode === 'cp' && read !== '1' && write !== '1'
+}
+
+/** A register also needs the promises of a first phase. */
+function isSealedBy({ definition, before: { list, reads, writes } }: Part, members: number): boolean {
+  const positions = positionsOf(list, members)
+  return [...writes, ...(definition.mode === 'cp' ? reads : [])].every((quorum) => intersects(quorum, positions, list))
+}
+
+function namesOf(parts: readonly Part[]): string {
+  const names = [...new Set(parts.map(({ definition }) => definition.name))]
+  return `${names.length === 1 ? 'keyspace' : 'keyspaces'} ${names.slice(0, NAMES_MAX).join(', ')}${names.length > NAMES_MAX ? ' and others' : ''}`
+}
+
+const NAMES_MAX = 3
 
 /** A set of partitions, to tell quickly whether it has that of a key. */
 export class PartitionSet {

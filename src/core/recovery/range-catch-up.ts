@@ -1,13 +1,13 @@
 /**
- * How a replica gets what it may lack of keys that it takes over, once calls with their earlier replicas are closed.
+ * How a replica gets what it may lack of keys that get other replicas, once calls need their quorum among the earlier replicas and the later ones.
  *
  * Each of the others is asked how it is, then exchanges with this replica, and is asked again: it counts if it was not restarted
  * meanwhile. Enough of them know every acknowledged write, every value that an acceptor may have accepted, and the highest ballot
  * that was promised (moving-keys.ts). Later calls cannot be completed without the present replicas.
  */
 import type { Membership } from '../model/membership/membership.ts'
-import { settledVoters } from '../model/membership/voters.ts'
-import { definitionFingerprint } from '../model/options/keyspace-definition.ts'
+import { givenUpIn, setOf } from '../model/membership/layout.ts'
+import { definitionFingerprint, type KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import type { AcceptorTold, Acquainted } from '../protocol/message.ts'
 import { count, majorityOf } from '../model/quorum/quorum.ts'
 import type { MovingKeys } from './moving-keys.ts'
@@ -33,14 +33,18 @@ interface Exchanged {
 export class Gathering {
   readonly #config: GatheringConfig
   readonly #peers: readonly PeerProgress[]
+  /** Answers up to this id may be from before the other replica knew of the move. */
+  readonly #ignoredId: number
   readonly #told = new Map<number, AcceptorTold>()
 
-  constructor(config: GatheringConfig) {
+  constructor(config: GatheringConfig, lastId: number) {
+    this.#ignoredId = lastId
     this.#config = config
     this.#peers = config.membership.members.map(() => new PeerProgress())
   }
 
   answered(answer: Acquainted, peer: number, { incarnation, nowMs }: { incarnation: number; nowMs: number }): void {
+    if (answer.id <= this.#ignoredId) return
     this.#peers[peer]?.answered(answer, { incarnation, birth: 0, nowMs })
     this.#told.set(peer, answer.acceptor)
   }
@@ -49,37 +53,38 @@ export class Gathering {
     this.#peers[peer]?.exchanged({ ...session, counts: true, known: this.#config.definitionsHash() })
   }
 
-  /** With whom sessions are missing. */
-  get wanted(): readonly number[] {
+  /** With which of these members sessions are missing. */
+  wantedOf(sources: number): readonly number[] {
     return this.#peers.flatMap((peer, index) => {
-      const isAsked = index !== this.#config.index && this.#told.has(index) && !peer.isPending
+      const isAsked =
+        index !== this.#config.index && (sources & (1 << index)) !== 0 && this.#told.has(index) && !peer.isPending
       return isAsked && !peer.hasSentAll ? [index] : []
     })
   }
 
-  /** What those have told whose knowledge counts; nothing while it is not enough. */
-  resultFor(moving: MovingKeys): readonly AcceptorTold[] | undefined {
-    const inSync = membersWhere(this.#peers, ({ coverage }) => coverage === COMPLETE)
-    const all = membersWhere(this.#peers, ({ coverage }) => coverage > 0)
-    // An acceptor that votes lacks nothing of its keyspace, whatever else it recovers.
-    const known = this.#config.definitionsHash()
-    const told = [...this.#told].filter(([peer]) => all & (1 << peer) && this.#peers[peer]?.known === known)
-    const hasAll = moving.hasGathered(this.#config.index, {
-      inSync,
-      all,
-      votersOf: (definition) => {
-        const keyspace = definitionFingerprint(definition)
-        return told.reduce((set, [peer, { abstains }]) => (abstains.includes(keyspace) ? set : set | (1 << peer)), 0)
-      },
-    })
-    return hasAll && this.#knowsKeyspaces ? told.map(([, acceptor]) => acceptor) : undefined
-  }
-
-  /** Each keyspace is confirmed by a majority of the voters. */
-  get #knowsKeyspaces(): boolean {
+  /**
+   * What those have told whose knowledge counts; nothing while it is not enough.
+   *
+   * @param own how this replica is, which may be one of the earlier ones itself
+   */
+  resultFor(moving: MovingKeys, own: { isInSync: boolean; told: AcceptorTold }): readonly AcceptorTold[] | undefined {
     const { index, membership, definitionsHash } = this.#config
+    const inSync = membersWhere(this.#peers, ({ coverage }) => coverage === COMPLETE) | (own.isInSync ? 1 << index : 0)
+    const all = membersWhere(this.#peers, ({ coverage }) => coverage > 0) | (1 << index)
     const known = definitionsHash()
-    const agreeing = (1 << index) | membersWhere(this.#peers, (peer) => peer.known === known)
-    return count(agreeing & settledVoters(membership)) >= majorityOf(membership.founders)
+    const agreeing = [...this.#told].filter(([peer]) => this.#peers[peer]?.known === known).concat([[index, own.told]])
+    const told = agreeing.filter(([peer]) => all & (1 << peer))
+    // An acceptor that votes lacks nothing of its keyspace, whatever else it recovers.
+    const votersOf = (definition: KeyspaceDefinition): number => {
+      const keyspace = definitionFingerprint(definition)
+      return setOf(told.flatMap(([peer, { abstains }]) => (abstains.includes(keyspace) ? [] : [peer])))
+    }
+    const givenUp = givenUpIn(membership.layout)
+    // Each keyspace is confirmed by a majority of the voters.
+    const { voters } = membership.layout.now
+    const unheard = setOf(voters) & ~setOf(agreeing.map(([peer]) => peer)) & ~givenUp
+    const hasAll =
+      count(unheard) < majorityOf(voters.length) && moving.hasGathered(index, { inSync, all, votersOf }, givenUp)
+    return hasAll ? told.map(([, acceptor]) => acceptor) : undefined
   }
 }

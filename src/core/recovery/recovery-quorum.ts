@@ -13,8 +13,9 @@
  */
 import { quorumPairs, type KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import { fitting, layoutOf } from '../model/membership/prove-quorums.ts'
-import { isChangingMember, type Membership } from '../model/membership/membership.ts'
-import { earlierMembers, PARTITIONS, placementOf, type PreferenceList } from '../model/membership/placement.ts'
+import type { Membership } from '../model/membership/membership.ts'
+import { partsOf, placementOf, positionsOf, type PreferenceList } from '../model/membership/placement.ts'
+import { withCopies } from '../model/options/copies.ts'
 import { compile } from '../model/quorum/compile.ts'
 import { count, firstPositions, type Quorum } from '../model/quorum/quorum.ts'
 
@@ -26,13 +27,18 @@ export interface Sessions {
   readonly all: number
 }
 
-interface Part {
+/** The quorums of a keyspace on one list. */
+export interface ListQuorums {
   readonly list: PreferenceList
-  readonly position: number
   /** The write quorums as seen from each zone. Records can be on those from before a change of the options alone. */
   readonly writes: readonly Quorum[]
   /** The read quorums; in CP keyspaces, those of the first phase. */
   readonly reads: readonly Quorum[]
+}
+
+interface Part extends ListQuorums {
+  /** The position of this replica, as a set. Empty in the list from which keys move to it. */
+  readonly self: number
 }
 
 /** The rules for one keyspace, which have to hold in every preference list that contains this replica. */
@@ -41,8 +47,12 @@ export class RecoveryQuorum {
 
   constructor(definition: KeyspaceDefinition, membership: Membership, self: number) {
     const lists = placementOf(definition, membership).distinct.filter(({ replicas }) => replicas.includes(self))
-    this.#parts = [...lists, ...listsHandedOver(definition, membership, self)].map((list) => {
-      return { list, position: list.replicas.indexOf(self), ...quorumsOn(list, definition, membership) }
+    this.#parts = lists.flatMap((whole) => {
+      // Keys that move to this replica alone are all on the earlier ones.
+      const parts = partsOf(whole).filter(
+        ({ replicas }, at) => at === 0 || (replicas.length > 1 && replicas.includes(self)),
+      )
+      return parts.map((list) => ({ ...quorumsOn(list, definition, membership), self: positionsOf(list, 1 << self) }))
     })
   }
 
@@ -51,20 +61,17 @@ export class RecoveryQuorum {
    * incarnation, as long as fewer copies are lost at once than a write quorum has.
    */
   coversWrites(members: number): boolean {
-    return this.#parts.every(({ list, position, writes }) => {
-      const positions = positionsOf(list, members) | (1 << position)
+    return this.#parts.every(({ list, self, writes }) => {
+      const positions = positionsOf(list, members) | self
       return writes.every((write) => write.met(positions))
     })
   }
 
   /** Whether every write acknowledged before the sessions began is stored here. */
   isRecovered({ inSync, all }: Sessions): boolean {
-    return this.#parts.every(({ list, position, writes }) => {
-      const self = 1 << position
-      // One that does not serve these keys yet does not know all that was written.
-      const others = ~(self | (list.opening ?? 0))
-      if (((positionsOf(list, all) & others) | self) === firstPositions(list.replicas.length)) return true
-      const sources = positionsOf(list, inSync) & others
+    return this.#parts.every(({ list, self, writes }) => {
+      if ((positionsOf(list, all) | self) === firstPositions(list.replicas.length)) return true
+      const sources = positionsOf(list, inSync) & ~self
       // If this replica alone is a write quorum, no other replica is certain to have its writes.
       return writes.every((write) => (write.met(self) ? sources !== 0 : intersects(write, sources, list)))
     })
@@ -75,43 +82,26 @@ export class RecoveryQuorum {
    * such sets have a member in common.
    */
   isAcceptorQuorum(members: number): boolean {
-    return this.#parts.every(({ list, position, reads, writes }) => {
-      const others = positionsOf(list, members) & ~(1 << position)
-      const isMajority = 2 * count(others) > list.replicas.length - 1
+    return this.#parts.every(({ list, self, reads, writes }) => {
+      const others = positionsOf(list, members) & ~self
+      const isMajority = 2 * count(others) > list.replicas.length - count(self)
       return isMajority && [...reads, ...writes].every((quorum) => intersects(quorum, others, list))
     })
   }
-}
-
-/** The earlier lists of keys that move away from this replica now. Their new replicas still gather from it. */
-function listsHandedOver(
-  definition: KeyspaceDefinition,
-  membership: Membership,
-  self: number,
-): readonly PreferenceList[] {
-  if (!membership.members.some(isChangingMember)) return []
-  const present = placementOf(definition, membership)
-  const earlier = placementOf(definition, { ...membership, members: earlierMembers(membership.members) })
-  const lists = new Map<number, PreferenceList>()
-  for (let partition = 0; partition < PARTITIONS; partition++) {
-    const had = earlier.holdersOf(partition)
-    if (had & ~present.holdersOf(partition) & (1 << self) && !lists.has(had)) lists.set(had, earlier.listAt(partition))
-  }
-  return [...lists.values()]
 }
 
 /** The quorums of a keyspace on one list, as seen from each zone. */
 export function quorumsOn(
   list: PreferenceList,
   definition: KeyspaceDefinition,
-  membership: Membership,
-): Pick<Part, 'reads' | 'writes'> {
+  membership: Pick<Membership, 'members'>,
+): ListQuorums {
   const layout = layoutOf(list, membership, '')
   const quorums = (side: 'read' | 'write'): Quorum[] =>
-    quorumPairs(definition)
+    quorumPairs(withCopies(definition, list.replicas.length))
       .flatMap((pair) => fitting(pair[side], layout))
       .map((expression) => compile(expression, { names: layout.replicas }))
-  return { reads: quorums('read'), writes: quorums('write') }
+  return { list, reads: quorums('read'), writes: quorums('write') }
 }
 
 /** The rules by keyspace definition. */
@@ -141,10 +131,4 @@ export class RecoveryQuorums {
 /** Whether no quorum can be formed without these positions. */
 export function intersects(quorum: Quorum, positions: number, { replicas }: PreferenceList): boolean {
   return !quorum.met(firstPositions(replicas.length) & ~positions)
-}
-
-export function positionsOf({ replicas }: PreferenceList, members: number): number {
-  let positions = 0
-  for (const [position, replica] of replicas.entries()) if (members & (1 << replica)) positions |= 1 << position
-  return positions
 }

@@ -12,7 +12,8 @@
  *   directory. This is noticed only if the counter has risen since the copy was made, which takes up to a heartbeat.
  *
  * An anti-entropy session counts if the peer was not restarted during it, and if it began after all calls had ended
- * that an earlier incarnation could have acknowledged, which takes twice `timeoutMs`.
+ * that an earlier incarnation could have acknowledged. These end once a layout records the present one. Where none can be chosen,
+ * that takes twice `timeoutMs`.
  *
  * Sessions restore values, but not the promises and votes of an acceptor; acceptor-recovery.ts restores these. A
  * replica without earlier incarnations votes after every other replica has confirmed that it knows none. By then each
@@ -21,18 +22,18 @@
 import { RecoveryQuorums } from './recovery-quorum.ts'
 import { type KeyspaceDefinition, definitionFingerprint, VOTE_MS } from '../model/options/keyspace-definition.ts'
 import { type BootRecord, NEW_SELF, type SelfRecord, readSelf, withPast, writeSelf } from './boot-counter.ts'
-import type { Acquainted, Announce, Life } from '../protocol/message.ts'
+import type { AcceptorTold, Acquainted, Announce, Life } from '../protocol/message.ts'
 import type { Standing } from '../protocol/notice.ts'
 import { PeerProgress, COMPLETE, membersWhere } from './peer-progress.ts'
-import { type Membership, nameIn } from '../model/membership/membership.ts'
-import { staysOnVoters } from '../model/membership/placement.ts'
-import { isVoterLeaving, predecessorOf, votersOf } from '../model/membership/voters.ts'
-import { majorityOf } from '../model/quorum/quorum.ts'
+import { givenUpIn, isPresent, presentIn, rolesInUse, setOf } from '../model/membership/layout.ts'
+import { type LayoutChange, type Membership, nameIn } from '../model/membership/membership.ts'
+import { votersOf } from '../model/membership/voters.ts'
+import { count, majorityOf } from '../model/quorum/quorum.ts'
 import type { RecordWrite } from '../model/records/record.ts'
 import { Gathering } from './range-catch-up.ts'
 import { LostRegistrations } from './lost-registrations.ts'
 import { MemberHistory } from './member-history.ts'
-import type { MovingKeys, PartitionSet } from './moving-keys.ts'
+import { needsVotes, type MovingKeys } from './moving-keys.ts'
 import type { Address, Now, Step } from '../protocol/step.ts'
 import { type AcceptorRecovery, AcceptorQuorum } from './acceptor-recovery.ts'
 import type { ResolvedCore } from '../model/options/options.ts'
@@ -75,20 +76,12 @@ export class Recovery {
   #beganAtMs: number | undefined
   /** Whether nobody counts the options that an earlier incarnation may have registered. */
   #isForgotten = false
-  /** The same for a voter whose heir this replica is. */
-  #asksAsHeir = false
+  /** Since when the layout is known that records this incarnation. */
+  #recordedAtMs = Infinity
   /** Until then the replica counts as new. */
   #newUntilMs: number | undefined
   #isNew = true
-  #isJoining: boolean
   #gathering: Gathering | undefined
-  /**
-   * Whether it is to take keys over, and may lack some of what their earlier replicas know. Until it has gathered that, it confirms
-   * no recovery epoch of others.
-   */
-  lacksInheritance = false
-  /** The keys that it lacks although others may ask for them: it was away when the other heirs gathered. */
-  missing: PartitionSet | undefined
   #lastId = 0
   /** Sessions up to this number do not count. */
   #ignoredSessions = 0
@@ -96,7 +89,6 @@ export class Recovery {
   constructor(config: RecoveryConfig) {
     const { members } = config.membership
     this.#config = config
-    this.#isJoining = config.isJoining === true
     this.#history = new MemberHistory(config)
     this.#registrations = new LostRegistrations(config)
     this.#peers = members.map(() => new PeerProgress())
@@ -104,41 +96,84 @@ export class Recovery {
     this.#acceptorQuorum = new AcceptorQuorum({ ...config, peers: this.#peers, quorums: this.#quorums })
   }
 
-  /** A member was added, or keys move to other replicas. */
-  membersChanged(step: Step): void {
-    const wasAlone = this.#isAlone
-    const { length } = this.#config.membership.members
-    while (this.#peers.length < length) this.#peers.push(new PeerProgress())
+  /** The membership has a later layout. */
+  reconfigured({ before, gone, hasOtherQuorums }: LayoutChange, step: Step): void {
+    const { membership, acceptorRecovery, index } = this.#config
+    for (const member of gone.filter((other) => other !== index)) {
+      const id = before.members[member]?.id ?? ''
+      this.#peers[member] = new PeerProgress()
+      this.#history.forget(member, id, step)
+      acceptorRecovery.forget(member, id, step)
+    }
+    while (this.#peers.length < membership.members.length) this.#peers.push(new PeerProgress())
+    if (hasOtherQuorums) this.#gathering = undefined
     this.#acceptorQuorum.membersChanged(step)
-    if (!wasAlone || this.#isAlone) return
     // Nobody can know anything else.
-    this.#isOpen = true
-    this.#keep({ ...this.#self, isFirst: this.#self.past.length === 0 }, step)
+    if (String(before.now.holders) === String(index)) this.#beFirst(step)
+    this.#isOpen ||= before.isForced === true || String(before.now.holders) === String(index)
+    this.askAnew()
   }
 
-  /** This replica was added, has all that it needs, and begins to serve. */
-  join(): void {
-    this.#isJoining = false
+  /** Whether the layout records this incarnation: whoever knows it counts no answer of an earlier one. */
+  get isRecorded(): boolean {
+    const { membership, index, life } = this.#config
+    return membership.members[index]?.incarnation === life.incarnation
+  }
+
+  /** Whether an earlier incarnation is known. */
+  get hadEarlierData(): boolean {
+    return this.#self.past.length > 0
+  }
+
+  /** Whether this replica has all that it has promised about the next layout. */
+  get keepsPromises(): boolean {
+    if (this.whyClosed !== undefined) return false
+    return this.isRecorded || (this.hadEarlierData ? this.#config.voter.recalls : !this.isUncertain)
+  }
+
+  /** In a cluster that has never been whole: the members of which this one has not heard, as a set. */
+  get unseen(): number {
+    const { membership, index } = this.#config
+    if (this.#self.isFirst || this.hadEarlierData || membership.members[index]?.since !== undefined) return 0
+    return setOf(membership.layout.now.holders.filter((member) => this.#history.of(member).bootCounter === 0))
+  }
+
+  #beFirst(step: Step): void {
+    if (!this.#self.isFirst && !this.hadEarlierData) this.#keep({ ...this.#self, isFirst: true }, step)
   }
 
   /**
-   * Gathers what this replica may lack of keys that it takes over. To be called with every tick until it returns true. All calls
-   * with their earlier replicas have to be closed before.
+   * Gathers what this replica may lack of the keys that get other replicas. To be called with every tick until it returns true,
+   * while calls need both quorums.
    */
   gather(moving: MovingKeys, now: Now, step: Step): boolean {
-    const { acceptorRecovery, hastenSessions, index } = this.#config
-    if (this.#gathering === undefined) {
-      this.#gathering = new Gathering(this.#config)
-      this.askAnew()
-    }
-    const told = this.#gathering.resultFor(moving)
+    const { acceptorRecovery, hastenSessions, index, membership } = this.#config
+    this.#gathering ??= new Gathering(this.#config, this.askAnew())
+    const told = this.#gathering.resultFor(moving, { isInSync: this.isInSync, told: this.#told(0) })
     if (told === undefined) {
-      hastenSessions(this.#gathering.wanted, now.monoMs)
+      hastenSessions(this.#gathering.wantedOf(moving.sourcesOf(index)), now.monoMs)
       return false
     }
     this.#gathering = undefined
-    acceptorRecovery.inherit(told, moving.gainedBy(index), step)
+    const partitions = moving.changedFor(index)
+    if (partitions.length > 0) acceptorRecovery.inherit(told, partitions, step)
+    if (membership.layout.isForced === true) this.#giveUp(step)
+    this.recordsChanged()
     return true
+  }
+
+  /** This replica has all that is left. */
+  #giveUp(step: Step): void {
+    this.#beFirst(step)
+    if (this.hadEarlierData) this.#acceptorQuorum.giveUp(step)
+    if (this.#isRecovering) this.#endRecovery(step)
+  }
+
+  #told(kept: number): AcceptorTold {
+    const { acceptorRecovery, life } = this.#config
+    const abstains = this.#acceptorQuorum.abstains((definition) => this.mayVote(definition))
+    const lives = this.#history.list({ ...life, bootCounter: this.#self.bootCounter })
+    return acceptorRecovery.tell({ abstains, kept, lives })
   }
 
   /** Loads one of the replica's own records at start. Returns false if it is about something else. */
@@ -151,8 +186,11 @@ export class Recovery {
     return true
   }
 
+  /** Whether no other member has keys. */
   get #isAlone(): boolean {
-    return this.#peers.length === 1
+    const { membership, index } = this.#config
+    const { holders } = membership.layout.now
+    return holders.length === 1 && holders[0] === index
   }
 
   /**
@@ -161,8 +199,7 @@ export class Recovery {
    */
   get whyClosed(): string | undefined {
     if (this.#isOlderCopy) return 'its data is an older copy'
-    if (this.#isJoining) return 'it is being added to the cluster'
-    return this.#isOpen || this.#beganEmpty || this.#isAlone
+    return this.#isOpen || this.#beganEmpty || this.#isAlone || this.#config.membership.layout.isForced === true
       ? undefined
       : 'it has just started, and no other replica has confirmed yet that its data is up to date'
   }
@@ -172,17 +209,17 @@ export class Recovery {
    * and by then the state is mostly known.
    */
   get isNew(): boolean {
-    return (this.#isNew || this.#isJoining) && !this.#isOlderCopy
+    return this.#isNew && !this.#isOlderCopy
   }
 
   /** Whether the first answers are still missing. */
   get #isWaiting(): boolean {
-    return !this.#hasMet || this.whyClosed !== undefined
+    return !(this.#hasMet || this.#isAlone) || this.whyClosed !== undefined
   }
 
   /** Whether the replica has all data that it should have. */
   get isInSync(): boolean {
-    if (this.whyClosed !== undefined || this.#isRecovering || this.missing !== undefined) return false
+    if (this.whyClosed !== undefined || this.#isRecovering) return false
     return (
       !this.#isFirstContact ||
       this.#config.keyspaces.all().length > 0 ||
@@ -204,47 +241,17 @@ export class Recovery {
     return this.#self.isRecovering || this.#config.keyspaces.recovering.length > 0
   }
 
-  /** Asks all others how they are. `heardSince` tells whether they have answered. */
+  /** Asks all others how they are. Returns the id of the last question before. */
   askAnew(): number {
     for (const peer of this.#peers) peer.askedAtMs = -Infinity
     return this.#lastId
   }
 
-  heardSince(id: number): boolean {
-    return this.#haveAll(({ answeredId }) => answeredId > id)
-  }
-
-  /**
-   * Whether all other members have what they should have, and vote, as far as they have told. Elections and keyspaces with a leader
-   * matter only if a voter leaves. Keyspaces in which one replica is a quorum never take back one that lost its disk. One that it
-   * has not heard of is not confirmed, and may never be.
-   */
-  get othersAreWhole(): boolean {
-    const { members } = this.#config.membership
-    return this.#haveAll(({ isInSync, recalls, abstains }) => {
-      return isInSync && (recalls || !isVoterLeaving(members)) && !abstains.some((keyspace) => this.#matters(keyspace))
-    })
-  }
-
-  /** The same for this replica. */
+  /** Whether it has all records and votes that it had. Keyspaces in which one replica is a quorum never take back one that lost its disk. */
   get isWhole(): boolean {
-    const abstains = this.#acceptorQuorum.abstains((definition) => this.mayVote(definition))
-    return this.isInSync && !abstains.some((keyspace) => this.#matters(keyspace))
-  }
-
-  #matters(keyspace: number): boolean {
-    const definition = this.#config.keyspaces.definitions.get(keyspace)
-    if (definition === undefined) return false
-    if (definition.leader === true && !isVoterLeaving(this.#config.membership.members)) return false
-    return definition.read !== '1' && definition.write !== '1'
-  }
-
-  /** Whether it may lack this key, or any if none is given, because it has yet to take it over from a member that leaves. */
-  lacks(definition: KeyspaceDefinition, key: string | undefined): boolean {
-    const { missing } = this
-    if (missing === undefined || (key !== undefined && !missing.hasKey(key))) return false
-    const { index, membership } = this.#config
-    return !staysOnVoters(definition, membership) || predecessorOf(index, membership.members) >= 0
+    const { keyspaces, voter } = this.#config
+    const votes = (definition: KeyspaceDefinition): boolean => !needsVotes(definition) || this.mayVote(definition)
+    return this.isInSync && voter.recalls && [...keyspaces.definitions.values()].every(votes)
   }
 
   /** The state of a registered keyspace. */
@@ -257,7 +264,6 @@ export class Recovery {
   mayVote(definition: KeyspaceDefinition): boolean {
     const { isFirst, past } = this.#self
     if (this.stateOf(definition) !== 'serving') return false
-    if (definition.leader === true && this.#config.voter.inherits) return false
     if (past.length === 0) return isFirst || this.#isAlone
     return (definition.leader !== true || this.#config.voter.recalls) && this.#acceptorQuorum.isComplete(definition)
   }
@@ -291,7 +297,6 @@ export class Recovery {
     const { past, isRecovering } = this.#self
     if (this.isUncertain) return false
     if (!this.#registrations.allows(definition)) return false
-    if (this.#config.voter.inherits) return false
     if (this.#isAlone || past.length === 0 || !isRecovering) return true
     const known = this.#config.definitionsHash()
     const agreeing = membersWhere(this.#peers, (peer) => peer.answeredId > 0 && peer.known === known)
@@ -300,14 +305,19 @@ export class Recovery {
 
   /** Whether these members are a majority of the voters, which register keyspaces. */
   #isMajority(members: number): boolean {
-    const voters = votersOf(this.#config.membership)
-    return voters.filter((voter) => members & (1 << voter)).length >= majorityOf(voters.length)
+    const { voters } = this.#config.membership.layout.now
+    return count(members & setOf(voters)) >= majorityOf(voters.length)
+  }
+
+  /** The members that know no earlier incarnation of this one, or never will tell. */
+  get #knowingNoOther(): number {
+    return membersWhere(this.#peers, (peer) => peer.knowsNoOther) | givenUpIn(this.#config.membership.layout)
   }
 
   #isFirstLife(definition: KeyspaceDefinition): boolean {
     return (
       this.#self.past.length === 0 &&
-      this.#quorums.of(definition).coversWrites(membersWhere(this.#peers, (peer) => peer.knowsNoOther))
+      (this.isRecorded || this.#quorums.of(definition).coversWrites(this.#knowingNoOther))
     )
   }
 
@@ -347,18 +357,14 @@ export class Recovery {
     const { isInSync: whole } = this
     const { incarnation } = life
     const recalls = voter.recalls && this.whyClosed === undefined
-    const abstains = this.#acceptorQuorum.abstains((definition) => this.mayVote(definition))
     const { births } = acceptorRecovery
-    const noted = acceptorRecovery.note(peer, announce, step)
-    const kept = this.lacksInheritance ? 0 : noted
+    const acceptor = this.#told(acceptorRecovery.note(peer, announce, step))
     if (acceptorRecovery.births !== births) this.recordsChanged()
-    const acceptor = acceptorRecovery.tell({
-      abstains,
-      kept,
-      lives: this.#history.list({ incarnation, run: life.run, bootCounter: this.#self.bootCounter }),
-    })
     // Only a replica that has lost its data has a recovery epoch.
-    const mayLack = announce.birth > 0 || (peer >= membership.founders && votersOf(membership).includes(peer))
+    const mayLack =
+      announce.birth > 0 ||
+      (peer >= membership.layout.founders.length && votersOf(membership.layout).includes(peer)) ||
+      membership.layout.jointSince !== undefined
     const registrations = mayLack ? this.#registrations.report({ hasConfirmed: announce.known === known }) : []
     step.send(from, {
       kind: 'acquainted',
@@ -389,7 +395,7 @@ export class Recovery {
     const { voter } = this.#config
     this.#registrations.answered(
       answer,
-      { member: index, isRecovering: this.#self.isRecovering || voter.inherits },
+      { member: index, isRecovering: this.#self.isRecovering, isGathering: this.#gathering !== undefined },
       step,
     )
     this.#isOpen ||= answer.remembers
@@ -397,19 +403,13 @@ export class Recovery {
     const { hasMet, past } = this.#self
     const isFirst = this.#self.isFirst || (past.length === 0 && this.#haveAll((other) => other.knowsNoOther))
     if (!hasMet || isFirst !== this.#self.isFirst) this.#keep({ ...this.#self, hasMet: true, isFirst }, step)
-    const counts = !voter.recalls && (!voter.inherits || this.#knowsRegistry(answer))
-    if (counts) voter.heard(index, { ...answer, hadAnother: answer.hadAnother || past.length > 0 }, step)
+    if (!voter.recalls) voter.heard(index, { ...answer, hadAnother: answer.hadAnother || past.length > 0 }, step)
     if (this.#acceptorQuorum.answered(answer, index, step)) {
       this.#history.learn(answer.acceptor.lives, step)
       this.recordsChanged()
       if (!this.#lacksAcceptorQuorum) this.#reportServing('it votes in CP keyspaces again', step)
     }
     this.#continueRecovery(now, step)
-  }
-
-  /** An heir also registers keyspaces once it votes, so it has to know what the voters have registered. */
-  #knowsRegistry({ known }: Acquainted): boolean {
-    return this.#asksAsHeir && this.#registrations.isComplete && known === this.#config.definitionsHash()
   }
 
   /**
@@ -490,22 +490,19 @@ export class Recovery {
 
   /** Sessions that begin at this time or later count. */
   get #countsAtMs(): number {
-    return (this.#beganAtMs ?? Infinity) + CALLS * this.#config.options.timeoutMs
+    return Math.min(this.#recordedAtMs, (this.#beganAtMs ?? Infinity) + CALLS * this.#config.options.timeoutMs)
   }
 
   tick(now: Now, step: Step): void {
-    if (this.#isAlone || this.#isOlderCopy) return
+    if (this.#isOlderCopy || (this.#isAlone && presentIn(this.#config.membership).length === 1)) return
     const nowMs = now.monoMs
     this.#beganAtMs ??= nowMs
-    this.#isForgotten ||= nowMs - this.#beganAtMs > FORGOTTEN_MS
+    this.#isForgotten ||= this.isRecorded || nowMs - this.#beganAtMs > FORGOTTEN_MS
+    this.#followLayout(nowMs, step)
     if (this.#self.past.length > 0 && this.#config.acceptorRecovery.birth === 0)
       this.#acceptorQuorum.begin(this.#self.bootCounter, step)
     if (this.#isForgotten && this.#self.isRecovering && !this.#registrations.isAsking)
       this.#registrations.askAfter(this.askAnew())
-    if (!this.#asksAsHeir && nowMs - (this.#config.voter.inheritedAtMs ?? nowMs) > FORGOTTEN_MS) {
-      this.#asksAsHeir = true
-      this.#registrations.askAfter(this.askAnew())
-    }
     this.#newUntilMs ??= nowMs + NEW_BEATS * this.#config.options.heartbeatMs
     this.#isNew &&= nowMs < this.#newUntilMs
     if (this.#isTouched && nowMs >= this.#raiseAtMs) {
@@ -515,13 +512,25 @@ export class Recovery {
     }
     for (let index = 0; index < this.#peers.length; index++) {
       const peer = this.#peers[index] as PeerProgress
-      if (index === this.#config.index) continue
+      if (index === this.#config.index || !isPresent(this.#config.membership, index)) continue
       const dueAtMs = peer.askedAtMs + this.#intervalMs(peer, nowMs)
       if (nowMs >= dueAtMs) this.#announce(index, peer, now, step)
-      else if (this.#isWaiting || !this.#config.voter.recalls) step.wakeAt = Math.min(step.wakeAt, dueAtMs)
+      else if (this.#isWaiting || this.#gathering !== undefined || !this.#config.voter.recalls)
+        step.wakeAt = Math.min(step.wakeAt, dueAtMs)
     }
     if (this.#isWaiting) step.wakeAt = Math.min(step.wakeAt, nowMs + this.#startMs(nowMs))
     this.#continueRecovery(now, step)
+  }
+
+  /** A layout records an incarnation without an earlier one only while its member has no keys. So it is the first that has any. */
+  #followLayout(nowMs: number, step: Step): void {
+    const { voter, membership } = this.#config
+    const hasAll = givenUpIn(membership.layout) !== 0 && this.#haveAll((peer) => peer.knowsNoOther)
+    if (this.isRecorded || hasAll) this.#beFirst(step)
+    if (!this.isRecorded) return
+    // A session that began in this same moment may have been earlier.
+    if (this.#recordedAtMs === Infinity) this.#recordedAtMs = nowMs + 1
+    voter.recorded(this.hadEarlierData, nowMs, step)
   }
 
   #startMs(nowMs: number): number {
@@ -533,8 +542,8 @@ export class Recovery {
     const { recalls } = this.#config.voter
     if (this.#isWaiting || (!recalls && peer.answeredId === 0)) return this.#startMs(nowMs)
     if (peer.isPending) return heartbeatMs / 4
-    if (peer.bootCounter !== this.#self.bootCounter || this.#needsSessions || this.#gathering !== undefined || !recalls)
-      return heartbeatMs / 2
+    if (this.#gathering !== undefined) return heartbeatMs / 20
+    if (peer.bootCounter !== this.#self.bootCounter || this.#needsSessions || !recalls) return heartbeatMs / 2
     return REFRESH_BEATS * heartbeatMs
   }
 
@@ -595,12 +604,11 @@ export class Recovery {
     return nowMs >= this.#countsAtMs && this.#haveAll(({ answeredId }) => answeredId > 0)
   }
 
-  /** Whether a condition holds for all other replicas. One that was removed has handed over what it knew. */
+  /** Whether a condition holds for all other replicas with keys. One that was removed has handed over what it knew. */
   #haveAll(have: (peer: PeerProgress) => boolean): boolean {
     const { membership, index } = this.#config
-    return this.#peers.every((peer, member) => {
-      return member === index || membership.members[member]?.isRemoved === true || have(peer)
-    })
+    const asked = setOf(rolesInUse(membership.layout).flatMap(({ holders }) => holders)) & ~givenUpIn(membership.layout)
+    return (asked & ~(1 << index) & ~membersWhere(this.#peers, have)) === 0
   }
 
   /** Ends the recovery of keyspaces for which no earlier incarnation can have existed. */
@@ -633,13 +641,11 @@ export interface RecoveryConfig {
   /** The index of this replica. */
   readonly index: number
   readonly membership: Membership
-  /** Whether the replica is being added to the cluster. */
-  readonly isJoining?: boolean
   readonly life: Life
   readonly options: Pick<ResolvedCore, 'heartbeatMs' | 'timeoutMs'>
   readonly keyspaces: Keyspaces
   /** Votes of elections are recovered with the same messages. */
-  readonly voter: Pick<ElectionVoter, 'recalls' | 'inherits' | 'inheritedAtMs' | 'voted' | 'asks' | 'heard'>
+  readonly voter: Pick<ElectionVoter, 'recalls' | 'recorded' | 'voted' | 'asks' | 'heard'>
   readonly acceptorRecovery: AcceptorRecovery
   /** A hash of the definitions that are confirmed here. */
   readonly definitionsHash: () => number

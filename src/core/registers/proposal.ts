@@ -35,6 +35,7 @@ import { NOBODY, Receipt } from '../requests/receipt.ts'
 import type { Turn } from '../requests/turn.ts'
 import { missingReplicas, phasesOf, type Phases, type RegisterPlan } from './register-operation.ts'
 import { ACCEPT_RETRY_MS, PREEMPTED_MS_MIN, PREPARE_HEDGE_MS } from './retry.ts'
+import { isSameList } from '../model/membership/placement.ts'
 
 /** An operation that a round can serve. */
 export interface Proposable {
@@ -185,7 +186,7 @@ export class Proposal extends Operation {
   /** The next round asks the present replicas. Those of a keyspace with a leader mostly stay. */
   override displaced(turn: Turn): void {
     const { led, keyspace, key } = this.plan
-    if (led === undefined || keyspace.listOf(key).replicas !== this.list.replicas) this.#end('outdated', turn)
+    if (led === undefined || !isSameList(keyspace.listOf(key), this.list)) this.#end('outdated', turn)
   }
 
   #promised(position: number, { accepted, state }: Promised, turn: Turn): void {

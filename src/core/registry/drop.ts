@@ -11,9 +11,10 @@ import { QuorateError, type Outcome } from '../base/errors.ts'
 import type { PreferenceList } from '../model/membership/placement.ts'
 import { FEATURES } from '../protocol/features.ts'
 import { isDrops } from '../model/options/keyspace-definition.ts'
-import { CountQuorum, firstPositions, majorityOf, type Quorum } from '../model/quorum/quorum.ts'
+import { firstPositions, type Quorum } from '../model/quorum/quorum.ts'
 import { Operation, type OperationAnswer } from '../requests/operation.ts'
 import type { Turn } from '../requests/turn.ts'
+import type { Call } from '../requests/coordinator-calls.ts'
 
 /** How long a drop waits for all that can be reached. A replica that is only the slowest is not to be reported as away. */
 const STRAGGLER_MS = 1_000
@@ -28,10 +29,12 @@ export interface DropResult {
 
 export interface DropPlan {
   readonly name: string
+  /** What an earlier attempt has begun to tell. */
+  readonly drops?: number | undefined
   /** All members as one preference list. */
   readonly list: PreferenceList
-  /** The voters among them. Majorities are theirs. */
-  readonly voters: PreferenceList
+  /** Majorities of the voters among them. */
+  readonly majority: Quorum
   readonly times: { readonly nowMs: number; readonly timeoutMs: number }
 }
 
@@ -40,21 +43,18 @@ export class DropKeyspace extends Operation {
   readonly plan: DropPlan
   readonly quorum: Quorum
   /** How many keyspaces of the name are dropped, as far as the answers tell. */
-  #drops = 0
+  #drops: number
   /** Whether a replica has told of a keyspace that is not dropped there. */
   #isThere = false
   /** Whether replicas are told to drop it. Before that they are asked. */
-  #isTold = false
+  #isTold: boolean
 
   constructor(plan: DropPlan) {
     super(plan.list, plan.times)
-    const { replicas, opening = 0 } = plan.voters
-    const counted = replicas.reduce(
-      (set, voter, at) => (opening & (1 << at) ? set : set | (1 << plan.list.replicas.indexOf(voter))),
-      0,
-    )
     this.plan = plan
-    this.quorum = new CountQuorum(majorityOf(replicas.length), counted)
+    this.quorum = plan.majority
+    this.#drops = plan.drops ?? 0
+    this.#isTold = plan.drops !== undefined
   }
 
   override get keyspaceName(): string {
@@ -137,6 +137,12 @@ export class DropKeyspace extends Operation {
     const { name } = plan
     if (this.#isTold) turn.send(positions, { kind: 'drop', id, round, name, drops: this.#drops })
     else turn.send(positions, { kind: 'open', id, round, name, definition: undefined, confirmed: false })
+  }
+
+  /** Another attempt would find nothing once replicas were told, and say that there was no keyspace. */
+  override get renewal(): Call | undefined {
+    const { call } = this
+    return this.#isTold && call?.kind === 'drop' ? { ...call, drops: this.#drops } : call
   }
 
   override outcome(): Outcome {

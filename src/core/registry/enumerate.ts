@@ -8,7 +8,7 @@ import type { PreferenceList } from '../model/membership/placement.ts'
 import { FEATURES } from '../protocol/features.ts'
 import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import { isLater } from '../model/options/revision.ts'
-import { CountQuorum, firstPositions, majorityOf, type Quorum } from '../model/quorum/quorum.ts'
+import { firstPositions, type Quorum } from '../model/quorum/quorum.ts'
 import { Operation, type OperationAnswer } from '../requests/operation.ts'
 import type { Turn } from '../requests/turn.ts'
 
@@ -21,6 +21,7 @@ export interface EnumerateResult {
 export interface EnumeratePlan {
   /** The voters as one preference list. */
   readonly list: PreferenceList
+  readonly majority: Quorum
   readonly times: { readonly nowMs: number; readonly timeoutMs: number }
 }
 
@@ -33,8 +34,7 @@ export class EnumerateKeyspaces extends Operation {
 
   constructor(plan: EnumeratePlan) {
     super(plan.list, plan.times)
-    const { length } = plan.list.replicas
-    this.quorum = new CountQuorum(majorityOf(length), firstPositions(length))
+    this.quorum = plan.majority
   }
 
   override begin(turn: Turn): void {

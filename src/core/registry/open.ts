@@ -16,12 +16,13 @@ import { QuorateError, type Outcome } from '../base/errors.ts'
 import { FEATURES } from '../protocol/features.ts'
 import { afterDrops, definitionText, VOTE_MS, type KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import type { RefusalCode } from '../protocol/refusal.ts'
-import type { PreferenceList } from '../model/membership/placement.ts'
-import { CountQuorum, count, firstPositions, majorityOf, type Quorum } from '../model/quorum/quorum.ts'
+import { inEffect, type PreferenceList } from '../model/membership/placement.ts'
+import { count, firstPositions, type Quorum } from '../model/quorum/quorum.ts'
 import type { Names, View } from '../peers/peers.ts'
 import { Operation, type Failure, type OperationAnswer } from '../requests/operation.ts'
 import type { Turn } from '../requests/turn.ts'
 import { fits } from './revision-steps.ts'
+import type { ClusterLayout } from '../model/membership/layout.ts'
 
 export interface OpenResult {
   readonly kind: 'open'
@@ -37,6 +38,8 @@ export interface OpenPlan {
   readonly drops?: number
   /** The voters as one preference list. */
   readonly list: PreferenceList
+  readonly majority: Quorum
+  readonly layout: ClusterLayout
   readonly times: { readonly nowMs: number; readonly timeoutMs: number }
 }
 
@@ -68,10 +71,9 @@ export class Open extends Operation {
 
   constructor(plan: OpenPlan) {
     super(plan.list, plan.times)
-    const members = plan.list.replicas.length
     this.plan = plan
     this.#drops = plan.drops ?? 0
-    this.quorum = new CountQuorum(majorityOf(members), firstPositions(members))
+    this.quorum = plan.majority
     this.#question = this.#firstQuestion
   }
 
@@ -140,12 +142,6 @@ export class Open extends Operation {
 
   override outcome(): Outcome {
     return 'none'
-  }
-
-  /** Called with the present voters in `list`. The answers of one that has left count for nothing beside later ones. */
-  override displaced(turn: Turn): void {
-    this.asked = this.failed = this.refusedForGood = 0
-    this.#startOver(this.#drops, turn)
   }
 
   /** Replicas that know the definition that most of them do: the others answered and do not agree. */
@@ -249,8 +245,8 @@ export class Open extends Operation {
     }
     const { definition } = settled
     if (definition !== undefined) {
-      if (this.plan.definition !== undefined && !fits(this.plan.definition, definition)) {
-        turn.end(this.#mismatch(definition))
+      if (this.plan.definition !== undefined && !fits(this.plan.definition, definition, this.plan.layout)) {
+        turn.end(this.#mismatch(inEffect(definition, this.plan.layout)))
         return
       }
       this.#question = { definition, confirmed: true }
@@ -261,17 +257,11 @@ export class Open extends Operation {
 
   /** The definition, or its absence, that is certain from the answers so far. */
   #settled(): Registered | undefined {
-    const votes = new Map<string, { readonly registered: Registered; count: number }>()
-    for (const registered of this.#heard.values()) {
-      if (registered.confirmed) return registered
-      const text = textOfDefinition(registered.definition)
-      const vote = votes.get(text) ?? { registered, count: 0 }
-      vote.count++
-      votes.set(text, vote)
-    }
-    const needed = majorityOf(this.list.replicas.length)
-    for (const { registered, count: had } of votes.values()) if (had >= needed) return registered
-    return undefined
+    const heard = [...this.#heard.values()]
+    const { counted } = this
+    const confirmed = heard.find((registered) => registered.confirmed)
+    if (confirmed !== undefined || !this.quorum.met(counted)) return confirmed
+    return this.#heard.get(31 - Math.clz32(counted))
   }
 
   #mismatch(registered: KeyspaceDefinition): QuorateError {

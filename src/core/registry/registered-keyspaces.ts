@@ -25,7 +25,7 @@ import type {
   Revise,
   Revised,
 } from '../protocol/message.ts'
-import { checkQuorums } from '../model/membership/prove-quorums.ts'
+import { checkNewKeyspace, checkQuorums } from '../model/membership/prove-quorums.ts'
 import type { Membership } from '../model/membership/membership.ts'
 import { writeOwn } from '../model/records/own-records.ts'
 import type { RecordWrite, StoredRecord } from '../model/records/record.ts'
@@ -224,7 +224,7 @@ export class Keyspaces {
     const highest = before?.attempt ?? 0
     if (before !== undefined && attempt >= highest) {
       const isNext = definition !== undefined && follows(definition, before)
-      const wrong = isNext ? this.#whyNoDefinition(definition) : undefined
+      const wrong = isNext ? this.#whyNoDefinition(definition, checkQuorums) : undefined
       if (wrong !== undefined) return { code: 'bad-definition', detail: wrong }
       if (isNext) this.#register({ definition, confirmed: true, attempt }, step)
       else if (attempt > highest) this.#keep({ ...before, attempt }, step)
@@ -246,7 +246,7 @@ export class Keyspaces {
       return { code: 'catching-up', detail: 'it cannot rule out that it has registered other options and lost them' }
     }
     if (definition !== undefined && definition.name === name && takes({ definition, confirmed }, registered)) {
-      const wrong = this.#whyNoDefinition(definition)
+      const wrong = this.#whyNoDefinition(definition, confirmed ? checkQuorums : checkNewKeyspace)
       if (wrong !== undefined) return { code: 'bad-definition', detail: wrong }
       this.#register({ definition, confirmed }, step)
     }
@@ -266,11 +266,11 @@ export class Keyspaces {
   }
 
   /** Coordinators check definitions as well. This check keeps out one that no coordinator could use. */
-  #whyNoDefinition(definition: KeyspaceDefinition): string | undefined {
+  #whyNoDefinition(definition: KeyspaceDefinition, check: typeof checkQuorums): string | undefined {
     const namesake = this.#byFingerprint.get(definitionFingerprint(definition))
     if (namesake !== undefined && namesake.name !== definition.name) return `its records belong to ${namesake.name}`
     try {
-      checkQuorums(definition, this.#config.membership)
+      check(definition, this.#config.membership)
       return undefined
     } catch (error) {
       const [why = ''] = (error as Error).message.split('\n')

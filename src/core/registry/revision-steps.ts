@@ -14,6 +14,11 @@ import {
   type KeyspaceDefinition,
 } from '../model/options/keyspace-definition.ts'
 import { stepOf, type QuorumPair, type Revision } from '../model/options/revision.ts'
+import type { ClusterLayout } from '../model/membership/layout.ts'
+import { inEffect } from '../model/membership/placement.ts'
+import { isCount, withCopies } from '../model/options/copies.ts'
+import { defaultCopies, USUAL_COPIES } from '../model/options/quorum-options.ts'
+import { isLevel } from '../model/quorum/quorum-text.ts'
 
 /** With `former`, programs that name the options of that fingerprint are to go on working, as after a change from those. */
 export type WantedOptions = KeyspaceDefinition & { readonly former?: number }
@@ -23,9 +28,18 @@ function hasSameOptions(one: KeyspaceDefinition, other: KeyspaceDefinition): boo
   return definitionText(afterDrops(one, 0)) === definitionText(afterDrops(other, 0))
 }
 
-/** Whether a program that names `wanted` can use what is registered: the same options, or those from before the last change. */
-export function fits(wanted: KeyspaceDefinition, registered: KeyspaceDefinition): boolean {
-  return hasSameOptions(wanted, registered) || registered.revised?.former === optionsFingerprint(wanted)
+/**
+ * Whether a program that names `wanted` can use what is registered: the same options, those from before the last change, or those
+ * that calls count with now. The default of `n` follows the members, so once these have changed it stands for any.
+ */
+export function fits(wanted: KeyspaceDefinition, registered: KeyspaceDefinition, layout: ClusterLayout): boolean {
+  const kind =
+    wanted.leader === true ? 'leader' : isLevel(wanted.read) && isLevel(wanted.write) ? 'counts' : 'expressions'
+  const isAnyN = layout.former !== '' && wanted.n === defaultCopies({ members: layout.members, layout }, kind)
+  const meant = isAnyN ? [wanted, ...[registered.n, 1, 2, USUAL_COPIES].map((n) => withCopies(wanted, n))] : [wanted]
+  const names = (one: KeyspaceDefinition): boolean =>
+    hasSameOptions(one, registered) || registered.revised?.former === optionsFingerprint(one)
+  return meant.some(names) || hasSameOptions(wanted, inEffect(registered, layout))
 }
 
 /**
@@ -43,7 +57,7 @@ export function stepAfter(
   const step = stepOf(revised)
   if (revised === undefined || step === 0) {
     const hasFormer = wanted.former === undefined || wanted.former === revised?.former
-    return hasSameOptions(present, wanted) && hasFormer ? undefined : firstStep(present, wanted)
+    return hasSameOptions(withCopies(present, wanted.n), wanted) && hasFormer ? undefined : firstStep(present, wanted)
   }
   if (step === 2 && !isCopied && needsCopy(present)) return 'copy'
   const { before, ...rest } = revised
@@ -53,7 +67,9 @@ export function stepAfter(
 
 /** The definition with which a change begins. */
 export function firstStep(present: KeyspaceDefinition, { former, ...wanted }: WantedOptions): KeyspaceDefinition {
-  const { read, write, drops, sloppy, revised } = present
+  // The keys have as many copies as are wanted before the options say so.
+  const counted = withCopies(present, wanted.n)
+  const { read, write, drops, sloppy, revised } = counted
   const hadHints = sloppy === true || revised?.hadHints === true
   return {
     ...afterDrops(wanted, drops ?? 0),
@@ -61,7 +77,7 @@ export function firstStep(present: KeyspaceDefinition, { former, ...wanted }: Wa
       number: (revised?.number ?? 0) + 1,
       origin: definitionFingerprint(present),
       after: requestFingerprint(present),
-      former: former ?? optionsFingerprint(present),
+      former: former ?? optionsFingerprint(counted),
       before: { read, write },
       ...(hadHints && { hadHints }),
       ...(wasNamed(present) && { wasNamed: true }),
@@ -78,12 +94,8 @@ function needsCopy({ mode, read, write, revised }: KeyspaceDefinition): boolean 
   if (before.read === read && before.write === write) return false
   return (
     mode === 'cp' ||
-    !(isCount(read, before.read) && isCount(write, before.write)) ||
+    ![read, write, before.read, before.write].every(isCount) ||
     +read < +before.read ||
     +write > +before.write
   )
-}
-
-function isCount(...texts: readonly string[]): boolean {
-  return texts.every((text) => /^\d+$/.test(text))
 }

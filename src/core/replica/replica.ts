@@ -39,10 +39,8 @@ import type {
 } from '../protocol/message.ts'
 import type { ResolvedCore } from '../model/options/options.ts'
 import { OWN_KEYSPACE } from '../model/records/own-records.ts'
-import type { Advance } from '../model/membership/additions.ts'
 import type { Births } from '../model/membership/recovery-epochs.ts'
-import { departureStep } from '../model/membership/departure.ts'
-import type { Membership } from '../model/membership/membership.ts'
+import type { LayoutChange, Membership } from '../model/membership/membership.ts'
 import type { RecordChange, RecordWrite, StoredRecord } from '../model/records/record.ts'
 import type { Records } from '../model/records/storage-view.ts'
 import { HintStore } from '../hints/hint-store.ts'
@@ -51,7 +49,8 @@ import { Keyspaces, type Registered } from '../registry/registered-keyspaces.ts'
 import { Recovery } from '../recovery/recovery.ts'
 import { ElectionVoter } from '../elections/election-voter.ts'
 import { AcceptorRecovery } from '../recovery/acceptor-recovery.ts'
-import { Relocation } from '../reconfiguration/relocation.ts'
+import { RANGE_SCAN, RangeEraser } from '../reconfiguration/range-eraser.ts'
+import { Reconfiguration, type ReconfigurationConfig } from '../reconfiguration/reconfiguration.ts'
 import { ReplicaRegisters } from '../registers/acceptors.ts'
 import { visibleRevision } from '../model/paxos/register-state.ts'
 import { RecordMerger, type Beside, wrongKind } from '../ap/record-merger.ts'
@@ -72,6 +71,7 @@ import { Reaper } from '../tombstones/reaper.ts'
 import type { Found } from '../model/hash-tree/record-lookup.ts'
 import { WatchedKeyspaces } from '../watch/watched-keyspaces.ts'
 import type { Address, LookEffect, Now, ScanEffect, Step } from '../protocol/step.ts'
+import { writeLayout } from '../model/membership/layout.ts'
 
 export interface ReplicaConfig {
   /** The replica's index in the membership. The coordinator of the same process has this address as well. */
@@ -85,8 +85,8 @@ export interface ReplicaConfig {
   /** The replica's own records (`OWN_KEYSPACE`) at the start. */
   readonly own: readonly RecordWrite[]
   readonly options: ResolvedCore
-  /** Whether the replica is being added to the cluster: others do not know it as `joined` (membership/additions.ts). */
-  readonly isJoining?: boolean
+  /** Where processes have no names: whether that of a member has gone for good. */
+  readonly hasGone?: ReconfigurationConfig['hasGone']
   /** The id of a connected process that lacks a feature. */
   readonly whoLacks?: (feature: number) => string | undefined
   /**
@@ -109,7 +109,8 @@ export class Replica {
   readonly reaper: Reaper | undefined
   /** Omitted without anti-entropy. */
   readonly recovery: Recovery | undefined
-  readonly #relocation: Relocation | undefined
+  #reconfiguration: Reconfiguration | undefined
+  #ranges: RangeEraser | undefined
   /** Tells watchers which keys have changed. */
   readonly watched: WatchedKeyspaces
   /** Which requests the host may carry out itself. */
@@ -162,6 +163,7 @@ export class Replica {
       index,
       membership,
       options,
+      run: life.run,
       read: (key) => read(OWN_KEYSPACE, key),
       asksOthers: antiEntropy !== undefined,
       isFull,
@@ -183,9 +185,22 @@ export class Replica {
     })
     const hints = this.#hints
     const { usable } = antiEntropy
-    const exchanges = { antiEntropy: this.antiEntropy, recovery, hints, usable }
-    this.#relocation = new Relocation({ ...config, definitions, ...exchanges })
+    this.#followLayouts(antiEntropy, this.antiEntropy, recovery)
     this.reaper = new Reaper({ ...around, run: life.run, floor: this.#erasedFloor, usable, read, hints, change })
+  }
+
+  #followLayouts({ usable, random }: AntiEntropySetting, antiEntropy: AntiEntropy, recovery: Recovery): void {
+    const { records, life } = this.#config
+    const parts = { ...this.#config, definitions: this.#keyspaces.definitions, antiEntropy, hints: this.#hints }
+    const reconfiguration = new Reconfiguration({ ...parts, recovery, voter: this.#voter, usable, random })
+    this.#reconfiguration = reconfiguration
+    this.#ranges = new RangeEraser({
+      ...parts,
+      incarnation: life.incarnation,
+      read: (keyspace, key) => records.read(keyspace, key),
+      erase: ({ record, ...name }, step) => this.#change({ ...name, record: undefined }, record, step),
+      hasGathered: () => reconfiguration.hasGathered,
+    })
   }
 
   #registry(): Keyspaces {
@@ -215,6 +230,7 @@ export class Replica {
       acceptorRecovery: this.#acceptorRecovery,
       voter: this.#voter,
       isServing: (definition) => this.#isServing(definition),
+      holdsForgotten: (keyspace) => this.#ranges?.holdsForgotten(keyspace) === true,
     })
   }
 
@@ -245,27 +261,24 @@ export class Replica {
     if (!isTaken && !this.#acceptorRecovery.load(write) && !this.#voter.load(write)) this.#keyspaces.load(write)
   }
 
-  /** A member that is added or leaves has reached a stage (membership/additions.ts). The membership has it already. */
-  membersChanged(step: Step): void {
+  /** The membership has a later layout, which is stored here. */
+  reconfigured(change: LayoutChange, step: Step): void {
+    writeLayout(this.#config.membership.layout, step)
     this.#hints.membersChanged()
-    this.#voter.membersChanged()
-    this.antiEntropy?.membersChanged()
-    this.recovery?.membersChanged(step)
-    this.#relocation?.membersChanged()
+    this.#voter.reconfigured(change, step)
+    this.antiEntropy?.reconfigured(change)
+    this.recovery?.reconfigured(change, step)
+    this.recovery?.recordsChanged()
+    this.#reconfiguration?.reconfigured(change, step)
+    if (!change.hasMoved) return
+    this.reaper?.reconfigured()
+    if (this.#config.membership.layout.former === undefined) this.#ranges?.reconfigured(step)
   }
 
-  /** Whether this replica has done what a member that leaves waits for in this stage. */
-  isReadyFor({ member, stage }: Advance): boolean {
-    const step = departureStep(stage)
-    if (step !== 'gathering' && step !== 'emptied') return true
-    return this.recovery?.lacksInheritance !== true && (step === 'gathering' || this.hintBytes[member] === 0)
-  }
-
-  #recoveryOf({ index, membership, life, options, isJoining = false }: ReplicaConfig): Recovery {
+  #recoveryOf({ index, membership, life, options }: ReplicaConfig): Recovery {
     return new Recovery({
       index,
       membership,
-      isJoining,
       life,
       options,
       keyspaces: this.#keyspaces,
@@ -332,11 +345,21 @@ export class Replica {
         this.recovery?.answered(message, peer, now, step)
         this.#resumeOpenings(step)
         break
-      case 'advance':
-        // The host has answered it.
+      case 'recall':
+        if (peer >= 0) step.send(from, this.#voter.recall(message, this.recovery?.whyClosed === undefined, now.monoMs))
         break
-      case 'advanced':
-        this.#relocation?.answered(message, peer)
+      case 'recalled':
+        this.#voter.recalled(message, peer, now.monoMs, step)
+        this.recovery?.recordsChanged()
+        step.wakeAt = now.monoMs
+        break
+      case 'wish':
+      case 'wished':
+      case 'propose':
+      case 'proposed':
+      case 'survey':
+      case 'surveyed':
+        this.#reconfiguration?.receive(message, { from, peer }, now, step)
         break
       default:
         return this.#serve(message, from, now, step)
@@ -372,7 +395,8 @@ export class Replica {
   /** Runs anti-entropy, recovery and tombstone garbage collection. Has to be called by `step.wakeAt`. */
   tick(now: Now, step: Step): void {
     this.#tickAntiEntropy(now, step)
-    this.#relocation?.tick(now, step)
+    this.#reconfiguration?.tick(now, step)
+    this.#ranges?.tick(now, step)
     this.reaper?.tick(now, step)
     this.#eraser.tick(now, step)
     this.watched.tick(now, step)
@@ -498,6 +522,7 @@ export class Replica {
   /** The result of a scan that the replica requested for itself; `undefined` if the storage failed. */
   ownScanned({ request, to }: ScanEffect, page: ScannedPage | undefined, now: Now, step: Step): void {
     if (to === ERASER_SCAN) return this.#eraser.paged(request.id, page, now, step)
+    if (to === RANGE_SCAN) return this.#ranges?.paged(request.id, page, now, step)
     if (to !== TREE_SCAN) return this.reaper?.paged(request, page, now)
     this.antiEntropy?.paged(request, page, now)
     this.#tickAntiEntropy(now, step)
@@ -587,7 +612,7 @@ export class Replica {
 
   #isServing(definition: KeyspaceDefinition): boolean {
     const { recovery } = this
-    return recovery === undefined || (recovery.stateOf(definition) === 'serving' && recovery.missing === undefined)
+    return recovery === undefined || recovery.stateOf(definition) === 'serving'
   }
 
   /** The timestamp of the newer record to which an `lww` write has lost. */
@@ -662,6 +687,10 @@ export class Replica {
     if (definition.conflicts !== 'siblings' || isChange !== (definition.type !== undefined)) {
       return this.#refuseKind(request, definition, from, step)
     }
+    if (this.#ranges?.hasForgotten(request.keyspace, request.key) === true) {
+      this.#dotAssigner.pass(request, from)
+      return this.#refuse(request, 'catching-up', 'the key was on other replicas meanwhile', from, step)
+    }
     const state = { isServing: this.#isServing(definition), type: definition.type, drops: definition.drops }
     const reason = this.#dotAssigner.mint(request, state, from, step)
     if (reason !== undefined) this.#refuse(request, reason.code, reason.detail, from, step)
@@ -733,15 +762,14 @@ export class Replica {
   /** Whether no writes or promises are missing in the keyspace. Refuses the request if they may be. */
   #isRecovered(
     definition: KeyspaceDefinition,
-    request: { readonly id: number; readonly round: number; readonly key?: string },
+    request: { readonly id: number; readonly round: number },
     from: Address,
     step: Step,
   ): boolean {
     if (this.recovery === undefined) return true
     const isAcceptor = definition.mode === 'cp'
-    const isMissing = this.recovery.lacks(definition, request.key)
     const isWhole = isAcceptor ? this.recovery.mayVote(definition) : this.recovery.stateOf(definition) === 'serving'
-    if (isWhole && !isMissing) return true
+    if (isWhole) return true
     if (this.recovery.isNew) return false
     this.#refuse(request, 'catching-up', isAcceptor ? MAY_HAVE_PROMISED : MAY_HAVE_FORGOTTEN, from, step)
     return false

@@ -111,6 +111,8 @@ export interface OpenCall extends CallBase {
 
 export interface DropCall extends CallBase {
   readonly kind: 'drop'
+  /** For a retry: how many keyspaces of the name are dropped with this one. */
+  readonly drops?: number
   readonly name: string
 }
 

@@ -1,7 +1,7 @@
 /**
  * The members that together hold a read quorum for each of many keys.
  */
-import type { PreferenceList } from '../model/membership/placement.ts'
+import { positionsOf, type PreferenceList } from '../model/membership/placement.ts'
 import type { Level } from '../model/quorum/level.ts'
 import type { Quorum } from '../model/quorum/quorum.ts'
 import type { Choice, Keyspace } from './keyspace.ts'
@@ -28,11 +28,4 @@ export class CoverQuorum implements Quorum {
   met(members: number): boolean {
     return this.#parts.every(({ list, choice }) => choice.quorum.met(positionsOf(list, members)))
   }
-}
-
-/** A mask over members as a mask over one list's positions. A replica that does not serve these keys yet does not count. */
-function positionsOf(list: PreferenceList, members: number): number {
-  let positions = 0
-  for (let i = 0; i < list.replicas.length; i++) if (members & (1 << (list.replicas[i] as number))) positions |= 1 << i
-  return positions & ~(list.opening ?? 0)
 }

@@ -6,8 +6,16 @@ import { groupName } from '../model/leases/group.ts'
 import type { Random } from '../base/random.ts'
 import { quorumPairs, requestFingerprint, type KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import type { Repair, ResolvedKeyspace } from '../model/options/options.ts'
-import type { Member, Membership } from '../model/membership/membership.ts'
-import { partitionOf, placementOf, type Placement, type PreferenceList } from '../model/membership/placement.ts'
+import { withCopies } from '../model/options/copies.ts'
+import type { ClusterLayout } from '../model/membership/layout.ts'
+import type { Membership } from '../model/membership/membership.ts'
+import {
+  inEachPart,
+  partitionOf,
+  placementOf,
+  type Placement,
+  type PreferenceList,
+} from '../model/membership/placement.ts'
 import { and, type Expression } from '../model/quorum/expression.ts'
 import { findDisjoint, implies } from '../model/quorum/intersect.ts'
 import { ANY, type Level } from '../model/quorum/level.ts'
@@ -77,7 +85,9 @@ export class Keyspace {
   readonly #hasPlainPuts: boolean
   readonly #hasPlainMints: boolean
   #renewed: Keyspace | undefined
-  #covering: { readonly members: readonly Member[]; readonly lists: readonly PreferenceList[] } | undefined
+  /** Of which layout the choices are: an index can stand for another member in the next. */
+  #layout: ClusterLayout
+  #covering: { readonly layout: ClusterLayout; readonly lists: readonly PreferenceList[] } | undefined
 
   constructor(resolved: ResolvedKeyspace, owner: KeyspaceOwner) {
     this.definition = resolved.definition
@@ -93,6 +103,7 @@ export class Keyspace {
     this.#isNamed = quorumPairs(resolved.definition).some(({ read, write }) => !isLevel(read) || !isLevel(write))
     this.#placement = placementOf(resolved.definition, owner.membership)
     this.#owner = owner
+    this.#layout = owner.membership.layout
     if (this.isLed) this.#ledPartition = partitionOf(groupName('keyspace', this.name))
   }
 
@@ -130,14 +141,14 @@ export class Keyspace {
 
   /** One list for each set of replicas that holds keys together. */
   coveringLists(): readonly PreferenceList[] {
-    const { members } = this.#owner.membership
-    if (this.#covering?.members !== members) this.#covering = { members, lists: this.#placement.distinct }
+    const { layout } = this.#owner.membership
+    if (this.#covering?.layout !== layout) this.#covering = { layout, lists: this.#placement.distinct }
     return this.#covering.lists
   }
 
   /** Throws `QUORATE_INVALID_OPTION` for a level that is none, or that this key's replicas cannot form. */
   readChoice(list: PreferenceList, level: Level | undefined): Choice {
-    if (level !== undefined) return this.#choice('read', list, this.#textOf(level))
+    if (level !== undefined) return this.#levelChoice('read', list, level)
     let known = this.#defaultRead[list.partition]
     if (known?.list !== list) {
       known = { list, choice: this.#defaultChoice('read', list) }
@@ -148,8 +159,8 @@ export class Keyspace {
 
   /** As `readChoice`. Who names a level means the key's own replicas, except with `any`. */
   writeChoice(list: PreferenceList, level: Level | undefined): Choice {
-    if (level === ANY && this.isSloppy) return { ...this.#choice('write', list, '1'), level: ANY, sloppy: true }
-    if (level !== undefined) return this.#choice('write', list, this.#textOf(level))
+    if (level === ANY && this.isSloppy) return { ...this.#levelChoice('write', list, 1), level: ANY, sloppy: true }
+    if (level !== undefined) return this.#levelChoice('write', list, level)
     let known = this.#defaultWrite[list.partition]
     if (known?.list !== list) {
       known = { list, choice: this.#defaultWriteChoice(list) }
@@ -160,8 +171,10 @@ export class Keyspace {
 
   /** While the options are being changed, calls need the quorums from before as well (options/revision.ts). */
   #defaultChoice(side: Side, list: PreferenceList): Choice {
-    const choice = this.#choice(side, list, this.definition[side])
-    const before = this.definition.revised?.before?.[side]
+    if (list.joint !== undefined) return jointChoice(list, (part) => this.#defaultChoice(side, part))
+    const definition = withCopies(this.definition, list.replicas.length)
+    const choice = this.#choice(side, list, definition[side])
+    const before = definition.revised?.before?.[side]
     if (before === undefined || before === choice.level) return choice
     const other = this.#choice(side, list, before)
     return {
@@ -170,6 +183,17 @@ export class Keyspace {
       sloppy: false,
       ...this.#promise(side, list, [choice.level, before]),
     }
+  }
+
+  /** A count that the replicas after a move cannot reach means all of them. */
+  #levelChoice(side: Side, list: PreferenceList, level: Level): Choice {
+    const [now = list] = list.joint ?? []
+    const choice = this.#choice(side, now, this.#textOf(level, now))
+    if (list.joint === undefined) return choice
+    return jointChoice(list, (part) => {
+      const isTooMany = level !== 'quorum' && Number(choice.level) > part.replicas.length
+      return this.#levelChoice(side, part, isTooMany ? 'all' : level)
+    })
   }
 
   #defaultWriteChoice(list: PreferenceList): Choice {
@@ -219,16 +243,21 @@ export class Keyspace {
     return 0
   }
 
-  #textOf(level: Level): string {
+  #textOf(level: Level, { replicas }: PreferenceList): string {
     const known = isExpression(level) ? this.#texts.get(level) : undefined
     if (known !== undefined) return known
     const { members } = this.#owner.membership
-    const text = quorumText(level, { n: this.definition.n, members })
+    const text = quorumText(level, { n: replicas.length, members })
     if (isExpression(level)) remember(this.#texts, level, text)
     return text
   }
 
   #choice(side: Side, list: PreferenceList, level: string): Choice {
+    if (this.#layout !== this.#owner.membership.layout) {
+      this.#layout = this.#owner.membership.layout
+      this.#choices.clear()
+      this.#promises.clear()
+    }
     // Levels look at zones alone, and expressions at replicas, on whichever side they are.
     const isNamed = this.#isNamed || !isLevel(level)
     const key = `${side} ${level} ${(isNamed ? list.replicas : list.zones).join(' ')}`
@@ -258,7 +287,8 @@ export class Keyspace {
     const parts = levels.map((level) => quorumExpression(level, layout))
     const expression = parts.length === 1 ? (parts[0] as Expression) : and(parts)
     const otherSide = side === 'read' ? 'write' : 'read'
-    const others = quorumPairs(this.definition).flatMap((pair) => anywhere(pair[otherSide], layout))
+    const pairs = quorumPairs(withCopies(this.definition, list.replicas.length))
+    const others = pairs.flatMap((pair) => anywhere(pair[otherSide], layout))
     try {
       const strict = others.every((other) => {
         const sides = side === 'read' ? { reads: expression, writes: other } : { reads: other, writes: expression }
@@ -276,6 +306,19 @@ export class Keyspace {
 
   #layoutOf(list: PreferenceList): ReturnType<typeof layoutOf> {
     return layoutOf(list, this.#owner.membership, this.#owner.zone)
+  }
+}
+
+/** While keys move a call needs its quorum among the replicas before and after, and promises what holds for both. */
+function jointChoice(list: PreferenceList, choiceIn: (part: PreferenceList) => Choice): Choice {
+  const [now, next] = (list.joint ?? []).map(choiceIn) as [Choice, Choice]
+  return {
+    level: now.level,
+    quorum: inEachPart(list, (part) => (part === list.joint?.[0] ? now : next).quorum),
+    sloppy: false,
+    strict: now.strict && next.strict,
+    settles: now.settles && next.settles,
+    tellsAll: now.tellsAll && next.tellsAll,
   }
 }
 

@@ -13,7 +13,7 @@ import type { Answer } from '../protocol/message.ts'
 import { refusalText, type RefusalCode } from '../protocol/refusal.ts'
 import { Reply, type Now, type Step } from '../protocol/step.ts'
 import { count, type Quorum } from '../model/quorum/quorum.ts'
-import type { KeyspaceCall } from './coordinator-calls.ts'
+import type { Call } from './coordinator-calls.ts'
 import { parseOperationName } from './operation-name.ts'
 import type { Turn } from './turn.ts'
 
@@ -65,7 +65,7 @@ export abstract class Operation {
   /** Returned with the reply. */
   tag: unknown = undefined
   /** What it was made for. Omitted for operations of the coordinator itself. */
-  call: KeyspaceCall | undefined = undefined
+  call: Call | undefined = undefined
   readonly startedAtMs: number
   readonly deadlineMs: number
   /** When answers are overdue, and `hedge` is called. */
@@ -173,8 +173,8 @@ export abstract class Operation {
   deserted(_position: number, _turn: Turn): void {}
 
   /**
-   * A member was added or has left, and keys have other replicas than when the operation began. What the earlier ones answer is
-   * worth nothing beside later answers of others.
+   * Keys have other replicas than when the operation began, or a replica has other data. Answers so far are worth nothing beside
+   * later ones.
    */
   displaced(turn: Turn): void {
     this.fail(
@@ -189,7 +189,7 @@ export abstract class Operation {
   }
 
   /** The call with which another operation goes on from here: a retry, if this one may have had an effect. */
-  get renewal(): KeyspaceCall | undefined {
+  get renewal(): Call | undefined {
     const { call } = this
     const { operation } = this.identity()
     const isRetry = operation !== undefined && this.outcome() !== 'none'

@@ -4,7 +4,7 @@
  * A tombstone is removed once every replica of its key has held it unchanged for the grace period (`horizonMs`). Time
  * alone never removes one: while a replica is unreachable or holds something else, all others keep the tombstone, so
  * a deleted key cannot come back with that replica. Every other member also has to confirm that it stores nothing for
- * the key, in sloppy keyspaces and once members were added: it could have a hint, or what it had as a replica of the key
+ * the key, in sloppy keyspaces and once members have changed: it could have a hint, or what it had as a replica of the key
  * before. It erases the latter when it is asked.
  *
  * The first replica of a key asks the others and then tells them to remove it; each checks again. A replica that
@@ -24,8 +24,8 @@ import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts
 import type { Scan } from '../protocol/message.ts'
 import type { ResolvedCore } from '../model/options/options.ts'
 import type { Membership } from '../model/membership/membership.ts'
-import { placementOf, staysOnVoters, type Placement } from '../model/membership/placement.ts'
-import { isVoterLeaving } from '../model/membership/voters.ts'
+import { presentIn } from '../model/membership/layout.ts'
+import { placementOf, type Placement } from '../model/membership/placement.ts'
 import type { RecordChange, RecordWrite, StoredRecord } from '../model/records/record.ts'
 import { ScanCursor, type RecordPage } from '../model/records/scan-cursor.ts'
 import { ExpiredRegisters } from './expired-registers.ts'
@@ -114,6 +114,13 @@ export class Reaper {
 
   get progress(): ReaperProgress {
     return { waiting: this.#waiting.size, erased: this.#erased }
+  }
+
+  /** Keys have other replicas. Answers so far are about the earlier ones, and this replica may be the first of other keys. */
+  reconfigured(): void {
+    this.#round = undefined
+    this.#nextDueMs = -Infinity
+    this.#isMissed = true
   }
 
   /** A record was written or removed. */
@@ -238,14 +245,13 @@ export class Reaper {
       return 'gone'
     }
     const list = this.#listOf(definition, key)
+    if (list[0] !== index) return 'gone'
     const replicas = list.filter((replica) => replica !== index)
-    const { members, founders } = membership
-    const hadHints = definition.sloppy === true || definition.revised?.hadHints === true
-    // The heir of a voter copies keys before it is on their list.
-    const mayMove = members.length > founders && (!staysOnVoters(definition, membership) || isVoterLeaving(members))
-    const hasOthers = hadHints || mayMove
-    const isOther = (member: number): boolean => !list.includes(member) && members[member]?.isRemoved !== true
-    const others = hasOthers ? members.map((_, member) => member).filter(isOther) : []
+    const { layout } = membership
+    // A call that began before keys moved could still meet what their earlier replicas have.
+    if (layout.next !== undefined) return 'later'
+    const hasOthers = definition.sloppy === true || definition.revised?.hadHints === true || layout.former !== ''
+    const others = hasOthers ? presentIn(layout).filter((member) => !list.includes(member)) : []
     if (![...replicas, ...others].every((peer) => usable(peer, now.monoMs))) return 'later'
     const digest = digestOf(record)
     return { keyspace, key, digest, replicas, others, heldMs: this.#held.ask({ keyspace, key, digest }, now.monoMs) }
@@ -314,7 +320,7 @@ export class Reaper {
   #heldMs(entry: HeldKey, now: Now, step: Step): number {
     const { keyspace, key, digest } = entry
     const definition = this.#owner.definitions.get(keyspace)
-    if (definition === undefined) return -1
+    if (definition === undefined || this.#owner.membership.layout.next !== undefined) return -1
     let record: StoredRecord | undefined
     try {
       record = this.#owner.read(keyspace, key)

@@ -86,6 +86,11 @@ const NEEDS: Entries = {
   advance: membersOnly,
   'inform-members': membersOnly,
   admit: membersOnly,
+  'inform-layout': membersOnly,
+  wish: membersOnly,
+  propose: membersOnly,
+  survey: membersOnly,
+  recall: membersOnly,
 }
 
 /** The right that the holder lacks for this message; nothing if it has what it needs. */

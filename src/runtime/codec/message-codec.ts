@@ -8,8 +8,6 @@ import type { Succeed, Succeeded } from '../../core/reconfiguration/succession-r
 import type { Submit } from '../../core/protocol/submit-message.ts'
 import type {
   Acquainted,
-  Advanced,
-  AdvanceRequest,
   Announce,
   Answer,
   Inquire,
@@ -30,14 +28,12 @@ import type { MessageLimits } from './fields.ts'
 import {
   readTabled,
   writeTabled,
-  type Admit,
-  type Admitted,
   type Advertise,
   type Granted,
   type Inform,
-  type InformMembers,
+  type InformLayout,
   type KnownAddresses,
-  type KnownMembers,
+  type KnownLayout,
   type KnownSuccessions,
   type PackedKind,
   type Refusing,
@@ -47,6 +43,8 @@ import { readKey } from './protocol-fields.ts'
 import { readContext, readRecord, writeContext, writeRecord } from './record-codec.ts'
 import { readBallot, readBirths, readState, writeBallot, writeState } from './register-codec.ts'
 import { readAuthor, readExpiry, readMark, readSiblingValue, writeContent, type RecordLimits } from './value-bytes.ts'
+import type { LayoutAnswer, LayoutRequest } from '../../core/protocol/layout-message.ts'
+import type { OlderAnswer, OlderRequest } from '../upgrade/older-links.ts'
 
 export type { MessageLimits } from './fields.ts'
 export type { WireMessage } from './message-tables.ts'
@@ -227,12 +225,12 @@ export type RequestMessage =
   | Agree
   | Reap
   | Announce
-  | AdvanceRequest
+  | LayoutRequest
   | Advertise
   | Inform
   | Succeed
-  | InformMembers
-  | Admit
+  | InformLayout
+  | OlderRequest
 
 /** One request. Throws `Malformed` for anything that `writeMessage` would not have written within the limits. */
 export function readRequest(reader: ByteReader, limits: MessageLimits): RequestMessage {
@@ -252,9 +250,9 @@ type AnswerMessage =
   | KnownAddresses
   | KnownSuccessions
   | Succeeded
-  | Advanced
-  | KnownMembers
-  | Admitted
+  | LayoutAnswer
+  | KnownLayout
+  | OlderAnswer
 
 /** One answer. Throws `Malformed` for anything that `writeMessage` would not have written within the limits. */
 export function readAnswer(reader: ByteReader, limits: MessageLimits): AnswerMessage {

@@ -9,7 +9,7 @@ import { CHILDREN, type PlaceRange } from '../../core/model/hash-tree/hash-tree.
 import type { RangeList } from '../../core/model/hash-tree/session-message.ts'
 import { BALLOT_COUNTER_MAX } from '../../core/base/ballot.ts'
 import type { AdvertisedAddress } from '../../core/model/membership/addresses.ts'
-import { STAGES, type Addition } from '../../core/model/membership/additions.ts'
+import type { ClusterLayout } from '../../core/model/membership/layout.ts'
 import { OBJECTIONS, type Succeed, type Succeeded } from '../../core/reconfiguration/succession-request.ts'
 import type { Succession } from '../../core/model/membership/successions.ts'
 import { isDrops, type KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
@@ -42,6 +42,9 @@ import { HOLDER_BYTES_MAX, keyText, leader, replicas, someKey, term } from './pr
 import { readBallot, readBirths, writeBallot } from './register-codec.ts'
 import { accept, accepted, amend, prepare, promised } from './round-codec.ts'
 import { submit, submitted } from './submit-codec.ts'
+import { layout, optionalLayout, urls, verdict, votes, wish } from './layout-codec.ts'
+import { STAGES, type Addition } from '../upgrade/additions.ts'
+import type { OlderAnswer, OlderRequest } from '../upgrade/older-links.ts'
 
 /**
  * Sent ahead of a pong while the replica refuses anything, and once more when it no longer does. Only to processes that
@@ -90,45 +93,22 @@ export interface Granted {
   readonly may: readonly string[]
 }
 
-/**
- * The members that were added, as far as the sender knows (core/model/membership/additions.ts), ahead of all else that
- * it sends.
- */
-export interface InformMembers {
-  readonly kind: 'inform-members'
-  readonly additions: readonly Addition[]
+/** The layout of the sender (core/model/membership/layout.ts), ahead of all else that it sends. */
+export interface InformLayout {
+  readonly kind: 'inform-layout'
+  readonly layout: ClusterLayout
 }
 
 /** The same, to a process that has dialed. */
-export interface KnownMembers {
-  readonly kind: 'members'
-  readonly additions: readonly Addition[]
-}
-
-/** Asks a member to store that another one is added. */
-export interface Admit {
-  readonly kind: 'admit'
-  readonly id: number
-  readonly addition: Addition
-  /** The index of the new member. */
-  readonly member: number
-  /** Whether to store it, or only to say whether anything speaks against it. */
-  readonly binds: boolean
-  /** That of the lock under which members change. The receiver refuses lower ones than it has seen. */
-  readonly token: number
-}
-
-export interface Admitted {
-  readonly kind: 'admitted'
-  readonly id: number
-  /** What speaks against it; empty if it is on disk, or could be. */
-  readonly why: string
-  /** Whether that will not change by itself. */
-  readonly isFinal: boolean
+export interface KnownLayout {
+  readonly kind: 'layout'
+  readonly layout: ClusterLayout
+  /** For one that knows nothing of the cluster: by index, where the sender reaches the members. */
+  readonly urls: readonly string[]
 }
 
 type SuccessionMessage = Inform | KnownSuccessions | Succeed | Succeeded
-type MemberMessage = InformMembers | KnownMembers | Admit | Admitted
+type MemberMessage = InformLayout | KnownLayout | OlderRequest | OlderAnswer
 type HostMessage = Granted | Refusing | Advertise | KnownAddresses | SuccessionMessage | MemberMessage
 
 /** What travels: what machines say, and what hosts say for them. */
@@ -139,6 +119,8 @@ export type PackedKind = 'read' | 'read-answer' | 'write' | 'written' | 'mint' |
 export type TabledMessage = Exclude<WireMessage, { readonly kind: PackedKind }>
 
 const DETAIL_BYTES_MAX = 1024
+/** It can quote quorums. */
+const WHY_BYTES_MAX = 65_535
 const GROUP_BYTES_MAX = 300
 const ID_BYTES_MAX = 64
 /** What a replica can advertise at most. */
@@ -463,11 +445,29 @@ const MESSAGES: { readonly [Kind in TabledMessage['kind']]: readonly [number, Ta
   'read-keys': [99, { ...HEAD, keyspace: whole, keys: page(KEY.key) }],
   'keys-read': [100, { ...HEAD, entries: page(record), absent: page(KEY.key) }],
   advance: [101, { id: whole, stage }],
-  advanced: [102, { id: whole }],
   'inform-members': [103, ADDITIONS],
   members: [104, ADDITIONS],
   admit: [105, { id: whole, addition, member: uint8, binds: flag, token: whole }],
   admitted: [106, { id: whole, why: text(DETAIL_BYTES_MAX), isFinal: flag }],
+  'inform-layout': [121, { layout }],
+  layout: [122, { layout, urls }],
+  wish: [123, { id: whole, wish }],
+  wished: [124, { id: whole, verdict, why: text(WHY_BYTES_MAX) }],
+  propose: [125, { id: whole, number: whole, ballot: whole, layout: optionalLayout, isForced: flag }],
+  proposed: [
+    126,
+    { id: whole, isGranted: flag, promised: whole, accepted: whole, layout: optionalLayout, why: text(WHY_BYTES_MAX) },
+  ],
+  survey: [127, { id: whole }],
+  surveyed: [
+    128,
+    { id: whole, number: whole, incarnation: whole, reaches: whole, isDone: flag, isWhole: flag, hasHints: flag },
+  ],
+  recall: [129, { id: whole, from: whole }],
+  recalled: [
+    130,
+    { id: whole, run: whole, recalls: flag, floor: whole, votes: votes(leader(candidate)), isLast: flag },
+  ],
 }
 
 interface Codec {

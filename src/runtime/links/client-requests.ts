@@ -7,7 +7,6 @@
  * - Read repair: the node reads the key itself, and waits until a write quorum has at least what the client has seen.
  * - A linearizable read that needs a round: the node makes the read.
  */
-import { isBefore, type Addition, type Additions } from '../../core/model/membership/additions.ts'
 import { contextOf } from '../../core/model/records/merge.ts'
 import type { Successions } from '../../core/model/membership/successions.ts'
 import { indexOf, type Membership } from '../../core/model/membership/membership.ts'
@@ -25,11 +24,13 @@ import type { Outbox } from './outbox.ts'
 import { Door, type Registry } from '../access/request-filter.ts'
 import { whyForbidden } from '../access/granted-rights.ts'
 import type { KnownClient } from '../access/client-table.ts'
+import type { InformLayout } from '../codec/message-tables.ts'
+import { withAdditions } from '../upgrade/additions.ts'
+import type { InformMembers } from '../upgrade/older-links.ts'
 
 export interface ClientRequestsConfig {
   readonly membership: Membership
   readonly successions: Successions
-  readonly additions: Additions
   readonly clientOf: (name: string) => KnownClient | undefined
   readonly registry: () => Registry | undefined
   readonly keyspaceOf: (definition: KeyspaceDefinition) => Keyspace
@@ -73,7 +74,8 @@ export class ClientRequests {
     if (request.kind === 'submit' && lacks === undefined) return this.#submitted(request, answer)
     if (lacks === undefined) return request
     if (request.kind === 'inform') this.#informed(request.successions, door.link)
-    else if (request.kind === 'inform-members') this.#informedOfMembers(request.additions, door.link)
+    else if (request.kind === 'inform-layout' || request.kind === 'inform-members')
+      this.#informedOfMembers(request, door.link)
     else if (request.kind === 'write' && request.repairs && door.reads(request.keyspace, request.key) === undefined) {
       this.#repair(request, answer)
     } else if ('round' in request) {
@@ -94,13 +96,11 @@ export class ClientRequests {
     if (!isKnown) link.close(CLOSE.tryLater, 'this replica has not learnt yet that another one was replaced')
   }
 
-  #informedOfMembers(told: readonly Addition[], link: Link): void {
-    const { additions, membership } = this.#config
-    const isKnown = told.every(({ id, stage }) => {
-      const member = indexOf(membership, id)
-      return member >= 0 && !isBefore(additions.stageOf(member), stage)
-    })
-    if (!isKnown) link.close(CLOSE.tryLater, 'this replica has not learnt yet that a member was added')
+  #informedOfMembers(told: InformLayout | InformMembers, link: Link): void {
+    const { layout } = this.#config.membership
+    const isKnown =
+      'layout' in told ? told.layout.number <= layout.number : withAdditions(layout, told.additions) === layout
+    if (!isKnown) link.close(CLOSE.tryLater, 'this replica has not learnt yet that the members have changed')
   }
 
   /** In a keyspace without a leader, these are reads that the client cannot finish. */

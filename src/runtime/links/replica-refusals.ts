@@ -4,8 +4,6 @@
  * Each replica tells it to the processes that ping it, for status and quorum margins. Calls do not go by it: they are
  * refused one by one, with the reason.
  */
-import type { Membership } from '../../core/model/membership/membership.ts'
-import type { Coordinator } from '../../core/coordinator/coordinator.ts'
 import type { Notice } from '../../core/protocol/notice.ts'
 import type { Replica } from '../../core/replica/replica.ts'
 import type { Refusing } from '../codec/message-tables.ts'
@@ -93,39 +91,6 @@ export class Duties {
   refusedBy(replica: number, nowMs: number): readonly Duty[] {
     const refused = this.#of(replica, nowMs)
     return refused === 0 ? [] : DUTIES.filter((_, bit) => refused & (1 << bit))
-  }
-
-  /**
-   * Whether a replica refuses anything that it gets back from the others, so that none of them may be replaced. Not the heir of a voter
-   * that only waits to vote: it needs the answers of all voters, so one that is gone has to be replaced first.
-   */
-  recovers(replica: number, membership: Membership, nowMs: number): boolean {
-    const refused = this.#of(replica, nowMs)
-    const mayBeHeir = replica >= membership.founders && (refused & ~CP_VOTES) === LEADER_VOTES
-    // Others cannot tell whether it refuses registers as well, but it has to agree itself.
-    const isWhole = replica !== this.#localIndex || this.local?.replica.recovery?.isWhole === true
-    return refused !== 0 && !(mayBeHeir && isWhole)
-  }
-
-  /**
-   * Why no keys can move to other members now: all of them have to serve.
-   * @param absent the index of one that must not be there, or -1
-   */
-  whyNoMove(
-    { coordinator, membership }: { readonly coordinator: Coordinator; readonly membership: Membership },
-    nowMs: number,
-    absent: number,
-  ): string | undefined {
-    for (const [member, { id, isRemoved }] of membership.members.entries()) {
-      if (isRemoved === true) continue
-      if (member === absent) {
-        if (coordinator.peers.usable(member, nowMs)) return `it reaches ${id}`
-        continue
-      }
-      if (!coordinator.peers.usable(member, nowMs)) return `it cannot reach ${id}`
-      if (this.#of(member, nowMs) !== 0) return `${id} recovers lost data or votes, or its disk is full`
-    }
-    return undefined
   }
 
   #of(replica: number, nowMs: number): number {

@@ -12,7 +12,6 @@ import {
 } from '../../core/reconfiguration/succession-request.ts'
 import type { Succession, Successions } from '../../core/model/membership/successions.ts'
 import { indexOf, nameIn, type Membership } from '../../core/model/membership/membership.ts'
-import { voterCount } from '../../core/model/leases/group.ts'
 import { FEATURES } from '../../core/protocol/features.ts'
 import type { KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
 import { isSuccessionKnown } from '../../core/reconfiguration/succession-quorum.ts'
@@ -61,10 +60,15 @@ export class SuccessionKeeper {
     return true
   }
 
-  /** Another process told what it knows. */
-  learn(told: readonly Succession[]): void {
+  /** Members were removed. */
+  forget(gone: readonly number[]): void {
+    for (const replica of gone) this.#awaited.delete(replica)
+  }
+
+  /** Another process told what it knows, under the layout with this number. */
+  learn(told: readonly Succession[], layout?: number): void {
     const { known, keep } = this.#config
-    const changed = known.learn(told)
+    const changed = known.learn(told, layout)
     for (const succession of this.#of(changed)) keep(succession, () => {})
     this.#spread(changed)
   }
@@ -79,7 +83,6 @@ export class SuccessionKeeper {
     const objection = objectionTo(succession, { membership, known, state })
     const isEnough = isSuccessionKnown({
       membership,
-      voters: voterCount(membership.founders),
       definitions: definitions(),
       replica,
       informed: informed | (1 << local),

@@ -5,26 +5,25 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { Random } from '../../core/base/random.ts'
-import { Additions, type Addition } from '../../core/model/membership/additions.ts'
+import { presentIn, type ClusterLayout, type Member } from '../../core/model/membership/layout.ts'
 import { Addresses } from '../../core/model/membership/addresses.ts'
-import { indexOf, nameIn, type Membership } from '../../core/model/membership/membership.ts'
+import { adopt, indexOf, nameIn, type Membership } from '../../core/model/membership/membership.ts'
 import { SuccessionRequest, type Objection } from '../../core/reconfiguration/succession-request.ts'
 import { readSuccessions, Successions, type Succession } from '../../core/model/membership/successions.ts'
 import { FEATURES } from '../../core/protocol/features.ts'
 import { ByteReader } from '../codec/bytes.ts'
 import { readAnswer, readFrameHead, type MessageLimits } from '../codec/message-codec.ts'
-import { membersInstead } from './fetch-members.ts'
+import { withAdditions } from '../upgrade/additions.ts'
 import { Outbox } from '../links/outbox.ts'
 import type { Storage } from '../storage/storage.ts'
 import { advertisedProblem } from '../transport/advertised.ts'
 import type { Dialer, DialOptions, Link, LinkIdentity, Network } from '../transport/transport.ts'
+import { wasRemoved } from './introduction.ts'
 
 export interface SuccessorPlan extends Pick<DialOptions, 'secret' | 'encrypt' | 'tls' | 'limits' | 'faults'> {
   /** The identity of the replica. */
   readonly identity: LinkIdentity
   readonly membership: Membership
-  /** The members that were added, as far as they are known: the others tell of further ones. */
-  readonly additions: readonly Addition[]
   /** The name of this process. */
   readonly process: string
   /** Where it will be reached. */
@@ -65,7 +64,7 @@ interface Contact {
 interface Conversation {
   readonly request: SuccessionRequest
   readonly addresses: Addresses<Link>
-  readonly learn: (told: readonly Addition[]) => void
+  readonly learn: (layout: ClusterLayout) => void
 }
 
 /** Begins to talk to all members, also to those that were added, which options do not name. */
@@ -74,28 +73,21 @@ function contactsOf(
   { request, addresses }: Pick<Conversation, 'request' | 'addresses'>,
 ): readonly Contact[] {
   const { identity, membership, peers } = plan
-  const additions = new Additions(membership, plan.additions)
   const contacts: Contact[] = []
   const contact = (id: string, url: string): void => {
     addresses.configure(id, url)
     contacts.push(contactOf(id, plan, { request, addresses, learn }))
   }
-  const learn = (told: readonly Addition[]): void => {
-    additions.learn(told)
-    for (const { id, url, stage } of additions.all) {
-      if (
-        stage !== 'removed' &&
-        url !== '' &&
-        id !== identity.id &&
-        !contacts.some(({ dialer }) => dialer.remoteId === id)
-      )
-        contact(id, url)
+  const learn = (layout: ClusterLayout): void => {
+    if (layout.number >= membership.layout.number) adopt(membership, layout)
+    for (const member of presentIn(membership)) {
+      const { id, url: added } = membership.members[member] as Member
+      const url = peers[id] ?? added
+      const isNew = id !== identity.id && !contacts.some(({ dialer }) => dialer.remoteId === id)
+      if (isNew && url !== undefined) contact(id, url)
     }
   }
-  for (const [id, url] of Object.entries(peers)) {
-    if (additions.stageOf(indexOf(membership, id)) !== 'removed') contact(id, url)
-  }
-  learn([])
+  learn(membership.layout)
   return contacts
 }
 
@@ -125,6 +117,7 @@ export async function succeed(given: SuccessorPlan): Promise<readonly Succession
   let agreedAtMs = startedAtMs
   try {
     for (;;) {
+      if (indexOf(membership, identity.id) !== replica) throw wasRemoved(identity.id)
       const linked = contacts.filter(({ dialer }) => dialer.link !== undefined)
       for (const { member, outbox } of linked) {
         outbox.add(request.ask(member))
@@ -185,7 +178,8 @@ function contactOf(id: string, plan: SuccessorPlan, { request, addresses, learn 
         readFrameHead(reader, epoch)
         while (!reader.done) {
           const answer = readAnswer(reader, messages)
-          if (answer.kind === 'members') learn(answer.additions)
+          if (answer.kind === 'layout') learn(answer.layout)
+          else if (answer.kind === 'members') learn(withAdditions(membership.layout, answer.additions))
           else if (answer.kind === 'successions') request.told(answer.successions)
           else if (answer.kind === 'succeeded') request.answered(answer)
           else if (answer.kind === 'addresses') for (const told of answer.addresses) addresses.learn(told)
@@ -252,7 +246,5 @@ export async function placeFor(
     throw invalid(`replica ${id} has no \`peers\`, so nothing can replace its process`)
   if (url === undefined)
     throw invalid('a process that replaces another one needs `advertise`, so that the others find it')
-  return succeed({ ...plan, url }).catch(async (error: unknown) => {
-    return succeed({ ...plan, url, additions: await membersInstead(error, plan) })
-  })
+  return succeed({ ...plan, url })
 }

@@ -28,7 +28,7 @@ import {
   type Introduction,
 } from './handshake-frame.ts'
 import { keyIdOf, meantOf, usedOf, type Secret } from './key-id.ts'
-import { ANYBODY, type ClientSecret, type LinkIdentity } from './transport.ts'
+import { ANY_EPOCH, ANYBODY, type ClientSecret, type LinkIdentity } from './transport.ts'
 
 /** How the reason begins if another replica answers than was dialed. */
 export const OTHER_REPLICA = 'the replica at this address is'
@@ -202,7 +202,8 @@ function mismatch({ local, secret, encryption }: HandshakeSide, remote: Introduc
     const reason = `it belongs to cluster ${there}, and this side to cluster ${JSON.stringify(local.clusterId)}`
     return { ...refusalFor(CLOSE.otherCluster), reason }
   }
-  if (epoch !== local.epoch) return refusalFor(CLOSE.otherEpoch)
+  const asksForLayout = [local, remote.identity].some((side) => side.role === 'client' && side.epoch === ANY_EPOCH)
+  if (epoch !== local.epoch && !asksForLayout) return refusalFor(CLOSE.otherEpoch)
   if ((remote.identity.founding ?? local.founding) !== (local.founding ?? remote.identity.founding)) {
     const reason = `it belongs to another cluster of the name ${JSON.stringify(clusterId)}, which was founded apart`
     return { ...refusalFor(CLOSE.otherCluster), reason }

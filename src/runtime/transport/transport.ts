@@ -230,3 +230,6 @@ export interface TransportLimits {
   /** No wait before dialing again is longer. 2,000 ms by default. */
   readonly backoffMsMax: number
 }
+
+/** The epoch of a client that asks for the layout, and so knows nothing of the members yet. */
+export const ANY_EPOCH = 0

@@ -111,9 +111,8 @@ export class Finale {
   /** A member is added, and leaves, only when all others have recovered. */
   #waitForMember(): void {
     const { adding, around } = this.#parts
-    const spanMsMax = adding?.isLeaving === true ? DEPARTURE_MS_MAX : CATCH_UP_MS_MAX
-    around.simulator.runWhile(() => adding?.isPending === true, spanMsMax)
-    if (adding?.isLeaving === true) this.problems.push('after healing, a member has not left')
+    around.simulator.runWhile(() => adding?.isPending === true, DEPARTURE_MS_MAX)
+    if (adding?.isPending === true) this.problems.push('after healing, the members have not reached their target')
   }
 
   /** Waits until all replicas have recovered. */
@@ -124,7 +123,7 @@ export class Finale {
       if (isLost) this.problems.push(`${config.name} has not caught up after healing`)
     }
     const { adding, promises } = this.#parts
-    if (adding?.isOver === true) promises.added(adding.additions)
+    if (adding !== undefined) promises.moved(adding.layout)
   }
 
   /** Waits until all hints are delivered. */

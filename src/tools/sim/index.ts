@@ -77,7 +77,8 @@ export type {
   ResolvedCore,
   ResolvedKeyspace,
 } from '../../core/model/options/options.ts'
-export type { Member, Membership } from '../../core/model/membership/membership.ts'
+export type { Member } from '../../core/model/membership/layout.ts'
+export type { Membership } from '../../core/model/membership/membership.ts'
 export type { QuorumShare, QuorumStrategy } from '../../core/model/options/quorum-options.ts'
 export type { Level, LevelWord } from '../../core/model/quorum/level.ts'
 export type { CrashMoment } from './world/host.ts'

@@ -7,10 +7,10 @@
 import type { HistoryLine } from '../check/history/history.ts'
 import type { KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
 import { Random } from '../../core/base/random.ts'
-import { voterCount } from '../../core/model/leases/group.ts'
+import { voterCount } from '../../core/model/membership/voters.ts'
 import { majorityOf } from '../../core/model/quorum/quorum.ts'
 import { Altering } from './workloads/altering.ts'
-import { Adding, additionOf, canBeAdded, votersThatCanLeave, withAdded } from './nemesis/adding.ts'
+import { Adding, canBeAdded, canLoseOne, votersThatCanLeave, withAdded } from './nemesis/adding.ts'
 import type { Breakage } from './world/breakage.ts'
 import { Texts, type CallerSurroundings } from './workloads/caller.ts'
 import { Changes } from './workloads/datatypes.ts'
@@ -294,7 +294,8 @@ class Run {
       removedAfterMs: this.#options.nemesis?.removes === true ? random.below(REMOVED_MS_MAX) : undefined,
       leaver: leavers.length > 1 ? random.pick(leavers) : leavers[0],
       // Where a key cannot lose a replica, nobody has what the lost one knew.
-      isLostFirst: this.#options.seed % 3 === 0 && this.#lossesMax({ keyspace, writeLevels }) > 0,
+      isLostFirst:
+        this.#options.seed % 3 === 0 && this.#lossesMax({ keyspace, writeLevels }) > 0 && canLoseOne(cluster),
     })
   }
 
@@ -455,7 +456,7 @@ class Run {
       address: index,
       places: this.#places,
       successions: [],
-      additions: plan.isReplica && index >= membership.members.length ? [additionOf(plan)] : [],
+      isAdded: plan.isReplica && index >= membership.members.length,
       membership,
       options,
       keyspace,

@@ -96,7 +96,7 @@ interface SentRenewal {
 }
 
 export class Candidate {
-  readonly #config: CandidateConfig
+  #config: CandidateConfig
   #role: Role = 'follower'
   #generation = 0
   /** The highest term heard of. */
@@ -113,11 +113,11 @@ export class Candidate {
   /** Whether the previous leader is fenced, or there is none; whether the caller was asked to fence it. */
   #acts = false
   #isFencing = false
-  readonly #freeAtMs: number[]
+  #freeAtMs: number[]
   #renewals: SentRenewal[] = []
   /** By position: when the newest granted renewal was sent, and the newest that said that this candidate leads. */
-  readonly #grantedAtMs: number[]
-  readonly #actsAtMs: number[]
+  #grantedAtMs: number[]
+  #actsAtMs: number[]
   /** Positions of voters that have voted in a higher term. */
   #votedForOthers = 0
   readonly #view = new LeaderView()
@@ -210,6 +210,26 @@ export class Candidate {
   forget(position: number): void {
     this.#granted &= ~(1 << position)
     this.#grantedAtMs[position] = this.#actsAtMs[position] = -Infinity
+  }
+
+  /**
+   * There are other voters. Nothing that was granted counts beside later answers, so an election begins anew, and a leader renews
+   * its lease at once. The lease that it has lasts: the new voters copy it.
+   */
+  reconfigure(
+    voters: Pick<CandidateConfig, 'voters' | 'electing' | 'granting'>,
+    nowMs: number,
+    agenda: SeatAgenda,
+  ): void {
+    this.#config = { ...this.#config, ...voters }
+    this.#freeAtMs = Array.from({ length: voters.voters }, () => -Infinity)
+    this.#grantedAtMs = [...this.#freeAtMs]
+    this.#actsAtMs = [...this.#freeAtMs]
+    this.#granted = this.#refused = this.#votedForOthers = 0
+    if (this.#hasVotes) this.#renewAtMs = nowMs
+    else if (this.#role === 'candidate') this.#abandon(nowMs, agenda)
+    else if (this.#role === 'pre-candidate') this.#becomeFollower(nowMs)
+    this.tick(nowMs, agenda)
   }
 
   /** The previous leader has been fenced, so this one may lead in this term. */

@@ -1,10 +1,8 @@
 /**
  * Groups: their names, their voters, and what a voter stores.
  *
- * One leader at a time is elected for each group. Its voters are the first replicas, up to five, on the preference list
- * of its name. For the leader of a keyspace all members vote, because all of them have its keys. Every process computes
- * the same voters, so any two quorums of them meet. A member that was added votes only in the place of one that has left
- * (membership/voters.ts).
+ * One leader at a time is elected for each group, by up to five of the cluster's voters (membership/voters.ts). For the leader
+ * of a keyspace all of them vote, because all have its keys.
  *
  * A voter stores the highest term in which it voted, the candidate that got the vote, and the last known leader, which
  * the next one may have to fence.
@@ -14,6 +12,7 @@ import type { Membership } from '../membership/membership.ts'
 import { Placement, type PreferenceList } from '../membership/placement.ts'
 import { writeOwn, type Writes } from '../records/own-records.ts'
 import type { LwwRecord, RecordWrite, StoredRecord } from '../records/record.ts'
+import { voterCount } from '../membership/voters.ts'
 
 /** A leader: the id of its process, and its term (`generation`), which is also its fencing token. */
 export interface Leader {
@@ -43,7 +42,6 @@ export interface GroupRecord extends CandidateIdentity {
 export const GENERATION_MAX: number = 2 ** 52
 /** A vote is refused if its term lies further ahead than this: it is a mistake, or an attempt to use up all terms. */
 export const GENERATION_AHEAD_MAX: number = 2 ** 32
-const VOTERS_MAX = 5
 
 /** Groups of different kinds have different names. */
 export type GroupKind = 'group' | 'lock' | 'keyspace'
@@ -55,21 +53,14 @@ export function groupName(kind: GroupKind, name: string): string {
   return `${kind}:${name}`
 }
 
-/** An odd number, because an even one tolerates no more failures than one voter fewer. */
-export function voterCount(members: number): number {
-  const most = Math.min(members, VOTERS_MAX)
-  return most - ((most + 1) % 2)
-}
-
 /** Finds the voters of each group. */
 export class Voters {
   readonly #firstReplicas: Placement
   readonly #allMembers: Placement
 
   constructor(membership: Membership) {
-    const { founders } = membership
-    this.#firstReplicas = new Placement(membership, voterCount(founders), 'voters')
-    this.#allMembers = new Placement(membership, founders, 'voters')
+    this.#firstReplicas = new Placement(membership, ({ voters }) => voterCount(voters.length), 'voters')
+    this.#allMembers = new Placement(membership, ({ voters }) => voters.length, 'voters')
   }
 
   listOf(group: string): PreferenceList {

@@ -65,14 +65,19 @@ export class Observer {
   readonly #everyMs: number
   readonly #view = new LeaderView()
   /** By position: when the voter was asked last, and when its last answer arrived, whoever had asked. */
-  readonly #askedAtMs: number[]
-  readonly #heardAtMs: number[]
+  #askedAtMs: number[] = []
+  #heardAtMs: number[] = []
   /** How long after an answer a voter is asked again. */
   #afterMs: number
 
   /** @param settings `everyMs`: how often the voters are asked */
   constructor({ voters, everyMs }: { readonly voters: number; readonly everyMs: number }) {
     this.#everyMs = this.#afterMs = everyMs
+    this.reconfigure(voters)
+  }
+
+  /** There are other voters, which are asked at once. */
+  reconfigure(voters: number): void {
     this.#askedAtMs = Array.from({ length: voters }, () => -Infinity)
     this.#heardAtMs = [...this.#askedAtMs]
   }

@@ -94,6 +94,13 @@ export class Voter {
     return wasPromised
   }
 
+  /** Another voter has granted a lease in this term that lasts so long. The candidate may have resigned here since. */
+  takeOver({ generation, leftMs }: { readonly generation: number; readonly leftMs: number }, nowMs: number): void {
+    if (leftMs === 0 || generation <= this.#resigned) return
+    // The clock of the other voter may be slow, and this one fast.
+    this.#untilMs = Math.max(this.#untilMs, nowMs + voterMs(leftMs, this.#drift))
+  }
+
   #promise({ leaseMs }: Candidacy, nowMs: number): void {
     this.#untilMs = Math.max(this.#untilMs, nowMs + voterMs(leaseMs, this.#drift))
   }

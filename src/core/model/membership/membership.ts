@@ -1,38 +1,34 @@
 /**
- * The members of the cluster: those that it began with, and those that were added since (additions.ts).
- *
- * A replica's *index* is its place among the first members sorted by id, or behind them in the order of the additions. So it
- * never changes. The epoch identifies the first members in every frame.
+ * What one process knows of the members: the latest layout that it has heard of (layout.ts).
  */
 import { invalid } from '../../base/errors.ts'
 import { fingerprint } from '../../base/hash.ts'
 import { shown } from '../../base/shape.ts'
 import { POSITIONS_MAX } from '../quorum/quorum.ts'
+import { firstLayout, isPresent, rolesInUse, type ClusterLayout, type Member } from './layout.ts'
 
-export interface Member {
-  readonly id: string
-  /** The zone; empty if unknown. Zones are used only if every member has one. */
-  readonly zone: string
-  /** Whether it was added, and no keys are placed there yet. */
-  readonly isJoining?: true
-  /** Whether keys are placed there, and it does not answer yet. */
-  readonly isOpening?: true
-  /** Whether it was removed. */
-  readonly isRemoved?: true
-  /** How many steps it has taken to leave the cluster (departure.ts). Until it is removed it holds keys. */
-  readonly leaves?: number
-  /** If it is a voter that leaves, or has left: the index of the member that takes its place (voters.ts). */
-  readonly heir?: number
+export interface Membership {
+  /** Replaced by `adopt`, so whatever was derived from it can be derived anew. */
+  layout: ClusterLayout
+  /** Those of the layout, by index. */
+  members: readonly Member[]
+  /** How many members the cluster began with. */
+  readonly founders: number
+  /** Identifies these. Processes with different ones refuse each other's connections. */
+  readonly epoch: number
 }
 
-/** What one process knows of the members. */
-export interface Membership {
-  /** By index. Replaced by another list when a member is added, so whatever was derived from it can be derived anew. */
-  members: readonly Member[]
-  /** How many members the cluster began with. It always has as many voters (voters.ts). */
-  readonly founders: number
-  /** Identifies these. Nodes with different ones refuse each other's connections. */
-  readonly epoch: number
+/** What a later layout means for those who knew the one before. */
+export interface LayoutChange {
+  readonly before: ClusterLayout
+  /** Whether members share other partitions now. */
+  readonly hasMoved: boolean
+  /** Whether calls need other quorums now. */
+  readonly hasOtherQuorums: boolean
+  /** Indexes whose member was removed, or is another one now. What was known of it is void. */
+  readonly gone: readonly number[]
+  /** Members whose data is another one now. Their answers so far are worth nothing beside later ones of others. */
+  readonly renewed: readonly number[]
 }
 
 const ID = /^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$/
@@ -44,7 +40,7 @@ export function checkId(id: unknown, what: string): void {
 }
 
 /** Checks and sorts the members. Throws `QUORATE_INVALID_OPTION` for duplicate ids and invalid names. */
-export function membershipOf(members: readonly Member[]): Membership {
+export function membershipOf(members: readonly Pick<Member, 'id' | 'zone'>[]): Membership {
   if (members.length === 0) throw invalid('a cluster needs at least one replica')
   if (members.length > POSITIONS_MAX) {
     throw invalid(`${members.length} replicas are more than the ${POSITIONS_MAX} that a cluster can have`)
@@ -63,23 +59,40 @@ export function membershipOf(members: readonly Member[]): Membership {
     const id = (sorted[i] as Member).id
     if (id === sorted[i - 1]?.id) throw invalid(`replica id ${JSON.stringify(id)} is given twice`)
   }
-  const epoch = fingerprint(JSON.stringify(sorted.map(({ id, zone }) => [id, zone])))
-  return { members: sorted, founders: sorted.length, epoch }
+  return membershipFor(firstLayout(sorted))
 }
 
-/** Whether it is being added or removed. */
-export function isChangingMember({ isJoining, isOpening, isRemoved, leaves }: Member): boolean {
-  return ((isJoining === true || isOpening === true) && isRemoved !== true) || leaves !== undefined
+export function membershipFor(layout: ClusterLayout): Membership {
+  const epoch = fingerprint(JSON.stringify(layout.founders.map(({ id, zone }) => [id, zone])))
+  return { layout, members: layout.members, founders: layout.founders.length, epoch }
 }
 
-/** The members with keys. */
-export function placedIn({ members }: Membership): readonly Member[] {
-  return members.filter(({ isJoining }) => isJoining !== true)
+/** Takes a later layout over. The host tells the machines before their next message. */
+export function adopt(membership: Membership, layout: ClusterLayout): LayoutChange {
+  const before = membership.layout
+  membership.layout = layout
+  membership.members = layout.members
+  const known = [...before.members.keys()]
+  const differs = (field: 'since' | 'incarnation' | 'removedIn', member: number): boolean =>
+    before.members[member]?.[field] !== layout.members[member]?.[field]
+  const gone = known.filter((member) => differs('since', member) || differs('removedIn', member))
+  const changes = (of: (one: ClusterLayout) => unknown): boolean =>
+    JSON.stringify(of(before)) !== JSON.stringify(of(layout))
+  // Whole moves can lie between two layouts that do not follow each other.
+  const hasOtherQuorums =
+    changes(rolesInUse) || changes(({ jointSince }) => jointSince) || layout.number > before.number + 1
+  return {
+    before,
+    hasMoved: hasOtherQuorums || changes(({ next }) => next),
+    hasOtherQuorums,
+    gone,
+    renewed: known.filter((member) => differs('incarnation', member)),
+  }
 }
 
-/** The index of a replica; -1 if it is not a member. */
-export function indexOf(membership: Membership, id: string): number {
-  return membership.members.findIndex((member) => member.id === id)
+/** The index of a replica; -1 if it is not a member, or no longer. */
+export function indexOf(membership: Pick<Membership, 'members'>, id: string): number {
+  return membership.members.findIndex((member, index) => member.id === id && isPresent(membership, index))
 }
 
 /** The id of the replica with this index. */

@@ -5,12 +5,16 @@
  * and Ravishankar, 1998) and takes the first n, spread over the zones: a zone gets a second copy only after every
  * zone has one. The other members are its fallback replicas, in the same order. Lists are created on first use; after
  * that a look-up costs one hash and one array access.
+ *
+ * In the middle of a move a key has two lists, and calls need their quorum in each.
  */
 import { hashString } from '../../base/hash.ts'
-import { wasNamed, type KeyspaceDefinition } from '../options/keyspace-definition.ts'
-import { hasReached } from './departure.ts'
-import { placedIn, type Member, type Membership } from './membership.ts'
-import { isOpeningVoter, votersOf } from './voters.ts'
+import { withCopies } from '../options/copies.ts'
+import { definitionFingerprint, wasNamed, type KeyspaceDefinition } from '../options/keyspace-definition.ts'
+import { BothQuorums, PartQuorum } from '../quorum/both-quorums.ts'
+import { CountQuorum, firstPositions, majorityOf, POSITIONS_MAX, type ListQuorum } from '../quorum/quorum.ts'
+import { rolesInUse, setOf, type ClusterLayout, type Member, type Roles } from './layout.ts'
+import type { Membership } from './membership.ts'
 
 export const PARTITIONS = 256
 
@@ -26,8 +30,8 @@ export interface PreferenceList {
   readonly zones: readonly string[]
   /** The other members, in the order in which they serve as fallback replicas. */
   readonly fallbacks: readonly number[]
-  /** Positions of replicas that take these keys over and do not answer yet, as a set. */
-  readonly opening?: number
+  /** While the keys move: the lists before and after. `replicas` are those of the first, and behind them the new ones. */
+  readonly joint?: readonly [now: PreferenceList, next: PreferenceList]
 }
 
 /** The partition of a key, which is the same in every keyspace. */
@@ -35,35 +39,85 @@ export function partitionOf(key: string): number {
   return hashString(key) % PARTITIONS
 }
 
+/** The lists in which calls need a quorum. */
+export function partsOf(list: PreferenceList): readonly PreferenceList[] {
+  return list.joint ?? [list]
+}
+
+/** Met by replicas that hold this quorum in each part of the list. */
+export function inEachPart(list: PreferenceList, quorumIn: (part: PreferenceList) => ListQuorum): ListQuorum {
+  if (list.joint === undefined) return quorumIn(list)
+  const [now, next] = list.joint.map((part) => new PartQuorum(quorumIn(part), part.replicas, list.replicas))
+  return new BothQuorums(now as ListQuorum, next as ListQuorum)
+}
+
+/** Majorities of a list. */
+export function majorityIn(list: PreferenceList): ListQuorum {
+  return inEachPart(list, ({ replicas: { length } }) => new CountQuorum(majorityOf(length), firstPositions(length)))
+}
+
+/** Whether calls count the same in both lists. */
+export function isSameList(one: PreferenceList, other: PreferenceList): boolean {
+  return one.joint === undefined && other.joint === undefined && String(one.replicas) === String(other.replicas)
+}
+
+/** A set of member indexes as a set of positions in a list. */
+export function positionsOf({ replicas }: PreferenceList, members: number): number {
+  let positions = 0
+  for (let i = 0; i < replicas.length; i++) if (members & (1 << (replicas[i] as number))) positions |= 1 << i
+  return positions
+}
+
 /**
- * Whether the keys of a keyspace stay on the voters, whichever members are added. Those elect a leader, and quorums that name
- * them would not fit keys on other members.
+ * Whether the keys of a keyspace are on the voters. Those elect a leader, and quorums that name them would not fit keys on other
+ * members.
  */
-export function staysOnVoters(definition: KeyspaceDefinition, { founders }: Membership): boolean {
-  return definition.leader === true || (definition.n <= founders && wasNamed(definition))
+export function staysOnVoters(definition: KeyspaceDefinition, { founders }: ClusterLayout): boolean {
+  return definition.leader === true || (definition.n <= founders.length && wasNamed(definition))
+}
+
+/** How many copies each key is to have, if there are enough members. With a leader, one on each voter. */
+export function wantedCopies(definition: KeyspaceDefinition, { copies }: Roles): number {
+  if (definition.leader === true) return POSITIONS_MAX
+  return copies[definitionFingerprint(definition)] ?? definition.n
+}
+
+/** The keyspace with the `n` and the quorums that calls count with now. */
+export function inEffect(definition: KeyspaceDefinition, layout: ClusterLayout): KeyspaceDefinition {
+  const { length } = staysOnVoters(definition, layout) ? layout.now.voters : layout.now.holders
+  return withCopies(definition, Math.min(length, wantedCopies(definition, layout.now)))
 }
 
 /** Which members hold the keys of a keyspace. */
-export function placementOf(definition: KeyspaceDefinition, membership: Membership): Placement {
-  return new Placement(membership, definition.n, staysOnVoters(definition, membership) ? 'voters' : 'members')
+export function placementOf(definition: KeyspaceDefinition, membership: Pick<Membership, 'layout'>): Placement {
+  const among = staysOnVoters(definition, membership.layout) ? 'voters' : 'holders'
+  return new Placement(membership, (roles) => wantedCopies(definition, roles), among)
+}
+
+/** A cluster in which these roles are the only ones. */
+export function settledIn(layout: ClusterLayout, now: Roles): Pick<Membership, 'layout' | 'members'> {
+  const { next: _, jointSince: __, ...rest } = layout
+  return { layout: { ...rest, now }, members: layout.members }
 }
 
 export class Placement {
-  readonly #membership: Membership
-  readonly #n: number
-  /** If only voters hold keys: the members that the cluster began with, which are ranked in their place. */
-  readonly #founders: readonly Member[] | undefined
-  /** Of which members the lists are. */
-  #members: readonly Member[]
+  readonly #membership: Pick<Membership, 'layout'>
+  readonly #copiesIn: (roles: Roles) => number
+  readonly #among: 'holders' | 'voters'
+  /** Of which layout the lists are. */
+  #layout: ClusterLayout
   #lists: (PreferenceList | undefined)[] = []
   readonly #orders = new Map<string, readonly number[]>()
 
-  constructor(membership: Membership, n: number, among: 'members' | 'voters' = 'members') {
+  constructor(
+    membership: Pick<Membership, 'layout'>,
+    n: number | ((roles: Roles) => number),
+    among: 'holders' | 'voters' = 'holders',
+  ) {
     this.#membership = membership
-    this.#members = membership.members
-    this.#n = n
-    if (among === 'members') return
-    this.#founders = membership.members.slice(0, membership.founders).map(({ id, zone }) => ({ id, zone }))
+    this.#layout = membership.layout
+    this.#copiesIn = typeof n === 'number' ? () => n : n
+    this.#among = among
   }
 
   /** The lists of all partitions. */
@@ -73,25 +127,21 @@ export class Placement {
 
   /** One list for each distinct set of replicas. */
   get distinct(): readonly PreferenceList[] {
-    if (this.#n >= (this.#founders ?? placedIn(this.#membership)).length) return [this.listAt(0)]
+    const areAll = (roles: Roles): boolean => this.#copiesIn(roles) >= roles[this.#among].length
+    if (rolesInUse(this.#membership.layout).every(areAll)) return [this.listAt(0)]
     const seen = new Map<string, PreferenceList>()
     for (const list of this.lists) {
-      const { replicas, opening = 0 } = list
-      const set = replicas.reduce((all, replica) => all | (1 << replica), 0)
-      const name = `${set} ${opening === 0 ? '' : replicas.find((_, position) => opening & (1 << position))}`
+      const name = String(partsOf(list).map(({ replicas }) => setOf(replicas)))
       if (!seen.has(name)) seen.set(name, list)
     }
     return [...seen.values()]
   }
 
-  /** The members that hold a partition, as a set. It takes less work than the list. */
+  /** The members that hold a partition or copy it, as a set. It takes less work than the list. */
   holdersOf(partition: number): number {
-    const ranked = this.#rankingNow(partition)
-    let holders = 0
-    for (let position = 0; position < Math.min(this.#n, ranked.length); position++) {
-      holders |= 1 << (ranked[position] as number)
-    }
-    return holders
+    const { now, next = now } = this.#membership.layout
+    const holdersIn = (roles: Roles): number => setOf(this.#ranking(roles, partition).slice(0, this.#copiesIn(roles)))
+    return next === now ? holdersIn(now) : holdersIn(now) | holdersIn(next)
   }
 
   listOf(key: string): PreferenceList {
@@ -99,109 +149,70 @@ export class Placement {
   }
 
   listAt(partition: number): PreferenceList {
-    const { members } = this.#membership
-    if (members !== this.#members) {
-      this.#members = members
+    const { layout } = this.#membership
+    if (layout !== this.#layout) {
+      this.#layout = layout
       this.#lists = []
     }
     return (this.#lists[partition] ??= this.#rank(partition))
   }
 
   #rank(partition: number): PreferenceList {
-    const { members } = this.#membership
-    const ranked = this.#rankingNow(partition)
-    const opening = this.#openingOf(ranked, partition)
-    const replicas = this.#shared(ranked.slice(0, this.#n), opening)
-    const zones = replicas.map((index) => members[index]?.zone ?? '')
-    const fallbacks = ranked.slice(this.#n)
-    return opening === 0
-      ? { partition, replicas, zones, fallbacks }
-      : { partition, replicas, zones, fallbacks, opening }
+    const [now, next] = rolesInUse(this.#layout).map((roles) => {
+      const [ranked, n] = [this.#ranking(roles, partition), this.#copiesIn(roles)]
+      return this.#list(partition, ranked.slice(0, n), ranked.slice(n))
+    }) as [PreferenceList, PreferenceList?]
+    if (next === undefined || setOf(next.replicas) === setOf(now.replicas)) return now
+    const replicas = [...new Set([...now.replicas, ...next.replicas])]
+    const fallbacks = next.fallbacks.filter((member) => !replicas.includes(member))
+    return { ...this.#list(partition, replicas, fallbacks), joint: [now, next] }
   }
 
-  /** Without a member that leaves, once others take its keys over. */
-  #rankingNow(partition: number): readonly number[] {
-    const { members } = this.#membership
-    if (this.#founders !== undefined) {
-      const voters = votersOf(this.#membership)
-      return rankingOf(this.#founders, partition).map((position) => voters[position] as number)
+  #list(partition: number, order: readonly number[], fallbacks: readonly number[]): PreferenceList {
+    const name = String.fromCharCode(...order)
+    const replicas = this.#orders.get(name) ?? order
+    this.#orders.set(name, replicas)
+    return { partition, replicas, zones: replicas.map((index) => this.#layout.members[index]?.zone ?? ''), fallbacks }
+  }
+
+  /** Voters are ranked under the names of the first members, by position. So one that takes a position takes just its keys. */
+  #ranking(roles: Roles, partition: number): readonly number[] {
+    const { founders, members } = this.#membership.layout
+    const { holders, voters } = roles
+    if (this.#among === 'holders') {
+      const rankings = rankingsOf(roles, () => holders.map((holder) => members[holder] as Member))
+      return rankings(partition).map((at) => holders[at] as number)
     }
-    const hasMoved = members.some(({ leaves }) => leaves !== undefined && hasReached(leaves, 'placed'))
-    return rankingOf(hasMoved ? withoutLeaving(members) : members, partition)
-  }
-
-  /** The position of the replica that takes the partition over now, as a set. */
-  #openingOf(ranked: readonly number[], partition: number): number {
-    const { members } = this.#membership
-    const isOfVoters = this.#founders !== undefined
-    const opening = ranked.findIndex((index) =>
-      isOfVoters ? isOpeningVoter(index, members) : members[index]?.isOpening === true,
-    )
-    if (opening >= 0) return opening < this.#n ? 1 << opening : 0
-    if (isOfVoters) return 0
-    const leaving = members.find(({ leaves = 0 }) => hasReached(leaves, 'placed'))
-    if (leaving === undefined || hasReached(leaving.leaves as number, 'joined')) return 0
-    const before = new Set(rankingOf(members, partition).slice(0, this.#n))
-    const heir = ranked.slice(0, this.#n).findIndex((index) => !before.has(index))
-    return heir < 0 ? 0 : 1 << heir
-  }
-
-  #shared(order: readonly number[], opening: number): readonly number[] {
-    const name = String.fromCharCode(Math.clz32(opening), ...order)
-    const shared = this.#orders.get(name) ?? order
-    this.#orders.set(name, shared)
-    return shared
+    const positions = rankingsOf(founders, () => founders)(partition)
+    return [...positions.flatMap((at) => voters[at] ?? []), ...voters.slice(founders.length)]
   }
 }
 
-const STAYING = new WeakMap<readonly Member[], readonly Member[]>()
+type Rankings = (partition: number) => readonly number[]
 
-/** The members as they will be, with the same indexes. */
-export function withoutLeaving(members: readonly Member[]): readonly Member[] {
-  let staying = STAYING.get(members)
-  if (staying === undefined) {
-    staying = members.map(({ id, zone, leaves, ...rest }) => {
-      return leaves === undefined ? { id, zone, ...rest } : { id, zone, ...rest, isJoining: true, isRemoved: true }
-    })
-    STAYING.set(members, staying)
-  }
-  return staying
-}
-
-/** The members as they are to keys that have not moved. */
-export function earlierMembers(members: readonly Member[]): readonly Member[] {
-  return members.map(({ isOpening, leaves, ...member }) => {
-    if (isOpening === true) return { ...member, isJoining: true }
-    return leaves === undefined ? member : { ...member, leaves: 0 }
-  })
-}
-
-type Rankings = (readonly number[] | undefined)[]
-
-/** By partition. They are the same for every keyspace, and in all stages of a change in which the same members have keys. */
-const RANKINGS = new WeakMap<readonly Member[], Rankings>()
+/** They are the same for every keyspace, and in all layouts in which the same members have keys. */
+const RANKINGS = new WeakMap<object, Rankings>()
 const RANKINGS_BY_TEXT = new Map<string, Rankings>()
 const RANKINGS_MAX = 64
 
-function rankingOf(members: readonly Member[], partition: number): readonly number[] {
-  const rankings = RANKINGS.get(members) ?? rankingsOf(members)
-  return (rankings[partition] ??= rank(members, partition))
-}
-
-function rankingsOf(members: readonly Member[]): Rankings {
-  const text = JSON.stringify(members.map(({ id, zone, isJoining }) => (isJoining === true ? [] : [id, zone])))
-  const rankings = RANKINGS_BY_TEXT.get(text) ?? []
+function rankingsOf(owner: object, membersOf: () => readonly Member[]): Rankings {
+  let rankings = RANKINGS.get(owner)
+  if (rankings !== undefined) return rankings
+  const members = membersOf()
+  const text = JSON.stringify(members.map(({ id, zone }) => [id, zone]))
+  const known: (readonly number[] | undefined)[] = []
+  rankings = RANKINGS_BY_TEXT.get(text) ?? ((partition) => (known[partition] ??= rank(members, partition)))
   if (RANKINGS_BY_TEXT.size >= RANKINGS_MAX) RANKINGS_BY_TEXT.clear()
   RANKINGS_BY_TEXT.set(text, rankings)
-  RANKINGS.set(members, rankings)
+  RANKINGS.set(owner, rankings)
   return rankings
 }
 
-/** Ranks all members with keys. For any n, the first n are the replicas. */
+/** Ranks the members, by their positions in this list. For any n, the first n are the replicas. */
 function rank(members: readonly Member[], partition: number): readonly number[] {
   const scores = members.map(({ id }) => hashString(id, partition + 1))
-  // By member: how many of its zone are ranked. `Infinity` for one that is ranked itself, or has no keys.
-  const copies = members.map(({ isJoining }): number => (isJoining === true ? Infinity : 0))
+  // By member: how many of its zone are ranked. `Infinity` for one that is ranked itself.
+  const copies = members.map(() => 0)
   const ranked: number[] = []
   for (;;) {
     let best = 0

@@ -7,13 +7,16 @@
 import { invalid, QuorateError } from '../../base/errors.ts'
 import type { KeyspaceDefinition } from '../options/keyspace-definition.ts'
 import type { ResolvedKeyspace } from '../options/options.ts'
-import { placedIn, type Member, type Membership } from './membership.ts'
-import { placementOf, type PreferenceList } from './placement.ts'
+import type { Member } from './layout.ts'
+import type { Membership } from './membership.ts'
+import { inEffect, placementOf, settledIn, type PreferenceList } from './placement.ts'
 import { meets, type Expression } from '../quorum/expression.ts'
 import { disjointError, findDisjoint, type Disjoint } from '../quorum/intersect.ts'
 import { dependsOnPlace, type Layout } from '../quorum/level.ts'
 import { isFixed, isLevel, namesReplicas, quorumExpression, unfit } from '../quorum/quorum-text.ts'
-import { whyNotDuringChange } from './resize-checks.ts'
+import { copiesMax, notAllVoters } from '../options/quorum-options.ts'
+
+type Cluster = Pick<Membership, 'layout' | 'members'>
 
 /**
  * Throws `QUORATE_INVALID_OPTION` for quorums that some key's replicas cannot form, `QUORATE_QUORUMS_DISJOINT` for
@@ -22,10 +25,11 @@ import { whyNotDuringChange } from './resize-checks.ts'
  */
 export function proveQuorums(
   { definition, strategy }: Pick<ResolvedKeyspace, 'definition' | 'strategy'>,
-  membership: Membership,
+  cluster: Cluster,
 ): void {
+  const membership = settledIn(cluster.layout, cluster.layout.now)
   checkQuorums(definition, membership)
-  const { read, write, mode } = definition
+  const { read, write, mode } = inEffect(definition, membership.layout)
   const expressions = !isLevel(read) || !isLevel(write) || mode === 'cp'
   if (!expressions && strategy === undefined) return
   for (const layout of layoutsOf(definition, membership, strategy !== undefined)) {
@@ -48,28 +52,30 @@ function phasesError({ read, write }: Disjoint): QuorateError {
 }
 
 /** The first half of it: that the definition makes sense in this cluster. Throws `QUORATE_INVALID_OPTION`. */
-export function checkQuorums(definition: KeyspaceDefinition, membership: Membership): void {
-  const { n, read, write } = definition
-  const { length } = placedIn(membership).filter(({ leaves }) => leaves === undefined)
-  if (n > length) throw invalid(`n is ${n}, and there are ${length} replicas`)
-  const { founders } = membership
-  if (definition.leader === true && n !== founders) {
-    const which = founders === length ? `all ${length} members` : `the ${founders} voters`
-    throw invalid(`n is ${n}: with a leader, ${which} store every key`)
-  }
-  const why = whyNotDuringChange(definition, membership)
-  if (why !== undefined) throw invalid(why)
-  const expressions = [read, write].filter((text) => !isLevel(text))
+export function checkQuorums(definition: KeyspaceDefinition, { layout: cluster }: Cluster): void {
+  const { now, next } = cluster
+  const expressions = [definition.read, definition.write].filter((text) => !isLevel(text))
   if (expressions.length === 0) return
-  for (const layout of layoutsOf(definition, membership)) {
-    for (const text of expressions) {
-      try {
-        quorumExpression(text, layout)
-      } catch (error) {
-        throw n === length ? error : unfit(text, layout, error)
+  for (const roles of next === undefined ? [now] : [now, next]) {
+    for (const layout of layoutsOf(definition, settledIn(cluster, roles))) {
+      for (const text of expressions) {
+        try {
+          quorumExpression(text, layout)
+        } catch (error) {
+          throw roles === now && layout.replicas.length === now.holders.length ? error : unfit(text, layout, error)
+        }
       }
     }
   }
+}
+
+/** The same for a keyspace that is to be created, which also needs as many members as it has copies. */
+export function checkNewKeyspace(definition: KeyspaceDefinition, cluster: Cluster): void {
+  const { n, leader } = definition
+  const { holders, voters } = cluster.layout.now
+  if (n > copiesMax(cluster)) throw invalid(`n is ${n}, and there are ${holders.length} replicas`)
+  if (leader === true && n !== voters.length) throw notAllVoters(n, cluster)
+  checkQuorums(definition, cluster)
 }
 
 /** What a canonical text asks for, seen from each zone that a coordinator could be in. */
@@ -92,13 +98,13 @@ export function fitting(text: string, layout: Layout): readonly Expression[] {
 }
 
 /** The ids and zones of a list, as the coordinator in `zone` sees it. */
-export function layoutOf(list: PreferenceList, membership: Membership, zone: string): Layout {
+export function layoutOf(list: PreferenceList, membership: Pick<Membership, 'members'>, zone: string): Layout {
   const replicas = list.replicas.map((replica) => (membership.members[replica] as Member).id)
   return { replicas, zones: list.zones, zone }
 }
 
 /** One of each kind: where no replica is named, lists that are spread alike over the zones are of one kind. */
-function layoutsOf(definition: KeyspaceDefinition, membership: Membership, named = false): readonly Layout[] {
+function layoutsOf(definition: KeyspaceDefinition, membership: Cluster, named = false): readonly Layout[] {
   const { read, write } = definition
   const layouts = placementOf(definition, membership).distinct.map((list) => layoutOf(list, membership, ''))
   if (named || namesReplicas(read) || namesReplicas(write)) return layouts

@@ -22,6 +22,12 @@ export function withBirth(births: Births, member: number, birth: number): Births
   return [...pairs, [member, birth] as const].toSorted(([a], [b]) => a - b).flat()
 }
 
+/** The list without the epochs of these members. Returns `births` itself if it has none of them. */
+export function withoutBirths(births: Births, members: readonly number[]): Births {
+  const kept = pairsOf(births).filter(([member]) => !members.includes(member))
+  return 2 * kept.length === births.length ? births : kept.flat()
+}
+
 /** Merges two lists. Returns `known` itself if the other list adds nothing. */
 export function joinBirths(known: Births, others: Births): Births {
   let joined = known

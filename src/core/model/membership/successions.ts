@@ -60,12 +60,26 @@ export class Successions {
     return this.#known.get(replica)?.processes.at(-1) ?? (this.#membership.members[replica]?.id as string)
   }
 
-  /** Takes over what another process told. Returns the replicas that have another process than was known here. */
-  learn(told: readonly Succession[]): readonly number[] {
+  /** Members were removed. A later one with the id or index of one begins with its first process. */
+  forget(replicas: readonly number[], step?: Writes): void {
+    for (const replica of replicas) {
+      const known = this.#known.get(replica)
+      if (known !== undefined && step !== undefined) writeOwn(KEY_PREFIX + known.replica, undefined, step)
+      if (this.#known.delete(replica)) this.#all = [...this.#known.values()]
+    }
+  }
+
+  /**
+   * Takes over what another process told. Returns the replicas that have another process than was known here.
+   *
+   * @param layout the number of the sender's layout. What it knows of an earlier member with the same id is left out
+   */
+  learn(told: readonly Succession[], layout: number = Infinity): readonly number[] {
     const changed: number[] = []
     for (const succession of told) {
       const replica = indexOf(this.#membership, succession.replica)
-      if (replica < 0 || succession.number <= this.numberOf(replica)) continue
+      if (replica < 0 || layout < (this.#membership.members[replica]?.since ?? 0)) continue
+      if (succession.number <= this.numberOf(replica)) continue
       this.#known.set(replica, succession)
       changed.push(replica)
     }

@@ -1,68 +1,33 @@
 /**
- * The voters: the members that elect leaders, register keyspaces, and store the keyspaces that stay on them (placement.ts).
- *
- * There are always as many as the cluster began with, and at first they are these members. When one leaves, a member that does not
- * vote takes its position: its *heir*. Quorums refer to positions, so to them this is the same as a replica that lost its disk.
+ * The voters: the members that choose layouts, elect leaders, register keyspaces, and store the keyspaces that stay on them
+ * (placement.ts).
  */
-import { hasReached } from './departure.ts'
-import type { Member, Membership } from './membership.ts'
+import { BothQuorums } from '../quorum/both-quorums.ts'
+import { count, CountQuorum, majorityOf, type ListQuorum } from '../quorum/quorum.ts'
+import { rolesInUse, setOf, type ClusterLayout, type Roles } from './layout.ts'
 
-/** With fewer, the others do not know every term in which one that leaves has voted. */
-export const VOTERS_MIN = 3
+const ELECTORS_MAX = 5
 
-const VOTERS = new WeakMap<readonly Member[], readonly number[]>()
-
-/** The indexes of the voters, by position. An heir has its position as soon as calls no longer use the voter that leaves. */
-export function votersOf({ members, founders }: Membership): readonly number[] {
-  let voters = VOTERS.get(members)
-  if (voters === undefined) {
-    voters = Array.from({ length: founders }, (_, position) => holderOf(position, members))
-    VOTERS.set(members, voters)
-  }
-  return voters
+/** How many of these voters vote in the election of one group. Odd: an even number tolerates no more failures than one fewer. */
+export function voterCount(voters: number): number {
+  const most = Math.min(voters, ELECTORS_MAX)
+  return most - ((most + 1) % 2)
 }
 
-function holderOf(index: number, members: readonly Member[]): number {
-  const { heir, isRemoved, leaves = 0 } = members[index] as Member
-  return heir !== undefined && (isRemoved === true || hasReached(leaves, 'placed')) ? holderOf(heir, members) : index
+/** The voters that calls ask: in the middle of a move those from before, and behind them the new ones. */
+export function votersOf(layout: ClusterLayout): readonly number[] {
+  return [...new Set(rolesInUse(layout).flatMap(({ voters }) => voters))]
 }
 
-/** The voters as a set of indexes, without the change that is under way. */
-export function settledVoters(membership: Membership): number {
-  const { members } = membership
-  return votersOf(membership).reduce((set, voter) => {
-    const leaving = predecessorOf(voter, members)
-    return set | (1 << (leaving < 0 ? voter : leaving))
-  }, 0)
+/** Majorities of the voters, over the positions of this list. */
+export function voterMajority(layout: ClusterLayout, list: readonly number[]): ListQuorum {
+  const [now, next] = rolesInUse(layout).map(({ voters }) => {
+    return new CountQuorum(majorityOf(voters.length), setOf(voters.map((voter) => list.indexOf(voter))))
+  }) as [CountQuorum, CountQuorum?]
+  return next === undefined || next.members === now.members ? now : new BothQuorums(now, next)
 }
 
-/** The index of the voter whose position this member is taking, until that one is removed; else -1. */
-export function predecessorOf(member: number, members: readonly Member[]): number {
-  return members.findIndex(({ heir, leaves }) => heir === member && leaves !== undefined)
-}
-
-export function isVoterLeaving(members: readonly Member[]): boolean {
-  return members.some(({ heir, leaves }) => heir !== undefined && leaves !== undefined)
-}
-
-/** Whether a voter does not answer yet, since it has yet to gather what its predecessor has. */
-export function isOpeningVoter(voter: number, members: readonly Member[]): boolean {
-  const leaves = members[predecessorOf(voter, members)]?.leaves
-  return leaves !== undefined && !hasReached(leaves, 'joined')
-}
-
-/** Whether a member is a voter, and not the heir of one that is still there. */
-export function isFullVoter(member: number, membership: Membership): boolean {
-  return votersOf(membership).includes(member) && predecessorOf(member, membership.members) < 0
-}
-
-/** The member that would take the position of this voter: the first one in its zone that serves and does not vote. -1 if none does, or if the member is no voter. */
-export function heirFor(voter: number, membership: Membership): number {
-  const { members } = membership
-  const voters = votersOf(membership)
-  if (!voters.includes(voter)) return -1
-  return members.findIndex(({ zone, isJoining, isOpening, leaves }, index) => {
-    const serves = isJoining !== true && isOpening !== true && leaves === undefined
-    return serves && !voters.includes(index) && zone === members[voter]?.zone
-  })
+/** Whether every quorum of every election has a voter among these members. */
+export function meetsAllElections({ voters }: Roles, members: number): boolean {
+  return count(setOf(voters) & ~members) < majorityOf(voterCount(voters.length))
 }

@@ -5,7 +5,8 @@ import { invalid } from '../../base/errors.ts'
 import { checkObject, shown } from '../../base/shape.ts'
 import type { Level } from '../quorum/level.ts'
 import { isExpression } from '../quorum/quorum-text.ts'
-import { afterDrops, type KeyspaceDefinition } from './keyspace-definition.ts'
+import { withCopies } from './copies.ts'
+import { afterDrops, wasNamed, type KeyspaceDefinition } from './keyspace-definition.ts'
 import {
   resolvePhases,
   resolveQuorums,
@@ -16,6 +17,8 @@ import {
 
 /** New options of a keyspace. Those that are left out stay as they are. */
 export interface AlterOptions {
+  /** Replicas of each key. Quorums that are left out follow: a majority stays a majority. */
+  readonly n?: number
   /** Replicas that a read waits for. */
   readonly r?: number
   /** Replicas that a write waits for. */
@@ -36,10 +39,10 @@ export interface AlterOptions {
   readonly requireFence?: boolean
 }
 
-const AP_FIELDS = ['r', 'w', 'read', 'write', 'quorums', 'sloppy']
-const CP_FIELDS = ['phase1', 'phase2', 'quorums', 'requireFence']
+const AP_FIELDS = ['n', 'r', 'w', 'read', 'write', 'quorums', 'sloppy']
+const CP_FIELDS = ['n', 'phase1', 'phase2', 'quorums', 'requireFence']
 /** Options that every key depends on. */
-const FIXED = ['mode', 'n', 'conflicts', 'type', 'leader'] as const
+const FIXED = ['mode', 'conflicts', 'type', 'leader'] as const
 /** Options that are registered nowhere. */
 const LOCAL: ReadonlySet<string> = new Set(['ttlMs', 'timeoutMs', 'repair', 'resolve', 'strategy'])
 
@@ -48,19 +51,25 @@ const LOCAL: ReadonlySet<string> = new Set(['ttlMs', 'timeoutMs', 'repair', 'res
  * to do instead. Whether the quorums meet is for `proveQuorums`.
  */
 export function alteredDefinition(
-  present: KeyspaceDefinition,
+  before: KeyspaceDefinition,
   options: AlterOptions,
   cluster: ClusterPlaces,
 ): KeyspaceDefinition {
   checkObject(options, 'the argument with the new options')
-  const { name, mode, leader } = present
+  const { name, mode, leader } = before
+  const { n = before.n, ...others } = options
+  if (n !== before.n && (leader === true || wasNamed(before))) {
+    const why = leader === true ? 'with a leader, the voters store every key' : `its quorums named replicas: ${COPY}`
+    throw invalid(`n of keyspace ${name} is ${before.n} and cannot be changed: ${why}`)
+  }
+  const present = n === before.n ? before : withCopies(before, resolveQuorums({ n }, cluster).n)
   const allowed = mode === 'cp' ? CP_FIELDS : AP_FIELDS
   for (const [field, value] of Object.entries(options as Readonly<Record<string, unknown>>)) {
     if (!allowed.includes(field) && value !== undefined) checkUnchanged(present, field, value, allowed)
   }
   const wanted = afterDrops(present, 0)
   if (leader === true) {
-    if (allowed.every((field) => options[field as keyof AlterOptions] === undefined)) return wanted
+    if (allowed.every((field) => others[field as keyof typeof others] === undefined)) return wanted
     throw invalid(`keyspace ${name} has a leader, and keeps its options: ${COPY}`)
   }
   if (mode === 'cp') return withPhases(wanted, options, cluster)

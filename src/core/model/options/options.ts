@@ -8,6 +8,8 @@ import { checkObject, shown } from '../../base/shape.ts'
 import { DATATYPES, type Datatype } from '../datatypes/datatype.ts'
 import type { KeyspaceDefinition } from './keyspace-definition.ts'
 import {
+  defaultCopies,
+  notAllVoters,
   checkStrategy,
   resolvePhases,
   resolveQuorums,
@@ -160,15 +162,14 @@ function resolveRegisters(name: string, options: CpKeyspaceOptions, cluster: Clu
   if (options.timeoutMs !== undefined) checkTimeout(options.timeoutMs)
   const isLed = oneOf('leader', options.leader ?? false, [true, false])
   const needsFence = oneOf('requireFence', options.requireFence ?? false, [true, false])
-  const { members, founders = members.length } = cluster
-  if (isLed && options.n !== undefined && options.n !== founders) {
-    const which = founders === members.length ? `all ${founders} members` : `the ${founders} voters`
-    throw invalid(`n is ${shown(options.n)}: with a leader, ${which} store every key; leave n out`)
-  }
+  const voters = defaultCopies(cluster, 'leader')
+  // A program that was written for the first members goes on.
+  const counts = [undefined, voters, cluster.layout?.founders.length]
+  if (isLed && !counts.includes(options.n)) throw notAllVoters(options.n, cluster)
   const definition: KeyspaceDefinition = {
     name,
     mode: 'cp',
-    ...resolvePhases(isLed ? { ...options, n: founders } : options, cluster),
+    ...resolvePhases(isLed ? { ...options, n: voters } : options, cluster),
     conflicts: 'registers',
     ...(isLed && { leader: true as const }),
     ...(needsFence && { requireFence: true as const }),

@@ -1,11 +1,12 @@
 /**
  * The quorum options of a keyspace: counts, levels, expressions, or a whole quorum system.
  */
-import { invalid } from '../../base/errors.ts'
+import { invalid, type QuorateError } from '../../base/errors.ts'
 import { checkObject, shown } from '../../base/shape.ts'
 import { dualText, expressionText, isExpression, quorumText, type TextSetting } from '../quorum/quorum-text.ts'
 import type { Level } from '../quorum/level.ts'
 import { majorityOf } from '../quorum/quorum.ts'
+import { isCount } from './copies.ts'
 
 /** Both sides of a quorum system, as expressions: a `QuorumSystem` of `quorate/quorum` is one. */
 export interface QuorumTexts {
@@ -38,11 +39,33 @@ export interface QuorumOptions {
 
 /** The members that quorums are made of. */
 export interface ClusterPlaces extends Pick<TextSetting, 'members'> {
-  /**
-   * How many members the cluster began with: all if omitted. Defaults depend on these alone, so that the same options mean
-   * the same after members were added.
-   */
-  readonly founders?: number
+  /** Which of them hold keys and vote, and with which the cluster began. All of them if omitted. */
+  readonly layout?: {
+    readonly founders: readonly unknown[]
+    readonly now: { readonly holders: readonly unknown[]; readonly voters: readonly unknown[] }
+  }
+}
+
+/** Copies of each key, unless the options say otherwise or there are fewer members. */
+export const USUAL_COPIES = 3
+
+/** The `n` of a keyspace whose options have none. */
+export function defaultCopies({ members, layout }: ClusterPlaces, kind: 'counts' | 'expressions' | 'leader'): number {
+  const { founders = members, now = { holders: members, voters: members } } = layout ?? {}
+  if (kind === 'leader') return now.voters.length
+  return Math.min(now.holders.length, kind === 'counts' ? USUAL_COPIES : Math.max(USUAL_COPIES, founders.length))
+}
+
+/** The highest `n` that options can have. A cluster that had three members may have them again, so 3 stays valid. */
+export function copiesMax({ members, layout }: ClusterPlaces): number {
+  return Math.max((layout?.now.holders ?? members).length, Math.min(USUAL_COPIES, members.length))
+}
+
+/** The error for a keyspace with a leader that has another `n`. */
+export function notAllVoters(n: unknown, cluster: ClusterPlaces): QuorateError {
+  const voters = defaultCopies(cluster, 'leader')
+  const which = voters === copiesMax(cluster) ? `all ${voters} members` : `the ${voters} voters`
+  return invalid(`n is ${shown(n)}: with a leader, ${which} store every key; leave n out`)
 }
 
 export interface ResolvedQuorums {
@@ -53,15 +76,14 @@ export interface ResolvedQuorums {
 
 /** Fills in defaults and checks each side. Whether both sides intersect is checked by `proveQuorums`. */
 export function resolveQuorums(options: QuorumOptions, cluster: ClusterPlaces): ResolvedQuorums {
-  const { members, founders = members.length } = cluster
+  const { members } = cluster
   const { quorums } = options
   const given = quorums === undefined ? options : textsOf(quorums, options)
   const hasExpression = quorums !== undefined || isExpression(given.read) || isExpression(given.write)
-  const n = options.n ?? (hasExpression ? founders : Math.min(3, founders))
-  if (!Number.isInteger(n) || n < 1 || n > members.length) {
-    throw invalid(
-      `n is ${shown(n)}, and there are ${members.length} replicas: use a whole number from 1 to ${members.length}`,
-    )
+  const n = options.n ?? defaultCopies(cluster, hasExpression ? 'expressions' : 'counts')
+  const most = copiesMax(cluster)
+  if (!Number.isInteger(n) || n < 1 || n > most) {
+    throw invalid(`n is ${shown(n)}, and there are ${most} replicas: use a whole number from 1 to ${most}`)
   }
   const setting = { n, members }
   const textOf = (asked: Level): string =>
@@ -118,10 +140,6 @@ export function resolvePhases(options: PhaseOptions, cluster: ClusterPlaces): Re
   if (phase1 === undefined && isCount(write)) return { n, write, read: String(n + 1 - Number(write)) }
   if (phase2 === undefined && isCount(read)) return { n, read, write: String(n + 1 - Number(read)) }
   return resolved
-}
-
-function isCount(text: string): boolean {
-  return /^\d+$/.test(text)
 }
 
 function textsOf(quorums: unknown, options: QuorumOptions): { read: string; write: string; r?: never; w?: never } {

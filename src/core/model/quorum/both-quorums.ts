@@ -27,3 +27,32 @@ export class BothQuorums implements ListQuorum {
     return Math.min(this.#one.spare(replicas), this.#other.spare(replicas))
   }
 }
+
+/** A quorum of a shorter list, over the positions that its replicas have in a longer one. */
+export class PartQuorum implements ListQuorum {
+  readonly required: number
+  readonly members: number
+  readonly text: string
+  readonly #quorum: ListQuorum
+  readonly #positions: readonly number[]
+
+  constructor(quorum: ListQuorum, part: readonly number[], whole: readonly number[]) {
+    this.#quorum = quorum
+    this.#positions = part.map((replica) => whole.indexOf(replica))
+    this.required = quorum.required
+    this.members = this.#positions.reduce((all, to, from) => (quorum.members & (1 << from) ? all | (1 << to) : all), 0)
+    this.text = quorum.text
+  }
+
+  met(replicas: number): boolean {
+    return this.#quorum.met(this.#inPart(replicas))
+  }
+
+  spare(replicas: number): number {
+    return this.#quorum.spare(this.#inPart(replicas))
+  }
+
+  #inPart(replicas: number): number {
+    return this.#positions.reduce((all, to, from) => (replicas & (1 << to) ? all | (1 << from) : all), 0)
+  }
+}

@@ -111,7 +111,7 @@ export class Lab {
       address: at.index,
       places: new Places(setting.replicas),
       successions: [],
-      additions: [],
+      isAdded: false,
       simulator: this.simulator,
       network: this.#network,
       options: resolveCore({ heartbeatMs: HEARTBEAT_MS, timeoutMs: TIMEOUT_MS, exchangeMs, inFlightMax: 16_384 }),

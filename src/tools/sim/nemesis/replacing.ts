@@ -6,10 +6,8 @@
  * its own (reconfiguration/succession-request.ts); here it learns at once when one has agreed.
  */
 import type { Random } from '../../../core/base/random.ts'
-import { Additions } from '../../../core/model/membership/additions.ts'
-import type { Membership } from '../../../core/model/membership/membership.ts'
+import { membershipFor, type Membership } from '../../../core/model/membership/membership.ts'
 import { Successions, writeSuccession, type Succession } from '../../../core/model/membership/successions.ts'
-import { voterCount } from '../../../core/model/leases/group.ts'
 import { isSuccessionKnown } from '../../../core/reconfiguration/succession-quorum.ts'
 import { NodeClock } from '../world/clocks.ts'
 import { SimDisk } from '../world/disk.ts'
@@ -85,7 +83,7 @@ export class Replacing {
     for (const link of links) network.cut(link, false)
     const { name, successions } = host.config
     const successor = { successor: `${name}${address}`, url: '' }
-    const succession = new Successions(membershipOf(host), successions).next(index, successor, random)
+    const succession = new Successions(membershipFor(host.layout), successions).next(index, successor, random)
     places.add(address, { replica: index, number: succession.number })
     const change: Change = { host, address, succession, beside, informed: 0, views: [], isValid: false }
     this.#ask(change)
@@ -121,8 +119,7 @@ export class Replacing {
     change.informed |= 1 << member
     const { informed, views } = change
     const isEnoughFor = (membership: Membership): boolean => {
-      const voters = voterCount(membership.founders)
-      return isSuccessionKnown({ membership, voters, definitions: [keyspace.definition], replica: index, informed })
+      return isSuccessionKnown({ membership, definitions: [keyspace.definition], replica: index, informed })
     }
     const isEnough = breakage === 'succession-unknown' || views.every(isEnoughFor)
     if (!isEnough || change.isValid) return
@@ -138,23 +135,15 @@ export class Replacing {
     const step = { writes: [] }
     writeSuccession(succession, step)
     for (const write of step.writes) disk.replace(write)
-    const additions = host.config.additions.map((addition) => ({ ...addition, stage: 'joined' }) as const)
-    const own = { additions, address, disk, random: random.fork(), clock: new NodeClock(0), successions: [succession] }
+    const own = { address, disk, random: random.fork(), clock: new NodeClock(0), successions: [succession] }
     const successor = new Host({ ...host.config, ...own })
     successor.watcher = host.watcher
-    successor.isHeir = host.isHeir
+    successor.told = host.config.isAdded ? host.layout : host.told
     this.former.push(host)
     hosts[index] = successor
     network.join(successor)
     successor.startAnew()
   }
-}
-
-/** The members that a replica counts, with itself if it was added. */
-function membershipOf({ config }: Host): Membership {
-  const membership = { ...config.membership }
-  new Additions(membership).learn(config.additions.map((addition) => ({ ...addition, stage: 'joined' })))
-  return membership
 }
 
 interface Change {

@@ -3,7 +3,8 @@
  */
 import { QuorateError } from '../../../core/base/errors.ts'
 import type { Random } from '../../../core/base/random.ts'
-import { Additions, type Addition } from '../../../core/model/membership/additions.ts'
+import type { ClusterLayout } from '../../../core/model/membership/layout.ts'
+import { adopt } from '../../../core/model/membership/membership.ts'
 import type { Membership } from '../../../core/model/membership/membership.ts'
 import { Keyspace, type Choice } from '../../../core/requests/keyspace.ts'
 import type { Receipt } from '../../../core/requests/receipt.ts'
@@ -92,9 +93,9 @@ export class Promises {
     return !this.monotonic && this.isStrict('read', view.readChoice(view.listOf(key ?? ''), undefined))
   }
 
-  /** A member was added, and keys have other replicas now. */
-  added(additions: readonly Addition[]): void {
-    new Additions(this.#membership).learn(additions)
+  /** Keys may have other replicas now. */
+  moved(layout: ClusterLayout): void {
+    adopt(this.#membership, layout)
   }
 
   /** The replicas that hold a key. */

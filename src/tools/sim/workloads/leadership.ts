@@ -3,7 +3,7 @@
  * tokens, and a check of the voters' disks.
  */
 import type { Random } from '../../../core/base/random.ts'
-import { voterCount, Voters, groupName, groupOfKey } from '../../../core/model/leases/group.ts'
+import { Voters, groupName, groupOfKey } from '../../../core/model/leases/group.ts'
 import { ruleOnToken } from '../../../core/model/paxos/fencing-token.ts'
 import { majorityOf } from '../../../core/model/quorum/quorum.ts'
 import type { Membership } from '../../../core/model/membership/membership.ts'
@@ -13,6 +13,7 @@ import type { LeadershipPlan } from '../plans/leadership-plan.ts'
 import type { NemesisPlan } from '../plans/faults.ts'
 import { GroupActor, LockActor, type Guard, type SeatActor, type SharedCount } from './seat-actor.ts'
 import type { Simulator } from '../world/simulator.ts'
+import { voterCount } from '../../../core/model/membership/voters.ts'
 
 export interface LeadershipParts {
   readonly simulator: Simulator

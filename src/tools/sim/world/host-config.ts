@@ -3,7 +3,6 @@
  */
 import type { Random } from '../../../core/base/random.ts'
 import type { ResolvedCore, ResolvedKeyspace } from '../../../core/model/options/options.ts'
-import type { Addition } from '../../../core/model/membership/additions.ts'
 import type { Membership } from '../../../core/model/membership/membership.ts'
 import type { Succession } from '../../../core/model/membership/successions.ts'
 import type { Breakage } from './breakage.ts'
@@ -20,8 +19,8 @@ export interface HostConfig {
   readonly places: Places
   /** With which successions it began. The last one made it a replica. */
   readonly successions: readonly Succession[]
-  /** The member that is added during the run, if it knows of it from the start. */
-  readonly additions: readonly Addition[]
+  /** Whether its process waits until its replica is added. */
+  readonly isAdded: boolean
   readonly name: string
   readonly zone: string
   readonly simulator: Simulator

@@ -5,7 +5,7 @@
  * its end, when the clocks have advanced.
  */
 import { QuorateError } from '../../../core/base/errors.ts'
-import type { Addition } from '../../../core/model/membership/additions.ts'
+import type { ClusterLayout } from '../../../core/model/membership/layout.ts'
 import type { Coordinator } from '../../../core/coordinator/coordinator.ts'
 import type { Call } from '../../../core/requests/coordinator-calls.ts'
 import type { Keyspace } from '../../../core/requests/keyspace.ts'
@@ -85,37 +85,30 @@ export class Host implements Receiver {
   #ticksFirst = true
   /** Whether its process waits until the member is added. */
   #isWaiting: boolean
-  #hasJoined = false
+  /** The layout with which its process begins if it has none on its disk. */
+  told: ClusterLayout
   readonly #inbox: (() => void)[] = []
   #wakeUs = Infinity
   #armed: CrashMoment | undefined
   /** Whether its process never starts again. */
   #hasLeft = false
-  #wasRemoved = false
   /** Whether its replica was lost for good and is still a member. */
   isMissed = false
-  /** Whether it takes the position of a voter that leaves. */
-  isHeir = false
 
   constructor(config: HostConfig) {
     this.config = config
-    this.#isWaiting = config.additions.length > 0
+    this.#isWaiting = config.isAdded
+    this.told = config.membership.layout
   }
 
-  /** What the members tell an added one that starts. */
-  get #additions(): readonly Addition[] {
-    const { additions } = this.config
-    return this.#hasJoined ? additions.map((addition) => ({ ...addition, stage: 'joined' })) : additions
+  /** The latest that its process knows. */
+  get layout(): ClusterLayout {
+    return this.#process?.membership.layout ?? this.told
   }
 
   /** Whether its process has ended for good. */
   get hasLeft(): boolean {
     return this.#hasLeft
-  }
-
-  /** Whether its process ended because the members had removed its replica. */
-  get wasRemoved(): boolean {
-    return this.#wasRemoved
   }
 
   get isWaiting(): boolean {
@@ -153,10 +146,10 @@ export class Host implements Receiver {
     return keyspace.definition.mode === 'cp' && disk !== undefined && !this.#hasVoted
   }
 
-  /** Whether its disk was lost, or it is an heir, and it does not vote in elections yet. */
+  /** Whether its disk was lost, and it does not vote in elections yet. */
   get votesAreLost(): boolean {
     if (this.#process?.votes === true) this.#votesAreLost = false
-    return this.#votesAreLost || (this.isHeir && this.#process?.isVoter !== true)
+    return this.#votesAreLost
   }
 
   /** The number of calls without a result that began before a moment. */
@@ -168,7 +161,7 @@ export class Host implements Receiver {
     if (this.#hasLeft || this.#isWaiting) return
     const { clock, random, simulator } = this.config
     clock.restart(random.below(10_000), simulator.nowUs)
-    this.#process = new Process(this.config, this.#life++, this.#additions)
+    this.#process = new Process(this.config, this.#life++, this.told)
     this.#wakeUs = Infinity
     this.#armed = undefined
     this.#isPaused = false
@@ -198,7 +191,8 @@ export class Host implements Receiver {
     if (process === undefined) return
     this.config.simulator.note(this.config.index)
     this.#process = undefined
-    this.#hasJoined ||= process.hasJoined
+    // An added replica that has lost its disk asks a member before it opens.
+    if (this.config.isAdded) this.told = process.membership.layout
     this.#armed = undefined
     this.#inbox.length = 0
     this.config.disk?.crash()
@@ -335,7 +329,6 @@ export class Host implements Receiver {
     }
     const { disk, simulator, random } = this.config
     if (process.isSucceeded || process.isRemoved) {
-      this.#wasRemoved = process.isRemoved
       this.leave()
       return
     }

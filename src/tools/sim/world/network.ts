@@ -7,7 +7,7 @@
  */
 import { append } from '../../../core/base/append.ts'
 import type { Random } from '../../../core/base/random.ts'
-import type { Addition } from '../../../core/model/membership/additions.ts'
+import type { ClusterLayout } from '../../../core/model/membership/layout.ts'
 import type { Succession } from '../../../core/model/membership/successions.ts'
 import type { Message } from '../../../core/protocol/message.ts'
 import { delayMs } from './delays.ts'
@@ -48,8 +48,8 @@ export interface Letter {
   readonly to: Pick<Endpoint, 'host' | 'life'>
   /** The successions that the sender knows; none if omitted. In production they have left on the same link before. */
   readonly known?: readonly Succession[]
-  /** The same for members that were added. */
-  readonly members?: readonly Addition[]
+  /** The same for its layout. */
+  readonly layout?: ClusterLayout | undefined
 }
 
 /** A message under way, which is also the event of its arrival. */
@@ -58,18 +58,18 @@ export class Parcel extends SimEvent implements Letter {
   readonly from: Endpoint
   readonly to: Letter['to']
   readonly known: readonly Succession[]
-  readonly members: readonly Addition[]
+  readonly layout: ClusterLayout | undefined
   /** Whether it is a duplicate made by the network. */
   readonly isCopy: boolean
   readonly #network: Network
 
-  constructor({ message, from, to, known = [], members = [] }: Letter, isCopy: boolean, network: Network) {
+  constructor({ message, from, to, known = [], layout }: Letter, isCopy: boolean, network: Network) {
     super()
     this.message = message
     this.from = from
     this.to = to
     this.known = known
-    this.members = members
+    this.layout = layout
     this.isCopy = isCopy
     this.#network = network
   }
@@ -277,14 +277,20 @@ const KINDS: { readonly [Kind in Message['kind']]: number } = {
   'read-keys': 46,
   'keys-read': 47,
   // Runs without them keep their hashes.
-  advance: 48,
-  advanced: 49,
   drop: 50,
   dropped: 51,
   revise: 52,
   revised: 53,
   enumerate: 54,
   enumerated: 55,
+  wish: 56,
+  wished: 57,
+  propose: 58,
+  proposed: 59,
+  survey: 60,
+  surveyed: 61,
+  recall: 62,
+  recalled: 63,
 }
 
 /** Freezes an object deeply. Typed arrays cannot be frozen. */

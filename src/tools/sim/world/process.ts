@@ -8,24 +8,15 @@
  */
 import { Coordinator } from '../../../core/coordinator/coordinator.ts'
 import type { Call } from '../../../core/requests/coordinator-calls.ts'
-import {
-  Additions,
-  hasJoined,
-  isBefore,
-  readAdditions,
-  writeAddition,
-  type Addition,
-  type Progress,
-} from '../../../core/model/membership/additions.ts'
-import { hasReached, stepsOf, type Departure } from '../../../core/model/membership/departure.ts'
-import type { Membership } from '../../../core/model/membership/membership.ts'
+import { isPresent, readLayout, type ClusterLayout } from '../../../core/model/membership/layout.ts'
+import type { Wish } from '../../../core/protocol/layout-message.ts'
+import { adopt, membershipFor, type Membership } from '../../../core/model/membership/membership.ts'
 import {
   readSuccessions,
   Successions,
   writeSuccession,
   type Succession,
 } from '../../../core/model/membership/successions.ts'
-import { heirFor, isFullVoter } from '../../../core/model/membership/voters.ts'
 import type { Seats } from '../../../core/elections/campaigns.ts'
 import {
   isToCoordinator,
@@ -70,9 +61,6 @@ import { UNWRITTEN } from '../../../core/model/paxos/register-state.ts'
 import type { SimDisk } from './disk.ts'
 import type { HostConfig } from './host-config.ts'
 import type { Endpoint, Letter, Parcel } from './network.ts'
-
-/** What a member is asked to store of one that is to go. */
-export type Removal = 'removing' | 'removed' | Departure
 
 /** A call of a client and where its result goes. */
 export class Ticket {
@@ -138,22 +126,18 @@ export class Process {
   readonly #successions: Successions
   /** What this process knows of the members. */
   readonly #membership: Membership
-  readonly #additions: Additions
   /** By host: what it told last. */
   readonly #toldSuccessions: (readonly Succession[])[] = []
-  readonly #toldAdditions: (readonly Addition[])[] = []
   /** Only where it is broken. */
   #timer: TimerReaper | undefined
 
-  /** @param additions what it knows beside what is on its disk */
-  constructor(config: HostConfig, life: number, additions: readonly Addition[]) {
+  /** @param told the layout that it begins with if it has none on its disk */
+  constructor(config: HostConfig, life: number, told: ClusterLayout) {
     const { name, options, disk, zone, random, index, breakage } = config
-    const membership = { ...config.membership }
+    const membership = membershipFor(readLayout(disk?.own() ?? []) ?? told)
     this.#config = config
     this.#membership = membership
     const stored = readSuccessions(disk?.own() ?? [])
-    this.#additions = new Additions(membership, readAdditions(disk?.own() ?? []))
-    this.#additions.learn(additions)
     this.#successions = new Successions(membership, [...config.successions, ...stored])
     this.endpoint = { host: config.address, life, succession: config.successions.at(-1)?.number ?? 0 }
     this.#fencing = new Fencing(config.keyspace.definition)
@@ -187,8 +171,7 @@ export class Process {
     const own = breakage === 'counters-restart' ? withoutFloors(disk.own()) : disk.own()
     const records = breakage === 'floor-ignored' ? withoutVotes(disk, () => this.#isAsked) : disk
     for (const write of own) this.#fencing.wrote(write)
-    const isJoining = !hasJoined(this.#additions.stageOf(index))
-    const about = { index, life: lifeOfReplica, membership, isJoining }
+    const about = { index, life: lifeOfReplica, membership }
     this.#replica = new Replica({ records, own, options, antiEntropy, ...about })
     this.#effects = new ReplicaEffects({
       journal: this.#journalOf(disk),
@@ -219,14 +202,9 @@ export class Process {
     return { ...this.#membership }
   }
 
-  /** Whether all others know its replica as one that has joined. */
-  get hasJoined(): boolean {
-    return hasJoined(this.#additions.stageOf(this.#config.index))
-  }
-
   /** Whether its replica was removed from the cluster. */
   get isRemoved(): boolean {
-    return this.#additions.stageOf(this.#config.index) === 'removed'
+    return this.#replica !== undefined && !isPresent(this.#membership, this.#config.index)
   }
 
   /** Whether its replica votes in elections. */
@@ -234,20 +212,17 @@ export class Process {
     return this.#replica?.votes === true
   }
 
-  /** Whether it does so as one of the voters. */
-  get isVoter(): boolean {
-    return this.votes && isFullVoter(this.#config.index, this.#membership)
-  }
-
   receive(parcel: Parcel, now: Now): void {
     const { host, life, succession = 0 } = parcel.from
     const { breakage, places } = this.#config
+    if (parcel.layout !== undefined) this.#learn(parcel.layout, now)
     // Senders tell the same lists with every message, until they have news.
     if (parcel.known !== this.#toldSuccessions[host]) this.succeed((this.#toldSuccessions[host] = parcel.known), now)
-    if (parcel.members !== this.#toldAdditions[host]) this.enlarge((this.#toldAdditions[host] = parcel.members), now)
     const message = forgetful(breakage, parcel.message)
     const members = this.#membership.members.length
     const peer = places.replicaAt(host)
+    // In production the link to a member ends when it is removed.
+    if (peer >= 0 && peer < members && !isPresent(this.#membership, peer) && parcel.to.life >= 0) return
     if (peer >= 0 && succession < this.#successions.numberOf(peer)) {
       // In production the link ends, after the earlier process was told why.
       this.#send({ kind: 'declined', id: 0 }, parcel.from)
@@ -260,16 +235,6 @@ export class Process {
       return
     }
     if (peer >= 0) this.coordinator.peers.heard(peer, now.monoMs)
-    if (message.kind === 'advance') {
-      const { id, stage } = message
-      if (!this.#additions.takes({ member: peer, stage })) return
-      const told = this.#additions.advanced({ member: peer, stage })
-      this.enlarge(told, now, () => {
-        if (this.#replica?.isReadyFor({ member: peer, stage }) === true)
-          this.#send({ kind: 'advanced', id }, parcel.from)
-      })
-      return
-    }
     const isFresh = breakage === 'late-messages' && this.#replica !== undefined
     const heard = isFresh ? hurried(message, this.#replica.messageAge.clockAt(now)) : message
     this.#hand(heard, LINKS_FROM + life * HOSTS_MAX + host, now, peer)
@@ -291,40 +256,26 @@ export class Process {
     if (done !== undefined) disk?.commit(done)
   }
 
-  /** Learns of members that are added, and calls back once they are on disk. */
-  enlarge(told: readonly Addition[], now: Now, done?: () => void): void {
-    for (const advance of told.length === 0 ? [] : this.#additions.learn(told)) {
-      // Successions of a member that was unknown were passed over.
-      this.#toldSuccessions.length = 0
-      this.coordinator.advanced(advance, now, this.#step)
-      this.#absorb()
-      this.#act((replica, step) => {
-        replica.membersChanged(step)
-        writeAddition(advance.member, this.#additions.of(advance.member), step)
-      })
-    }
-    if (done !== undefined) this.#config.disk?.commit(done)
+  #learn(layout: ClusterLayout, now: Now): void {
+    if (layout.number <= this.#membership.layout.number) return
+    const change = adopt(this.#membership, layout)
+    // Successions of a member that was unknown were passed over.
+    this.#toldSuccessions.length = 0
+    this.#successions.forget(change.gone)
+    this.#act((replica, step) => replica.reconfigured(change, step))
+    this.coordinator.reconfigured(change, now, this.#step)
+    this.#absorb()
   }
 
-  /** Is asked to remove a member. Calls back with the stage at which it is then, once that is on disk. */
-  remove(member: number, stage: Removal, now: Now, done: (present: Progress) => void): void {
-    // One that lost its disk has yet to learn of it.
-    if (member >= this.#membership.members.length) return
-    const present = this.#additions.stageOf(member)
-    const isLeaving = stepsOf(stage) >= 0 || hasReached(stepsOf(present), 'joined')
-    const isTold = isLeaving ? hasJoined(present) : isBefore(present, 'placed')
-    const heir = heirFor(member, this.#membership)
-    // So has one that does not know the heir of a voter.
-    if (present === 'joined' && heir < 0 && member < this.#membership.founders) return
-    const told = isTold ? this.#additions.advanced({ member, stage, ...(heir >= 0 && { heir }) }) : []
-    this.enlarge(told, now, () => {
-      if (this.#replica?.isReadyFor({ member, stage }) === true) done(this.#additions.stageOf(member))
-    })
+  /** Asks the replica here for a change of the layout. */
+  wish(wish: Wish, now: Now): void {
+    this.#hand({ kind: 'wish', id: 0, wish }, this.#config.index, now)
   }
 
   /** Gives a message to the machine that it is for. */
   #hand(message: LocalMessage, from: Address, now: Now, peer?: number): void {
     if (this.#config.breakage === 'drop-untold' && message.kind === 'drop' && message.id === 0) return
+    if (message.kind === 'layout-chosen') return this.#learn(message.layout, now)
     if (isToCoordinator(message)) {
       this.coordinator.receive(message, from, now, this.#step)
       this.#absorb()
@@ -500,7 +451,7 @@ export class Process {
   #send(message: Message, to: Letter['to']): void {
     const { network, breakage } = this.#config
     const known = breakage === 'succession-untold' ? [] : this.#successions.all
-    network.send({ message, from: this.endpoint, to, known, members: this.#additions.all })
+    network.send({ message, from: this.endpoint, to, known, layout: this.#membership.layout })
   }
 
   /** Whether a read proposes again what it has found. */

@@ -1,0 +1,160 @@
+/**
+ * With which layout a node opens: the one in its data, the one that follows from its options, or the one that members tell it.
+ */
+import { invalid } from '../../core/base/errors.ts'
+import { shown } from '../../core/base/shape.ts'
+import { readAddresses } from '../../core/model/membership/addresses.ts'
+import { presentIn, readLayout, type ClusterLayout, type Member } from '../../core/model/membership/layout.ts'
+import { indexOf, membershipOf } from '../../core/model/membership/membership.ts'
+import { POSITIONS_MAX } from '../../core/model/quorum/quorum.ts'
+import type { RecordWrite } from '../../core/model/records/record.ts'
+import { hasMetOthers } from '../../core/recovery/boot-counter.ts'
+import { registeredIn } from '../../core/registry/registered-keyspaces.ts'
+import { askToJoin, wasRemoved, type Introduced, type IntroductionPlan } from '../../runtime/membership/introduction.ts'
+import { readAdditions, withAdditions } from '../../runtime/upgrade/additions.ts'
+
+/** Where a replica is: its address, or the address with its zone. */
+export type Peer = string | { readonly url: string; readonly zone?: string }
+
+/** The options of a node that are about the members. */
+export interface MemberOptions {
+  readonly id: string
+  readonly zone?: string | undefined
+  readonly peers?: Readonly<Record<string, Peer>> | undefined
+  readonly joins?: boolean | undefined
+  readonly join?: string | readonly string[] | undefined
+  readonly advertise?: string | undefined
+  readonly dataDir?: string | undefined
+}
+
+export interface FirstLayoutPlan {
+  /** The replica's own records. */
+  readonly own: readonly RecordWrite[]
+  /** What members have told already. */
+  readonly told: Introduced | undefined
+  /** Whether the process has drawn its id, which another one may have drawn as well. */
+  readonly hasDrawnId: boolean
+  readonly asking: Omit<IntroductionPlan, 'urls' | 'assumed'>
+}
+
+export function urlOf(peer: Peer): string {
+  return typeof peer === 'string' ? peer : peer.url
+}
+
+export function urlsOf(peers: Readonly<Record<string, Peer>>): Readonly<Record<string, string>> {
+  return Object.fromEntries(Object.entries(peers).map(([peer, place]) => [peer, urlOf(place)]))
+}
+
+export function memberOf(id: string, peer: Peer): Member {
+  return { id, zone: typeof peer === 'string' ? '' : (peer.zone ?? '') }
+}
+
+/** The layout of a new cluster with these options; `undefined` with `join`. Throws `QUORATE_INVALID_OPTION`. */
+export function assumedLayout({
+  id,
+  zone = '',
+  peers = {},
+  joins = false,
+  join,
+  advertise,
+}: MemberOptions): ClusterLayout | undefined {
+  if (Object.hasOwn(peers, id)) throw invalid(`peers names replica ${id} itself: list only the others`)
+  if (typeof joins !== 'boolean') throw invalid(`joins is ${shown(joins)}: use true or false`)
+  const others = Object.entries(peers).map(([peer, at]) => memberOf(peer, at))
+  const own = membershipOf([{ id, zone }, ...(joins ? [] : others)]).layout
+  if (join !== undefined && advertise === undefined)
+    throw invalid('join needs `advertise` or a port in `listen`: where the others reach this replica')
+  if (join !== undefined || !joins) return join === undefined ? own : undefined
+  if (others.length === 0) throw invalid('joins needs `peers`: name members of the cluster')
+  if (advertise === undefined) throw invalid('joins needs `advertise`: the address that addMember was given')
+  return membershipOf(others).layout
+}
+
+/** Whether these own records bind a replica to its cluster. Others can begin again with other members. */
+export function isBound(own: readonly RecordWrite[]): boolean {
+  return (readLayout(own)?.number ?? 0) > 0 || own.some((write) => registeredIn(write) !== undefined)
+}
+
+/** Throws `QUORATE_INVALID_OPTION` if this replica was removed, and what `askToJoin` throws. */
+export async function firstLayoutOf(options: MemberOptions, plan: FirstLayoutPlan): Promise<Introduced> {
+  const { own, told } = plan
+  const { id, joins = false, join, peers = {} } = options
+  const assumed = assumedLayout(options)
+  const stored = storedLayout(options, own, assumed)
+  const isOfData = isBound(own) && stored !== undefined && stored.number >= (told?.layout.number ?? 0)
+  const layout = isOfData ? stored : (told?.layout ?? stored)
+  const isNew = !isBound(own) && (join !== undefined || (joins && (layout === undefined || indexOf(layout, id) < 0)))
+  const seeds = join === undefined ? Object.values(urlsOf(peers)) : [join].flat()
+  const asking = { ...plan.asking, urls: seeds, assumed }
+  const known =
+    isNew || layout === undefined
+      ? await askToJoin(asking, (one) => nextFor(options, plan, one))
+      : { layout, urls: told?.urls ?? {} }
+  const sinceIn = (one: ClusterLayout): number | undefined => one.members[indexOf(one, id)]?.since
+  const isEarlier = isBound(own) && stored !== undefined && sinceIn(stored) !== sinceIn(known.layout)
+  if (indexOf(known.layout, id) < 0 || isEarlier) throw wasRemoved(id)
+  const urls = { ...known.urls, ...urlsOf(peers) }
+  if (isOfData && told === undefined) checkAddresses(options, known.layout, own)
+  return { layout: known.layout, urls }
+}
+
+/** Data of 0.2.0 has no layout. It was that of its options, unless the replica has always been alone. */
+function storedLayout(
+  { id, zone = '' }: MemberOptions,
+  own: readonly RecordWrite[],
+  assumed: ClusterLayout | undefined,
+): ClusterLayout | undefined {
+  const wasAlone =
+    own.some((write) => registeredIn(write)?.confirmed === true) &&
+    !hasMetOthers(own) &&
+    readAdditions(own).length === 0
+  const stored = isBound(own)
+    ? (readLayout(own) ?? (wasAlone ? membershipOf([{ id, zone }]).layout : assumed))
+    : assumed
+  return stored && withAdditions(stored, readAdditions(own))
+}
+
+/** With `join` it becomes a member by itself, and gets keys once the target names it. With `joins` it waits for that. */
+function nextFor(
+  options: MemberOptions,
+  { hasDrawnId }: FirstLayoutPlan,
+  { layout, urls }: Introduced,
+): ReturnType<Parameters<typeof askToJoin>[1]> {
+  const { id, zone = '', advertise: url = '', join } = options
+  const member = layout.members[indexOf(layout, id)]
+  if (member !== undefined && (!hasDrawnId || member.url === url)) return 'member'
+  if (join !== undefined || layout.target.includes(id)) {
+    return { kind: 'add', id, zone, url, isSpare: true, urls: layout.members.map((other) => urls[other.id] ?? '') }
+  }
+  if (layout.members.some((other) => other.id === id)) throw wasRemoved(id)
+  return undefined
+}
+
+function checkAddresses(
+  { id, peers = {}, dataDir }: MemberOptions,
+  layout: ClusterLayout,
+  own: readonly RecordWrite[],
+): void {
+  const known = [id, ...Object.keys(peers), ...readAddresses(own).map((address) => address.id)]
+  const members = presentIn(layout).map((member) => layout.members[member] as Member)
+  const unknown = members.filter((member) => member.url === undefined && !known.includes(member.id))
+  if (
+    unknown.length === 0 ||
+    (layout.members[indexOf(layout, id)]?.url !== undefined && indexOf(layout, id) >= layout.founders.length)
+  )
+    return
+  throw invalid(
+    `the data in ${dataDir} is of a cluster with ${members.map((member) => member.id).join(', ')}, and the options do not say where ` +
+      `${unknown.map((member) => member.id).join(', ')} can be reached. Start it with the \`peers\` that it had; setMembers changes the members`,
+  )
+}
+
+/** The `peers` of which the cluster has never heard: it grows by them. */
+export function newPeers(
+  { peers = {} }: MemberOptions,
+  { founders, members }: ClusterLayout,
+): readonly (readonly [id: string, Peer])[] {
+  // One that has left may have lost its index to a later member.
+  if (members.length >= POSITIONS_MAX) return []
+  return Object.entries(peers).filter(([id]) => ![...founders, ...members].some((member) => member.id === id))
+}

@@ -1,0 +1,165 @@
+/**
+ * The layout of a cluster: its members, which of them hold keys and vote, and the move that is under way.
+ *
+ * Layouts are numbered, and the voters of each choose the next by Paxos (reconfiguration/layout-consensus.ts). Every process
+ * tells its layout ahead of all else that it sends, so an answer never comes from a replica that was further than the receiver.
+ */
+import { writeOwn, type Writes } from '../records/own-records.ts'
+import type { RecordWrite } from '../records/record.ts'
+import { POSITIONS_MAX } from '../quorum/quorum.ts'
+
+/** A member keeps its index in the list. Once it is removed, a later one can have that index. */
+export interface Member {
+  readonly id: string
+  /** Empty if unknown. Zones are used only if every member has one. */
+  readonly zone: string
+  /** Where it could be reached when it was added. */
+  readonly url?: string
+  /** The number of the layout that added it. Omitted for one that the cluster began with. */
+  readonly since?: number
+  /** That of its data, if it was recorded: no answer of an earlier one counts from then on. */
+  readonly incarnation?: number
+  /** It is removed once it holds no keys. */
+  readonly isLeaving?: true
+  /** Nobody waits for what only it has known. */
+  readonly isGivenUp?: true
+  /** The number of the layout that removed it. */
+  readonly removedIn?: number
+}
+
+/** Who does what, by the indexes of members. */
+export interface Roles {
+  /** Those among which keys are placed, in ascending order. */
+  readonly holders: readonly number[]
+  /** Those of them that choose layouts, elect leaders and register keyspaces. */
+  readonly voters: readonly number[]
+  /** By the fingerprint of a keyspace: its `n`, where that is no longer the registered one. */
+  readonly copies: Readonly<Record<string, number>>
+}
+
+export interface ClusterLayout {
+  /** 0 for the one that follows from the options of the first members. */
+  readonly number: number
+  /** The members that the cluster began with, sorted by id. They identify it. */
+  readonly founders: readonly Pick<Member, 'id' | 'zone'>[]
+  readonly members: readonly Member[]
+  /** The ids of those that are to hold keys. Some may be no members yet. */
+  readonly target: readonly string[]
+  /** Values of `n` that are wanted and not reached yet. */
+  readonly copies?: Roles['copies']
+  readonly now: Roles
+  /** The roles after the move. Their members copy what they will hold. */
+  readonly next?: Roles
+  /** From the layout with this number on, calls need their quorum in `now` and in `next`. */
+  readonly jointSince?: number
+  /** The move takes what is left, although that may not be all that was acknowledged. */
+  readonly isForced?: true
+  /** While processes of 0.2.0 can follow: what they have to be told (runtime/upgrade). */
+  readonly former?: string
+}
+
+/** How far a member is that is added or removed. */
+export type Stage = 'known' | 'removing' | 'placed' | 'closed' | 'joined' | 'removed' | 'leaving'
+
+export function firstLayout(founders: ClusterLayout['founders']): ClusterLayout {
+  const all = [...founders.keys()]
+  const now = { holders: all, voters: all, copies: {} }
+  return { number: 0, founders, members: founders, target: founders.map(({ id }) => id), now, former: '' }
+}
+
+/** The roles in which calls need a quorum: one, or two in the middle of a move. */
+export function rolesInUse({ now, next, jointSince }: ClusterLayout): readonly Roles[] {
+  return next === undefined || jointSince === undefined ? [now] : [now, next]
+}
+
+/** Whether a member holds keys, or copies those that it will hold. */
+export function hasRole({ now, next }: ClusterLayout, member: number): boolean {
+  return now.holders.includes(member) || next?.holders.includes(member) === true
+}
+
+export function isPresent({ members }: Pick<ClusterLayout, 'members'>, member: number): boolean {
+  return members[member] !== undefined && members[member].removedIn === undefined
+}
+
+/** The indexes of the members that were not removed. */
+export function presentIn(layout: Pick<ClusterLayout, 'members'>): readonly number[] {
+  return [...layout.members.keys()].filter((member) => isPresent(layout, member))
+}
+
+/** Whether a member serves calls without keys of its own, and can take over those of another. */
+export function isSpare(layout: ClusterLayout, member: number): boolean {
+  const { id = '', isLeaving = false } = layout.members[member] ?? {}
+  return isPresent(layout, member) && !isLeaving && !hasRole(layout, member) && !layout.target.includes(id)
+}
+
+export function stageOf(layout: ClusterLayout, member: number): Stage {
+  const holds = layout.now.holders.includes(member)
+  if (!isPresent(layout, member)) return 'removed'
+  if (layout.members[member]?.isLeaving === true) return holds ? 'leaving' : 'removing'
+  if (holds) return 'joined'
+  return rolesInUse(layout).some(({ holders }) => holders.includes(member)) ? 'closed' : 'known'
+}
+
+/** The members that are given up, as a set of indexes. */
+export function givenUpIn({ members }: ClusterLayout): number {
+  return setOf([...members.keys()].filter((member) => members[member]?.isGivenUp === true))
+}
+
+/** A bit for each index. */
+export function setOf(members: readonly number[]): number {
+  return members.reduce((set, member) => set | (1 << member), 0)
+}
+
+const KEY = '/layout'
+
+export function writeLayout(layout: ClusterLayout, step: Writes): void {
+  writeOwn(KEY, { kind: 'lww', op: 1, at: 1, value: new TextEncoder().encode(JSON.stringify(layout)) }, step)
+}
+
+/** The layout among a replica's own records; `undefined` for new data, and for that of 0.2.0 and earlier. */
+export function readLayout(own: readonly RecordWrite[]): ClusterLayout | undefined {
+  const record = own.find(({ key }) => key === KEY)?.record
+  return record?.kind === 'lww' && record.value !== null
+    ? parseLayout(new TextDecoder().decode(record.value))
+    : undefined
+}
+
+/** Parses the JSON of a layout. Returns `undefined` for any other text. */
+export function parseLayout(text: string): ClusterLayout | undefined {
+  try {
+    const layout = JSON.parse(text) as ClusterLayout
+    return isLayout(layout) ? layout : undefined
+  } catch {
+    return undefined
+  }
+}
+
+/** Throws for a field that is missing, which is the same to the caller. */
+function isLayout(layout: ClusterLayout): boolean {
+  const { number, founders, members, target, copies = {}, now, next = now, jointSince = 0, former = '' } = layout
+  const areRoles = ({ holders, voters, copies: counts }: Roles): boolean =>
+    voters.length > 0 &&
+    voters.every((voter) => holders.includes(voter)) &&
+    holders.every((holder) => isWhole(holder) && isPresent(layout, holder)) &&
+    areCopies(counts)
+  return (
+    [number, jointSince].every(isWhole) &&
+    [founders, members].every((list) => list.length > 0 && list.length <= POSITIONS_MAX && list.every(isMember)) &&
+    [former, ...target].every((id) => typeof id === 'string') &&
+    Array.isArray(target) &&
+    [now, next].every(areRoles) &&
+    areCopies(copies)
+  )
+}
+
+function isMember({ id, zone, url = '', since = 0, incarnation = 0, removedIn = 0 }: Member): boolean {
+  return [id, zone, url].every((text) => typeof text === 'string') && [since, incarnation, removedIn].every(isWhole)
+}
+
+function areCopies(copies: Roles['copies']): boolean {
+  return Object.values(copies).every((n) => isWhole(n) && n >= 1 && n <= POSITIONS_MAX)
+}
+
+function isWhole(value: number): boolean {
+  return Number.isSafeInteger(value) && value >= 0
+}

@@ -1,0 +1,94 @@
+/**
+ * The part of this replica in a move.
+ *
+ * First it copies the keys that it will hold, while calls go on without it, so that little is left for later. Once calls need
+ * both quorums it gathers: records and promises from enough of the earlier replicas (recovery/range-catch-up.ts), and as a
+ * voter their votes.
+ */
+import { voterMs } from '../model/leases/lease.ts'
+import { givenUpIn, type ClusterLayout } from '../model/membership/layout.ts'
+import type { Membership } from '../model/membership/membership.ts'
+import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
+import type { ResolvedCore } from '../model/options/options.ts'
+import type { ElectionVoter } from '../elections/election-voter.ts'
+import type { Now, Step } from '../protocol/step.ts'
+import { MovingKeys } from '../recovery/moving-keys.ts'
+import type { Recovery } from '../recovery/recovery.ts'
+import { SessionRounds, type Copying } from './session-round.ts'
+
+export interface MoveConfig {
+  /** The index of this replica. */
+  readonly index: number
+  readonly membership: Membership
+  readonly options: Pick<ResolvedCore, 'heartbeatMs' | 'leaseMsMax' | 'clockDriftMax'>
+  readonly antiEntropy: Copying
+  readonly recovery: Recovery
+  readonly voter: ElectionVoter
+  /** Registered definitions by fingerprint. */
+  readonly definitions: ReadonlyMap<number, KeyspaceDefinition>
+}
+
+/** One step of one move. The replica begins another with each. */
+export class MoveStep {
+  readonly #config: MoveConfig
+  readonly #layout: ClusterLayout
+  readonly #copying: SessionRounds
+  /** For which definitions `#moving` is. */
+  #known = -1
+  #moving: MovingKeys | undefined
+  #hasKeys = false
+  #hasVotes = false
+  #beganAtMs: number | undefined
+
+  constructor(config: MoveConfig) {
+    this.#config = config
+    this.#layout = config.membership.layout
+    this.#copying = new SessionRounds(config, 'reachable')
+  }
+
+  get isDone(): boolean {
+    return this.#hasKeys && this.#hasVotes
+  }
+
+  /** Whether it has gathered the keys that it will hold. */
+  get hasGathered(): boolean {
+    return this.#hasKeys && this.#layout.jointSince !== undefined
+  }
+
+  tick(now: Now, step: Step): void {
+    const { index, recovery } = this.#config
+    if (this.isDone || recovery.whyClosed !== undefined) return
+    if (this.#layout.jointSince === undefined) {
+      this.#hasVotes = true
+      // One that is new may not know the keyspaces yet.
+      const stays = this.#layout.now.holders.includes(index) && this.#movingKeys.gainedBy(index).length === 0
+      this.#hasKeys = stays || this.#layout.next?.holders.includes(index) !== true || this.#copying.areDone(now.monoMs)
+      return
+    }
+    this.#hasKeys ||= recovery.gather(this.#movingKeys, now, step)
+    this.#hasVotes ||= this.#gatherVotes(now, step)
+  }
+
+  /** Leases that only members have granted which are given up can only be waited for. */
+  #gatherVotes({ monoMs }: Now, step: Step): boolean {
+    const { index, voter, options } = this.#config
+    const { now, next = now, isForced = false } = this.#layout
+    if (!next.voters.includes(index) || (!isForced && String(now.voters) === String(next.voters))) return true
+    this.#beganAtMs ??= monoMs
+    if (!voter.copies(now, givenUpIn(this.#layout), monoMs, step)) return false
+    if (!isForced) return true
+    if (monoMs < this.#beganAtMs + voterMs(options.leaseMsMax, options.clockDriftMax)) return false
+    voter.beginAbove(step)
+    return true
+  }
+
+  get #movingKeys(): MovingKeys {
+    const { definitions, antiEntropy } = this.#config
+    const known = antiEntropy.definitionsHash()
+    if (this.#moving === undefined || this.#known !== known) {
+      this.#moving = new MovingKeys(definitions.values(), this.#layout)
+      this.#known = known
+    }
+    return this.#moving
+  }
+}

@@ -1,0 +1,121 @@
+/**
+ * The next step from a layout towards its target, as a pure function of what the members report. Any member can propose it.
+ */
+import { givenUpIn, hasRole, presentIn, setOf, type ClusterLayout, type Roles } from '../model/membership/layout.ts'
+import { indexOf } from '../model/membership/membership.ts'
+import type { Surveyed } from '../protocol/layout-message.ts'
+import { MovingKeys } from '../recovery/moving-keys.ts'
+import { rolesFor, whyNotRoles, type RoleFacts } from './roles.ts'
+
+export interface PlanFacts extends RoleFacts {
+  /** By member: how it is under this layout. */
+  readonly reports: ReadonlyMap<number, Surveyed>
+  /** Whether calls that began under the layout before have had some time to end. */
+  readonly isCalm: boolean
+}
+
+/** A layout to propose, or what the cluster waits for. */
+export type PlanStep = ClusterLayout | string
+
+/** Whether there is nothing left to do. */
+export function isSettled(layout: ClusterLayout): boolean {
+  const { members, target, now, next, copies } = layout
+  const isReached = target.length === now.holders.length && now.holders.every((at) => isWanted(layout, at))
+  const isLeaving = presentIn(layout).some((member) => members[member]?.isLeaving === true)
+  return isReached && next === undefined && copies === undefined && !isLeaving
+}
+
+/** For a layout that is not settled. */
+export function plan(layout: ClusterLayout, facts: PlanFacts): PlanStep {
+  const silent = presentIn(layout).find((member) => facts.reached & (1 << member) && !facts.reports.has(member))
+  if (silent !== undefined && layout.jointSince === undefined) return `${idOf(layout, silent)} has not said how it is`
+  const { now, next } = layout
+  const missing = layout.target.map((id) => whyNotReady(layout, id, facts)).find((why) => why !== undefined)
+  const ready = (member: number): boolean => whyNotReady(layout, idOf(layout, member), facts) === undefined
+  // Nobody leaves before those are there that come in its place.
+  const holders = presentIn(layout).filter((member) =>
+    isWanted(layout, member) ? ready(member) : missing !== undefined && now.holders.includes(member),
+  )
+  if (next !== undefined) {
+    const hasCopies = Object.entries(layout.copies ?? {}).every(([keyspace, n]) => next.copies[keyspace] === n)
+    const stays = layout.isForced === true || (setOf(holders) === setOf(next.holders) && hasCopies)
+    return stays ? advance(layout, next, facts) : withoutMove(layout)
+  }
+  if (setOf(holders) === setOf(now.holders) && layout.copies === undefined) {
+    return removal(layout, facts) ?? missing ?? 'a member that leaves has hints to deliver'
+  }
+  const roles = rolesFor(layout, holders, facts)
+  const { former: _, ...later } = layout
+  return whyNotRoles(layout, roles, facts) ?? { ...later, next: roles }
+}
+
+/** Why a member of the target gets no keys yet. Each that answers has to reach it, and it each of them. */
+function whyNotReady(layout: ClusterLayout, id: string, { reached, reports }: PlanFacts): string | undefined {
+  const member = indexOf(layout, id)
+  if (member < 0) return `${id} has not been started`
+  if (layout.now.holders.includes(member)) return undefined
+  if ((reached & (1 << member)) === 0) return `${id} cannot be reached at ${layout.members[member]?.url}`
+  if (hasRole(layout, member)) return undefined
+  const own = reports.get(member)
+  if (own === undefined || own.incarnation !== layout.members[member]?.incarnation) return `${id} is starting`
+  const apart = layout.now.holders.find((holder) => {
+    const other = reports.get(holder)
+    return other !== undefined && !(other.reaches & (1 << member) && own.reaches & (1 << holder))
+  })
+  return apart === undefined ? undefined : `${id} and ${idOf(layout, apart)} do not reach each other`
+}
+
+/** From copying to both quorums, and from these to the new roles. */
+function advance(layout: ClusterLayout, next: Roles, { definitions, reached, reports }: PlanFacts): PlanStep {
+  const moving = new MovingKeys(definitions, layout)
+  const where = (holds: (report: Surveyed) => boolean): number =>
+    setOf([...reports].flatMap(([member, report]) => (holds(report) ? [member] : [])))
+  const done = where(({ isDone }) => isDone)
+  const busy = next.holders.find((member) => reached & ~done & (1 << member))
+  const isForced = layout.isForced === true
+  const unfit = isForced ? undefined : moving.whyNotServedBy(reached)
+  if (layout.jointSince === undefined) {
+    if (busy !== undefined) return `${idOf(layout, busy)} copies keys`
+    const able = where(({ isWhole }) => isWhole) | givenUpIn(layout)
+    return unfit ?? moving.whyNotSealedBy(able) ?? { ...layout, jointSince: layout.number + 1 }
+  }
+  // Calls would fail until the members that are missing return.
+  if (unfit !== undefined) return withoutMove(layout)
+  if (busy !== undefined) return `${idOf(layout, busy)} gathers what it lacks`
+  const why = isForced ? undefined : moving.whyNotServedBy(done)
+  if (why !== undefined) return why
+  const { copies, isForced: _, ...rest } = withoutMove(layout)
+  // A forced move was not planned from the wishes.
+  return { ...rest, ...(isForced && copies && { copies }), now: next }
+}
+
+function withoutMove({ next: _, jointSince: __, ...rest }: ClusterLayout): ClusterLayout {
+  return rest
+}
+
+/** Removes those that leave, hold no keys, and have delivered their hints or never will. */
+function removal(layout: ClusterLayout, { reports, isCalm }: PlanFacts): PlanStep | undefined {
+  const isOut = (member: number): boolean =>
+    layout.members[member]?.isLeaving === true && !hasRole(layout, member) && reports.get(member)?.hasHints !== true
+  const out = presentIn(layout).filter(isOut)
+  if (out.length === 0) return undefined
+  return isCalm ? withRemoved(layout, out) : 'calls that began before keys moved may still end'
+}
+
+export function withRemoved(layout: ClusterLayout, out: readonly number[]): ClusterLayout {
+  const members = layout.members.map((member, index) => {
+    const { id, zone, url, since } = member
+    return out.includes(index)
+      ? { id, zone, ...(url && { url }), ...(since && { since }), removedIn: layout.number + 1 }
+      : member
+  })
+  return { ...layout, members }
+}
+
+function isWanted(layout: ClusterLayout, member: number): boolean {
+  return layout.target.includes(idOf(layout, member))
+}
+
+function idOf({ members }: ClusterLayout, member: number): string {
+  return members[member]?.id ?? ''
+}

@@ -1,0 +1,281 @@
+/**
+ * Brings the cluster to the target of its layout, the replica's half: grants wishes, takes part in choosing layouts, and does
+ * its share of each move.
+ *
+ * The first voter that can be reached drives: it asks all members how they are, and proposes what `plan` makes of that. There is
+ * no lock, and nothing depends on who has wished. If two drive at once, Paxos chooses the step of one of them.
+ */
+import type { Random } from '../base/random.ts'
+import { hasRole, isSpare, presentIn, setOf, type ClusterLayout } from '../model/membership/layout.ts'
+import { nameIn, type LayoutChange } from '../model/membership/membership.ts'
+import type { RecordWrite } from '../model/records/record.ts'
+import { FEATURES } from '../protocol/features.ts'
+import type {
+  LayoutAnswer,
+  LayoutRequest,
+  Propose,
+  Proposed,
+  Surveyed,
+  Wish,
+  WishRequest,
+} from '../protocol/layout-message.ts'
+import type { Life } from '../protocol/message.ts'
+import type { Address, Now, Step } from '../protocol/step.ts'
+import { acceptorsOf, ballotAbove, LayoutAcceptor, LayoutRound } from './layout-consensus.ts'
+import { MoveStep, type MoveConfig } from './move.ts'
+import { isSettled, plan } from './plan.ts'
+import { granting, type WishFacts } from './wishes.ts'
+
+export interface ReconfigurationConfig extends MoveConfig {
+  readonly life: Life
+  /** The replica's own records at the start. */
+  readonly own: readonly RecordWrite[]
+  readonly random: Random
+  readonly usable: (member: number, nowMs: number) => boolean
+  /** Whose hints this replica has, as a set. */
+  readonly hints: { readonly owners: number }
+  /** The id of a connected process that lacks a feature. */
+  readonly whoLacks?: (feature: number) => string | undefined
+  /** Where processes have no names: whether that of a member has gone for good. */
+  readonly hasGone?: ((member: number, nowMs: number) => boolean) | undefined
+}
+
+/** In heartbeats: how often it looks while something goes on, and when nothing has for a while. */
+const LOOK_BEATS = 0.05
+const IDLE_BEATS = 0.5
+const BUSY_BEATS = 10
+/** How long a round may take, and how long each further voter waits for a step of those before it. */
+const ROUND_BEATS = 2
+const TURN_BEATS = 5
+/** How long calls have to end after a move, before a member that they may use is removed. */
+const CALM_BEATS = 0.25
+
+export class Reconfiguration {
+  readonly #config: ReconfigurationConfig
+  readonly #acceptor: LayoutAcceptor
+  readonly #reports = new Map<number, Surveyed>()
+  #move: MoveStep | undefined
+  #round: LayoutRound | undefined
+  /** The wish for which the round is. */
+  #asker: { readonly request: WishRequest; readonly from: Address } | undefined
+  #highestBallot = 0
+  #lastId: number | undefined
+  #roundEndsAtMs = -Infinity
+  #lookAtMs = -Infinity
+  /** Since when the layout is known here. */
+  #sinceMs: number | undefined
+  /** What the cluster waits for, and why the last round has failed. */
+  #why = ''
+  #refusal = ''
+
+  constructor(config: ReconfigurationConfig) {
+    this.#config = config
+    this.#acceptor = new LayoutAcceptor(config.own)
+    this.#move = this.#layout.next && new MoveStep(config)
+  }
+
+  /** Whether this replica has gathered what it will hold after the move that is under way. */
+  get hasGathered(): boolean {
+    return this.#move?.hasGathered === true
+  }
+
+  get #layout(): ClusterLayout {
+    return this.#config.membership.layout
+  }
+
+  /** The membership has a later layout. */
+  reconfigured({ hasMoved }: LayoutChange, step: Step): void {
+    if (hasMoved) this.#move = this.#layout.next && new MoveStep(this.#config)
+    this.#reports.clear()
+    this.#round = this.#sinceMs = undefined
+    this.#lookAtMs = this.#roundEndsAtMs = -Infinity
+    step.wakeAt = 0
+    this.#highestBallot = 0
+    this.#why = this.#refusal = ''
+  }
+
+  /** @param peer the index of the sender; -1 for a client */
+  receive(message: LayoutRequest | LayoutAnswer, sender: { from: Address; peer: number }, now: Now, step: Step): void {
+    const { from, peer } = sender
+    if (message.kind === 'wish') return this.#wished(message, from, now, step)
+    if (peer < 0) return
+    if (message.kind === 'propose') step.send(from, this.#vote(message, step))
+    else if (message.kind === 'proposed') this.#voted(message, peer, now, step)
+    else if (message.kind === 'survey') step.send(from, this.#report(message.id, now, step))
+    else if (message.kind === 'surveyed' && message.number === this.#layout.number) {
+      const before = this.#reports.get(peer)
+      if (before === undefined || message.id >= before.id) this.#reports.set(peer, message)
+      if (before?.isDone !== message.isDone) this.#plan(now, step)
+    }
+  }
+
+  tick(now: Now, step: Step): void {
+    const nowMs = now.monoMs
+    const { heartbeatMs } = this.#config.options
+    this.#sinceMs ??= nowMs
+    this.#move?.tick(now, step)
+    if (nowMs >= this.#roundEndsAtMs) this.#round = undefined
+    if (this.#round === undefined) this.#answerAsker(now, step)
+    const own = this.#ownWish(nowMs)
+    const isPending = this.#acceptor.pendingAfter(this.#layout) !== undefined
+    if (own === undefined && !isPending && this.#round === undefined && isSettled(this.#layout)) return
+    if (nowMs >= this.#lookAtMs) {
+      const isBusy = nowMs - this.#sinceMs < BUSY_BEATS * heartbeatMs
+      this.#lookAtMs = nowMs + (isBusy ? LOOK_BEATS : IDLE_BEATS) * heartbeatMs
+      if (own !== undefined) this.#grant(own, now, step)
+      if (this.#drives(nowMs)) this.#drive(now, step)
+    }
+    step.wakeAt = Math.min(step.wakeAt, this.#lookAtMs)
+  }
+
+  /** To have its incarnation recorded; or, where processes have no names, to let a spare one take over from one that has gone. */
+  #ownWish(nowMs: number): Wish | undefined {
+    const { index, membership, life, recovery, hasGone } = this.#config
+    const { layout } = membership
+    const isFirst = !recovery.hadEarlierData
+    const isNeeded = hasRole(layout, index) ? !isFirst && !recovery.isWhole : true
+    if (isNeeded && !recovery.isRecorded && recovery.whyClosed === undefined && layout.isForced !== true) {
+      return { kind: 'record', id: nameIn(membership, index), incarnation: life.incarnation, isFirst }
+    }
+    if (hasGone === undefined || !presentIn(layout).some((member) => isSpare(layout, member))) return undefined
+    const gone = presentIn(layout).filter(
+      (member) => layout.members[member]?.isLeaving !== true && hasGone(member, nowMs),
+    )
+    const first = gone.find((member) => isSpare(layout, member)) ?? gone[0]
+    return first === undefined || !this.#drives(nowMs)
+      ? undefined
+      : { kind: 'hand-over', id: nameIn(membership, first) }
+  }
+
+  #drives(nowMs: number): boolean {
+    const { index, usable, options } = this.#config
+    const turn = acceptorsOf(this.#layout)
+      .filter((voter) => voter === index || usable(voter, nowMs))
+      .toSorted((a, b) => a - b)
+      .indexOf(index)
+    return turn >= 0 && nowMs - (this.#sinceMs ?? nowMs) >= turn * TURN_BEATS * options.heartbeatMs
+  }
+
+  #drive(now: Now, step: Step): void {
+    const { index } = this.#config
+    // It may be chosen, and nobody knows.
+    const pending = this.#acceptor.pendingAfter(this.#layout)
+    if (pending !== undefined) this.#propose(pending, now, step)
+    if (isSettled(this.#layout)) return
+    const survey = { kind: 'survey', id: this.#nextId() } as const
+    const { reached } = this.#facts(now.monoMs)
+    for (const member of presentIn(this.#layout)) {
+      if ((reached & (1 << member)) === 0) this.#reports.delete(member)
+      else if (member !== index) step.send(member, survey)
+    }
+    this.#plan(now, step)
+  }
+
+  #plan(now: Now, step: Step): void {
+    const { index, options } = this.#config
+    if (this.#round !== undefined || isSettled(this.#layout)) return
+    const own = this.#report(0, now, step)
+    this.#reports.set(index, own)
+    const isCalm = now.monoMs - (this.#sinceMs ?? now.monoMs) >= CALM_BEATS * options.heartbeatMs
+    const next = plan(this.#layout, { ...this.#facts(now.monoMs), reports: this.#reports, isCalm })
+    this.#why = typeof next === 'string' ? next : ''
+    // Until it has gathered, it may not know all keyspaces.
+    const isEarlySwitch = typeof next !== 'string' && next.now !== this.#layout.now && !this.hasGathered
+    if (typeof next !== 'string' && !isEarlySwitch) this.#propose({ ...next, number: next.number + 1 }, now, step)
+  }
+
+  #facts(nowMs: number): WishFacts {
+    const { index, definitions, usable, recovery } = this.#config
+    const reached = setOf(presentIn(this.#layout).filter((member) => member === index || usable(member, nowMs)))
+    return { definitions: [...definitions.values()], reached, unseen: recovery.unseen & ~reached }
+  }
+
+  #report(id: number, now: Now, step: Step): Surveyed {
+    const { life, recovery, hints } = this.#config
+    this.#move?.tick(now, step)
+    const state = { isDone: this.#move?.isDone !== false, isWhole: recovery.isWhole, hasHints: hints.owners !== 0 }
+    const { reached: reaches } = this.#facts(now.monoMs)
+    return { kind: 'surveyed', id, number: this.#layout.number, incarnation: life.incarnation, reaches, ...state }
+  }
+
+  #wished(request: WishRequest, from: Address, now: Now, step: Step): void {
+    const wasIdle = this.#round === undefined
+    const verdict = this.#grant(request.wish, now, step)
+    if (wasIdle && this.#round !== undefined) this.#asker = { request, from }
+    else step.send(from, { kind: 'wished', id: request.id, ...verdict })
+  }
+
+  /** The round is over. If it has chosen another layout, the wish has a further one. */
+  #answerAsker(now: Now, step: Step): void {
+    const asker = this.#asker
+    this.#asker = undefined
+    if (asker !== undefined) this.#wished(asker.request, asker.from, now, step)
+  }
+
+  /** Proposes the layout for a wish, unless there is a round already. */
+  #grant(wish: Wish, now: Now, step: Step): { verdict: 'granted' | 'refused' | 'later'; why: string } {
+    const closed = this.#config.recovery.whyClosed
+    // After a lost majority nobody may be left to confirm that the data here is current.
+    if (closed !== undefined && wish.kind !== 'recover') return { verdict: 'later', why: closed }
+    const outcome = granting(this.#layout, wish, this.#facts(now.monoMs))
+    if ('verdict' in outcome) return outcome
+    if (outcome === this.#layout) return { verdict: 'granted', why: this.#refusal || this.#why }
+    this.#propose({ ...outcome, number: outcome.number + 1 }, now, step)
+    return { verdict: 'later', why: this.#refusal || 'too few voters have agreed' }
+  }
+
+  #propose(layout: ClusterLayout, now: Now, step: Step): void {
+    const { index, options } = this.#config
+    if (this.#round !== undefined || now.monoMs < this.#roundEndsAtMs) return
+    const isForced = layout.isForced === true || this.#layout.isForced === true
+    const ballot = (this.#highestBallot = ballotAbove(this.#highestBallot, index))
+    const first = { kind: 'propose', id: this.#nextId(), number: this.#layout.number, ballot, isForced } as const
+    const acceptors = acceptorsOf(layout.isForced === true ? layout : this.#layout)
+    this.#round = new LayoutRound({ ...first, layout: undefined }, layout, acceptors)
+    this.#roundEndsAtMs = now.monoMs + ROUND_BEATS * options.heartbeatMs
+    step.wakeAt = Math.min(step.wakeAt, this.#roundEndsAtMs)
+    this.#ask(this.#round, now, step)
+  }
+
+  #ask({ acceptors, request }: LayoutRound, now: Now, step: Step): void {
+    const { index } = this.#config
+    for (const acceptor of acceptors) if (acceptor !== index) step.send(acceptor, request)
+    if (acceptors.includes(index)) this.#voted(this.#vote(request, step), index, now, step)
+  }
+
+  #vote(request: Propose, step: Step): Proposed {
+    const { whoLacks, recovery } = this.#config
+    const older = whoLacks?.(FEATURES.layouts)
+    let why = request.number === this.#layout.number ? '' : 'it has a later layout'
+    if (older !== undefined) why = `${older} is connected, whose version cannot know of the change: upgrade it first`
+    else if (!request.isForced && !recovery.keepsPromises) why = 'it recovers lost data, or has just started'
+    if (why === '') {
+      recovery.recordsChanged()
+      return this.#acceptor.answer(request, step)
+    }
+    return { kind: 'proposed', id: request.id, isGranted: false, promised: 0, accepted: 0, layout: undefined, why }
+  }
+
+  /** After a round that is lost the next waits for a random time, so that one of two proposers gets through. */
+  #voted(answer: Proposed, acceptor: number, now: Now, step: Step): void {
+    const { index, membership, options, random } = this.#config
+    const round = this.#round
+    if (round === undefined || round.chosen !== undefined || answer.id !== round.request.id) return
+    this.#highestBallot = Math.max(this.#highestBallot, answer.promised)
+    if (answer.why !== '') this.#refusal = `${nameIn(membership, acceptor)}: ${answer.why}`
+    if (round.answered(answer, acceptor)) return this.#ask(round, now, step)
+    const { chosen, isLost } = round as LayoutRound
+    if (chosen !== undefined) return step.send(index, { kind: 'layout-chosen', layout: chosen })
+    if (!isLost) return
+    const pauseBeats = this.#refusal === '' ? LOOK_BEATS * 4 * random.fraction() : IDLE_BEATS
+    this.#round = undefined
+    this.#roundEndsAtMs = now.monoMs + pauseBeats * options.heartbeatMs
+    step.wakeAt = now.monoMs
+  }
+
+  /** Each run of a process has other ids. A round takes two. */
+  #nextId(): number {
+    this.#lastId = (this.#lastId ?? (this.#config.life.run % 2 ** 24) * 2 ** 28) + 2
+    return this.#lastId
+  }
+}

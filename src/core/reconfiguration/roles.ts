@@ -1,0 +1,90 @@
+/**
+ * Which roles the members are to have, and whether every keyspace can live with them.
+ */
+import { QuorateError } from '../base/errors.ts'
+import { setOf, type ClusterLayout, type Roles } from '../model/membership/layout.ts'
+import { settledIn, staysOnVoters, wantedCopies } from '../model/membership/placement.ts'
+import { proveQuorums } from '../model/membership/prove-quorums.ts'
+import { voterCount } from '../model/membership/voters.ts'
+import { isCount } from '../model/options/copies.ts'
+import { definitionFingerprint, type KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
+import { USUAL_COPIES } from '../model/options/quorum-options.ts'
+
+export interface RoleFacts {
+  readonly definitions: readonly KeyspaceDefinition[]
+  /** The members that can be reached, as a set of indexes. */
+  readonly reached: number
+}
+
+/** The roles with these members as holders. */
+export function rolesFor(layout: ClusterLayout, holders: readonly number[], facts: RoleFacts): Roles {
+  const { now } = layout
+  const isSame = setOf(holders) === setOf(now.holders)
+  const copies = { ...now.copies, ...raisedCopies(layout, holders, facts), ...layout.copies }
+  return { holders, voters: isSame ? now.voters : votersAmong(holders, layout, facts), copies }
+}
+
+/** Keyspaces that had a copy on each of one or two members keep up with a cluster that grows. */
+function raisedCopies(layout: ClusterLayout, holders: readonly number[], { definitions }: RoleFacts): Roles['copies'] {
+  const { length } = layout.now.holders
+  const follows = (definition: KeyspaceDefinition): boolean =>
+    !staysOnVoters(definition, layout) && wantedCopies(definition, layout.now) === length && hasCounts(definition)
+  const raised = length < USUAL_COPIES && holders.length > length ? definitions.filter(follows) : []
+  return Object.fromEntries(raised.map((definition) => [definitionFingerprint(definition), USUAL_COPIES]))
+}
+
+/** As many of the present voters as can be, each at its position; then members in the zones with the fewest. */
+function votersAmong(holders: readonly number[], layout: ClusterLayout, { definitions, reached }: RoleFacts): number[] {
+  const { members, now } = layout
+  const named = definitions.filter((definition) => definition.leader !== true && staysOnVoters(definition, layout))
+  // Of two members both vote, so that keyspaces with a leader have two copies.
+  const size = Math.min(holders.length, Math.max(2, voterCount(holders.length), ...named.map(({ n }) => n)))
+  const chosen: number[] = []
+  const costOf = (member: number): readonly number[] => [
+    Number(!now.voters.includes(member)),
+    chosen.filter((other) => members[other]?.zone === members[member]?.zone).length,
+    Number((reached & (1 << member)) === 0),
+  ]
+  while (chosen.length < size) {
+    const free = holders.filter((member) => !chosen.includes(member))
+    chosen.push(free.reduce((best, member) => (isLess(costOf(member), costOf(best)) ? member : best)))
+  }
+  const others = chosen.filter((member) => !now.voters.slice(0, size).includes(member))
+  return chosen.map((_, at) => (chosen.includes(now.voters[at] ?? -1) ? now.voters[at] : others.shift()) as number)
+}
+
+function isLess(one: readonly number[], other: readonly number[]): boolean {
+  return (one.map((cost, at) => cost - (other[at] as number)).find((difference) => difference !== 0) ?? 0) < 0
+}
+
+/** Why a keyspace cannot have these roles; `undefined` if all can. */
+export function whyNotRoles(layout: ClusterLayout, next: Roles, { definitions }: RoleFacts): string | undefined {
+  const { length } = next.holders
+  for (const definition of definitions) {
+    const { name } = definition
+    const n = staysOnVoters(definition, layout) ? 0 : wantedCopies(definition, next)
+    if (n > Math.max(length, USUAL_COPIES)) {
+      return `keyspace ${name} has ${n} copies of each key, and ${length} replicas would be left: lower its n first`
+    }
+    const why = hasCounts(definition) ? undefined : whyUnfit(definition, layout, next)
+    // One that no call can use holds nothing up.
+    if (why !== undefined && whyUnfit(definition, layout, layout.now) === undefined) {
+      return `the quorums of keyspace ${name} (${definition.read}, ${definition.write}) would not fit: ${why}`
+    }
+  }
+  return undefined
+}
+
+function whyUnfit(definition: KeyspaceDefinition, layout: ClusterLayout, roles: Roles): string | undefined {
+  try {
+    proveQuorums({ definition }, settledIn(layout, roles))
+    return undefined
+  } catch (error) {
+    if (!(error instanceof QuorateError)) throw error
+    return error.message.split('\n')[0]
+  }
+}
+
+function hasCounts({ read, write }: KeyspaceDefinition): boolean {
+  return isCount(read) && isCount(write)
+}

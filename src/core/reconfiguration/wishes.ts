@@ -1,0 +1,179 @@
+/**
+ * What a wish makes of a layout. It changes the target or the list of members, and never the roles: plan.ts follows.
+ * Only `recover` begins a move itself.
+ */
+import { hasRole, isSpare, presentIn, setOf, type ClusterLayout, type Member } from '../model/membership/layout.ts'
+import { indexOf } from '../model/membership/membership.ts'
+import { POSITIONS_MAX } from '../model/quorum/quorum.ts'
+import type { Wish, Wished } from '../protocol/layout-message.ts'
+import { MovingKeys } from '../recovery/moving-keys.ts'
+import { withRemoved } from './plan.ts'
+import { rolesFor, whyNotRoles, type RoleFacts } from './roles.ts'
+
+export interface WishFacts extends RoleFacts {
+  /** The first members that have never been there, as a set of indexes. Empty once the cluster has been whole. */
+  readonly unseen: number
+}
+
+/** The layout itself if it has what is wished for. */
+export type Outcome = ClusterLayout | Pick<Wished, 'verdict' | 'why'>
+
+type Of<Kind> = Extract<Wish, { readonly kind: Kind }>
+
+/** Layouts that a lost majority may have chosen, and nobody else knows, have lower numbers than a forced one. */
+const FORCED_GAP = 2 ** 16
+
+export function granting(layout: ClusterLayout, wish: Wish, facts: WishFacts): Outcome {
+  switch (wish.kind) {
+    case 'nothing':
+      return layout
+    case 'add':
+      return adding(layout, wish, facts)
+    case 'remove':
+      return leaving(layout, { target: layout.target.filter((id) => id !== wish.id), out: [wish.id] }, facts)
+    case 'hand-over':
+      return handingOver(layout, wish.id, facts)
+    case 'set':
+      return leaving(layout, { target: wish.ids, out: layout.target.filter((id) => !wish.ids.includes(id)) }, facts)
+    case 'copies': {
+      const wanted = { ...layout.now.copies, ...layout.next?.copies, ...layout.copies }
+      if (wanted[wish.keyspace] === wish.n) return layout
+      return checked({ ...layout, copies: { ...layout.copies, [wish.keyspace]: wish.n } }, facts)
+    }
+    case 'record':
+      return recording(layout, wish)
+    case 'recover':
+      return recovering(layout, wish.lost, facts)
+  }
+}
+
+function adding(layout: ClusterLayout, wish: Of<'add'>, facts: WishFacts): Outcome {
+  const { id, url, isSpare: waits } = wish
+  const isZoned = layout.founders[0]?.zone !== ''
+  const zone = isZoned ? wish.zone : ''
+  const known = layout.members[indexOf(layout, id)]
+  if (isZoned && zone === '') return refused('zone is missing: all members have one')
+  if (known?.isLeaving === true) return { verdict: 'later', why: `${id} is being removed` }
+  if (known !== undefined && (known.url !== url || known.zone !== zone)) {
+    return refused(
+      known.since === undefined ? `${id} is a member already` : `${id} was added with the address ${known.url}`,
+    )
+  }
+  const target = waits || layout.target.includes(id) ? layout.target : [...layout.target, id]
+  if (known !== undefined) return target === layout.target ? layout : checked({ ...layout, target }, facts)
+  const index = freeIndex(layout, id)
+  if (index < 0) return refused(`a cluster has at most ${POSITIONS_MAX} members at a time`)
+  const members = layout.members.map((member, at) => {
+    const told = wish.urls[at] ?? ''
+    return member.url === undefined && told !== '' ? { ...member, url: told } : member
+  })
+  members[index] = { id, zone, url, since: layout.number + 1 }
+  return waits ? { ...layout, members } : checked({ ...layout, members, target }, facts)
+}
+
+/** That of an earlier member with this id, or a new one, or the one that has been free for the longest time. */
+function freeIndex({ members }: ClusterLayout, id: string): number {
+  const former = members.findIndex((member) => member.id === id)
+  if (former >= 0 || members.length < POSITIONS_MAX) return former < 0 ? members.length : former
+  const oldest = Math.min(...members.map(({ removedIn = Infinity }) => removedIn))
+  return members.findIndex(({ removedIn }) => removedIn === oldest)
+}
+
+interface Change {
+  readonly target: readonly string[]
+  /** The ids of those that are to be removed. */
+  readonly out: readonly string[]
+}
+
+function leaving(layout: ClusterLayout, { target, out }: Change, facts: WishFacts): Outcome {
+  if (target.length === 0) return refused('a cluster needs at least one member')
+  const present = presentIn(layout)
+  const members = layout.members.map((member, index): Member => {
+    const { isLeaving = false, ...staying } = member
+    if (!present.includes(index)) return member
+    if (target.includes(member.id)) return isLeaving && member.isGivenUp !== true ? staying : member
+    if (isLeaving || !out.includes(member.id)) return member
+    return { ...member, isLeaving: true, ...((facts.unseen & (1 << index)) !== 0 && { isGivenUp: true }) }
+  })
+  const givenUp = present.find((index) => members[index]?.isGivenUp === true && target.includes(members[index].id))
+  if (givenUp !== undefined) return { verdict: 'later', why: `${members[givenUp]?.id} is being removed` }
+  const isSame = String(target.toSorted()) === String(layout.target.toSorted())
+  if (isSame && members.every((member, index) => member === layout.members[index])) return layout
+  // One that never had keys, and cannot be reached, has nothing to hand over.
+  const unused = present.filter((index) => {
+    return members[index]?.isLeaving === true && !hasRole(layout, index) && (facts.reached & (1 << index)) === 0
+  })
+  const later = withRemoved({ ...layout, members, target }, unused)
+  const hasHolder = (index: number): boolean => members[index]?.isLeaving === true && hasRole(layout, index)
+  // Processes of 0.2.0 would wait for one that is given up.
+  const { former: _, ...withoutFormer } = later
+  return checked(present.some(hasHolder) ? withoutFormer : later, facts)
+}
+
+function handingOver(layout: ClusterLayout, id: string, facts: WishFacts): Outcome {
+  if (!layout.target.includes(id)) return leaving(layout, { target: layout.target, out: [id] }, facts)
+  const spare = presentIn(layout).find((member) => facts.reached & (1 << member) && isSpare(layout, member))
+  if (spare === undefined) return { verdict: 'later', why: 'no other process is there to take its keys' }
+  const target = layout.target.map((other) => (other === id ? (layout.members[spare] as Member).id : other))
+  return leaving(layout, { target, out: [id] }, facts)
+}
+
+function recording(layout: ClusterLayout, { id, incarnation, isFirst }: Of<'record'>): Outcome {
+  const index = indexOf(layout, id)
+  const member = layout.members[index]
+  if (member?.incarnation === incarnation) return layout
+  if (member === undefined || (isFirst && hasRole(layout, index))) return refused(`${id} may have had other data`)
+  return { ...layout, members: layout.members.with(index, { ...member, incarnation }) }
+}
+
+/** The others keep their keys, and gather from each other whatever is left. */
+function recovering(layout: ClusterLayout, lost: readonly string[], facts: WishFacts): Outcome {
+  const present = presentIn(layout)
+  const out = present.filter((member) => lost.includes((layout.members[member] as Member).id))
+  const isBegun = out.every((member) => layout.members[member]?.isGivenUp === true)
+  if (layout.isForced === true && isBegun) return layout
+  const other = present.find((member) => out.includes(member) === ((facts.reached & (1 << member)) !== 0))
+  if (other !== undefined) {
+    return {
+      verdict: 'later',
+      why: `it ${out.includes(other) ? 'reaches' : 'cannot reach'} ${layout.members[other]?.id}`,
+    }
+  }
+  const holders = layout.now.holders.filter((member) => !out.includes(member))
+  if (holders.length === 0) return refused('none of the members that are left has keys')
+  const members = layout.members.map((member, index): Member => {
+    return out.includes(index) ? { ...member, isLeaving: true, isGivenUp: true } : member
+  })
+  const kept = layout.target.filter((id) => indexOf(layout, id) >= 0 && !lost.includes(id))
+  const target = [...new Set([...holders.map((holder) => (members[holder] as Member).id), ...kept])]
+  const staying = members.map(({ isLeaving, ...member }) => {
+    return isLeaving === true && !target.includes(member.id) ? { ...member, isLeaving } : member
+  })
+  const number = layout.number + FORCED_GAP
+  const next = rolesFor({ ...layout, copies: {} }, holders, facts)
+  const { founders, now } = layout
+  return { number, founders, members: staying, target, now, next, jointSince: number + 1, isForced: true }
+}
+
+/** The layout, unless it is known already that the cluster could not reach its target. */
+function checked(layout: ClusterLayout, facts: WishFacts): Outcome {
+  const holders = layout.target.map((id) => indexOf(layout, id)).toSorted((a, b) => a - b)
+  if (holders.includes(-1)) return layout
+  const next = rolesFor(layout, holders, facts)
+  const unfit = whyNotRoles(layout, next, facts)
+  if (unfit !== undefined) return refused(unfit)
+  const lost = layout.now.holders.filter((member) => {
+    return (
+      !holders.includes(member) && (facts.reached & (1 << member)) === 0 && layout.members[member]?.isGivenUp !== true
+    )
+  })
+  const why =
+    lost.length === 0 ? undefined : new MovingKeys(facts.definitions, { ...layout, next }).whyNotSealedBy(~setOf(lost))
+  if (why === undefined) return layout
+  const ids = lost.map((member) => layout.members[member]?.id).join(', ')
+  return refused(`${why}, since ${ids} cannot be reached. Start it, or give up what only it has with quorate recover`)
+}
+
+function refused(why: string): Outcome {
+  return { verdict: 'refused', why }
+}

@@ -1,0 +1,69 @@
+/**
+ * The fields of the messages about layouts. A layout travels as its JSON, as it is stored.
+ */
+import { parseLayout, type ClusterLayout } from '../../core/model/membership/layout.ts'
+import { POSITIONS_MAX } from '../../core/model/quorum/quorum.ts'
+import type { GroupVote, Wish, Wished } from '../../core/protocol/layout-message.ts'
+import { Malformed } from './bytes.ts'
+import { fields, flag, list, oneOf, only, text, uint16, uint8, union, whole, type Field } from './fields.ts'
+
+const LAYOUT_BYTES_MAX = 65_535
+const ID_BYTES_MAX = 64
+const URL_BYTES_MAX = 512
+const GROUP_BYTES_MAX = 300
+
+/** An empty text stands for none. */
+export const optionalLayout: Field<ClusterLayout | undefined> = {
+  write: (writer, value) => writer.text(JSON.stringify(value) ?? ''),
+  read: (reader) => {
+    const json = reader.text(LAYOUT_BYTES_MAX)
+    const layout = json === '' ? undefined : parseLayout(json)
+    if (json !== '' && layout === undefined) throw new Malformed('a layout makes no sense')
+    return layout
+  },
+}
+
+export const layout = only(
+  optionalLayout,
+  (value) => value !== undefined,
+  () => 'a layout is missing',
+) as Field<ClusterLayout>
+
+const id = text(ID_BYTES_MAX)
+const ids = list(uint8, id)
+/** By the index of a member; empty where it is not known. */
+export const urls: Field<readonly string[]> = list(uint8, text(URL_BYTES_MAX))
+
+export const wish: Field<Wish> = union<Wish>('wish', {
+  nothing: {},
+  add: { id, zone: id, url: text(URL_BYTES_MAX), isSpare: flag, urls },
+  remove: { id },
+  'hand-over': { id },
+  set: { ids },
+  copies: {
+    keyspace: whole,
+    n: only(
+      uint8,
+      (n) => n >= 1 && n <= POSITIONS_MAX,
+      (n) => `${n} is no number of copies`,
+    ),
+  },
+  record: { id, incarnation: whole, isFirst: flag },
+  recover: { lost: ids },
+})
+
+export const verdict: Field<Wished['verdict']> = oneOf(
+  ['granted', 'refused', 'later'],
+  (index) => `unknown verdict ${index}`,
+)
+
+/** Times are rounded up: a lease must not become shorter. */
+const span: Field<number> = { ...whole, write: (writer, ms) => whole.write(writer, Math.ceil(ms)) }
+
+export function votes(led: Field<GroupVote['led']>): Field<readonly GroupVote[]> {
+  const candidate = { generation: whole, proposer: whole, holder: id }
+  return list(
+    uint16,
+    fields<GroupVote>({ group: text(GROUP_BYTES_MAX), ...candidate, leaseMs: span, led, leftMs: span }),
+  )
+}

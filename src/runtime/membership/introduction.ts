@@ -1,0 +1,195 @@
+/**
+ * Asks for the layout before a process opens, at any addresses of members. So a client or a new replica needs one address, and
+ * nothing of the cluster's history.
+ */
+import { setTimeout as delay } from 'node:timers/promises'
+import { invalid, QuorateError } from '../../core/base/errors.ts'
+import type { ClusterLayout } from '../../core/model/membership/layout.ts'
+import { membershipFor } from '../../core/model/membership/membership.ts'
+import type { Wish, Wished } from '../../core/protocol/layout-message.ts'
+import { ByteReader } from '../codec/bytes.ts'
+import { readAnswer, readFrameHead, type MessageLimits } from '../codec/message-codec.ts'
+import { Outbox } from '../links/outbox.ts'
+import { CLOSE, refusalFor } from '../transport/close-codes.ts'
+import { OTHER_REPLICA } from '../transport/handshake.ts'
+import {
+  ANY_EPOCH,
+  ANYBODY,
+  type Dialer,
+  type DialOptions,
+  type Link,
+  type LinkIdentity,
+  type Network,
+} from '../transport/transport.ts'
+import { withAdditions } from '../upgrade/additions.ts'
+
+export interface IntroductionPlan extends Pick<DialOptions, 'secret' | 'encrypt' | 'tls' | 'limits' | 'faults'> {
+  readonly identity: Pick<LinkIdentity, 'clusterId' | 'id' | 'incarnation'>
+  /** Where to ask. */
+  readonly urls: readonly string[]
+  /** The layout that follows from the options. Replicas of 0.2.0 answer only those that know it. */
+  readonly assumed: ClusterLayout | undefined
+  readonly network: Network
+  readonly messages: MessageLimits
+}
+
+/** A layout, and by id where its members are reached. */
+export interface Introduced {
+  readonly layout: ClusterLayout
+  readonly urls: Readonly<Record<string, string>>
+}
+
+const LOOK_MS = 10
+const WISH_MS = 250
+/** Members tell what they know as soon as a link is up. */
+const AROUND_MS = 1_000
+const WAIT_MS = 10_000
+
+/** Whether a replica refuses because the options do not name the members as they are. */
+export function isOtherMembers({ message }: QuorateError): boolean {
+  return message.includes(OTHER_REPLICA) || message.includes(refusalFor(CLOSE.otherEpoch).reason)
+}
+
+export function wasRemoved(id: string): QuorateError {
+  return invalid(`replica ${id} was removed from the cluster: to use the id again, add it, and start it without data`)
+}
+
+/** What the first member tells that answers; `undefined` if none does. */
+export async function askForLayout(plan: IntroductionPlan): Promise<Introduced | undefined> {
+  const introduction = new Introduction(plan)
+  const endsAtMs = performance.now() + AROUND_MS
+  while (introduction.known === undefined && !introduction.hasFailed && performance.now() < endsAtMs)
+    await delay(LOOK_MS)
+  await introduction.close()
+  return introduction.known
+}
+
+/**
+ * Waits for a layout that has this process as a member. `next` says whether one does, or what to wish for it.
+ *
+ * Rejects with `QUORATE_UNAVAILABLE` if that takes too long, and with what the members refuse it for.
+ */
+export async function askToJoin(
+  plan: IntroductionPlan,
+  next: (known: Introduced) => 'member' | Wish | undefined,
+): Promise<Introduced> {
+  const { id } = plan.identity
+  const introduction = new Introduction(plan)
+  try {
+    for (const endsAtMs = performance.now() + WAIT_MS; performance.now() < endsAtMs; await delay(LOOK_MS)) {
+      const { known, refusal, answer } = introduction
+      const wish = known && next(known)
+      if (wish === 'member') return known as Introduced
+      if (known === undefined && refusal !== undefined) throw refusal
+      if (answer?.verdict === 'refused') throw invalid(`replica ${id} cannot join: ${answer.why}`)
+      if (wish !== undefined) introduction.ask(wish)
+    }
+  } finally {
+    await introduction.close()
+  }
+  const unknown = 'they do not know it. Add it with addMember or setMembers first'
+  const why = introduction.answer?.why ?? (introduction.isReached ? unknown : 'none of them can be reached')
+  throw new QuorateError('QUORATE_UNAVAILABLE', `replica ${id} cannot join the members that it names: ${why}`, {
+    retry: 'safe',
+  })
+}
+
+class Introduction {
+  known: Introduced | undefined
+  /** The last answer to a wish. */
+  answer: Wished | undefined
+  isReached = false
+  readonly #plan: IntroductionPlan
+  /** By address. */
+  readonly #dialers = new Map<string, Dialer>()
+  /** Addresses at which a replica of 0.2.0 has answered. */
+  readonly #older = new Set<string>()
+  readonly #closing: Promise<void>[] = []
+  #askAtMs = -Infinity
+  #asked = 0
+
+  constructor(plan: IntroductionPlan) {
+    this.#plan = plan
+    for (const url of plan.urls) this.#dial(url, ANY_EPOCH)
+  }
+
+  /** Whether no address has led to a member. */
+  get hasFailed(): boolean {
+    return this.#problems.every((problem) => problem !== undefined)
+  }
+
+  get refusal(): QuorateError | undefined {
+    return this.#problems.find((problem) => problem !== undefined && problem.code !== 'QUORATE_UNAVAILABLE')
+  }
+
+  /** Asks one member after the other, now and then. */
+  ask(wish: Wish): void {
+    const links = [...this.#dialers].flatMap(([url, { link }]) =>
+      link === undefined || this.#older.has(url) ? [] : [link],
+    )
+    const link = links[this.#asked % links.length]
+    if (link === undefined || performance.now() < this.#askAtMs) return
+    this.#askAtMs = performance.now() + WISH_MS
+    new Outbox(link.remote.epoch, link).sendNow({ kind: 'wish', id: ++this.#asked, wish })
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([...this.#closing, ...[...this.#dialers.values()].map((dialer) => dialer.close())])
+  }
+
+  get #problems(): readonly (QuorateError | undefined)[] {
+    const { assumed } = this.#plan
+    for (const [url, dialer] of this.#dialers) {
+      if (
+        assumed === undefined ||
+        this.#older.has(url) ||
+        dialer.problem === undefined ||
+        !isOtherMembers(dialer.problem)
+      )
+        continue
+      this.#older.add(url)
+      this.#closing.push(dialer.close())
+      this.#dial(url, membershipFor(assumed).epoch)
+    }
+    return [...this.#dialers.values()].map(({ problem }) => problem)
+  }
+
+  #dial(url: string, epoch: number): void {
+    const { identity, network, secret, encrypt, tls, limits, faults } = this.#plan
+    const handlers = {
+      up: () => void (this.isReached = true),
+      down: () => {},
+      frame: (link: Link, bytes: Uint8Array) => this.#read(url, link, bytes),
+      refused: () => {},
+    }
+    const local = { ...identity, role: 'client', epoch } as const
+    this.#dialers.set(
+      url,
+      network.dial({ url, remoteId: ANYBODY, local, secret, encrypt, tls, limits, faults, handlers }),
+    )
+  }
+
+  #read(url: string, { remote }: Link, bytes: Uint8Array): void {
+    if (remote.role !== 'node') return
+    const { messages, assumed } = this.#plan
+    const reader = new ByteReader(bytes)
+    readFrameHead(reader, remote.epoch)
+    while (!reader.done) {
+      const answer = readAnswer(reader, messages)
+      const before = this.known?.layout ?? assumed
+      if (answer.kind === 'wished') this.answer = answer
+      if (answer.kind === 'members' && before !== undefined)
+        this.#learn(withAdditions(before, answer.additions), { [remote.id]: url })
+      if (answer.kind !== 'layout') continue
+      const told = answer.layout.members.flatMap(({ id }, at) =>
+        answer.urls[at] ? [[id, answer.urls[at]] as const] : [],
+      )
+      this.#learn(answer.layout, { ...Object.fromEntries(told), [remote.id]: url })
+    }
+  }
+
+  #learn(layout: ClusterLayout, urls: Introduced['urls']): void {
+    const isLater = layout.number >= (this.known?.layout.number ?? 0)
+    if (isLater) this.known = { layout, urls: { ...this.known?.urls, ...urls } }
+  }
+}

@@ -1,0 +1,115 @@
+/**
+ * Members as 0.2.0 knows them: a list of those that were added or leave, each with its stage. Its processes tell each other that
+ * list, and its replicas store it.
+ *
+ * The layout with the number 0 is computed from it, so no key moves in an upgrade. A change that was under way goes on as a move.
+ */
+import { firstLayout, type ClusterLayout, type Member, type Roles } from '../../core/model/membership/layout.ts'
+import { OWN_KEYSPACE } from '../../core/model/records/own-records.ts'
+import type { RecordWrite } from '../../core/model/records/record.ts'
+
+const LEAVING = ['leaving', 'leaving 1', 'leaving 2', 'leaving 3', 'leaving 4', 'leaving 5'] as const
+/** Those of a member that was lost before it left. */
+const LOST = ['leaving 6', 'leaving 7', 'leaving 8', 'leaving 9'] as const
+
+/** Their places are their numbers in messages and on disk. */
+export const STAGES: readonly Progress[] = [
+  'known',
+  'removing',
+  'placed',
+  'closed',
+  'joined',
+  'removed',
+  ...LEAVING,
+  ...LOST,
+]
+
+export type Progress =
+  | 'known'
+  | 'removing'
+  | 'placed'
+  | 'closed'
+  | 'joined'
+  | 'removed'
+  | (typeof LEAVING | typeof LOST)[number]
+
+/** The later one is valid. */
+const COURSE: readonly Progress[] = ['known', 'removing', 'placed', 'closed', 'joined', ...LEAVING, ...LOST, 'removed']
+
+/** A member that was added, or one of the first members that leaves. */
+export interface Addition extends Pick<Member, 'id' | 'zone'> {
+  /** Where it could be reached at first. Empty for one of the first members. */
+  readonly url: string
+  readonly stage: Progress
+  /** If it is a voter that leaves, or has left: the index of the member that takes its position. */
+  readonly heir?: number
+}
+
+/** What processes of 0.2.0 have to be told; `undefined` if they cannot follow this layout. */
+export function additionsIn({ former }: ClusterLayout): readonly Addition[] | undefined {
+  return former === undefined ? undefined : (JSON.parse(former || '[]') as readonly Addition[])
+}
+
+/** The layout that also has these additions; the same one if they are no news. */
+export function withAdditions(layout: ClusterLayout, told: readonly Addition[]): ClusterLayout {
+  const known = additionsIn(layout)
+  if (layout.number > 0 || known === undefined) return layout
+  const isFounder = ({ id }: Addition): boolean => layout.founders.some((founder) => founder.id === id)
+  const [added, leaving] = [known.filter((one) => !isFounder(one)), known.filter(isFounder)]
+  for (const [at, addition] of told.filter((one) => !isFounder(one)).entries()) {
+    // Of two members that were added at one time, only one is stored by all others.
+    if ((added[at]?.id ?? addition.id) !== addition.id) break
+    added[at] = later(added[at], addition)
+  }
+  for (const addition of told.filter(isFounder)) {
+    const at = leaving.findIndex(({ id }) => id === addition.id)
+    const hasHeir = added[(addition.heir ?? -1) - layout.founders.length] !== undefined
+    if (hasHeir) leaving[at < 0 ? leaving.length : at] = later(leaving[at], addition)
+  }
+  const all = [...added, ...leaving]
+  return all.length === 0 || JSON.stringify(all) === layout.former ? layout : layoutOf(layout.founders, all)
+}
+
+function later(one: Addition | undefined, other: Addition): Addition {
+  return one !== undefined && COURSE.indexOf(one.stage) >= COURSE.indexOf(other.stage) ? one : other
+}
+
+function layoutOf(founders: ClusterLayout['founders'], all: readonly Addition[]): ClusterLayout {
+  const added = all.filter(({ id }) => !founders.some((founder) => founder.id === id))
+  const states = [...founders, ...added].map((member): Addition => {
+    return all.find(({ id }) => id === member.id) ?? { ...member, url: '', stage: 'joined' }
+  })
+  const leaves = (stage: Progress): boolean => stage === 'removing' || stage.startsWith('leaving')
+  const members = states.map(({ id, zone, url, stage }): Member => {
+    const fate = stage === 'removed' ? { removedIn: 0 } : leaves(stage) && { isLeaving: true as const }
+    return { id, zone, ...(url !== '' && { url }), ...fate }
+  })
+  const rolesWith = (holds: (stage: Progress) => boolean): Roles => {
+    const holders = [...states.keys()].filter((index) => holds(states[index]?.stage ?? 'removed'))
+    const voterAt = (index: number): number => {
+      const heir = states[index]?.heir ?? -1
+      return holders.includes(index) || heir <= index || heir >= states.length ? index : voterAt(heir)
+    }
+    return { holders, voters: [...founders.keys()].map(voterAt), copies: {} }
+  }
+  const now = rolesWith((stage) => stage === 'joined' || stage.startsWith('leaving'))
+  // From `placed` on, calls of 0.2.0 have a quorum of the replicas before and after.
+  const next = rolesWith((stage) => ['placed', 'closed', 'joined', 'leaving'].includes(stage))
+  const target = states.filter(({ stage }) => stage !== 'removed' && !leaves(stage)).map(({ id }) => id)
+  const move = String(now.holders) !== String(next.holders) && { next, jointSince: 0 }
+  return { ...firstLayout(founders), members, target, now, ...move, former: JSON.stringify(all) }
+}
+
+const KEY_PREFIX = '/member/'
+
+/** The additions among the own records of a replica of 0.2.0. */
+export function readAdditions(own: readonly RecordWrite[]): readonly Addition[] {
+  const read = own.flatMap(({ keyspace, key, record }) => {
+    if (keyspace !== OWN_KEYSPACE || !key.startsWith(KEY_PREFIX) || record.kind !== 'lww') return []
+    const [id = '', zone = '', url = '', heir] = new TextDecoder().decode(record.value ?? undefined).split('\n')
+    const member = Number(key.slice(KEY_PREFIX.length))
+    const stage = STAGES[record.at] ?? 'known'
+    return [{ member, addition: { id, zone, url, stage, ...(heir !== undefined && { heir: Number(heir) }) } }]
+  })
+  return read.toSorted((one, other) => one.member - other.member).map(({ addition }) => addition)
+}

@@ -1,0 +1,71 @@
+/**
+ * What is said on links to processes of 0.2.0, which know no layouts. They stay in the cluster until keys move for the first time,
+ * and no layout is chosen while one of them is connected.
+ */
+import type { ClusterLayout } from '../../core/model/membership/layout.ts'
+import { FEATURES } from '../../core/protocol/features.ts'
+import { additionsIn, type Addition, type Progress } from './additions.ts'
+
+/** The members that were added, ahead of all else that the sender says. */
+export interface InformMembers {
+  readonly kind: 'inform-members'
+  readonly additions: readonly Addition[]
+}
+
+/** The same, to a process that has dialed. */
+export interface KnownMembers {
+  readonly kind: 'members'
+  readonly additions: readonly Addition[]
+}
+
+/** A process of 0.2.0 asks to add or remove a member. */
+export interface Admit {
+  readonly kind: 'admit'
+  readonly id: number
+  readonly addition: Addition
+  readonly member: number
+  readonly binds: boolean
+  readonly token: number
+}
+
+export interface Admitted {
+  readonly kind: 'admitted'
+  readonly id: number
+  /** What speaks against it. */
+  readonly why: string
+  /** Whether that will not change by itself. */
+  readonly isFinal: boolean
+}
+
+/** A replica of 0.2.0 that is added or leaves asks for its next stage. It gets no answer, and goes on once it is upgraded. */
+export interface AdvanceRequest {
+  readonly kind: 'advance'
+  readonly id: number
+  readonly stage: Progress
+}
+
+export type OlderRequest = InformMembers | Admit | AdvanceRequest
+export type OlderAnswer = KnownMembers | Admitted
+
+/** Why a process with these features cannot be part of the cluster; `undefined` if it can. */
+export function whyTooOld(layout: ClusterLayout, features: number): string | undefined {
+  if ((features & FEATURES.layouts) !== 0) return undefined
+  const additions = additionsIn(layout)
+  const isKnown = additions !== undefined && (additions.length === 0 || (features & FEATURES.heirs) !== 0)
+  return isKnown ? undefined : 'the members have changed, and this version cannot know it; upgrade it'
+}
+
+/** What a process has to be told that has no layout from this one; `undefined` for nothing. */
+export function additionsFor(layout: ClusterLayout, isDialed: boolean): InformMembers | KnownMembers | undefined {
+  const additions = additionsIn(layout) ?? []
+  return additions.length === 0 ? undefined : { kind: isDialed ? 'inform-members' : 'members', additions }
+}
+
+export function refusalOf({ id }: Admit): Admitted {
+  return {
+    kind: 'admitted',
+    id,
+    why: 'it runs a later release: upgrade all processes, and change the members then',
+    isFinal: true,
+  }
+}
