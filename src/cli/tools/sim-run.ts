@@ -29,7 +29,7 @@ export interface Verdict {
  * `ap`: whatever the seed draws. `sloppy`: stand-ins wherever there are members to stand in. `cp`: registers. `leader`:
  * seats, leases and locks, beside a few calls. `led`: registers that a leader serves. `datatypes`: counters and sets beside
  * the calls of `ap`. `watch`: any of these keyspaces, with watchers. `members`:
- * replicas are replaced and added, in keyspaces of each kind. `drops`: keyspaces of each kind are dropped and created again, or
+ * processes are replaced, and members and copies change, in keyspaces of each kind. `drops`: keyspaces of each kind are dropped and created again, or
  * their quorums are changed.
  */
 export const PROFILES = ['ap', 'sloppy', 'cp', 'leader', 'led', 'datatypes', 'watch', 'members', 'drops'] as const
@@ -59,17 +59,10 @@ function membersSetting(seed: number): Omit<SimulateOptions, 'seed'> {
   const replicas = seed % 8 < 4 ? 3 : 5
   const majority = (replicas + 1) / 2
   const keyspace = { n: replicas, r: majority, w: majority, sloppy: false }
-  // In some blocks of 16 seeds a member is added as well, may be removed while it copies, or leaves once it has joined.
-  // Or one of the first members leaves then.
+  // In most blocks of 16 seeds the cluster gets one target after the other, in some with as few as one member.
   const block = Math.floor(seed / 16) % 8
-  const nemesis = {
-    replaced: 3,
-    permanent: false,
-    adds: block >= 2 && block <= 6,
-    removes: block === 6,
-    leaves: block === 4,
-    voterLeaves: block === 3 || block === 5,
-  }
+  const targets = block < 2 ? 0 : 1 + ((Math.floor(seed / 128) + block) % 6)
+  const nemesis = { replaced: 3, permanent: false, targets, fewest: block % 3 === 0 ? 1 : 3 }
   const durationMs = 40_000
   const hasMore = seed % 16 >= 8
   const around = { replicas, nemesis, workload: { durationMs }, watchers: hasMore ? 1 : 0 }

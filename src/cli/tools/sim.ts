@@ -27,7 +27,7 @@ export const simCommand: Command = {
       help:
         'workload: ap, the default; sloppy, with fallback replicas; cp, registers; led, registers with a leader; ' +
         'leader, elections and locks; datatypes, counters and sets; watch, with watchers of all keys; ' +
-        'members, replicas that are replaced and added; drops, keyspaces that are dropped and created again',
+        'members, replicas that are replaced, added and removed; drops, keyspaces that are dropped and created again',
     },
     seed: { value: 'N', help: 'seed of the first run; each further run adds 1. Random by default' },
     runs: { value: 'N', help: 'number of runs, 1 by default' },

@@ -276,10 +276,15 @@ export class AntiEntropy {
   /** Requests a session with every peer that shares partitions. The next `tick` begins the first. */
   requestSessions(): RequestedSessions {
     const { members } = this.#owner.membership
-    const peers = members.map((_, peer) => peer).filter((peer) => this.#shares(peer))
+    const peers = members.map((_, peer) => peer).filter((peer) => this.exchangesWith(peer))
     const from = this.#sequence + 1
     this.#schedule.demand(peers)
     return { peers, from }
+  }
+
+  /** Whether this replica begins sessions with a peer. One that only copies so far asks the others, one after the other. */
+  exchangesWith(peer: number): boolean {
+    return rolesInUse(this.#owner.membership.layout).some(({ holders }) => holders.includes(peer)) && this.#shares(peer)
   }
 
   /** Begins sessions with these peers as soon as they can be reached. */
@@ -412,13 +417,7 @@ export class AntiEntropy {
   #beginNext(now: Now, step: Step): void {
     const nowMs = now.monoMs
     while (this.#running === undefined && this.#isReady) {
-      // One that is being added asks the others, one after the other.
-      const roles = rolesInUse(this.#owner.membership.layout)
-      const isFree = (other: number): boolean => {
-        return (
-          this.#shares(other) && !this.#missed.isBringing(other) && roles.some(({ holders }) => holders.includes(other))
-        )
-      }
+      const isFree = (other: number): boolean => this.exchangesWith(other) && !this.#missed.isBringing(other)
       const peer = this.#schedule.next(nowMs, isFree)
       if (peer === undefined) return
       const running = this.#sessionWith(peer, this.#schedule.began(peer), nowMs)

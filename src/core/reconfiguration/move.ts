@@ -12,7 +12,7 @@ import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts
 import type { ResolvedCore } from '../model/options/options.ts'
 import type { ElectionVoter } from '../elections/election-voter.ts'
 import type { Now, Step } from '../protocol/step.ts'
-import { MovingKeys } from '../recovery/moving-keys.ts'
+import { movingKeysOf, type MovingKeys } from '../recovery/moving-keys.ts'
 import type { Recovery } from '../recovery/recovery.ts'
 import { SessionRounds, type Copying } from './session-round.ts'
 
@@ -33,9 +33,6 @@ export class MoveStep {
   readonly #config: MoveConfig
   readonly #layout: ClusterLayout
   readonly #copying: SessionRounds
-  /** For which definitions `#moving` is. */
-  #known = -1
-  #moving: MovingKeys | undefined
   #hasKeys = false
   #hasVotes = false
   #beganAtMs: number | undefined
@@ -83,12 +80,6 @@ export class MoveStep {
   }
 
   get #movingKeys(): MovingKeys {
-    const { definitions, antiEntropy } = this.#config
-    const known = antiEntropy.definitionsHash()
-    if (this.#moving === undefined || this.#known !== known) {
-      this.#moving = new MovingKeys(definitions.values(), this.#layout)
-      this.#known = known
-    }
-    return this.#moving
+    return movingKeysOf([...this.#config.definitions.values()], this.#layout)
   }
 }

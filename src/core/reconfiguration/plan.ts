@@ -4,7 +4,7 @@
 import { givenUpIn, hasRole, presentIn, setOf, type ClusterLayout, type Roles } from '../model/membership/layout.ts'
 import { indexOf } from '../model/membership/membership.ts'
 import type { Surveyed } from '../protocol/layout-message.ts'
-import { MovingKeys } from '../recovery/moving-keys.ts'
+import { movingKeysOf } from '../recovery/moving-keys.ts'
 import { rolesFor, whyNotRoles, type RoleFacts } from './roles.ts'
 
 export interface PlanFacts extends RoleFacts {
@@ -67,7 +67,7 @@ function whyNotReady(layout: ClusterLayout, id: string, { reached, reports }: Pl
 
 /** From copying to both quorums, and from these to the new roles. */
 function advance(layout: ClusterLayout, next: Roles, { definitions, reached, reports }: PlanFacts): PlanStep {
-  const moving = new MovingKeys(definitions, layout)
+  const moving = movingKeysOf(definitions, layout)
   const where = (holds: (report: Surveyed) => boolean): number =>
     setOf([...reports].flatMap(([member, report]) => (holds(report) ? [member] : [])))
   const done = where(({ isDone }) => isDone)
@@ -80,7 +80,8 @@ function advance(layout: ClusterLayout, next: Roles, { definitions, reached, rep
     return unfit ?? moving.whyNotSealedBy(able) ?? { ...layout, jointSince: layout.number + 1 }
   }
   // Calls would fail until the members that are missing return.
-  if (unfit !== undefined) return withoutMove(layout)
+  const isStuck = !isForced && busy !== undefined && moving.whyNotSealedBy(reached | givenUpIn(layout)) !== undefined
+  if (unfit !== undefined || isStuck) return withoutMove(layout)
   if (busy !== undefined) return `${idOf(layout, busy)} gathers what it lacks`
   const why = isForced ? undefined : moving.whyNotServedBy(done)
   if (why !== undefined) return why

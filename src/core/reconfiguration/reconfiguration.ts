@@ -49,11 +49,15 @@ const ROUND_BEATS = 2
 const TURN_BEATS = 5
 /** How long calls have to end after a move, before a member that they may use is removed. */
 const CALM_BEATS = 0.25
+/** How long a member can be silent during a move, before the move goes on without it or is taken back. */
+const SILENT_BEATS = 2
 
 export class Reconfiguration {
   readonly #config: ReconfigurationConfig
   readonly #acceptor: LayoutAcceptor
   readonly #reports = new Map<number, Surveyed>()
+  /** By member: when it could last be reached. */
+  readonly #reachedAtMs: number[] = []
   #move: MoveStep | undefined
   #round: LayoutRound | undefined
   /** The wish for which the round is. */
@@ -185,8 +189,11 @@ export class Reconfiguration {
   }
 
   #facts(nowMs: number): WishFacts {
-    const { index, definitions, usable, recovery } = this.#config
-    const reached = setOf(presentIn(this.#layout).filter((member) => member === index || usable(member, nowMs)))
+    const { index, definitions, usable, recovery, options } = this.#config
+    const silentMs = this.#layout.next === undefined ? 0 : SILENT_BEATS * options.heartbeatMs
+    const present = presentIn(this.#layout)
+    for (const member of present) if (member === index || usable(member, nowMs)) this.#reachedAtMs[member] = nowMs
+    const reached = setOf(present.filter((member) => nowMs - (this.#reachedAtMs[member] ?? -Infinity) <= silentMs))
     return { definitions: [...definitions.values()], reached, unseen: recovery.unseen & ~reached }
   }
 

@@ -12,6 +12,7 @@ interface RequestedSessions {
 /** Anti-entropy, as far as copying needs it. */
 export interface Copying {
   requestSessions(): RequestedSessions
+  exchangesWith(peer: number): boolean
   /** By peer. */
   readonly lastSessions: ReadonlyMap<number, { readonly sequence: number; readonly outcome: string }>
   definitionsHash(): number
@@ -39,7 +40,8 @@ class SessionRound {
     if (this.#known !== this.#antiEntropy.definitionsHash()) return 'failed'
     const { peers, from } = this.#requested
     const last = peers.map((peer) => this.#antiEntropy.lastSessions.get(peer))
-    if (!last.every((session) => session !== undefined && session.sequence >= from)) return 'running'
+    const missing = peers.find((_, at) => (last[at]?.sequence ?? -1) < from)
+    if (missing !== undefined) return this.#antiEntropy.exchangesWith(missing) ? 'running' : 'failed'
     const counts = ['done', ...(this.#among === 'all' ? [] : ['unreachable'])]
     return last.every((session) => counts.includes(session?.outcome ?? '')) ? 'done' : 'failed'
   }

@@ -15,7 +15,7 @@ import {
   type PreferenceList,
 } from '../model/membership/placement.ts'
 import { meetsAllElections } from '../model/membership/voters.ts'
-import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
+import { requestFingerprint, type KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import { firstPositions } from '../model/quorum/quorum.ts'
 import { intersects, quorumsOn, type ListQuorums, type Sessions } from './recovery-quorum.ts'
 
@@ -31,6 +31,21 @@ export interface GatheredFrom extends Sessions {
   /** Those of them that vote in a CP keyspace. */
   readonly votersOf: (definition: KeyspaceDefinition) => number
 }
+
+/** By layout, and by the definitions. */
+const KNOWN = new WeakMap<ClusterLayout, Map<string, MovingKeys>>()
+
+/** Ranks the partitions of each keyspace only once for each layout. */
+export function movingKeysOf(definitions: readonly KeyspaceDefinition[], layout: ClusterLayout): MovingKeys {
+  const name = String(definitions.map(requestFingerprint).toSorted((a, b) => a - b))
+  const known = KNOWN.get(layout) ?? new Map<string, MovingKeys>()
+  const keys = known.get(name) ?? new MovingKeys(definitions, layout)
+  if (known.size >= KNOWN_MAX) known.clear()
+  KNOWN.set(layout, known.set(name, keys))
+  return keys
+}
+
+const KNOWN_MAX = 8
 
 export class MovingKeys {
   readonly #parts: readonly Part[]

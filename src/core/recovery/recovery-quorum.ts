@@ -15,9 +15,9 @@ import { quorumPairs, type KeyspaceDefinition } from '../model/options/keyspace-
 import { fitting, layoutOf } from '../model/membership/prove-quorums.ts'
 import type { Membership } from '../model/membership/membership.ts'
 import { partsOf, placementOf, positionsOf, type PreferenceList } from '../model/membership/placement.ts'
-import { withCopies } from '../model/options/copies.ts'
+import { isCount, withCopies } from '../model/options/copies.ts'
 import { compile } from '../model/quorum/compile.ts'
-import { count, firstPositions, type Quorum } from '../model/quorum/quorum.ts'
+import { count, CountQuorum, firstPositions, type Quorum } from '../model/quorum/quorum.ts'
 
 /** The replicas with which sessions have completed since they began to count, as sets of member indexes. */
 export interface Sessions {
@@ -96,11 +96,14 @@ export function quorumsOn(
   definition: KeyspaceDefinition,
   membership: Pick<Membership, 'members'>,
 ): ListQuorums {
-  const layout = layoutOf(list, membership, '')
-  const quorums = (side: 'read' | 'write'): Quorum[] =>
-    quorumPairs(withCopies(definition, list.replicas.length))
-      .flatMap((pair) => fitting(pair[side], layout))
-      .map((expression) => compile(expression, { names: layout.replicas }))
+  const { length } = list.replicas
+  const compiled = (text: string): readonly Quorum[] => {
+    if (isCount(text)) return [new CountQuorum(Number(text), firstPositions(length))]
+    const layout = layoutOf(list, membership, '')
+    return fitting(text, layout).map((expression) => compile(expression, { names: layout.replicas }))
+  }
+  const pairs = quorumPairs(withCopies(definition, length))
+  const quorums = (side: 'read' | 'write'): Quorum[] => pairs.flatMap((pair) => compiled(pair[side]))
   return { list, reads: quorums('read'), writes: quorums('write') }
 }
 

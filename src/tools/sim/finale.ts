@@ -13,7 +13,7 @@ import type { StoredRecord } from '../../core/model/records/record.ts'
 import { Caller, type CallerSurroundings, type Manner, type PutOutcome } from './workloads/caller.ts'
 import type { Seen } from './workloads/history.ts'
 import { RegisterCaller, type Held } from './workloads/register-caller.ts'
-import type { Adding } from './nemesis/adding.ts'
+import type { Retargeting } from './nemesis/retargeting.ts'
 import type { Host } from './world/host.ts'
 import type { Nemesis } from './nemesis/nemesis.ts'
 import type { Promises } from './plans/guarantees.ts'
@@ -29,8 +29,8 @@ export interface FinaleParts {
   readonly core: readonly number[]
   /** After this time replicas must be equal without any read; 0 if this is not checked. */
   readonly unreadMs: number
-  /** Where a member is added. */
-  readonly adding: Adding | undefined
+  /** Where the members change. */
+  readonly retargeting: Retargeting | undefined
   /** Whether tombstones are removed during the run, which does not happen on all replicas at once. */
   readonly reaps: boolean
   readonly processes: () => number
@@ -46,8 +46,8 @@ const TRIES_LED = 40
 const PAUSE_MS = 1000
 /** Enough for some sessions with repeated requests. */
 const CATCH_UP_MS_MAX = 30_000
-/** All others take keys over, one after the other. */
-const DEPARTURE_MS_MAX = 120_000
+/** For the moves that faults have held up. */
+const TARGET_MS_MAX = 120_000
 /** Enough for some rounds of hinted handoff with delays. */
 const HANDOFF_MS_MAX = 90_000
 /** A repair that is delayed for too long is refused, and left to the next read. */
@@ -87,11 +87,11 @@ export class Finale {
   play(): void {
     const { around, nemesis, hosts, core } = this.#parts
     nemesis.heal()
-    this.#waitForMember()
+    this.#waitForTarget()
     const healedUs = around.simulator.nowUs
     around.simulator.runFor(SETTLE_MS)
-    const isWorking = ({ config, hasLeft }: Host): boolean => {
-      return config.disk === undefined || (!hasLeft && core.includes(config.index))
+    const isWorking = ({ config, hasLeft, isWaiting }: Host): boolean => {
+      return config.disk === undefined || (!hasLeft && !isWaiting && core.includes(config.index))
     }
     const working = hosts.filter(isWorking)
     for (const host of working) this.#checkSettled(host, healedUs)
@@ -108,11 +108,10 @@ export class Finale {
     this.#finish(working)
   }
 
-  /** A member is added, and leaves, only when all others have recovered. */
-  #waitForMember(): void {
-    const { adding, around } = this.#parts
-    around.simulator.runWhile(() => adding?.isPending === true, DEPARTURE_MS_MAX)
-    if (adding?.isPending === true) this.problems.push('after healing, the members have not reached their target')
+  #waitForTarget(): void {
+    const { retargeting, around } = this.#parts
+    around.simulator.runWhile(() => retargeting?.isPending === true, TARGET_MS_MAX)
+    if (retargeting?.isPending === true) this.problems.push('after healing, the members have not reached their target')
   }
 
   /** Waits until all replicas have recovered. */
@@ -122,8 +121,8 @@ export class Finale {
     for (const { config, isLost } of working) {
       if (isLost) this.problems.push(`${config.name} has not caught up after healing`)
     }
-    const { adding, promises } = this.#parts
-    if (adding !== undefined) promises.moved(adding.layout)
+    const { retargeting, promises } = this.#parts
+    if (retargeting !== undefined) promises.moved(retargeting.layout)
   }
 
   /** Waits until all hints are delivered. */

@@ -28,6 +28,7 @@ export {
   type SimulationStats,
 } from './run.ts'
 export type { ClusterPlan, GivenKeyspace, HostPlan } from './plans/cluster-plan.ts'
+export type { GivenChanges } from './plans/members-plan.ts'
 export type { Weights, WorkloadPlan } from './plans/workload-plan.ts'
 export type {
   ApFunction,

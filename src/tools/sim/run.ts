@@ -10,7 +10,8 @@ import { Random } from '../../core/base/random.ts'
 import { voterCount } from '../../core/model/membership/voters.ts'
 import { majorityOf } from '../../core/model/quorum/quorum.ts'
 import { Altering } from './workloads/altering.ts'
-import { Adding, canBeAdded, canLoseOne, votersThatCanLeave, withAdded } from './nemesis/adding.ts'
+import { Retargeting } from './nemesis/retargeting.ts'
+import { drawChanges, withAdded, type GivenChanges, type TargetChange } from './plans/members-plan.ts'
 import type { Breakage } from './world/breakage.ts'
 import { Texts, type CallerSurroundings } from './workloads/caller.ts'
 import { Changes } from './workloads/datatypes.ts'
@@ -39,6 +40,7 @@ import { Rivalry } from './workloads/competing-opens.ts'
 import { Simulator } from './world/simulator.ts'
 import { finishWatchers, Watcher } from './workloads/watcher.ts'
 import { drawWorkload, type WorkloadPlan } from './plans/workload-plan.ts'
+import { USUAL_COPIES } from '../../core/model/options/quorum-options.ts'
 
 export interface SimulateOptions {
   /** Determines everything that is not given. */
@@ -63,7 +65,7 @@ export interface SimulateOptions {
   readonly exchangeMs?: number
   /** The grace period of tombstones; 0 for longer than any run. */
   readonly horizonMs?: number
-  readonly nemesis?: {
+  readonly nemesis?: GivenChanges & {
     /** The enabled classes of faults. */
     readonly classes?: readonly FaultClass[]
     /** The faults, instead of drawn ones. */
@@ -74,14 +76,6 @@ export interface SimulateOptions {
     readonly permanent?: boolean
     /** How many replicas are replaced at most; none by default. */
     readonly replaced?: number
-    /** Whether a member is added during the run, if its keyspace allows that. False by default. */
-    readonly adds?: boolean
-    /** Whether it is removed again, if no keys are placed there by then. False by default. */
-    readonly removes?: boolean
-    /** Whether it leaves again once it has joined. False by default. */
-    readonly leaves?: boolean
-    /** Whether one of the first members leaves then, if the quorums allow it. False by default. */
-    readonly voterLeaves?: boolean
   }
   /** A deliberate fault, which the checkers have to find. */
   readonly breakage?: Breakage
@@ -215,9 +209,6 @@ function streamsOf(seed: number): Streams {
 /** The time for a last look at all transactions. */
 const AUDIT_MS = 60_000
 
-/** Most members still copy after so long. */
-const REMOVED_MS_MAX = 12_000
-
 class Run {
   readonly #options: SimulateOptions
   readonly #streams: Streams
@@ -229,7 +220,8 @@ class Run {
   readonly #hosts: Host[]
   readonly #places: Places
   readonly #replacing: Replacing
-  readonly #adding: Adding | undefined
+  readonly #targets: readonly TargetChange[]
+  readonly #retargeting: Retargeting | undefined
   #processes = 0
 
   constructor(options: SimulateOptions) {
@@ -240,11 +232,10 @@ class Run {
     const draws = { systems, standIns, exchanges, reaping }
     const setting = { replicas, zones, keyspace, breakage, exchangeMs, horizonMs, ...draws }
     const drawnCluster = drawCluster(this.#streams.cluster, setting)
-    const isAdded = options.nemesis?.adds === true && canBeAdded(drawnCluster)
-    const { cluster: planned, leadership } = this.#drawCluster(isAdded ? withAdded(drawnCluster) : drawnCluster)
+    const { cluster: planned, leadership } = this.#drawCluster(withAdded(drawnCluster, options.nemesis ?? {}))
     const workload = this.#drawWorkload(planned)
     const { keys, readLevels } = workload
-    this.#promises = new Promises({ cluster: planned, breakage, keys, readLevels, isAltered: options.alters === true })
+    this.#promises = new Promises({ cluster: planned, breakage, keys, readLevels, isAltered: this.#changesQuorums })
     const drawn = this.#drawNemesis(planned, workload)
     const cluster =
       leadership === undefined ? withLeases(planned, drawn, { random: this.#streams.leadership, breakage }) : planned
@@ -273,30 +264,31 @@ class Run {
       addresses: losses.map((_, at) => cluster.hosts.length + at),
       hasElections: this.#hasElections,
     })
-    this.#adding = isAdded ? this.#addingOf(cluster) : undefined
+    this.#targets = this.#drawTargets(drawnCluster)
+    const around = {
+      simulator: this.#simulator,
+      random: this.#streams.adding,
+      hosts: this.#hosts,
+      replacing: this.#replacing,
+    }
+    this.#retargeting = this.#targets.length === 0 ? undefined : new Retargeting({ ...around, changes: this.#targets })
   }
 
-  #addingOf(cluster: ClusterPlan): Adding {
-    const { membership, keyspace } = cluster
-    const { leaves, voterLeaves } = this.#options.nemesis ?? {}
-    const { writeLevels } = this.#drawn.workload
-    const random = this.#streams.adding
-    const host = this.#hosts[membership.members.length] as Host
-    const atMs = random.below(Math.ceil(this.#drawn.workload.durationMs / 2))
-    const leavers = voterLeaves === true ? votersThatCanLeave(cluster) : leaves === true ? [host.config.index] : []
-    return new Adding({
-      simulator: this.#simulator,
-      random,
-      hosts: this.#hosts,
-      host,
-      replacing: this.#replacing,
-      atMs,
-      removedAfterMs: this.#options.nemesis?.removes === true ? random.below(REMOVED_MS_MAX) : undefined,
-      leaver: leavers.length > 1 ? random.pick(leavers) : leavers[0],
-      // Where a key cannot lose a replica, nobody has what the lost one knew.
-      isLostFirst:
-        this.#options.seed % 3 === 0 && this.#lossesMax({ keyspace, writeLevels }) > 0 && canLoseOne(cluster),
-    })
+  #drawTargets(cluster: ClusterPlan): readonly TargetChange[] {
+    const { seed, nemesis: given = {}, datatypes = false, drops = false } = this.#options
+    const { durationMs, writeLevels } = this.#drawn.workload
+    // Where a key cannot lose a replica, nobody has what the lost one knew.
+    const mayLose = seed % 3 === 0 && this.#lossesMax({ ...cluster, writeLevels }) > 0
+    return drawChanges(this.#streams.adding, { cluster, given, durationMs, mayLose, hasOthers: datatypes || drops })
+  }
+
+  /** Whether the default levels are others later. */
+  get #changesQuorums(): boolean {
+    return this.#options.alters === true || this.#hasTargets
+  }
+
+  get #hasTargets(): boolean {
+    return (this.#options.nemesis?.targets ?? 0) > 0
   }
 
   play(): SimulationRun {
@@ -307,7 +299,7 @@ class Run {
     const around = this.#around(recorder)
     const lossesMax = this.#lossesMax({ ...this.#drawn.cluster, ...workload })
     // If a majority has lost its votes, nothing is guaranteed.
-    const members = this.#drawn.cluster.membership.members.length
+    const members = this.#hasTargets ? USUAL_COPIES : this.#drawn.cluster.membership.founders
     const replicas = hosts.filter(({ config }) => config.disk !== undefined).length
     const forgetful = this.#hasElections && {
       forgetfulMax: voterCount(members) - majorityOf(voterCount(members)),
@@ -316,7 +308,7 @@ class Run {
     const nemesis = new Nemesis({ simulator, network: this.#network, hosts, replacing, plan, lossesMax, ...forgetful })
     for (const host of hosts) host.start()
     nemesis.start()
-    this.#adding?.start()
+    this.#retargeting?.start()
     const clients = this.#clients(around)
     for (const client of clients) client.start()
     const rivalry = this.#rivalry()
@@ -368,8 +360,8 @@ class Run {
       hosts: this.#hosts,
       promises: this.#promises,
       core: nemesis.core,
-      adding: this.#adding,
-      unreadMs: cluster.healsUnread && this.#adding === undefined ? 2 * cluster.options.exchangeMs : 0,
+      retargeting: this.#retargeting,
+      unreadMs: cluster.healsUnread && this.#retargeting === undefined ? 2 * cluster.options.exchangeMs : 0,
       reaps: cluster.reaps,
       processes: () => this.#processes++,
     })
@@ -406,9 +398,7 @@ class Run {
     const sloppy = keyspace.definition.sloppy === true
     const setting = { n, isLww: conflicts === 'lww', callTexts, sloppy, maps: this.#streams.maps }
     const plan = drawWorkload(this.#streams.workload, setting, this.#options.workload)
-    return conflicts === 'registers' || this.#options.alters === true
-      ? { ...plan, readLevels: [], writeLevels: [] }
-      : plan
+    return conflicts === 'registers' || this.#changesQuorums ? { ...plan, readLevels: [], writeLevels: [] } : plan
   }
 
   #drawNemesis({ hosts, keyspace }: ClusterPlan, { durationMs, writeLevels }: WorkloadPlan): NemesisPlan {
@@ -439,6 +429,7 @@ class Run {
    */
   #lossesMax({ keyspace, writeLevels }: Pick<ClusterPlan, 'keyspace'> & Pick<WorkloadPlan, 'writeLevels'>): number {
     const { mode, n, read, write } = keyspace.definition
+    if (this.#hasTargets) return (this.#options.nemesis?.fewest ?? USUAL_COPIES) < USUAL_COPIES ? 0 : 1
     // Later quorums can have two replicas, which one acceptor without its disk and another one would be.
     if (mode === 'cp' && this.#options.alters === true) return 1
     if (mode === 'cp') return Math.max(0, n - Math.max(Number(read), Number(write))) || 0
@@ -513,6 +504,8 @@ class Run {
       hosts: this.#hosts,
       definition: cluster.keyspace.definition,
       durationMs: workload.durationMs,
+      survivesLoss: this.#targets.some(({ lost }) => lost !== undefined),
+      copiesMax: this.#hasTargets ? USUAL_COPIES : Infinity,
     })
   }
 
@@ -567,7 +560,7 @@ class Run {
     const { events, nowUs } = this.#simulator
     const { ok, fail, info } = recorder
     const replaced = this.#replacing.former.length
-    const added = this.#adding?.isOver === true ? 1 : 0
+    const added = this.#retargeting?.added ?? 0
     return {
       ...this.#network.stats,
       events,

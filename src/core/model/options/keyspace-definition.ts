@@ -65,13 +65,17 @@ export function afterDrops(definition: KeyspaceDefinition, drops: number): Keysp
 
 /** The number of a keyspace on disk, and in messages between replicas: 52 bits, never 0. Changes of its options leave it. */
 export function definitionFingerprint(definition: KeyspaceDefinition): number {
-  return definition.revised?.origin ?? fingerprint(definitionText(definition))
+  return definition.revised?.origin ?? requestFingerprint(definition)
 }
 
 /** The number by which coordinators name a keyspace. It is another one after each step of a change of its options. */
 export function requestFingerprint(definition: KeyspaceDefinition): number {
-  return fingerprint(definitionText(definition))
+  let known = FINGERPRINTS.get(definition)
+  if (known === undefined) FINGERPRINTS.set(definition, (known = fingerprint(definitionText(definition))))
+  return known
 }
+
+const FINGERPRINTS = new WeakMap<KeyspaceDefinition, number>()
 
 /** The number of the options alone, whatever has happened to keyspaces of the name. */
 export function optionsFingerprint(definition: KeyspaceDefinition): number {

@@ -9,6 +9,7 @@ import { definitionText, type KeyspaceDefinition } from '../../../core/model/opt
 import type { OpenResult } from '../../../core/registry/open.ts'
 import type { Host } from '../world/host.ts'
 import type { Simulator } from '../world/simulator.ts'
+import { majorityOf } from '../../../core/model/quorum/quorum.ts'
 
 export interface RivalryParts {
   readonly simulator: Simulator
@@ -18,6 +19,10 @@ export interface RivalryParts {
   readonly definition: KeyspaceDefinition
   /** The time in which keyspaces are opened. */
   readonly durationMs: number
+  /** Whether a member is lost and removed, which no keyspace allows in which one replica is a quorum. */
+  readonly survivesLoss: boolean
+  /** More copies would keep members from leaving. */
+  readonly copiesMax: number
 }
 
 const NAMES = ['rival1', 'rival2']
@@ -58,12 +63,13 @@ export class Rivalry {
 
   /** One of two definitions, or `undefined` to adopt the registered one. */
   #definition(name: string): KeyspaceDefinition | undefined {
-    const { random, definition } = this.#parts
+    const { random, definition, survivesLoss, copiesMax } = this.#parts
     const kind = random.below(5)
     if (kind === 0) return undefined
-    const { n } = definition
-    const [read, write] = kind < 3 ? [1, n] : [n, 1]
-    return { ...definition, name, read: String(read), write: String(write) }
+    const n = definition.leader === true ? definition.n : Math.min(definition.n, copiesMax)
+    const few = survivesLoss ? majorityOf(n) : 1
+    const [read, write] = kind < 3 ? [few, n] : [n, few]
+    return { ...definition, name, n, read: String(read), write: String(write) }
   }
 
   #opened(name: string, result: unknown): void {

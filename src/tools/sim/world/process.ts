@@ -215,7 +215,7 @@ export class Process {
   receive(parcel: Parcel, now: Now): void {
     const { host, life, succession = 0 } = parcel.from
     const { breakage, places } = this.#config
-    if (parcel.layout !== undefined) this.#learn(parcel.layout, now)
+    if (parcel.layout !== undefined) this.learn(parcel.layout, now)
     // Senders tell the same lists with every message, until they have news.
     if (parcel.known !== this.#toldSuccessions[host]) this.succeed((this.#toldSuccessions[host] = parcel.known), now)
     const message = forgetful(breakage, parcel.message)
@@ -256,7 +256,7 @@ export class Process {
     if (done !== undefined) disk?.commit(done)
   }
 
-  #learn(layout: ClusterLayout, now: Now): void {
+  learn(layout: ClusterLayout, now: Now): void {
     if (layout.number <= this.#membership.layout.number) return
     const change = adopt(this.#membership, layout)
     // Successions of a member that was unknown were passed over.
@@ -275,7 +275,7 @@ export class Process {
   /** Gives a message to the machine that it is for. */
   #hand(message: LocalMessage, from: Address, now: Now, peer?: number): void {
     if (this.#config.breakage === 'drop-untold' && message.kind === 'drop' && message.id === 0) return
-    if (message.kind === 'layout-chosen') return this.#learn(message.layout, now)
+    if (message.kind === 'layout-chosen') return this.learn(message.layout, now)
     if (isToCoordinator(message)) {
       this.coordinator.receive(message, from, now, this.#step)
       this.#absorb()

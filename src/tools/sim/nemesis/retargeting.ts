@@ -1,0 +1,122 @@
+/**
+ * Gives the cluster one target after the other while calls and faults go on, often before it has reached the last one.
+ *
+ * This only wishes, as a program does (api/members/member-changes.ts), and starts the processes of new members. All else is up to
+ * the replicas.
+ */
+import type { Random } from '../../../core/base/random.ts'
+import { isPresent, presentIn, type ClusterLayout } from '../../../core/model/membership/layout.ts'
+import { definitionFingerprint } from '../../../core/model/options/keyspace-definition.ts'
+import type { Wish } from '../../../core/protocol/layout-message.ts'
+import { isSettled } from '../../../core/reconfiguration/plan.ts'
+import { additionOf, type TargetChange } from '../plans/members-plan.ts'
+import type { Host } from '../world/host.ts'
+import type { Simulator } from '../world/simulator.ts'
+import type { Replacing } from './replacing.ts'
+
+export interface RetargetingParts {
+  readonly simulator: Simulator
+  readonly random: Random
+  readonly hosts: readonly Host[]
+  readonly replacing: Replacing
+  readonly changes: readonly TargetChange[]
+}
+
+const ASK_MS = 200
+
+export class Retargeting {
+  /** The latest that any process has known. */
+  layout: ClusterLayout
+  /** Whether the members are not yet what they are to be. */
+  isPending = true
+  readonly #parts: RetargetingParts
+  /** The first one is being wished for, once it is due. */
+  readonly #changes: TargetChange[]
+  #grantedAtUs = 0
+  #isDue = false
+
+  constructor(parts: RetargetingParts) {
+    this.#parts = parts
+    this.#changes = [...parts.changes]
+    this.layout = (parts.hosts[0] as Host).config.membership.layout
+  }
+
+  start(): void {
+    this.#look()
+  }
+
+  /** How many new members have keys, and all that they should have. */
+  get added(): number {
+    const { founders, now } = this.layout
+    return now.holders.filter((holder) => holder >= founders.length && this.#parts.hosts[holder]?.isLost === false)
+      .length
+  }
+
+  #look(): void {
+    const { simulator, random, hosts } = this.#parts
+    for (const { layout } of hosts) if (layout.number > this.layout.number) this.layout = layout
+    for (const host of hosts) this.#follow(host)
+    const wish = this.#nextWish()
+    const members = hosts.filter(({ config, isUp }) => config.disk !== undefined && isUp)
+    if (wish !== undefined && members.length > 0) random.pick(members).use((process, now) => process.wish(wish, now))
+    this.isPending = this.#changes.length > 0 || !isSettled(this.layout)
+    if (this.isPending) simulator.after(ASK_MS * (0.5 + random.fraction()), () => this.#look())
+  }
+
+  /** What an operator does: starts new members, stops removed ones, and gives clients an address that still answers. */
+  #follow(host: Host): void {
+    const { layout } = this
+    const { index, disk } = host.config
+    if (disk === undefined) {
+      host.told = layout
+      const isStranded = presentIn(host.layout).every((member) => this.#parts.hosts[member]?.hasLeft === true)
+      if (isStranded) host.use((process, now) => process.learn(layout, now))
+    } else if (host.isWaiting && isPresent(layout, index)) {
+      host.told = layout
+      host.startAnew()
+    } else if (layout.members[index]?.removedIn !== undefined) {
+      host.isMissed = false
+      host.leave()
+    }
+  }
+
+  #nextWish(): Wish | undefined {
+    const [change] = this.#changes
+    if (change === undefined || !(this.#isDue ||= this.#begins(change))) return undefined
+    const wish = this.#wishFor(change)
+    if (wish !== undefined) return wish
+    this.#changes.shift()
+    this.#isDue = false
+    this.#grantedAtUs = this.#parts.simulator.nowUs
+    return undefined
+  }
+
+  #begins({ afterMs, waits, lost }: TargetChange): boolean {
+    const { simulator, hosts, replacing } = this.#parts
+    if (simulator.nowUs < this.#grantedAtUs + 1_000 * afterMs || (waits && !isSettled(this.layout))) return false
+    const host = hosts[lost ?? -1]
+    if (host === undefined) return true
+    if (!replacing.isPossible) return false
+    host.isMissed = true
+    host.leave()
+    return true
+  }
+
+  /** `undefined` once the layout has the change. Members are added in the order of their hosts, so the indexes agree. */
+  #wishFor({ target, n }: TargetChange): Wish | undefined {
+    const { hosts } = this.#parts
+    const { members, now, next, copies } = this.layout
+    const coming = hosts[members.length]
+    if (coming !== undefined && target.some((index) => index >= members.length)) return additionOf(coming.config)
+    // One that was to stay after all may be removed by now. Then those that have the keys stay in its place.
+    const kept = target.filter((index) => isPresent(this.layout, index))
+    const others = [...new Set([...now.holders, ...(next?.holders ?? [])])].filter((index) => !kept.includes(index))
+    const ids = [...kept, ...others].slice(0, target.length).map((index) => members[index]?.id ?? '')
+    const isNamed = (id: string): boolean => this.layout.target.includes(id)
+    if (ids.length !== this.layout.target.length || !ids.every(isNamed)) return { kind: 'set', ids }
+    const keyspace = definitionFingerprint((hosts[0] as Host).config.keyspace.definition)
+    return n === undefined || { ...now.copies, ...next?.copies, ...copies }[keyspace] === n
+      ? undefined
+      : { kind: 'copies', keyspace, n }
+  }
+}
