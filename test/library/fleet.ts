@@ -1,18 +1,24 @@
-/** Three nodes and a client, each on a machine of its own in a virtual world. */
+/** Three nodes and a client, each on a machine of its own in a virtual world. Two more nodes can join. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { connect, openNode, type Node, type Store } from '../../src/index.ts'
+import { connect, openNode, QuorateError, type Node, type Store } from '../../src/index.ts'
 import type { VirtualWorld } from '../../src/tools/virtual/world.ts'
 
 export const REPLICAS = ['a', 'b', 'c'] as const
+export const NEWCOMERS = ['d', 'e'] as const
 export const MACHINES = [...REPLICAS, 'client'] as const
-export type ReplicaId = (typeof REPLICAS)[number]
-export type MachineName = (typeof MACHINES)[number]
+export type ReplicaId = (typeof REPLICAS | typeof NEWCOMERS)[number]
+export type MachineName = ReplicaId | 'client'
 
 export const URLS = { a: 'ws://127.0.0.1:7001', b: 'ws://127.0.0.1:7002', c: 'ws://127.0.0.1:7003' } as const
+const ALL_URLS = { ...URLS, d: 'ws://127.0.0.1:7004', e: 'ws://127.0.0.1:7005' } as const
 
 export class Fleet {
   readonly world: VirtualWorld
+  /** Called when a node stops because it was removed. */
+  onRemoved: (id: ReplicaId) => void = () => {}
   readonly #stores = new Map<MachineName, Store>()
+  /** Those that are started with `join`. */
+  readonly #joining = new Set<ReplicaId>(NEWCOMERS)
 
   private constructor(world: VirtualWorld) {
     this.world = world
@@ -35,19 +41,53 @@ export class Fleet {
     return this.store(id) as Node
   }
 
-  /** Starts the node of a replica over its data. */
+  /** The nodes that were started. */
+  get ids(): readonly ReplicaId[] {
+    return [...REPLICAS, ...NEWCOMERS].filter((id) => this.#stores.has(id))
+  }
+
+  /** Starts the node of a replica over its data; one that was removed joins again without. A supervisor repeats a failed join. */
   async open(id: ReplicaId): Promise<void> {
-    const { [id]: url, ...peers } = URLS
-    const listen = { port: Number(new URL(url).port) }
-    this.#stores.set(id, await this.world.machine(id).run(() => openNode({ id, peers, listen, dataDir: 'data' })))
+    const machine = this.world.machine(id)
+    const others = (urls: Readonly<Record<string, string>>): [string, string][] =>
+      Object.entries(urls).filter(([other]) => other !== id)
+    const members = this.#joining.has(id)
+      ? { join: others(ALL_URLS).map(([, url]) => url) }
+      : { peers: Object.fromEntries(others(URLS)) }
+    const onFatal = (error: QuorateError): void => {
+      if (!isRemoval(error)) throw error
+      this.onRemoved(id)
+    }
+    const listen = { port: Number(new URL(ALL_URLS[id]).port) }
+    try {
+      this.#stores.set(id, await machine.run(() => openNode({ id, ...members, listen, dataDir: 'data', onFatal })))
+    } catch (error) {
+      const isUnavailable = error instanceof QuorateError && error.code === 'QUORATE_UNAVAILABLE'
+      if (isRemoval(error)) this.forget(id)
+      else if (!isUnavailable || !this.#joining.has(id)) throw error
+      await this.open(id)
+    }
+  }
+
+  /** What the manual tells for a member that was removed. */
+  forget(id: ReplicaId): void {
+    this.world.machine(id).disk.remove('data')
+    this.#joining.add(id)
   }
 
   async whole(): Promise<void> {
-    const reachesAll = (store: Store): boolean => store.members().every(({ state }) => state === 'reachable')
+    const reachesAll = (name: MachineName): boolean =>
+      this.store(name)
+        .members()
+        .every(({ state }) => state === 'reachable')
     const serves = (id: ReplicaId): boolean => this.node(id).status().refuses.length === 0
-    for (let waitedMs = 0; !([...this.#stores.values()].every(reachesAll) && REPLICAS.every(serves)); waitedMs += 50) {
+    for (let waitedMs = 0; !([...this.#stores.keys()].every(reachesAll) && this.ids.every(serves)); waitedMs += 50) {
       if (waitedMs > 120_000) throw new Error('the cluster does not become whole')
       await sleep(50)
     }
   }
+}
+
+function isRemoval(error: unknown): boolean {
+  return error instanceof QuorateError && error.message.includes('was removed from the cluster')
 }

@@ -1,19 +1,19 @@
 /** The model of the public API: drawn programs on real nodes in virtual time, judged by the values that their callers see. */
 import fc from 'fast-check'
-import { programs, type Program } from './programs.ts'
+import { programs, type Program, type ProgramSetting } from './programs.ts'
 import { findings } from './rules.ts'
 import { run } from './run.ts'
 
-function keepsPromises(setting: Pick<Program, 'isHealthy'>): fc.IAsyncProperty<[Program]> {
+function keepsPromises(setting: ProgramSetting): fc.IAsyncProperty<[Program]> {
   return fc.asyncProperty(programs(setting), async (program) => {
     const found = findings(await run(program), program)
     if (found.length > 0) throw new Error(found.join('\n'))
   })
 }
 
-/** Runs the program of a seed; even seeds have a healthy cluster. Resolves with the shrunk program if it breaks a rule. */
+/** Runs the program of a seed; even seeds have a healthy cluster, and in two of four the members change. Resolves with the shrunk program if it breaks a rule. */
 export async function judgeSeed(seed: number): Promise<string | undefined> {
-  const property = keepsPromises({ isHealthy: seed % 2 === 0 })
+  const property = keepsPromises({ isHealthy: seed % 2 === 0, changesMembers: seed % 4 < 2 })
   const { counterexample, errorInstance } = await fc.check(property, {
     seed,
     numRuns: 1,

@@ -1,6 +1,6 @@
 /** Programs over the public API, as fast-check draws them: calls of several processes at once, and faults between them. */
 import fc from 'fast-check'
-import { MACHINES, REPLICAS, type MachineName, type ReplicaId } from './fleet.ts'
+import { MACHINES, NEWCOMERS, REPLICAS, type MachineName, type ReplicaId } from './fleet.ts'
 
 export const MAPS = {
   plain: {},
@@ -44,6 +44,8 @@ export type Fault =
   | { readonly kind: 'cut'; readonly from: MachineName; readonly to: MachineName }
   | { readonly kind: 'isolate' | 'pause' | 'crash' | 'drain' | 'wipe'; readonly replica: ReplicaId }
   | { readonly kind: 'heal' }
+  /** New members are started, and removed ones join again as spares. */
+  | { readonly kind: 'members'; readonly ids: readonly ReplicaId[] }
 
 /** A call does not wait for the ones before it. */
 export type Step = { readonly afterMs: number } & (
@@ -56,6 +58,10 @@ export interface Program {
   /** Whether every process reaches every replica all the time. */
   readonly isHealthy: boolean
   readonly steps: readonly Step[]
+}
+
+export interface ProgramSetting extends Pick<Program, 'isHealthy'> {
+  readonly changesMembers: boolean
 }
 
 const SOME = { minLength: 1, maxLength: 3 }
@@ -91,8 +97,16 @@ const failure = fc.oneof<fc.WeightedArbitrary<Fault>[]>(
   { weight: 1, arbitrary: fc.record({ kind: fc.constant('wipe'), replica }) },
 )
 
+/** In a healthy cluster the processes that make calls stay. */
+function membersOf(isHealthy: boolean): fc.Arbitrary<Fault> {
+  const ids = isHealthy
+    ? fc.subarray([...NEWCOMERS]).map((more) => [...REPLICAS, ...more])
+    : fc.subarray([...REPLICAS, ...NEWCOMERS], { minLength: 3 })
+  return fc.record({ kind: fc.constant('members'), ids })
+}
+
 /** Slow links and wrong clocks, with calls so close that they overlap; or also cuts, pauses, crashes, drains and a lost disk. */
-export function programs({ isHealthy }: Pick<Program, 'isHealthy'>): fc.Arbitrary<Program> {
+export function programs({ isHealthy, changesMembers }: ProgramSetting): fc.Arbitrary<Program> {
   const afterMs = isHealthy ? fc.constantFrom(0, 1, 3, 6, 12, 40, 300) : fc.constantFrom(0, 2, 6, 20, 300, 1_500)
   const maps = fc.array(fc.constantFrom<MapName>('plain', 'plain', 'plain', ...(Object.keys(MAPS) as MapName[])), SOME)
   const features = fc.array(fc.constantFrom(...FEATURES.filter((kind) => !isHealthy || kind !== 'alter')), SOME)
@@ -100,6 +114,7 @@ export function programs({ isHealthy }: Pick<Program, 'isHealthy'>): fc.Arbitrar
     const step = fc.oneof<fc.WeightedArbitrary<Step>[]>(
       { weight: 5, arbitrary: fc.record({ afterMs, by: machine, call: callOf(...chosen) }) },
       { weight: 1, arbitrary: fc.record({ afterMs, fault: isHealthy ? nuisance : failure }) },
+      ...(changesMembers ? [{ weight: 1, arbitrary: fc.record({ afterMs, fault: membersOf(isHealthy) }) }] : []),
     )
     return fc.array(step, { maxLength: 50, size: 'max' }).map((steps) => ({ seed, isHealthy, steps }))
   })

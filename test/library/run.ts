@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { once } from '../../src/adapters/schedule.ts'
 import { QuorateError, type ReplicatedMap } from '../../src/index.ts'
 import { runVirtual } from '../../src/tools/virtual/world.ts'
-import { Fleet, MACHINES, REPLICAS, type MachineName, type ReplicaId } from './fleet.ts'
+import { Fleet, MACHINES, NEWCOMERS, type MachineName, type ReplicaId } from './fleet.ts'
 import { accountsIn, BRIEF_MS, carryOut, KEY, mapIn, mergedIn } from './calls.ts'
 import { MAPS, type Call, type Fault, type MapName, type Program } from './programs.ts'
 
@@ -56,6 +56,8 @@ class Mirror {
   }
 }
 
+type Absence = 'crash' | 'drain' | 'wipe' | 'removed' | 'new'
+
 class Run {
   readonly #fleet: Fleet
   readonly #calls: Recorded[] = []
@@ -64,10 +66,16 @@ class Run {
   readonly #away = new Map<ReplicaId, Promise<void>>()
 
   readonly #jobs = new Map<MachineName, ReturnType<typeof once>>()
+  readonly #wishes: Promise<void>[] = []
   #hasLostDisk = false
+  /** Whether a member that makes calls was left out of a target. It may take along what only it has, as a lost disk does. */
+  #hasLostMember = false
+  /** The last target. */
+  #members: readonly ReplicaId[] | undefined
 
   constructor(fleet: Fleet) {
     this.#fleet = fleet
+    fleet.onRemoved = (id) => this.#keepAway(id, 'removed')
   }
 
   async play({ steps }: Program): Promise<Observed> {
@@ -105,11 +113,11 @@ class Run {
     const { world } = this.#fleet
     for (const job of this.#jobs.values()) void job.close()
     this.#heal()
-    await Promise.all(this.#away.values())
+    await this.#reachMembers()
     const isOpen = ({ outcome, isKilled }: Recorded): boolean => outcome === 'open' && isKilled !== true
     const hasHints = (id: ReplicaId): boolean =>
       Object.values(this.#fleet.node(id).health().hintBytes).some((bytes) => bytes > 0)
-    const isBusy = (): boolean => this.#calls.some(isOpen) || REPLICAS.some(hasHints)
+    const isBusy = (): boolean => this.#calls.some(isOpen) || this.#fleet.ids.some(hasHints)
     for (const endMs = world.elapsedMs + HANG_MS; isBusy() && world.elapsedMs < endMs;) await sleep(50)
     await this.#fleet.whole()
     await sleep(this.#has('set-brief') ? BRIEF_MS + 500 : 500)
@@ -117,6 +125,41 @@ class Run {
     for (const name of names.filter((one) => !('mode' in MAPS[one]))) {
       await mapIn(this.#fleet.store('client'), name).get(KEY, { level: 'all' })
     }
+  }
+
+  /** Earlier wishes have ended by then, so this one is the last. */
+  async #reachMembers(): Promise<void> {
+    const members = this.#members
+    if (members !== undefined) {
+      await Promise.all(this.#wishes)
+      await this.#fleet.store('client').setMembers(members, { timeoutMs: HANG_MS })
+      // Those that were removed hear of it.
+      await sleep(3_000)
+    }
+    while (this.#away.size > 0) await Promise.all(this.#away.values())
+  }
+
+  #setMembers(ids: readonly ReplicaId[]): void {
+    const client = this.#fleet.store('client')
+    this.#members = ids
+    this.#hasLostMember ||= MACHINES.some((name) => name !== 'client' && !ids.includes(name))
+    for (const id of ids.filter((one) => !this.#fleet.ids.includes(one))) this.#keepAway(id, 'new')
+    const wish = this.#fleet.world.machine('client').run(() => client.setMembers(ids, { timeoutMs: 2_000 }))
+    this.#wishes.push(
+      wish.catch((error: unknown) => (error instanceof QuorateError ? undefined : Promise.reject(error))),
+    )
+  }
+
+  #keepAway(id: ReplicaId, how: Absence): void {
+    if (this.#away.has(id)) return
+    // The client's machine never crashes.
+    const back = this.#fleet.world
+      .machine('client')
+      .run(() => (how === 'new' ? this.#fleet.open(id) : this.#restart(id, how)))
+    this.#away.set(
+      id,
+      back.finally(() => this.#away.delete(id)),
+    )
   }
 
   #has(...kinds: readonly Call['kind'][]): boolean {
@@ -160,30 +203,29 @@ class Run {
       case 'isolate':
         return world.network.partition(
           [fault.replica],
-          MACHINES.filter((name) => name !== fault.replica),
+          [...MACHINES, ...NEWCOMERS].filter((name) => name !== fault.replica),
         )
       case 'pause':
         return world.machine(fault.replica).pause()
       case 'heal':
         return this.#heal()
+      case 'members':
+        return this.#setMembers(fault.ids)
       default:
-        if (this.#away.has(fault.replica)) return
-        this.#away.set(
-          fault.replica,
-          this.#restart(fault.replica, fault.kind).finally(() => this.#away.delete(fault.replica)),
-        )
+        return this.#keepAway(fault.replica, fault.kind)
     }
   }
 
-  async #restart(id: ReplicaId, how: 'crash' | 'drain' | 'wipe'): Promise<void> {
+  async #restart(id: ReplicaId, how: Absence): Promise<void> {
     const machine = this.#fleet.world.machine(id)
     if (how === 'drain') await machine.run(() => this.#fleet.node(id).drain())
     // A call that the drain has ended may still be on its way to the caller.
-    await sleep(how === 'drain' ? 50 : 0)
+    await sleep(how === 'drain' || how === 'removed' ? 50 : 0)
     machine.crash()
     this.#jobs.delete(id)
     // A write at `quorum` survives the loss of one disk.
     if (how === 'wipe' && !this.#hasLostDisk) machine.disk.remove('data')
+    if (how === 'removed') this.#fleet.forget(id)
     this.#hasLostDisk ||= how === 'wipe'
     for (const call of this.#calls) if (call.by === id && call.outcome === 'open') call.isKilled = true
     await sleep(200)
@@ -192,7 +234,7 @@ class Run {
 
   #heal(): void {
     this.#fleet.world.network.heal()
-    for (const id of REPLICAS) this.#fleet.world.machine(id).resume()
+    for (const id of this.#fleet.ids) this.#fleet.world.machine(id).resume()
   }
 
   async #entries(name: MapName): Promise<Record<string, Record<string, string>>> {
@@ -216,7 +258,7 @@ class Run {
       notes: has('note')
         ? await notes().catch((error: Error) => (isDropped(error) ? notes() : Promise.reject(error)))
         : [],
-      hasLostDisk: this.#hasLostDisk,
+      hasLostDisk: this.#hasLostDisk || this.#hasLostMember,
       dues: this.#dues,
     }
   }
