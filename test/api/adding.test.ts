@@ -33,10 +33,8 @@ test('a fourth member: takes its share of the keys while calls go on, and stays 
   const patiently = { timeoutMs: PATIENTLY.timeout }
   await client.addMember('d', { url: cluster.urlOf('d'), ...patiently })
   expect(client.members().at(-1)).toMatchObject({ id: 'd', joins: 'copying' })
-  // Once more changes nothing, and another one has to wait.
+  // Once more changes nothing.
   await client.addMember('d', { url: cluster.urlOf('d'), ...patiently })
-  const refusal = await errorOf(client.addMember('e', { url: cluster.urlOf('e'), timeoutMs: 300 }))
-  expect(refusal.message).toMatch(/d is being added: wait until it serves/)
   expect(client.members().map(({ id }) => id)).toEqual([...FIRST, 'd'])
   const added = await cluster.start('d')
   await until(() => isWhole(added) && client.members().every(({ joins }) => joins === undefined))
@@ -109,15 +107,14 @@ test('quorums that name replicas: their keys stay on these while a member is add
   await writeAndRead(4)
 })
 
-test('a member that is removed while it copies: it stops, and another one can be added', async () => {
+test('a member that is removed as soon as it has started: it stops, and its id can be used again', async () => {
   const cluster = await Cluster.start()
   const client = await cluster.client()
   const patiently = { timeoutMs: PATIENTLY.timeout }
   const idsOf = (store: Node | Client): readonly string[] => store.members().map(({ id }) => id)
   await client.addMember('d', { url: cluster.urlOf('d'), ...patiently })
   const stopped: string[] = []
-  // Copying takes at least twice this time.
-  const added = await cluster.start('d', { timeoutMs: 60_000, onFatal: ({ message }) => void stopped.push(message) })
+  const added = await cluster.start('d', { onFatal: ({ message }) => void stopped.push(message) })
   await client.removeMember('d', patiently)
   await until(() => stopped.length > 0)
   expect(stopped).toEqual(['replica d was removed from the cluster, and has stopped'])
@@ -131,16 +128,12 @@ test('a member that is removed while it copies: it stops, and another one can be
     return `${code} ${message}`
   }
   expect(await refusal(client.removeMember('x'))).toMatch(/INVALID_OPTION x is no replica/)
-  expect(await refusal(client.removeMember('a'))).toMatch(
-    /INVALID_OPTION a cannot be removed: it is one of 3 voters.*add one first.*replaceMember/,
-  )
-  expect(await refusal(client.addMember('d', { url: cluster.urlOf('d'), ...patiently }))).toMatch(
-    /d was removed before/,
-  )
   expect(await refusal(cluster.start('d', { process: 'd-2' }))).toMatch(/d was removed from the cluster/)
-  await client.addMember('e', { url: cluster.urlOf('e'), ...patiently })
+  await client.addMember('d', { url: cluster.urlOf('e'), ...patiently })
   const nodes = [...open].filter((store) => store !== client && store !== added)
-  await until(() => nodes.every((node) => idsOf(node).join('') === 'abce'))
+  await until(() => nodes.every((node) => idsOf(node).join('') === 'abcd'))
+  // Its data is that of the earlier member.
+  expect(await refusal(cluster.start('d'))).toMatch(/d was removed from the cluster/)
 })
 
 test('a member that leaves: others take its keys over while calls go on, and it stops', async () => {

@@ -153,7 +153,8 @@ test('what cannot be changed: is refused at once, and says what to do', async ()
   const refusals: readonly (readonly [name: string, options: object, code: string, message: RegExp])[] = [
     [freshName(), { r: 1 }, 'QUORATE_INVALID_OPTION', /not registered/],
     ['a/b', { r: 1 }, 'QUORATE_INVALID_OPTION', /not a keyspace name/],
-    [ap, { n: 2 }, 'QUORATE_INVALID_OPTION', /n of keyspace .* is 3 and cannot be changed: .* quorate export/],
+    [ap, { n: 4 }, 'QUORATE_INVALID_OPTION', /n is 4/],
+    [led, { n: 2 }, 'QUORATE_INVALID_OPTION', /leader/],
     [ap, { mode: 'cp' }, 'QUORATE_INVALID_OPTION', /cannot be changed/],
     [ap, { conflicts: 'lww' }, 'QUORATE_INVALID_OPTION', /cannot be changed/],
     [ap, { ttlMs: 5 }, 'QUORATE_INVALID_OPTION', /each program gives its own/],

@@ -368,11 +368,10 @@ describe('nodes, clients and clusters', () => {
     })
   })
 
-  test('a client with other members, another secret or another cluster: is refused, and others are not disturbed', async () => {
+  test('a client with another secret or another cluster: is refused, and others are not disturbed', async () => {
     const { urls, store } = cluster()
     const { a = '', b = '', c = '' } = urls
     const wrong = [
-      connect({ replicas: { a, b }, timeoutMs: 2_000 }),
       connect({ replicas: { a, b, c }, clusterId: 'another', timeoutMs: 2_000 }),
       connect({ replicas: { a, b, c }, secret: 'x'.repeat(16), timeoutMs: 2_000 }),
     ]

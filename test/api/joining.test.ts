@@ -56,7 +56,7 @@ async function ready(...nodes: readonly Node[]): Promise<void> {
   await until(() => nodes.every((node) => node.health().ready))
 }
 
-test('three processes without names: are the three replicas, and a fourth is refused at once or waits', async () => {
+test('three processes without names: are the three replicas, and a fourth serves calls and takes over', async () => {
   const nodes = await together(3)
   expect(idsOf(nodes)).toEqual(['a', 'b', 'c'])
   const [first, second] = nodes as [Node, Node, Node]
@@ -64,23 +64,23 @@ test('three processes without names: are the three replicas, and a fourth is ref
   const client = await connect({ cluster: 'shop', discover, size: 3, ...TIMES })
   expect(await client.map('accounts', { mode: 'cp' }).get('k')).toBe(1)
   await client.close()
-  const refused = await errorOf(join())
-  expect(refused).toMatchObject({ code: 'QUORATE_UNAVAILABLE', retry: 'safe' })
-  expect(refused.message).toMatch(/no place in cluster shop: all 3 are taken \(a at ws:\/\/127\.0\.0\.1:\d+, b at /)
-  const told: string[] = []
-  const waiting = join({ wait: true, onWaiting: (why) => told.push(why) })
-  await until(() => told.some((why) => why.startsWith('all 3 are taken')))
+  const fourth = await join()
+  expect(
+    fourth
+      .members()
+      .filter(({ spare }) => spare)
+      .map(({ id }) => id),
+  ).toEqual(['d'])
+  expect(await fourth.map('accounts', { mode: 'cp' }).get('k')).toBe(1)
+  expect(fourth.copy('accounts', 'k')?.values ?? []).toEqual([])
   await stop(first)
-  const fourth = await waiting
-  expect(fourth.id).toBe(first.id)
-  expect(second.members().find(({ id }) => id === first.id)?.process).not.toBe(first.id)
-  // Nobody waits until it has recovered, but the next one that leaves.
+  await until(() => fourth.members().every(({ id, spare, joins }) => id !== first.id && !spare && !joins))
   open.delete(second)
   await second.drain({ othersWithinMs: 60_000 })
   expect(fourth.status().refuses).toEqual([])
   expect(await fourth.map('accounts', { mode: 'cp' }).get('k')).toBe(1)
   await stop(nodes[2])
-  await waitsFor(/only \w of 3 replicas can be reached, and 2 are needed to give a place away/)
+  await waitsFor(/only d of 3 replicas can be reached, and 2 are needed to give a place away/)
 })
 
 test('too few processes, strangers, or a name that leads nowhere: are told when the time is over', async () => {
@@ -125,15 +125,13 @@ test('a replica over its data: returns to its place under the same name, at anot
   expect(await (again[1] as Node).map('accounts', { mode: 'cp' }).get('k')).toBe(7)
   const other = await errorOf(join({ dataDir: dirs[0] as string, size: 5 }))
   expect(other).toMatchObject({ code: 'QUORATE_INVALID_OPTION' })
-  // While it is away another process takes its place, so it begins without data when there is a free one.
+  // While it is away another process takes its place, so it begins without data, as a spare one.
   await stop(again[0])
   await ready(...again.slice(1))
   const successor = await join()
   await ready(successor, ...again.slice(1))
-  const late = join({ dataDir: dirs[0] as string, wait: true })
-  await until(async () => (await errorOf(join())).message.includes('all 3 are taken'))
-  await stop(again[1])
-  expect((await late).id).toBe(ids[1])
+  const late = await join({ dataDir: dirs[0] as string })
+  expect(late.members().find(({ id }) => id === late.id)).toMatchObject({ id: 'd', spare: true })
 })
 
 const MISTAKES: readonly (readonly [string, Partial<Record<keyof JoinOptions | 'id' | 'peers', unknown>>, RegExp])[] = [

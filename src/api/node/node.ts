@@ -60,6 +60,7 @@ import type { LinkFaults } from '../../runtime/transport/faults.ts'
 import type { LinkIdentity, Network, TransportLimits } from '../../runtime/transport/transport.ts'
 import {
   askForLayout,
+  hasChanged,
   isOtherMembers,
   type Introduced,
   type IntroductionPlan,
@@ -663,7 +664,8 @@ export async function openNamed(given: NodeOptions, hosting: Hosting = {}): Prom
       mayFound && node.isMisplaced
         ? await askForLayout({ ...askingOf(options, { network }), urls, assumed: layout })
         : undefined
-    const member = other?.layout.members[indexOf(other.layout, options.id)]
+    const member =
+      other !== undefined && hasChanged(other) ? other.layout.members[indexOf(other.layout, options.id)] : undefined
     if (
       other !== undefined &&
       member !== undefined &&
@@ -850,7 +852,7 @@ async function identityOf(options: NodeOptions, around: Surroundings): Promise<I
     const later = isOutdated
       ? await askForLayout({ ...asking, urls: Object.values(peers), assumed: layout })
       : undefined
-    if (later === undefined) throw error
+    if (later === undefined || !hasChanged(later)) throw error
     return later
   })
   if ('layout' in successions) return identityOf(options, { ...around, told: successions })

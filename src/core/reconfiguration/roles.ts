@@ -66,22 +66,21 @@ export function whyNotRoles(layout: ClusterLayout, next: Roles, { definitions }:
     if (n > Math.max(length, USUAL_COPIES)) {
       return `keyspace ${name} has ${n} copies of each key, and ${length} replicas would be left: lower its n first`
     }
-    const why = hasCounts(definition) ? undefined : whyUnfit(definition, layout, next)
     // One that no call can use holds nothing up.
-    if (why !== undefined && whyUnfit(definition, layout, layout.now) === undefined) {
-      return `the quorums of keyspace ${name} (${definition.read}, ${definition.write}) would not fit: ${why}`
+    if (!hasCounts(definition) && !fits(definition, layout, next) && fits(definition, layout, layout.now)) {
+      return `the quorums of keyspace ${name} name replicas or zones that would not have all its keys: alter them first`
     }
   }
   return undefined
 }
 
-function whyUnfit(definition: KeyspaceDefinition, layout: ClusterLayout, roles: Roles): string | undefined {
+function fits(definition: KeyspaceDefinition, layout: ClusterLayout, roles: Roles): boolean {
   try {
     proveQuorums({ definition }, settledIn(layout, roles))
-    return undefined
+    return true
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error
-    return error.message.split('\n')[0]
+    return false
   }
 }
 

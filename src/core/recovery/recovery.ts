@@ -490,7 +490,11 @@ export class Recovery {
 
   /** Sessions that begin at this time or later count. */
   get #countsAtMs(): number {
-    return Math.min(this.#recordedAtMs, (this.#beganAtMs ?? Infinity) + CALLS * this.#config.options.timeoutMs)
+    return Math.min(this.#recordedAtMs, this.#callsEndAtMs)
+  }
+
+  get #callsEndAtMs(): number {
+    return (this.#beganAtMs ?? Infinity) + CALLS * this.#config.options.timeoutMs
   }
 
   tick(now: Now, step: Step): void {
@@ -601,7 +605,9 @@ export class Recovery {
     const known = this.#config.definitionsHash()
     const agreeing = membersWhere(this.#peers, (peer) => peer.isInSync && peer.known === known)
     if (this.#isMajority(agreeing)) return true
-    return nowMs >= this.#countsAtMs && this.#haveAll(({ answeredId }) => answeredId > 0)
+    // By then those that know others have sent them.
+    const isLate = nowMs >= this.#callsEndAtMs
+    return this.#haveAll((peer) => peer.answeredId > 0 && (isLate || peer.known === known))
   }
 
   /** Whether a condition holds for all other replicas with keys. One that was removed has handed over what it knew. */

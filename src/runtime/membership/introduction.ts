@@ -50,6 +50,11 @@ export function isOtherMembers({ message }: QuorateError): boolean {
   return message.includes(OTHER_REPLICA) || message.includes(refusalFor(CLOSE.otherEpoch).reason)
 }
 
+/** Whether options that name other members can be of this cluster. Before its first change they are a mistake. */
+export function hasChanged({ layout: { number, members, founders } }: Introduced): boolean {
+  return number > 0 || members.length > founders.length
+}
+
 export function wasRemoved(id: string): QuorateError {
   return invalid(`replica ${id} was removed from the cluster: to use the id again, add it, and start it without data`)
 }
