@@ -27,6 +27,7 @@ export class Fleet {
   /** Resolves once every process reaches every replica, and all of them serve. */
   static async start(world: VirtualWorld): Promise<Fleet> {
     const fleet = new Fleet(world)
+    for (const id of NEWCOMERS) world.machine(id)
     await Promise.all(REPLICAS.map((id) => fleet.open(id)))
     fleet.#stores.set('client', await world.machine('client').run(() => connect({ replicas: URLS })))
     await fleet.whole()

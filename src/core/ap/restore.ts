@@ -20,20 +20,30 @@ import { Get, type GetPlan } from './get.ts'
 export class Restore extends Get {
   override readonly kind = 'restore'
   readonly #record: DottedRecord | LwwRecord
+  /** The members that can have assigned dots. */
+  readonly #holders: readonly number[]
 
-  constructor(plan: Pick<GetPlan, 'keyspace' | 'key' | 'list' | 'read' | 'times'>, record: DottedRecord | LwwRecord) {
+  constructor(
+    plan: Pick<GetPlan, 'keyspace' | 'key' | 'list' | 'read' | 'times'>,
+    record: DottedRecord | LwwRecord,
+    holders: readonly number[],
+  ) {
     super({ ...plan, repair: 'blocking', preferred: 0, atLeast: undefined })
     this.#record = record
+    this.#holders = holders
   }
 
   override get isSampled(): boolean {
     return false
   }
 
-  /** Begins once the incarnations of all members are known. */
+  /** Begins once the incarnations of all members with keys are known. */
   override begin(turn: Turn): void {
     const { lives, names, expected } = turn.view
-    const unknown = this.#record.kind === 'lww' ? [] : names.filter((_, member) => lives[member] === undefined)
+    const unknown =
+      this.#record.kind === 'lww'
+        ? []
+        : this.#holders.flatMap((member) => (lives[member] === undefined ? (names[member] ?? []) : []))
     if (unknown.length === 0) super.begin(turn)
     else if (expected !== 0) turn.wait()
     else this.outOfReach(`all replicas must be up when a restore begins; not reached yet: ${unknown.join(', ')}`, turn)

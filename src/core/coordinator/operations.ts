@@ -115,7 +115,7 @@ export class Operations {
         const list = keyspace.listOf(key)
         const read = keyspace.readChoice(list, undefined)
         const times = { nowMs, timeoutMs: call.timeoutMs ?? keyspace.timeoutMs }
-        return new Restore({ keyspace, key, list, read, times }, record)
+        return new Restore({ keyspace, key, list, read, times }, record, this.#members.holders.replicas)
       }
       case 'look':
       case 'change':
