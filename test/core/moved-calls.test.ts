@@ -1,8 +1,8 @@
 /** Calls whose key gets another replica while they wait: they begin anew, as the same call. */
 import { expect, test } from 'vitest'
 import { Random } from '../../src/core/base/random.ts'
-import { Additions, type Progress } from '../../src/core/model/membership/additions.ts'
-import { membershipOf } from '../../src/core/model/membership/membership.ts'
+import type { ClusterLayout } from '../../src/core/model/membership/layout.ts'
+import { adopt, membershipFor, type Membership } from '../../src/core/model/membership/membership.ts'
 import { Coordinator } from '../../src/core/coordinator/coordinator.ts'
 import type { Read, Write } from '../../src/core/protocol/message.ts'
 import { resolveCore, resolveKeyspace } from '../../src/core/model/options/options.ts'
@@ -10,34 +10,36 @@ import { Step } from '../../src/core/protocol/step.ts'
 import type { Level } from '../../src/core/model/quorum/level.ts'
 import type { Call } from '../../src/core/requests/coordinator-calls.ts'
 import type { Keyspace } from '../../src/core/requests/keyspace.ts'
+import { added, copying, founded, joint, switched } from './layouts.ts'
 
 const ADDED = 3
+const KNOWN = added(founded('abc'), 'd')
+const COPYING = copying(KNOWN, { holders: [0, 1, 2, ADDED] })
+const JOINT = joint(COPYING)
+const SWITCHED = switched(JOINT)
 
 /** A client of three replicas, to which a fourth is added. */
 class Bench {
   readonly #coordinator: Coordinator
   readonly #keyspace: Keyspace
   readonly #registers: Keyspace
-  readonly #additions: Additions
+  readonly #membership: Membership
   #monoMs = 100
 
   constructor() {
-    const membership = membershipOf(['a', 'b', 'c'].map((id) => ({ id, zone: '' })))
+    const membership = membershipFor(founded('abc'))
     const place = { name: 'client', membership, local: -1, life: undefined, zone: '' }
     const options = resolveCore({ heartbeatMs: 1_000 })
     this.#coordinator = new Coordinator({ ...place, options, random: new Random(1) })
     const carts = resolveKeyspace('carts', { mode: 'ap', conflicts: 'lww', n: 2, r: 2, w: 2 }, membership)
     this.#keyspace = this.#coordinator.keyspace(carts)
     this.#registers = this.#coordinator.keyspace(resolveKeyspace('accounts', { mode: 'cp' }, membership))
-    this.#additions = new Additions(membership)
+    this.#membership = membership
     this.step((step) => {
       for (const replica of [0, 1, 2]) this.#meet(replica, step)
     })
-    const learnt = this.#additions.learn([{ id: 'd', zone: '', url: '', stage: 'known' }])
-    this.step((step) => {
-      for (const advance of learnt) this.#coordinator.advanced(advance, this.#now, step)
-      this.#meet(ADDED, step)
-    })
+    this.learn(KNOWN)
+    this.step((step) => this.#meet(ADDED, step))
   }
 
   get #now(): { monoMs: number; wallMs: number } {
@@ -65,11 +67,8 @@ class Bench {
     return { id, step }
   }
 
-  advance(stage: Progress): Step {
-    const learnt = this.#additions.learn(this.#additions.advanced({ member: ADDED, stage }))
-    return this.step((step) => {
-      for (const advance of learnt) this.#coordinator.advanced(advance, this.#now, step)
-    })
+  learn(layout: ClusterLayout): Step {
+    return this.step((step) => this.#coordinator.reconfigured(adopt(this.#membership, layout), this.#now, step))
   }
 
   replicasOf(key: string): readonly number[] {
@@ -118,13 +117,13 @@ test.for<readonly ['get' | 'put', Level | undefined]>([
   const calls = new Map(
     KEYS.map((key) => [key, { before: bench.replicasOf(key), ...bench.call({ kind, key, level }) }]),
   )
-  expect(sentIn(bench.advance('placed')).size).toBe(0)
-  bench.advance('closed')
-  const step = bench.advance('joined')
+  expect(sentIn(bench.learn(COPYING)).size).toBe(0)
+  // It has slept through the step with both quorums.
+  const step = bench.learn(SWITCHED)
   const moved = [...calls].filter(([key]) => bench.replicasOf(key).includes(ADDED))
   expect(moved.length).toBeGreaterThan(10)
   const again = step.messages.filter((message) => message.kind === 'read' || message.kind === 'write')
-  expect(new Set(again.map(({ key }) => key))).toEqual(new Set(moved.map(([key]) => key)))
+  expect(new Set(again.map(({ key }) => key))).toEqual(new Set(KEYS))
 
   const [[key, { step: first, id }]] = moved as [(typeof moved)[0]]
   const mine = again.filter((message) => message.key === key)
@@ -142,15 +141,34 @@ test.for<readonly ['get' | 'put', Level | undefined]>([
 /** A key of which the added member becomes a replica. */
 function movingKey(): string {
   const bench = new Bench()
-  bench.advance('placed')
+  bench.learn(JOINT)
   return KEYS.find((key) => bench.replicasOf(key).includes(ADDED)) as string
 }
+
+test('calls when both quorums begin to count: only those of keys that move begin anew', () => {
+  const bench = new Bench()
+  for (const key of KEYS) bench.call({ kind: 'put', key, level: undefined })
+  bench.learn(COPYING)
+  const again = bench.learn(JOINT).messages.flatMap((message) => (message.kind === 'write' ? [message.key] : []))
+  expect(new Set(again)).toEqual(new Set(KEYS.filter((key) => bench.replicasOf(key).includes(ADDED))))
+})
+
+test('a put while its key moves: needs its quorum before and after, and goes on when the move is over', () => {
+  const [bench, key] = [new Bench(), movingKey()]
+  bench.learn(COPYING)
+  const before = bench.replicasOf(key)
+  bench.learn(JOINT)
+  const [write] = sentIn(bench.call({ kind: 'put', key, level: undefined }).step).values()
+  expect(before.flatMap((from) => bench.answer(write as Write, from).replies)).toEqual([])
+  expect(sentIn(bench.learn(SWITCHED)).size).toBe(0)
+  expect(bench.answer(write as Write, ADDED).replies).toMatchObject([{ result: { kind: 'put' } }])
+})
 
 test('a watcher of a key that moves: listens to its present replicas', () => {
   const [bench, key] = [new Bench(), movingKey()]
   bench.watch(key)
-  bench.advance('placed')
-  const { to, messages } = bench.advance('closed')
+  bench.learn(COPYING)
+  const { to, messages } = bench.learn(JOINT)
   expect(to.filter((_, at) => messages[at]?.kind === 'watch')).toEqual(bench.replicasOf(key))
 })
 
@@ -166,7 +184,7 @@ test.for([
   { stale: true, sends: [] },
 ])('a read of a register with stale $stale, when keys have moved: sends $sends', ({ stale, sends }) => {
   const bench = new Bench()
-  bench.look('k', { stale })
-  bench.advance('placed')
-  expect(bench.advance('closed').messages.map(({ kind }) => kind)).toEqual(sends)
+  bench.look(movingKey(), { stale })
+  bench.learn(COPYING)
+  expect(bench.learn(JOINT).messages.map(({ kind }) => kind)).toEqual(sends)
 })

@@ -52,11 +52,22 @@ test('full disks: status, metrics, notices and margins tell it, here and elsewhe
   await ap.put('x', 3)
 })
 
-test('a lost disk: the replica tells when it votes for leaders and locks, which is later than it serves', async () => {
-  const cluster = await start({ timeoutMs: 2_000, leaseMsMax: 12_000 })
+test('a lost disk: the replica votes for leaders and locks as soon as it serves, whatever leases there can be', async () => {
+  const cluster = await start({ timeoutMs: 2_000, leaseMsMax: 600_000 })
   await cluster.store.keyspace('ap').put('x', 1, { level: 'all' })
   await cluster.kill('b')
   await cluster.restart('b')
+  const node = cluster.node('b')
+  expect(node.status().refuses).toContain('reads')
+  await until(() => node.status().standing === 'serving')
+  expect(node.status().refuses).toEqual([])
+})
+
+test('two lost disks of three: a replica tells when it votes for leaders and locks, which is later than it serves', async () => {
+  const cluster = await start({ timeoutMs: 2_000, leaseMsMax: 12_000 })
+  await cluster.store.keyspace('ap').put('x', 1, { level: 'all' })
+  for (const id of ['b', 'c']) await cluster.kill(id)
+  for (const id of ['c', 'b']) await cluster.restart(id)
   const node = cluster.node('b')
   const notices = noticesOf(node)
   expect(node.status().refuses).toContain('reads')

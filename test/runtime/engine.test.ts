@@ -3,7 +3,6 @@ import { afterEach, expect, test, vi } from 'vitest'
 import type { Coordinator } from '../../src/core/coordinator/coordinator.ts'
 import { Addresses } from '../../src/core/model/membership/addresses.ts'
 import { membershipOf } from '../../src/core/model/membership/membership.ts'
-import { Additions } from '../../src/core/model/membership/additions.ts'
 import { Successions } from '../../src/core/model/membership/successions.ts'
 import type { Call } from '../../src/core/requests/coordinator-calls.ts'
 import type { Answer } from '../../src/core/protocol/message.ts'
@@ -35,8 +34,7 @@ function engineOf(coordinator: object): Engine {
     membership,
     successions: new Successions(membership),
     onSucceeded: () => {},
-    additions: new Additions(membership),
-    onAdvance: () => {},
+    onLayout: () => {},
     limits: { keyBytesMax: 100, valueBytesMax: 100, entriesMax: 10, pageEntriesMax: 10 },
     telemetry,
     addresses: new Addresses({ membership, self: undefined, advertised: '', stored: [], mayReplace: () => true }),

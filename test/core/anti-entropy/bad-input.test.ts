@@ -1,5 +1,6 @@
 /** What an exchange does with silence, with answers that make no sense, and with questions of that kind. */
 import { describe, expect, test } from 'vitest'
+import { POSITIONS_MAX } from '../../../src/core/model/quorum/quorum.ts'
 import { ABSENT, digestOf } from '../../../src/core/model/records/merge.ts'
 import type { RecordWrite } from '../../../src/core/model/records/record.ts'
 import { CHILDREN, partitionNode, placeOf, rangeOf } from '../../../src/core/model/hash-tree/hash-tree.ts'
@@ -124,7 +125,7 @@ describe('session: invalid requests', () => {
     'a node too deep to have children': { kind: 'descend', id, copies, nodes: [2 ** 29], hashes },
     'a node that is not shared': { kind: 'descend', id, copies, nodes: [partitionNode(UNSHARED)], hashes },
     'a brief that is no number': { kind: 'descend', id, copies, nodes: [node], hashes: hashes.map(() => -1) },
-    'copies that there cannot be': { kind: 'descend', id, copies: 6, nodes: [node], hashes },
+    'copies that there cannot be': { kind: 'descend', id, copies: POSITIONS_MAX + 1, nodes: [node], hashes },
     'a range that is not shared': { kind: 'list', id, copies, ranges: [{ ...range, partition: UNSHARED }] },
     'a range with nothing in it': { kind: 'list', id, copies, ranges: [{ ...range, to: range.from }] },
     'a range beyond the last position': { kind: 'list', id, copies, ranges: [{ ...range, to: 2 ** 32 + 1 }] },

@@ -2,13 +2,16 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { InFlight } from '../../../src/core/coordinator/in-flight.ts'
+import { majorityIn } from '../../../src/core/model/membership/placement.ts'
 import { Open } from '../../../src/core/registry/open.ts'
 import type { Operation } from '../../../src/core/requests/operation.ts'
 import { holds } from '../../property.ts'
+import { founded } from '../layouts.ts'
 
 function anOperation(): Operation {
   const list = { partition: -1, replicas: [0], zones: [''], fallbacks: [] }
-  return new Open({ name: 'x', definition: undefined, list, times: { nowMs: 0, timeoutMs: 1 } })
+  const voters = { list, majority: majorityIn(list), layout: founded('a') }
+  return new Open({ name: 'x', definition: undefined, ...voters, times: { nowMs: 0, timeoutMs: 1 } })
 }
 
 test('table: any adding and removing finds what a map finds, and gives no id twice', () => {

@@ -2,26 +2,36 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { Recollection } from '../../../src/core/protocol/election-message.ts'
-import { voterCount } from '../../../src/core/model/leases/group.ts'
+import { voterCount } from '../../../src/core/model/membership/voters.ts'
 import { ElectionVoter } from '../../../src/core/elections/election-voter.ts'
-import { Additions } from '../../../src/core/model/membership/additions.ts'
-import { membershipOf } from '../../../src/core/model/membership/membership.ts'
+import { membershipFor, membershipOf } from '../../../src/core/model/membership/membership.ts'
 import { resolveCore } from '../../../src/core/model/options/options.ts'
 import { Step } from '../../../src/core/protocol/step.ts'
 import { FLOOR_GAP, VoteRecovery } from '../../../src/core/elections/vote-recovery.ts'
 import { majorityOf } from '../../../src/core/model/quorum/quorum.ts'
 import { holds } from '../../property.ts'
+import { added, founded, moved } from '../layouts.ts'
 
 const WAIT_MS = 1_000
 const KNOWS: Recollection = { voted: 0, recalls: true, hadAnother: false }
 const OTHER_LIFE: Recollection = { ...KNOWS, hadAnother: true }
 
-function recall(members: number): VoteRecovery {
-  return new VoteRecovery({ members, waitMs: WAIT_MS })
+interface Recalling extends Pick<VoteRecovery, 'asks'> {
+  readonly heard: (member: number, id: number, answer: Recollection) => number | undefined
+}
+
+/** The first of so many voters. */
+function recall(members: number): Recalling {
+  const { layout } = membershipOf(Array.from({ length: members }, (_, at) => ({ id: `r${at}`, zone: '' })))
+  const recovery = new VoteRecovery({ index: 0, waitMs: WAIT_MS })
+  return {
+    asks: (id, sinceStartMs) => recovery.asks(id, sinceStartMs),
+    heard: (member, id, answer) => recovery.heard(member, { ...answer, id }, layout),
+  }
 }
 
 /** The wait is over, and requests from number 10 on count. */
-function waited(members: number): VoteRecovery {
+function waited(members: number): Recalling {
   const one = recall(members)
   one.asks(9, WAIT_MS - 1)
   one.asks(10, WAIT_MS)
@@ -116,11 +126,10 @@ test('a leader elected with the lost vote: at least one of its voters has answer
 describe('a voter of three that has lost its votes, beside an added member', () => {
   /** It has waited, and has then asked with id 2. */
   function asking(): { readonly voter: ElectionVoter; readonly hear: (member: number) => boolean } {
-    const membership = membershipOf(['a', 'b', 'c'].map((id) => ({ id, zone: '' })))
-    new Additions(membership).learn([{ id: 'd', zone: '', url: 'ws://d', stage: 'joined' }])
+    const membership = membershipFor(moved(added(founded('abc'), 'd'), { holders: [0, 1, 2, 3] }))
     const storage = { read: () => undefined, isFull: () => false }
     const options = resolveCore({})
-    const voter = new ElectionVoter({ index: 0, membership, options, asksOthers: true, ...storage })
+    const voter = new ElectionVoter({ index: 0, run: 1, membership, options, asksOthers: true, ...storage })
     voter.asks(1, 0)
     voter.asks(2, 2 * options.leaseMsMax)
     const hear = (member: number): boolean => {

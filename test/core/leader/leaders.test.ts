@@ -4,8 +4,7 @@ import { NO_BALLOT } from '../../../src/core/base/ballot.ts'
 import { Random } from '../../../src/core/base/random.ts'
 import { Coordinator } from '../../../src/core/coordinator/coordinator.ts'
 import type { Leader } from '../../../src/core/model/leases/group.ts'
-import { Additions } from '../../../src/core/model/membership/additions.ts'
-import { membershipOf } from '../../../src/core/model/membership/membership.ts'
+import { adopt, membershipFor, type Membership } from '../../../src/core/model/membership/membership.ts'
 import { resolveCore, resolveKeyspace, type CoreOptions } from '../../../src/core/model/options/options.ts'
 import { UNWRITTEN, withChange } from '../../../src/core/model/paxos/register-state.ts'
 import type { RegisterState } from '../../../src/core/model/records/record.ts'
@@ -14,6 +13,7 @@ import { Step, type Now } from '../../../src/core/protocol/step.ts'
 import type { Submit, SubmitResult } from '../../../src/core/protocol/submit-message.ts'
 import { LEADER_POLL_MS } from '../../../src/core/registers/retry.ts'
 import type { Keyspace } from '../../../src/core/requests/keyspace.ts'
+import { added, copying, founded, joint, moved, removed, switched } from '../layouts.ts'
 
 const [A, B, C, D] = [0, 1, 2, 3]
 const NONE = -1
@@ -27,21 +27,21 @@ interface Sent {
   readonly message: LocalMessage
 }
 
-/** The coordinator of a client or of a member. The voters are a, b and c, and d is the heir of a. */
+/** The coordinator of a client or of a member. The voters are a, b and c, and d can take the place of a. */
 class Bench {
   readonly coordinator: Coordinator
   readonly results: unknown[] = []
   /** What was sent, and has no answer yet. */
   #sent: Sent[] = []
   readonly #keyspace: Keyspace
-  readonly #additions: Additions
+  readonly #membership: Membership
   #monoMs = 100
   #serial = 0
 
   constructor(local: number, core: CoreOptions = {}) {
-    const membership = membershipOf(['a', 'b', 'c'].map((id) => ({ id, zone: '' })))
+    const membership = membershipFor(moved(added(founded('abc'), 'd'), { holders: [A, B, C, D] }))
     const resolved = resolveKeyspace('orders', { mode: 'cp', leader: true }, membership)
-    this.#additions = new Additions(membership, [{ id: 'd', zone: '', url: 'ws://d', stage: 'joined' }])
+    this.#membership = membership
     const life = local === NONE ? undefined : { incarnation: local + 1, run: 1 }
     const place = { name: 'abcd'[local] ?? 'client', membership, local, life, zone: '' }
     this.coordinator = new Coordinator({ ...place, options: resolveCore(core), random: new Random(1) })
@@ -141,8 +141,10 @@ class Bench {
   }
 
   removeFirstVoter(): void {
-    for (const advance of this.#additions.learn(this.#additions.advanced({ member: A, stage: 'removed', heir: D })))
-      this.run((now, step) => this.coordinator.advanced(advance, now, step))
+    const begun = copying(this.#membership.layout, { holders: [B, C, D], voters: [D, B, C] })
+    const over = switched(joint(begun))
+    for (const layout of [begun, joint(begun), over, removed(over, A)])
+      this.run((now, step) => this.coordinator.reconfigured(adopt(this.#membership, layout), now, step))
   }
 
   /** Who was sent a call. */
@@ -252,13 +254,10 @@ describe('the leader', () => {
 test.for([
   { seatsMax: 2, campaigns: true },
   { seatsMax: 1, campaigns: false },
-])(
-  'the heir of a voter with seatsMax $seatsMax: sends calls on, and campaigns: $campaigns',
-  ({ seatsMax, campaigns }) => {
-    const bench = new Bench(D, { seatsMax })
-    bench.follow(SECOND)
-    bench.removeFirstVoter()
-    bench.put()
-    expect([bench.take('pre-vote').length > 0, bench.submits()]).toEqual([campaigns, [B]])
-  },
-)
+])('a new voter with seatsMax $seatsMax: sends calls on, and campaigns: $campaigns', ({ seatsMax, campaigns }) => {
+  const bench = new Bench(D, { seatsMax })
+  bench.follow(SECOND)
+  bench.removeFirstVoter()
+  bench.put()
+  expect([bench.take('pre-vote').length > 0, bench.submits()]).toEqual([campaigns, [B]])
+})

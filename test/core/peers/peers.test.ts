@@ -1,10 +1,11 @@
 /** What a coordinator knows of the replicas: whom it asks, in which order, how patiently, and what it tells of them. */
 import { describe, expect, test } from 'vitest'
 import { chooseCoordinating } from '../../../src/core/ap/coordinating-replica.ts'
-import { Additions } from '../../../src/core/model/membership/additions.ts'
 import { Peers } from '../../../src/core/peers/peers.ts'
-import { membershipOf } from '../../../src/core/model/membership/membership.ts'
+import { adopt, membershipFor, membershipOf } from '../../../src/core/model/membership/membership.ts'
+import { Placement } from '../../../src/core/model/membership/placement.ts'
 import { Step } from '../../../src/core/protocol/step.ts'
+import { added, copying, founded, joint, moved, removed } from '../layouts.ts'
 
 const HEARTBEAT = 100
 const membership = membershipOf(['a', 'b', 'c', 'd'].map((id) => ({ id, zone: '' })))
@@ -43,17 +44,31 @@ describe('whom to ask', () => {
     expect(subject.view({ partition: 0, replicas: [1, 2], zones: ['', ''], fallbacks: [] }, 0).local).toBe(-1)
   })
 
-  test('a member that is being added: is waited for and not asked until it answers, so no write depends on it', () => {
-    const own = membershipOf(['a', 'b', 'c'].map((id) => ({ id, zone: '' })))
-    const additions = new Additions(own, [{ id: 'd', zone: '', url: '', stage: 'placed' }])
+  test('a member that is being added: is not asked while it copies, and then assigns no dots before it has gathered', () => {
+    const own = membershipFor(copying(added(founded('abc'), 'd'), { holders: [0, 1, 2, 3] }))
     const subject = new Peers({ membership: own, local: -1, life: undefined, options: { heartbeatMs: HEARTBEAT } })
     for (const replica of [0, 1, 2, 3]) ponged(subject, replica, { sentAtMs: 999, nowMs: 1_000 }, new Step())
-    const list = { partition: 0, replicas: [3, 1, 2], zones: ['', '', ''], fallbacks: [] }
-    const before = { ...subject.view(list, 1_000) }
-    expect([before.usable, before.expected, chooseCoordinating(list, before)]).toEqual([0b110, 0b001, 1])
-    additions.learn(additions.advanced({ member: 3, stage: 'joined' }))
-    const after = subject.view(list, 1_001)
-    expect([after.usable, after.expected, chooseCoordinating(list, after)]).toEqual([0b111, 0, 0])
+    const placement = new Placement(own, 3)
+    expect(placement.lists.some(({ replicas }) => replicas.includes(3))).toBe(false)
+    adopt(own, joint(own.layout))
+    const moving = placement.lists.filter(({ replicas }) => replicas.includes(3))
+    const chosen = moving.map((list) => list.replicas[chooseCoordinating(list, subject.view(list, 1_000))])
+    expect(new Set(chosen)).toEqual(new Set([0, 1, 2]))
+  })
+
+  test('a member that was removed: its absence is not told, and another one with its index begins anew', () => {
+    const own = membershipFor(moved(founded('abcd'), { holders: [0, 1, 2], voters: [0, 1, 2] }))
+    const subject = new Peers({ membership: own, local: -1, life: undefined, options: { heartbeatMs: HEARTBEAT } })
+    const step = new Step()
+    for (const replica of [0, 1, 2, 3]) ponged(subject, replica, { sentAtMs: 999, nowMs: 1_000 }, step)
+    subject.reconfigured(adopt(own, removed(own.layout, 3)).gone, step)
+    step.clear()
+    subject.linked(3, false, 1_001, step)
+    expect(step.notices).toEqual([])
+    const [breaks, number] = [subject.breaksOf(3), own.layout.number + 1]
+    const members = own.members.with(3, { id: 'e', zone: '', since: number })
+    subject.reconfigured(adopt(own, { ...own.layout, number, members }).gone, step)
+    expect([subject.names[3], subject.breaksOf(3)]).toEqual(['e', breaks + 1])
   })
 
   test('answers of different speed: the fastest is first, and equals stay in the order of the list', () => {

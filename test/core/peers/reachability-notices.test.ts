@@ -41,7 +41,7 @@ describe('reachability notices', () => {
   test('members that were removed: are no broken links, and no part of the majority', () => {
     const outlook = new ReachabilityNotices(['a', 'b', 'c', 'd'])
     outlook.look(['reachable', 'reachable', 'reachable', 'reachable'])
-    outlook.remove(0)
+    outlook.counts(0, false)
     expect(outlook.look(['unreachable', 'unreachable', 'reachable', 'reachable'])).toEqual([
       { kind: 'partition', links: [{ replica: 'b', broken: 'both' }] },
     ])

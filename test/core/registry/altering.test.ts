@@ -80,8 +80,17 @@ describe('steps', () => {
 
   test('programs can name the present options, and those from before the last change', () => {
     const [last] = stepsOf(DONE, { ...CARTS, read: '3' }).slice(-1) as [KeyspaceDefinition]
-    expect([fits(CARTS, DONE), fits(WANTED, DONE), fits({ ...CARTS, read: '3' }, DONE)]).toEqual([true, true, false])
-    expect([fits(CARTS, last), fits(WANTED, last), fits({ ...CARTS, read: '3' }, last)]).toEqual([false, true, true])
+    const { layout } = MEMBERSHIP
+    expect([
+      fits(CARTS, DONE, layout),
+      fits(WANTED, DONE, layout),
+      fits({ ...CARTS, read: '3' }, DONE, layout),
+    ]).toEqual([true, true, false])
+    expect([
+      fits(CARTS, last, layout),
+      fits(WANTED, last, layout),
+      fits({ ...CARTS, read: '3' }, last, layout),
+    ]).toEqual([false, true, true])
   })
 
   test('texts that are none are refused', () => {

@@ -1,6 +1,7 @@
 /** A replica's registry and a dropped keyspace: what is refused from then on, and that its records are erased in the end. */
 import { describe, expect, test } from 'vitest'
 import { membershipOf } from '../../../src/core/model/membership/membership.ts'
+import { majorityIn } from '../../../src/core/model/membership/placement.ts'
 import { definitionFingerprint, type KeyspaceDefinition } from '../../../src/core/model/options/keyspace-definition.ts'
 import type { Message, Open } from '../../../src/core/protocol/message.ts'
 import type { RecordWrite } from '../../../src/core/model/records/record.ts'
@@ -119,7 +120,12 @@ describe('the call that drops', () => {
       },
       end: (result: unknown) => ended.push(result),
     } as unknown as Turn
-    const call = new DropKeyspace({ name: 'carts', list, voters: list, times: { nowMs: 0, timeoutMs: 5_000 } })
+    const call = new DropKeyspace({
+      name: 'carts',
+      list,
+      majority: majorityIn(list),
+      times: { nowMs: 0, timeoutMs: 5_000 },
+    })
     call.begin(turn)
     return { call, turn, asked, ended }
   }

@@ -20,6 +20,7 @@ import {
   THIRD,
   WALL_MS,
 } from './reaping.ts'
+import { added, copying, founded, moved } from '../layouts.ts'
 
 const value = (op: number, context = EMPTY_CONTEXT, actor = 100 + FIRST): DottedRecord => {
   return mint(EMPTY_RECORD, actor, { op, at: stampOf(WALL_MS) + op, value: Uint8Array.of(op), context })
@@ -216,7 +217,7 @@ describe('who agrees', () => {
   })
 
   test('once members were added: who held the key before has nothing left of it, or it stays deleted everywhere', () => {
-    const cluster = new Cluster(3).register()
+    const cluster = new Cluster(moved(added(founded('abc'), 'd'), { holders: [0, 1, 2, 3] })).register()
     cluster.put(PUT, [OTHER])
     cluster.put(DELETED)
     cluster.away.add(OTHER)
@@ -226,6 +227,13 @@ describe('who agrees', () => {
     cluster.wait(3 * HORIZON_MS)
     expect(cluster.held()).toEqual(GONE)
     expect(cluster.stored[OTHER]?.has(`${CARTS} k`)).toBe(false)
+  })
+
+  test('while keys move: no tombstone is removed', () => {
+    const cluster = new Cluster(copying(founded('abcd'), { holders: [0, 1, 2], voters: [0, 1, 2] })).register()
+    cluster.put(DELETED)
+    cluster.wait(5 * HORIZON_MS)
+    expect(cluster.held()).toEqual(THERE)
   })
 
   test('the word to erase that is lost: the record comes back, and is erased again', () => {

@@ -3,7 +3,8 @@ import { Random } from '../../../src/core/base/random.ts'
 import { definitionFingerprint, type KeyspaceDefinition } from '../../../src/core/model/options/keyspace-definition.ts'
 import { isReaping, type LocalMessage, type Request, type Scan } from '../../../src/core/protocol/message.ts'
 import { resolveCore } from '../../../src/core/model/options/options.ts'
-import { membershipOf } from '../../../src/core/model/membership/membership.ts'
+import type { ClusterLayout } from '../../../src/core/model/membership/layout.ts'
+import { membershipFor, membershipOf } from '../../../src/core/model/membership/membership.ts'
 import { Placement } from '../../../src/core/model/membership/placement.ts'
 import type { RecordWrite, StoredRecord } from '../../../src/core/model/records/record.ts'
 import { OWN_KEYSPACE } from '../../../src/core/model/records/own-records.ts'
@@ -49,11 +50,11 @@ export class Cluster {
   monoMs = 0
   wallAheadMs = MEMBERSHIP.members.map(() => 0)
 
-  readonly #founders: number
+  readonly #layout: ClusterLayout
 
-  /** @param founders how many of them the cluster began with */
-  constructor(founders: number = MEMBERSHIP.founders) {
-    this.#founders = founders
+  /** @param layout one with the same four members */
+  constructor(layout: ClusterLayout = MEMBERSHIP.layout) {
+    this.#layout = layout
     this.replicas = MEMBERSHIP.members.map((_, index) => this.#start(index, 1))
   }
 
@@ -66,7 +67,7 @@ export class Cluster {
     const replica = new Replica({
       index,
       life: { incarnation: 100 + index, run },
-      membership: { ...MEMBERSHIP, founders: this.#founders },
+      membership: membershipFor(this.#layout),
       records: { read: (keyspace, key) => stored.get(`${keyspace} ${key}`) },
       own,
       options: OPTIONS,

@@ -69,6 +69,11 @@ const MAY: { readonly [Each in Kind]: readonly Holder[] } = {
   advance: NOBODY,
   'inform-members': NOBODY,
   admit: NOBODY,
+  'inform-layout': NOBODY,
+  wish: NOBODY,
+  propose: NOBODY,
+  survey: NOBODY,
+  recall: NOBODY,
 }
 
 function doorFor(may: readonly string[], ...registered: readonly KeyspaceDefinition[]): Door {

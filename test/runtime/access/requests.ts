@@ -2,6 +2,7 @@
 import type { KeyspaceDefinition } from '../../../src/core/model/options/keyspace-definition.ts'
 import type { StoredRecord } from '../../../src/core/model/records/record.ts'
 import type { RequestMessage } from '../../../src/runtime/codec/message-codec.ts'
+import { founded } from '../../core/layouts.ts'
 
 export type Kind = RequestMessage['kind']
 export type Requests = { readonly [Each in Kind]: Extract<RequestMessage, { readonly kind: Each }> }
@@ -31,6 +32,7 @@ export function requestsAbout({ keyspace, key, group, definition, holder, record
   const context = { vector: [], cloud: [] }
   const held = [{ keyspace, key, digest: 1 }]
   const addition = { id: 'd', zone: '', url: 'ws://127.0.0.1:9', stage: 'known' } as const
+  const layout = founded('x')
   return {
     ping: { kind: 'ping', sentAt: 1 },
     read: { kind: 'read', ...at, digest: false },
@@ -75,5 +77,10 @@ export function requestsAbout({ keyspace, key, group, definition, holder, record
     advance: { kind: 'advance', id: 1, stage: 'placed' },
     'inform-members': { kind: 'inform-members', additions: [] },
     admit: { kind: 'admit', id: 1, addition, member: 3, binds: true, token: 1 },
+    'inform-layout': { kind: 'inform-layout', layout },
+    wish: { kind: 'wish', id: 1, wish: { kind: 'set', ids: ['thief'] } },
+    propose: { kind: 'propose', id: 1, number: 0, ballot: 9, layout, isForced: true },
+    survey: { kind: 'survey', id: 1 },
+    recall: { kind: 'recall', id: 1, from: 0 },
   }
 }

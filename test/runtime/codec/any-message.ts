@@ -1,7 +1,10 @@
 /**
  * Messages to draw examples with: everything that machines may send, contexts and records in canonical form.
  */
-import { STAGES } from '../../../src/core/model/membership/additions.ts'
+import { STAGES } from '../../../src/runtime/upgrade/additions.ts'
+import type { OlderAnswer } from '../../../src/runtime/upgrade/older-links.ts'
+import { setOf } from '../../../src/core/model/membership/layout.ts'
+import type { LayoutAnswer, Wish as LayoutWish } from '../../../src/core/protocol/layout-message.ts'
 import { OBJECTIONS, type Succeeded } from '../../../src/core/reconfiguration/succession-request.ts'
 import type { Births } from '../../../src/core/model/membership/recovery-epochs.ts'
 import fc from 'fast-check'
@@ -11,7 +14,7 @@ import type { ElectionRequest, Ruled } from '../../../src/core/protocol/election
 import { GENERATION_MAX } from '../../../src/core/model/leases/group.ts'
 import type { Submit, SubmitResult, Told, Wish } from '../../../src/core/protocol/submit-message.ts'
 import type { KeyspaceDefinition } from '../../../src/core/model/options/keyspace-definition.ts'
-import type { Acquainted, Advanced, Answer } from '../../../src/core/protocol/message.ts'
+import type { Acquainted, Answer } from '../../../src/core/protocol/message.ts'
 import type { Ballot } from '../../../src/core/base/ballot.ts'
 import type {
   DottedRecord,
@@ -27,13 +30,13 @@ import type { ExchangeAnswer, Question, RangeList } from '../../../src/core/mode
 import type { Agreed } from '../../../src/core/protocol/tombstone-message.ts'
 import type { WireMessage } from '../../../src/runtime/codec/message-codec.ts'
 import type {
-  Admitted,
   Granted,
   KnownAddresses,
-  KnownMembers,
+  KnownLayout,
   KnownSuccessions,
   Refusing,
 } from '../../../src/runtime/codec/message-tables.ts'
+import { added, copying, founded, joint, moved, removed } from '../../core/layouts.ts'
 
 /** Whole numbers of every size. */
 const whole = fc.oneof(fc.nat(), fc.maxSafeNat(), fc.constantFrom(0, 1, 2 ** 32 - 1, 2 ** 32, Number.MAX_SAFE_INTEGER))
@@ -297,9 +300,9 @@ type AnyAnswer =
   | Refusing
   | KnownAddresses
   | KnownSuccessions
-  | KnownMembers
-  | Advanced
-  | Admitted
+  | KnownLayout
+  | LayoutAnswer
+  | OlderAnswer
   | Succeeded
 
 const address = { url: text, revision: whole }
@@ -318,6 +321,36 @@ const addition = fc.record({
   stage: fc.constantFrom(...STAGES),
 })
 const additions = fc.array(addition, { maxLength: 3 })
+
+const GROWN = added(founded('abc'), 'd')
+const layout = fc
+  .constantFrom(
+    founded('a'),
+    GROWN,
+    joint(copying(GROWN, { holders: [1, 2, 3], voters: [3, 1, 2], copies: { 7: 2 } })),
+    removed(moved(GROWN, { holders: [3], voters: [3] }), 0),
+  )
+  .chain((one) => whole.map((number) => ({ ...one, number })))
+const ids = fc.array(processName, { maxLength: 3 })
+const urls = fc.array(text, { maxLength: 3 })
+const layoutWish: fc.Arbitrary<LayoutWish> = fc.oneof(
+  fc.record({ kind: fc.constant('nothing') }),
+  fc.record({ kind: fc.constant('add'), id: processName, zone: processName, url: text, isSpare: fc.boolean(), urls }),
+  fc.record({ kind: fc.constantFrom('remove', 'hand-over'), id: processName }),
+  fc.record({ kind: fc.constant('set'), ids }),
+  fc.record({ kind: fc.constant('copies'), keyspace: whole, n: fc.integer({ min: 1, max: 31 }) }),
+  fc.record({ kind: fc.constant('record'), id: processName, incarnation: whole, isFirst: fc.boolean() }),
+  fc.record({ kind: fc.constant('recover'), lost: ids }),
+)
+const groupVote = fc.record({
+  group: key,
+  generation: whole,
+  proposer: whole,
+  holder: fc.stringMatching(/^[a-z]{0,9}$/),
+  leaseMs: whole,
+  led: opt(fc.record({ id: processName, generation: fc.integer({ min: 1 }) })),
+  leftMs: whole,
+})
 
 export const anyRequest: fc.Arbitrary<Exclude<WireMessage, AnyAnswer>> = fc.oneof(
   { arbitrary: anySubmit, weight: 2 },
@@ -418,6 +451,18 @@ export const anyRequest: fc.Arbitrary<Exclude<WireMessage, AnyAnswer>> = fc.oneo
   }),
   fc.record({ kind: kind('advance'), id: whole, stage: fc.constantFrom(...STAGES) }),
   fc.record({ kind: kind('inform-members'), additions }),
+  fc.record({ kind: kind('inform-layout'), layout }),
+  fc.record({ kind: kind('wish'), id: whole, wish: layoutWish }),
+  fc.record({
+    kind: kind('propose'),
+    id: whole,
+    number: whole,
+    ballot: whole,
+    layout: opt(layout),
+    isForced: fc.boolean(),
+  }),
+  fc.record({ kind: kind('survey'), id: whole }),
+  fc.record({ kind: kind('recall'), id: whole, from: whole }),
   fc.record({
     kind: kind('admit'),
     id: whole,
@@ -527,7 +572,36 @@ export const anyAnswer: fc.Arbitrary<AnyAnswer> = fc.oneof(
     about: fc.stringMatching(/^[a-z]{0,9}$/),
     isEnough: fc.boolean(),
   }),
-  fc.record({ kind: kind('advanced'), id: whole }),
+  fc.record({ kind: kind('layout'), layout, urls }),
+  fc.record({ kind: kind('wished'), id: whole, verdict: fc.constantFrom('granted', 'refused', 'later'), why: text }),
+  fc.record({
+    kind: kind('proposed'),
+    id: whole,
+    isGranted: fc.boolean(),
+    promised: whole,
+    accepted: whole,
+    layout: opt(layout),
+    why: text,
+  }),
+  fc.record({
+    kind: kind('surveyed'),
+    id: whole,
+    number: whole,
+    incarnation: whole,
+    reaches: fc.uniqueArray(fc.nat({ max: 30 })).map(setOf),
+    isDone: fc.boolean(),
+    isWhole: fc.boolean(),
+    hasHints: fc.boolean(),
+  }),
+  fc.record({
+    kind: kind('recalled'),
+    id: whole,
+    run: whole,
+    recalls: fc.boolean(),
+    floor: whole,
+    votes: fc.array(groupVote, { maxLength: 3 }),
+    isLast: fc.boolean(),
+  }),
   fc.record({ kind: kind('members'), additions }),
   fc.record({ kind: kind('admitted'), id: whole, why: fc.stringMatching(/^[a-z]{0,9}$/), isFinal: fc.boolean() }),
   fc.record({ kind: kind('agreed'), id: whole, heldMs: fc.array(fc.integer({ min: -1 }), { maxLength: 3 }) }),

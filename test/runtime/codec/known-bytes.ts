@@ -2,6 +2,8 @@
  * Every kind of message with its bytes, field by field. Replicas of different releases exchange these messages, so the
  * bytes of an entry never change; a new kind or field gets an entry of its own.
  */
+import { setOf, type ClusterLayout } from '../../../src/core/model/membership/layout.ts'
+import type { Wish } from '../../../src/core/protocol/layout-message.ts'
 import type { RecordWrite } from '../../../src/core/model/records/record.ts'
 import type { SubmitResult, Told } from '../../../src/core/protocol/submit-message.ts'
 import type { WireMessage } from '../../../src/runtime/codec/message-codec.ts'
@@ -47,6 +49,16 @@ const ACCEPTOR = {
 const ADDITION = { id: 'd', zone: 'z', url: 'ws://h:1', stage: 'closed' } as const
 const SUCCESSION = { replica: 'a', number: 2, processes: ['a', 'b'], url: 'ws://h:1' } as const
 
+const LAYOUT_JSON =
+  '{"number":1,"founders":[{"id":"a","zone":""}],"members":[{"id":"a","zone":""}],"target":["a"],"now":{"holders":[0],"voters":[0],"copies":{}}}'
+const LAYOUT = JSON.parse(LAYOUT_JSON) as ClusterLayout
+const LAYOUT_HEX = `8d00${Buffer.from(LAYOUT_JSON).toString('hex')}`
+const VOTE = { group: 'g', generation: 2, proposer: 3, holder: 'h', leaseMs: 4, led: LEADER, leftMs: 1 } as const
+
+function wishing(wish: Wish, hex: string): readonly [WireMessage, string] {
+  return [{ kind: 'wish', id: 1, wish }, `7b 000000000000f03f ${hex}`]
+}
+
 function told(of: Told): SubmitResult {
   return { kind: 'told', told: of, by: 3 }
 }
@@ -79,7 +91,6 @@ export const KNOWN_BYTES: readonly (readonly [WireMessage, string])[] = [
   ],
   [{ kind: 'succeeded', id: 1, objection: 'runs', about: 'a', isEnough: false }, '5a 000000000000f03f 01 010061 00'],
   [{ kind: 'advance', id: 1, stage: 'placed' }, '65 000000000000f03f 02'],
-  [{ kind: 'advanced', id: 1 }, '66 000000000000f03f'],
   [{ kind: 'inform-members', additions: [ADDITION] }, '67 01 010064 01007a 080077733a2f2f683a31 03'],
   [{ kind: 'members', additions: [ADDITION] }, '68 01 010064 01007a 080077733a2f2f683a31 03'],
   [
@@ -87,6 +98,47 @@ export const KNOWN_BYTES: readonly (readonly [WireMessage, string])[] = [
     '69 000000000000f03f 010064 01007a 080077733a2f2f683a31 03 03 01 000000000000f03f',
   ],
   [{ kind: 'admitted', id: 1, why: 'a', isFinal: false }, '6a 000000000000f03f 010061 00'],
+  [{ kind: 'inform-layout', layout: LAYOUT }, `79 ${LAYOUT_HEX}`],
+  [{ kind: 'layout', layout: LAYOUT, urls: ['ws://h:1'] }, `7a ${LAYOUT_HEX} 01 080077733a2f2f683a31`],
+  wishing({ kind: 'nothing' }, '00'),
+  wishing(
+    { kind: 'add', id: 'd', zone: 'z', url: 'u', isSpare: true, urls: [''] },
+    '01 010064 01007a 010075 01 01 0000',
+  ),
+  wishing({ kind: 'remove', id: 'a' }, '02 010061'),
+  wishing({ kind: 'hand-over', id: 'a' }, '03 010061'),
+  wishing({ kind: 'set', ids: ['a', 'b'] }, '04 02 010061 010062'),
+  wishing({ kind: 'copies', keyspace: 2, n: 3 }, '05 0000000000000040 03'),
+  wishing({ kind: 'record', id: 'a', incarnation: 2, isFirst: true }, '06 010061 0000000000000040 01'),
+  wishing({ kind: 'recover', lost: ['a'] }, '07 01 010061'),
+  [{ kind: 'wished', id: 1, verdict: 'later', why: 'a' }, '7c 000000000000f03f 02 010061'],
+  [
+    { kind: 'propose', id: 1, number: 2, ballot: 3, layout: undefined, isForced: true },
+    '7d 000000000000f03f 0000000000000040 0000000000000840 0000 01',
+  ],
+  [
+    { kind: 'proposed', id: 1, isGranted: true, promised: 3, accepted: 2, layout: LAYOUT, why: '' },
+    `7e 000000000000f03f 01 0000000000000840 0000000000000040 ${LAYOUT_HEX} 0000`,
+  ],
+  [{ kind: 'survey', id: 1 }, '7f 000000000000f03f'],
+  [
+    {
+      kind: 'surveyed',
+      id: 1,
+      number: 2,
+      incarnation: 3,
+      reaches: setOf([2]),
+      isDone: true,
+      isWhole: false,
+      hasHints: true,
+    },
+    '80 000000000000f03f 0000000000000040 0000000000000840 0000000000001040 01 00 01',
+  ],
+  [{ kind: 'recall', id: 1, from: 2 }, '81 000000000000f03f 0000000000000040'],
+  [
+    { kind: 'recalled', id: 1, run: 2, recalls: true, floor: 3, votes: [VOTE], isLast: false },
+    '82 000000000000f03f 0000000000000040 01 0000000000000840 0100 010067 0000000000000040 0000000000000840 010068 0000000000001040 010068 0000000000000040 000000000000f03f 00',
+  ],
   [{ kind: 'read', ...HEAD, ...KEY, digest: true }, '01 000000000000f03f 02 0000000000000040 01006b 01'],
   [{ kind: 'read-answer', ...HEAD, digest: 4, record: undefined }, '02 000000000000f03f 02 0000000000001040 00'],
   [

@@ -23,7 +23,7 @@ import { SEARCH } from '../../effort.ts'
 
 const LIMITS: MessageLimits = { keyBytesMax: 64, valueBytesMax: 64, entriesMax: 32, pageEntriesMax: 64 }
 /** How many kinds of messages travel. */
-const KINDS = 69
+const KINDS = 78
 const ANSWERS: ReadonlySet<string> = new Set([
   'read-answer',
   'written',
@@ -47,7 +47,11 @@ const ANSWERS: ReadonlySet<string> = new Set([
   'addresses',
   'successions',
   'succeeded',
-  'advanced',
+  'layout',
+  'wished',
+  'proposed',
+  'surveyed',
+  'recalled',
   'members',
   'admitted',
   'agreed',
@@ -104,7 +108,7 @@ describe('round trips', () => {
         expect(bytesOf(back)).toEqual(bytesOf(message))
         expect(flawOf(back, LIMITS)).toBeUndefined()
       }),
-      { numRuns: 4_500 },
+      { numRuns: 5_500 },
     )
     expect(seen.size).toBe(KINDS)
     for (const [kind, times] of seen) expect(times, kind).toBeGreaterThan(30)
@@ -140,6 +144,11 @@ describe('known bytes: a change here makes running clusters refuse each other', 
 
   test('each kind of message is among them', () => {
     expect(new Set(KNOWN_BYTES.map(([{ kind }]) => kind)).size).toBe(KINDS)
+  })
+
+  test('the answer of 0.2.0 to `advance`, which this release never asks: its number means nothing else', () => {
+    for (const side of ['request', 'answer'] as const)
+      expect(() => parse(Buffer.from('66000000000000f03f', 'hex'), side)).toThrow(Malformed)
   })
 
   test('the head of a frame: its version and the epoch', () => {

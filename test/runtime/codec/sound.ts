@@ -3,12 +3,20 @@
  * all of it.
  */
 import { contextFromPairs, hasDot, type CausalContext } from '../../../src/core/model/records/causal-context.ts'
+import type { ClusterLayout, Roles } from '../../../src/core/model/membership/layout.ts'
 import { isExchangeAnswer, isQuestion, isReaping } from '../../../src/core/protocol/message.ts'
 import { BALLOT_COUNTER_MAX, NO_BALLOT, type Ballot } from '../../../src/core/base/ballot.ts'
 import { PROPOSERS_MAX, REMEMBERED_MAX, UNWRITTEN } from '../../../src/core/model/paxos/register-state.ts'
 import type { RegisterRecord, StoredRecord } from '../../../src/core/model/records/record.ts'
 import { REFUSALS } from '../../../src/core/protocol/refusal.ts'
 import type { MessageLimits, WireMessage } from '../../../src/runtime/codec/message-codec.ts'
+
+function flawOfLayout({ number, members, now, next = now }: ClusterLayout): string | undefined {
+  if (!Number.isSafeInteger(number) || number < 0) return `the number of the layout is ${number}`
+  const areRoles = ({ holders, voters }: Roles): boolean =>
+    voters.length > 0 && [...holders, ...voters].every((member) => typeof members[member]?.id === 'string')
+  return areRoles(now) && areRoles(next) ? undefined : 'roles are not those of members'
+}
 
 /** The first thing that is wrong with a message; `undefined` when nothing is. */
 export function flawOf(message: WireMessage, limits: MessageLimits): string | undefined {
@@ -44,8 +52,28 @@ export function flawOf(message: WireMessage, limits: MessageLimits): string | un
     return flaws[0]
   }
   if (message.kind === 'inform-members' || message.kind === 'members') return undefined
+  if (message.kind === 'inform-layout' || message.kind === 'layout') return flawOfLayout(message.layout)
   whole(message.id, 'the id')
-  if (message.kind === 'advance' || message.kind === 'advanced') return flaws[0]
+  if (message.kind === 'advance' || message.kind === 'survey' || message.kind === 'wished') return flaws[0]
+  if (message.kind === 'wish') {
+    if (message.wish.kind === 'copies') expect(message.wish.n >= 1, 'the number of copies')
+    return flaws[0]
+  }
+  if (message.kind === 'propose' || message.kind === 'proposed') {
+    const numbers = 'ballot' in message ? [message.number, message.ballot] : [message.promised, message.accepted]
+    for (const number of numbers) whole(number, 'a ballot or a number')
+    return flaws[0] ?? (message.layout && flawOfLayout(message.layout))
+  }
+  if (message.kind === 'surveyed' || message.kind === 'recall') {
+    for (const number of 'from' in message ? [message.from] : [message.number, message.incarnation])
+      whole(number, 'a number')
+    return flaws[0]
+  }
+  if (message.kind === 'recalled') {
+    const numbers = message.votes.flatMap(({ generation, leaseMs, leftMs }) => [generation, leaseMs, leftMs])
+    for (const number of [message.floor, ...numbers]) whole(number, 'a term or a time')
+    return flaws[0]
+  }
   if (message.kind === 'admit' || message.kind === 'admitted') return flaws[0]
   if (isQuestion(message) || isExchangeAnswer(message) || isReaping(message) || message.kind === 'agreed') {
     const numbers = JSON.stringify(message, (name, of: unknown) =>

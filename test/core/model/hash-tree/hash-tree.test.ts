@@ -1,6 +1,7 @@
 /** The digest tree against the plain sum of items, whatever the order of writes and the depth of the tree. */
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
+import { POSITIONS_MAX } from '../../../../src/core/model/quorum/quorum.ts'
 import { ABSENT } from '../../../../src/core/model/records/merge.ts'
 import { membershipOf } from '../../../../src/core/model/membership/membership.ts'
 import { Placement } from '../../../../src/core/model/membership/placement.ts'
@@ -160,6 +161,10 @@ describe('sharing: what two replicas hold', () => {
   test('shared partitions: none with itself, with no member, or for an impossible n', () => {
     const sharing = new SharedPartitions(membership, 0)
     for (const peer of [0, -1, 4, NaN]) expect(sharing.of(3, { peer })).toEqual([])
-    for (const copies of [0, -1, 5, 1.5, NaN]) expect(sharing.of(copies, { peer: 1 })).toEqual([])
+    for (const copies of [0, -1, POSITIONS_MAX + 1, 1.5, NaN]) expect(sharing.of(copies, { peer: 1 })).toEqual([])
+  })
+
+  test('shared partitions: all of them where n is more than there are members', () => {
+    expect(new SharedPartitions(membership, 0).of(5, { peer: 1 })).toHaveLength(256)
   })
 })

@@ -2,7 +2,6 @@
 import { describe, expect, test } from 'vitest'
 import { Voter, isFarAhead, type Renewal } from '../../../../src/core/model/leases/voter.ts'
 import {
-  voterCount,
   Voters,
   GENERATION_AHEAD_MAX,
   groupKey,
@@ -12,6 +11,7 @@ import {
   recordToGroup,
   type GroupRecord,
 } from '../../../../src/core/model/leases/group.ts'
+import { voterCount } from '../../../../src/core/model/membership/voters.ts'
 import { membershipOf } from '../../../../src/core/model/membership/membership.ts'
 
 const ANN = { proposer: 1, holder: 'ann', leaseMs: 1000, acts: true }

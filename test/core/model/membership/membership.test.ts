@@ -1,6 +1,7 @@
 /** The membership: sorted, checked, and named by a number that differs when anything differs. */
 import { describe, expect, test } from 'vitest'
-import { indexOf, membershipOf, type Member } from '../../../../src/core/model/membership/membership.ts'
+import type { Member } from '../../../../src/core/model/membership/layout.ts'
+import { indexOf, membershipOf } from '../../../../src/core/model/membership/membership.ts'
 import { matching } from '../../matching.ts'
 
 function members(text: string): Member[] {

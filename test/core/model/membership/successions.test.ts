@@ -88,9 +88,7 @@ describe('how many members have to know', () => {
     { of: THREE, options: { mode: 'cp' }, informed: 0b001, enough: false },
   ])('$options, informed $informed: $enough', ({ of, options, informed, enough }) => {
     const { definition } = resolveKeyspace('k', { mode: 'ap', ...options }, of)
-    expect(
-      isSuccessionKnown({ membership: of, voters: of.members.length, definitions: [definition], replica: C, informed }),
-    ).toBe(enough)
+    expect(isSuccessionKnown({ membership: of, definitions: [definition], replica: C, informed })).toBe(enough)
   })
 })
 
