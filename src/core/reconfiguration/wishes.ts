@@ -33,8 +33,10 @@ export function granting(layout: ClusterLayout, wish: Wish, facts: WishFacts): O
       return leaving(layout, { target: layout.target.filter((id) => id !== wish.id), out: [wish.id] }, facts)
     case 'hand-over':
       return handingOver(layout, wish.id, facts)
-    case 'set':
-      return leaving(layout, { target: wish.ids, out: layout.target.filter((id) => !wish.ids.includes(id)) }, facts)
+    case 'set': {
+      const target = [...new Set(wish.ids)]
+      return leaving(layout, { target, out: layout.target.filter((id) => !target.includes(id)) }, facts)
+    }
     case 'copies': {
       const wanted = { ...layout.now.copies, ...layout.next?.copies, ...layout.copies }
       if (wanted[wish.keyspace] === wish.n) return layout
