@@ -38,7 +38,9 @@ export function plan(layout: ClusterLayout, facts: PlanFacts): PlanStep {
   )
   if (next !== undefined) {
     const hasCopies = Object.entries(layout.copies ?? {}).every(([keyspace, n]) => next.copies[keyspace] === n)
-    const stays = layout.isForced === true || (setOf(holders) === setOf(next.holders) && hasCopies)
+    // A keyspace can have been registered by voters that did not know of the move yet.
+    const fits = hasCopies && whyNotRoles(layout, next, facts) === undefined
+    const stays = layout.isForced === true || (setOf(holders) === setOf(next.holders) && fits)
     return stays ? advance(layout, next, facts) : withoutMove(layout)
   }
   if (setOf(holders) === setOf(now.holders) && layout.copies === undefined) {
