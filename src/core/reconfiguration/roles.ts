@@ -33,18 +33,19 @@ function raisedCopies(layout: ClusterLayout, holders: readonly number[], { defin
   return Object.fromEntries(raised.map((definition) => [definitionFingerprint(definition), USUAL_COPIES]))
 }
 
-/** As many of the present voters as can be, each at its position; then members in the zones with the fewest. */
+/** Members in the zones with the fewest, and of these the present voters, each at its position. Quorums may name those. */
 function votersAmong(holders: readonly number[], layout: ClusterLayout, { definitions, reached }: RoleFacts): number[] {
   const { members, now } = layout
   const named = definitions.filter((definition) => definition.leader !== true && staysOnVoters(definition, layout))
   // Of two members both vote, so that keyspaces with a leader have two copies.
   const size = Math.min(holders.length, Math.max(2, voterCount(holders.length), ...named.map(({ n }) => n)))
   const chosen: number[] = []
-  const costOf = (member: number): readonly number[] => [
-    Number(!now.voters.includes(member)),
-    chosen.filter((other) => members[other]?.zone === members[member]?.zone).length,
-    Number((reached & (1 << member)) === 0),
-  ]
+  const costOf = (member: number): readonly number[] => {
+    const isNew = !now.voters.includes(member)
+    const isAway = (reached & (1 << member)) === 0
+    const inZone = chosen.filter((other) => members[other]?.zone === members[member]?.zone).length
+    return [Number(isNew && (isAway || named.length > 0)), inZone, Number(isNew), Number(isAway)]
+  }
   while (chosen.length < size) {
     const free = holders.filter((member) => !chosen.includes(member))
     chosen.push(free.reduce((best, member) => (isLess(costOf(member), costOf(best)) ? member : best)))
