@@ -139,6 +139,7 @@ function isLayout(layout: ClusterLayout): boolean {
   const { number, founders, members, target, copies = {}, now, next = now, jointSince = 0, former = '' } = layout
   const areRoles = ({ holders, voters, copies: counts }: Roles): boolean =>
     voters.length > 0 &&
+    [holders, voters].every((list) => new Set(list).size === list.length) &&
     voters.every((voter) => holders.includes(voter)) &&
     holders.every((holder) => isWhole(holder) && isPresent(layout, holder)) &&
     areCopies(counts)
