@@ -13,7 +13,7 @@ export const TIERS = {
   /** Searches over many seeds or orders. */
   searches: files(
     'sim/!(transactions|watching|altering|dropping|parts|wrong-approaches)',
-    'core/**/{move-model,replace-model,acceptor-model,every-order}',
+    'core/**/{replace-model,acceptor-model,every-order}',
     'predict/{trials,recommend,published}',
   ),
   /** Minutes of faults on real processes. */
