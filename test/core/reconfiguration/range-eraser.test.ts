@@ -1,0 +1,178 @@
+/** Freeing what has moved away: which records go, when, and what is noted of the dots in them. */
+import { expect, test } from 'vitest'
+import type { ClusterLayout } from '../../../src/core/model/membership/layout.ts'
+import { adopt, membershipFor } from '../../../src/core/model/membership/membership.ts'
+import { placementOf } from '../../../src/core/model/membership/placement.ts'
+import { definitionFingerprint } from '../../../src/core/model/options/keyspace-definition.ts'
+import { OWN_KEYSPACE } from '../../../src/core/model/records/own-records.ts'
+import type { RecordWrite, StoredRecord } from '../../../src/core/model/records/record.ts'
+import { Step, type ScanEffect } from '../../../src/core/protocol/step.ts'
+import { RangeEraser } from '../../../src/core/reconfiguration/range-eraser.ts'
+import { added, copying, founded, joint, moved, switched } from '../layouts.ts'
+import { CARTS } from './planning.ts'
+
+const KEYSPACE = definitionFingerprint(CARTS)
+const INCARNATION = 7
+const HEARTBEAT_MS = 100
+const PAGE = 10
+const FOUR = { holders: [0, 1, 2, 3] }
+const KNOWN = added(founded('abc'), 'd')
+const GROWN = moved(KNOWN, FOUR)
+const KEYS = Array.from({ length: 40 }, (_, at) => `k${10 + at}`)
+const STAYING = KEYS.filter((key) => placementOf(CARTS, { layout: GROWN }).listOf(key).replicas.includes(0))
+const [LEAVING = '', OTHER = ''] = KEYS.filter((key) => !STAYING.includes(key))
+
+function dottedBy(actor: number): StoredRecord {
+  return { kind: 'dotted', context: { vector: [actor, 1], cloud: [] }, siblings: [], replaced: [] }
+}
+
+/** The first of three replicas, with all keys. Another one has assigned their dots. */
+class Bench {
+  readonly records = new Map(KEYS.map((key) => [key, dottedBy(9)]))
+  readonly hinted = new Set<string>()
+  readonly sessions = new Map<number, { sequence: number; outcome: string }>()
+  hasGathered = false
+  isReadable = true
+  readonly #own = new Map<string, RecordWrite>()
+  readonly #membership = membershipFor(KNOWN)
+  #monoMs = 0
+  eraser = this.#start()
+
+  #start(): RangeEraser {
+    return new RangeEraser({
+      index: 0,
+      incarnation: INCARNATION,
+      membership: this.#membership,
+      options: { heartbeatMs: HEARTBEAT_MS },
+      own: [...this.#own.values()],
+      definitions: new Map([[KEYSPACE, CARTS]]),
+      antiEntropy: {
+        requestSessions: () => ({ peers: [1, 2], from: 1 }),
+        lastSessions: this.sessions,
+        definitionsHash: () => 0,
+        exchangesWith: () => true,
+      },
+      hints: { has: ({ key }) => this.hinted.has(key) },
+      read: (_, key) => this.records.get(key),
+      erase: ({ key }) => this.records.delete(key),
+      hasGathered: () => this.hasGathered,
+    })
+  }
+
+  get keys(): readonly string[] {
+    return [...this.records.keys()]
+  }
+
+  restart(): this {
+    this.eraser = this.#start()
+    return this
+  }
+
+  learn(layout: ClusterLayout): this {
+    adopt(this.#membership, layout)
+    this.#act((step) => this.eraser.reconfigured(step))
+    return this
+  }
+
+  /** Returns how many pages were asked for. `meanwhile` comes between the reading of each and its arrival. */
+  wait(spanMs = 10 * HEARTBEAT_MS, meanwhile = (): void => {}): number {
+    let pages = 0
+    for (const endMs = this.#monoMs + spanMs; this.#monoMs < endMs; this.#monoMs += 10) {
+      const now = { monoMs: this.#monoMs, wallMs: 0 }
+      for (const { request } of this.#act((step) => this.eraser.tick(now, step))) {
+        const rest = [...this.records].flatMap(([key, record]) =>
+          key > request.after ? [{ keyspace: KEYSPACE, key, record }] : [],
+        )
+        const page = { entries: rest.slice(0, PAGE), done: rest.length <= PAGE }
+        meanwhile()
+        pages++
+        this.#act((step) => this.eraser.paged(request.id, this.isReadable ? page : undefined, now, step))
+      }
+    }
+    return pages
+  }
+
+  #act(act: (step: Step) => void): readonly ScanEffect[] {
+    const step = new Step()
+    act(step)
+    for (const { key, record } of step.writes) {
+      if (record === undefined) this.#own.delete(key)
+      else this.#own.set(key, { keyspace: OWN_KEYSPACE, key, record })
+    }
+    return step.scans
+  }
+}
+
+test('keys that have moved away: are erased after a heartbeat, no others, and nothing is read again', () => {
+  const bench = new Bench().learn(GROWN)
+  expect(bench.wait(HEARTBEAT_MS)).toBe(0)
+  expect([bench.wait(), bench.keys]).toEqual([KEYS.length / PAGE, STAYING])
+  expect([bench.wait(), bench.restart().wait()]).toEqual([0, 0])
+})
+
+test('a move that is under way, or is taken back: erases nothing', () => {
+  const [bench, begun] = [new Bench(), copying(KNOWN, FOUR)]
+  const pages = [begun, joint(begun), { ...KNOWN, number: 9 }].map((layout) => bench.learn(layout).wait())
+  expect(pages).toEqual([0, 0, KEYS.length / PAGE])
+  expect(bench.keys).toEqual(KEYS)
+})
+
+test('a page that arrives when the next move has begun: erases nothing', () => {
+  const bench = new Bench().learn(GROWN)
+  bench.wait(undefined, () => void bench.learn(copying(GROWN, { holders: [0, 1, 2, 3], copies: { 1: 1 } })))
+  expect(bench.keys).toEqual(KEYS)
+})
+
+test('a restart in the middle, and a page that cannot be read: the rest is erased later', () => {
+  const bench = new Bench().learn(GROWN)
+  expect(bench.wait(HEARTBEAT_MS + 10)).toBe(1)
+  bench.restart().isReadable = false
+  expect(bench.wait()).toBe(1)
+  bench.isReadable = true
+  bench.wait(100 * HEARTBEAT_MS)
+  expect(bench.keys).toEqual(STAYING)
+})
+
+test('a record that a hint needs: stays', () => {
+  const bench = new Bench().learn(GROWN)
+  bench.hinted.add(LEAVING)
+  bench.wait()
+  expect([LEAVING, OTHER].map((key) => bench.records.has(key))).toEqual([true, false])
+})
+
+/** It has assigned a dot after the page was read, and erased the record. */
+function forgetful(): Bench {
+  const bench = new Bench().learn(GROWN)
+  bench.wait(undefined, () => {
+    if (bench.records.has(LEAVING)) bench.records.set(LEAVING, dottedBy(INCARNATION))
+  })
+  return bench
+}
+
+test('a record with dots of this replica: its partition is noted, also for the time after a restart', () => {
+  const { eraser } = forgetful().restart()
+  expect([LEAVING, OTHER].map((key) => eraser.hasForgotten(KEYSPACE, key))).toEqual([true, false])
+  expect(eraser.holdsForgotten(KEYSPACE)).toBe(false)
+})
+
+test('such a partition that comes back: is noted until the replica has gathered', () => {
+  const bench = forgetful().learn(joint(copying(GROWN, { holders: [0, 1, 2] })))
+  bench.wait()
+  expect([bench.eraser.holdsForgotten(KEYSPACE), bench.eraser.hasForgotten(KEYSPACE, LEAVING)]).toEqual([true, true])
+  bench.hasGathered = true
+  bench.wait()
+  expect([bench.eraser.holdsForgotten(KEYSPACE), bench.restart().eraser.hasForgotten(KEYSPACE, LEAVING)]).toEqual([
+    false,
+    false,
+  ])
+})
+
+test('such a partition that came back while the replica was away: is noted until it has exchanged with each of the others', () => {
+  const bench = forgetful().learn(switched(joint(copying(GROWN, { holders: [0, 1, 2] }))))
+  const isNotedAfter = (outcome: string): boolean => {
+    bench.sessions.set(1, { sequence: 1, outcome: 'done' }).set(2, { sequence: 2, outcome })
+    bench.wait()
+    return bench.eraser.hasForgotten(KEYSPACE, LEAVING)
+  }
+  expect(['unreachable', 'done'].map(isNotedAfter)).toEqual([true, false])
+})
