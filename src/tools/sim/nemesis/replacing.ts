@@ -16,6 +16,7 @@ import { Host } from '../world/host.ts'
 import type { Link, Network } from '../world/network.ts'
 import type { Places } from '../world/places.ts'
 import type { Simulator } from '../world/simulator.ts'
+import { setOf } from '../../../core/model/membership/layout.ts'
 
 export interface ReplacingParts {
   readonly simulator: Simulator
@@ -85,7 +86,7 @@ export class Replacing {
     const successor = { successor: `${name}${address}`, url: '' }
     const succession = new Successions(membershipFor(host.layout), successions).next(index, successor, random)
     places.add(address, { replica: index, number: succession.number })
-    const change: Change = { host, address, succession, beside, informed: 0, views: [], isValid: false }
+    const change: Change = { host, address, succession, beside, views: new Map(), isValid: false }
     this.#ask(change)
     return () => {
       change.beside = []
@@ -93,7 +94,7 @@ export class Replacing {
     }
   }
 
-  /** Asks the members that have not agreed, until there are enough. */
+  /** Asks the members until enough have agreed. */
   #ask(change: Change): void {
     const { hosts, simulator, random } = this.#parts
     const { host, succession, beside } = change
@@ -101,7 +102,7 @@ export class Replacing {
     for (const member of hosts) {
       const { index, disk } = member.config
       const isAsked = disk !== undefined && index !== host.config.index && !beside.includes(index)
-      if (!isAsked || change.informed & (1 << index)) continue
+      if (!isAsked) continue
       simulator.after(random.fraction() * ASK_MS, () => {
         member.use((process, now) => {
           process.succeed([succession], now, () => this.#agreed(change, index, process.membership))
@@ -115,13 +116,14 @@ export class Replacing {
   #agreed(change: Change, member: number, view: Membership): void {
     const { host, succession } = change
     const { index, keyspace, breakage } = host.config
-    if ((change.informed & (1 << member)) === 0) change.views.push(view)
-    change.informed |= 1 << member
-    const { informed, views } = change
+    change.views.set(member, view)
+    // A process that asks begins anew when one of those has left.
+    const views = [...change.views].filter(([other]) => this.#parts.hosts[other]?.hasLeft === false)
+    const informed = setOf(views.map(([other]) => other))
     const isEnoughFor = (membership: Membership): boolean => {
       return isSuccessionKnown({ membership, definitions: [keyspace.definition], replica: index, informed })
     }
-    const isEnough = breakage === 'succession-unknown' || views.every(isEnoughFor)
+    const isEnough = breakage === 'succession-unknown' || views.every(([, known]) => isEnoughFor(known))
     if (!isEnough || change.isValid) return
     change.isValid = true
     this.#parts.simulator.after(1, () => this.#start(change, succession))
@@ -152,10 +154,8 @@ interface Change {
   readonly succession: Succession
   /** Hosts that the new process cannot reach yet. */
   beside: readonly number[]
-  /** The members that have agreed, as a set of indexes. */
-  informed: number
-  /** Whom they knew as members then. */
-  readonly views: Membership[]
+  /** The members that have agreed, each with the members that it knew when it was last asked. */
+  readonly views: Map<number, Membership>
   /** Whether the new process can begin. */
   isValid: boolean
 }
