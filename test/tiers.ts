@@ -16,8 +16,8 @@ export const TIERS = {
     'core/**/{move-model,replace-model,acceptor-model,every-order}',
     'predict/{trials,recommend,published}',
   ),
-  /** Minutes of faults on real processes. */
-  campaigns: files('process/campaign'),
+  /** Minutes of faults on real processes, and of a large cluster. */
+  campaigns: files('process/campaign', 'api/many-members'),
   kills: files('process/kill'),
   /** They replace modules, so they get the sources. */
   mocking: files('api/fence-file', 'runtime/storage/{level-sync,power-cut,sync-name}', 'http/values'),

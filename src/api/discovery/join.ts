@@ -10,7 +10,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { invalid, QuorateError, type ErrorCode } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
 import { presentIn, type ClusterLayout } from '../../core/model/membership/layout.ts'
-import { POSITIONS_MAX } from '../../core/model/quorum/quorum.ts'
+import { MEMBERS_MAX } from '../../core/model/membership/member-set.ts'
 import { indexOf, membershipOf, type Membership } from '../../core/model/membership/membership.ts'
 import { checkFields, resolveCore, type ResolvedCore } from '../../core/model/options/options.ts'
 import { checkNode, NODE_FIELDS, openNamed, pickCore, type Node, type NodeOptions } from '../node/node.ts'
@@ -315,7 +315,7 @@ class Joining {
     layout: ClusterLayout,
   ): Promise<Attempt> {
     const id = SPARE_IDS.find((name) => indexOf(layout, name) < 0 && !layout.target.includes(name))
-    if (id === undefined || !takesSpares || presentIn(layout).length >= POSITIONS_MAX) {
+    if (id === undefined || !takesSpares || presentIn(layout).length >= MEMBERS_MAX) {
       return { why: `all ${this.#plan.options.size} are taken (${listOf(peers)})`, isFull: true }
     }
     const place = { id, founding, peers, process: id }

@@ -2,9 +2,9 @@
  * Cursors: where a watcher has stopped, as text that an application can keep.
  */
 import { invalid } from '../../core/base/errors.ts'
+import { MEMBERS_MAX } from '../../core/model/membership/member-set.ts'
 import { hashString } from '../../core/base/hash.ts'
 import { shown } from '../../core/base/shape.ts'
-import { POSITIONS_MAX } from '../../core/model/quorum/quorum.ts'
 import type { Keyspace } from '../../core/requests/keyspace.ts'
 import type { Progress } from '../../core/watch/follower.ts'
 import type { LogPosition, WatchedRange } from '../../core/watch/listener.ts'
@@ -76,7 +76,7 @@ function fieldsOf(text: string): readonly unknown[] {
 }
 
 function positionsOf(flat: unknown): readonly LogPosition[] | undefined {
-  if (!Array.isArray(flat) || flat.length % 3 !== 0 || flat.length > 3 * POSITIONS_MAX) return undefined
+  if (!Array.isArray(flat) || flat.length % 3 !== 0 || flat.length > 3 * MEMBERS_MAX) return undefined
   if (!flat.every((number) => Number.isSafeInteger(number) && number >= 0)) return undefined
   const numbers = flat as readonly number[]
   return Array.from({ length: numbers.length / 3 }, (_, i) => {

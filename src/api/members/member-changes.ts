@@ -7,11 +7,11 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
 import { isSpare, presentIn, type ClusterLayout } from '../../core/model/membership/layout.ts'
+import { MEMBERS_MAX } from '../../core/model/membership/member-set.ts'
 import { checkId, indexOf, nameIn, type Membership } from '../../core/model/membership/membership.ts'
 import { wantedCopies } from '../../core/model/membership/placement.ts'
 import { definitionFingerprint, type KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
 import { checkFields, checkTimeout } from '../../core/model/options/options.ts'
-import { POSITIONS_MAX } from '../../core/model/quorum/quorum.ts'
 import type { Peers } from '../../core/peers/peers.ts'
 import { FEATURES } from '../../core/protocol/features.ts'
 import type { Wish, Wished } from '../../core/protocol/layout-message.ts'
@@ -96,8 +96,8 @@ export class MemberChanges {
 
   async set(ids: readonly string[], options: CallOptions): Promise<void> {
     this.#check('changing the members', options, [], 'a change of the members')
-    if (!Array.isArray(ids) || ids.length === 0 || ids.length > POSITIONS_MAX) {
-      throw invalid(`${shown(ids)} is no list of members: give the ids of 1 to ${POSITIONS_MAX} replicas`)
+    if (!Array.isArray(ids) || ids.length === 0 || ids.length > MEMBERS_MAX) {
+      throw invalid(`${shown(ids)} is no list of members: give the ids of 1 to ${MEMBERS_MAX} replicas`)
     }
     const wanted = [...(ids as readonly string[])]
     for (const id of wanted) checkId(id, 'the id of a replica')

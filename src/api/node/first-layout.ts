@@ -4,9 +4,9 @@
 import { invalid } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
 import { readAddresses } from '../../core/model/membership/addresses.ts'
+import { MEMBERS_MAX } from '../../core/model/membership/member-set.ts'
 import { presentIn, readLayout, type ClusterLayout, type Member } from '../../core/model/membership/layout.ts'
 import { indexOf, membershipOf } from '../../core/model/membership/membership.ts'
-import { POSITIONS_MAX } from '../../core/model/quorum/quorum.ts'
 import type { RecordWrite } from '../../core/model/records/record.ts'
 import { hasMetOthers } from '../../core/recovery/boot-counter.ts'
 import { registeredIn } from '../../core/registry/registered-keyspaces.ts'
@@ -155,6 +155,6 @@ export function newPeers(
   { founders, members }: ClusterLayout,
 ): readonly (readonly [id: string, Peer])[] {
   // One that has left may have lost its index to a later member.
-  if (members.length >= POSITIONS_MAX) return []
+  if (members.length >= MEMBERS_MAX) return []
   return Object.entries(peers).filter(([id]) => ![...founders, ...members].some((member) => member.id === id))
 }

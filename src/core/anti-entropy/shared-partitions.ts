@@ -6,6 +6,7 @@
  */
 import { append } from '../base/append.ts'
 import type { ClusterLayout } from '../model/membership/layout.ts'
+import { isIn } from '../model/membership/member-set.ts'
 import type { Membership } from '../model/membership/membership.ts'
 import { PARTITIONS, Placement, staysOnVoters, wantedCopies } from '../model/membership/placement.ts'
 import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
@@ -67,8 +68,8 @@ export class SharedPartitions {
     const placement = placementFor(copies, this.#membership)
     for (let partition = 0; partition < PARTITIONS; partition++) {
       const holders = placement.holdersOf(partition)
-      if (!(holders & (1 << this.#self))) continue
-      for (const peer of this.#layout.members.keys()) if (holders & (1 << peer)) append(byPeer, peer, partition)
+      if (!isIn(holders, this.#self)) continue
+      for (const peer of this.#layout.members.keys()) if (isIn(holders, peer)) append(byPeer, peer, partition)
     }
     return byPeer
   }

@@ -3,17 +3,16 @@
  */
 import type { Outcome } from '../base/errors.ts'
 import type { PreferenceList } from '../model/membership/placement.ts'
+import { isIn, NO_MEMBERS, only, type MemberQuorum, type MemberSet } from '../model/membership/member-set.ts'
 import type { Level } from '../model/quorum/level.ts'
-import type { Quorum } from '../model/quorum/quorum.ts'
-import { choose } from '../model/quorum/tally.ts'
 import { CoverQuorum } from '../requests/cover-quorum.ts'
 import type { Keyspace } from '../requests/keyspace.ts'
-import { Operation } from '../requests/operation.ts'
 import type { Turn } from '../requests/turn.ts'
+import { WideOperation } from '../requests/wide-operation.ts'
 
 export interface ScanPlan {
   readonly keyspace: Keyspace
-  /** All members, as if they were one preference list. */
+  /** All members with keys, as if they were one preference list. */
   readonly list: PreferenceList
   readonly level: Level | undefined
   readonly prefix: string
@@ -22,19 +21,19 @@ export interface ScanPlan {
   readonly times: { readonly nowMs: number; readonly timeoutMs: number }
 }
 
-export abstract class CoveringScan extends Operation {
+export abstract class CoveringScan extends WideOperation {
   readonly kind = 'scan'
   readonly plan: ScanPlan
-  readonly quorum: Quorum
+  protected readonly needs: MemberQuorum
 
   constructor(plan: ScanPlan) {
     super(plan.list, plan.times)
     this.plan = plan
-    this.quorum = new CoverQuorum(plan.keyspace, { level: plan.level })
+    this.needs = new CoverQuorum(plan.keyspace, { level: plan.level })
   }
 
-  /** Sends the request to the members at these positions. */
-  protected abstract ask(positions: number, turn: Turn): void
+  /** Sends the request to these members. */
+  protected abstract ask(members: MemberSet, turn: Turn): void
 
   override get keyspaceName(): string {
     return this.plan.keyspace.name
@@ -45,23 +44,23 @@ export abstract class CoveringScan extends Operation {
   }
 
   override begin(turn: Turn): void {
-    if (this.quorum.met(turn.view.usable)) this.#askFurther(turn)
+    if (this.couldBegin(turn.view)) this.#askFurther(turn)
     else this.unavailable(turn)
   }
 
   override lost(position: number, turn: Turn): void {
-    this.failed |= 1 << position
-    if (!(this.answered & (1 << position))) this.#askFurther(turn)
+    this.members.failed |= this.at(position)
+    if (!this.hasAnswered(position)) this.#askFurther(turn)
   }
 
   override again(position: number, turn: Turn): void {
-    this.ask(1 << position, turn)
+    this.ask(this.at(position), turn)
   }
 
   override hedge(turn: Turn): void {
-    const positions = turn.view.usable & ~this.answered
-    this.failed &= ~positions
-    this.ask(positions, turn)
+    const members = this.usableIn(turn.view) & ~this.members.answered
+    this.members.failed &= ~members
+    this.ask(members, turn)
   }
 
   override outcome(): Outcome {
@@ -74,10 +73,30 @@ export abstract class CoveringScan extends Operation {
 
   /** Asks as many more members as the quorum needs. */
   #askFurther(turn: Turn): void {
-    const sure = this.answered | this.possible
-    const candidates = turn.view.order.filter((position) => !((sure | this.failed) & (1 << position)))
-    const more = choose(this.quorum, candidates, sure)
+    const { asked, answered, failed } = this.members
+    const sure = answered | (asked & ~failed)
+    const usable = turn.view.order.map((position) => this.memberAt(position))
+    const more = chooseMembers(
+      this.needs,
+      usable.filter((member) => !isIn(sure | failed, member)),
+      sure,
+    )
     if (more === undefined) this.outOfReach('too few replicas can be reached', turn)
     else this.ask(more, turn)
   }
+}
+
+/** As `choose` (quorum/tally.ts), among members. */
+function chooseMembers(quorum: MemberQuorum, order: readonly number[], have: MemberSet): MemberSet | undefined {
+  let chosen = NO_MEMBERS
+  let taken = 0
+  while (!quorum.met(have | chosen)) {
+    if (taken === order.length) return undefined
+    chosen |= only(order[taken++] as number)
+  }
+  for (let i = taken - 2; i >= 0; i--) {
+    const without = chosen & ~only(order[i] as number)
+    if (quorum.met(have | without)) chosen = without
+  }
+  return chosen
 }

@@ -9,6 +9,7 @@
  * nothing is written, so a coordinator that stops half-way leaves nothing behind.
  */
 import { compareKeys } from '../base/key-order.ts'
+import { isIn, type MemberSet } from '../model/membership/member-set.ts'
 import { mergeRecords } from '../model/records/merge.ts'
 import { isDead } from '../model/records/tombstone.ts'
 import { FEATURES } from '../protocol/features.ts'
@@ -65,18 +66,18 @@ export class LiveScan extends CoveringScan {
       if (listed === undefined || this.#listed.has(position)) return
       this.#listed.set(position, listed)
     }
-    this.answered |= 1 << position
-    if (this.quorum.met(this.answered)) this.#compare(turn)
+    this.members.answered |= this.at(position)
+    if (this.needs.met(this.members.answered)) this.#compare(turn)
   }
 
-  protected override ask(positions: number, turn: Turn): void {
+  protected override ask(members: MemberSet, turn: Turn): void {
     for (let position = 0; position < this.list.replicas.length; position++) {
-      if (positions & (1 << position)) this.#ask(position, turn)
+      if (isIn(members, this.memberAt(position))) this.#ask(position, turn)
     }
   }
 
   #ask(position: number, turn: Turn): void {
-    this.asked |= 1 << position
+    this.members.asked |= this.at(position)
     const { id, round, keyspaceFingerprint: keyspace } = this
     const keys = this.#asked.get(position)
     if (keys !== undefined) {
@@ -99,7 +100,7 @@ export class LiveScan extends CoveringScan {
       const unknown = range.keys.filter((key) => !records.has(key) && this.#isOf(position, key)).slice(0, KEYS_MAX)
       if (unknown.length === 0) continue
       isSure = false
-      this.answered &= ~(1 << position)
+      this.members.answered &= ~this.at(position)
       this.#asked.set(position, unknown)
       this.#ask(position, turn)
     }
@@ -116,8 +117,8 @@ export class LiveScan extends CoveringScan {
     const found = new Set<string>()
     for (const [position, { records }] of this.#answers()) {
       for (const [key, record] of records) {
-        const isIn = bound === undefined || compareKeys(key, bound) <= 0
-        if (isIn && this.#isLive(record) && this.#isOf(position, key)) found.add(key)
+        const isInRange = bound === undefined || compareKeys(key, bound) <= 0
+        if (isInRange && this.#isLive(record) && this.#isOf(position, key)) found.add(key)
       }
     }
     const sorted = [...found].toSorted(compareKeys)
@@ -140,7 +141,7 @@ export class LiveScan extends CoveringScan {
 
   /** What those replicas have told that are not being asked for more. */
   #answers(): readonly (readonly [position: number, listed: Listed])[] {
-    return [...this.#listed].filter(([position]) => this.answered & (1 << position))
+    return [...this.#listed].filter(([position]) => this.hasAnswered(position))
   }
 
   #isLive(record: StoredRecord | undefined): record is StoredRecord {
@@ -148,7 +149,7 @@ export class LiveScan extends CoveringScan {
   }
 
   #isOf(position: number, key: string): boolean {
-    return this.plan.keyspace.listOf(key).replicas.includes(position)
+    return this.plan.keyspace.listOf(key).replicas.includes(this.memberAt(position))
   }
 }
 

@@ -5,6 +5,7 @@
  * every write that was acknowledged before it began. It does not repair, and two scans are not monotonic.
  */
 import { compareKeys } from '../base/key-order.ts'
+import type { MemberSet } from '../model/membership/member-set.ts'
 import { mergeRecords } from '../model/records/merge.ts'
 import { isJournalKey } from '../model/records/journal-key.ts'
 import type { RecordWrite, StoredRecord } from '../model/records/record.ts'
@@ -30,16 +31,15 @@ export class Scan extends CoveringScan {
 
   override receive(position: number, answer: OperationAnswer, turn: Turn): void {
     if (answer.kind !== 'scan-page') return
-    this.answered |= 1 << position
+    this.members.answered |= this.at(position)
     this.#pages.set(position, answer)
-    if (this.quorum.met(this.answered)) turn.end(this.#merge())
+    if (this.needs.met(this.members.answered)) turn.end(this.#merge())
   }
 
-  protected override ask(positions: number, turn: Turn): void {
-    this.asked |= positions
+  protected override ask(members: MemberSet, turn: Turn): void {
     const { id, round, keyspaceFingerprint: keyspace } = this
     const { prefix, after, limit } = this.plan
-    turn.send(positions, { kind: 'scan', id, round, keyspace, prefix, after, limit })
+    this.send(members, { kind: 'scan', id, round, keyspace, prefix, after, limit }, turn)
   }
 
   /** Whether the key belongs to the leader of the keyspace. */
@@ -58,7 +58,7 @@ export class Scan extends CoveringScan {
     for (const [position, { entries }] of this.#pages) {
       for (const { key, record } of entries) {
         if (bound !== undefined && compareKeys(key, bound) > 0) break
-        if (!this.plan.keyspace.listOf(key).replicas.includes(position) || this.#isHidden(key)) continue
+        if (!this.plan.keyspace.listOf(key).replicas.includes(this.memberAt(position)) || this.#isHidden(key)) continue
         merged.set(key, mergeRecords(merged.get(key), record) as StoredRecord)
       }
     }

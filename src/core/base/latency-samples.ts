@@ -33,9 +33,12 @@ const FIRST = 16
  * first.
  */
 export class LatencySamples {
-  readonly #writes: readonly Ring[]
-  readonly #reads: readonly Ring[]
-  readonly #pings: readonly Ring[]
+  readonly #replicas: number
+  readonly #capacity: number
+  /** By replica, from its first sample on. */
+  readonly #writes: (Ring | undefined)[] = []
+  readonly #reads: (Ring | undefined)[] = []
+  readonly #pings: (Ring | undefined)[] = []
 
   /** @param options.capacity how many writes and how many reads of each replica are kept: 1024 by default. */
   constructor({ replicas, capacity = CAPACITY }: { readonly replicas: number; readonly capacity?: number }) {
@@ -44,25 +47,28 @@ export class LatencySamples {
         throw invalid(`${name} is ${String(value)}: use a whole number from 1 to ${2 ** 20}`)
       }
     }
-    const rings = (size: number): Ring[] => Array.from({ length: replicas }, () => new Ring(size))
-    this.#writes = rings(capacity)
-    this.#reads = rings(capacity)
-    this.#pings = rings(PINGS)
+    this.#replicas = replicas
+    this.#capacity = capacity
+  }
+
+  #ringOf(rings: (Ring | undefined)[], replica: number, capacity: number): Ring | undefined {
+    const isReplica = Number.isInteger(replica) && replica >= 0 && replica < this.#replicas
+    return isReplica ? (rings[replica] ??= new Ring(capacity)) : undefined
   }
 
   /** A replica, given by its index, acknowledged a write. Invalid times are ignored. */
   wrote(replica: number, sample: Sample): void {
-    this.#writes[replica]?.add(sample)
+    this.#ringOf(this.#writes, replica, this.#capacity)?.add(sample)
   }
 
   /** A replica answered a read. */
   read(replica: number, sample: Sample): void {
-    this.#reads[replica]?.add(sample)
+    this.#ringOf(this.#reads, replica, this.#capacity)?.add(sample)
   }
 
   /** A replica answered a ping, which does not wait for a disk or a queue. */
   pinged(replica: number, sample: Sample): void {
-    this.#pings[replica]?.add(sample)
+    this.#ringOf(this.#pings, replica, PINGS)?.add(sample)
   }
 
   /** The number of stored writes and reads of a replica. */
@@ -73,9 +79,9 @@ export class LatencySamples {
   /** The legs to a replica; `undefined` before its first write and first read. */
   legs(replica: number): LegSamples | undefined {
     const [writes, reads, pings] = [this.#writes[replica], this.#reads[replica], this.#pings[replica]]
-    if (writes === undefined || reads === undefined || pings === undefined) return undefined
+    if (writes === undefined || reads === undefined) return undefined
     if (writes.count === 0 || reads.count === 0) return undefined
-    const networkMs = (pings.count > 0 ? pings : reads).medianMs()
+    const networkMs = (pings !== undefined && pings.count > 0 ? pings : reads).medianMs()
     const [w, a] = writes.split(networkMs / 2)
     const [r, s] = reads.split(networkMs / 2)
     return { w, a, r, s }

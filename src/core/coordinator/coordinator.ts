@@ -530,7 +530,7 @@ export class Coordinator {
     // What comes after the time of a call is up is not counted: replicas that lost something wait that long for it.
     if (now.monoMs >= operation.deadlineMs) return
     const position = operation.list.replicas.indexOf(from)
-    if (position < 0 || !(operation.asked & (1 << position))) return
+    if (position < 0 || !operation.wasAsked(position)) return
     if ((operation.tookMs[position] as number) < 0) {
       operation.tookMs[position] = now.monoMs - operation.startedAtMs
       if (answer.round === 0) this.#peers.took(from, operation.tookMs[position] - operation.waitedMs, now.monoMs)
@@ -556,7 +556,7 @@ export class Coordinator {
     this.#plainCalls.leaveAll()
     for (const operation of this.#inFlight.all()) {
       const position = operation.list.replicas.indexOf(replica)
-      const isAwaited = position >= 0 && (operation.asked & ~operation.answered & (1 << position)) !== 0
+      const isAwaited = position >= 0 && operation.wasAsked(position) && !operation.hasAnswered(position)
       if (isAwaited && this.#inFlight.has(operation))
         this.#giveTurn(operation, (turn) => operation.unread(position, turn), now, step)
     }
@@ -575,7 +575,7 @@ export class Coordinator {
     for (const operation of this.#inFlight.all()) {
       if (!this.#inFlight.has(operation)) continue
       const position = operation.list.replicas.indexOf(replica)
-      const isAwaited = position >= 0 && (operation.asked & ~operation.answered & (1 << position)) !== 0
+      const isAwaited = position >= 0 && operation.wasAsked(position) && !operation.hasAnswered(position)
       if (isAwaited) this.#giveTurn(operation, (turn) => operation.deserted(position, turn), now, step)
       if (!absence.isRefusal || !this.#inFlight.has(operation)) continue
       this.#giveTurn(operation, (turn) => operation.barred(turn), now, step)
@@ -609,7 +609,7 @@ export class Coordinator {
     for (const operation of this.#inFlight.all()) {
       if (!this.#inFlight.has(operation)) continue
       const position = operation.list.replicas.indexOf(replica)
-      if (position < 0 || !(operation.asked & ~operation.failed & (1 << position))) continue
+      if (position < 0 || !operation.wasAsked(position) || operation.hasFailed(position)) continue
       this.#giveTurn(operation, (turn) => operation.lost(position, turn), now, step)
     }
   }
@@ -681,9 +681,8 @@ export class Coordinator {
         continue
       }
       if (now.monoMs >= operation.hedgeAtMs && !this.#isPatient(operation, now)) {
-        const silent = operation.asked & ~operation.answered & ~operation.failed
         const askedAtMs = operation.startedAtMs + operation.waitedMs
-        this.#peers.overdue(operation.list, silent, now.monoMs - askedAtMs)
+        this.#overdue(operation, now.monoMs - askedAtMs)
         const hedge = (turn: Turn): void => {
           operation.hedge(turn)
           operation.hedgeAtMs = Math.max(hedgeAtMs(operation, this.#peers, now.monoMs), 2 * now.monoMs - askedAtMs)
@@ -699,6 +698,14 @@ export class Coordinator {
     this.leaders.check(now, step)
     this.listeners.tick(now, step)
     step.wakeAt = Math.min(step.wakeAt, this.#peers.wakeAtMs, this.#proposer.wakeAtMs)
+  }
+
+  #overdue(operation: Operation, ms: number): void {
+    for (const [position, replica] of operation.list.replicas.entries()) {
+      const isSilent =
+        operation.wasAsked(position) && !operation.hasAnswered(position) && !operation.hasFailed(position)
+      if (isSilent) this.#peers.overdue(replica, ms)
+    }
   }
 
   /**
@@ -751,7 +758,7 @@ export class Coordinator {
       step.send(to, { kind: 'ping', sentAt: now.monoMs })
       return
     }
-    if (isFinal(answer.code)) operation.refusedForGood |= 1 << position
+    if (isFinal(answer.code)) operation.refusesForGood(position)
     operation.refusals ??= new Map()
     operation.refusals.set(position, `${answer.code} ${answer.detail}`.trim())
     this.#giveTurn(operation, (turn) => operation.refused(position, answer.code, turn), now, step)

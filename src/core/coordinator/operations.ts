@@ -30,7 +30,7 @@ import { Scan } from '../ap/scan.ts'
 import type { ResolvedCore } from '../model/options/options.ts'
 import { rolesInUse, type ClusterLayout } from '../model/membership/layout.ts'
 import type { Membership } from '../model/membership/membership.ts'
-import { voterMajority, votersOf } from '../model/membership/voters.ts'
+import { voterMajority, voterMajorityOfAll, votersOf } from '../model/membership/voters.ts'
 import type { PreferenceList } from '../model/membership/placement.ts'
 import type { ListQuorum, Quorum } from '../model/quorum/quorum.ts'
 import { choose } from '../model/quorum/tally.ts'
@@ -123,7 +123,7 @@ export class Operations {
       case 'scan': {
         const { keyspace, level, prefix, after, limit } = call
         const times = { nowMs, timeoutMs: call.timeoutMs ?? keyspace.timeoutMs }
-        const plan = { keyspace, list: this.#members.everybody, level, prefix, after, limit, times }
+        const plan = { keyspace, list: this.#members.holders, level, prefix, after, limit, times }
         return call.isLive === true ? new LiveScan(plan, now.wallMs) : new Scan(plan)
       }
       default:
@@ -144,7 +144,13 @@ export class Operations {
         return new Open({ name, definition, drops: this.#config.dropsOf(name), layout, ...among(voters), times })
       }
       case 'drop':
-        return new DropKeyspace({ name: call.name, drops: call.drops, ...among(holders), times })
+        return new DropKeyspace({
+          name: call.name,
+          drops: call.drops,
+          list: holders,
+          majority: voterMajorityOfAll(layout),
+          times,
+        })
       case 'enumerate':
         return new EnumerateKeyspaces({ ...among(voters), times })
       case 'alter': {
@@ -285,8 +291,6 @@ export class Operations {
 /** Members as if they were one preference list. */
 interface MemberLists {
   readonly layout: ClusterLayout
-  /** Their positions are their indexes. */
-  readonly everybody: PreferenceList
   readonly holders: PreferenceList
   readonly voters: PreferenceList
 }
@@ -297,8 +301,7 @@ function listsOf(layout: ClusterLayout): MemberLists {
     return { partition: -1, replicas, zones: replicas.map((index) => members[index]?.zone ?? ''), fallbacks: [] }
   }
   const holders = [...new Set(rolesInUse(layout).flatMap((roles) => roles.holders))]
-  const everybody = [...members.keys()].slice(0, Math.max(...holders) + 1)
-  return { layout, everybody: listOver(everybody), holders: listOver(holders), voters: listOver(votersOf(layout)) }
+  return { layout, holders: listOver(holders), voters: listOver(votersOf(layout)) }
 }
 
 const READ = { kind: 'read' } as const

@@ -27,6 +27,7 @@ import { areEnough, FLOOR_GAP, VoteRecovery } from './vote-recovery.ts'
 import { mergeVotes, VoteTransfer, type Vote } from './vote-transfer.ts'
 import type { ResolvedCore } from '../model/options/options.ts'
 import type { Roles } from '../model/membership/layout.ts'
+import { isIn, NO_MEMBERS, only, type MemberSet } from '../model/membership/member-set.ts'
 import type { LayoutChange, Membership } from '../model/membership/membership.ts'
 import type { GroupVote, Recall, Recalled } from '../protocol/layout-message.ts'
 import { meetsAllElections, votersOf } from '../model/membership/voters.ts'
@@ -156,12 +157,12 @@ export class ElectionVoter {
    *
    * @param givenUp members that are not waited for, as a set of indexes
    */
-  copies(before: Roles, givenUp: number, nowMs: number, step: Step): boolean {
+  copies(before: Roles, givenUp: MemberSet, nowMs: number, step: Step): boolean {
     const { index, membership } = this.#config
     const { heard, recalling } = this.#copy(before.voters, nowMs, step)
     if (membership.layout.isForced !== true)
-      return meetsAllElections(before, recalling | givenUp | (this.recalls ? 1 << index : 0))
-    return before.voters.every((voter) => voter === index || (heard | givenUp) & (1 << voter))
+      return meetsAllElections(before, recalling | givenUp | (this.recalls ? only(index) : NO_MEMBERS))
+    return before.voters.every((voter) => voter === index || isIn(heard | givenUp, voter))
   }
 
   /** Terms may have been won of which nobody knows any more. */

@@ -20,7 +20,8 @@
  * group's voters, so m - 1 of the others voted for it. If at most m - 2 members have not answered, one of these voters
  * has, and reported this term or a higher one: it remembers its votes, or has a floor above them.
  */
-import { givenUpIn, rolesInUse, setOf, type ClusterLayout } from '../model/membership/layout.ts'
+import { givenUpIn, rolesInUse, type ClusterLayout } from '../model/membership/layout.ts'
+import { NO_MEMBERS, only, setOf, type MemberSet } from '../model/membership/member-set.ts'
 import { meetsAllElections, votersOf } from '../model/membership/voters.ts'
 import type { Recollection } from '../protocol/election-message.ts'
 
@@ -37,9 +38,9 @@ export class VoteRecovery {
   /**
    * Members that have answered; those that were asked after the wait; and those of them that have not lost any votes.
    */
-  #heard = 0
-  #late = 0
-  #recalling = 0
+  #heard = NO_MEMBERS
+  #late = NO_MEMBERS
+  #recalling = NO_MEMBERS
 
   /** @param waitMs how long a lease that an earlier incarnation granted can last from the start of this one on */
   constructor({ index, waitMs }: { readonly index: number; readonly waitMs: number }) {
@@ -55,7 +56,7 @@ export class VoteRecovery {
   /** This member has answered the request with this id. Returns the floor once enough have answered. */
   heard(member: number, answer: Recollection & { readonly id: number }, layout: ClusterLayout): number | undefined {
     const { id, voted, recalls, hadAnother } = answer
-    const bit = 1 << member
+    const bit = only(member)
     this.#heard |= bit
     this.#hadAnother ||= hadAnother
     this.#highest = Math.max(this.#highest, voted)
@@ -63,8 +64,9 @@ export class VoteRecovery {
       this.#late |= bit
       this.#recalling = recalls ? this.#recalling | bit : this.#recalling & ~bit
     }
-    const givenUp = layout.isForced === true ? 0 : givenUpIn(layout)
-    const areAll = (members: number): boolean => (setOf(votersOf(layout)) & ~members & ~(1 << this.#index)) === 0
+    const givenUp = layout.isForced === true ? NO_MEMBERS : givenUpIn(layout)
+    const areAll = (members: MemberSet): boolean =>
+      (setOf(votersOf(layout)) & ~members & ~only(this.#index)) === NO_MEMBERS
     if (!this.#hadAnother)
       return areEnough(layout, this.#heard | givenUp) || areAll(this.#heard | givenUp) ? 0 : undefined
     return areEnough(layout, this.#recalling) || areAll(this.#late) ? this.#highest + FLOOR_GAP : undefined
@@ -72,6 +74,6 @@ export class VoteRecovery {
 }
 
 /** Whether these voters know of every term in which another one can have been needed. */
-export function areEnough(layout: ClusterLayout, members: number): boolean {
+export function areEnough(layout: ClusterLayout, members: MemberSet): boolean {
   return rolesInUse(layout).every((roles) => meetsAllElections(roles, members))
 }

@@ -7,6 +7,7 @@
  * the next fencing token is higher by one.
  */
 import type { GroupRecord } from '../model/leases/group.ts'
+import { isIn, NO_MEMBERS, only, type MemberSet } from '../model/membership/member-set.ts'
 import type { GroupVote, Recalled } from '../protocol/layout-message.ts'
 import type { Step } from '../protocol/step.ts'
 
@@ -19,8 +20,8 @@ interface Source {
 
 export class VoteTransfer {
   /** The voters of which everything was copied, as a set of indexes; and those of them that had all their votes. */
-  heard = 0
-  recalling = 0
+  heard: MemberSet = NO_MEMBERS
+  recalling: MemberSet = NO_MEMBERS
   readonly #sources = new Map<number, Source>()
   readonly #nextId: () => number
   readonly #repeatMs: number
@@ -33,7 +34,7 @@ export class VoteTransfer {
   /** Asks those of these voters that have more to tell. */
   tick(voters: readonly number[], nowMs: number, step: Step): void {
     for (const voter of voters) {
-      if (this.recalling & (1 << voter)) continue
+      if (isIn(this.recalling, voter)) continue
       const source = this.#sources.get(voter) ?? { id: this.#nextId(), askedAtMs: -Infinity, run: 0, from: 0 }
       this.#sources.set(voter, source)
       if (nowMs >= source.askedAtMs + this.#repeatMs) this.#ask(voter, source, nowMs, step)
@@ -51,8 +52,8 @@ export class VoteTransfer {
     const isOver = goesOn && isLast
     Object.assign(source, { id: this.#nextId(), run: mark, from: goesOn && !isLast ? source.from + votes.length : 0 })
     if (!isOver) this.#ask(voter, source, nowMs, step)
-    else if (recalls) this.recalling |= 1 << voter
-    if (isOver) this.heard |= 1 << voter
+    else if (recalls) this.recalling |= only(voter)
+    if (isOver) this.heard |= only(voter)
     return true
   }
 

@@ -8,6 +8,7 @@
  * good goes to a replica that has the key now.
  */
 import { stampOf } from '../model/records/hybrid-time.ts'
+import { isIn, NO_MEMBERS, type MemberSet } from '../model/membership/member-set.ts'
 import { HINTS_KEYSPACE, hintBytes, hintPrefix, parseHintKey, type HintedKey } from './hint.ts'
 import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import type { Answer, Hinted, ReadAnswer, Refused, ScanPage } from '../protocol/message.ts'
@@ -141,9 +142,10 @@ export class Handoff {
     }
   }
 
-  #hinted(owners: number, now: Now, step: Step): void {
+  #hinted(owners: MemberSet, now: Now, step: Step): void {
+    if (owners === NO_MEMBERS) return
     for (let owner = 0; owner < this.#wasUsable.length; owner++) {
-      if (!(owners & (1 << owner)) || this.#passes.has(owner)) continue
+      if (!isIn(owners, owner) || this.#passes.has(owner)) continue
       const isSweep = !this.#isDeliverable(owner, now.monoMs)
       const dueAtMs = (isSweep ? this.#sweepAtMs : this.#dueAtMs)[owner] as number
       if (now.monoMs >= dueAtMs) this.#begin(owner, isSweep, now, step)

@@ -14,6 +14,7 @@ import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts
 import type { DropHint, Scan } from '../protocol/message.ts'
 import type { ResolvedCore } from '../model/options/options.ts'
 import type { Member } from '../model/membership/layout.ts'
+import { isIn, NO_MEMBERS, only, type MemberSet } from '../model/membership/member-set.ts'
 import type { Membership } from '../model/membership/membership.ts'
 import { partitionOf, placementOf } from '../model/membership/placement.ts'
 import { writeOwn } from '../model/records/own-records.ts'
@@ -63,9 +64,9 @@ export class HintStore {
   }
 
   /** The owners that may have hints here, as a set of indexes. */
-  get owners(): number {
-    let owners = 0
-    for (const [owner, bytes] of this.#sums.entries()) if (bytes > 0) owners |= 1 << owner
+  get owners(): MemberSet {
+    let owners = NO_MEMBERS
+    for (const [owner, bytes] of this.#sums.entries()) if (bytes > 0) owners |= only(owner)
     return owners
   }
 
@@ -76,7 +77,7 @@ export class HintStore {
 
   /** Whether there is a hint for this key, whoever owns it. */
   has(name: { readonly keyspace: number; readonly key: string }): boolean {
-    if (this.owners === 0) return false
+    if (this.owners === NO_MEMBERS) return false
     return this.#config.membership.members.some(({ id }) => this.#sizeIn(hintKey(id, name)) > 0)
   }
 
@@ -160,7 +161,7 @@ export class HintStore {
   ): boolean {
     const { index, incarnation, membership } = this.#config
     if (record?.kind === 'dotted' && highestSeen(record.context, incarnation) > 0) return true
-    if (placementOf(definition, membership).holdersOf(partitionOf(key)) & (1 << index)) return true
+    if (isIn(placementOf(definition, membership).holdersOf(partitionOf(key)), index)) return true
     return membership.members.some(
       ({ id }, other) => other !== owner && this.#sizeIn(hintKey(id, { keyspace, key })) > 0,
     )

@@ -27,7 +27,10 @@ export interface Absence {
   readonly isRefusal: boolean
 }
 
-/** What the coordinator knows of the replicas on an operation's preference list. Lists of the same order share the object. */
+/**
+ * What the coordinator knows of the replicas on an operation's preference list. Lists of the same order share the object. The masks
+ * mean nothing for a list of more than `POSITIONS_MAX` members (requests/wide-operation.ts).
+ */
 export interface View {
   /** Positions that can be asked now. */
   readonly usable: number
@@ -269,11 +272,9 @@ export class Peers {
     this.#meanMs += (ms - this.#meanMs) / 16
   }
 
-  /** The replicas at these positions have not answered for this long. */
-  overdue(list: PreferenceList, positions: number, ms: number): void {
-    for (let position = 0; position < list.replicas.length; position++) {
-      if (positions & (1 << position)) this.#detector.overdue(list.replicas[position] as number, ms)
-    }
+  /** The replica has not answered for this long. */
+  overdue(replica: number, ms: number): void {
+    this.#detector.overdue(replica, ms)
   }
 
   /** Those of the replicas that have been heard from. */

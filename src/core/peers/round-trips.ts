@@ -6,7 +6,7 @@
  * keeps the cost low.
  */
 import { LatencySamples } from '../base/latency-samples.ts'
-import { POSITIONS_MAX } from '../model/quorum/quorum.ts'
+import { MEMBERS_MAX } from '../model/membership/member-set.ts'
 import type { Answer, LocalAnswer } from '../protocol/message.ts'
 
 /** The number of calls observed at a time. A prime, so that ids with any step use all slots. */
@@ -35,7 +35,7 @@ export class RoundTrips {
 
   constructor() {
     // Members can be added.
-    this.samples = new LatencySamples({ replicas: POSITIONS_MAX })
+    this.samples = new LatencySamples({ replicas: MEMBERS_MAX })
   }
 
   /** A put or get has sent its first requests. */

@@ -4,6 +4,7 @@
  */
 import type { GroupRecord } from '../model/leases/group.ts'
 import type { ClusterLayout } from '../model/membership/layout.ts'
+import type { MemberSet } from '../model/membership/member-set.ts'
 
 /** What somebody wants of the layout. Each can be repeated. */
 export type Wish =
@@ -79,7 +80,7 @@ export interface Surveyed {
   readonly number: number
   readonly incarnation: number
   /** The members that it reaches, as a set of indexes. */
-  readonly reaches: number
+  readonly reaches: MemberSet
   /** Whether it has done its part of the present step of the move: copied, or gathered. */
   readonly isDone: boolean
   /** Whether it lacks no records and no votes that it had. */

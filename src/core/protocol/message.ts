@@ -8,6 +8,7 @@
 import type { Ballot } from '../base/ballot.ts'
 import type { LayoutAnswer, LayoutChosen, LayoutRequest } from './layout-message.ts'
 import type { Births } from '../model/membership/recovery-epochs.ts'
+import type { MemberSet } from '../model/membership/member-set.ts'
 import type { CausalContext } from '../model/records/causal-context.ts'
 import type { ElectionRequest, Recollection, Ruled } from './election-message.ts'
 import type { Submit, Submitted } from './submit-message.ts'
@@ -471,7 +472,7 @@ export interface Led extends Numbered {
 /** The members for which hints are stored, as a set of indexes. */
 export interface Hinted extends Numbered {
   readonly kind: 'hinted'
-  readonly owners: number
+  readonly owners: MemberSet
 }
 
 /**

@@ -4,8 +4,9 @@
  *
  * Nobody has to be told that an instance is over: its layout goes ahead of every message, and the next instance begins with it.
  */
-import { isPresent, parseLayout, setOf, type ClusterLayout } from '../model/membership/layout.ts'
-import { count, majorityOf, POSITIONS_MAX } from '../model/quorum/quorum.ts'
+import { isPresent, parseLayout, type ClusterLayout } from '../model/membership/layout.ts'
+import { countIn, MEMBERS_MAX, NO_MEMBERS, only, type MemberSet } from '../model/membership/member-set.ts'
+import { majorityOf } from '../model/quorum/quorum.ts'
 import { writeOwn } from '../model/records/own-records.ts'
 import type { RecordWrite } from '../model/records/record.ts'
 import type { Propose, Proposed } from '../protocol/layout-message.ts'
@@ -61,8 +62,7 @@ export class LayoutAcceptor {
 
 /** The lowest ballot of this member above another one. */
 export function ballotAbove(ballot: number, member: number): number {
-  const members = POSITIONS_MAX + 1
-  return (Math.floor(ballot / members) + 1) * members + member
+  return (Math.floor(ballot / MEMBERS_MAX) + 1) * MEMBERS_MAX + member
 }
 
 /** One attempt of a proposer. */
@@ -74,8 +74,8 @@ export class LayoutRound {
   chosen: ClusterLayout | undefined
   #layout: ClusterLayout
   #accepted = 0
-  #granted = 0
-  #refused = 0
+  #granted = NO_MEMBERS
+  #refused = NO_MEMBERS
 
   /** @param first the request of phase 1 */
   constructor(first: Propose, wanted: ClusterLayout, acceptors: readonly number[]) {
@@ -94,22 +94,22 @@ export class LayoutRound {
     if (id !== this.request.id) return false
     if (!isGranted) {
       // A second answer to the same request refuses what the first has granted.
-      this.#refused |= (1 << acceptor) & ~this.#granted
+      this.#refused |= only(acceptor) & ~this.#granted
       return false
     }
-    this.#granted |= 1 << acceptor
+    this.#granted |= only(acceptor)
     const isPreparing = this.request.layout === undefined
     if (isPreparing && layout !== undefined && accepted > this.#accepted)
       [this.#accepted, this.#layout] = [accepted, layout]
     if (!this.#isMajority(this.#granted)) return false
     if (isPreparing) {
       this.request = { ...this.request, id: id + 1, layout: this.#layout }
-      this.#granted = this.#refused = 0
+      this.#granted = this.#refused = NO_MEMBERS
     } else this.chosen = this.#layout
     return isPreparing
   }
 
-  #isMajority(members: number): boolean {
-    return count(members & setOf(this.acceptors)) >= majorityOf(this.acceptors.length)
+  #isMajority(members: MemberSet): boolean {
+    return countIn(members, this.acceptors) >= majorityOf(this.acceptors.length)
   }
 }

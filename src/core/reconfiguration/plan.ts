@@ -1,7 +1,8 @@
 /**
  * The next step from a layout towards its target, as a pure function of what the members report. Any member can propose it.
  */
-import { givenUpIn, hasRole, presentIn, setOf, type ClusterLayout, type Roles } from '../model/membership/layout.ts'
+import { givenUpIn, hasRole, presentIn, type ClusterLayout, type Roles } from '../model/membership/layout.ts'
+import { isIn, setOf, type MemberSet } from '../model/membership/member-set.ts'
 import { indexOf } from '../model/membership/membership.ts'
 import type { Surveyed } from '../protocol/layout-message.ts'
 import { movingKeysOf } from '../recovery/moving-keys.ts'
@@ -27,7 +28,7 @@ export function isSettled(layout: ClusterLayout): boolean {
 
 /** For a layout that is not settled. */
 export function plan(layout: ClusterLayout, facts: PlanFacts): PlanStep {
-  const silent = presentIn(layout).find((member) => facts.reached & (1 << member) && !facts.reports.has(member))
+  const silent = presentIn(layout).find((member) => isIn(facts.reached, member) && !facts.reports.has(member))
   if (silent !== undefined && layout.jointSince === undefined) return `${idOf(layout, silent)} has not said how it is`
   const { now, next } = layout
   const missing = layout.target.map((id) => whyNotReady(layout, id, facts)).find((why) => why !== undefined)
@@ -54,13 +55,13 @@ function whyNotReady(layout: ClusterLayout, id: string, { reached, reports }: Pl
   const member = indexOf(layout, id)
   if (member < 0) return `${id} has not been started`
   if (layout.now.holders.includes(member)) return undefined
-  if ((reached & (1 << member)) === 0) return `${id} cannot be reached at ${layout.members[member]?.url}`
+  if (!isIn(reached, member)) return `${id} cannot be reached at ${layout.members[member]?.url}`
   if (hasRole(layout, member)) return undefined
   const own = reports.get(member)
   if (own === undefined || own.incarnation !== layout.members[member]?.incarnation) return `${id} is starting`
   const apart = layout.now.holders.find((holder) => {
     const other = reports.get(holder)
-    return other !== undefined && !(other.reaches & (1 << member) && own.reaches & (1 << holder))
+    return other !== undefined && !(isIn(other.reaches, member) && isIn(own.reaches, holder))
   })
   return apart === undefined ? undefined : `${id} and ${idOf(layout, apart)} do not reach each other`
 }
@@ -68,10 +69,10 @@ function whyNotReady(layout: ClusterLayout, id: string, { reached, reports }: Pl
 /** From copying to both quorums, and from these to the new roles. */
 function advance(layout: ClusterLayout, next: Roles, { definitions, reached, reports }: PlanFacts): PlanStep {
   const moving = movingKeysOf(definitions, layout)
-  const where = (holds: (report: Surveyed) => boolean): number =>
+  const where = (holds: (report: Surveyed) => boolean): MemberSet =>
     setOf([...reports].flatMap(([member, report]) => (holds(report) ? [member] : [])))
   const done = where(({ isDone }) => isDone)
-  const busy = next.holders.find((member) => reached & ~done & (1 << member))
+  const busy = next.holders.find((member) => isIn(reached & ~done, member))
   const isForced = layout.isForced === true
   const unfit = isForced ? undefined : moving.whyNotServedBy(reached)
   if (layout.jointSince === undefined) {

@@ -6,6 +6,7 @@
  */
 import { highestSeen } from '../model/records/causal-context.ts'
 import type { Membership } from '../model/membership/membership.ts'
+import { isIn } from '../model/membership/member-set.ts'
 import { partitionOf, placementOf, type Placement } from '../model/membership/placement.ts'
 import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import { numbersIn, numbersRecord, writeOwn } from '../model/records/own-records.ts'
@@ -157,6 +158,6 @@ export class RangeEraser {
     if (definition === undefined) return true
     const placement = this.#placements.get(definition) ?? placementOf(definition, membership)
     this.#placements.set(definition, placement)
-    return (placement.holdersOf(partition) & (1 << index)) !== 0
+    return isIn(placement.holdersOf(partition), index)
   }
 }

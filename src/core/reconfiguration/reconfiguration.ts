@@ -6,7 +6,8 @@
  * no lock, and nothing depends on who has wished. If two drive at once, Paxos chooses the step of one of them.
  */
 import type { Random } from '../base/random.ts'
-import { hasRole, isSpare, presentIn, setOf, type ClusterLayout } from '../model/membership/layout.ts'
+import { hasRole, isSpare, presentIn, type ClusterLayout } from '../model/membership/layout.ts'
+import { isIn, NO_MEMBERS, setOf, type MemberSet } from '../model/membership/member-set.ts'
 import { nameIn, type LayoutChange } from '../model/membership/membership.ts'
 import type { RecordWrite } from '../model/records/record.ts'
 import { FEATURES } from '../protocol/features.ts'
@@ -33,7 +34,7 @@ export interface ReconfigurationConfig extends MoveConfig {
   readonly random: Random
   readonly usable: (member: number, nowMs: number) => boolean
   /** Whose hints this replica has, as a set. */
-  readonly hints: { readonly owners: number }
+  readonly hints: { readonly owners: MemberSet }
   /** The id of a connected process that lacks a feature. */
   readonly whoLacks?: (feature: number) => string | undefined
   /** Where processes have no names: whether that of a member has gone for good. */
@@ -169,7 +170,7 @@ export class Reconfiguration {
     const survey = { kind: 'survey', id: this.#nextId() } as const
     const { reached } = this.#facts(now.monoMs)
     for (const member of presentIn(this.#layout)) {
-      if ((reached & (1 << member)) === 0) this.#reports.delete(member)
+      if (!isIn(reached, member)) this.#reports.delete(member)
       else if (member !== index) step.send(member, survey)
     }
     this.#plan(now, step)
@@ -200,7 +201,11 @@ export class Reconfiguration {
   #report(id: number, now: Now, step: Step): Surveyed {
     const { life, recovery, hints } = this.#config
     this.#move?.tick(now, step)
-    const state = { isDone: this.#move?.isDone !== false, isWhole: recovery.isWhole, hasHints: hints.owners !== 0 }
+    const state = {
+      isDone: this.#move?.isDone !== false,
+      isWhole: recovery.isWhole,
+      hasHints: hints.owners !== NO_MEMBERS,
+    }
     const { reached: reaches } = this.#facts(now.monoMs)
     return { kind: 'surveyed', id, number: this.#layout.number, incarnation: life.incarnation, reaches, ...state }
   }

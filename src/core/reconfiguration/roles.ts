@@ -2,18 +2,20 @@
  * Which roles the members are to have, and whether every keyspace can live with them.
  */
 import { QuorateError } from '../base/errors.ts'
-import { setOf, type ClusterLayout, type Roles } from '../model/membership/layout.ts'
+import type { ClusterLayout, Roles } from '../model/membership/layout.ts'
+import { isIn, setOf, type MemberSet } from '../model/membership/member-set.ts'
 import { settledIn, staysOnVoters, wantedCopies } from '../model/membership/placement.ts'
 import { proveQuorums } from '../model/membership/prove-quorums.ts'
 import { voterCount } from '../model/membership/voters.ts'
 import { isCount } from '../model/options/copies.ts'
 import { definitionFingerprint, type KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
-import { USUAL_COPIES } from '../model/options/quorum-options.ts'
+import { isWide, USUAL_COPIES, WIDE_COPIES_MAX } from '../model/options/quorum-options.ts'
+import { POSITIONS_MAX } from '../model/quorum/quorum.ts'
 
 export interface RoleFacts {
   readonly definitions: readonly KeyspaceDefinition[]
   /** The members that can be reached, as a set of indexes. */
-  readonly reached: number
+  readonly reached: MemberSet
 }
 
 /** The roles with these members as holders. */
@@ -43,7 +45,7 @@ function votersAmong(holders: readonly number[], layout: ClusterLayout, { defini
   const costOf = (member: number): readonly number[] => [
     Number(!now.voters.includes(member)),
     chosen.filter((other) => members[other]?.zone === members[member]?.zone).length,
-    Number((reached & (1 << member)) === 0),
+    Number(!isIn(reached, member)),
   ]
   while (chosen.length < size) {
     const free = holders.filter((member) => !chosen.includes(member))
@@ -60,8 +62,16 @@ function isLess(one: readonly number[], other: readonly number[]): boolean {
 /** Why a keyspace cannot have these roles; `undefined` if all can. */
 export function whyNotRoles(layout: ClusterLayout, next: Roles, { definitions }: RoleFacts): string | undefined {
   const { length } = next.holders
+  if (new Set([...layout.now.voters, ...next.voters]).size > POSITIONS_MAX) {
+    return `the voters before and after would be more than ${POSITIONS_MAX}: let more of the present ones stay at first`
+  }
+  const hasLimit = isWide({ members: layout.members, layout: { ...layout, next } })
   for (const definition of definitions) {
     const { name } = definition
+    const most = Math.max(wantedCopies(definition, layout.now), wantedCopies(definition, next))
+    if (hasLimit && definition.leader !== true && most > WIDE_COPIES_MAX) {
+      return `keyspace ${name} would have ${most} copies of each key, and more than ${POSITIONS_MAX} replicas allow ${WIDE_COPIES_MAX}: lower its n first`
+    }
     const n = staysOnVoters(definition, layout) ? 0 : wantedCopies(definition, next)
     if (n > Math.max(length, USUAL_COPIES)) {
       return `keyspace ${name} has ${n} copies of each key, and ${length} replicas would be left: lower its n first`

@@ -9,6 +9,7 @@
  */
 import { QuorateError } from '../base/errors.ts'
 import type { Membership } from '../model/membership/membership.ts'
+import type { MemberSet } from '../model/membership/member-set.ts'
 import { partsOf, Placement, placementOf, positionsOf, type PreferenceList } from '../model/membership/placement.ts'
 import { quorumPairs, type KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import type { QuorumPair } from '../model/options/revision.ts'
@@ -26,7 +27,7 @@ export interface SuccessionAsked {
   /** The index of the replica that has another process. */
   readonly replica: number
   /** The members that know it, as a set of indexes. */
-  readonly informed: number
+  readonly informed: MemberSet
 }
 
 /** Whether so many members know of a succession that the earlier process completes no quorum without them. */

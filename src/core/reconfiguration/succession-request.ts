@@ -9,6 +9,7 @@
  */
 import type { Random } from '../base/random.ts'
 import { indexOf, type Membership } from '../model/membership/membership.ts'
+import { NO_MEMBERS, only, type MemberSet } from '../model/membership/member-set.ts'
 import { Successions, type Succession } from '../model/membership/successions.ts'
 
 /** Why a member does not agree, in the order of their numbers on the wire. */
@@ -36,7 +37,7 @@ export interface Succeed {
   /** Whether to store the succession, or only to say whether anything speaks against it. */
   readonly binds: boolean
   /** The members that have agreed so far, as a set of indexes. */
-  readonly informed: number
+  readonly informed: MemberSet
 }
 
 export interface Succeeded {
@@ -96,8 +97,8 @@ export class SuccessionRequest {
   #wanted: Succession
   #binds = false
   /** Members that agree in this phase, and those of them that say that they are enough. */
-  #informed = 0
-  #satisfied = 0
+  #informed = NO_MEMBERS
+  #satisfied = NO_MEMBERS
   /** By member: its answer, until it has no objection. */
   readonly #objections = new Map<number, Succeeded>()
   readonly #asked = new Map<number, { readonly member: number; readonly number: number; readonly binds: boolean }>()
@@ -143,7 +144,7 @@ export class SuccessionRequest {
     const asked = this.#asked.get(answer.id)
     this.#asked.delete(answer.id)
     if (asked === undefined || asked.number !== this.#wanted.number || asked.binds !== this.#binds) return
-    const bit = 1 << asked.member
+    const bit = only(asked.member)
     if (answer.objection !== 'none') {
       this.#objections.set(asked.member, answer)
       this.#informed &= ~bit
@@ -156,20 +157,20 @@ export class SuccessionRequest {
   }
 
   /** Has the members store it, if all that can be reached agree. `reached` is the set of their indexes. */
-  proceed(reached: number): void {
-    if (this.#binds || !this.#isAgreed || (reached & ~this.#informed) !== 0) return
+  proceed(reached: MemberSet): void {
+    if (this.#binds || !this.#isAgreed || (reached & ~this.#informed) !== NO_MEMBERS) return
     this.#binds = true
-    this.#informed = this.#satisfied = 0
+    this.#informed = this.#satisfied = NO_MEMBERS
   }
 
   get #isAgreed(): boolean {
-    return this.#informed !== 0 && this.#satisfied === this.#informed
+    return this.#informed !== NO_MEMBERS && this.#satisfied === this.#informed
   }
 
   #startOver(): void {
     this.#wanted = this.#next()
     this.#binds = false
-    this.#informed = this.#satisfied = 0
+    this.#informed = this.#satisfied = NO_MEMBERS
     this.#objections.clear()
   }
 

@@ -2,9 +2,9 @@
  * What a wish makes of a layout. It changes the target or the list of members, and never the roles: plan.ts follows.
  * Only `recover` begins a move itself.
  */
-import { hasRole, isSpare, presentIn, setOf, type ClusterLayout, type Member } from '../model/membership/layout.ts'
+import { hasRole, isSpare, presentIn, type ClusterLayout, type Member } from '../model/membership/layout.ts'
+import { isIn, MEMBERS_MAX, setOf, type MemberSet } from '../model/membership/member-set.ts'
 import { indexOf } from '../model/membership/membership.ts'
-import { POSITIONS_MAX } from '../model/quorum/quorum.ts'
 import type { Wish, Wished } from '../protocol/layout-message.ts'
 import { MovingKeys } from '../recovery/moving-keys.ts'
 import { withRemoved } from './plan.ts'
@@ -12,7 +12,7 @@ import { rolesFor, whyNotRoles, type RoleFacts } from './roles.ts'
 
 export interface WishFacts extends RoleFacts {
   /** The first members that have never been there, as a set of indexes. Empty once the cluster has been whole. */
-  readonly unseen: number
+  readonly unseen: MemberSet
 }
 
 /** The layout itself if it has what is wished for. */
@@ -62,7 +62,7 @@ function adding(layout: ClusterLayout, wish: Of<'add'>, facts: WishFacts): Outco
   const target = waits || layout.target.includes(id) ? layout.target : [...layout.target, id]
   if (known !== undefined) return target === layout.target ? layout : checked({ ...layout, target }, facts)
   const index = freeIndex(layout, id)
-  if (index < 0) return refused(`a cluster has at most ${POSITIONS_MAX} members at a time`)
+  if (index < 0) return refused(`a cluster has at most ${MEMBERS_MAX} members at a time`)
   const members = layout.members.map((member, at) => {
     const told = wish.urls[at] ?? ''
     return member.url === undefined && told !== '' ? { ...member, url: told } : member
@@ -74,7 +74,7 @@ function adding(layout: ClusterLayout, wish: Of<'add'>, facts: WishFacts): Outco
 /** That of an earlier member with this id, or a new one, or the one that has been free for the longest time. */
 function freeIndex({ members }: ClusterLayout, id: string): number {
   const former = members.findIndex((member) => member.id === id)
-  if (former >= 0 || members.length < POSITIONS_MAX) return former < 0 ? members.length : former
+  if (former >= 0 || members.length < MEMBERS_MAX) return former < 0 ? members.length : former
   const oldest = Math.min(...members.map(({ removedIn = Infinity }) => removedIn))
   return members.findIndex(({ removedIn }) => removedIn === oldest)
 }
@@ -93,7 +93,7 @@ function leaving(layout: ClusterLayout, { target, out }: Change, facts: WishFact
     if (!present.includes(index)) return member
     if (target.includes(member.id)) return isLeaving && member.isGivenUp !== true ? staying : member
     if (isLeaving || !out.includes(member.id)) return member
-    return { ...member, isLeaving: true, ...((facts.unseen & (1 << index)) !== 0 && { isGivenUp: true }) }
+    return { ...member, isLeaving: true, ...(isIn(facts.unseen, index) && { isGivenUp: true }) }
   })
   const givenUp = present.find((index) => members[index]?.isGivenUp === true && target.includes(members[index].id))
   if (givenUp !== undefined) return { verdict: 'later', why: `${members[givenUp]?.id} is being removed` }
@@ -101,7 +101,7 @@ function leaving(layout: ClusterLayout, { target, out }: Change, facts: WishFact
   if (isSame && members.every((member, index) => member === layout.members[index])) return layout
   // One that never had keys, and cannot be reached, has nothing to hand over.
   const unused = present.filter((index) => {
-    return members[index]?.isLeaving === true && !hasRole(layout, index) && (facts.reached & (1 << index)) === 0
+    return members[index]?.isLeaving === true && !hasRole(layout, index) && !isIn(facts.reached, index)
   })
   const later = withRemoved({ ...layout, members, target }, unused)
   const hasHolder = (index: number): boolean => members[index]?.isLeaving === true && hasRole(layout, index)
@@ -112,7 +112,7 @@ function leaving(layout: ClusterLayout, { target, out }: Change, facts: WishFact
 
 function handingOver(layout: ClusterLayout, id: string, facts: WishFacts): Outcome {
   if (!layout.target.includes(id)) return leaving(layout, { target: layout.target, out: [id] }, facts)
-  const spare = presentIn(layout).find((member) => facts.reached & (1 << member) && isSpare(layout, member))
+  const spare = presentIn(layout).find((member) => isIn(facts.reached, member) && isSpare(layout, member))
   if (spare === undefined) return { verdict: 'later', why: 'no other process is there to take its keys' }
   const target = layout.target.map((other) => (other === id ? (layout.members[spare] as Member).id : other))
   return leaving(layout, { target, out: [id] }, facts)
@@ -132,7 +132,7 @@ function recovering(layout: ClusterLayout, lost: readonly string[], facts: WishF
   const out = present.filter((member) => lost.includes((layout.members[member] as Member).id))
   const isBegun = out.every((member) => layout.members[member]?.isGivenUp === true)
   if (layout.isForced === true && isBegun) return layout
-  const other = present.find((member) => out.includes(member) === ((facts.reached & (1 << member)) !== 0))
+  const other = present.find((member) => out.includes(member) === isIn(facts.reached, member))
   if (other !== undefined) {
     return {
       verdict: 'later',
@@ -163,9 +163,7 @@ function checked(layout: ClusterLayout, facts: WishFacts): Outcome {
   const unfit = whyNotRoles(layout, next, facts)
   if (unfit !== undefined) return refused(unfit)
   const lost = layout.now.holders.filter((member) => {
-    return (
-      !holders.includes(member) && (facts.reached & (1 << member)) === 0 && layout.members[member]?.isGivenUp !== true
-    )
+    return !holders.includes(member) && !isIn(facts.reached, member) && layout.members[member]?.isGivenUp !== true
   })
   const why =
     lost.length === 0 ? undefined : new MovingKeys(facts.definitions, { ...layout, next }).whyNotSealedBy(~setOf(lost))

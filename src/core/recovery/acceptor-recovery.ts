@@ -24,6 +24,7 @@
  */
 import { type Ballot, NO_BALLOT, compareBallots, higherBallot, isSameBallot } from '../base/ballot.ts'
 import { type Births, NO_BIRTHS, birthOf, withBirth, withoutBirths } from '../model/membership/recovery-epochs.ts'
+import { isIn, NO_MEMBERS, only, type MemberSet } from '../model/membership/member-set.ts'
 import type { AcceptorTold, Acquainted, Life } from '../protocol/message.ts'
 import { type Membership, indexOf, nameIn } from '../model/membership/membership.ts'
 import type { RecordWrite, RegisterRecord } from '../model/records/record.ts'
@@ -120,10 +121,10 @@ export class AcceptorRecovery {
   }
 
   /** The members of the recovery quorum for a keyspace, as a set of indexes. */
-  quorumOf(keyspace: number): number {
-    let members = 0
+  quorumOf(keyspace: number): MemberSet {
+    let members = NO_MEMBERS
     for (const [member, { birth, abstains }] of this.#quorum) {
-      if (birth === this.birth && !abstains.includes(keyspace)) members |= 1 << member
+      if (birth === this.birth && !abstains.includes(keyspace)) members |= only(member)
     }
     return members
   }
@@ -386,7 +387,7 @@ export class AcceptorQuorum {
     if (isComplete === undefined) {
       const members = acceptorRecovery.quorumOf(definitionFingerprint(definition))
       // It counts itself only after `giveUp`.
-      isComplete = (members & (1 << this.#config.index)) !== 0 || quorums.of(definition).isAcceptorQuorum(members)
+      isComplete = isIn(members, this.#config.index) || quorums.of(definition).isAcceptorQuorum(members)
       this.#complete.set(definition, isComplete)
     }
     return isComplete

@@ -13,6 +13,7 @@
  */
 import { fingerprint } from '../base/hash.ts'
 import type { Membership } from '../model/membership/membership.ts'
+import { countIn, isIn, NO_MEMBERS, only } from '../model/membership/member-set.ts'
 import { votersOf } from '../model/membership/voters.ts'
 import { definitionFingerprint, type KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import type { Acquainted } from '../protocol/message.ts'
@@ -41,8 +42,8 @@ export class LostRegistrations {
   /** Answers to announcements up to this id do not count. */
   #ignoredId = Infinity
   /** The members whose answer has counted, and those of them that were in sync. */
-  #heard = 0
-  #heardInSync = 0
+  #heard = NO_MEMBERS
+  #heardInSync = NO_MEMBERS
 
   constructor(config: LostRegistrationsConfig) {
     this.#config = config
@@ -62,16 +63,16 @@ export class LostRegistrations {
   /** No opening counts a lost registration any more. `lastId` is that of the last announcement so far. */
   askAfter(lastId: number): void {
     this.#ignoredId = lastId
-    this.#heard = this.#heardInSync = 0
+    this.#heard = this.#heardInSync = NO_MEMBERS
   }
 
   /** Whether enough replicas have told. Majorities are those of the voters. */
   get isComplete(): boolean {
     const { index, membership } = this.#config
     const voters = votersOf(membership.layout)
-    const inSync = voters.filter((voter) => this.#heardInSync & (1 << voter)).length
+    const inSync = countIn(this.#heardInSync, voters)
     if (!voters.includes(index) || inSync > voters.length - majorityOf(voters.length)) return true
-    return voters.every((voter) => voter === index || (this.#heard & (1 << voter)) !== 0)
+    return voters.every((voter) => voter === index || isIn(this.#heard, voter))
   }
 
   /** Whether no other options can have been registered here for the keyspace. */
@@ -96,8 +97,8 @@ export class LostRegistrations {
     const counts =
       isRecovering && answer.id > this.#ignoredId && votersOf(this.#config.membership.layout).includes(member)
     const told = isGathering || (counts && !this.isComplete) ? registrationsIn(answer.registrations ?? []) : []
-    if (counts) this.#heard |= 1 << member
-    if (counts && answer.whole) this.#heardInSync |= 1 << member
+    if (counts) this.#heard |= only(member)
+    if (counts && answer.whole) this.#heardInSync |= only(member)
     if (told.length === 0 && this.#possible.length === 0) return
     const distinct = new Map([...this.#possible, ...told].map((registration) => [String(registration), registration]))
     const possible = this.#undecided([...distinct.values()])

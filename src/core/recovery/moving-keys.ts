@@ -5,7 +5,8 @@
  * they know of each such call, and let no further one be completed. Once a write quorum of the later list has gathered from them,
  * the earlier list is needed no more.
  */
-import { setOf, type ClusterLayout, type Roles } from '../model/membership/layout.ts'
+import type { ClusterLayout, Roles } from '../model/membership/layout.ts'
+import { NO_MEMBERS, setOf, type MemberSet } from '../model/membership/member-set.ts'
 import {
   PARTITIONS,
   partitionOf,
@@ -29,7 +30,7 @@ interface Part {
 
 export interface GatheredFrom extends Sessions {
   /** Those of them that vote in a CP keyspace. */
-  readonly votersOf: (definition: KeyspaceDefinition) => number
+  readonly votersOf: (definition: KeyspaceDefinition) => MemberSet
 }
 
 /** By layout, and by the definitions. */
@@ -83,7 +84,7 @@ export class MovingKeys {
   }
 
   /** What these members cannot seal; `undefined` if they can seal everything. */
-  whyNotSealedBy(members: number): string | undefined {
+  whyNotSealedBy(members: MemberSet): string | undefined {
     const lacking = this.#parts.filter((part) => !isSealedBy(part, members))
     if (lacking.length > 0)
       return `acknowledged writes of ${namesOf(lacking)} may be on none of the members that are left`
@@ -91,7 +92,7 @@ export class MovingKeys {
   }
 
   /** For what these members are no quorum after the move; `undefined` if they are one for everything. */
-  whyNotServedBy(members: number): string | undefined {
+  whyNotServedBy(members: MemberSet): string | undefined {
     const lacking = this.#parts.filter(({ after: { list, writes } }) => {
       return !writes.every((write) => write.met(positionsOf(list, members)))
     })
@@ -102,7 +103,7 @@ export class MovingKeys {
   }
 
   /** Whether a member has everything that was acknowledged before, of the keys that it will hold. */
-  hasGathered(member: number, { inSync, all, votersOf }: GatheredFrom, givenUp: number): boolean {
+  hasGathered(member: number, { inSync, all, votersOf }: GatheredFrom, givenUp: MemberSet): boolean {
     return this.#partsOf(member).every((part) => {
       const { list } = part.before
       const hasAll = positionsOf(list, all | givenUp) === firstPositions(list.replicas.length)
@@ -114,8 +115,8 @@ export class MovingKeys {
   }
 
   /** The members from which this one gathers, as a set. */
-  sourcesOf(member: number): number {
-    return this.#partsOf(member).reduce((set, { before }) => set | setOf(before.list.replicas), 0)
+  sourcesOf(member: number): MemberSet {
+    return this.#partsOf(member).reduce((set, { before }) => set | setOf(before.list.replicas), NO_MEMBERS)
   }
 
   /** The partitions that this member will hold with other replicas than before. */
@@ -145,7 +146,7 @@ export function needsVotes({ mode, read, write }: KeyspaceDefinition): boolean {
 }
 
 /** A register also needs the promises of a first phase. */
-function isSealedBy({ definition, before: { list, reads, writes } }: Part, members: number): boolean {
+function isSealedBy({ definition, before: { list, reads, writes } }: Part, members: MemberSet): boolean {
   const positions = positionsOf(list, members)
   return [...writes, ...(definition.mode === 'cp' ? reads : [])].every((quorum) => intersects(quorum, positions, list))
 }

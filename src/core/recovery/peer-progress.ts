@@ -2,6 +2,7 @@
  * What one peer has contributed to the recovery of this replica: its answers, and the sessions with it that count.
  */
 import type { Acquainted } from '../protocol/message.ts'
+import { NO_MEMBERS, only, type MemberSet } from '../model/membership/member-set.ts'
 
 /** A session that counts once the peer's next answer shows that it was not restarted meanwhile. */
 interface Pending {
@@ -145,8 +146,8 @@ export class PeerProgress {
 }
 
 /** The peers that fulfil a condition, as a set of member indexes. */
-export function membersWhere(peers: readonly PeerProgress[], are: (peer: PeerProgress) => boolean): number {
-  let members = 0
-  for (const [index, peer] of peers.entries()) if (are(peer)) members |= 1 << index
+export function membersWhere(peers: readonly PeerProgress[], are: (peer: PeerProgress) => boolean): MemberSet {
+  let members = NO_MEMBERS
+  for (const [index, peer] of peers.entries()) if (are(peer)) members |= only(index)
   return members
 }

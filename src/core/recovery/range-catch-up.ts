@@ -6,10 +6,11 @@
  * that was promised (moving-keys.ts). Later calls cannot be completed without the present replicas.
  */
 import type { Membership } from '../model/membership/membership.ts'
-import { givenUpIn, setOf } from '../model/membership/layout.ts'
+import { countIn, isIn, NO_MEMBERS, only, setOf, type MemberSet } from '../model/membership/member-set.ts'
+import { givenUpIn } from '../model/membership/layout.ts'
 import { definitionFingerprint, type KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import type { AcceptorTold, Acquainted } from '../protocol/message.ts'
-import { count, majorityOf } from '../model/quorum/quorum.ts'
+import { majorityOf } from '../model/quorum/quorum.ts'
 import type { MovingKeys } from './moving-keys.ts'
 import { COMPLETE, membersWhere, PeerProgress } from './peer-progress.ts'
 
@@ -54,10 +55,9 @@ export class Gathering {
   }
 
   /** With which of these members sessions are missing. */
-  wantedOf(sources: number): readonly number[] {
+  wantedOf(sources: MemberSet): readonly number[] {
     return this.#peers.flatMap((peer, index) => {
-      const isAsked =
-        index !== this.#config.index && (sources & (1 << index)) !== 0 && this.#told.has(index) && !peer.isPending
+      const isAsked = index !== this.#config.index && isIn(sources, index) && this.#told.has(index) && !peer.isPending
       return isAsked && !peer.hasSentAll ? [index] : []
     })
   }
@@ -69,22 +69,24 @@ export class Gathering {
    */
   resultFor(moving: MovingKeys, own: { isInSync: boolean; told: AcceptorTold }): readonly AcceptorTold[] | undefined {
     const { index, membership, definitionsHash } = this.#config
-    const inSync = membersWhere(this.#peers, ({ coverage }) => coverage === COMPLETE) | (own.isInSync ? 1 << index : 0)
-    const all = membersWhere(this.#peers, ({ coverage }) => coverage > 0) | (1 << index)
+    const inSync =
+      membersWhere(this.#peers, ({ coverage }) => coverage === COMPLETE) | (own.isInSync ? only(index) : NO_MEMBERS)
+    const all = membersWhere(this.#peers, ({ coverage }) => coverage > 0) | only(index)
     const known = definitionsHash()
     const agreeing = [...this.#told].filter(([peer]) => this.#peers[peer]?.known === known).concat([[index, own.told]])
-    const told = agreeing.filter(([peer]) => all & (1 << peer))
+    const told = agreeing.filter(([peer]) => isIn(all, peer))
     // An acceptor that votes lacks nothing of its keyspace, whatever else it recovers.
-    const votersOf = (definition: KeyspaceDefinition): number => {
+    const votersOf = (definition: KeyspaceDefinition): MemberSet => {
       const keyspace = definitionFingerprint(definition)
       return setOf(told.flatMap(([peer, { abstains }]) => (abstains.includes(keyspace) ? [] : [peer])))
     }
     const givenUp = givenUpIn(membership.layout)
     // Each keyspace is confirmed by a majority of the voters.
     const { voters } = membership.layout.now
-    const unheard = setOf(voters) & ~setOf(agreeing.map(([peer]) => peer)) & ~givenUp
+    const unheard = ~setOf(agreeing.map(([peer]) => peer)) & ~givenUp
     const hasAll =
-      count(unheard) < majorityOf(voters.length) && moving.hasGathered(index, { inSync, all, votersOf }, givenUp)
+      countIn(unheard, voters) < majorityOf(voters.length) &&
+      moving.hasGathered(index, { inSync, all, votersOf }, givenUp)
     return hasAll ? told.map(([, acceptor]) => acceptor) : undefined
   }
 }

@@ -13,6 +13,7 @@
  */
 import { quorumPairs, type KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import { fitting, layoutOf } from '../model/membership/prove-quorums.ts'
+import { only, type MemberSet } from '../model/membership/member-set.ts'
 import type { Membership } from '../model/membership/membership.ts'
 import { partsOf, placementOf, positionsOf, type PreferenceList } from '../model/membership/placement.ts'
 import { isCount, withCopies } from '../model/options/copies.ts'
@@ -22,9 +23,9 @@ import { count, CountQuorum, firstPositions, type Quorum } from '../model/quorum
 /** The replicas with which sessions have completed since they began to count, as sets of member indexes. */
 export interface Sessions {
   /** Those that were in sync. */
-  readonly inSync: number
+  readonly inSync: MemberSet
   /** All of them. */
-  readonly all: number
+  readonly all: MemberSet
 }
 
 /** The quorums of a keyspace on one list. */
@@ -52,7 +53,7 @@ export class RecoveryQuorum {
       const parts = partsOf(whole).filter(
         ({ replicas }, at) => at === 0 || (replicas.length > 1 && replicas.includes(self)),
       )
-      return parts.map((list) => ({ ...quorumsOn(list, definition, membership), self: positionsOf(list, 1 << self) }))
+      return parts.map((list) => ({ ...quorumsOn(list, definition, membership), self: positionsOf(list, only(self)) }))
     })
   }
 
@@ -60,7 +61,7 @@ export class RecoveryQuorum {
    * Whether these members and this replica contain a write quorum. Then at least one of them would know of an earlier
    * incarnation, as long as fewer copies are lost at once than a write quorum has.
    */
-  coversWrites(members: number): boolean {
+  coversWrites(members: MemberSet): boolean {
     return this.#parts.every(({ list, self, writes }) => {
       const positions = positionsOf(list, members) | self
       return writes.every((write) => write.met(positions))
@@ -81,7 +82,7 @@ export class RecoveryQuorum {
    * Whether these members are a majority of the other replicas and intersect every quorum of both phases. Any two
    * such sets have a member in common.
    */
-  isAcceptorQuorum(members: number): boolean {
+  isAcceptorQuorum(members: MemberSet): boolean {
     return this.#parts.every(({ list, self, reads, writes }) => {
       const others = positionsOf(list, members) & ~self
       const isMajority = 2 * count(others) > list.replicas.length - count(self)

@@ -25,10 +25,11 @@ import { type BootRecord, NEW_SELF, type SelfRecord, readSelf, withPast, writeSe
 import type { AcceptorTold, Acquainted, Announce, Life } from '../protocol/message.ts'
 import type { Standing } from '../protocol/notice.ts'
 import { PeerProgress, COMPLETE, membersWhere } from './peer-progress.ts'
-import { givenUpIn, isPresent, presentIn, rolesInUse, setOf } from '../model/membership/layout.ts'
+import { givenUpIn, isPresent, presentIn, rolesInUse } from '../model/membership/layout.ts'
+import { countIn, NO_MEMBERS, only, setOf, type MemberSet } from '../model/membership/member-set.ts'
 import { type LayoutChange, type Membership, nameIn } from '../model/membership/membership.ts'
 import { votersOf } from '../model/membership/voters.ts'
-import { count, majorityOf } from '../model/quorum/quorum.ts'
+import { majorityOf } from '../model/quorum/quorum.ts'
 import type { RecordWrite } from '../model/records/record.ts'
 import { Gathering } from './range-catch-up.ts'
 import { LostRegistrations } from './lost-registrations.ts'
@@ -132,9 +133,9 @@ export class Recovery {
   }
 
   /** In a cluster that has never been whole: the members of which this one has not heard, as a set. */
-  get unseen(): number {
+  get unseen(): MemberSet {
     const { membership, index } = this.#config
-    if (this.#self.isFirst || this.hadEarlierData || membership.members[index]?.since !== undefined) return 0
+    if (this.#self.isFirst || this.hadEarlierData || membership.members[index]?.since !== undefined) return NO_MEMBERS
     return setOf(membership.layout.now.holders.filter((member) => this.#history.of(member).bootCounter === 0))
   }
 
@@ -285,7 +286,7 @@ export class Recovery {
   get isUncertain(): boolean {
     if (this.whyClosed !== undefined) return true
     if (!this.#isFirstContact || this.#self.past.length > 0) return false
-    return !this.#isMajority(membersWhere(this.#peers, (peer) => peer.knowsNoOther) | (1 << this.#config.index))
+    return !this.#isMajority(membersWhere(this.#peers, (peer) => peer.knowsNoOther) | only(this.#config.index))
   }
 
   /**
@@ -304,13 +305,13 @@ export class Recovery {
   }
 
   /** Whether these members are a majority of the voters, which register keyspaces. */
-  #isMajority(members: number): boolean {
+  #isMajority(members: MemberSet): boolean {
     const { voters } = this.#config.membership.layout.now
-    return count(members & setOf(voters)) >= majorityOf(voters.length)
+    return countIn(members, voters) >= majorityOf(voters.length)
   }
 
   /** The members that know no earlier incarnation of this one, or never will tell. */
-  get #knowingNoOther(): number {
+  get #knowingNoOther(): MemberSet {
     return membersWhere(this.#peers, (peer) => peer.knowsNoOther) | givenUpIn(this.#config.membership.layout)
   }
 
@@ -529,7 +530,7 @@ export class Recovery {
   /** A layout records an incarnation without an earlier one only while its member has no keys. So it is the first that has any. */
   #followLayout(nowMs: number, step: Step): void {
     const { voter, membership } = this.#config
-    const hasAll = givenUpIn(membership.layout) !== 0 && this.#haveAll((peer) => peer.knowsNoOther)
+    const hasAll = givenUpIn(membership.layout) !== NO_MEMBERS && this.#haveAll((peer) => peer.knowsNoOther)
     if (this.isRecorded || hasAll) this.#beFirst(step)
     if (!this.isRecorded) return
     // A session that began in this same moment may have been earlier.
@@ -614,7 +615,7 @@ export class Recovery {
   #haveAll(have: (peer: PeerProgress) => boolean): boolean {
     const { membership, index } = this.#config
     const asked = setOf(rolesInUse(membership.layout).flatMap(({ holders }) => holders)) & ~givenUpIn(membership.layout)
-    return (asked & ~(1 << index) & ~membersWhere(this.#peers, have)) === 0
+    return (asked & ~only(index) & ~membersWhere(this.#peers, have)) === NO_MEMBERS
   }
 
   /** Ends the recovery of keyspaces for which no earlier incarnation can have existed. */

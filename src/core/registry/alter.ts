@@ -11,12 +11,13 @@
  */
 import { QuorateError, type Outcome } from '../base/errors.ts'
 import type { PreferenceList } from '../model/membership/placement.ts'
+import { NO_MEMBERS, setOf, type MemberQuorum, type MemberSet } from '../model/membership/member-set.ts'
 import { FEATURES } from '../protocol/features.ts'
 import { definitionFingerprint, definitionText, type KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import { isLater } from '../model/options/revision.ts'
-import { CountQuorum, firstPositions, type Quorum } from '../model/quorum/quorum.ts'
-import { DROPPED, Operation, type OperationAnswer } from '../requests/operation.ts'
+import { DROPPED, type OperationAnswer } from '../requests/operation.ts'
 import type { Turn } from '../requests/turn.ts'
+import { WideOperation } from '../requests/wide-operation.ts'
 import { stepAfter } from './revision-steps.ts'
 
 export interface AlterResult {
@@ -50,10 +51,10 @@ const GOLDEN = 0.618
 /** Questions are numbered with a byte, and each step takes one or two. */
 const ROUNDS_MAX = 200
 
-export class AlterKeyspace extends Operation {
+export class AlterKeyspace extends WideOperation {
   readonly kind = 'alter'
   readonly plan: AlterPlan
-  readonly quorum: Quorum
+  protected readonly needs: MemberQuorum
   #attempt: number
   /** What all replicas are to register; nothing while they are only asked. */
   #next: KeyspaceDefinition | undefined
@@ -68,10 +69,11 @@ export class AlterKeyspace extends Operation {
   constructor(plan: AlterPlan) {
     super(plan.list, plan.times)
     const { length } = plan.list.replicas
+    const all = setOf(plan.list.replicas)
     this.plan = plan
     this.#latest = plan.present
     this.#attempt = plan.nonce
-    this.quorum = new CountQuorum(length, firstPositions(length))
+    this.needs = { required: length, text: `${length} of ${length}`, met: (members) => (members & all) === all }
   }
 
   override get keyspaceName(): string {
@@ -83,15 +85,13 @@ export class AlterKeyspace extends Operation {
   }
 
   override begin(turn: Turn): void {
-    const { view } = turn
-    if (!this.couldBegin(view)) return this.unavailable(turn)
-    const older = view.usable & ~turn.thatKnow(FEATURES.revisions)
-    if (older !== 0) turn.end(this.#tooOld(older, turn))
+    if (!this.couldBegin(turn.view)) return this.unavailable(turn)
+    const older = this.lacking(FEATURES.revisions, turn)
+    if (older.length > 0) turn.end(this.#tooOld(older))
     else this.#askAll(undefined, turn)
   }
 
-  #tooOld(older: number, { view }: Turn): QuorateError {
-    const names = this.list.replicas.filter((_, position) => older & (1 << position)).map((index) => view.names[index])
+  #tooOld(names: readonly string[]): QuorateError {
     const why = `these replicas run a release without it, and nothing was sent: ${names.join(', ')}. Upgrade them first.`
     return new QuorateError('QUORATE_UNAVAILABLE', `alter ${this.keyspaceName}: ${why}`, { retry: 'safe' })
   }
@@ -105,8 +105,8 @@ export class AlterKeyspace extends Operation {
       return this.#lose(turn)
     }
     this.#learn(position, answer.definition)
-    this.answered |= 1 << position
-    if (this.quorum.met(this.answered)) this.#advance(turn)
+    this.members.answered |= this.at(position)
+    if (this.needs.met(this.members.answered)) this.#advance(turn)
   }
 
   /**
@@ -146,38 +146,29 @@ export class AlterKeyspace extends Operation {
     this.#isPausing = false
     this.#hasChanged ||= next !== undefined
     this.#told.clear()
-    this.answered = 0
+    this.members.answered = NO_MEMBERS
     this.round++
     this.hedge(turn)
     turn.restartHedgeTimer()
   }
 
   override lost(position: number, turn: Turn): void {
-    this.failed |= 1 << position
+    this.members.failed |= this.at(position)
     this.fail({ code: 'QUORATE_UNAVAILABLE', why: 'all replicas have to take it' }, turn)
   }
 
   override again(position: number, turn: Turn): void {
-    this.#ask(1 << position, turn)
+    this.#ask(this.at(position), turn)
   }
 
   override hedge(turn: Turn): void {
     if (this.#isPausing) return this.#askAll(undefined, turn)
-    const positions = turn.view.usable & ~this.answered
-    this.asked |= positions
-    this.#ask(positions, turn)
+    this.#ask(this.usableIn(turn.view) & ~this.members.answered, turn)
   }
 
-  #ask(positions: number, turn: Turn): void {
-    const { id, round } = this
-    turn.send(positions, {
-      kind: 'revise',
-      id,
-      round,
-      name: this.keyspaceName,
-      attempt: this.#attempt,
-      definition: this.#next,
-    })
+  #ask(members: MemberSet, turn: Turn): void {
+    const { id, round, keyspaceName: name } = this
+    this.send(members, { kind: 'revise', id, round, name, attempt: this.#attempt, definition: this.#next }, turn)
   }
 
   override outcome(): Outcome {

@@ -9,11 +9,12 @@
  */
 import { QuorateError, type Outcome } from '../base/errors.ts'
 import type { PreferenceList } from '../model/membership/placement.ts'
+import { isIn, NO_MEMBERS, type MemberQuorum, type MemberSet } from '../model/membership/member-set.ts'
 import { FEATURES } from '../protocol/features.ts'
 import { isDrops } from '../model/options/keyspace-definition.ts'
-import { firstPositions, type Quorum } from '../model/quorum/quorum.ts'
-import { Operation, type OperationAnswer } from '../requests/operation.ts'
+import type { OperationAnswer } from '../requests/operation.ts'
 import type { Turn } from '../requests/turn.ts'
+import { WideOperation } from '../requests/wide-operation.ts'
 import type { Call } from '../requests/coordinator-calls.ts'
 
 /** How long a drop waits for all that can be reached. A replica that is only the slowest is not to be reported as away. */
@@ -34,14 +35,14 @@ export interface DropPlan {
   /** All members as one preference list. */
   readonly list: PreferenceList
   /** Majorities of the voters among them. */
-  readonly majority: Quorum
+  readonly majority: MemberQuorum
   readonly times: { readonly nowMs: number; readonly timeoutMs: number }
 }
 
-export class DropKeyspace extends Operation {
+export class DropKeyspace extends WideOperation {
   readonly kind = 'drop'
   readonly plan: DropPlan
-  readonly quorum: Quorum
+  protected readonly needs: MemberQuorum
   /** How many keyspaces of the name are dropped, as far as the answers tell. */
   #drops: number
   /** Whether a replica has told of a keyspace that is not dropped there. */
@@ -52,7 +53,7 @@ export class DropKeyspace extends Operation {
   constructor(plan: DropPlan) {
     super(plan.list, plan.times)
     this.plan = plan
-    this.quorum = plan.majority
+    this.needs = plan.majority
     this.#drops = plan.drops ?? 0
     this.#isTold = plan.drops !== undefined
   }
@@ -66,15 +67,13 @@ export class DropKeyspace extends Operation {
   }
 
   override begin(turn: Turn): void {
-    const { view } = turn
-    if (!this.couldBegin(view)) return this.unavailable(turn)
-    const older = view.usable & ~turn.thatKnow(FEATURES.drops)
-    if (older !== 0) return turn.end(this.#tooOld(older, turn))
+    if (!this.couldBegin(turn.view)) return this.unavailable(turn)
+    const older = this.lacking(FEATURES.drops, turn)
+    if (older.length > 0) return turn.end(this.#tooOld(older))
     this.hedge(turn)
   }
 
-  #tooOld(older: number, { view }: Turn): QuorateError {
-    const names = this.list.replicas.filter((_, position) => older & (1 << position)).map((index) => view.names[index])
+  #tooOld(names: readonly string[]): QuorateError {
     const message = `drop of ${this.plan.name}: these replicas run a release without it, and nothing was sent: ${names.join(', ')}`
     return new QuorateError('QUORATE_UNAVAILABLE', `${message}. Upgrade them first.`, { retry: 'safe' })
   }
@@ -84,15 +83,15 @@ export class DropKeyspace extends Operation {
     if (answer.kind === 'opened') this.#learn(answer.definition?.drops ?? 0, answer.definition !== undefined)
     else if (answer.kind === 'dropped') this.#learn(answer.drops, false)
     else return
-    this.answered |= 1 << position
-    if (this.#isTold) return this.#endIfStored(turn, turn.view.usable)
-    if (!this.quorum.met(this.answered)) return
+    this.members.answered |= this.at(position)
+    if (this.#isTold) return this.#endIfStored(turn, this.usableIn(turn.view))
+    if (!this.needs.met(this.members.answered)) return
     if (!this.#isThere) return turn.end({ kind: 'drop', isDropped: false, waiting: [] } satisfies DropResult)
     if (!isDrops(this.#drops)) {
       return this.fail({ code: 'QUORATE_LIMIT', why: 'the name was dropped too often. Use another one' }, turn)
     }
     this.#isTold = true
-    this.answered = 0
+    this.members.answered = NO_MEMBERS
     this.round++
     this.hedge(turn)
   }
@@ -104,39 +103,39 @@ export class DropKeyspace extends Operation {
     this.#drops = Math.max(this.#drops, isThere ? drops + 1 : drops)
   }
 
-  #endIfStored(turn: Turn, needed: number): void {
-    if (!this.quorum.met(this.answered) || (needed & ~this.answered & ~this.failed) !== 0) return
-    const waiting = this.list.replicas.filter((_, position) => !(this.answered & (1 << position)))
+  #endIfStored(turn: Turn, needed: MemberSet): void {
+    const { answered, failed } = this.members
+    if (!this.needs.met(answered) || (needed & ~answered & ~failed) !== NO_MEMBERS) return
+    const waiting = this.list.replicas.filter((member) => !isIn(answered, member))
     turn.end({ kind: 'drop', isDropped: true, waiting } satisfies DropResult)
   }
 
   override lost(position: number, turn: Turn): void {
-    this.failed |= 1 << position
-    if (!this.quorum.met(firstPositions(this.list.replicas.length) & ~this.refusedForGood)) {
+    this.members.failed |= this.at(position)
+    if (!this.needs.met(~this.members.refusedForGood)) {
       this.fail({ code: 'QUORATE_UNAVAILABLE', why: 'too few replicas accept it' }, turn)
-    } else if (this.#isTold) this.#endIfStored(turn, turn.view.usable)
+    } else if (this.#isTold) this.#endIfStored(turn, this.usableIn(turn.view))
   }
 
   override again(position: number, turn: Turn): void {
-    this.#ask(1 << position, turn)
+    this.#ask(this.at(position), turn)
   }
 
   /** A majority is enough if the others take long. */
   override hedge(turn: Turn): void {
     const hasWaited = turn.monoMs - this.startedAtMs >= Math.min(STRAGGLER_MS, this.timeoutMs / 4)
-    if (this.#isTold && hasWaited) this.#endIfStored(turn, 0)
+    if (this.#isTold && hasWaited) this.#endIfStored(turn, NO_MEMBERS)
     if (turn.result !== undefined) return
-    const positions = turn.view.usable & ~this.answered
-    this.asked |= positions
-    this.failed &= ~positions
-    this.#ask(positions, turn)
+    const members = this.usableIn(turn.view) & ~this.members.answered
+    this.members.failed &= ~members
+    this.#ask(members, turn)
   }
 
-  #ask(positions: number, turn: Turn): void {
+  #ask(members: MemberSet, turn: Turn): void {
     const { id, round, plan } = this
     const { name } = plan
-    if (this.#isTold) turn.send(positions, { kind: 'drop', id, round, name, drops: this.#drops })
-    else turn.send(positions, { kind: 'open', id, round, name, definition: undefined, confirmed: false })
+    if (this.#isTold) this.send(members, { kind: 'drop', id, round, name, drops: this.#drops }, turn)
+    else this.send(members, { kind: 'open', id, round, name, definition: undefined, confirmed: false }, turn)
   }
 
   /** Another attempt would find nothing once replicas were told, and say that there was no keyspace. */

@@ -2,11 +2,11 @@
  * The members that together hold a read quorum for each of many keys.
  */
 import { positionsOf, type PreferenceList } from '../model/membership/placement.ts'
+import type { MemberQuorum, MemberSet } from '../model/membership/member-set.ts'
 import type { Level } from '../model/quorum/level.ts'
-import type { Quorum } from '../model/quorum/quorum.ts'
 import type { Choice, Keyspace } from './keyspace.ts'
 
-export class CoverQuorum implements Quorum {
+export class CoverQuorum implements MemberQuorum {
   readonly text: string
   readonly #parts: readonly { readonly list: PreferenceList; readonly choice: Choice }[]
 
@@ -24,8 +24,7 @@ export class CoverQuorum implements Quorum {
     return Math.max(...this.#parts.map(({ choice }) => choice.quorum.required))
   }
 
-  /** @param members a mask of their indexes in the membership. */
-  met(members: number): boolean {
+  met(members: MemberSet): boolean {
     return this.#parts.every(({ list, choice }) => choice.quorum.met(positionsOf(list, members)))
   }
 }

@@ -20,7 +20,7 @@ import { and, type Expression } from '../model/quorum/expression.ts'
 import { findDisjoint, implies } from '../model/quorum/intersect.ts'
 import { ANY, type Level } from '../model/quorum/level.ts'
 import { BothQuorums } from '../model/quorum/both-quorums.ts'
-import type { ListQuorum } from '../model/quorum/quorum.ts'
+import { POSITIONS_MAX, type ListQuorum } from '../model/quorum/quorum.ts'
 import { isExpression, isLevel, quorumExpression, quorumOf, quorumText } from '../model/quorum/quorum-text.ts'
 import { anywhere, layoutOf } from '../model/membership/prove-quorums.ts'
 
@@ -205,14 +205,15 @@ export class Keyspace {
     return this.definition.sloppy === true
   }
 
-  /** All members, the key's replicas first: where a write to a sloppy keyspace may go. */
+  /** The key's replicas, and as many other members as a list has room for: where a write to a sloppy keyspace may go. */
   reachOf(list: PreferenceList): PreferenceList {
     let reach = this.#reach.get(list)
     if (reach === undefined) this.#reach.set(list, (reach = this.#wholeList(list)))
     return reach
   }
 
-  #wholeList({ replicas, zones, fallbacks, ...rest }: PreferenceList): PreferenceList {
+  #wholeList({ replicas, zones, fallbacks: all, ...rest }: PreferenceList): PreferenceList {
+    const fallbacks = all.slice(0, POSITIONS_MAX - replicas.length)
     const { members } = this.#owner.membership
     const others = fallbacks.map((index) => members[index]?.zone ?? '')
     return { ...rest, replicas: [...replicas, ...fallbacks], zones: [...zones, ...others], fallbacks: [] }

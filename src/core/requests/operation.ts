@@ -28,6 +28,12 @@ export interface Failure {
   readonly retryAfterMs?: number
 }
 
+/** How many replicas an error counts, and what its message says of the quorum. */
+export interface Tallied {
+  readonly received: number
+  readonly shortfall: string
+}
+
 /** A number for each position of the list, negative until it is known. */
 export function unknownFor(list: PreferenceList): number[] {
   return blankNumbers(list.replicas.length)
@@ -104,7 +110,7 @@ export abstract class Operation {
     | 'proposal'
   abstract readonly keyspaceName: string
   abstract readonly keyspaceFingerprint: number
-  abstract readonly quorum: Quorum
+  abstract get quorum(): Quorum
 
   constructor(list: PreferenceList, times: { readonly nowMs: number; readonly timeoutMs: number }) {
     this.list = list
@@ -146,6 +152,23 @@ export abstract class Operation {
   /** Positions that were asked and may still answer. */
   get possible(): number {
     return this.asked & ~this.failed
+  }
+
+  wasAsked(position: number): boolean {
+    return (this.asked & (1 << position)) !== 0
+  }
+
+  hasAnswered(position: number): boolean {
+    return (this.answered & (1 << position)) !== 0
+  }
+
+  hasFailed(position: number): boolean {
+    return (this.failed & (1 << position)) !== 0
+  }
+
+  /** The replica has refused, and certainly did not do what it was asked. `refused` follows. */
+  refusesForGood(position: number): void {
+    this.refusedForGood |= 1 << position
   }
 
   /** Sends the first requests, or fails. */
@@ -232,15 +255,14 @@ export abstract class Operation {
   error(failure: Failure, names: Names): QuorateError {
     const { code, why, retryAfterMs }: Failure = this.#isForbidden(failure) ? FORBIDDEN : failure
     const { required } = this.quorum
-    const received = this.#received(code)
+    const { received, shortfall } = this.tallied(code, names)
     const outcome = this.outcome()
     const isHopeless = HOPELESS.has(code)
     const inDoubt = code === DROPPED.code ? 'no' : 'same-operation'
     const retry = outcome !== 'none' ? inDoubt : isHopeless ? 'no' : 'safe'
     const reasons = this.#reasons(names)
     const told = listed({ ...reasons, ...this.#refusalsBy(names) })
-    const shortfall = code === DROPPED.code ? '' : this.#shortfall(received, names)
-    const message = `${this.kind} in ${this.keyspaceName}: ${why}${shortfall}${told}`
+    const message = `${this.kind} in ${this.keyspaceName}: ${why}${code === DROPPED.code ? '' : shortfall}${told}`
     const replicas = this.said(names)
     const facts: ErrorDetail = {
       outcome,
@@ -274,13 +296,17 @@ export abstract class Operation {
    * expected soon would complete one; otherwise it fails.
    */
   protected unavailable(turn: Turn): void {
-    const { view } = turn
-    if (this.asked === 0 && view.expected !== 0 && this.couldBegin({ ...view, usable: view.usable | view.expected })) {
-      turn.wait()
-      return
-    }
-    this.failed = ~view.usable
+    if (this.couldBeginSoon(turn)) return turn.wait()
+    this.giveUpUnusable(turn.view)
     this.outOfReach('too few replicas can be reached; nothing was sent', turn)
+  }
+
+  protected couldBeginSoon({ view }: Turn): boolean {
+    return this.asked === 0 && view.expected !== 0 && this.couldBegin({ ...view, usable: view.usable | view.expected })
+  }
+
+  protected giveUpUnusable({ usable }: View): void {
+    this.failed = ~usable
   }
 
   /** Whether the replicas that the view calls usable are enough to begin. */
@@ -296,7 +322,7 @@ export abstract class Operation {
 
   /** The deadline passed while it waited for links, so nothing was sent. */
   neverBegan(turn: Turn): void {
-    this.failed = ~turn.view.usable
+    this.giveUpUnusable(turn.view)
     this.outOfReach(`too few replicas could be reached within ${this.timeoutMs} ms; nothing was sent`, turn)
   }
 
@@ -317,6 +343,11 @@ export abstract class Operation {
   /** Whether the error says how many replicas answered. It does not if another process asked them. */
   protected get countsAnswers(): boolean {
     return this.asked !== 0
+  }
+
+  protected tallied(code: ErrorCode, names: Names): Tallied {
+    const received = this.#received(code)
+    return { received, shortfall: this.#shortfall(received, names) }
   }
 
   get #had(): number {
@@ -348,7 +379,7 @@ export abstract class Operation {
   #reasons(names: Names): Record<string, string> {
     const reasons: Record<string, string> = {}
     this.list.replicas.forEach((replica, position) => {
-      const reason = this.answered & (1 << position) ? undefined : this.absences[replica]?.reason
+      const reason = this.hasAnswered(position) ? undefined : this.absences[replica]?.reason
       if (reason !== undefined) reasons[names[replica] as string] = reason
     })
     return reasons
@@ -364,14 +395,13 @@ export abstract class Operation {
   }
 
   #saidBy(position: number): ReplicaSaid {
-    const bit = 1 << position
     const refusal = this.refusals?.get(position)
     if (refusal !== undefined) return `refused: ${refusalText(refusal)}`
-    if (this.answered & bit) return 'answered'
+    if (this.hasAnswered(position)) return 'answered'
     const absence = this.absences[this.list.replicas[position] as number]
     if (absence?.isRefusal === true) return `refused: ${absence.reason}`
-    if (this.failed & bit || absence !== undefined) return 'unreachable'
-    return this.asked & bit ? 'silent' : 'not asked'
+    if (this.hasFailed(position) || absence !== undefined) return 'unreachable'
+    return this.wasAsked(position) ? 'silent' : 'not asked'
   }
 }
 

@@ -8,6 +8,7 @@
  * Turns follow each other and are never nested, so a coordinator has one object for all of them.
  */
 import type { Births } from '../model/membership/recovery-epochs.ts'
+import { isIn, type MemberSet } from '../model/membership/member-set.ts'
 import type { Names, Peers, View } from '../peers/peers.ts'
 import type { PreferenceList } from '../model/membership/placement.ts'
 import type { Message } from '../protocol/message.ts'
@@ -91,6 +92,11 @@ export class Turn {
     }
   }
 
+  /** The same for the replicas of the list that are among these members. */
+  sendToMembers(members: MemberSet, message: Message): void {
+    for (const replica of this.#operation.list.replicas) if (isIn(members, replica)) this.#step.send(replica, message)
+  }
+
   /** Sends a message to one replica. */
   sendTo(position: number, message: Message): void {
     this.#step.send(this.#operation.list.replicas[position] as number, message)
@@ -134,6 +140,11 @@ export class Turn {
   /** Whether the replica at this position supports a feature (features.ts). */
   knows(position: number, feature: number): boolean {
     return this.#host.peers.knows(this.#operation.list.replicas[position] as number, feature)
+  }
+
+  /** Whether the replica at this position cannot be asked yet, but probably soon. */
+  expects(position: number): boolean {
+    return this.#host.peers.expected(this.#operation.list.replicas[position] as number, this.#now.monoMs)
   }
 
   /** The positions of replicas that have lately refused a request since they held another state. */

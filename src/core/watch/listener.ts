@@ -10,6 +10,7 @@
  * brings it to them.
  */
 import type { PreferenceList } from '../model/membership/placement.ts'
+import { setOf, type MemberSet } from '../model/membership/member-set.ts'
 import type { Watched, WatchRequest } from '../protocol/message.ts'
 import { CoverQuorum } from '../requests/cover-quorum.ts'
 import type { Keyspace } from '../requests/keyspace.ts'
@@ -103,7 +104,7 @@ export class Listener {
 
   /** Whether these replicas are enough to listen to. */
   isCoveredBy(isIncluded: (replica: number) => boolean): boolean {
-    return this.#quorum.met(this.#maskOf(({ replica }) => isIncluded(replica)))
+    return this.#quorum.met(this.#setOf(({ replica }) => isIncluded(replica)))
   }
 
   /** When the call that wants to listen has failed. */
@@ -151,7 +152,7 @@ export class Listener {
    * `undefined` if it does not begin yet.
    */
   begin(around: { readonly nowMs: number; readonly usable: (replica: number) => boolean }): boolean | undefined {
-    if (this.#hasBegun || !this.#quorum.met(this.#maskOf(({ isHeard }) => isHeard))) return undefined
+    if (this.#hasBegun || !this.#quorum.met(this.#setOf(({ isHeard }) => isHeard))) return undefined
     const resumes = this.#resumes
     const isGap = resumes && !this.#isSound(around)
     const isLate = around.nowMs >= this.#openedAtMs + GRACE_TIMEOUTS * this.plan.keyspace.timeoutMs
@@ -169,11 +170,11 @@ export class Listener {
 
   #isSound({ nowMs, usable }: { readonly nowMs: number; readonly usable: (replica: number) => boolean }): boolean {
     return this.#quorum.met(
-      this.#maskOf(({ replica, isHeard, soundAtMs }) => isHeard && soundAtMs <= nowMs && usable(replica)),
+      this.#setOf(({ replica, isHeard, soundAtMs }) => isHeard && soundAtMs <= nowMs && usable(replica)),
     )
   }
 
-  #maskOf(isIncluded: (member: Member) => boolean): number {
-    return this.members.reduce((mask, member) => (isIncluded(member) ? mask | (1 << member.replica) : mask), 0)
+  #setOf(isIncluded: (member: Member) => boolean): MemberSet {
+    return setOf(this.members.filter(isIncluded).map(({ replica }) => replica))
   }
 }

@@ -7,19 +7,33 @@ import type { GroupVote, Wish, Wished } from '../../core/protocol/layout-message
 import { Malformed } from './bytes.ts'
 import { fields, flag, list, oneOf, only, text, uint16, uint8, union, whole, type Field } from './fields.ts'
 
-const LAYOUT_BYTES_MAX = 65_535
+/** Room for all members with the longest names and addresses, which a text does not have. */
+const LAYOUT_BYTES_MAX = 262_144
 const ID_BYTES_MAX = 64
 const URL_BYTES_MAX = 512
 const GROUP_BYTES_MAX = 300
 
-/** An empty text stands for none. */
+/** Each layout is told over every link in both directions, so the last one is kept in both forms. */
+let written: { readonly layout: ClusterLayout | undefined; readonly bytes: Uint8Array } = {
+  layout: undefined,
+  bytes: new Uint8Array(),
+}
+let lastRead = written
+
+/** No bytes stand for none. */
 export const optionalLayout: Field<ClusterLayout | undefined> = {
-  write: (writer, value) => writer.text(JSON.stringify(value) ?? ''),
+  write: (writer, value) => {
+    if (value !== written.layout) written = { layout: value, bytes: Buffer.from(JSON.stringify(value) ?? '') }
+    writer.bytes(written.bytes)
+  },
   read: (reader) => {
-    const json = reader.text(LAYOUT_BYTES_MAX)
-    const layout = json === '' ? undefined : parseLayout(json)
-    if (json !== '' && layout === undefined) throw new Malformed('a layout makes no sense')
-    return layout
+    const bytes = reader.bytes(LAYOUT_BYTES_MAX)
+    if (bytes.length === 0) return undefined
+    if (Buffer.compare(bytes, lastRead.bytes) !== 0) {
+      lastRead = { layout: parseLayout(new TextDecoder().decode(bytes)), bytes: new Uint8Array(bytes) }
+    }
+    if (lastRead.layout === undefined) throw new Malformed('a layout makes no sense')
+    return lastRead.layout
   },
 }
 

@@ -5,6 +5,7 @@
  * as they are. Reading checks every field and throws `Malformed`, upon which the link is closed.
  */
 import type { Succeed, Succeeded } from '../../core/reconfiguration/succession-request.ts'
+import { MEMBERS_MAX } from '../../core/model/membership/member-set.ts'
 import type { Submit } from '../../core/protocol/submit-message.ts'
 import type {
   Acquainted,
@@ -18,7 +19,6 @@ import type {
   Told,
   Write,
 } from '../../core/protocol/message.ts'
-import { POSITIONS_MAX } from '../../core/model/quorum/quorum.ts'
 import type { Ballot } from '../../core/base/ballot.ts'
 import type { RegisterState, StoredRecord } from '../../core/model/records/record.ts'
 import type { ExchangeAnswer, Question } from '../../core/model/hash-tree/session-message.ts'
@@ -348,7 +348,7 @@ function readWrite(reader: ByteReader, limits: MessageLimits, head: Head & { rea
     return { kind: 'write', id, round, asOf, keyspace, key, repairs, asksBeside, record }
   }
   const owner = reader.uint8()
-  if (owner >= POSITIONS_MAX) throw new Malformed(`${owner} is not the index of a member`)
+  if (owner >= MEMBERS_MAX) throw new Malformed(`${owner} is not the index of a member`)
   const record = readRecord(reader, limits)
   return { kind: 'write', id, round, asOf, keyspace, key, repairs, asksBeside, record, owner }
 }

@@ -9,6 +9,7 @@ import { CHILDREN, type PlaceRange } from '../../core/model/hash-tree/hash-tree.
 import type { RangeList } from '../../core/model/hash-tree/session-message.ts'
 import { BALLOT_COUNTER_MAX } from '../../core/base/ballot.ts'
 import type { AdvertisedAddress } from '../../core/model/membership/addresses.ts'
+import { MEMBERS_MAX } from '../../core/model/membership/member-set.ts'
 import type { ClusterLayout } from '../../core/model/membership/layout.ts'
 import { OBJECTIONS, type Succeed, type Succeeded } from '../../core/reconfiguration/succession-request.ts'
 import type { Succession } from '../../core/model/membership/successions.ts'
@@ -16,7 +17,6 @@ import { isDrops, type KeyspaceDefinition } from '../../core/model/options/keysp
 import type { Acquainted, KeyChange, Message } from '../../core/protocol/message.ts'
 import type { RecordWrite } from '../../core/model/records/record.ts'
 import { REFUSALS } from '../../core/protocol/refusal.ts'
-import { POSITIONS_MAX } from '../../core/model/quorum/quorum.ts'
 import { REAPED_MAX, type HeldKey } from '../../core/protocol/tombstone-message.ts'
 import { Malformed, type ByteReader, type ByteWriter } from './bytes.ts'
 import { DEFINITION_BYTES_MAX, readDefinition, writeDefinition } from './definition-codec.ts'
@@ -38,7 +38,7 @@ import {
   type Table,
 } from './fields.ts'
 import { readRecord, writeRecord } from './record-codec.ts'
-import { HOLDER_BYTES_MAX, keyText, leader, replicas, someKey, term } from './protocol-fields.ts'
+import { HOLDER_BYTES_MAX, keyText, leader, memberSet, someKey, term } from './protocol-fields.ts'
 import { readBallot, readBirths, writeBallot } from './register-codec.ts'
 import { accept, accepted, amend, prepare, promised } from './round-codec.ts'
 import { submit, submitted } from './submit-codec.ts'
@@ -242,8 +242,8 @@ const heldMs = only(
 const acceptor = fields<Extract<Message, { kind: 'acquainted' }>['acceptor']>({
   abstains: numbers(KEYSPACES_MAX, 1),
   kept: whole,
-  births: numbers(3 * POSITIONS_MAX, 3),
-  lives: numbers(5 * POSITIONS_MAX, 5),
+  births: numbers(3 * MEMBERS_MAX, 3),
+  lives: numbers(5 * MEMBERS_MAX, 5),
   bound: only(
     whole,
     (bound) => bound <= BALLOT_COUNTER_MAX,
@@ -404,7 +404,7 @@ const MESSAGES: { readonly [Kind in TabledMessage['kind']]: readonly [number, Ta
   addresses: [86, { addresses: list(uint8, fields<AdvertisedAddress>({ id: name(ID_BYTES_MAX), ...ADDRESS })) }],
   inform: [87, SUCCESSIONS],
   successions: [88, SUCCESSIONS],
-  succeed: [89, { id: whole, succession, binds: flag, informed: replicas }],
+  succeed: [89, { id: whole, succession, binds: flag, informed: memberSet }],
   succeeded: [
     90,
     {
@@ -461,7 +461,7 @@ const MESSAGES: { readonly [Kind in TabledMessage['kind']]: readonly [number, Ta
   survey: [127, { id: whole }],
   surveyed: [
     128,
-    { id: whole, number: whole, incarnation: whole, reaches: whole, isDone: flag, isWhole: flag, hasHints: flag },
+    { id: whole, number: whole, incarnation: whole, reaches: memberSet, isDone: flag, isWhole: flag, hasHints: flag },
   ],
   recall: [129, { id: whole, from: whole }],
   recalled: [

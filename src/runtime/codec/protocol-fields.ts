@@ -1,5 +1,6 @@
 /** Fields that messages of several kinds have: keys, terms, leaders and sets of replicas. */
 import { GENERATION_MAX, type Leader } from '../../core/model/leases/group.ts'
+import { MEMBERS_MAX, NO_MEMBERS, type MemberSet } from '../../core/model/membership/member-set.ts'
 import { POSITIONS_MAX } from '../../core/model/quorum/quorum.ts'
 import { Malformed, type ByteReader } from './bytes.ts'
 import { only, uint32, whole, type Field, type MessageLimits } from './fields.ts'
@@ -49,3 +50,25 @@ export const replicas: Field<number> = only(
   (positions) => positions < 2 ** POSITIONS_MAX,
   (positions) => `${positions} names unknown replicas`,
 )
+
+/** The top bit of a word says that another follows. */
+const MORE = 2 ** 31
+
+/** In words of 31 members, the lowest first. So a set of the first 31 is the one word that 0.2.0 knows. */
+export const memberSet: Field<MemberSet> = {
+  write: (writer, members) => {
+    let rest = BigInt.asUintN(MEMBERS_MAX, members)
+    for (; rest >= MORE; rest >>= 31n) writer.uint32(MORE + Number(BigInt.asUintN(31, rest)))
+    writer.uint32(Number(rest))
+  },
+  read: (reader) => {
+    let members = NO_MEMBERS
+    for (let first = 0; first < MEMBERS_MAX; first += 31) {
+      const word = reader.uint32()
+      if (word === 0 && first > 0) break
+      members |= BigInt(word % MORE) << BigInt(first)
+      if (word < MORE && members === BigInt.asUintN(MEMBERS_MAX, members)) return members
+    }
+    throw new Malformed('a set of members names unknown replicas')
+  },
+}

@@ -6,9 +6,9 @@
  */
 import { BALLOT_COUNTER_MAX, type Ballot } from '../../core/base/ballot.ts'
 import { NO_BIRTHS, type Births } from '../../core/model/membership/recovery-epochs.ts'
+import { MEMBERS_MAX } from '../../core/model/membership/member-set.ts'
 import { GENERATION_MAX } from '../../core/model/leases/group.ts'
 import { PROPOSERS_MAX, REMEMBERED_MAX } from '../../core/model/paxos/register-state.ts'
-import { POSITIONS_MAX } from '../../core/model/quorum/quorum.ts'
 import type { RegisterRecord, RegisterState } from '../../core/model/records/record.ts'
 import { Malformed, type ByteReader, type ByteWriter } from './bytes.ts'
 import { hasAuthor, readExpiry, readMark, readValue, writeContent, type RecordLimits } from './value-bytes.ts'
@@ -109,10 +109,10 @@ export function readCopy(reader: ByteReader, limits: RecordLimits): RegisterReco
 
 /** Members by rising index, each with a number above 0. */
 export function readBirths(reader: ByteReader): Births {
-  const births = reader.numbers(2 * POSITIONS_MAX, 2)
+  const births = reader.numbers(2 * MEMBERS_MAX, 2)
   if (births.length === 0) return NO_BIRTHS
   for (let i = 0; i < births.length; i += 2) {
-    const isNext = (births[i] as number) > (births[i - 2] ?? -1) && (births[i] as number) < POSITIONS_MAX
+    const isNext = (births[i] as number) > (births[i - 2] ?? -1) && (births[i] as number) < MEMBERS_MAX
     if (!isNext || births[i + 1] === 0) throw new Malformed('recovery epochs are out of order')
   }
   return births

@@ -9,14 +9,16 @@ import { ByteWriter } from '../codec/bytes.ts'
 import { writeMessage } from '../codec/message-codec.ts'
 import { FRAME_BYTES, type Outbox } from './outbox.ts'
 
+const NOBODY: readonly number[] = []
+
 export class Broadcasts {
   readonly #outboxes: ReadonlyMap<number, Outbox>
   readonly #local: number
   readonly #writer = new ByteWriter()
   /** Where the messages begin. */
   readonly #starts: number[] = []
-  /** The receivers of all that wait here, as a set of bits, when these calls began, and what the clocks told then. */
-  #receivers = 0
+  /** The receivers of all that wait here, when these calls began, and what the clocks told then. */
+  #receivers = NOBODY
   #ageMs = 0
   readonly #asOf: number[] = []
 
@@ -29,11 +31,9 @@ export class Broadcasts {
   /** Throws for a message that cannot be packed, and leaves nothing of it. */
   add(broadcast: Broadcast): void {
     const { to, ageMs } = broadcast
-    let receivers = 0
-    for (let i = 0; i < to.length; i++) receivers |= 1 << (to[i] as number)
-    if (receivers !== this.#receivers || ageMs !== this.#ageMs) {
+    if (ageMs !== this.#ageMs || !areSame(to, this.#receivers)) {
       this.send()
-      this.#receivers = receivers
+      this.#receivers = to
       this.#ageMs = ageMs
       for (const receiver of to) this.#asOf[receiver] = broadcast.messageTo(receiver).asOf
     }
@@ -51,14 +51,24 @@ export class Broadcasts {
   /** Puts all that wait here into the frames of their receivers. */
   send(): void {
     if (this.#starts.length > 0) {
-      for (let receiver = 0; this.#receivers >> receiver > 0; receiver++) {
-        const isReceiver = (this.#receivers & (1 << receiver)) !== 0 && receiver !== this.#local
-        if (isReceiver)
+      for (const receiver of this.#receivers) {
+        if (receiver !== this.#local)
           this.#outboxes.get(receiver)?.addWrites(this.#writer, this.#starts, this.#asOf[receiver] as number)
       }
       this.#writer.reset()
       this.#starts.length = 0
     }
-    this.#receivers = 0
+    this.#receivers = NOBODY
   }
+}
+
+/** Whether two lists have the same receivers, in whatever order. */
+function areSame(one: readonly number[], other: readonly number[]): boolean {
+  if (one.length !== other.length) return false
+  for (let i = 0; i < one.length; i++) {
+    let at = 0
+    while (at < other.length && other[at] !== one[i]) at++
+    if (at === other.length) return false
+  }
+  return true
 }

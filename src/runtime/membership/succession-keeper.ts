@@ -11,6 +11,7 @@ import {
   type Succeeded,
 } from '../../core/reconfiguration/succession-request.ts'
 import type { Succession, Successions } from '../../core/model/membership/successions.ts'
+import { only } from '../../core/model/membership/member-set.ts'
 import { indexOf, nameIn, type Membership } from '../../core/model/membership/membership.ts'
 import { FEATURES } from '../../core/protocol/features.ts'
 import type { KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
@@ -85,7 +86,7 @@ export class SuccessionKeeper {
       membership,
       definitions: definitions(),
       replica,
-      informed: informed | (1 << local),
+      informed: informed | only(local),
     })
     const said: Succeeded = { kind: 'succeeded', id, ...objection, isEnough }
     if (!binds || said.objection !== 'none') return answer(said)

@@ -6,6 +6,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { Random } from '../../core/base/random.ts'
 import { presentIn, type ClusterLayout, type Member } from '../../core/model/membership/layout.ts'
+import { setOf } from '../../core/model/membership/member-set.ts'
 import { Addresses } from '../../core/model/membership/addresses.ts'
 import { adopt, indexOf, nameIn, type Membership } from '../../core/model/membership/membership.ts'
 import { SuccessionRequest, type Objection } from '../../core/reconfiguration/succession-request.ts'
@@ -133,7 +134,7 @@ export async function succeed(given: SuccessorPlan): Promise<readonly Succession
           dialer.hasten?.({ anew: false })
       }
       const isSettled = contacts.every(({ dialer }) => dialer.link !== undefined || dialer.problem !== undefined)
-      if (isSettled) request.proceed(linked.reduce((members, { member }) => members | (1 << member), 0))
+      if (isSettled) request.proceed(setOf(linked.map(({ member }) => member)))
       const used = [...request.objections.values()].find(({ objection }) => objection === 'name-used')
       if (used !== undefined) throw invalid(`process ${process} cannot become replica ${identity.id}: ${whyOf(used)}`)
       const why = plan.givenUp?.()

@@ -76,7 +76,7 @@ describe('whom to ask', () => {
     const { subject, step } = peers()
     for (const replica of [0, 1, 2, 3]) ponged(subject, replica, { sentAtMs: 999, nowMs: 1_000 }, step)
     expect(orderOf(subject, 1_000)).toBe('cadb')
-    subject.overdue(everybody, 0b0001, 500)
+    subject.overdue(2, 500)
     expect(orderOf(subject, 1_002)).toBe('adbc')
     expect(subject.view(everybody, 1_004).slow).toBe(0b0001)
   })

@@ -220,14 +220,15 @@ describe('the call that changes them', () => {
     const list = { partition: -1, replicas: [0, 1, 2], zones: ['', '', ''], fallbacks: [] }
     const [asked, ended]: [string[], unknown[]] = [[], []]
     const turn = {
-      view: { usable, expected: 0, names: ['a', 'b', 'c'], nowMs: 0 },
+      view: { order: [0, 1, 2].filter((position) => usable & (1 << position)), names: ['a', 'b', 'c'], nowMs: 0 },
       result: undefined,
-      thatKnow: () => able,
+      knows: (position: number) => (able & (1 << position)) !== 0,
+      expects: () => false,
       restartHedgeTimer: () => {},
       hedgeAt: () => asked.push('pause'),
-      send: (positions: number, message: Message) => {
+      sendToMembers: (members: bigint, message: Message) => {
         const { definition } = message as Revise
-        asked.push(`${positions} ${definition?.revised?.number ?? 'ask'}`)
+        asked.push(`${members} ${definition?.revised?.number ?? 'ask'}`)
       },
       end: (result: unknown) => ended.push(result),
     } as unknown as Turn

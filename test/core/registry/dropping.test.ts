@@ -5,6 +5,8 @@ import { definitionFingerprint, type KeyspaceDefinition } from '../../../src/cor
 import type { Message, Open } from '../../../src/core/protocol/message.ts'
 import type { RecordWrite } from '../../../src/core/model/records/record.ts'
 import { Step } from '../../../src/core/protocol/step.ts'
+import { firstLayout } from '../../../src/core/model/membership/layout.ts'
+import { voterMajorityOfAll } from '../../../src/core/model/membership/voters.ts'
 import { DropKeyspace } from '../../../src/core/registry/drop.ts'
 import { ERASER_SCAN, RecordEraser } from '../../../src/core/registry/record-eraser.ts'
 import { droppedIn, Keyspaces, registeredIn } from '../../../src/core/registry/registered-keyspaces.ts'
@@ -111,15 +113,17 @@ describe('the call that drops', () => {
     const list = { partition: -1, replicas: [0, 1, 2], zones: ['', '', ''], fallbacks: [] }
     const [asked, ended]: [string[], unknown[]] = [[], []]
     const turn = {
-      view: { usable, expected: 0, names: ['a', 'b', 'c'] },
+      view: { order: [0, 1, 2].filter((position) => usable & (1 << position)), names: ['a', 'b', 'c'] },
       result: undefined,
-      thatKnow: () => able,
-      send: (positions: number, message: Message) => {
-        asked.push(`${positions} ${message.kind} ${'drops' in message ? message.drops : ''}`.trim())
+      knows: (position: number) => (able & (1 << position)) !== 0,
+      expects: () => false,
+      sendToMembers: (members: bigint, message: Message) => {
+        asked.push(`${members} ${message.kind} ${'drops' in message ? message.drops : ''}`.trim())
       },
       end: (result: unknown) => ended.push(result),
     } as unknown as Turn
-    const call = new DropKeyspace({ name: 'carts', list, voters: list, times: { nowMs: 0, timeoutMs: 5_000 } })
+    const majority = voterMajorityOfAll(firstLayout(['a', 'b', 'c'].map((id) => ({ id, zone: '' }))))
+    const call = new DropKeyspace({ name: 'carts', list, majority, times: { nowMs: 0, timeoutMs: 5_000 } })
     call.begin(turn)
     return { call, turn, asked, ended }
   }

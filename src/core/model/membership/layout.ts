@@ -5,8 +5,11 @@
  * tells its layout ahead of all else that it sends, so an answer never comes from a replica that was further than the receiver.
  */
 import { writeOwn, type Writes } from '../records/own-records.ts'
+import { MEMBERS_MAX, setOf, type MemberSet } from './member-set.ts'
 import type { RecordWrite } from '../records/record.ts'
 import { POSITIONS_MAX } from '../quorum/quorum.ts'
+
+export { setOf }
 
 /** A member keeps its index in the list. Once it is removed, a later one can have that index. */
 export interface Member {
@@ -61,10 +64,17 @@ export interface ClusterLayout {
 /** How far a member is that is added or removed. */
 export type Stage = 'known' | 'removing' | 'placed' | 'closed' | 'joined' | 'removed' | 'leaving'
 
+/** The most voters that take part in an election. */
+export const ELECTORS_MAX = 5
+
+/** All founders vote, as in 0.2.0, unless they are more than a quorum can count. */
 export function firstLayout(founders: ClusterLayout['founders']): ClusterLayout {
   const all = [...founders.keys()]
-  const now = { holders: all, voters: all, copies: {} }
-  return { number: 0, founders, members: founders, target: founders.map(({ id }) => id), now, former: '' }
+  const layout = { number: 0, founders, members: founders, target: founders.map(({ id }) => id) }
+  if (all.length <= POSITIONS_MAX) return { ...layout, now: { holders: all, voters: all, copies: {} }, former: '' }
+  const placeInZone = founders.map(({ zone }, at) => founders.slice(0, at).filter((one) => one.zone === zone).length)
+  const spread = all.toSorted((a, b) => (placeInZone[a] as number) - (placeInZone[b] as number))
+  return { ...layout, now: { holders: all, voters: spread.slice(0, ELECTORS_MAX), copies: {} } }
 }
 
 /** The roles in which calls need a quorum: one, or two in the middle of a move. */
@@ -101,13 +111,8 @@ export function stageOf(layout: ClusterLayout, member: number): Stage {
 }
 
 /** The members that are given up, as a set of indexes. */
-export function givenUpIn({ members }: ClusterLayout): number {
+export function givenUpIn({ members }: ClusterLayout): MemberSet {
   return setOf([...members.keys()].filter((member) => members[member]?.isGivenUp === true))
-}
-
-/** A bit for each index. */
-export function setOf(members: readonly number[]): number {
-  return members.reduce((set, member) => set | (1 << member), 0)
 }
 
 const KEY = '/layout'
@@ -139,12 +144,13 @@ function isLayout(layout: ClusterLayout): boolean {
   const { number, founders, members, target, copies = {}, now, next = now, jointSince = 0, former = '' } = layout
   const areRoles = ({ holders, voters, copies: counts }: Roles): boolean =>
     voters.length > 0 &&
+    voters.length <= POSITIONS_MAX &&
     voters.every((voter) => holders.includes(voter)) &&
     holders.every((holder) => isWhole(holder) && isPresent(layout, holder)) &&
     areCopies(counts)
   return (
     [number, jointSince].every(isWhole) &&
-    [founders, members].every((list) => list.length > 0 && list.length <= POSITIONS_MAX && list.every(isMember)) &&
+    [founders, members].every((list) => list.length > 0 && list.length <= MEMBERS_MAX && list.every(isMember)) &&
     [former, ...target].every((id) => typeof id === 'string') &&
     Array.isArray(target) &&
     [now, next].every(areRoles) &&

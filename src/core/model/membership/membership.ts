@@ -2,9 +2,9 @@
  * What one process knows of the members: the latest layout that it has heard of (layout.ts).
  */
 import { invalid } from '../../base/errors.ts'
+import { MEMBERS_MAX } from './member-set.ts'
 import { fingerprint } from '../../base/hash.ts'
 import { shown } from '../../base/shape.ts'
-import { POSITIONS_MAX } from '../quorum/quorum.ts'
 import { firstLayout, isPresent, rolesInUse, type ClusterLayout, type Member } from './layout.ts'
 
 export interface Membership {
@@ -42,8 +42,8 @@ export function checkId(id: unknown, what: string): void {
 /** Checks and sorts the members. Throws `QUORATE_INVALID_OPTION` for duplicate ids and invalid names. */
 export function membershipOf(members: readonly Pick<Member, 'id' | 'zone'>[]): Membership {
   if (members.length === 0) throw invalid('a cluster needs at least one replica')
-  if (members.length > POSITIONS_MAX) {
-    throw invalid(`${members.length} replicas are more than the ${POSITIONS_MAX} that a cluster can have`)
+  if (members.length > MEMBERS_MAX) {
+    throw invalid(`${members.length} replicas are more than the ${MEMBERS_MAX} that a cluster can have`)
   }
   for (const { id, zone } of members) {
     checkId(id, 'a replica id')

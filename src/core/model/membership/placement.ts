@@ -9,11 +9,12 @@
  * In the middle of a move a key has two lists, and calls need their quorum in each.
  */
 import { hashString } from '../../base/hash.ts'
+import { isIn, setOf, type MemberSet } from './member-set.ts'
 import { withCopies } from '../options/copies.ts'
 import { definitionFingerprint, wasNamed, type KeyspaceDefinition } from '../options/keyspace-definition.ts'
 import { BothQuorums, PartQuorum } from '../quorum/both-quorums.ts'
 import { CountQuorum, firstPositions, majorityOf, POSITIONS_MAX, type ListQuorum } from '../quorum/quorum.ts'
-import { rolesInUse, setOf, type ClusterLayout, type Member, type Roles } from './layout.ts'
+import { rolesInUse, type ClusterLayout, type Member, type Roles } from './layout.ts'
 import type { Membership } from './membership.ts'
 
 export const PARTITIONS = 256
@@ -62,9 +63,9 @@ export function isSameList(one: PreferenceList, other: PreferenceList): boolean 
 }
 
 /** A set of member indexes as a set of positions in a list. */
-export function positionsOf({ replicas }: PreferenceList, members: number): number {
+export function positionsOf({ replicas }: Pick<PreferenceList, 'replicas'>, members: MemberSet): number {
   let positions = 0
-  for (let i = 0; i < replicas.length; i++) if (members & (1 << (replicas[i] as number))) positions |= 1 << i
+  for (let i = 0; i < replicas.length; i++) if (isIn(members, replicas[i] as number)) positions |= 1 << i
   return positions
 }
 
@@ -138,9 +139,10 @@ export class Placement {
   }
 
   /** The members that hold a partition or copy it, as a set. It takes less work than the list. */
-  holdersOf(partition: number): number {
+  holdersOf(partition: number): MemberSet {
     const { now, next = now } = this.#membership.layout
-    const holdersIn = (roles: Roles): number => setOf(this.#ranking(roles, partition).slice(0, this.#copiesIn(roles)))
+    const holdersIn = (roles: Roles): MemberSet =>
+      setOf(this.#ranking(roles, partition).slice(0, this.#copiesIn(roles)))
     return next === now ? holdersIn(now) : holdersIn(now) | holdersIn(next)
   }
 

@@ -14,7 +14,7 @@ import { meets, type Expression } from '../quorum/expression.ts'
 import { disjointError, findDisjoint, type Disjoint } from '../quorum/intersect.ts'
 import { dependsOnPlace, type Layout } from '../quorum/level.ts'
 import { isFixed, isLevel, namesReplicas, quorumExpression, unfit } from '../quorum/quorum-text.ts'
-import { copiesMax, notAllVoters } from '../options/quorum-options.ts'
+import { copiesMax, notAllVoters, whyNoMoreCopies } from '../options/quorum-options.ts'
 
 type Cluster = Pick<Membership, 'layout' | 'members'>
 
@@ -73,7 +73,7 @@ export function checkQuorums(definition: KeyspaceDefinition, { layout: cluster }
 export function checkNewKeyspace(definition: KeyspaceDefinition, cluster: Cluster): void {
   const { n, leader } = definition
   const { holders, voters } = cluster.layout.now
-  if (n > copiesMax(cluster)) throw invalid(`n is ${n}, and there are ${holders.length} replicas`)
+  if (n > copiesMax(cluster)) throw invalid(`n is ${n}, and ${whyNoMoreCopies(cluster, holders.length)}`)
   if (leader === true && n !== voters.length) throw notAllVoters(n, cluster)
   checkQuorums(definition, cluster)
 }

@@ -3,10 +3,10 @@
  * (placement.ts).
  */
 import { BothQuorums } from '../quorum/both-quorums.ts'
-import { count, CountQuorum, majorityOf, type ListQuorum } from '../quorum/quorum.ts'
-import { rolesInUse, setOf, type ClusterLayout, type Roles } from './layout.ts'
-
-const ELECTORS_MAX = 5
+import { countIn, setOf, type MemberQuorum, type MemberSet } from './member-set.ts'
+import { CountQuorum, majorityOf, type ListQuorum } from '../quorum/quorum.ts'
+import { ELECTORS_MAX, rolesInUse, type ClusterLayout, type Roles } from './layout.ts'
+import { positionsOf } from './placement.ts'
 
 /** How many of these voters vote in the election of one group. Odd: an even number tolerates no more failures than one fewer. */
 export function voterCount(voters: number): number {
@@ -16,18 +16,28 @@ export function voterCount(voters: number): number {
 
 /** The voters that calls ask: in the middle of a move those from before, and behind them the new ones. */
 export function votersOf(layout: ClusterLayout): readonly number[] {
+  if (layout.jointSince === undefined) return layout.now.voters
   return [...new Set(rolesInUse(layout).flatMap(({ voters }) => voters))]
 }
 
 /** Majorities of the voters, over the positions of this list. */
 export function voterMajority(layout: ClusterLayout, list: readonly number[]): ListQuorum {
   const [now, next] = rolesInUse(layout).map(({ voters }) => {
-    return new CountQuorum(majorityOf(voters.length), setOf(voters.map((voter) => list.indexOf(voter))))
+    const positions = voters.reduce((all, voter) => all | (1 << list.indexOf(voter)), 0)
+    return new CountQuorum(majorityOf(voters.length), positions)
   }) as [CountQuorum, CountQuorum?]
   return next === undefined || next.members === now.members ? now : new BothQuorums(now, next)
 }
 
+/** The same over all members. */
+export function voterMajorityOfAll(layout: ClusterLayout): MemberQuorum {
+  const voters = votersOf(layout)
+  const majority = voterMajority(layout, voters)
+  const met = (members: MemberSet): boolean => majority.met(positionsOf({ replicas: voters }, members))
+  return { required: majority.required, text: majority.text, members: setOf(voters), met }
+}
+
 /** Whether every quorum of every election has a voter among these members. */
-export function meetsAllElections({ voters }: Roles, members: number): boolean {
-  return count(setOf(voters) & ~members) < majorityOf(voterCount(voters.length))
+export function meetsAllElections({ voters }: Roles, members: MemberSet): boolean {
+  return countIn(~members, voters) < majorityOf(voterCount(voters.length))
 }

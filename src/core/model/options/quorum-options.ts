@@ -5,7 +5,7 @@ import { invalid, type QuorateError } from '../../base/errors.ts'
 import { checkObject, shown } from '../../base/shape.ts'
 import { dualText, expressionText, isExpression, quorumText, type TextSetting } from '../quorum/quorum-text.ts'
 import type { Level } from '../quorum/level.ts'
-import { majorityOf } from '../quorum/quorum.ts'
+import { majorityOf, POSITIONS_MAX } from '../quorum/quorum.ts'
 import { isCount } from './copies.ts'
 
 /** Both sides of a quorum system, as expressions: a `QuorumSystem` of `quorate/quorum` is one. */
@@ -43,22 +43,42 @@ export interface ClusterPlaces extends Pick<TextSetting, 'members'> {
   readonly layout?: {
     readonly founders: readonly unknown[]
     readonly now: { readonly holders: readonly unknown[]; readonly voters: readonly unknown[] }
+    readonly next?: { readonly holders: readonly unknown[] }
   }
 }
 
 /** Copies of each key, unless the options say otherwise or there are fewer members. */
 export const USUAL_COPIES = 3
 
+/** The highest `n` in a wide cluster: while a key moves, its replicas before and after have to fit into one list. */
+export const WIDE_COPIES_MAX: number = Math.floor(POSITIONS_MAX / 2)
+
+/** Whether more members hold keys, before or after a move, than one list has positions. */
+export function isWide({ members, layout }: ClusterPlaces): boolean {
+  return new Set([...(layout?.now.holders ?? members), ...(layout?.next?.holders ?? [])]).size > POSITIONS_MAX
+}
+
 /** The `n` of a keyspace whose options have none. */
-export function defaultCopies({ members, layout }: ClusterPlaces, kind: 'counts' | 'expressions' | 'leader'): number {
+export function defaultCopies(cluster: ClusterPlaces, kind: 'counts' | 'expressions' | 'leader'): number {
+  const { members, layout } = cluster
   const { founders = members, now = { holders: members, voters: members } } = layout ?? {}
   if (kind === 'leader') return now.voters.length
+  if (kind === 'expressions' && founders.length > WIDE_COPIES_MAX && isWide(cluster)) return now.voters.length
   return Math.min(now.holders.length, kind === 'counts' ? USUAL_COPIES : Math.max(USUAL_COPIES, founders.length))
 }
 
 /** The highest `n` that options can have. A cluster that had three members may have them again, so 3 stays valid. */
-export function copiesMax({ members, layout }: ClusterPlaces): number {
-  return Math.max((layout?.now.holders ?? members).length, Math.min(USUAL_COPIES, members.length))
+export function copiesMax(cluster: ClusterPlaces): number {
+  const { members, layout } = cluster
+  const most = Math.max((layout?.now.holders ?? members).length, Math.min(USUAL_COPIES, members.length))
+  return isWide(cluster) ? Math.min(most, WIDE_COPIES_MAX) : most
+}
+
+/** Why `n` cannot be higher in a cluster with so many replicas. */
+export function whyNoMoreCopies(cluster: ClusterPlaces, replicas: number): string {
+  return isWide(cluster) && replicas >= WIDE_COPIES_MAX
+    ? `a key has at most ${WIDE_COPIES_MAX} copies among more than ${POSITIONS_MAX} replicas`
+    : `there are ${replicas} replicas`
 }
 
 /** The error for a keyspace with a leader that has another `n`. */
@@ -83,7 +103,7 @@ export function resolveQuorums(options: QuorumOptions, cluster: ClusterPlaces): 
   const n = options.n ?? defaultCopies(cluster, hasExpression ? 'expressions' : 'counts')
   const most = copiesMax(cluster)
   if (!Number.isInteger(n) || n < 1 || n > most) {
-    throw invalid(`n is ${shown(n)}, and there are ${most} replicas: use a whole number from 1 to ${most}`)
+    throw invalid(`n is ${shown(n)}, and ${whyNoMoreCopies(cluster, most)}: use a whole number from 1 to ${most}`)
   }
   const setting = { n, members }
   const textOf = (asked: Level): string =>

@@ -7,6 +7,7 @@
  */
 import type { Random } from '../../../core/base/random.ts'
 import { membershipFor, type Membership } from '../../../core/model/membership/membership.ts'
+import { isIn, NO_MEMBERS, only, type MemberSet } from '../../../core/model/membership/member-set.ts'
 import { Successions, writeSuccession, type Succession } from '../../../core/model/membership/successions.ts'
 import { isSuccessionKnown } from '../../../core/reconfiguration/succession-quorum.ts'
 import { NodeClock } from '../world/clocks.ts'
@@ -85,7 +86,7 @@ export class Replacing {
     const successor = { successor: `${name}${address}`, url: '' }
     const succession = new Successions(membershipFor(host.layout), successions).next(index, successor, random)
     places.add(address, { replica: index, number: succession.number })
-    const change: Change = { host, address, succession, beside, informed: 0, views: [], isValid: false }
+    const change: Change = { host, address, succession, beside, informed: NO_MEMBERS, views: [], isValid: false }
     this.#ask(change)
     return () => {
       change.beside = []
@@ -101,7 +102,7 @@ export class Replacing {
     for (const member of hosts) {
       const { index, disk } = member.config
       const isAsked = disk !== undefined && index !== host.config.index && !beside.includes(index)
-      if (!isAsked || change.informed & (1 << index)) continue
+      if (!isAsked || isIn(change.informed, index)) continue
       simulator.after(random.fraction() * ASK_MS, () => {
         member.use((process, now) => {
           process.succeed([succession], now, () => this.#agreed(change, index, process.membership))
@@ -115,8 +116,8 @@ export class Replacing {
   #agreed(change: Change, member: number, view: Membership): void {
     const { host, succession } = change
     const { index, keyspace, breakage } = host.config
-    if ((change.informed & (1 << member)) === 0) change.views.push(view)
-    change.informed |= 1 << member
+    if (!isIn(change.informed, member)) change.views.push(view)
+    change.informed |= only(member)
     const { informed, views } = change
     const isEnoughFor = (membership: Membership): boolean => {
       return isSuccessionKnown({ membership, definitions: [keyspace.definition], replica: index, informed })
@@ -153,7 +154,7 @@ interface Change {
   /** Hosts that the new process cannot reach yet. */
   beside: readonly number[]
   /** The members that have agreed, as a set of indexes. */
-  informed: number
+  informed: MemberSet
   /** Whom they knew as members then. */
   readonly views: Membership[]
   /** Whether the new process can begin. */

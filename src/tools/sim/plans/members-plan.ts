@@ -3,6 +3,7 @@
  */
 import type { Random } from '../../../core/base/random.ts'
 import type { ClusterLayout } from '../../../core/model/membership/layout.ts'
+import { NO_MEMBERS, only } from '../../../core/model/membership/member-set.ts'
 import { USUAL_COPIES } from '../../../core/model/options/quorum-options.ts'
 import type { Wish } from '../../../core/protocol/layout-message.ts'
 import { granting } from '../../../core/reconfiguration/wishes.ts'
@@ -134,7 +135,11 @@ export function additionOf({ name, zone }: Pick<HostPlan, 'name' | 'zone'>): Wis
 function canLeave({ keyspace, membership }: ClusterPlan, leaver: number, isReached: boolean): boolean {
   const { members, layout } = membership
   const ids = [...members.map(({ id }) => id), ADDED]
-  const facts = { definitions: [keyspace.definition], reached: isReached ? -1 : ~(1 << leaver), unseen: 0 }
+  const facts = {
+    definitions: [keyspace.definition],
+    reached: ~(isReached ? NO_MEMBERS : only(leaver)),
+    unseen: NO_MEMBERS,
+  }
   const wishes: readonly Wish[] = [
     additionOf({ name: ADDED, zone: members[0]?.zone ?? '' }),
     { kind: 'set', ids: ids.filter((_, index) => index !== leaver) },
