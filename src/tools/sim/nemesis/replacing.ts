@@ -16,7 +16,7 @@ import { Host } from '../world/host.ts'
 import type { Link, Network } from '../world/network.ts'
 import type { Places } from '../world/places.ts'
 import type { Simulator } from '../world/simulator.ts'
-import { setOf } from '../../../core/model/membership/layout.ts'
+import { setOf } from '../../../core/model/membership/member-set.ts'
 
 export interface ReplacingParts {
   readonly simulator: Simulator
