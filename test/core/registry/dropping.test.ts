@@ -1,7 +1,6 @@
 /** A replica's registry and a dropped keyspace: what is refused from then on, and that its records are erased in the end. */
 import { describe, expect, test } from 'vitest'
 import { membershipOf } from '../../../src/core/model/membership/membership.ts'
-import { majorityIn } from '../../../src/core/model/membership/placement.ts'
 import { definitionFingerprint, type KeyspaceDefinition } from '../../../src/core/model/options/keyspace-definition.ts'
 import type { Message, Open } from '../../../src/core/protocol/message.ts'
 import type { RecordWrite } from '../../../src/core/model/records/record.ts'
