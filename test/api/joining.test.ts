@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
-import { afterEach, beforeEach, expect, test } from 'vitest'
+import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { connect, openNode, type JoinOptions, type Node, type QuorateError } from '../../src/index.ts'
 import { until } from '../patience.ts'
 import { freePorts } from '../process/ports.ts'
@@ -81,6 +81,26 @@ test('three processes without names: are the three replicas, and a fourth serves
   expect(await fourth.map('accounts', { mode: 'cp' }).get('k')).toBe(1)
   await stop(nodes[2])
   await waitsFor(/only d of 3 replicas can be reached, and 2 are needed to give a place away/)
+})
+
+test('processes in memory that all drain while no other is there: at least one warns that writes may be lost', async () => {
+  const nodes = await together(3)
+  const warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
+  await Promise.all(nodes.map((node) => node.drain()))
+  expect(String(warned.mock.calls[0]?.[0])).toMatch(/its data is in memory, so acknowledged writes may be lost/)
+  warned.mockRestore()
+})
+
+test('a cluster that was recovered at one survivor: grows to its size again with the next processes', async () => {
+  const [survivor, ...lost] = (await together(3)) as [Node, Node, Node]
+  await survivor.map<number>('carts').set('k', 1, { level: 'all' })
+  await Promise.all(lost.map(stop))
+  await until(() => survivor.members().filter(({ state }) => state === 'reachable').length === 1)
+  await survivor.memberChanges.recover({})
+  const [next] = (await together(2)) as [Node]
+  await until(() => next.members().filter(({ spare, joins }) => !spare && !joins).length === 3)
+  await stop(survivor)
+  expect(await next.map('carts').get('k')).toBe(1)
 })
 
 test('too few processes, strangers, or a name that leads nowhere: are told when the time is over', async () => {

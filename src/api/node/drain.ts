@@ -59,14 +59,14 @@ const TURN_LOCK = 'quorate.drain'
 
 /**
  * Waits until a process without an id can go: a spare one has its keys, or all others serve. Without `othersWithinMs` it waits only
- * for what is under way. Gives the reason if it has to go before, and acknowledged writes may go with it.
+ * for what is under way.
  */
-export async function handOver(store: Store, plan: HandOverPlan): Promise<QuorateError | undefined> {
+export async function handOver(store: Store, plan: HandOverPlan): Promise<void> {
   const { changes, membership, isDurable, heartbeatMs, withinMs, othersWithinMs } = plan
   const { id } = store
   const endsAtMs = performance.now() + (othersWithinMs || withinMs)
   const leftMs = (): number => Math.max(1, Math.ceil(endsAtMs - performance.now()))
-  let hasTurn = isDurable || othersWithinMs === 0
+  let hasTurn = isDurable
   const holdsTurn = (): Promise<never> => new Promise(() => (hasTurn = true))
   if (!hasTurn) store.withLock(TURN_LOCK, holdsTurn, { timeoutMs: leftMs() }).catch(() => {})
   let calmSinceMs = performance.now()
@@ -75,7 +75,7 @@ export async function handOver(store: Store, plan: HandOverPlan): Promise<Quorat
     const member = indexOf(layout, id)
     const isLeaving = layout.members[member]?.isLeaving !== undefined
     const holds = hasRole(layout, member)
-    if (member < 0 || (isLeaving && !holds)) return undefined
+    if (member < 0 || (isLeaving && !holds)) return
     if (!isLeaving && (!layout.target.includes(id) || changes.hasSpare)) {
       const isGranted = await changes
         .wish({ kind: 'hand-over', id }, id, { timeoutMs: Math.min(leftMs(), heartbeatMs) })
@@ -83,15 +83,26 @@ export async function handOver(store: Store, plan: HandOverPlan): Promise<Quorat
           () => true,
           () => false,
         )
-      if (!holds && !isGranted) return undefined
+      if (!holds && !isGranted) return
     }
-    const others = notServing(store).filter(({ state }) => othersWithinMs > 0 || state === 'reachable')
-    if (others.length > 0 || isLeaving || changes.hasSpare || !hasTurn) calmSinceMs = performance.now()
-    else if (performance.now() - calmSinceMs >= (othersWithinMs > 0 ? 2 * heartbeatMs : 0)) return undefined
+    const away = notServing(store)
+    const awaited = away.filter(({ state }) => othersWithinMs > 0 || state === 'reachable')
+    if (awaited.length > 0 || isLeaving || changes.hasSpare || (!hasTurn && away.length === 0))
+      calmSinceMs = performance.now()
+    else if (performance.now() - calmSinceMs >= (othersWithinMs > 0 ? 2 * heartbeatMs : 0)) return
   }
-  const others = notServing(store).map((other) => other.id)
-  if (isDurable || others.length === 0 || othersWithinMs === 0) return undefined
-  const message = `replica ${id} closes although no other process has taken its keys, and ${others.join(', ')} do not serve: its data is in memory, so acknowledged writes may be lost`
+}
+
+/** Why acknowledged writes may go with a replica in memory that closes now. */
+export function dangerOfClosing(
+  store: Pick<Store, 'id' | 'members'>,
+  { layout }: Membership,
+): QuorateError | undefined {
+  const others = notServing(store).map(({ id }) => id)
+  if (others.length === 0 || !hasRole(layout, indexOf(layout, store.id))) return undefined
+  const message =
+    `replica ${store.id} closes although no other process has taken its keys, and ${others.join(', ')} cannot serve them: ` +
+    'its data is in memory, so acknowledged writes may be lost'
   return new QuorateError('QUORATE_UNAVAILABLE', message)
 }
 

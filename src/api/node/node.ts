@@ -24,7 +24,7 @@ import type { DamagedRecord } from '../../runtime/replica-host.ts'
 import { ClientTable, type ClientAccess } from '../../runtime/access/client-table.ts'
 import { checked } from '../calls/call-options.ts'
 import { copyOf, type Copy } from './local-copy.ts'
-import { drain, DRAIN_MS, handOver, othersServe, type DrainLeft } from './drain.ts'
+import { dangerOfClosing, drain, DRAIN_MS, handOver, othersServe, type DrainLeft } from './drain.ts'
 import type { Duty } from '../../runtime/links/replica-refusals.ts'
 import type { StopOptions } from '../../runtime/engine.ts'
 import type { Health, KeyspaceHealth } from '../status/health.ts'
@@ -417,8 +417,8 @@ export class Node extends Store {
    * With `othersWithinMs` it first waits so long for all other replicas to serve, and goes on as usual meanwhile: one that
    * recovers may need what only this one still has.
    *
-   * A process without an id hands its keys to a spare one, if there is one or one comes in that time. If its data is in memory and
-   * it has to close before that is safe, it says so in a process warning.
+   * A process without an id hands its keys to a spare one, if there is one or one comes in that time. A node in memory that has to
+   * close while others do not serve says so in a process warning.
    */
   async drain(options: { readonly withinMs?: number; readonly othersWithinMs?: number } = {}): Promise<DrainLeft> {
     const { withinMs, othersWithinMs } = checked(() => {
@@ -426,14 +426,11 @@ export class Node extends Store {
       const { withinMs: within = DRAIN_MS, othersWithinMs: others } = options
       return { withinMs: checkTimeout(within), othersWithinMs: others === undefined ? 0 : checkTimeout(others) }
     })
-    const heartbeatMs = this.#heartbeatMs
     this.#isDraining = true
-    if (this.#closing === undefined && this.#place !== undefined) {
-      const about = { changes: this.#wiring.changes, membership: this.#membership, isDurable: this.#storage.durable }
-      const danger = await handOver(this, { ...about, heartbeatMs, withinMs, othersWithinMs })
-      if (danger !== undefined) warn(danger)
-    } else if (this.#closing === undefined && othersWithinMs > 0)
-      await othersServe(this, { heartbeatMs, withinMs: othersWithinMs })
+    const waits = this.#place !== undefined || othersWithinMs > 0
+    if (this.#closing === undefined && waits) await this.#untilSafe({ withinMs, othersWithinMs })
+    const danger = this.#closing === undefined && !this.#storage.durable && dangerOfClosing(this, this.#membership)
+    if (danger) warn(danger)
     const { engine, coordinator } = this.#wiring
     const left = (): DrainLeft => {
       const { monoMs } = engine.now
@@ -447,6 +444,13 @@ export class Node extends Store {
     const last = this.#closing === undefined ? await drain(engine, left, withinMs) : left()
     await this.close()
     return last
+  }
+
+  async #untilSafe(times: { readonly withinMs: number; readonly othersWithinMs: number }): Promise<void> {
+    const [heartbeatMs, membership, isDurable] = [this.#heartbeatMs, this.#membership, this.#storage.durable]
+    if (this.#place !== undefined)
+      await handOver(this, { ...times, changes: this.#wiring.changes, membership, isDurable, heartbeatMs })
+    else await othersServe(this, { heartbeatMs, withinMs: times.othersWithinMs })
   }
 
   /**

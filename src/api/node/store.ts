@@ -388,7 +388,8 @@ export abstract class Store {
    * Changes options of a keyspace while it is in use: its `n`, its quorums, `sloppy` and `requireFence`. Calls go on, and strict reads
    * show every acknowledged write throughout. Programs that name the options from before keep working, and use the new ones.
    *
-   * All replicas have to take part. If one cannot be reached in the middle, calls need the quorums from before and the new ones
+   * For another `n` keys move, which needs majorities. In all else every replica has to take part.
+   * If one cannot be reached in the middle, calls need the quorums from before and the new ones
    * until the change is finished: the nodes do that later, or the same call does. `timeoutMs` is for each step.
    *
    * Throws `QUORATE_INVALID_OPTION` for an option that cannot be changed and for an unknown keyspace, `QUORATE_QUORUMS_DISJOINT`,

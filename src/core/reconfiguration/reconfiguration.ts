@@ -6,7 +6,7 @@
  * no lock, and nothing depends on who has wished. If two drive at once, Paxos chooses the step of one of them.
  */
 import type { Random } from '../base/random.ts'
-import { hasRole, isSpare, presentIn, type ClusterLayout } from '../model/membership/layout.ts'
+import { hasRole, presentIn, type ClusterLayout } from '../model/membership/layout.ts'
 import { isIn, NO_MEMBERS, setOf, type MemberSet } from '../model/membership/member-set.ts'
 import { nameIn, type LayoutChange } from '../model/membership/membership.ts'
 import type { RecordWrite } from '../model/records/record.ts'
@@ -25,7 +25,7 @@ import type { Address, Now, Step } from '../protocol/step.ts'
 import { acceptorsOf, ballotAbove, LayoutAcceptor, LayoutRound } from './layout-consensus.ts'
 import { MoveStep, type MoveConfig } from './move.ts'
 import { isSettled, plan } from './plan.ts'
-import { granting, type WishFacts } from './wishes.ts'
+import { granting, spareWish, type WishFacts } from './wishes.ts'
 
 export interface ReconfigurationConfig extends MoveConfig {
   readonly life: Life
@@ -142,14 +142,9 @@ export class Reconfiguration {
     if (isNeeded && !recovery.isRecorded && recovery.whyClosed === undefined && layout.isForced !== true) {
       return { kind: 'record', id: nameIn(membership, index), incarnation: life.incarnation, isFirst }
     }
-    if (hasGone === undefined || !presentIn(layout).some((member) => isSpare(layout, member))) return undefined
-    const gone = presentIn(layout).filter(
-      (member) => layout.members[member]?.isLeaving !== true && hasGone(member, nowMs),
-    )
-    const first = gone.find((member) => isSpare(layout, member)) ?? gone[0]
-    return first === undefined || !this.#drives(nowMs)
+    return hasGone === undefined || !this.#drives(nowMs)
       ? undefined
-      : { kind: 'hand-over', id: nameIn(membership, first) }
+      : spareWish(layout, (member) => hasGone(member, nowMs))
   }
 
   #drives(nowMs: number): boolean {

@@ -112,6 +112,20 @@ function leaving(layout: ClusterLayout, { target, out }: Change, facts: WishFact
   return checked(present.some(hasHolder) ? withoutFormer : later, facts)
 }
 
+/** Where processes have no names: a spare member takes over from one that has gone, or fills a place that `recover` has left. */
+export function spareWish(layout: ClusterLayout, hasGone: (member: number) => boolean): Wish | undefined {
+  const { members, founders, target } = layout
+  const spares = presentIn(layout).filter((member) => isSpare(layout, member))
+  if (spares.length === 0) return undefined
+  const gone =
+    spares.find(hasGone) ?? presentIn(layout).find((member) => members[member]?.isLeaving !== true && hasGone(member))
+  if (gone !== undefined) return { kind: 'hand-over', id: (members[gone] as Member).id }
+  const coming = spares
+    .slice(0, Math.max(0, founders.length - target.length))
+    .map((spare) => (members[spare] as Member).id)
+  return coming.length === 0 ? undefined : { kind: 'set', ids: [...target, ...coming] }
+}
+
 function handingOver(layout: ClusterLayout, id: string, facts: WishFacts): Outcome {
   if (!layout.target.includes(id)) return leaving(layout, { target: layout.target, out: [id] }, facts)
   const spare = presentIn(layout).find((member) => isIn(facts.reached, member) && isSpare(layout, member))
