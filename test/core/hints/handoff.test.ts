@@ -1,6 +1,7 @@
 /** Hinted handoff from its two sides: how many hints are on their way to an owner at once, and what that costs in time. */
 import { expect, test } from 'vitest'
 import type { Peers } from '../../../src/core/peers/peers.ts'
+import { setOf } from '../../../src/core/model/membership/member-set.ts'
 import { Handoff } from '../../../src/core/hints/handoff.ts'
 import { hintKey, hintMarker } from '../../../src/core/hints/hint.ts'
 import type { LocalMessage } from '../../../src/core/protocol/message.ts'
@@ -59,7 +60,7 @@ function deliver(count: number, valueBytes: number, holders?: readonly number[])
     } else if (kind === 'drop-hint') {
       hints.delete(message.key)
     } else if (kind === 'hints') {
-      const owners = hints.size > 0 ? 1 << OWNER : 0
+      const owners = setOf(hints.size > 0 ? [OWNER] : [])
       handoff.receive({ kind: 'hinted', id: message.id, round: 0, owners }, LOCAL, now, step)
     } else if (kind === 'read') {
       handoff.receive({ kind: 'read-answer', id: message.id, round: 0, record, digest: 1 }, LOCAL, now, step)

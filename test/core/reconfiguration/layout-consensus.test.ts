@@ -1,6 +1,7 @@
 /** The choice of the next layout: one for each number, whatever proposers, links and restarts do. */
 import { describe, expect, test } from 'vitest'
 import { Random } from '../../../src/core/base/random.ts'
+import { MEMBERS_MAX } from '../../../src/core/model/membership/member-set.ts'
 import type { ClusterLayout } from '../../../src/core/model/membership/layout.ts'
 import type { RecordWrite } from '../../../src/core/model/records/record.ts'
 import type { Propose, Proposed } from '../../../src/core/protocol/layout-message.ts'
@@ -92,10 +93,10 @@ describe('proposers that compete', () => {
   })
 
   test('ballots: are above the one that is known, and no two members have the same', () => {
-    const members = Array.from({ length: 31 }, (_, member) => member)
-    const ballots = members.map((member) => ballotAbove(ballotAbove(0, 30), member))
-    expect(Math.min(...ballots)).toBeGreaterThan(ballotAbove(0, 30))
-    expect(new Set([...ballots, ...members.map((member) => ballotAbove(0, member))]).size).toBe(62)
+    const members = Array.from({ length: MEMBERS_MAX }, (_, member) => member)
+    const ballots = members.map((member) => ballotAbove(ballotAbove(0, MEMBERS_MAX - 1), member))
+    expect(Math.min(...ballots)).toBeGreaterThan(ballotAbove(0, MEMBERS_MAX - 1))
+    expect(new Set([...ballots, ...members.map((member) => ballotAbove(0, member))]).size).toBe(2 * MEMBERS_MAX)
   })
 })
 

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { parseLayout, presentIn, setOf, type ClusterLayout } from '../../../src/core/model/membership/layout.ts'
+import { MEMBERS_MAX } from '../../../src/core/model/membership/member-set.ts'
 import { indexOf, membershipOf } from '../../../src/core/model/membership/membership.ts'
 import { inEffect } from '../../../src/core/model/membership/placement.ts'
 import { definitionFingerprint, type KeyspaceDefinition } from '../../../src/core/model/options/keyspace-definition.ts'
@@ -227,7 +228,7 @@ describe('what a move waits for', () => {
 describe('keyspaces', () => {
   test('quorums that name a member: it cannot leave, and others can come', () => {
     const cluster = new Cluster('abc', { definitions: [NAMED] }).started('de')
-    expect(cluster.aim('bcd')).toMatch(/^refused: the quorums of keyspace named \(2 of \(a, b, c\), .*would not fit/)
+    expect(cluster.aim('bcd')).toMatch(/^refused: the quorums of keyspace named name replicas .*alter them first/)
     expect([cluster.aim('abcde'), cluster.go()]).toEqual(['granted', 'settled'])
   })
 
@@ -317,7 +318,7 @@ describe('voters', () => {
 describe('members', () => {
   test('that come and go without end: get the indexes of earlier ones', () => {
     const cluster = new Cluster('abc', { definitions: [] })
-    const ids = ['b', 'c', ...Array.from({ length: 150 }, (_, at) => `m${at}`)]
+    const ids = ['b', 'c', ...Array.from({ length: MEMBERS_MAX + 20 }, (_, at) => `m${at}`)]
     for (const [at, id] of ids.slice(2).entries()) {
       const oldest = ids[at] as string
       expect([cluster.start(id), cluster.wish({ kind: 'hand-over', id: oldest }), cluster.go()]).toEqual([
@@ -326,8 +327,8 @@ describe('members', () => {
         'settled',
       ])
     }
-    expect(cluster.layout.target.toSorted()).toEqual(['a', 'm148', 'm149'])
-    expect(cluster.layout.members.length).toBeLessThan(150)
+    expect(cluster.layout.target.toSorted()).toEqual(['a', ...ids.slice(-2)])
+    expect(cluster.layout.members).toHaveLength(MEMBERS_MAX)
   })
 
   test('a name that was removed: can be used again, for another member', () => {

@@ -3,12 +3,12 @@
  * paxos/acceptor.ts and acceptor-recovery.ts alone, without clocks, so that nothing is safe because it takes long.
  */
 import type { Ballot } from '../../../src/core/base/ballot.ts'
+import { countIn, type MemberSet } from '../../../src/core/model/membership/member-set.ts'
 import type { Random } from '../../../src/core/base/random.ts'
 import { joinBirths, NO_BIRTHS, type Births } from '../../../src/core/model/membership/recovery-epochs.ts'
 import { EMPTY_REGISTER, takeOver } from '../../../src/core/model/paxos/acceptor.ts'
 import type { AcceptorTold } from '../../../src/core/protocol/message.ts'
 import { membershipOf } from '../../../src/core/model/membership/membership.ts'
-import { count } from '../../../src/core/model/quorum/quorum.ts'
 import { ErasedFloor } from '../../../src/core/tombstones/erased-floor.ts'
 import { AcceptorRecovery } from '../../../src/core/recovery/acceptor-recovery.ts'
 import { Step } from '../../../src/core/protocol/step.ts'
@@ -209,9 +209,9 @@ export class AcceptorModel {
     })
   }
 
-  #isAcceptorQuorum(members: number): boolean {
+  #isAcceptorQuorum(members: MemberSet): boolean {
     const { acceptors, phase1, phase2, omits } = this.#setting
-    const witnesses = count(members)
+    const witnesses = countIn(members, [...this.#acceptors.keys()])
     if (omits === 'small-quorum') return witnesses > 0
     return 2 * witnesses > acceptors - 1 && acceptors - witnesses < Math.min(phase1, phase2)
   }

@@ -1,6 +1,7 @@
 /** What an acceptor keeps of the births of others, and what it holds to after its own. */
 import { describe, expect, test } from 'vitest'
 import { EMPTY_REGISTER } from '../../../src/core/model/paxos/acceptor.ts'
+import { setOf } from '../../../src/core/model/membership/member-set.ts'
 import type { RecordWrite } from '../../../src/core/model/records/record.ts'
 import { membershipOf } from '../../../src/core/model/membership/membership.ts'
 import { ErasedFloor } from '../../../src/core/tombstones/erased-floor.ts'
@@ -120,7 +121,7 @@ describe('an acceptor that was born again', () => {
     expect(bench.recovery.ballotFloor.counter).toBe(41)
     expect(bench.recovery.tell(ASKED).bound).toBeGreaterThanOrEqual(41)
     expect(bench.recovery.births).toEqual([1, 3, SELF, 8])
-    expect(bench.recovery.quorumOf(KEYSPACE)).toBe(1 << PEER)
+    expect(bench.recovery.quorumOf(KEYSPACE)).toBe(setOf([PEER]))
     expect(bench.floor.registerOf(KEYSPACE)).toMatchObject({ state: { revision: 6, forgottenAt: 9 } })
   })
 
@@ -151,12 +152,12 @@ describe('an acceptor that was born again', () => {
   test('a new recovery epoch needs a new quorum; a member counts on for its keyspaces, also if it stops voting there', () => {
     const bench = reborn()
     bench.act((recovery, step) => recovery.addToQuorum(PEER, { ...TOLD, abstains: [KEYSPACE] }, step))
-    expect(bench.recovery.quorumOf(KEYSPACE)).toBe(1 << PEER)
+    expect(bench.recovery.quorumOf(KEYSPACE)).toBe(setOf([PEER]))
     bench.act((recovery, step) => recovery.forgetQuorumOf(KEYSPACE, step))
-    expect([bench.recovery.quorumOf(KEYSPACE), bench.recovery.quorumOf(78)]).toEqual([0, 1 << PEER])
+    expect([bench.recovery.quorumOf(KEYSPACE), bench.recovery.quorumOf(78)]).toEqual([setOf([]), setOf([PEER])])
     bench.restart()
-    expect([bench.recovery.quorumOf(KEYSPACE), bench.recovery.quorumOf(78)]).toEqual([0, 1 << PEER])
+    expect([bench.recovery.quorumOf(KEYSPACE), bench.recovery.quorumOf(78)]).toEqual([setOf([]), setOf([PEER])])
     bench.act((recovery, step) => recovery.begin(20, step))
-    expect(bench.recovery.quorumOf(78)).toBe(0)
+    expect(bench.recovery.quorumOf(78)).toBe(setOf([]))
   })
 })

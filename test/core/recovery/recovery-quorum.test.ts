@@ -1,6 +1,7 @@
 /** From how many replicas a replica has to hear before it relies on its data again. */
 import { describe, expect, test } from 'vitest'
 import type { KeyspaceDefinition } from '../../../src/core/model/options/keyspace-definition.ts'
+import { setOf } from '../../../src/core/model/membership/member-set.ts'
 import { RecoveryQuorum } from '../../../src/core/recovery/recovery-quorum.ts'
 import { membershipOf } from '../../../src/core/model/membership/membership.ts'
 
@@ -12,16 +13,12 @@ function definition(n: number, write: string): KeyspaceDefinition {
   return { name: 'k', mode: 'ap', n, read: '1', write, conflicts: 'siblings' }
 }
 
-function mask(...indexes: readonly number[]): number {
-  return indexes.reduce((set, index) => set | (1 << index), 0)
-}
-
 /** Whether replica a has recovered after sessions with replicas that are in sync, and with others that are recovering. */
 function isRecovered(n: number, write: string, inSync: readonly number[], others: readonly number[] = []): boolean {
   const membership = cluster('abcde'.slice(0, Math.max(n, 3)))
   return new RecoveryQuorum(definition(n, write), membership, 0).isRecovered({
-    inSync: mask(...inSync),
-    all: mask(...inSync, ...others),
+    inSync: setOf(inSync),
+    all: setOf([...inSync, ...others]),
   })
 }
 
@@ -50,15 +47,15 @@ describe('recovery', () => {
 
   test('lists of fewer replicas than members: each counts for itself', () => {
     const quorum = new RecoveryQuorum(definition(3, '2'), cluster('abcde'), 0)
-    expect(quorum.isRecovered({ inSync: mask(1, 2), all: mask(1, 2) })).toBe(false)
-    expect(quorum.isRecovered({ inSync: mask(1, 2, 3, 4), all: mask(1, 2, 3, 4) })).toBe(true)
+    expect(quorum.isRecovered({ inSync: setOf([1, 2]), all: setOf([1, 2]) })).toBe(false)
+    expect(quorum.isRecovered({ inSync: setOf([1, 2, 3, 4]), all: setOf([1, 2, 3, 4]) })).toBe(true)
   })
 
   test('levels of zones: whatever the zone of the coordinator was', () => {
     const zones = ['eu', 'us', 'eu', 'us', 'eu']
     const local = new RecoveryQuorum(definition(5, 'local-quorum'), cluster('abcde', zones), 0)
-    expect(local.isRecovered({ inSync: mask(2), all: mask(2) })).toBe(false)
-    expect(local.isRecovered({ inSync: mask(1, 2, 4), all: mask(1, 2, 4) })).toBe(true)
+    expect(local.isRecovered({ inSync: setOf([2]), all: setOf([2]) })).toBe(false)
+    expect(local.isRecovered({ inSync: setOf([1, 2, 4]), all: setOf([1, 2, 4]) })).toBe(true)
   })
 })
 
@@ -72,14 +69,14 @@ describe('replicas that know of no earlier incarnation', () => {
     { n: 3, write: '1', told: [], sure: true },
   ])('n = $n, w = $write and $told: $sure', ({ n, write, told, sure }) => {
     const quorum = new RecoveryQuorum(definition(n, write), cluster('abcde'.slice(0, Math.max(n, 3))), 0)
-    expect(quorum.coversWrites(mask(...told))).toBe(sure)
+    expect(quorum.coversWrites(setOf(told))).toBe(sure)
   })
 })
 
 test('an acceptor: any two of its recovery quorums have a member in common, also where one other is in all quorums', () => {
   const all = { ...definition(3, '3'), mode: 'cp', read: '3', conflicts: 'registers' } as const
   const quorum = new RecoveryQuorum(all, cluster('abc'), 0)
-  expect([mask(1), mask(2), mask(1, 2)].map((members) => quorum.isAcceptorQuorum(members))).toEqual([
+  expect([setOf([1]), setOf([2]), setOf([1, 2])].map((members) => quorum.isAcceptorQuorum(members))).toEqual([
     false,
     false,
     true,

@@ -1,6 +1,7 @@
 /** The replica as a machine: what it stores and answers, in which order, and what it refuses. */
 import { describe, expect, test } from 'vitest'
 import { clockContext, EMPTY_CONTEXT, type CausalContext } from '../../../src/core/model/records/causal-context.ts'
+import { setOf } from '../../../src/core/model/membership/member-set.ts'
 import { EMPTY_RECORD, mergeDotted, mint, REPLACED_MAX } from '../../../src/core/model/records/dotted-record.ts'
 import { stampOf } from '../../../src/core/model/records/hybrid-time.ts'
 import { digestOf } from '../../../src/core/model/records/merge.ts'
@@ -657,7 +658,7 @@ describe('hints', () => {
     expect(answers).toEqual([{ kind: 'written', ...head }])
     expect(writes.map(({ keyspace }) => keyspace)).toEqual([OWN_KEYSPACE, HINTS_KEYSPACE, LOOSE])
     expect(parseHintKey(writes[1]?.key ?? '')).toEqual({ keyspace: LOOSE, key: one })
-    expect(owners(bench)).toEqual({ kind: 'hinted', ...head, owners: 0b010 })
+    expect(owners(bench)).toEqual({ kind: 'hinted', ...head, owners: setOf([1]) })
   })
 
   test('dropped: only with the digest of what is there, and then nothing is left', () => {
@@ -667,7 +668,7 @@ describe('hints', () => {
     expect(bench.ask(drop(one, 1, digest + 1), HERE).writes).toEqual([])
     bench.ask(drop(one, 1, digest), HERE)
     expect(bench.read(LOOSE, one)).toBeUndefined()
-    expect(owners(bench)).toMatchObject({ owners: 0 })
+    expect(owners(bench)).toMatchObject({ owners: setOf([]) })
     expect([...bench.stored.keys()].filter((key) => key.includes('/'))).toEqual([])
     expect(bench.ask(drop(one, 1, undefined), HERE).writes).toEqual([])
   })
@@ -678,7 +679,7 @@ describe('hints', () => {
     bench.ask(hint(one, 2))
     bench.ask(drop(one, 1, undefined), HERE)
     expect(bench.read(LOOSE, one)).toBeDefined()
-    expect(owners(bench)).toMatchObject({ owners: 0b100 })
+    expect(owners(bench)).toMatchObject({ owners: setOf([2]) })
     bench.ask(drop(one, 2, undefined), HERE)
     expect(bench.read(LOOSE, one)).toBeUndefined()
   })
@@ -731,7 +732,7 @@ describe('hints', () => {
     )
     const next = new Bench({ hintBytesMax: 1_000 }, own)
     expect(next.ask(hint('another', 1)).answers).toMatchObject([{ kind: 'refused', code: 'hints-full' }])
-    expect(owners(next)).toMatchObject({ owners: 0b110 })
+    expect(owners(next)).toMatchObject({ owners: setOf([1, 2]) })
   })
 
   test('a walk: is for the coordinator of this process alone; one that finds nothing puts the sum right', () => {
@@ -743,9 +744,9 @@ describe('hints', () => {
     bench.ask(hint(two, 1))
     const step = new Step()
     bench.replica.scanned({ to: HERE, request: walk }, { entries: [], done: true }, NOW, step)
-    expect(owners(bench)).toMatchObject({ owners: 0b010 })
+    expect(owners(bench)).toMatchObject({ owners: setOf([1]) })
     bench.ask(walk, HERE)
     bench.replica.scanned({ to: HERE, request: walk }, { entries: [], done: true }, NOW, step)
-    expect(owners(bench)).toMatchObject({ owners: 0 })
+    expect(owners(bench)).toMatchObject({ owners: setOf([]) })
   })
 })

@@ -1,5 +1,6 @@
 /** One request of every kind, about the same key and group. It does not compile if a kind is missing. */
 import type { KeyspaceDefinition } from '../../../src/core/model/options/keyspace-definition.ts'
+import { setOf } from '../../../src/core/model/membership/member-set.ts'
 import type { StoredRecord } from '../../../src/core/model/records/record.ts'
 import type { RequestMessage } from '../../../src/runtime/codec/message-codec.ts'
 import { founded } from '../../core/layouts.ts'
@@ -73,7 +74,7 @@ export function requestsAbout({ keyspace, key, group, definition, holder, record
     announce: { kind: 'announce', id: 1, ...life, bootCounter: 9, known: 1, birth: 0 },
     advertise: { kind: 'advertise', url: 'ws://127.0.0.1:9', revision: 2 ** 40 },
     inform: { kind: 'inform', successions: [succession] },
-    succeed: { kind: 'succeed', id: 1, succession, binds: true, informed: 0 },
+    succeed: { kind: 'succeed', id: 1, succession, binds: true, informed: setOf([]) },
     advance: { kind: 'advance', id: 1, stage: 'placed' },
     'inform-members': { kind: 'inform-members', additions: [] },
     admit: { kind: 'admit', id: 1, addition, member: 3, binds: true, token: 1 },

@@ -3,7 +3,7 @@
  */
 import { STAGES } from '../../../src/runtime/upgrade/additions.ts'
 import type { OlderAnswer } from '../../../src/runtime/upgrade/older-links.ts'
-import { setOf } from '../../../src/core/model/membership/layout.ts'
+import { MEMBERS_MAX, setOf } from '../../../src/core/model/membership/member-set.ts'
 import type { LayoutAnswer, Wish as LayoutWish } from '../../../src/core/protocol/layout-message.ts'
 import { OBJECTIONS, type Succeeded } from '../../../src/core/reconfiguration/succession-request.ts'
 import type { Births } from '../../../src/core/model/membership/recovery-epochs.ts'
@@ -331,6 +331,7 @@ const layout = fc
     removed(moved(GROWN, { holders: [3], voters: [3] }), 0),
   )
   .chain((one) => whole.map((number) => ({ ...one, number })))
+const members = fc.array(fc.nat({ max: MEMBERS_MAX - 1 })).map(setOf)
 const ids = fc.array(processName, { maxLength: 3 })
 const urls = fc.array(text, { maxLength: 3 })
 const layoutWish: fc.Arbitrary<LayoutWish> = fc.oneof(
@@ -447,7 +448,7 @@ export const anyRequest: fc.Arbitrary<Exclude<WireMessage, AnyAnswer>> = fc.oneo
     id: whole,
     succession,
     binds: fc.boolean(),
-    informed: fc.nat({ max: 2 ** 31 - 1 }),
+    informed: members,
   }),
   fc.record({ kind: kind('advance'), id: whole, stage: fc.constantFrom(...STAGES) }),
   fc.record({ kind: kind('inform-members'), additions }),
@@ -588,7 +589,7 @@ export const anyAnswer: fc.Arbitrary<AnyAnswer> = fc.oneof(
     id: whole,
     number: whole,
     incarnation: whole,
-    reaches: fc.uniqueArray(fc.nat({ max: 30 })).map(setOf),
+    reaches: members,
     isDone: fc.boolean(),
     isWhole: fc.boolean(),
     hasHints: fc.boolean(),

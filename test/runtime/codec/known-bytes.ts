@@ -52,7 +52,7 @@ const SUCCESSION = { replica: 'a', number: 2, processes: ['a', 'b'], url: 'ws://
 const LAYOUT_JSON =
   '{"number":1,"founders":[{"id":"a","zone":""}],"members":[{"id":"a","zone":""}],"target":["a"],"now":{"holders":[0],"voters":[0],"copies":{}}}'
 const LAYOUT = JSON.parse(LAYOUT_JSON) as ClusterLayout
-const LAYOUT_HEX = `8d00${Buffer.from(LAYOUT_JSON).toString('hex')}`
+const LAYOUT_HEX = `8d000000${Buffer.from(LAYOUT_JSON).toString('hex')}`
 const VOTE = { group: 'g', generation: 2, proposer: 3, holder: 'h', leaseMs: 4, led: LEADER, leftMs: 1 } as const
 
 function wishing(wish: Wish, hex: string): readonly [WireMessage, string] {
@@ -86,7 +86,7 @@ export const KNOWN_BYTES: readonly (readonly [WireMessage, string])[] = [
     '58 01 010061 0000000000000040 02 010061 010062 080077733a2f2f683a31',
   ],
   [
-    { kind: 'succeed', id: 1, succession: SUCCESSION, binds: true, informed: 3 },
+    { kind: 'succeed', id: 1, succession: SUCCESSION, binds: true, informed: setOf([0, 1]) },
     '59 000000000000f03f 010061 0000000000000040 02 010061 010062 080077733a2f2f683a31 01 03000000',
   ],
   [{ kind: 'succeeded', id: 1, objection: 'runs', about: 'a', isEnough: false }, '5a 000000000000f03f 01 010061 00'],
@@ -114,7 +114,7 @@ export const KNOWN_BYTES: readonly (readonly [WireMessage, string])[] = [
   [{ kind: 'wished', id: 1, verdict: 'later', why: 'a' }, '7c 000000000000f03f 02 010061'],
   [
     { kind: 'propose', id: 1, number: 2, ballot: 3, layout: undefined, isForced: true },
-    '7d 000000000000f03f 0000000000000040 0000000000000840 0000 01',
+    '7d 000000000000f03f 0000000000000040 0000000000000840 00000000 01',
   ],
   [
     { kind: 'proposed', id: 1, isGranted: true, promised: 3, accepted: 2, layout: LAYOUT, why: '' },
@@ -127,12 +127,12 @@ export const KNOWN_BYTES: readonly (readonly [WireMessage, string])[] = [
       id: 1,
       number: 2,
       incarnation: 3,
-      reaches: setOf([2]),
+      reaches: setOf([2, 31]),
       isDone: true,
       isWhole: false,
       hasHints: true,
     },
-    '80 000000000000f03f 0000000000000040 0000000000000840 0000000000001040 01 00 01',
+    '80 000000000000f03f 0000000000000040 0000000000000840 04000080 01000000 01 00 01',
   ],
   [{ kind: 'recall', id: 1, from: 2 }, '81 000000000000f03f 0000000000000040'],
   [

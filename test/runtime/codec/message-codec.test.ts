@@ -87,6 +87,7 @@ function sideOf(message: WireMessage): 'request' | 'answer' {
 function plain(message: WireMessage): unknown {
   return JSON.parse(
     JSON.stringify(message, (_, field: unknown) => {
+      if (typeof field === 'bigint') return `set ${field}`
       if (field instanceof Uint8Array) return `bytes ${Buffer.from(field).toString('hex')}`
       return isBufferJson(field) ? `bytes ${Buffer.from(field.data).toString('hex')}` : field
     }),
@@ -335,7 +336,7 @@ describe('what no quorate writes', () => {
     ['a ping at no time', { kind: 'ping', sentAt: NaN }],
     ['a ping at an infinite time', { kind: 'ping', sentAt: Infinity }],
     ['a pong at no time', { ...pong, sentAt: NaN }],
-    ['a hint for an index that no member has', { ...write({ kind: 'lww', op: 1, at: 1, value: null }), owner: 31 }],
+    ['a hint for an index that no member has', { ...write({ kind: 'lww', op: 1, at: 1, value: null }), owner: 128 }],
     ['a write as of no time', { ...write({ kind: 'lww', op: 1, at: 1, value: null }), asOf: -1 }],
     ['a pong of no clock', { ...pong, clock: 0.5 }],
     ['an agreement on no key', { kind: 'agree', id: 1, entries: [{ keyspace: 1, key: '', digest: 1 }] }],

@@ -58,9 +58,9 @@ describe('what is no membership', () => {
   test.for([
     ['nobody', [], 'a cluster needs at least one replica'],
     [
-      '32 replicas',
-      Array.from({ length: 32 }, (_, i) => `r${i}`),
-      '32 replicas are more than the 31 that a cluster can have',
+      '129 replicas',
+      Array.from({ length: 129 }, (_, i) => `r${i}`),
+      '129 replicas are more than the 128 that a cluster can have',
     ],
     ['an id twice', ['a', 'b', 'a'], 'replica id "a" is given twice'],
     ['an empty id', [''], '"" is not a replica id'],
@@ -90,7 +90,7 @@ describe('what is no membership', () => {
   )
 
   test.for([
-    ['31 replicas', Array.from({ length: 31 }, (_, i) => `r${i}`)],
+    ['128 replicas', Array.from({ length: 128 }, (_, i) => `r${i}`)],
     ['64 characters of every kind', [`A9_.-${'z'.repeat(59)}`]],
   ] as const)('%s: is allowed', ([, ids]) => {
     expect(membershipOf(ids.map((id) => ({ id, zone: '' }))).members).toHaveLength(ids.length)

@@ -1,6 +1,7 @@
 /** Which process is each replica, and what a new one has to ask for. */
 import { describe, expect, test } from 'vitest'
 import { Random } from '../../../../src/core/base/random.ts'
+import { setOf } from '../../../../src/core/model/membership/member-set.ts'
 import { membershipOf } from '../../../../src/core/model/membership/membership.ts'
 import {
   objectionTo,
@@ -75,20 +76,22 @@ test('a member that has agreed, or knows of a later process: says so, whatever s
 })
 
 describe('how many members have to know', () => {
-  test.for<{ of: typeof THREE; options: object; informed: number; enough: boolean }>([
-    { of: THREE, options: {}, informed: 0b001, enough: false },
-    { of: THREE, options: {}, informed: 0b011, enough: true },
-    { of: FIVE, options: { n: 5 }, informed: 0b00011, enough: false },
-    { of: FIVE, options: { n: 5 }, informed: 0b01011, enough: true },
+  test.for<{ of: typeof THREE; options: object; informed: number[]; enough: boolean }>([
+    { of: THREE, options: {}, informed: [0], enough: false },
+    { of: THREE, options: {}, informed: [0, 1], enough: true },
+    { of: FIVE, options: { n: 5 }, informed: [0, 1], enough: false },
+    { of: FIVE, options: { n: 5 }, informed: [0, 1, 3], enough: true },
     // Two other replicas could still complete a read with the earlier process.
-    { of: FIVE, options: { n: 5, read: 2, write: 4 }, informed: 0b01011, enough: false },
-    { of: FIVE, options: { n: 5, read: 2, write: 4 }, informed: 0b11011, enough: true },
+    { of: FIVE, options: { n: 5, read: 2, write: 4 }, informed: [0, 1, 3], enough: false },
+    { of: FIVE, options: { n: 5, read: 2, write: 4 }, informed: [0, 1, 3, 4], enough: true },
     // One replica alone answers, and nothing can keep it from that.
-    { of: THREE, options: { read: 1, write: 3 }, informed: 0b011, enough: true },
-    { of: THREE, options: { mode: 'cp' }, informed: 0b001, enough: false },
+    { of: THREE, options: { read: 1, write: 3 }, informed: [0, 1], enough: true },
+    { of: THREE, options: { mode: 'cp' }, informed: [0], enough: false },
   ])('$options, informed $informed: $enough', ({ of, options, informed, enough }) => {
     const { definition } = resolveKeyspace('k', { mode: 'ap', ...options }, of)
-    expect(isSuccessionKnown({ membership: of, definitions: [definition], replica: C, informed })).toBe(enough)
+    expect(
+      isSuccessionKnown({ membership: of, definitions: [definition], replica: C, informed: setOf(informed) }),
+    ).toBe(enough)
   })
 })
 
@@ -102,16 +105,16 @@ test('a request: binds nobody before all agree, and is done once each member say
   })
   const answer = (member: number, said: Partial<Succeeded> = {}): void => {
     const { id, informed } = request.ask(member)
-    const isEnough = (informed | (1 << member)) === 0b011
+    const isEnough = (informed | setOf([member])) === setOf([0, 1])
     request.answered({ kind: 'succeeded', id, objection: 'none', about: '', isEnough, ...said })
   }
   answer(0)
   answer(1, { objection: 'runs', about: 'c' })
-  request.proceed(0b011)
+  request.proceed(setOf([0, 1]))
   expect(request.ask(0).binds).toBe(false)
   answer(1)
   answer(0)
-  request.proceed(0b011)
+  request.proceed(setOf([0, 1]))
   expect(request.ask(0).binds).toBe(true)
   expect(request.done).toBeUndefined()
   answer(0)
