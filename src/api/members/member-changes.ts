@@ -63,6 +63,11 @@ export class MemberChanges {
     return this.#config.membership.layout
   }
 
+  /** The latest that this process knows. */
+  get layout(): ClusterLayout {
+    return this.#layout
+  }
+
   async add(id: string, options: AddOptions): Promise<void> {
     const { secret, addressOf } = this.#config
     this.#check(`adding ${id}`, options, ['url', 'zone'], 'a new member')
@@ -129,13 +134,14 @@ export class MemberChanges {
     })
   }
 
+  /** The ids of the members that cannot be reached from here. */
+  get unreached(): readonly string[] {
+    return this.#ids.filter((id) => !this.#reached.includes(indexOf(this.#layout, id)))
+  }
+
   /** Gives up the members that cannot be reached, and what only they have. Resolves with their ids once the others serve. */
-  async recover(options: CallOptions): Promise<readonly string[]> {
+  async recover(options: CallOptions, lost: readonly string[] = this.unreached): Promise<readonly string[]> {
     this.#check('recovering', options, [], 'a recovery')
-    const reached = this.#reached
-    const lost = presentIn(this.#layout).flatMap((member) =>
-      reached.includes(member) ? [] : [nameIn(this.#config.membership, member)],
-    )
     await this.wish({ kind: 'recover', lost }, 'the cluster cannot be recovered', options)
     const isOver = (layout: ClusterLayout): boolean =>
       layout.isForced !== true && lost.every((id) => indexOf(layout, id) < 0)
@@ -160,7 +166,7 @@ export class MemberChanges {
       why = answer?.why ?? why
       await delay(Math.min(ASK_MS, LOOK_MS * 2 ** turn))
     }
-    const away = this.#ids.filter((id) => !this.#reached.includes(indexOf(this.#layout, id)))
+    const away = this.unreached
     const also = away.length === 0 ? '' : `; ${away.join(', ')} cannot be reached`
     throw new QuorateError('QUORATE_UNAVAILABLE', `${what} now: ${why}${also}. It may still happen: try again`, {
       retry: 'safe',

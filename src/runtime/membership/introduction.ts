@@ -69,6 +69,18 @@ export async function askForLayout(plan: IntroductionPlan): Promise<Introduced |
   return introduction.known
 }
 
+/** What the first member tells that answers within this time, or else why none does. */
+export async function awaitLayout(plan: IntroductionPlan, withinMs: number): Promise<Introduced | QuorateError> {
+  const introduction = new Introduction(plan)
+  const endsAtMs = performance.now() + withinMs
+  const isRefused = (): boolean => introduction.hasFailed && introduction.refusal !== undefined
+  while (introduction.known === undefined && !isRefused() && performance.now() < endsAtMs) await delay(LOOK_MS)
+  const { known, refusal } = introduction
+  await introduction.close()
+  const silence = `no member answers at ${plan.urls.join(', ')}`
+  return known ?? refusal ?? new QuorateError('QUORATE_UNAVAILABLE', silence, { retry: 'safe' })
+}
+
 /**
  * Waits for a layout that has this process as a member. `next` says whether one does, or what to wish for it.
  *
