@@ -3,13 +3,13 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import { QuorateError } from '../../core/base/errors.ts'
-import type { Client } from '../../api/node/client.ts'
+import type { Client, ClientOptions } from '../../api/node/client.ts'
 import type { Peer } from '../../api/node/first-layout.ts'
 import type { Level } from '../../core/model/quorum/level.ts'
 import type { Input, Option } from '../terminal/command.ts'
 import { FIND_OPTIONS, findOptions } from './find-options.ts'
 import { LINK_OPTIONS, linkOptions } from './link-options.ts'
-import { parseReplicas } from './replica-address.ts'
+import { parseSeeds, type Seeds } from './replica-address.ts'
 
 /** Where `quorate start` listens when nothing else is said. */
 export const DEFAULT_PORT = 7100
@@ -20,7 +20,7 @@ export const CLUSTER_ID_OPTION: Option = {
 }
 
 export const CLIENT_OPTIONS: Readonly<Record<string, Option>> = {
-  replica: { value: 'ID=URL', multiple: true, help: 'a replica of the cluster, a=ws://host:port; list all of them' },
+  replica: { value: '[ID=]URL', multiple: true, help: 'any member of the cluster, ws://host:port or a=ws://host:port' },
   port: {
     value: 'N',
     help: `port of quorate start on this machine, if no replica is given; ${DEFAULT_PORT} by default`,
@@ -36,13 +36,12 @@ export const LEVEL_OPTION: Option = {
   help: 'one, two, three, quorum, all, a number of replicas, any (for a sloppy put), or an expression such as "2 of (a, b, c)"',
 }
 
-export const CLIENT_NOTES = `Name the replicas with --replica or QUORATE_REPLICAS=a=ws://…,b=ws://…. Without either, the command uses the
+export const CLIENT_NOTES = `Name any one member with --replica, or several with QUORATE_REPLICAS=ws://…,ws://…. Without either, the command uses the
 cluster that quorate start runs on this machine. If the cluster has a secret, set QUORATE_SECRET: to that, or to the
 client's own.`
 
 /** Which cluster is meant. */
-interface Target {
-  readonly replicas: Readonly<Record<string, Peer>>
+interface Target extends Seeds {
   /** Where a `quorate start` told it. */
   readonly clusterId?: string
 }
@@ -50,9 +49,9 @@ interface Target {
 /** The replicas that were named, or those of the cluster that runs on this machine. */
 async function targetOf(input: Input): Promise<Target> {
   const named = input.texts('replica')
-  if (named.length > 0) return { replicas: parseReplicas(named, '--replica') }
+  if (named.length > 0) return parseSeeds(named, '--replica')
   const environment = process.env['QUORATE_REPLICAS']?.split(/[\s,]+/).filter((text) => text !== '') ?? []
-  if (environment.length > 0) return { replicas: parseReplicas(environment, 'QUORATE_REPLICAS') }
+  if (environment.length > 0) return parseSeeds(environment, 'QUORATE_REPLICAS')
   return discover(input.number('port', { min: 1, max: 65_535 }) ?? DEFAULT_PORT)
 }
 
@@ -69,16 +68,20 @@ export async function withClient<T>(input: Input, run: (client: Client) => Promi
     ...(clusterId !== undefined && { clusterId }),
     ...linkOptions(input),
   }
-  // Loaded here, so that help and mistakes are answered at once.
-  const { connect } = await import('../../api/open.ts')
-  const given = sought === undefined ? { replicas: target?.replicas ?? {}, ...options } : { ...sought, ...options }
-  let client = await connect(given)
+  const connect = async (limits: Partial<ClientOptions>): Promise<Client> => {
+    // Loaded here, so that help and mistakes are answered at once.
+    const library = await import('../../api/open.ts')
+    const given = { replicas: target?.replicas ?? {}, ...options, ...limits }
+    if (target?.urls.length) return (await import('./bare-addresses.ts')).connectAt(target.urls, given)
+    return library.connect(sought === undefined ? given : { ...sought, ...options, ...limits })
+  }
+  let client = await connect({})
   const [{ sizes } = { sizes: undefined }] = client.settingsOfReplicas.values()
   if (sizes !== undefined && !isDeepStrictEqual(sizes, client.sizes)) {
     await client.close()
     const { frameBytesMax, ...limits } = sizes
     const queueBytesMax = Math.max(frameBytesMax, client.sizes.frameBytesMax)
-    client = await connect({ ...given, ...limits, transport: { frameBytesMax, queueBytesMax } })
+    client = await connect({ ...limits, transport: { frameBytesMax, queueBytesMax } })
   }
   try {
     return await run(client)
@@ -113,8 +116,8 @@ export function notStart(port: number, advice: string): QuorateError {
 
 /** Asks the `quorate start` on this port for the addresses of its replicas. */
 async function discover(port: number): Promise<Target> {
-  const advice = 'Start a cluster with quorate start, or name the replicas with --replica a=ws://host:port …'
+  const advice = 'Start a cluster with quorate start, or name a member with --replica ws://host:port'
   const { members, clusterId } = await statusAt(port, advice)
   if (typeof members !== 'object' || members === null) throw notStart(port, advice)
-  return { replicas: members as Record<string, Peer>, ...(typeof clusterId === 'string' && { clusterId }) }
+  return { replicas: members as Record<string, Peer>, urls: [], ...(typeof clusterId === 'string' && { clusterId }) }
 }

@@ -12,7 +12,7 @@ export const FIND_OPTIONS: Readonly<Record<string, Option>> = {
     multiple: true,
     help: 'name and port whose addresses are those of the replicas, shop:7101; or one address, ws://host:port',
   },
-  size: { value: 'N', help: 'number of replicas of that cluster' },
+  size: { value: 'N', help: 'number of replicas with keys in that cluster' },
 }
 
 /**

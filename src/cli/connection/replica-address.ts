@@ -23,6 +23,31 @@ export function parseReplicas(texts: readonly string[], what: string): Record<st
   return replicas
 }
 
+/** Where a command finds its cluster. */
+export interface Seeds {
+  readonly replicas: Readonly<Record<string, Peer>>
+  /** The addresses that were given without an id. */
+  readonly urls: readonly string[]
+}
+
+/** Replicas with or without their ids. Throws `UsageError`. */
+export function parseSeeds(texts: readonly string[], what: string): Seeds {
+  const urls = texts.filter((text) => /^wss?:\/\//.test(text))
+  const named = texts.filter((text) => !urls.includes(text))
+  const odd = named.find((text) => !text.includes('='))
+  if (odd !== undefined) {
+    throw new UsageError(`${what} ${JSON.stringify(odd)} must look like ws://host:port, or b=ws://host:port.`)
+  }
+  return { replicas: parseReplicas(named, what), urls: urls.map((url) => parseAddress(url, what)) }
+}
+
+/** `ws://host:port`. Throws `UsageError`. */
+export function parseAddress(text: string, what: string): string {
+  const problem = addressProblem(text)
+  if (problem !== undefined) throw new UsageError(`The address in ${what} ${problem}.`)
+  return text
+}
+
 /** `host:port`, `[::1]:port`, or a port of this machine alone. Throws `UsageError`. */
 export function parseListen(text: string, option: string): { readonly host: string; readonly port: number } {
   const match = /^(?:(?:\[([^\]]+)\]|([^:[\]]+)):)?(\d{1,5})$/.exec(text)

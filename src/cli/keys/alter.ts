@@ -3,16 +3,19 @@
  */
 import type { AlterOptions } from '../../core/model/options/alter-options.ts'
 import type { Level } from '../../core/model/quorum/level.ts'
+import { POSITIONS_MAX } from '../../core/model/quorum/quorum.ts'
 import { CLIENT_NOTES, CLIENT_OPTIONS, withClient } from '../connection/cluster-client.ts'
 import { usage, type Command, type Input } from '../terminal/command.ts'
+import { withReasons } from '../terminal/progress.ts'
 
 const QUORUM = 'a number of replicas, a level, or an expression such as "2 of (a, b, c)"'
 
 export const alterCommand: Command = {
   name: 'alter',
-  summary: 'Change the quorums of a keyspace while it is in use.',
+  summary: 'Change the copies or quorums of a keyspace while it is in use.',
   positionals: ['KEYSPACE'],
   options: {
+    n: { value: 'N', help: 'copies of each key; quorums that are left out follow, so a majority stays one' },
     read: { value: 'QUORUM', help: `replicas that a read waits for: ${QUORUM}` },
     write: { value: 'QUORUM', help: 'replicas that a write waits for' },
     phase1: { value: 'QUORUM', help: 'with registers (mode cp): the quorum of Paxos phase 1, in place of --read' },
@@ -21,24 +24,30 @@ export const alterCommand: Command = {
     'require-fence': { value: 'yes|no', help: 'with registers: whether a change needs a fencing token' },
     ...CLIENT_OPTIONS,
   },
-  notes: `Options that are left out stay. All replicas have to be up. Calls go on meanwhile, and programs that still name the
-options from before use the new ones. If the command fails half-way, repeat it: until then, calls need the quorums from
-before and the new ones.
+  notes: `Options that are left out stay. Calls go on meanwhile, and programs that still name the options from before use the new
+ones. --n ends when the keys are copied, and needs only majorities. For the other options all replicas have to be up. If the
+command fails half-way, repeat it: until then, calls need the quorums from before and the new ones.
 ${CLIENT_NOTES}`,
-  examples: ['quorate alter carts --read 1 --write 3', 'quorate alter seats --phase2 1 --json'],
+  examples: [
+    'quorate alter carts --n 3',
+    'quorate alter carts --read 1 --write 3',
+    'quorate alter seats --phase2 1 --json',
+  ],
   run: async (input, output) => {
     const name = input.positional(0)
     const options = optionsIn(input)
     if (Object.keys(options).length === 0) {
-      throw usage(alterCommand, 'there is nothing to change: give --read, --write or another option')
+      throw usage(alterCommand, 'there is nothing to change: give --n, --read, --write or another option')
     }
     const timeoutMs = input.number('timeout', { min: 1, max: 3_600_000 })
     const result = await withClient(input, (client) => {
-      return client.alterKeyspace(name, options, timeoutMs === undefined ? {} : { timeoutMs })
+      const altering = client.alterKeyspace(name, options, timeoutMs === undefined ? {} : { timeoutMs })
+      return withReasons(output, () => client.memberChanges.why, altering)
     })
     const { changed, definition } = result
     const [read, write] = definition.mode === 'cp' ? ['phase 1', 'phase 2'] : ['reads', 'writes']
-    const now = `${read} ${definition.read}, ${write} ${definition.write}`
+    const copies = options.n === undefined ? '' : `n ${definition.n}, `
+    const now = `${copies}${read} ${definition.read}, ${write} ${definition.write}`
     output.tell(result, changed ? `ok: changed ${name}: ${now}` : `ok: ${name} has these options already: ${now}`)
   },
 }
@@ -47,7 +56,9 @@ function optionsIn(input: Input): AlterOptions {
   const [read, write] = [quorumIn(input, 'read'), quorumIn(input, 'write')]
   const [phase1, phase2] = [quorumIn(input, 'phase1'), quorumIn(input, 'phase2')]
   const [sloppy, requireFence] = [choiceIn(input, 'sloppy'), choiceIn(input, 'require-fence')]
+  const n = input.number('n', { min: 1, max: POSITIONS_MAX })
   return {
+    ...(n !== undefined && { n }),
     ...(read !== undefined && { read }),
     ...(write !== undefined && { write }),
     ...(phase1 !== undefined && { phase1 }),

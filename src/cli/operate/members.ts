@@ -1,18 +1,21 @@
 /**
- * `quorate members`: which process each replica has, and how one that will not return gives its place to another.
+ * `quorate members`: lists the members of a cluster, and changes them.
  */
 import type { ClusterMember } from '../../api/members/members.ts'
+import type { Client } from '../../api/node/client.ts'
 import { CLIENT_NOTES, CLIENT_OPTIONS, withClient } from '../connection/cluster-client.ts'
 import { columns } from '../terminal/columns.ts'
 import { usage, type Command, type Input } from '../terminal/command.ts'
 import type { Output } from '../terminal/output.ts'
+import { withReasons } from '../terminal/progress.ts'
 import { measured } from './status.ts'
 
 export const membersCommand: Command = {
   name: 'members',
-  summary: 'List the members of a cluster, add or remove one, or replace one that will not return.',
+  summary: 'List the members of a cluster, or change them.',
   positionals: [],
   options: {
+    set: { value: 'ID,ID,…', help: 'make these the members with keys, and wait until they are' },
     add: { value: 'ID', help: 'add a replica with this new id; it is started afterwards' },
     zone: { value: 'NAME', help: 'zone of the added replica, if the others have zones' },
     remove: { value: 'ID', help: 'remove a replica, whose keys the others take over first' },
@@ -21,9 +24,11 @@ export const membersCommand: Command = {
     url: { value: 'URL', help: 'where the new process will be reached: its --advertise' },
     ...CLIENT_OPTIONS,
   },
-  notes: `An added replica copies its share of the keys while calls go on, and the list shows how far it is. The other replicas and
-clients keep their options. One that is removed hands its keys over and then stops; one that is lost can be removed as well.
-A cluster never has fewer replicas than it began with: to remove one of these, add another one first.
+  notes: `Start a new replica with quorate serve --id ID --listen HOST:PORT --join URL, before or after --set. It is spare until it is
+named: it serves calls and has no keys. Then it copies its share while calls go on. Those that are left out hand their keys over
+once all named ones are there, and stop; one that is lost can be left out as well. The voters follow. Other replicas and clients
+keep their options. A change needs a majority of the voters and never gives up an acknowledged write; quorate recover does that.
+--set waits without a limit unless --timeout is given. If the command ends, the change goes on; another --set replaces it.
 
 After a replacement, start the new process without data: quorate serve --id ID --process NAME --advertise URL and
 the other options of the replica. quorate serve alone does the same; this command is for a machine that is lost before
@@ -32,12 +37,13 @@ another.
 ${CLIENT_NOTES}`,
   examples: [
     'quorate members',
+    'quorate members --set a,b,d',
     'quorate members --add d --url ws://127.0.0.1:7104',
     'quorate members --remove d',
     'quorate members --replace c --process c-2 --url ws://127.0.0.1:7109',
   ],
   run: (input, output) => {
-    const changes = (['add', 'remove', 'replace'] as const).filter((name) => input.text(name) !== undefined)
+    const changes = (['set', 'add', 'remove', 'replace'] as const).filter((name) => input.text(name) !== undefined)
     const [change, more] = changes
     if (more !== undefined) throw usage(membersCommand, `give --${change} or --${more}, not both`)
     if (change === undefined) return list(input, output)
@@ -45,7 +51,7 @@ ${CLIENT_NOTES}`,
   },
 }
 
-const CHANGES = { add, remove, replace } as const
+const CHANGES = { set, add, remove, replace } as const
 
 async function list(input: Input, output: Output): Promise<void> {
   const stray = ['process', 'url', 'zone'].find((name) => input.text(name) !== undefined)
@@ -53,8 +59,45 @@ async function list(input: Input, output: Output): Promise<void> {
   if (stray !== undefined) throw usage(membersCommand, `--${stray} needs ${needed} with the id of a replica`)
   await withClient(input, async (client) => {
     await measured(client)
-    const members = client.members()
-    output.tell({ members }, rowsOf(members))
+    const listing = listingOf(client)
+    output.tell(listing, rowsOf(listing))
+  })
+}
+
+interface Listing {
+  readonly members: readonly (ClusterMember & { readonly votes: boolean })[]
+  /** The ids of those that are to hold keys. Some may not have been started. */
+  readonly target: readonly string[]
+}
+
+function listingOf(client: Client): Listing {
+  const { members, now, target } = client.memberChanges.layout
+  const voters = new Set(now.voters.map((voter) => members[voter]?.id))
+  return { members: client.members().map((member) => ({ ...member, votes: voters.has(member.id) })), target }
+}
+
+/** `a,b,d`. Whether these are ids is for the store to say. Throws `UsageError`. */
+export function idsIn(text: string, option: string, command: Command): readonly string[] {
+  const ids = text.split(',').map((id) => id.trim())
+  if (ids.some((id) => id === '' || /[\s=]/.test(id)))
+    throw usage(command, `--${option} is ${JSON.stringify(text)}: give ids with commas between them, such as a,b,d`)
+  const twice = ids.find((id, at) => ids.indexOf(id) !== at)
+  if (twice !== undefined) throw usage(command, `--${option} names ${twice} twice`)
+  return ids
+}
+
+async function set(text: string, input: Input, output: Output): Promise<void> {
+  input.refuseBeside('set', ['process', 'url', 'zone'])
+  const ids = idsIn(text, 'set', membersCommand)
+  const timeoutMs = input.number('timeout', { min: 1, max: 3_600_000 })
+  await withClient(input, async (client) => {
+    const before = client.members().map(({ id }) => id)
+    const setting = client.setMembers(ids, timeoutMs === undefined ? {} : { timeoutMs })
+    await withReasons(output, () => client.memberChanges.why, setting)
+    const { members } = listingOf(client)
+    const removed = before.filter((id) => !members.some((member) => member.id === id))
+    const rest = removed.length === 0 ? '' : `; removed ${removed.join(', ')}`
+    output.tell({ set: ids, removed, members }, `ok: the members are ${ids.join(', ')}${rest}`)
   })
 }
 
@@ -64,7 +107,7 @@ async function add(id: string, input: Input, output: Output): Promise<void> {
   if (url === undefined) throw usage(membersCommand, '--url is missing: say where the new replica will be reached')
   await withClient(input, async (client) => {
     await client.addMember(id, { url, ...(zone !== undefined && { zone }) })
-    const next = `quorate serve --id ${id} --joins --advertise ${url}`
+    const next = `quorate serve --id ${id} --advertise ${url} --join URL`
     output.tell({ added: id, url }, `replica ${id} is a member. Start it without data: ${next} …`)
   })
 }
@@ -73,21 +116,10 @@ async function remove(id: string, input: Input, output: Output): Promise<void> {
   const stray = ['process', 'url', 'zone'].find((name) => input.text(name) !== undefined)
   if (stray !== undefined) throw usage(membersCommand, `--${stray} is not for --remove`)
   await withClient(input, async (client) => {
-    const beganAtMs = performance.now()
-    const look = setInterval(() => {
-      const seconds = Math.round((performance.now() - beganAtMs) / 1000)
-      output.progress(`${id} hands its keys over: ${seconds} s`)
-    }, LOOK_MS)
-    try {
-      await client.removeMember(id)
-    } finally {
-      clearInterval(look)
-    }
+    await withReasons(output, () => client.memberChanges.why, client.removeMember(id))
     output.tell({ removed: id }, `replica ${id} is no member any more. If its process runs, it stops`)
   })
 }
-
-const LOOK_MS = 500
 
 async function replace(id: string, input: Input, output: Output): Promise<void> {
   const [process, url] = [input.text('process'), input.text('url')]
@@ -103,8 +135,11 @@ async function replace(id: string, input: Input, output: Output): Promise<void> 
   })
 }
 
-function rowsOf(members: readonly ClusterMember[]): string {
-  return columns(
-    members.map(({ id, process, state, url = '', zone, joins = '' }) => [id, process, state, url, zone, joins]),
-  )
+function rowsOf({ members, target }: Listing): string {
+  const rows = members.map(({ id, process, state, url = '', zone, joins = '', spare, votes }) => {
+    const role = [joins, spare === true ? 'spare' : '', votes ? 'voter' : ''].filter((word) => word !== '')
+    return [id, process, state, url, zone, role.join(' ')]
+  })
+  const awaited = target.filter((id) => !members.some((member) => member.id === id))
+  return columns([...rows, ...awaited.map((id) => [id, id, 'not started', '', '', ''])])
 }

@@ -14,7 +14,7 @@ import { usage, type Command, type Input } from '../terminal/command.ts'
 import { FIND_OPTIONS, findOptions } from '../connection/find-options.ts'
 import { CERTIFICATE_OPTIONS, LINK_OPTIONS, linkOptions } from '../connection/link-options.ts'
 import type { Output } from '../terminal/output.ts'
-import { parseListen, parseReplicas, parseWatched } from '../connection/replica-address.ts'
+import { parseAddress, parseListen, parseReplicas, parseWatched } from '../connection/replica-address.ts'
 import { tellNotices, tellTroubles } from './notice-lines.ts'
 import { ReloadedFiles, type FileUser } from './reloaded-files.ts'
 import { StopSignals } from '../terminal/stop-signals.ts'
@@ -41,10 +41,11 @@ export const serveCommand: Command = {
       value: 'URL',
       help: 'where others reach this replica, ws://host:port; they follow it when that changes',
     },
-    joins: { help: 'it was added to a running cluster; --peer names the replicas that the cluster began with' },
+    join: { value: 'URL', multiple: true, help: 'any member of a running cluster, ws://host:port, in place of --peer' },
+    joins: { help: 'wait to be added to the running cluster of the replicas that --peer names' },
     peer: { value: 'ID=URL', multiple: true, help: 'another replica, b=ws://host:port, or b@zone=ws://host:port' },
     ...FIND_OPTIONS,
-    wait: { help: 'wait for a free place when that cluster is complete, as in a rolling deploy' },
+    wait: { help: 'wait instead of failing when that cluster takes no further process, or no address is free' },
     data: { value: 'DIR', help: 'data directory; in memory if left out' },
     'cluster-id': CLUSTER_ID_OPTION,
     ...LINK_OPTIONS,
@@ -81,14 +82,15 @@ export const serveCommand: Command = {
     'timeout-ms': { value: 'N', help: 'how long a call can take; 5000 by default' },
     'others-ms': {
       value: 'N',
-      help: 'when told to stop, first wait so long for all other replicas to serve: one that recovers may need this one; 0 by default',
+      help: 'when told to stop, first wait so long for a spare process to take the keys, or for all others to serve; 0 by default',
     },
     'lease-ms-max': {
       value: 'N',
       help: 'longest lease of leaders and locks, for which a new replica waits until it votes; 60000 by default',
     },
   },
-  notes: `Start all replicas with the same ids and zones. To listen on an address other than loopback, set QUORATE_SECRET to at
+  notes: `Start the replicas of a new cluster with the same ids and zones. A later one needs only --join, and gets keys when
+quorate members --set names it. To listen on an address other than loopback, set QUORATE_SECRET to at
 least 16 random characters, the same for all replicas and clients. With --clients, each client has a secret and rights:
 [{"name":"shop","secret":"…","may":["read flags/*","write carts/*","lead reports"]}]. HTTP requests then need them as well.
 Without it and without --http-auth, anybody who reaches the HTTP side can read, write and drop keyspaces.
@@ -98,9 +100,11 @@ SIGTERM and Ctrl-C stop the replica: it resigns as leader, delivers its hints, a
 writes are on disk before that.
 Use the same heartbeat, horizon and longest lease for all replicas; with a horizon of 0, tombstones are never removed.
 With --cluster, --discover and --size replicas need no --id and no --peer: they find each other, and a new process takes the
-place of one that has gone. They listen on the address that is found and belongs to their machine, unless --listen is given.`,
+place of one that has gone. Those beyond --size are spare: they serve calls, and one that is stopped hands its keys to them.
+They listen on the address that is found and belongs to their machine, unless --listen is given.`,
   examples: [
     'quorate serve --id a --listen 127.0.0.1:7101 --peer b=ws://127.0.0.1:7102 --peer c=ws://127.0.0.1:7103 --data ./a --http 7201',
+    'quorate serve --id d --listen 127.0.0.1:7104 --join ws://127.0.0.1:7101 --data ./d',
     'quorate serve --cluster shop --discover shop:7101 --size 3 --wait --http 7201',
   ],
   run: serve,
@@ -187,14 +191,11 @@ async function openReplica(
   hooks: Required<Pick<JoinOptions, 'onFatal' | 'onWaiting' | 'signal'>>,
   observed: (node: Node) => void,
 ): Promise<OpenReplica> {
-  const found = findOptions(input, ['id', 'process', 'peer', 'zone', 'cluster-id'])
+  const found = findOptions(input, ['id', 'process', 'peer', 'join', 'zone', 'cluster-id'])
   if (found === undefined && input.flag('wait')) throw usage(serveCommand, '--wait is for a replica with --discover')
   const listen = input.text('listen')
   const advertise = input.text('advertise')
-  const name = input.text('process')
   const dataDir = input.text('data')
-  const zone = input.text('zone')
-  const clusterId = input.text('cluster-id')
   const clients = input.text('clients')
   const secret = secretOf(process.env)
   const address = httpOf(input, secret)
@@ -210,15 +211,7 @@ async function openReplica(
   }
   const options: NodeOptions | JoinOptions =
     found === undefined
-      ? {
-          id: idOf(input),
-          ...common,
-          peers: parseReplicas(input.texts('peer'), '--peer'),
-          ...(name !== undefined && { process: name }),
-          ...(input.flag('joins') && { joins: true }),
-          ...(zone !== undefined && { zone }),
-          ...(clusterId !== undefined && { clusterId }),
-        }
+      ? { ...namedOf(input), ...common }
       : { ...found, wait: input.flag('wait'), ...common, onWaiting: hooks.onWaiting, signal: hooks.signal }
   // Loaded here, so that help and mistakes are answered at once.
   const { openNode } = await import('../../api/open.ts')
@@ -234,6 +227,22 @@ async function openReplica(
   } catch (error) {
     await node.close()
     throw error
+  }
+}
+
+/** The options of a replica that has an id. */
+function namedOf(input: Input): NodeOptions {
+  const [name, zone, clusterId] = [input.text('process'), input.text('zone'), input.text('cluster-id')]
+  const join = input.texts('join').map((url) => parseAddress(url, '--join'))
+  if (join.length > 0) input.refuseBeside('join', ['joins', 'peer'])
+  return {
+    id: idOf(input),
+    peers: parseReplicas(input.texts('peer'), '--peer'),
+    ...(name !== undefined && { process: name }),
+    ...(join.length > 0 && { join }),
+    ...(input.flag('joins') && { joins: true }),
+    ...(zone !== undefined && { zone }),
+    ...(clusterId !== undefined && { clusterId }),
   }
 }
 

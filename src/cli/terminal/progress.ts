@@ -1,5 +1,5 @@
 /**
- * What a long transfer shows of itself on a terminal: nothing in the first two seconds, then how far it is.
+ * What a long command shows of itself on a terminal: nothing in the first two seconds, then how far it is.
  */
 import type { Output } from './output.ts'
 
@@ -21,6 +21,27 @@ export class Progress {
     this.#nextAtMs = nowMs + EVERY_MS
     const perSecond = Math.round((entries * 1_000) / (nowMs - this.#beganAtMs))
     this.#output.progress(`${verb} ${entries} entries, ${perSecond} a second …`)
+  }
+}
+
+/**
+ * Tells what `work` waits for, while that takes long. It may be something that only a person can do, so a log gets each reason
+ * as well, once.
+ */
+export async function withReasons<T>(output: Output, why: () => string, work: Promise<T>): Promise<T> {
+  const beganAtMs = performance.now()
+  const told = new Set<string>()
+  const look = setInterval(() => {
+    const [tookMs, reason] = [performance.now() - beganAtMs, why()]
+    if (tookMs < QUIET_MS || reason === '') return
+    if (output.forPerson) output.progress(`waiting for ${Math.round(tookMs / 1_000)} s: ${reason}`)
+    else if (!told.has(reason)) output.remark(`waiting: ${reason}`)
+    told.add(reason)
+  }, EVERY_MS)
+  try {
+    return await work
+  } finally {
+    clearInterval(look)
   }
 }
 
