@@ -56,6 +56,7 @@ import type { ClusterMember, ReplaceOptions } from '../members/members.ts'
 import { GroupObserver, Seat, type CampaignOptions, type SeatSetting } from '../leadership/seat.ts'
 import { obstaclesOf, type Obstacle } from '../status/readiness.ts'
 import { Session } from '../keyspaces/session.ts'
+import { fewCopies } from '../status/few-copies.ts'
 import { MarginGauge } from '../status/margins.ts'
 import { Plain, start } from '../calls/tickets.ts'
 import { Feeds } from '../keyspaces/watch-feed.ts'
@@ -357,10 +358,15 @@ export abstract class Store {
    * `QUORATE_TIMEOUT`, `QUORATE_ABORTED`, `QUORATE_CLOSED`.
    */
   async listKeyspaces(given: CallOptions = NOTHING): Promise<readonly KeyspaceDefinition[]> {
+    return (await this.registeredKeyspaces(given)).map((definition) => this.#inEffect(definition))
+  }
+
+  /** @internal The same with the `n` and the quorums that were registered. */
+  async registeredKeyspaces(given: CallOptions = NOTHING): Promise<readonly KeyspaceDefinition[]> {
     const { signal, timeoutMs } = checked(() => optionsOf(given, DROP_FIELDS, 'a list of keyspaces'))
     const call = { kind: 'enumerate', tag: new Plain<EnumerateResult>(), timeoutMs } as const
     const { definitions } = await start(this.#parts.engine, call, signal)
-    return definitions.map((definition) => this.#inEffect(definition))
+    return definitions
   }
 
   /**
@@ -630,10 +636,15 @@ export abstract class Store {
       return { definition, margins: this.#margins.of(definition, monoMs) }
     })
     const obstacles = this.obstacles(keyspaces, monoMs)
+    const counted = keyspaces.map(({ definition, margins }) => ({ definition: this.#inEffect(definition), margins }))
     return {
       ready: obstacles.length === 0,
       obstacles,
-      keyspaces: keyspaces.map(({ definition, margins }) => ({ definition: this.#inEffect(definition), margins })),
+      warnings: fewCopies(
+        counted.map(({ definition }) => definition),
+        this.#parts.membership.layout,
+      ),
+      keyspaces: counted,
       groups: this.#groups(monoMs),
       calls: times.series,
       failed: Object.fromEntries(tallies.failed),

@@ -37,6 +37,8 @@ export interface Health {
   readonly ready: boolean
   /** Why not; empty while it is ready. */
   readonly obstacles: readonly Obstacle[]
+  /** What works, but should be changed, for people: keyspaces with `n` below three in a cluster of more members. */
+  readonly warnings: readonly string[]
   /** Known keyspaces with their quorum margins. */
   readonly keyspaces: readonly KeyspaceHealth[]
   /** Groups and locks that this process leads, campaigns for, or has heard of. */

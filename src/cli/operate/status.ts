@@ -3,6 +3,7 @@
  */
 import type { Client } from '../../api/node/client.ts'
 import type { ReplicaStatus } from '../../api/node/store.ts'
+import { fewCopies } from '../../api/status/few-copies.ts'
 import { CLIENT_NOTES, CLIENT_OPTIONS, withClient } from '../connection/cluster-client.ts'
 import type { Command } from '../terminal/command.ts'
 import type { Output, Style } from '../terminal/output.ts'
@@ -21,7 +22,7 @@ export const statusCommand: Command = {
   summary: 'Show which replicas can be reached from this process.',
   positionals: [],
   options: CLIENT_OPTIONS,
-  notes: `The command fails only if no replica can be reached.
+  notes: `The command fails only if no replica can be reached. It warns of keyspaces with n below three in a cluster of more members.
 ${CLIENT_NOTES}`,
   examples: ['quorate status', 'quorate status --json'],
   run: (input, output) =>
@@ -33,7 +34,7 @@ ${CLIENT_NOTES}`,
       const up = replicas.filter(([, { state }]) => state === 'reachable').length
       const head = `cluster ${status.clusterId}: ${up} of ${replicas.length} replicas reachable`
       const rows = replicas.map(([id, replica]) => rowOf(id, replica, output))
-      const warnings = warningsOf(client)
+      const warnings = [...warningsOf(client), ...(await copiesWarnings(client))]
       const lines = warnings.map((warning) => `${output.style('yellow', 'warning:')} ${warning}`)
       output.tell({ ...status, urls, warnings }, [output.style('bold', head), ...rows, ...lines].join('\n'))
     }),
@@ -44,6 +45,12 @@ function warningsOf(client: Client): readonly string[] {
     isHttpOpen ? [openHttpWarning(id)] : [],
   )
   return [...open, secretWarning(process.env['QUORATE_SECRET']) ?? []].flat()
+}
+
+/** None if the keyspaces cannot be listed, for lack of a majority or of the right. */
+async function copiesWarnings(client: Client): Promise<readonly string[]> {
+  const keyspaces = await client.listKeyspaces({ timeoutMs: MEASURE_MS }).catch(() => [])
+  return fewCopies(keyspaces, client.memberChanges.layout)
 }
 
 function rowOf(

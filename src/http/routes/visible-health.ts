@@ -16,6 +16,8 @@ const REASONS: Readonly<Record<Obstacle['code'], string>> = {
   'storage-full': 'the disk of this replica is nearly full',
 }
 
+const FEW_COPIES = 'a keyspace has n below three in a cluster of more members: quorate status tells which'
+
 /** So that nobody can try out names. */
 let salt: Buffer | undefined
 
@@ -35,6 +37,7 @@ export function visibleHealth(health: Health, sender: Sender): Health {
   return {
     ...health,
     obstacles: [...new Set(health.obstacles.map(({ code }) => code))].map((code) => ({ code, message: REASONS[code] })),
+    warnings: health.warnings.length === 0 ? [] : [FEW_COPIES],
     keyspaces: health.keyspaces.map((one) => ({
       ...one,
       definition: { ...one.definition, name: keyspace(one.definition.name) },
