@@ -1,45 +1,72 @@
 /**
- * `quorate recover`: makes a backup of what is left when a majority of the replicas is lost for good.
+ * `quorate recover`: goes on with what is left when too many replicas are lost for good, in place or by way of a backup.
  */
 import { Readable } from 'node:stream'
 import { Survivors, type SurvivingKeyspace } from '../../api/backup/offline-backup.ts'
-import { usage, type Command } from '../terminal/command.ts'
+import { CLIENT_NOTES, CLIENT_OPTIONS } from '../connection/cluster-client.ts'
+import { recoverInPlace } from '../operate/recover-in-place.ts'
+import { usage, type Command, type Input } from '../terminal/command.ts'
+import type { Output } from '../terminal/output.ts'
 import { backupText } from './backup-file.ts'
 import { entryCount, Progress } from '../terminal/progress.ts'
 import { save } from './save.ts'
 
 export const recoverCommand: Command = {
   name: 'recover',
-  summary: 'Save what stopped replicas have on their disks, when a majority is lost for good.',
-  positionals: ['FILE'],
+  summary: 'Go on with the replicas that are left, when too many are lost for good.',
+  positionals: ['[FILE]'],
   options: {
-    data: { value: 'DIR', multiple: true, help: 'data directory of a stopped replica; list all that are left' },
+    confirm: { value: 'ID,ID,…', help: 'the members to give up; without it, the command asks for them on a terminal' },
+    data: {
+      value: 'DIR',
+      multiple: true,
+      help: 'with FILE: data directory of a stopped replica; list all that are left',
+    },
+    ...CLIENT_OPTIONS,
   },
-  notes: `FILE is a backup: quorate restore merges it into a new cluster. Give that one another --cluster-id, and do not start the old
-replicas again. Writes that only the lost replicas had are missing, and the last change of a register can be one that was never
-acknowledged. Nothing changes in the directories.`,
-  examples: ['quorate recover left.gz --data ./b', 'quorate recover left.gz --data ./b --data ./d --json'],
-  run: async (input, output) => {
-    const directories = [...new Set(input.texts('data'))]
-    if (directories.length === 0) throw usage(recoverCommand, '--data is missing: name the directories that are left')
-    const file = input.positional(0)
-    const survivors = await Survivors.open(directories)
-    try {
-      const keyspaces = survivors.keyspaces()
-      const progress = new Progress(output)
-      let saved = 0
-      const source = Readable.from(backupText(keyspaces, (count) => progress.show('saved', (saved = count))))
-      if (file === '-') return await output.tellContent(source)
-      await save(source, file)
-      const { replicas } = survivors
-      const report = Object.fromEntries(keyspaces.map((keyspace) => [keyspace.definition.name, reportOf(keyspace)]))
-      const lines = keyspaces.map((keyspace) => `${keyspace.definition.name}: ${textOf(keyspace)}`)
-      const head = `saved ${entryCount(saved)} of ${replicas.join(', ')} to ${file}. What only other replicas had is missing.`
-      output.tell({ saved, replicas, keyspaces: report }, [head, ...lines].join('\n'))
-    } finally {
-      await survivors.close()
-    }
+  notes: `Without FILE, the members that run give up all that cannot be reached, and serve again. Writes that only those had are missing:
+the command names the keyspaces of which that may be so. Make sure that the lost members have stopped, and do not start them with
+their data again. It takes as long as a lease that they may have granted: --lease-ms-max of quorate serve, a minute by default.
+While a majority runs, try quorate members --set first: it gives up nothing.
+
+With FILE, it saves what stopped replicas have on their disks, and nothing changes in the directories. FILE is a backup: quorate
+restore merges it into a new cluster. Give that one another --cluster-id, and do not start the old replicas again.
+
+Either way, the last change of a register can be one that was never acknowledged.
+${CLIENT_NOTES}`,
+  examples: [
+    'quorate recover --replica ws://127.0.0.1:7101 --confirm b,c',
+    'quorate recover left.gz --data ./b',
+    'quorate recover left.gz --data ./b --data ./d --json',
+  ],
+  run: (input, output) => {
+    const file = input.optional(0)
+    if (file !== undefined) return toFile(file, input, output)
+    if (input.texts('data').length > 0) throw usage(recoverCommand, 'FILE is missing')
+    return recoverInPlace(recoverCommand, input, output)
   },
+}
+
+async function toFile(file: string, input: Input, output: Output): Promise<void> {
+  const directories = [...new Set(input.texts('data'))]
+  if (directories.length === 0) throw usage(recoverCommand, '--data is missing: name the directories that are left')
+  input.refuseBeside('data', ['confirm', ...Object.keys(CLIENT_OPTIONS)])
+  const survivors = await Survivors.open(directories)
+  try {
+    const keyspaces = survivors.keyspaces()
+    const progress = new Progress(output)
+    let saved = 0
+    const source = Readable.from(backupText(keyspaces, (count) => progress.show('saved', (saved = count))))
+    if (file === '-') return await output.tellContent(source)
+    await save(source, file)
+    const { replicas } = survivors
+    const report = Object.fromEntries(keyspaces.map((keyspace) => [keyspace.definition.name, reportOf(keyspace)]))
+    const lines = keyspaces.map((keyspace) => `${keyspace.definition.name}: ${textOf(keyspace)}`)
+    const head = `saved ${entryCount(saved)} of ${replicas.join(', ')} to ${file}. What only other replicas had is missing.`
+    output.tell({ saved, replicas, keyspaces: report }, [head, ...lines].join('\n'))
+  } finally {
+    await survivors.close()
+  }
 }
 
 function reportOf({ count, newestMs, damaged }: SurvivingKeyspace): object {

@@ -1,5 +1,5 @@
 /**
- * `quorate recover` over the directories of replicas that were stopped, and what a new cluster makes of its file.
+ * `quorate recover` over the directories of replicas that were stopped, and what a new cluster makes of its file; and in place.
  */
 import { mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -74,4 +74,35 @@ test('a directory without data, or none at all: is refused, and nothing is made 
   expect((await runCommand(recoverCommand, NOWHERE, [file])).code).toBe(2)
   const refused = await recover(file, 'nowhere')
   expect([refused.code, refused.stderr]).toEqual([1, expect.stringContaining('contains no data of a replica')])
+})
+
+test('in place: the one that is left gives up the others once they are named, and serves what it has', async () => {
+  await using cluster = await startLocalCluster({ replicas: 3, heartbeatMs: 200, leaseMsMax: 500 })
+  const a = cluster.node('a')
+  const maps = [a.map('carts'), a.map('everywhere', { w: 3 }), a.map('stock', { mode: 'cp' })]
+  for (const map of maps) await map.set('k', 1)
+  await a.repair()
+  const run = (...args: readonly string[]): Promise<Ran> =>
+    runCommand(recoverCommand, NOWHERE, ['--replica', a.url, '--timeout', '1500', ...args])
+  expect(await run('--confirm', 'b,c')).toMatchObject({
+    code: 1,
+    stderr: 'nothing was given up: all members can be reached.',
+  })
+  await Promise.all([cluster.kill('b'), cluster.kill('c')])
+  const [unasked, other] = await Promise.all([run(), run('--confirm', 'b')])
+  expect(unasked).toMatchObject({ code: 2, stderr: expect.stringContaining('add --confirm b,c') as string })
+  expect(other).toMatchObject({ code: 1, stderr: expect.stringContaining('cannot be reached are b,c') as string })
+  expect(a.members()).toHaveLength(3)
+  const { stdout, stderr } = await runCommand(recoverCommand, NOWHERE, [
+    '--replica',
+    a.url,
+    '--confirm',
+    'c,b',
+    '--json',
+  ])
+  expect([JSON.parse(stdout), stderr]).toEqual([
+    { givenUp: ['b', 'c'], members: ['a'], mayLackWrites: ['carts', 'stock'] },
+    '',
+  ])
+  for (const map of maps) expect(await map.update('k', (value) => Number(value) + 1)).toBe(2)
 })

@@ -1,0 +1,89 @@
+/**
+ * `quorate recover` without a file: the members that run give up the others, once their ids were given.
+ */
+import { createInterface } from 'node:readline/promises'
+import type { Client } from '../../api/node/client.ts'
+import { setOf, type ClusterLayout } from '../../core/model/membership/layout.ts'
+import { indexOf } from '../../core/model/membership/membership.ts'
+import type { KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
+import { MovingKeys } from '../../core/recovery/moving-keys.ts'
+import { withClient } from '../connection/cluster-client.ts'
+import { usage, type Command, type Input } from '../terminal/command.ts'
+import { Failed } from '../terminal/failure.ts'
+import type { Output } from '../terminal/output.ts'
+import { withReasons } from '../terminal/progress.ts'
+import { idsIn } from './members.ts'
+import { measured } from './status.ts'
+
+export async function recoverInPlace(command: Command, input: Input, output: Output): Promise<void> {
+  const text = input.text('confirm')
+  const confirmed = text === undefined ? undefined : idsIn(text, 'confirm', command)
+  const timeoutMs = input.number('timeout', { min: 1, max: 3_600_000 })
+  await withClient(input, async (client) => {
+    await measured(client)
+    const changes = client.memberChanges
+    const { layout: before, unreached: lost } = changes
+    if (lost.length === 0) {
+      throw new Failed('nothing was given up: all members can be reached.', { givenUp: [] })
+    }
+    if (confirmed === undefined && !(process.stdin.isTTY && output.forPerson)) {
+      const problem = `--confirm is missing: ${lost.join(', ')} cannot be reached. To give up what only they have, add --confirm ${lost.join(',')}`
+      throw usage(command, problem)
+    }
+    if (String((confirmed ?? (await ask(lost))).toSorted()) !== String(lost.toSorted())) {
+      throw new Failed(`nothing was given up: the members that cannot be reached are ${lost.join(',')}.`, {
+        givenUp: [],
+      })
+    }
+    // One that recovers its own data vouches for nothing.
+    const unsure = client.members().flatMap(({ id, refuses }) => (refuses.includes('reads') ? [id] : []))
+    output.remark(
+      `giving up ${lost.join(', ')}. Leases that they may have granted have to end first: a minute by default`,
+    )
+    await withReasons(output, () => changes.why, changes.recover(timeoutMs === undefined ? {} : { timeoutMs }, lost))
+    await report(client, lost, (definition) => mayLackWrites(definition, before, [...lost, ...unsure]), output)
+  })
+}
+
+async function ask(lost: readonly string[]): Promise<readonly string[]> {
+  const terminal = createInterface({ input: process.stdin, output: process.stderr })
+  const answer = await terminal.question(
+    `This gives up the members that cannot be reached, and the writes that only they have. Type ${lost.join(',')} to go on: `,
+  )
+  terminal.close()
+  return answer.split(',').map((id) => id.trim())
+}
+
+/** Whether these members may have been all that had some acknowledged write. */
+function mayLackWrites(definition: KeyspaceDefinition, before: ClusterLayout, ids: readonly string[]): boolean {
+  const out = setOf(ids.map((id) => indexOf(before, id)))
+  // Any member with keys may have stored a write in place of a replica.
+  if (definition.sloppy === true && (out & setOf(before.now.holders)) !== 0) return true
+  return (
+    new MovingKeys([definition], { ...before, next: before.now, isForced: true }).whyNotSealedBy(~out) !== undefined
+  )
+}
+
+/** The keyspaces can only be listed afterwards: that needs a majority. */
+async function report(
+  client: Client,
+  givenUp: readonly string[],
+  isInDoubt: (definition: KeyspaceDefinition) => boolean,
+  output: Output,
+): Promise<void> {
+  const members = client.members().map(({ id }) => id)
+  const head = `gave up ${givenUp.join(', ')}; the members are ${members.join(', ')}`
+  const keyspaces = await client.registeredKeyspaces().catch((error: Error) => {
+    const line = `${head}. Writes of any keyspace may be missing, since they cannot be listed: ${error.message}`
+    throw new Failed(line, { givenUp, members })
+  })
+  const mayLack = keyspaces.filter(isInDoubt).map(({ name }) => name)
+  const lines = [`ok: ${head}`]
+  if (mayLack.length > 0) lines.push(`acknowledged writes may be missing in: ${mayLack.join(', ')}`)
+  if (mayLack.length < keyspaces.length) {
+    lines.push(
+      `${mayLack.length === 0 ? 'all' : 'the other'} keyspaces have every write that was acknowledged at their own level`,
+    )
+  }
+  output.tell({ givenUp, members, mayLackWrites: mayLack }, lines.join('\n'))
+}
