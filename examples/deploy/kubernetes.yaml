@@ -1,4 +1,4 @@
-# Three replicas in memory. A rolling update replaces one after the other, each once the one before has recovered.
+# Three replicas in memory. A rolling update starts a spare one first, and the one that is stopped hands its keys to it.
 # First: kubectl create secret generic quorate --from-literal=secret=$(openssl rand -base64 24)
 apiVersion: v1
 kind: Service
@@ -19,11 +19,12 @@ spec:
   replicas: 3
   selector: { matchLabels: { app: quorate } }
   strategy:
-    rollingUpdate: { maxUnavailable: 1, maxSurge: 0 }
+    rollingUpdate: { maxUnavailable: 0, maxSurge: 1 }
   template:
     metadata:
       labels: { app: quorate }
     spec:
+      terminationGracePeriodSeconds: 60
       containers:
         - name: quorate
           image: quorate:latest
@@ -36,6 +37,8 @@ spec:
             - --http-auth
             - --lease-ms-max=10000
             - --wait
+            # For the hand-over. With 5 s for closing, it has to fit terminationGracePeriodSeconds.
+            - --others-ms=50000
           env:
             - name: QUORATE_SECRET
               valueFrom: { secretKeyRef: { name: quorate, key: secret } }

@@ -76,7 +76,7 @@ class Site {
     this.#http = http
   }
 
-  start(kind: keyof typeof COMMANDS, at: number): Unit {
+  start(kind: keyof typeof COMMANDS, at: number, ...more: readonly string[]): Unit {
     const host = `127.7.1.${at}`
     this.#hosts.add(host)
     this.#tellNames()
@@ -91,7 +91,7 @@ class Site {
     const env = { ...process.env, QUORATE_SECRET: SECRET, NAMES: namesFile() }
     const child = spawn(
       process.execPath,
-      ['--import', path.join(folder, 'names.mjs'), main, 'serve', ...words, ...QUICK],
+      ['--import', path.join(folder, 'names.mjs'), main, 'serve', ...words, ...QUICK, ...more],
       { env },
     )
     running.add(child)
@@ -142,7 +142,8 @@ test('a pod, a container and a machine: find each other, and are replaced and re
   const site = new Site(await freePorts(2))
   // All addresses of the list are this machine's here, and the first one is taken.
   const machine = site.start('machine', 1)
-  const pod = site.start('pod', 4)
+  // Its time is over before anybody can take its keys.
+  const pod = site.start('pod', 4, '--others-ms', '1')
   const container = site.start('container', 5)
   await ready(pod, container, machine)
   const written = await fetch(`${pod.url}/map/stock/apples?mode=cp&timeoutMs=60000`, {
@@ -165,6 +166,14 @@ test('a pod, a container and a machine: find each other, and are replaced and re
   expect([await idOf(next), await idOf(again)]).toEqual([id, kept])
   for (const one of [next, again])
     expect(await (await fetch(`${one.url}/map/stock/apples?timeoutMs=60000`, { headers })).json()).toBe(7)
+  // A rolling update: one more is ready beside the others, and has the keys and the vote of the one that is stopped.
+  const surge = site.start('pod', 8)
+  await ready(surge)
+  await site.stop(next)
+  expect(next.said()).not.toContain('may be lost')
+  machine.child.kill('SIGKILL')
+  await machine.ended
+  expect(await (await fetch(`${surge.url}/map/stock/apples?timeoutMs=60000`, { headers })).json()).toBe(7)
 })
 
 const COMPOSE = [['docker', 'compose'], ['docker-compose']].find(

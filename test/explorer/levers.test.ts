@@ -218,7 +218,7 @@ test('a replica is added and removed: the page plays with four meanwhile, and th
     return (json as unknown as { readonly cp: { readonly ok: boolean } }).cp.ok
   })
 
-  expect((await pull('remove', { id: 'a' })).json).toMatchObject({ code: 'QUORATE_INVALID_OPTION' })
+  expect((await pull('remove', { id: 'z' })).json).toMatchObject({ code: 'QUORATE_INVALID_OPTION' })
   await until(async () => (await pull('remove', { id: 'd' })).status === 200)
   expect((await cluster()).replicas.map(({ id }) => id)).toEqual(['a', 'b', 'c'])
   await until(async () => {
@@ -226,4 +226,17 @@ test('a replica is added and removed: the page plays with four meanwhile, and th
     const { ap, cp } = json as unknown as Record<'ap' | 'cp', { readonly ok: boolean }>
     return ap.ok && cp.ok
   })
+})
+
+test('the first replicas can all be removed: the one that is left has the keys of the page, also after a restart', async () => {
+  expect((await pull('add', {})).json).toEqual({ id: 'e' })
+  for (const id of ['a', 'b', 'c']) expect((await pull('remove', { id })).json).toEqual({ id })
+  expect((await pull('remove', { id: 'e' })).json).toMatchObject({ code: 'QUORATE_INVALID_OPTION' })
+  await started.stop('SIGTERM')
+  started = new Started(place.args)
+  await started.event('started')
+  expect((await pull('add', {})).json).toEqual({ id: 'f' })
+  const { json } = await pull('call', { kind: 'read', key: 'replaced', level: 'all', via: 'f' })
+  const kept = { ok: true, answer: { value: 'kept' } }
+  expect(json).toMatchObject({ ap: kept, cp: kept })
 })

@@ -54,7 +54,10 @@ describe('the command line of a campaign', () => {
   })
 
   test.for([
-    [['everybody'], /no target "everybody": use seat, lock, leader, registers, all, members, deploys or growth/],
+    [
+      ['everybody'],
+      /no target "everybody": use seat, lock, leader, registers, all, members, deploys, growth or addition/,
+    ],
     [['seat', 'lock'], /"lock" is one argument too many/],
     [['--kills', 'many'], /--kills takes a whole number from 0/],
     [['--replicas', '4'], /--replicas is 3 or 5/],

@@ -36,7 +36,9 @@ export interface ClusterPlan {
   readonly clusterId: string | undefined
   readonly dataDir: string
   readonly replicas: readonly PlannedReplica[]
-  /** The ids of replicas that were added and removed again. */
+  /** With how many the cluster began. */
+  readonly first: number
+  /** The ids of replicas that were removed. */
   readonly removed: readonly string[]
   /** How often each replica's process was replaced, by id. */
   readonly replaced: Replaced
@@ -65,7 +67,7 @@ export async function planCluster(options: {
   const { removed = [], replaced = {} } = kept ?? {}
   const all = Array.from({ length: count }, (_, index) => plannedAt(index, { port, dataDir, replaced }, index >= first))
   const replicas = all.filter(({ id }) => !removed.includes(id))
-  return { port, clusterId, dataDir, replicas, removed, replaced }
+  return { port, clusterId, dataDir, replicas, first, removed, replaced }
 }
 
 /** The replica that can be added to these. */
@@ -75,13 +77,18 @@ export function plannedNext(plan: ClusterPlan): PlannedReplica {
   throw invalid(`there were ${count} replicas, and no more can run here`)
 }
 
-/** The plan without a replica that was added. Throws `QUORATE_INVALID_OPTION` for another one. */
+/** The plan without a replica. Throws `QUORATE_INVALID_OPTION` for the last one. */
 export function planWithout(plan: ClusterPlan, id: string): ClusterPlan {
   const replica = plan.replicas.find((one) => one.id === id)
   if (replica === undefined) throw invalid(`there is no replica ${JSON.stringify(id)}`)
-  if (!replica.joins)
-    throw invalid(`replica ${id} is one of the first, which the page needs: remove one that was added`)
+  if (plan.replicas.length === 1) throw invalid(`replica ${id} is the last one: add another one first`)
   return { ...plan, replicas: plan.replicas.filter((one) => one !== replica), removed: [...plan.removed, id] }
+}
+
+/** The replicas that processes name: the first ones, which data of 0.2.0 needs, or all once one of these was removed. */
+export function namedIn({ replicas, first }: ClusterPlan): readonly PlannedReplica[] {
+  const founders = replicas.filter(({ joins }) => !joins)
+  return founders.length === first ? founders : replicas
 }
 
 /** The plan in which another process has the place of a replica, with a directory of its own. */
@@ -125,12 +132,11 @@ export async function checkPortsOf({ id, port, httpPort }: PlannedReplica): Prom
 }
 
 /** Keeps the number of replicas beside the data, once they run. */
-export async function keepPlan({ dataDir, replicas, removed, replaced }: ClusterPlan): Promise<void> {
+export async function keepPlan({ dataDir, replicas, first, removed, replaced }: ClusterPlan): Promise<void> {
   const file = path.join(dataDir, FILE)
-  const first = replicas.filter(({ joins }) => !joins).length
   // Releases that know nothing of added and replaced replicas must not start them as if the cluster had begun with them.
   const count = replicas.length + removed.length
-  const isWhole = first === count && Object.keys(replaced).length === 0
+  const isWhole = first === count && removed.length === 0 && Object.keys(replaced).length === 0
   const kept = { format: isWhole ? 1 : 2, replicas: count, ...(!isWhole && { first, removed, replaced }) }
   await writeFile(`${file}.new`, `${JSON.stringify(kept)}\n`)
   await rename(`${file}.new`, file)

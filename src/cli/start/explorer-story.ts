@@ -47,8 +47,6 @@ interface Step {
 
 export class Story {
   readonly #stage: StoryStage
-  readonly #via: string
-  readonly #apart: string
   readonly #steps: readonly Step[]
   #step = 0
   #playing: number | undefined
@@ -57,9 +55,6 @@ export class Story {
 
   constructor(stage: StoryStage) {
     this.#stage = stage
-    const [via = '', apart = ''] = this.#ids
-    this.#via = via
-    this.#apart = apart
     this.#steps = [
       { isReady: () => true, act: (action) => this.#write(action), isDone: isEqual },
       {
@@ -77,9 +72,17 @@ export class Story {
     ]
   }
 
-  /** Others may be added. */
+  /** Replicas may be added and removed. */
   get #ids(): readonly string[] {
     return Object.keys(this.#stage.supervisor.status)
+  }
+
+  get #via(): string {
+    return this.#ids[0] ?? ''
+  }
+
+  get #apart(): string {
+    return this.#ids[1] ?? ''
   }
 
   /** Nothing with fewer than three replicas. */

@@ -29,15 +29,11 @@ export interface Cast {
   readonly isLed: boolean
 }
 
-/**
- * @param isLed whether registers have a leader that every call goes through, and that is shown.
- * @param added how many replicas were added: each time there are other keyspaces, so that all replicas hold every key
- */
-export function castOf({ isLed, added = 0 }: { readonly isLed: boolean; readonly added?: number }): Cast {
-  const more = added === 0 ? '' : `-${added}`
-  const cp = isLed ? 'explorer-led' : `explorer-cp${more}`
+/** @param isLed whether registers have a leader that every call goes through, and that is shown. */
+export function castOf(isLed: boolean): Cast {
+  const cp = isLed ? 'explorer-led' : 'explorer-cp'
   const group = isLed ? groupName('keyspace', cp) : groupName('group', PLAY_GROUP)
-  return { keyspaces: { ap: `explorer-ap${more}`, cp }, group, isLed }
+  return { keyspaces: { ap: 'explorer-ap', cp }, group, isLed }
 }
 
 const RESOURCE = 'report'
@@ -60,7 +56,7 @@ export class Explorer implements Stage {
   key = 'fruit'
   readonly #changes: MemberChanges
   readonly #sources: ReportSource[]
-  #cast: Cast
+  readonly #cast: Cast
   #isChanging = false
   readonly #watch: ClusterWatch
   readonly #gate = new FenceGate(new MemoryFences())
@@ -114,7 +110,7 @@ export class Explorer implements Stage {
     return this.#change(() => this.#changes.add())
   }
 
-  /** Removes a replica that was added. Throws like `add`, and `QUORATE_INVALID_OPTION` for another one. */
+  /** Removes a replica. Throws like `add`, and `QUORATE_INVALID_OPTION` for the last one. */
   remove(id: string): Promise<object> {
     return this.#change(() => this.#changes.remove(id))
   }
@@ -153,15 +149,9 @@ export class Explorer implements Stage {
   left(id: string): void {
     const at = this.#sources.findIndex((source) => source.id === id)
     if (at >= 0) this.#sources.splice(at, 1)
+    this.#copies.delete(id)
     if (this.#steadyVia === id) this.#steadyVia = undefined
     this.tell({ kind: 'removed', replica: id })
-  }
-
-  /** From now on the page plays with these keyspaces. */
-  recast(cast: Cast): void {
-    this.#cast = cast
-    this.#writes.clear()
-    this.#copies.clear()
   }
 
   /** The HTTP address of a replica. Throws `QUORATE_INVALID_OPTION` for an unknown one. */

@@ -3,7 +3,7 @@
  */
 import { rm } from 'node:fs/promises'
 import { setTimeout as pause } from 'node:timers/promises'
-import { invalid, QuorateError } from '../../core/base/errors.ts'
+import { QuorateError } from '../../core/base/errors.ts'
 import type { AnyKeyspaceOptions } from '../../core/model/options/options.ts'
 import type { HttpSide } from '../../http/http-server.ts'
 import type { Client } from '../../api/node/client.ts'
@@ -11,6 +11,7 @@ import {
   checkPortsOf,
   HOST,
   keepPlan,
+  namedIn,
   plannedNext,
   planReplacing,
   planWithout,
@@ -21,7 +22,6 @@ import type { ReplicaEvent, ReplicaProcessStatus } from './replica-process.ts'
 import { Supervisor } from './supervisor.ts'
 
 export class RunningCluster {
-  #plan: ClusterPlan
   readonly #isLed: boolean
   readonly #supervisor: Supervisor
   #client: Client | undefined
@@ -30,7 +30,6 @@ export class RunningCluster {
   #stopped = false
 
   constructor(plan: ClusterPlan, isLed: boolean, onEvent: (event: ReplicaEvent) => void) {
-    this.#plan = plan
     this.#isLed = isLed
     this.#supervisor = new Supervisor(plan, (event) => {
       onEvent(event)
@@ -42,6 +41,15 @@ export class RunningCluster {
     return this.#supervisor.status
   }
 
+  get #plan(): ClusterPlan {
+    return this.#supervisor.plan
+  }
+
+  /** Where clients begin: the others are found through these. */
+  get #members(): Readonly<Record<string, string>> {
+    return Object.fromEntries(namedIn(this.#plan).map(({ id, url }) => [id, url]))
+  }
+
   async start(): Promise<void> {
     const { replicas, port, clusterId } = this.#plan
     await this.#supervisor.start()
@@ -50,41 +58,31 @@ export class RunningCluster {
     const { startHttp } = await import('../../http/http-server.ts')
     const { castOf, Explorer } = await import('./explorer.ts')
     await keepPlan(this.#plan)
-    // Others are found through these.
-    const members = Object.fromEntries(replicas.filter(({ joins }) => !joins).map(({ id, url }) => [id, url]))
     const secret = process.env['QUORATE_SECRET']
     const client = await connect({
       id: 'start',
-      replicas: members,
+      replicas: this.#members,
       ...(secret !== undefined && { secret }),
       ...(clusterId !== undefined && { clusterId }),
     })
     this.#client = client
-    const cast = castOf({ isLed: this.#isLed, added: addedTo(this.#plan) })
-    await this.#register(client, cast, this.#plan)
+    const cast = castOf(this.#isLed)
+    await fit(client, cast, replicas.length)
     const explorer = new Explorer(this.#supervisor, cast, {
-      add: () => this.#add(client, castOf),
-      remove: (id) => this.#remove(client, id, castOf),
+      add: () => this.#add(client, cast),
+      remove: (id) => this.#remove(client, id, cast),
       replace: (id) => this.#replace(client, id),
     })
     this.#explorer = explorer
-    const status = (): object => ({ ...client.status(), members, processes: this.processes })
+    const status = (): object => ({ ...client.status(), members: this.#members, processes: this.processes })
     const http = { store: client, host: HOST, port, status, cluster: explorer.view }
     if (!this.#stopped) this.#http = await startHttp(http)
     if (this.#stopped) await this.#close()
   }
 
-  /** The keyspaces of the page, in which every replica holds every key. */
-  async #register(client: Client, { keyspaces }: Cast, { replicas }: ClusterPlan): Promise<void> {
-    const n = replicas.length
-    await register(client, keyspaces.ap, { mode: 'ap', n, r: 1, w: 1 })
-    await register(client, keyspaces.cp, this.#isLed ? { mode: 'cp', leader: true } : { mode: 'cp', n })
-  }
-
-  /** Adds a replica, and ends when calls use it. Can be repeated after it has failed. */
-  async #add(client: Client, castOf: CastOf): Promise<object> {
-    if (this.#isLed)
-      throw invalid('a leader and its followers are those that began: start without --leader to add replicas')
+  /** Adds a replica, and ends when it has every key of the page. */
+  async #add(client: Client, cast: Cast): Promise<object> {
+    checkAllServe(client, 'each has to store the keys of the page while they move')
     const { links } = this.#supervisor
     const replica = plannedNext(this.#plan)
     const { id } = replica
@@ -94,24 +92,20 @@ export class RunningCluster {
     const plan = { ...this.#plan, replicas: [...this.#plan.replicas, replica] }
     await keepPlan(plan)
     const { http } = await this.#supervisor.add(replica)
-    this.#plan = plan
+    this.#supervisor.plan = plan
     this.#explorer?.joins(id, http)
     while (!this.#stopped && !isMember(client, id)) await pause(JOINED_LOOK_MS)
-    const cast = castOf({ isLed: false, added: addedTo(plan) })
-    await this.#register(client, cast, plan)
-    this.#explorer?.recast(cast)
+    await fit(client, cast, plan.replicas.length)
     return { id }
   }
 
-  /** Removes a replica that was added. Can be repeated after it has failed. */
-  async #remove(client: Client, id: string, castOf: CastOf): Promise<object> {
+  /** Removes a replica, once the others have its keys. Can be repeated after it has failed. */
+  async #remove(client: Client, id: string, cast: Cast): Promise<object> {
     const plan = planWithout(this.#plan, id)
-    const before = castOf({ isLed: false, added: addedTo(this.#plan) })
-    const cast = castOf({ isLed: false, added: addedTo(plan) })
-    await this.#register(client, cast, plan)
-    this.#explorer?.recast(cast)
-    // Every replica holds every key of these, so there would be too few.
-    for (const name of Object.values(before.keyspaces)) await client.dropKeyspace(name)
+    checkAllServe(client, 'a write of the page may be on that one alone')
+    for (const { name } of await client.listKeyspaces())
+      if (OF_EARLIER_RELEASE.test(name)) await client.dropKeyspace(name)
+    await fit(client, cast, plan.replicas.length)
     const leaving = this.#supervisor.process(id)
     leaving.isLeaving = true
     try {
@@ -120,7 +114,7 @@ export class RunningCluster {
       leaving.isLeaving = false
     }
     await keepPlan(plan)
-    this.#plan = plan
+    this.#supervisor.plan = plan
     this.#explorer?.left(id)
     await this.#supervisor.remove(id)
     return { id }
@@ -137,7 +131,7 @@ export class RunningCluster {
       )
     }
     await keepPlan(plan)
-    this.#plan = plan
+    this.#supervisor.plan = plan
     await this.#supervisor.replace(next)
     await rm(lost.dataDir, { recursive: true, force: true })
     return { id, process: next.process }
@@ -160,19 +154,33 @@ export class RunningCluster {
   }
 }
 
-type CastOf = (of: { readonly isLed: boolean; readonly added: number }) => Cast
-
 const JOINED_LOOK_MS = 100
 const LEAVES_MS_MAX = 60_000
 
-function addedTo({ replicas }: ClusterPlan): number {
-  return replicas.filter(({ joins }) => joins).length
+/** Keyspaces with which the page of 0.2.0 played after an addition. They have a copy on every replica, so none could leave. */
+const OF_EARLIER_RELEASE = /^explorer-(ap|cp)-\d+$/
+
+function checkAllServe(client: Client, why: string): void {
+  const away = client.members().find(({ state, joins }) => state !== 'reachable' && joins !== 'copying')
+  if (away !== undefined)
+    throw new QuorateError('QUORATE_UNAVAILABLE', `replica ${away.id} does not serve, and ${why}: start it`)
 }
 
 /** Whether calls use the replica. */
 function isMember(client: Client, id: string): boolean {
   const member = client.members().find((each) => each.id === id)
   return member !== undefined && member.joins === undefined && member.state === 'reachable'
+}
+
+/** Makes the keyspaces of the page fit so many replicas: every one holds every key. With a leader, the voters do. */
+async function fit(client: Client, { keyspaces, isLed }: Cast, n: number): Promise<void> {
+  const how = { timeoutMs: LEAVES_MS_MAX }
+  const [ap, cp] = await Promise.all([client.registered(keyspaces.ap), client.registered(keyspaces.cp)])
+  if (ap === undefined) await register(client, keyspaces.ap, { mode: 'ap', n, r: 1, w: 1 })
+  else if (ap.n !== n || ap.read !== '1' || ap.write !== '1')
+    await client.alterKeyspace(ap.name, { n, r: 1, w: 1 }, how)
+  if (cp === undefined) await register(client, keyspaces.cp, isLed ? { mode: 'cp', leader: true } : { mode: 'cp', n })
+  else if (!isLed && cp.n !== n) await client.alterKeyspace(cp.name, { n }, how)
 }
 
 /** Registers a keyspace, which its first call does. */

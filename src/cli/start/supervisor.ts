@@ -2,7 +2,7 @@
  * All replica processes of a local cluster: started together, kept alive, stopped together.
  */
 import type { ClusterPlan, PlannedReplica } from './cluster-plan.ts'
-import { HOST } from './cluster-plan.ts'
+import { HOST, namedIn } from './cluster-plan.ts'
 import { invalid } from '../../core/base/errors.ts'
 import { Links } from './links.ts'
 import { ReplicaProcess, type ReplicaEvent, type ReplicaProcessStatus } from './replica-process.ts'
@@ -10,13 +10,14 @@ import { ReplicaProcess, type ReplicaEvent, type ReplicaProcessStatus } from './
 export class Supervisor {
   /** Between the replicas: what each of them dials. */
   readonly links: Links
-  readonly #plan: ClusterPlan
+  /** The present one: a process is started with it. */
+  plan: ClusterPlan
   readonly #onEvent: (event: ReplicaEvent) => void
   readonly #processes = new Map<string, ReplicaProcess>()
   readonly #killAll = (): void => this.kill()
 
   constructor(plan: ClusterPlan, onEvent: (event: ReplicaEvent) => void) {
-    this.#plan = plan
+    this.plan = plan
     this.#onEvent = onEvent
     this.links = new Links(plan.replicas)
     for (const replica of plan.replicas) this.#processes.set(replica.id, this.#make(replica))
@@ -63,7 +64,7 @@ export class Supervisor {
   }
 
   #make(replica: PlannedReplica): ReplicaProcess {
-    return new ReplicaProcess(replica, () => childArgs(this.#plan, replica, this.links), this.#onEvent)
+    return new ReplicaProcess(replica, () => childArgs(this.plan, replica, this.links), this.#onEvent)
   }
 
   /** Stops all, and waits until they are gone. */
@@ -88,12 +89,13 @@ export class Supervisor {
 /** The same program, run the same way, as `serve`. A debugger's port is not for children: it is taken. */
 function childArgs(plan: ClusterPlan, replica: PlannedReplica, links: Links): string[] {
   const node = process.execArgv.filter((arg) => !arg.startsWith('--inspect'))
-  const others = plan.replicas.filter((other) => !other.joins && other.id !== replica.id)
+  const others = namedIn(plan).filter((other) => other.id !== replica.id)
   const peers = others.flatMap((other) => ['--peer', `${other.id}=${links.urlFor(replica.id, other.id)}`])
   const { id, port, dataDir, httpPort, process: name } = replica
   const own = ['--id', id, '--listen', `${HOST}:${port}`, '--data', dataDir, '--http', `${HOST}:${httpPort}`]
   const cluster = plan.clusterId === undefined ? [] : ['--cluster-id', plan.clusterId]
-  const place = [...(replica.joins ? ['--joins'] : []), ...(name === undefined ? [] : ['--process', name])]
-  if (place.length > 0) place.push('--advertise', links.urlOf(id))
+  const place = name === undefined ? [] : ['--process', name]
+  if (replica.joins && others.length > 0) place.push('--joins')
+  if (replica.joins || name !== undefined) place.push('--advertise', links.urlOf(id))
   return [...node, process.argv[1] as string, 'serve', ...own, ...cluster, ...place, ...peers]
 }

@@ -16,7 +16,7 @@ export interface ReplicaView {
   readonly copies?: { readonly ap: Copy | undefined; readonly cp: Copy | undefined }
   /** The highest generation in which it led. */
   readonly token?: number | undefined
-  /** Whether it was added while the cluster ran, and can be removed. */
+  /** Whether it was added while the cluster ran. */
   readonly isAdded?: boolean
 }
 

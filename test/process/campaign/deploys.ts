@@ -1,8 +1,8 @@
 /**
- * `npm run campaign -- deploys`: rolling deploys of three processes without names and without disks, one after the other. Every
- * process is new, and has to find its place; each old one leaves only after its predecessor's successor has recovered.
+ * `npm run campaign -- deploys`: deploys of three processes without names and without disks, in turn by surge, one by one and all
+ * at once. Every process is new, and has to find its place.
  *
- * Meanwhile a client counts in registers, and a job is due every few seconds.
+ * Meanwhile a client counts in registers, writes values that it never touches again, and a job is due every few seconds.
  */
 import { fork, type ChildProcess } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -13,7 +13,9 @@ import { buildSync } from 'esbuild'
 import { connect, type Client } from '../../../src/index.ts'
 import type { Output } from '../../../src/cli/terminal/output.ts'
 import { freePorts } from '../ports.ts'
+import { inParts } from './addition.ts'
 import type { DeployedOptions, Told } from './deployed.ts'
+import { within } from './time.ts'
 
 interface DeploysSetting {
   /** The program of the processes, compiled. */
@@ -32,8 +34,10 @@ interface DeploysResult {
   readonly runs: number
   /** Due times without a run during which the counter had to wait as well, for as long as a call of the processes can take. */
   readonly skipped: number
-  /** From the start of a process until it had recovered. */
-  readonly slowestMs: number
+  /** Values that were written once, and read in the end. */
+  readonly values: number
+  /** By way: how long its slowest deploy took. */
+  readonly slowestMs: Readonly<Record<string, number>>
   readonly violations: readonly string[]
 }
 
@@ -41,6 +45,9 @@ const PROGRAM = fileURLToPath(new URL('deployed.ts', import.meta.url))
 const SIZE = 3
 const EVERY_MS = 5_000
 const KEYS = 8
+/** Written before each deploy. */
+const VALUES = 20
+const DEPLOY_MS_MAX = 300_000
 const TIMES = { heartbeatMs: 200, timeoutMs: 500, leaseMsMax: 1_000 } as const
 
 /** One process, from its start to its end. */
@@ -113,6 +120,10 @@ class Counter {
     }
   }
 
+  abandon(): void {
+    this.#isOver = true
+  }
+
   /** What the registers lack, or have too much. */
   async stop(): Promise<readonly string[]> {
     this.#isOver = true
@@ -128,45 +139,75 @@ class Counter {
   }
 }
 
+/** Replaces these processes by new ones, and gives those once they are ready. */
+type Way = (before: readonly Deployed[], start: () => Deployed) => Promise<readonly Deployed[]>
+
+async function end(old: Deployed): Promise<void> {
+  const code = await old.stop()
+  if (code !== 0) throw new Error(`a process that was told to stop ended with ${code}`)
+}
+
+function inTurn(replace: (old: Deployed, next: Deployed) => Promise<unknown>): Way {
+  return async (before, start) => {
+    const after: Deployed[] = []
+    for (const old of before) {
+      const next = start()
+      after.push(next)
+      await replace(old, next)
+    }
+    return after
+  }
+}
+
+const WAYS: readonly (readonly [name: string, Way])[] = [
+  ['by surge', inTurn((old, next) => next.ready.then(() => end(old)))],
+  ['one by one', inTurn((old, next) => end(old).then(() => next.ready))],
+  [
+    'all at once',
+    async (before, start) => {
+      const after = before.map(() => start())
+      await Promise.all([...before.map(end), ...after.map(({ ready }) => ready)])
+      return after
+    },
+  ],
+]
+
 async function runDeploys({ program, deploys, progress }: DeploysSetting): Promise<DeploysResult> {
-  const discover = (await freePorts(SIZE + 1)).map((port) => `ws://127.0.0.1:${port}`)
+  const discover = (await freePorts(2 * SIZE)).map((port) => `ws://127.0.0.1:${port}`)
   const runs = new Map<number, number>()
   const all = new Set<Deployed>()
-  let processes = 0
   const start = (): Deployed => {
     const options = { everyMs: EVERY_MS, cluster: 'shop', discover, size: SIZE, ...TIMES }
     const one = new Deployed(program, options, (due) => runs.set(due, (runs.get(due) ?? 0) + 1))
-    processes++
     all.add(one)
     return one
   }
   let client: Client | undefined
+  let counter: Counter | undefined
   try {
-    let running = Array.from({ length: SIZE }, start)
+    let running: readonly Deployed[] = Array.from({ length: SIZE }, start)
     const places = await Promise.all(running.map(({ joined }) => joined))
     const replicas = Object.fromEntries(places.map(({ id, url }) => [id, url]))
     client = await connect({ replicas, clusterId: 'shop', heartbeatMs: TIMES.heartbeatMs, timeoutMs: 20_000 })
-    const counter = new Counter(client)
-    let slowestMs = 0
+    counter = new Counter(client)
+    const notes = client.map<number>('notes')
+    const slowestMs: Record<string, number> = {}
     for (let deploy = 0; deploy < deploys; deploy++) {
-      const before = running
-      running = []
-      for (const old of before) {
-        const startedAtMs = performance.now()
-        const next = start()
-        running.push(next)
-        await old.stop()
-        all.delete(old)
-        await next.ready
-        slowestMs = Math.max(slowestMs, Math.round(performance.now() - startedAtMs))
-      }
+      const [name, way] = WAYS[deploy % WAYS.length] as (typeof WAYS)[number]
+      await inParts(VALUES, (at) => notes.set(`k${deploy * VALUES + at}`, deploy * VALUES + at))
+      const startedAtMs = performance.now()
+      running = await within(DEPLOY_MS_MAX, `deploy ${deploy + 1}, ${name}`, way(running, start))
+      slowestMs[name] = Math.max(slowestMs[name] ?? 0, Math.round(performance.now() - startedAtMs))
       progress(deploy + 1)
     }
-    const lost = await counter.stop()
+    const lost = [...(await counter.stop())]
+    const values = deploys * VALUES
+    await inParts(values, async (at) => (await notes.get(`k${at}`)) === at || lost.push(`value k${at} is lost`))
     const { broken, skipped } = judge(runs, counter.pauses)
-    const violations = [...lost, ...broken]
-    return { deploys, processes, counted: counter.acknowledged, runs: runs.size, skipped, slowestMs, violations }
+    const counts = { processes: all.size, counted: counter.acknowledged, values, runs: runs.size, skipped }
+    return { deploys, ...counts, slowestMs, violations: [...lost, ...broken] }
   } finally {
+    counter?.abandon()
     await client?.close()
     await Promise.all([...all].map((one) => one.stop('SIGKILL')))
   }
@@ -190,7 +231,7 @@ function judge(
 }
 
 export async function deployAll(deploys: number, output: Output): Promise<void> {
-  output.remark(`${deploys} rolling deploys of ${SIZE} processes`)
+  output.remark(`${deploys} deploys of ${SIZE} processes`)
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-deploys-'))
   try {
     const program = path.join(folder, 'deployed.mjs')
@@ -200,11 +241,12 @@ export async function deployAll(deploys: number, output: Output): Promise<void> 
     const seconds = (): number => Math.round((performance.now() - startedAtMs) / 1_000)
     const progress = (done: number): void => output.progress(`${done} of ${deploys} deploys in ${seconds()} s`)
     const result = await runDeploys({ program, deploys, progress })
-    const { processes, counted, runs, skipped, slowestMs, violations } = result
+    const { processes, counted, values, runs, skipped, slowestMs, violations } = result
     const verdict = violations.length === 0 ? output.style('green', 'nothing was lost') : output.style('red', 'broken')
+    const slowest = Object.entries(slowestMs).map(([way, ms]) => `${way} ${ms} ms`)
     const text =
-      `${deploys} deploys, ${processes} processes, in ${seconds()} s; slowest until a new one had recovered: ${slowestMs} ms\n` +
-      `${counted} increments acknowledged, ${runs} jobs run, ${skipped} skipped while calls had to wait: ${verdict}`
+      `${deploys} deploys, ${processes} processes, in ${seconds()} s; the slowest: ${slowest.join(', ')}\n` +
+      `${counted} increments and ${values} values acknowledged, ${runs} jobs run, ${skipped} skipped while calls had to wait: ${verdict}`
     output.tell({ target: 'deploys', seconds: seconds(), ...result }, text)
     for (const violation of violations) output.fail(violation)
     if (violations.length > 0) process.exitCode = 1

@@ -7,6 +7,7 @@ import { Output } from '../../../src/cli/terminal/output.ts'
 import { buildCli } from '../built-cli.ts'
 import { killAll } from '../replica.ts'
 import { weather } from './weather.ts'
+import { addOne } from './addition.ts'
 import { runCampaign, type CampaignResult } from './campaign.ts'
 import { deployAll } from './deploys.ts'
 import { FAULTS } from './faults.ts'
@@ -24,7 +25,8 @@ async function main(): Promise<void> {
   const output = new Output({ json: options.json, stdout: process.stdout, stderr: process.stderr })
   const { target, replicas, seed, history } = options
   if (target === 'deploys') return deployAll(options.deploys, output)
-  if (target === 'growth') return grow(options.keys, output)
+  if (target === 'growth') return grow({ keys: options.keys, kills: options.faults.kill > 0 }, output)
+  if (target === 'addition') return addOne(options.keys, output)
   if (target === 'all' || target === 'members') return weather(options, output)
   output.remark(`${target}, ${replicas} replicas, seed ${seed}`)
   const built = buildCli()

@@ -21,7 +21,7 @@ export interface CampaignOptions {
 
 export interface CommandLine extends Omit<CampaignOptions, 'target'> {
   /** `all` and `members` are storms. */
-  readonly target: TargetName | 'all' | 'members' | 'deploys' | 'growth'
+  readonly target: TargetName | 'all' | 'members' | 'deploys' | 'growth' | 'addition'
   readonly deploys: number
   readonly keys: number
   /** How long a storm lasts. */
@@ -62,8 +62,11 @@ Targets:
   all         any replica, its links, its disk and its clock, by every kind of fault for an hour; clients work on
               keyspaces of every kind. A schedule that breaks a promise is shrunk, and who knew what when is drawn
   members     the same with replicas that are replaced: killed, stopped, or still running behind a partition
-  deploys     rolling deploys of processes without names and disks, while a client counts and a job is due
-  growth      no faults: a fourth replica is added under load, and what that takes is measured
+  deploys     deploys of processes without names and disks, in turn by surge, one by one and all at once, while a
+              client counts and a job is due
+  growth      1, 3, 5 and then 3 replicas with disks, by the command line and under load; one is killed in each
+              change, unless --kills is 0
+  addition    no faults: a fourth replica is added under load, and what that takes is measured
 
 How often each is done, and to whom the target says:
   --ends N      SIGTERM: it hands over what it leads; ${COUNTS.end[1]} by default
@@ -78,7 +81,7 @@ How often each is done, and to whom the target says:
 For deploys:
   --deploys N       how often all processes are replaced; 200 by default
 
-For growth:
+For growth and addition:
   --keys N          how many keys there are before; 100000 by default
 
 For all:
@@ -101,9 +104,9 @@ export function parseOptions(args: readonly string[]): CommandLine {
   const { values, positionals } = parse(args)
   const [target = 'seat', extra] = positionals
   if (extra !== undefined) throw new UsageError(`${JSON.stringify(extra)} is one argument too many`)
-  if (![...TARGETS, 'all', 'members', 'deploys', 'growth'].includes(target)) {
+  if (![...TARGETS, 'all', 'members', 'deploys', 'growth', 'addition'].includes(target)) {
     throw new UsageError(
-      `there is no target ${JSON.stringify(target)}: use ${TARGETS.join(', ')}, all, members, deploys or growth`,
+      `there is no target ${JSON.stringify(target)}: use ${TARGETS.join(', ')}, all, members, deploys, growth or addition`,
     )
   }
   const whole = (name: string, usual: number, [min, max]: readonly [number, number]): number => {

@@ -323,7 +323,6 @@ export class Picture {
    * @param {readonly string[]} ids
    */
   #nodeMenu(node, id, ids) {
-    const isAdded = this.#last?.state.replicas.find((replica) => replica.id === id)?.isAdded === true
     const others = ids.filter((other) => other !== id)
     openMenu(node, `Replica ${id}`, [
       { label: `Cut ${id} off`, tone: 'bad', act: () => act('partition', { sides: [[id], others] }) },
@@ -332,7 +331,7 @@ export class Picture {
       { label: 'Kill (SIGKILL)', tone: 'bad', act: () => act('replica', { id, action: 'kill' }) },
       { label: 'Start or resume', act: () => act('replica', { id, action: 'revive' }) },
       { label: 'Lose its machine, and replace it', tone: 'bad', act: () => act('replace', { id }) },
-      ...(isAdded ? [{ label: 'Remove from the cluster', act: () => act('remove', { id }) }] : []),
+      ...(others.length > 0 ? [{ label: 'Remove from the cluster', act: () => act('remove', { id }) }] : []),
     ])
   }
 }
