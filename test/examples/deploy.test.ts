@@ -128,7 +128,11 @@ async function isReady({ url, child, said }: Unit): Promise<boolean> {
 }
 
 async function ready(...units: readonly Unit[]): Promise<void> {
-  for (const unit of units) await until(() => isReady(unit))
+  for (const unit of units) {
+    await until(() => isReady(unit)).catch((cause: unknown) => {
+      throw new Error(units.map(({ host, said }) => `${host}:\n${said()}`).join('\n'), { cause })
+    })
+  }
 }
 
 /** Which replica a unit is. */

@@ -32,7 +32,7 @@ interface DeploysResult {
   readonly counted: number
   /** Due times at which the job ran. */
   readonly runs: number
-  /** Due times without a run during which the counter had to wait as well, for as long as a call of the processes can take. */
+  /** Due times without a run during which the counter had to wait as well, for as long as a call of the processes can take, or nobody had the job. */
   readonly skipped: number
   /** Values that were written once, and read in the end. */
   readonly values: number
@@ -140,7 +140,7 @@ class Counter {
 }
 
 /** Replaces these processes by new ones, and gives those once they are ready. */
-type Way = (before: readonly Deployed[], start: () => Deployed) => Promise<readonly Deployed[]>
+type Way = (before: readonly Deployed[], start: () => Deployed, pauses: Counter['pauses']) => Promise<readonly Deployed[]>
 
 async function end(old: Deployed): Promise<void> {
   const code = await old.stop()
@@ -164,9 +164,12 @@ const WAYS: readonly (readonly [name: string, Way])[] = [
   ['one by one', inTurn((old, next) => end(old).then(() => next.ready))],
   [
     'all at once',
-    async (before, start) => {
-      const after = before.map(() => start())
-      await Promise.all([...before.map(end), ...after.map(({ ready }) => ready)])
+    async (before, start, pauses) => {
+      const [fromMs, after] = [Date.now(), before.map(() => start())]
+      const ready = after.map((next) => next.ready)
+      // The old ones close their job first, so nobody has it until a new one is there.
+      const paused = Promise.race(ready).then(() => pauses.push({ fromMs, toMs: Date.now() }))
+      await Promise.all([...before.map(end), ...ready, paused])
       return after
     },
   ],
@@ -196,7 +199,7 @@ async function runDeploys({ program, deploys, progress }: DeploysSetting): Promi
       const [name, way] = WAYS[deploy % WAYS.length] as (typeof WAYS)[number]
       await inParts(VALUES, (at) => notes.set(`k${deploy * VALUES + at}`, deploy * VALUES + at))
       const startedAtMs = performance.now()
-      running = await within(DEPLOY_MS_MAX, `deploy ${deploy + 1}, ${name}`, way(running, start))
+      running = await within(DEPLOY_MS_MAX, `deploy ${deploy + 1}, ${name}`, way(running, start, counter.pauses))
       slowestMs[name] = Math.max(slowestMs[name] ?? 0, Math.round(performance.now() - startedAtMs))
       progress(deploy + 1)
     }
@@ -246,7 +249,7 @@ export async function deployAll(deploys: number, output: Output): Promise<void> 
     const slowest = Object.entries(slowestMs).map(([way, ms]) => `${way} ${ms} ms`)
     const text =
       `${deploys} deploys, ${processes} processes, in ${seconds()} s; the slowest: ${slowest.join(', ')}\n` +
-      `${counted} increments and ${values} values acknowledged, ${runs} jobs run, ${skipped} skipped while calls had to wait: ${verdict}`
+      `${counted} increments and ${values} values acknowledged, ${runs} jobs run, ${skipped} skipped while calls had to wait or no process had the job: ${verdict}`
     output.tell({ target: 'deploys', seconds: seconds(), ...result }, text)
     for (const violation of violations) output.fail(violation)
     if (violations.length > 0) process.exitCode = 1
