@@ -202,7 +202,7 @@ export class Engine {
     for (const member of membership.members.keys()) {
       if (member < before.members.length && !gone.includes(member)) continue
       if (!this.#outboxes.has(member)) this.#outboxes.set(member, new Outbox(membership.epoch))
-      this.#silences.heard(member, this.system.steadyMs())
+      this.#silences.added(member, this.system.steadyMs())
     }
     this.#successions.forget(gone)
     this.#host?.keep((step) => {
