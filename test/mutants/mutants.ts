@@ -2,6 +2,7 @@
 import { CAUSALITY_MUTANTS } from './causality-mutants.ts'
 import { CONSENSUS_MUTANTS } from './consensus-mutants.ts'
 import { FOUNDING_MUTANTS } from './founding-mutants.ts'
+import { LAYOUT_MUTANTS } from './layout-mutants.ts'
 import type { Mutant } from './mutant.ts'
 import { RECOVERY_MUTANTS } from './recovery-mutants.ts'
 import { STORAGE_MUTANTS } from './storage-mutants.ts'
@@ -12,4 +13,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...CAUSALITY_MUTANTS,
   ...RECOVERY_MUTANTS,
   ...FOUNDING_MUTANTS,
+  ...LAYOUT_MUTANTS,
 ]

@@ -105,8 +105,8 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
   {
     name: 'minority-recovers-acceptor',
     file: 'core/recovery/recovery-quorum.ts',
-    before: '2 * count(others) > list.replicas.length - 1',
-    after: '2 * count(others) >= list.replicas.length - 1',
+    before: '2 * count(others) > list.replicas.length - count(self)',
+    after: '2 * count(others) >= list.replicas.length - count(self)',
     breaks: 'two recovery quorums have a member in common',
     tests: ['core/recovery/recovery-quorum.test.ts'],
   },

@@ -140,7 +140,11 @@ class Counter {
 }
 
 /** Replaces these processes by new ones, and gives those once they are ready. */
-type Way = (before: readonly Deployed[], start: () => Deployed, pauses: Counter['pauses']) => Promise<readonly Deployed[]>
+type Way = (
+  before: readonly Deployed[],
+  start: () => Deployed,
+  pauses: Counter['pauses'],
+) => Promise<readonly Deployed[]>
 
 async function end(old: Deployed): Promise<void> {
   const code = await old.stop()
