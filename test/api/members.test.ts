@@ -52,12 +52,16 @@ async function start(id: string, more: Partial<NodeOptions> = {}): Promise<Node>
 
 async function found(ids: string, { started = ids } = {}): Promise<Node[]> {
   ports = await freePorts(IDS.length)
-  const peersOf = (id: string): [string, string][] => [...ids.replace(id, '')].map((other) => [other, urlOf(other)])
-  return Promise.all([...started].map((id) => start(id, { peers: Object.fromEntries(peersOf(id)) })))
+  const peersOf = (id: string): [string, string][] =>
+    ids
+      .replace(id, '')
+      .split('')
+      .map((other) => [other, urlOf(other)])
+  return Promise.all(started.split('').map((id) => start(id, { peers: Object.fromEntries(peersOf(id)) })))
 }
 
 const join = (ids: string, at: string): Promise<Node[]> =>
-  Promise.all([...ids].map((id) => start(id, { join: urlOf(at) })))
+  Promise.all(ids.split('').map((id) => start(id, { join: urlOf(at) })))
 
 async function clientAt(id: string): Promise<Client> {
   const client = await connect({ replicas: { [id]: urlOf(id) } })
@@ -84,7 +88,7 @@ test('1, 3, 5, 3 and 1 members: no call fails, a lock stays held, and copies and
       ['f', 'e', 'def'],
       ['', 'f', 'f'],
     ] as const) {
-      await Promise.all([client.setMembers([...ids]), join(coming, at)])
+      await Promise.all([client.setMembers(ids.split('')), join(coming, at)])
       expect(idsOf(client)).toBe(ids)
       copies.push((await client.listKeyspaces()).map(({ n }) => n))
     }
@@ -110,7 +114,7 @@ test('a directory that is opened with more peers: grows, and then survives the l
   await fill(alone, 1)
   await alone.close()
   const peersOf = (ids: string): Partial<NodeOptions> => ({
-    peers: Object.fromEntries([...ids].map((id) => [id, urlOf(id)])),
+    peers: Object.fromEntries(ids.split('').map((id) => [id, urlOf(id)])),
   })
   const first = await start('a', peersOf('bc'))
   const [second] = await Promise.all([start('b', peersOf('ac')), start('c', peersOf('ab'))])
@@ -140,11 +144,11 @@ test('a key that is deleted while it is on other members: does not come back wit
   const carts = a.map<number>('carts')
   await Promise.all(KEYS.map((key) => carts.set(key, 1)))
   nodes.push(...(await join('def', 'a')))
-  await a.setMembers([...'abcdef'])
+  await a.setMembers('abcdef'.split(''))
   await until(() => String(copiesOf(nodes, 'carts')) === '3')
   await Promise.all(KEYS.map((key, at) => (at % 2 === 0 ? carts.delete(key) : carts.set(key, 2))))
-  await a.setMembers([...'abc'])
-  await Promise.all(KEYS.map((key, at) => (at % 4 === 1 ? carts.set(key, 3) : undefined)))
+  await a.setMembers('abc'.split(''))
+  await Promise.all(KEYS.filter((_, at) => at % 4 === 1).map((key) => carts.set(key, 3)))
   const expected = KEYS.map((_, at) => [undefined, 3, undefined, 2][at % 4])
   expect(await Promise.all(KEYS.map((key) => carts.get(key, { level: 'all' })))).toEqual(expected)
 })
@@ -153,7 +157,7 @@ test('two targets at once: one is reached, and the other call says so', async ()
   const [a, b] = (await found('abc')) as [Node, Node]
   await fill(a, 1)
   await join('de', 'c')
-  const ends = await Promise.allSettled([a.setMembers([...'abd']), b.setMembers([...'abe'])])
+  const ends = await Promise.allSettled([a.setMembers('abd'.split('')), b.setMembers('abe'.split(''))])
   const refused = ends.flatMap((end) => (end.status === 'rejected' ? [end.reason as unknown] : []))
   expect(refused).toMatchObject([{ code: 'QUORATE_PREEMPTED' }])
   expect(await valuesOf(a)).toEqual([1])
@@ -162,12 +166,12 @@ test('two targets at once: one is reached, and the other call says so', async ()
 test('a target that names a process which was not started: says so, and a later one takes it back', async () => {
   const [a] = (await found('abc')) as [Node]
   await fill(a, 1)
-  const late = await errorOf(a.setMembers([...'abd'], { timeoutMs: 1_000 }))
+  const late = await errorOf(a.setMembers('abd'.split(''), { timeoutMs: 1_000 }))
   expect(late).toMatchObject({
     code: 'QUORATE_TIMEOUT',
     message: expect.stringMatching(/d has not been started/) as string,
   })
-  await a.setMembers([...'abc'])
+  await a.setMembers('abc'.split(''))
   expect(idsOf(a)).toBe('abc')
   for (const ids of [[], ['a', 'a'], ['a b'], 'abc']) {
     expect(await errorOf(a.setMembers(ids as string[]))).toMatchObject({ code: 'QUORATE_INVALID_OPTION' })
@@ -207,7 +211,7 @@ test('a client that was cut off during many changes: goes on through a member th
   await fill(client, 1)
   world().machine('sleeper').pause()
   for (const ids of ['abd', 'ade', 'aef', 'afg', 'agh'])
-    await Promise.all([a.setMembers([...ids]), join(ids.slice(2), 'a')])
+    await Promise.all([a.setMembers(ids.split('')), join(ids.slice(2), 'a')])
   await fill(a, 2)
   world().machine('sleeper').resume()
   await until(() => idsOf(client) === 'agh')

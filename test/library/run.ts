@@ -146,7 +146,9 @@ class Run {
     for (const id of ids.filter((one) => !this.#fleet.ids.includes(one))) this.#keepAway(id, 'new')
     const wish = this.#fleet.world.machine('client').run(() => client.setMembers(ids, { timeoutMs: 2_000 }))
     this.#wishes.push(
-      wish.catch((error: unknown) => (error instanceof QuorateError ? undefined : Promise.reject(error))),
+      wish.catch((error: unknown) => {
+        if (!(error instanceof QuorateError)) throw error
+      }),
     )
   }
 

@@ -58,7 +58,7 @@ const OWN_FIELDS = ['cluster', 'discover', 'size', 'wait', 'joinMs', 'silentMs',
 /** What the process finds out, or cannot have. */
 const FOUND_FIELDS = new Set(['id', 'process', 'peers', 'join', 'zone', 'clusterId', 'server', 'path'])
 const SIZE_MAX = 26
-const LETTERS = [...'abcdefghijklmnopqrstuvwxyz']
+const LETTERS = 'abcdefghijklmnopqrstuvwxyz'.split('')
 const SPARE_IDS = ['', ...LETTERS].flatMap((first) => LETTERS.map((second) => first + second))
 const JOIN_MS = 120_000
 const SPAN_MS_MAX = 3_600_000

@@ -135,9 +135,9 @@ function checkAddresses(
   layout: ClusterLayout,
   own: readonly RecordWrite[],
 ): void {
-  const known = [id, ...Object.keys(peers), ...readAddresses(own).map((address) => address.id)]
+  const known = new Set([id, ...Object.keys(peers), ...readAddresses(own).map((address) => address.id)])
   const members = presentIn(layout).map((member) => layout.members[member] as Member)
-  const unknown = members.filter((member) => member.url === undefined && !known.includes(member.id))
+  const unknown = members.filter((member) => member.url === undefined && !known.has(member.id))
   if (
     unknown.length === 0 ||
     (layout.members[indexOf(layout, id)]?.url !== undefined && indexOf(layout, id) >= layout.founders.length)

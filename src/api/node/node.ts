@@ -4,7 +4,7 @@
 import type { Server } from 'node:http'
 import { setTimeout as delay } from 'node:timers/promises'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
-import { checkObject, shown } from '../../core/base/shape.ts'
+import { checkObject, errorFrom, shown } from '../../core/base/shape.ts'
 import {
   checkFields,
   checkTimeout,
@@ -662,7 +662,7 @@ export async function openNamed(given: NodeOptions, hosting: Hosting = {}): Prom
   try {
     node.dialPeers({})
     const waitMs = mayFound ? FIRST_START_BEATS * resolveCore(pickCore(options)).heartbeatMs : 0
-    const failure = await node.meet(waitMs).catch((error: unknown) => error)
+    const failure = await node.meet(waitMs).catch(errorFrom)
     const urls = Object.values(urlsOf(options.peers ?? {}))
     const other =
       mayFound && node.isMisplaced

@@ -58,7 +58,7 @@ async function ask(lost: readonly string[]): Promise<readonly string[]> {
 function mayLackWrites(definition: KeyspaceDefinition, before: ClusterLayout, ids: readonly string[]): boolean {
   const out = setOf(ids.map((id) => indexOf(before, id)))
   // Any member with keys may have stored a write in place of a replica.
-  if (definition.sloppy === true && (out & setOf(before.now.holders)) !== 0) return true
+  if (definition.sloppy === true && (out & setOf(before.now.holders)) !== 0n) return true
   return (
     new MovingKeys([definition], { ...before, next: before.now, isForced: true }).whyNotSealedBy(~out) !== undefined
   )

@@ -93,7 +93,8 @@ function advance(layout: ClusterLayout, next: Roles, { definitions, reached, rep
   return { ...rest, ...(isForced && copies && { copies }), now: next }
 }
 
-function withoutMove({ next: _, jointSince: __, ...rest }: ClusterLayout): ClusterLayout {
+function withoutMove(layout: ClusterLayout): ClusterLayout {
+  const { next: _, jointSince: __, ...rest } = layout
   return rest
 }
 

@@ -271,7 +271,7 @@ export class Reconfiguration {
     this.#highestBallot = Math.max(this.#highestBallot, answer.promised)
     if (answer.why !== '') this.#refusal = `${nameIn(membership, acceptor)}: ${answer.why}`
     if (round.answered(answer, acceptor)) return this.#ask(round, now, step)
-    const { chosen, isLost } = round as LayoutRound
+    const { chosen, isLost } = round
     if (chosen !== undefined) return step.send(index, { kind: 'layout-chosen', layout: chosen })
     if (!isLost) return
     const pauseBeats = this.#refusal === '' ? LOOK_BEATS * 4 * random.fraction() : IDLE_BEATS

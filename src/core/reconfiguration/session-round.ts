@@ -42,8 +42,9 @@ class SessionRound {
     const last = peers.map((peer) => this.#antiEntropy.lastSessions.get(peer))
     const missing = peers.find((_, at) => (last[at]?.sequence ?? -1) < from)
     if (missing !== undefined) return this.#antiEntropy.exchangesWith(missing) ? 'running' : 'failed'
-    const counts = ['done', ...(this.#among === 'all' ? [] : ['unreachable'])]
-    return last.every((session) => counts.includes(session?.outcome ?? '')) ? 'done' : 'failed'
+    const counts = (outcome = ''): boolean =>
+      outcome === 'done' || (outcome === 'unreachable' && this.#among === 'reachable')
+    return last.every((session) => counts(session?.outcome)) ? 'done' : 'failed'
   }
 }
 

@@ -43,8 +43,8 @@ export class RemovedFounders {
     const { founders, now } = membership.layout
     const removed = founders.filter(({ id }) => indexOf(membership, id) < 0)
     const tells = removed.length >= majorityOf(founders.length) && now.voters.slice(0, TELLERS).includes(local)
-    const inUse = now.holders.map((holder) => addressOf(membership.members[holder]?.id ?? ''))
-    const urls = tells ? removed.map(({ id }) => addressOf(id)).filter((url) => url !== '' && !inUse.includes(url)) : []
+    const inUse = new Set(now.holders.map((holder) => addressOf(membership.members[holder]?.id ?? '')))
+    const urls = tells ? removed.map(({ id }) => addressOf(id)).filter((url) => url !== '' && !inUse.has(url)) : []
     if (String(urls) === String([...this.#dialers.keys()])) return
     const pauseMs = Math.max(1, Math.round(TRY_BEATS * heartbeatMs))
     this.#dial(urls, { backoffMsMin: pauseMs, backoffMsMax: pauseMs })

@@ -331,7 +331,7 @@ const layout = fc
     removed(moved(GROWN, { holders: [3], voters: [3] }), 0),
   )
   .chain((one) => whole.map((number) => ({ ...one, number })))
-const members = fc.array(fc.nat({ max: MEMBERS_MAX - 1 })).map(setOf)
+const memberSet = fc.array(fc.nat({ max: MEMBERS_MAX - 1 })).map(setOf)
 const ids = fc.array(processName, { maxLength: 3 })
 const urls = fc.array(text, { maxLength: 3 })
 const layoutWish: fc.Arbitrary<LayoutWish> = fc.oneof(
@@ -448,7 +448,7 @@ export const anyRequest: fc.Arbitrary<Exclude<WireMessage, AnyAnswer>> = fc.oneo
     id: whole,
     succession,
     binds: fc.boolean(),
-    informed: members,
+    informed: memberSet,
   }),
   fc.record({ kind: kind('advance'), id: whole, stage: fc.constantFrom(...STAGES) }),
   fc.record({ kind: kind('inform-members'), additions }),
@@ -589,7 +589,7 @@ export const anyAnswer: fc.Arbitrary<AnyAnswer> = fc.oneof(
     id: whole,
     number: whole,
     incarnation: whole,
-    reaches: members,
+    reaches: memberSet,
     isDone: fc.boolean(),
     isWhole: fc.boolean(),
     hasHints: fc.boolean(),
