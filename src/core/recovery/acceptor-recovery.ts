@@ -333,16 +333,17 @@ export class AcceptorQuorum {
 
   /**
    * Registers may be on other members than before. In keyspaces in which this replica votes these count for the recovery quorum:
-   * no round can have counted both a lost vote and a member that did not have the key then.
+   * no round can have counted both a lost vote and a member that did not have the key then. So does this replica, which may be left
+   * alone with a key.
    */
   membersChanged(step: Step): void {
-    const { acceptorRecovery, quorums, peers, index } = this.#config
+    const { acceptorRecovery, quorums, peers } = this.#config
     const others = this.#registers.filter(([, definition]) => !this.isComplete(definition))
     quorums.forget()
     this.#complete.clear()
     if (acceptorRecovery.birth === 0) return
     const abstains = others.map(([fingerprint]) => fingerprint)
-    for (const member of peers.keys()) if (member !== index) acceptorRecovery.admit(member, abstains, step)
+    for (const member of peers.keys()) acceptorRecovery.admit(member, abstains, step)
   }
 
   /** What is lost is given up: this replica votes again with what it has. */
@@ -386,7 +387,7 @@ export class AcceptorQuorum {
     let isComplete = this.#complete.get(definition)
     if (isComplete === undefined) {
       const members = acceptorRecovery.quorumOf(definitionFingerprint(definition))
-      // It counts itself only after `giveUp`.
+      // It counts itself only after `giveUp`, and where it voted when keys moved.
       isComplete = isIn(members, this.#config.index) || quorums.of(definition).isAcceptorQuorum(members)
       this.#complete.set(definition, isComplete)
     }
