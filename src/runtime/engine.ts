@@ -120,6 +120,8 @@ export class Engine {
   readonly #step = new Step()
   readonly #outboxes = new Map<Address, Outbox>()
   readonly #broadcasts: Broadcasts
+  /** Those in which a frame was begun in this turn. */
+  readonly #filled: Outbox[] = []
   readonly #addresses = new Map<Link, Address>()
   readonly #gatekeeper: Gatekeeper
   readonly #successions: SuccessionKeeper
@@ -163,7 +165,8 @@ export class Engine {
       refuse: config.onNamesake,
     })
     const { epoch, members } = config.membership
-    for (let index = 0; index < members.length; index++) this.#outboxes.set(index, new Outbox(epoch))
+    for (let index = 0; index < members.length; index++)
+      this.#outboxes.set(index, new Outbox(epoch, undefined, this.#filled))
     const freeAfterMs = config.keepsPlacesMs ?? 0
     this.#silences = new Silences({ replicas: members.length, freeAfterMs, nowMs: this.system.steadyMs() })
     this.#successions = new SuccessionKeeper({
@@ -201,7 +204,7 @@ export class Engine {
     const { before, gone } = change
     for (const member of membership.members.keys()) {
       if (member < before.members.length && !gone.includes(member)) continue
-      if (!this.#outboxes.has(member)) this.#outboxes.set(member, new Outbox(membership.epoch))
+      if (!this.#outboxes.has(member)) this.#outboxes.set(member, new Outbox(membership.epoch, undefined, this.#filled))
       this.#silences.added(member, this.system.steadyMs())
     }
     this.#successions.forget(gone)
@@ -542,7 +545,7 @@ export class Engine {
   /** A member or (-1) a client dialed this process: requests come from there, answers go back. */
   accepted(link: Link, memberIndex: number): void {
     const address = this.#nextAddress++
-    const outbox = new Outbox(this.#config.membership.epoch, link)
+    const outbox = new Outbox(this.#config.membership.epoch, link, this.#filled)
     if (!this.#layouts.greet(outbox, false) || !this.#successions.greet(outbox, false)) return
     if (link.client !== undefined && !this.#clients.came(link.client, link, outbox)) return
     this.#outboxes.set(address, outbox)
@@ -721,7 +724,9 @@ export class Engine {
 
   #flush(): void {
     this.#broadcasts.send()
-    for (const outbox of this.#outboxes.values()) if (outbox.waiting) outbox.flush()
+    const filled = this.#filled
+    for (let i = 0; i < filled.length; i++) (filled[i] as Outbox).flush()
+    while (filled.length > 0) filled.pop()
   }
 
   /** Never throws: what cannot be packed is lost, as a message may be on its way. */
@@ -824,7 +829,7 @@ export class Engine {
   readonly #tick = (): void => {
     this.#timerAtMs = Infinity
     if (this.#stopped) return
-    this.#gatekeeper.tick(performance.now())
+    this.#gatekeeper.tick(performance.now(), this.#config.coordinator.peers.restMs)
     const { membership, onNotice } = this.#config
     for (const notice of this.duties.look(this.system.steadyMs())) onNotice(notice)
     this.#feed((coordinator, now, step) => {

@@ -309,7 +309,7 @@ export class Coordinator {
   #hold(operation: Operation, now: Now, step: Step): void {
     if (this.#held.size === 0) {
       this.#window.needed(now.monoMs)
-      this.#ping(now, step)
+      this.#ping('all', now, step)
     }
     this.#held.add(operation)
     const leftMs = operation.deadlineMs - now.monoMs
@@ -664,7 +664,7 @@ export class Coordinator {
   /** Deadlines, hedges, heartbeats. */
   tick(now: Now, step: Step): void {
     this.#clock.watch(now)
-    if (this.#peers.pingDue(now.monoMs, step)) this.#ping(now, step)
+    if (this.#peers.pingDue(now.monoMs, step)) this.#ping(this.#held.size > 0 ? 'all' : 'due', now, step)
     this.#resume(now, step)
     this.#plainCalls.tick(now, step)
     let refusals = 0
@@ -764,10 +764,11 @@ export class Coordinator {
     this.#giveTurn(operation, (turn) => operation.refused(position, answer.code, turn), now, step)
   }
 
-  #ping(now: Now, step: Step): void {
+  #ping(whom: 'all' | 'due', now: Now, step: Step): void {
     const { membership, local } = this.#config
     for (let replica = 0; replica < membership.members.length; replica++) {
-      if (replica !== local && isPresent(membership, replica)) this.#pingOne(replica, now, step)
+      if (replica === local || !isPresent(membership, replica)) continue
+      if (whom === 'all' || !this.#peers.isResting(replica, now.monoMs)) this.#pingOne(replica, now, step)
     }
   }
 

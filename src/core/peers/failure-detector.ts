@@ -8,6 +8,8 @@
  *
  * An unreachable replica can be *expected*: its link is being established, or it was heard again after a silence.
  * Calls that need it wait for it. A replica that has been silent for two heartbeats is not expected.
+ *
+ * In a large cluster a replica that answers is pinged less often, and all limits are longer by that pause (`restMsFor`).
  */
 import type { Reachability } from '../protocol/notice.ts'
 
@@ -18,6 +20,29 @@ export interface FailureDetectorOptions {
 }
 
 const SMOOTHING = 1 / 8
+/** So many others are pinged in half a heartbeat. */
+const PINGS_MAX = 30
+/** Links that bring nothing are closed after `idleMsMax`, of which the default has room for this. */
+const REST_MS_MAX = 2_000
+
+/** In how many half heartbeats a process gets round all members. 1 for up to 31. */
+export function turnsFor(members: number): number {
+  return Math.max(1, Math.ceil((members - 1) / PINGS_MAX))
+}
+
+/**
+ * How much longer than half a heartbeat a replica that has answered waits for its next ping. Pongs tell clocks, and two
+ * heartbeats more have to fit into the age that a message may have (tombstones/message-age.ts).
+ */
+export function restMsFor(
+  members: number,
+  options: { readonly heartbeatMs: number; readonly horizonMs?: number },
+): number {
+  const { heartbeatMs, horizonMs = 0 } = options
+  const roomMs = Math.min(REST_MS_MAX, horizonMs === 0 ? Infinity : horizonMs / 4 - 2 * heartbeatMs)
+  const turnMs = heartbeatMs / 2
+  return turnMs * Math.max(0, Math.min(turnsFor(members) - 1, Math.floor(roomMs / turnMs)))
+}
 
 export class FailureDetector {
   readonly heartbeatMs: number
@@ -33,10 +58,22 @@ export class FailureDetector {
   #checkedAt = -Infinity
   /** The pauses of this process since the last ping. */
   #forgivenMs = 0
+  #restMs = 0
 
   constructor({ replicas, heartbeatMs }: FailureDetectorOptions) {
     this.heartbeatMs = heartbeatMs
     for (let replica = 0; replica < replicas; replica++) this.add()
+  }
+
+  /** After so long without an answer a replica is unreachable. */
+  get silenceMsMax(): number {
+    return 2 * this.heartbeatMs + this.#restMs
+  }
+
+  /** Replicas are pinged with this pause from now on. What was a longer one does not count as silence. */
+  rest(restMs: number, nowMs: number): void {
+    if (restMs < this.#restMs) this.forgive(this.#restMs - restMs, nowMs)
+    this.#restMs = restMs
   }
 
   /** A member was added. */
@@ -65,7 +102,7 @@ export class FailureDetector {
 
   /** A message arrived from the replica. */
   heard(replica: number, nowMs: number): void {
-    const isBack = nowMs - (this.#heardAt[replica] as number) >= 2 * this.heartbeatMs
+    const isBack = nowMs - (this.#heardAt[replica] as number) >= this.silenceMsMax
     if (isBack) this.expect(replica, Math.max(this.#expectedUntil[replica] as number, nowMs + 2 * this.heartbeatMs))
     this.#heardAt[replica] = nowMs
   }
@@ -137,7 +174,7 @@ export class FailureDetector {
   /** Whether requests can be sent to the replica: its state is `reachable` or `late`. */
   usable(replica: number, nowMs: number): boolean {
     if (!(this.#linked[replica] as boolean)) return false
-    const isFresh = nowMs - (this.#reachedAt[replica] as number) < 2 * this.heartbeatMs
+    const isFresh = nowMs - (this.#reachedAt[replica] as number) < this.silenceMsMax
     return isFresh || nowMs - (this.#answeredAt[replica] as number) < this.heartbeatMs
   }
 
@@ -148,9 +185,9 @@ export class FailureDetector {
 
   state(replica: number, nowMs: number): Reachability {
     if (this.usable(replica, nowMs)) {
-      return nowMs - (this.#reachedAt[replica] as number) < 1.5 * this.heartbeatMs ? 'reachable' : 'late'
+      return nowMs - (this.#reachedAt[replica] as number) < 1.5 * this.heartbeatMs + this.#restMs ? 'reachable' : 'late'
     }
-    return nowMs - (this.#heardAt[replica] as number) < 2 * this.heartbeatMs ? 'one-way' : 'unreachable'
+    return nowMs - (this.#heardAt[replica] as number) < this.silenceMsMax ? 'one-way' : 'unreachable'
   }
 }
 

@@ -5,9 +5,9 @@ import { joinBirths, NO_BIRTHS, withoutBirths, type Births } from '../model/memb
 import { ALL_FEATURES } from '../protocol/features.ts'
 import type { Life, Pong } from '../protocol/message.ts'
 import type { Reachability } from '../protocol/notice.ts'
-import { FailureDetector } from './failure-detector.ts'
+import { FailureDetector, restMsFor } from './failure-detector.ts'
 import { ReachabilityNotices } from './reachability-notices.ts'
-import { isPresent } from '../model/membership/layout.ts'
+import { isPresent, presentIn } from '../model/membership/layout.ts'
 import { nameIn, type Membership } from '../model/membership/membership.ts'
 import type { PreferenceList } from '../model/membership/placement.ts'
 import type { Step } from '../protocol/step.ts'
@@ -58,7 +58,7 @@ export interface PeersConfig {
   readonly local: number
   /** The incarnation and run of that replica. */
   readonly life: Life | undefined
-  readonly options: { readonly heartbeatMs: number }
+  readonly options: { readonly heartbeatMs: number; readonly horizonMs?: number }
 }
 
 /** The cached view of all preference lists with one order. */
@@ -88,6 +88,7 @@ export class Peers {
   readonly roundTrips: RoundTrips
   readonly #membership: Membership
   readonly #local: number
+  readonly #options: PeersConfig['options']
   readonly #detector: FailureDetector
   readonly #breaks: number[]
   readonly #lives: (Life | undefined)[]
@@ -108,10 +109,15 @@ export class Peers {
   #meanMs = 0
   #deviationMs = 0
   #pingAtMs = -Infinity
+  /** By replica: when the last ping was sent that it has answered over its present link. */
+  readonly #pongedMs: number[]
+  #restMs: number
   #births: Births = NO_BIRTHS
 
   constructor({ membership, local, life, options }: PeersConfig) {
     this.#membership = membership
+    this.#options = options
+    this.#restMs = restMsFor(presentIn(membership).length, options)
     this.names = membership.members.map(({ id }) => id)
     this.roundTrips = new RoundTrips()
     this.#lives = this.names.map((_, index) => (index === local ? life : undefined))
@@ -123,6 +129,7 @@ export class Peers {
     this.#outlook = new ReachabilityNotices(this.names)
     this.absences = this.names.map(() => undefined)
     this.#breaks = this.names.map(() => 0)
+    this.#pongedMs = this.names.map(() => -Infinity)
     this.#lackedAtMs = this.names.map(() => -Infinity)
     for (const index of this.names.keys()) {
       if (!isPresent(membership, index)) this.#renew(index)
@@ -137,6 +144,7 @@ export class Peers {
       if (index >= this.names.length || gone.includes(index)) this.#renew(index)
       this.#outlook.counts(index, this.#membership.layout.now.holders.includes(index))
     }
+    this.#restMs = restMsFor(presentIn(this.#membership).length, this.#options)
     this.#forgetBirths(gone)
     step.notices.push(...this.#outlook.look(this.#states))
   }
@@ -148,6 +156,7 @@ export class Peers {
     if (replica === this.#local) return
     this.#lives[replica] = isThere ? undefined : { incarnation: 0, run: 0 }
     this.#clocks[replica] = 0
+    this.#pongedMs[replica] = -Infinity
     this.#features[replica] = ALL_FEATURES
     this.#states[replica] ??= 'unreachable'
     this.#breaks[replica] = (this.#breaks[replica] ?? -1) + 1
@@ -256,6 +265,7 @@ export class Peers {
   /** A replica answered the ping of `sentAt`. */
   ponged(replica: number, { sentAt, clock, incarnation, run }: Pong, nowMs: number, step: Step): void {
     this.roundTrips.ponged(replica, nowMs - sentAt)
+    this.#pongedMs[replica] = sentAt
     const life = this.#lives[replica]
     const isSame = life?.run === run && life.incarnation === incarnation
     if (!isSame) this.#lives[replica] = { incarnation, run }
@@ -294,6 +304,7 @@ export class Peers {
 
   linked(replica: number, up: boolean, nowMs: number, step: Step): void {
     this.#detector.linked(replica, up, nowMs)
+    this.#pongedMs[replica] = -Infinity
     if (!up) (this.#breaks[replica] as number)++
     if (up) this.#pingAtMs = -Infinity
     if (up) this.absences[replica] = undefined
@@ -332,18 +343,31 @@ export class Peers {
     if (told !== undefined) return told
     if (this.expected(replica, nowMs)) return 'the link is being established'
     if (this.#detector.state(replica, nowMs) === 'one-way') return 'its messages arrive, but it does not answer'
-    return `it has not answered for two heartbeats (${2 * this.#detector.heartbeatMs} ms)`
+    const { silenceMsMax } = this.#detector
+    return `it has not answered for ${this.#restMs === 0 ? `two heartbeats (${silenceMsMax} ms)` : `${silenceMsMax} ms`}`
   }
 
   /** Whether the next pings are due. */
   pingDue(nowMs: number, step: Step): boolean {
     this.#detector.check(nowMs)
+    this.#detector.rest(this.#restMs, nowMs)
     const isDue = nowMs >= this.#pingAtMs
     if (isDue) this.#detector.ticked(this.#pingAtMs, nowMs)
     for (let replica = 0; replica < this.names.length; replica++) this.#tell(replica, nowMs, step)
     if (!isDue) return false
     this.#pingAtMs = nowMs + this.#detector.heartbeatMs / 2
     return true
+  }
+
+  /** How much longer than half a heartbeat a replica that has answered waits for its next ping. */
+  get restMs(): number {
+    return this.#restMs
+  }
+
+  /** Whether a replica is left out of the pings that are due. One that owes an answer never is. */
+  isResting(replica: number, nowMs: number): boolean {
+    const sinceMs = nowMs - (this.#pongedMs[replica] as number)
+    return this.#restMs > 0 && sinceMs < this.#restMs + this.#detector.heartbeatMs / 4
   }
 
   get wakeAtMs(): number {

@@ -58,13 +58,19 @@ export class DuplicateIds<Link> {
   #beat = 0
   #beatAtMs = -Infinity
   #count = 0
+  #restBeats = 0
 
   constructor({ heartbeatMs }: { readonly heartbeatMs: number }) {
     this.#beatMs = heartbeatMs / 2
   }
 
-  /** The host calls this at least twice in a heartbeat. */
-  tick(nowMs: number): void {
+  /**
+   * The host calls this at least twice in a heartbeat.
+   *
+   * @param restMs by how much pings are further apart than that
+   */
+  tick(nowMs: number, restMs = 0): void {
+    this.#restBeats = restMs / this.#beatMs
     if (nowMs - this.#beatAtMs < this.#beatMs) return
     this.#beatAtMs = nowMs
     this.#beat++
@@ -137,7 +143,7 @@ export class DuplicateIds<Link> {
     if (resident === undefined || isUnknown) return this.#bySeniority(claim)
     if (!isOther(claim, resident)) return 'pass'
     if (resident.provenAtMs >= claim.sinceMs) return 'refuse'
-    const isSilent = this.#beat - resident.provenBeat > SILENT_BEATS
+    const isSilent = this.#beat - resident.provenBeat > SILENT_BEATS + this.#restBeats
     return isSilent || this.#beat - claim.sinceBeat > SILENT_BEATS ? 'pass' : 'wait'
   }
 
@@ -156,7 +162,7 @@ export class DuplicateIds<Link> {
     const hasElder = [...this.#claims.values()].some((other) => {
       if (resident !== undefined && isOther(other, resident)) return false
       const isElder = other.replica === claim.replica && other.order < claim.order
-      return isElder && differ(other, claim) && this.#beat - other.heardBeat <= SILENT_BEATS
+      return isElder && differ(other, claim) && this.#beat - other.heardBeat <= SILENT_BEATS + this.#restBeats
     })
     if (!hasElder) return 'pass'
     return this.#beat - claim.cameBeat > UNDECIDED_BEATS ? 'refuse' : 'wait'

@@ -31,6 +31,7 @@ import { type LayoutChange, type Membership, nameIn } from '../model/membership/
 import { votersOf } from '../model/membership/voters.ts'
 import { majorityOf } from '../model/quorum/quorum.ts'
 import type { RecordWrite } from '../model/records/record.ts'
+import { turnsFor } from '../peers/failure-detector.ts'
 import { Gathering } from './range-catch-up.ts'
 import { LostRegistrations } from './lost-registrations.ts'
 import { MemberHistory } from './member-history.ts'
@@ -549,7 +550,7 @@ export class Recovery {
     if (peer.isPending) return heartbeatMs / 4
     if (this.#gathering !== undefined) return heartbeatMs / 20
     if (peer.bootCounter !== this.#self.bootCounter || this.#needsSessions || !recalls) return heartbeatMs / 2
-    return REFRESH_BEATS * heartbeatMs
+    return REFRESH_BEATS * heartbeatMs * turnsFor(this.#config.membership.layout.now.holders.length)
   }
 
   #announce(index: number, peer: PeerProgress, now: Now, step: Step): void {

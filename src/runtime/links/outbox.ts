@@ -34,6 +34,7 @@ export class Outbox {
   dropped = 0
   readonly #writer = new ByteWriter()
   readonly #epoch: number
+  readonly #filled: Outbox[] | undefined
   #messages = 0
   #lastStart = 0
   /** Where the last joined answer of the frame begins, and for which writes it is. */
@@ -41,7 +42,9 @@ export class Outbox {
   #firstJoined = 0
   #afterJoined = -1
 
-  constructor(epoch: number, link?: Link) {
+  /** @param filled it adds itself there with each frame that it begins, so that its owner need not ask all */
+  constructor(epoch: number, link?: Link, filled?: Outbox[]) {
+    this.#filled = filled
     this.#epoch = epoch
     this.link = link
     this.#writer.omitsExpiry = link !== undefined && (link.features & FEATURES.expiringRegisters) === 0
@@ -54,10 +57,6 @@ export class Outbox {
   set link(link: Link | undefined) {
     this.#link = link
     this.#writer.omitsRuns = link !== undefined && (link.features & FEATURES.dotRuns) === 0
-  }
-
-  get waiting(): boolean {
-    return this.#messages > 0
   }
 
   /** Throws for a message that cannot be packed: nothing of it stays in the frame, and it counts as dropped. */
@@ -91,7 +90,10 @@ export class Outbox {
 
   /** For a message that the caller packs itself: `end` follows, or `takeBack`. */
   begin(): ByteWriter {
-    if (this.#messages === 0) writeFrameHead(this.#writer, this.#epoch)
+    if (this.#messages === 0) {
+      writeFrameHead(this.#writer, this.#epoch)
+      this.#filled?.push(this)
+    }
     this.#lastStart = this.#writer.length
     this.#messages++
     return this.#writer

@@ -25,8 +25,8 @@ export class Gatekeeper {
     this.#namesakes = new DuplicateIds(config)
   }
 
-  tick(nowMs: number): void {
-    this.#namesakes.tick(nowMs)
+  tick(nowMs: number, restMs: number): void {
+    this.#namesakes.tick(nowMs, restMs)
   }
 
   /** The link that this process dialed to a replica came up, or went (`undefined`). */

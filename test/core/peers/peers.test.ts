@@ -254,3 +254,39 @@ describe('pings', () => {
     expect(subject.pingDue(interval + 2, step)).toBe(false)
   })
 })
+
+describe('pings in a large cluster', () => {
+  /** Ticks through 12 heartbeats, in which all answer at once; member 1 only until `silentAtMs`. */
+  function run(members: number, { silentAtMs = Infinity, horizonMs = 0 } = {}): { pings: number; goneAtMs?: number } {
+    const all = membershipOf(Array.from({ length: members }, (_, at) => ({ id: `m${at}`, zone: '' })))
+    const options = { heartbeatMs: HEARTBEAT, horizonMs }
+    const [subject, step] = [new Peers({ membership: all, local: 0, life: LIFE, options }), new Step()]
+    let pings = 0
+    for (let nowMs = 0; nowMs < 12 * HEARTBEAT; nowMs += HEARTBEAT / 2) {
+      subject.pingDue(nowMs, step)
+      for (let replica = 1; replica < members; replica++) {
+        if (nowMs > 0 && subject.state(replica, nowMs) !== 'reachable' && replica > 1) throw new Error('it answers')
+        if (subject.isResting(replica, nowMs)) continue
+        pings++
+        if (replica > 1 || nowMs < silentAtMs) ponged(subject, replica, { sentAtMs: nowMs, nowMs }, step)
+      }
+      if (!subject.usable(1, nowMs)) return { pings, goneAtMs: nowMs }
+    }
+    return { pings }
+  }
+
+  test.each([32, 61, 62, 100, 128])('%i members: no more than with 31, and all stay reachable', (members) => {
+    expect(run(31)).toEqual({ pings: 30 * 24 })
+    const { pings, goneAtMs } = run(members)
+    expect(pings).toBeLessThanOrEqual(30 * 24)
+    expect(goneAtMs).toBeUndefined()
+  })
+
+  test('a silence is noticed later by the longer pause', () => {
+    expect([31, 100].map((members) => run(members, { silentAtMs: 1 }).goneAtMs)).toEqual([200, 350])
+  })
+
+  test('the shortest horizon: clocks are asked for twice in each heartbeat', () => {
+    expect(run(100, { horizonMs: 8 * HEARTBEAT }).pings).toBe(99 * 24)
+  })
+})

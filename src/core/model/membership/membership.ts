@@ -5,7 +5,7 @@ import { invalid } from '../../base/errors.ts'
 import { MEMBERS_MAX } from './member-set.ts'
 import { fingerprint } from '../../base/hash.ts'
 import { shown } from '../../base/shape.ts'
-import { firstLayout, isPresent, rolesInUse, type ClusterLayout, type Member } from './layout.ts'
+import { firstLayout, presentIn, rolesInUse, type ClusterLayout, type Member } from './layout.ts'
 
 export interface Membership {
   /** Replaced by `adopt`, so whatever was derived from it can be derived anew. */
@@ -90,9 +90,18 @@ export function adopt(membership: Membership, layout: ClusterLayout): LayoutChan
   }
 }
 
+/** The sender of each frame is looked up here. */
+const INDEXES = new WeakMap<readonly Member[], ReadonlyMap<string, number>>()
+
 /** The index of a replica; -1 if it is not a member, or no longer. */
 export function indexOf(membership: Pick<Membership, 'members'>, id: string): number {
-  return membership.members.findIndex((member, index) => member.id === id && isPresent(membership, index))
+  const { members } = membership
+  let indexes = INDEXES.get(members)
+  if (indexes === undefined) {
+    indexes = new Map(presentIn(membership).map((index) => [(members[index] as Member).id, index]))
+    INDEXES.set(members, indexes)
+  }
+  return indexes.get(id) ?? -1
 }
 
 /** The id of the replica with this index. */

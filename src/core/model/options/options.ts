@@ -239,6 +239,9 @@ export interface CoreOptions {
   /**
    * A replica that has not answered for two heartbeats counts as unreachable; it is pinged twice in each: 1,000 ms by
    * default.
+   *
+   * Each further 30 members beyond 31 put half a heartbeat more between pings, 2,000 ms at most, and a silence is noticed
+   * that much later. `transport.idleMsMax` has to leave room for it.
    */
   readonly heartbeatMs?: number
   /** How far ahead of a replica's clock the timestamp of an `lww` write can be: 10,000 ms by default. */
