@@ -1,6 +1,6 @@
 /** A cluster is given other members and other numbers of copies while calls go on. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { afterEach, expect, test } from 'vitest'
+import { afterEach, expect, test, vi } from 'vitest'
 import { connect, openNode, type Client, type Node, type NodeOptions, type Store } from '../../src/index.ts'
 import { until } from '../patience.ts'
 import { freePorts } from '../process/ports.ts'
@@ -52,12 +52,7 @@ async function start(id: string, more: Partial<NodeOptions> = {}): Promise<Node>
 
 async function found(ids: string, { started = ids } = {}): Promise<Node[]> {
   ports = await freePorts(IDS.length)
-  const peersOf = (id: string): [string, string][] =>
-    ids
-      .replace(id, '')
-      .split('')
-      .map((other) => [other, urlOf(other)])
-  return Promise.all(started.split('').map((id) => start(id, { peers: Object.fromEntries(peersOf(id)) })))
+  return Promise.all(started.split('').map((id) => start(id, peersOf(ids.replace(id, '')))))
 }
 
 const join = (ids: string, at: string): Promise<Node[]> =>
@@ -109,19 +104,49 @@ test('1, 3, 5, 3 and 1 members: no call fails, a lock stays held, and copies and
   expect(await later.withLock('nightly', (lock) => lock.token)).toBe(token + 1)
 })
 
-test('a directory that is opened with more peers: grows, and then survives the loss of its first member', async () => {
+const peersOf = (ids: string): Partial<NodeOptions> => ({
+  peers: Object.fromEntries(ids.split('').map((id) => [id, urlOf(id)])),
+})
+
+async function leaveData(): Promise<void> {
   const alone = await start('a')
   await fill(alone, 1)
   await alone.close()
-  const peersOf = (ids: string): Partial<NodeOptions> => ({
-    peers: Object.fromEntries(ids.split('').map((id) => [id, urlOf(id)])),
-  })
+}
+
+test.for([-1_000, 0, 30])(
+  'a directory that is opened with more peers, %i ms after them: grows, and survives the loss of its first member',
+  async (laterMs) => {
+    await leaveData()
+    const after = (ms: number, id: string): Promise<Node> =>
+      sleep(Math.max(0, ms)).then(() => start(id, peersOf('abc'.replace(id, ''))))
+    const [first, second] = await Promise.all([after(laterMs, 'a'), after(-laterMs, 'b'), after(-laterMs, 'c')])
+    await second.setMembers(['a', 'b', 'c'])
+    await first.close()
+    expect(await valuesOf(second)).toEqual([1])
+    await fill(second, 2)
+  },
+)
+
+test('peers that have begun without the directory: it warns, and they join when they are started again', async () => {
+  await leaveData()
+  const early = await Promise.all([start('b', peersOf('ac')), start('c', peersOf('ab'))])
+  const warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
   const first = await start('a', peersOf('bc'))
-  const [second] = await Promise.all([start('b', peersOf('ac')), start('c', peersOf('ab'))])
-  await second.setMembers(['a', 'b', 'c'])
-  await first.close()
-  expect(await valuesOf(second)).toEqual([1])
-  await fill(second, 2)
+  await until(() => warned.mock.calls.length > 0)
+  expect(warned.mock.calls[0]?.[0]).toMatch(/were started before it, as a cluster of their own/)
+  warned.mockRestore()
+  await Promise.all(early.map((node) => node.close()))
+  await Promise.all([start('b', peersOf('ac')), start('c', peersOf('ab'))])
+  await first.setMembers(['a', 'b', 'c'])
+  expect(await valuesOf(first)).toEqual([1])
+})
+
+test('a node that leaves itself out with others: its call ends well', async () => {
+  const [a] = (await found('abcde')) as [Node]
+  await fill(a, 1)
+  await a.setMembers(['c', 'd', 'e'])
+  expect(await valuesOf(await clientAt('e'))).toEqual([1])
 })
 
 test('another n: keys get so many copies, and those that moved away are freed', async () => {

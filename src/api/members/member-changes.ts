@@ -16,7 +16,7 @@ import type { Peers } from '../../core/peers/peers.ts'
 import { FEATURES } from '../../core/protocol/features.ts'
 import type { Wish, Wished } from '../../core/protocol/layout-message.ts'
 import { acceptorsOf } from '../../core/reconfiguration/layout-consensus.ts'
-import { isSettled } from '../../core/reconfiguration/plan.ts'
+import { hasReached, isSettled } from '../../core/reconfiguration/plan.ts'
 import type { Engine } from '../../runtime/engine.ts'
 import { checkSignal } from '../../runtime/system/abort-signals.ts'
 import { advertisedProblem } from '../../runtime/transport/advertised.ts'
@@ -68,7 +68,7 @@ export class MemberChanges {
     return this.#layout
   }
 
-  async add(id: string, options: AddOptions): Promise<void> {
+  async add(id: string, options: AddOptions, { looksThere = true } = {}): Promise<void> {
     const { secret, addressOf } = this.#config
     this.#check(`adding ${id}`, options, ['url', 'zone'], 'a new member')
     checkId(id, 'the id of a replica')
@@ -79,7 +79,7 @@ export class MemberChanges {
     if (zone === '' && this.#layout.founders[0]?.zone !== '') throw invalid('zone is missing: all members have one')
     const there = this.#ids.find((other) => other !== id && isSamePlace(addressOf(other), url))
     if (there !== undefined) throw invalid(`${url} is the address of replica ${there}: give that of ${id}`)
-    await this.#checkPlace(id, options)
+    if (looksThere) await this.#checkPlace(id, options)
     const urls = this.#layout.members.map((member) => addressOf(member.id))
     await this.wish({ kind: 'add', id, zone, url, isSpare: false, urls }, `${id} cannot be added`, options)
   }
@@ -112,7 +112,8 @@ export class MemberChanges {
     await this.wish({ kind: 'set', ids: wanted }, 'the members cannot be changed', options)
     const isOver = (layout: ClusterLayout): boolean => {
       if (String(layout.target.toSorted()) !== String(wanted.toSorted())) throw preempted(layout)
-      return isSettled(layout)
+      // The replica here can be removed before others are.
+      return isSettled(layout) || (this.#config.isClosed() && hasReached(layout))
     }
     await this.#until(isOver, 'the members go on changing', options, startedAtMs)
   }

@@ -1,16 +1,24 @@
 /**
  * With which layout a node opens: the one in its data, the one that follows from its options, or the one that members tell it.
  */
+import { setTimeout as delay } from 'node:timers/promises'
 import { invalid } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
 import { readAddresses } from '../../core/model/membership/addresses.ts'
 import { MEMBERS_MAX } from '../../core/model/membership/member-set.ts'
 import { presentIn, readLayout, type ClusterLayout, type Member } from '../../core/model/membership/layout.ts'
-import { indexOf, membershipOf } from '../../core/model/membership/membership.ts'
+import { indexOf, membershipFor, membershipOf } from '../../core/model/membership/membership.ts'
 import type { RecordWrite } from '../../core/model/records/record.ts'
 import { hasMetOthers } from '../../core/recovery/boot-counter.ts'
 import { registeredIn } from '../../core/registry/registered-keyspaces.ts'
-import { askToJoin, wasRemoved, type Introduced, type IntroductionPlan } from '../../runtime/membership/introduction.ts'
+import {
+  askForLayout,
+  askToJoin,
+  hasChanged,
+  wasRemoved,
+  type Introduced,
+  type IntroductionPlan,
+} from '../../runtime/membership/introduction.ts'
 import { readAdditions, withAdditions } from '../../runtime/upgrade/additions.ts'
 
 /** Where a replica is: its address, or the address with its zone. */
@@ -147,6 +155,31 @@ function checkAddresses(
     `the data in ${dataDir} is of a cluster with ${members.map((member) => member.id).join(', ')}, and the options do not say where ` +
       `${unknown.map((member) => member.id).join(', ')} can be reached. Start it with the \`peers\` that it had; setMembers changes the members`,
   )
+}
+
+/** How long a replica may take to add the `peers` that were started with it. */
+export const GROWTH_MS = 2_000
+const ASK_MS = 50
+
+/**
+ * For a replica without data whose peers refuse its options: the cluster that it is a member of all the same. One that has only
+ * members among these peers may be about to add it.
+ */
+export async function clusterWith(
+  { id, peers = {} }: MemberOptions,
+  assumed: ClusterLayout,
+  asking: FirstLayoutPlan['asking'],
+): Promise<Introduced | undefined> {
+  for (const endsAtMs = performance.now() + GROWTH_MS; performance.now() < endsAtMs; await delay(ASK_MS)) {
+    const told = await askForLayout({ ...asking, urls: Object.values(urlsOf(peers)), assumed })
+    if (told === undefined) return undefined
+    const { layout } = told
+    const member = layout.members[indexOf(layout, id)]
+    const isOther = membershipFor(layout).epoch !== membershipFor(assumed).epoch
+    if (member !== undefined) return hasChanged(told) && (isOther || member.since !== undefined) ? told : undefined
+    if (!isOther || !layout.target.every((other) => Object.hasOwn(peers, other))) return undefined
+  }
+  return undefined
 }
 
 /** The `peers` of which the cluster has never heard: it grows by them. */

@@ -70,7 +70,17 @@ import { placeFor } from '../../runtime/membership/take-over.ts'
 import { webSockets } from '../../runtime/transport/web-sockets.ts'
 import { drawIdentity, messageLimits, Wiring, type WiringConfig } from './wiring.ts'
 import { UnfinishedChanges } from './unfinished-alters.ts'
-import { assumedLayout, firstLayoutOf, isBound, memberOf, newPeers, urlOf, urlsOf, type Peer } from './first-layout.ts'
+import {
+  assumedLayout,
+  clusterWith,
+  GROWTH_MS,
+  firstLayoutOf,
+  isBound,
+  memberOf,
+  newPeers,
+  urlOf,
+  type Peer,
+} from './first-layout.ts'
 import { warnOfShortSecret } from '../../runtime/access/short-secret.ts'
 
 export interface NodeOptions extends CoreOptions {
@@ -657,24 +667,15 @@ export async function openNamed(given: NodeOptions, hosting: Hosting = {}): Prom
   const options = withAdvertise(given)
   const { network, place, told } = hosting
   const node = await prepareNode(options, undefined, network, { place, told })
-  const { layout, epoch } = node.membership
+  const { layout } = node.membership
   const mayFound = !node.isBound && told === undefined && layout.number === 0 && layout.members.length > 1
   try {
     node.dialPeers({})
     const waitMs = mayFound ? FIRST_START_BEATS * resolveCore(pickCore(options)).heartbeatMs : 0
     const failure = await node.meet(waitMs).catch(errorFrom)
-    const urls = Object.values(urlsOf(options.peers ?? {}))
     const other =
-      mayFound && node.isMisplaced
-        ? await askForLayout({ ...askingOf(options, { network }), urls, assumed: layout })
-        : undefined
-    const member =
-      other !== undefined && hasChanged(other) ? other.layout.members[indexOf(other.layout, options.id)] : undefined
-    if (
-      other !== undefined &&
-      member !== undefined &&
-      (member.since !== undefined || membershipFor(other.layout).epoch !== epoch)
-    ) {
+      mayFound && node.isMisplaced ? await clusterWith(options, layout, askingOf(options, { network })) : undefined
+    if (other !== undefined) {
       await node.close()
       return await openNamed(options, { ...hosting, told: other })
     }
@@ -698,15 +699,26 @@ function withAdvertise(options: NodeOptions): NodeOptions {
   }
 }
 
-/** Adds the `peers` that are no members yet. It waits for that only if no other member has to agree. */
+/**
+ * Adds the `peers` that are no members yet. It waits for that only if no other member has to agree. Those that start at the same
+ * time may answer as a new cluster for a moment (`clusterWith`).
+ */
 async function grow(node: Node, options: NodeOptions): Promise<void> {
   const { layout } = node.membership
+  const coming = newPeers(options, layout)
   const adding = (async (): Promise<void> => {
-    for (const [id, peer] of newPeers(options, layout)) {
+    for (const [id, peer] of coming) {
       const { zone } = memberOf(id, peer)
-      await node.addMember(id, { url: urlOf(peer), ...(zone !== '' && { zone }) })
+      await node.memberChanges.add(id, { url: urlOf(peer), ...(zone !== '' && { zone }) }, { looksThere: false })
     }
   })().catch((error: unknown) => warn(error as QuorateError))
+  const look = (): void => {
+    if (!node.isMisplaced) return
+    warn(
+      invalid(`peers of ${node.id} were started before it, as a cluster of their own: start them again without data`),
+    )
+  }
+  if (coming.length > 0) setTimeout(look, 2 * GROWTH_MS).unref()
   if (layout.now.holders.length === 1) await adding
 }
 

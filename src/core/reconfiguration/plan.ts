@@ -20,10 +20,14 @@ export type PlanStep = ClusterLayout | string
 
 /** Whether there is nothing left to do. */
 export function isSettled(layout: ClusterLayout): boolean {
-  const { members, target, now, next, copies } = layout
-  const isReached = target.length === now.holders.length && now.holders.every((at) => isWanted(layout, at))
-  const isLeaving = presentIn(layout).some((member) => members[member]?.isLeaving === true)
-  return isReached && next === undefined && copies === undefined && !isLeaving
+  return hasReached(layout) && presentIn(layout).every((member) => layout.members[member]?.isLeaving !== true)
+}
+
+/** Whether the keys are where they are to be. */
+export function hasReached(layout: ClusterLayout): boolean {
+  const { target, now, next, copies } = layout
+  const hasHolders = target.length === now.holders.length && now.holders.every((at) => isWanted(layout, at))
+  return hasHolders && next === undefined && copies === undefined
 }
 
 /** For a layout that is not settled. */
