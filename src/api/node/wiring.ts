@@ -342,8 +342,11 @@ export class Wiring {
     const asOf = (index: number, sinceMs: number, nowMs: number): number => peers.asOf(index, sinceMs, nowMs)
     return new Replica({
       index: local,
+      // The first tick is before there is an engine.
       hasGone:
-        this.#config.keepsPlacesMs === undefined ? undefined : (member, nowMs) => this.engine.hasGone(member, nowMs),
+        this.#config.keepsPlacesMs === undefined
+          ? undefined
+          : (member, nowMs) => (this.engine as Engine | undefined)?.hasGone(member, nowMs) === true,
       whoLacks: (feature) => this.#whoLacks(feature),
       life,
       membership,
