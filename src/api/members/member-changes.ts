@@ -68,7 +68,11 @@ export class MemberChanges {
     return this.#layout
   }
 
-  async add(id: string, options: AddOptions, { looksThere = true } = {}): Promise<void> {
+  async add(
+    id: string,
+    options: AddOptions,
+    { looksThere = true }: { readonly looksThere?: boolean } = {},
+  ): Promise<void> {
     const { secret, addressOf } = this.#config
     this.#check(`adding ${id}`, options, ['url', 'zone'], 'a new member')
     checkId(id, 'the id of a replica')
