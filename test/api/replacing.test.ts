@@ -86,6 +86,7 @@ test('all replicas, one after the other: nothing is lost, and the first processe
   }
   expect(await carts.get('k')).toBe(1)
   expect(await accounts.get('k')).toBe(2)
+  await client.map<number>('younger', { mode: 'cp' }).set('k', 3)
   expect(Object.values(client.status().replicas).map(({ process }) => process)).toEqual(['a-2', 'b-2', 'c-2'])
   const error = await errorOf(cluster.start('a', { at: 0 }))
   expect(error).toMatchObject({ code: 'QUORATE_INVALID_OPTION' })

@@ -558,4 +558,26 @@ export const REGRESSIONS: readonly Regression[] = [
     options: { nemesis: { permanent: false, adds: true, leaves: false, voterLeaves: true } },
     showed: "the simulator threw where a map's write is refused: its level named a replica that no longer had the key",
   },
+  {
+    seed: 675,
+    mode: 'cp',
+    options: {
+      replicas: 3,
+      keyspace: { n: 3, r: 2, w: 2, sloppy: false, mode: 'cp', leader: false },
+      workload: { durationMs: 40_000, transfers: false },
+      nemesis: { replaced: 3, permanent: false, targets: 2, fewest: 3 },
+    },
+    showed: 'a spare process was replaced, its member got keys, and it accepted a change beside its successor',
+  },
+  {
+    seed: 711,
+    mode: 'cp',
+    options: {
+      replicas: 5,
+      keyspace: { n: 5, r: 3, w: 3, sloppy: false, mode: 'cp', leader: false },
+      workload: { durationMs: 40_000, transfers: false },
+      nemesis: { replaced: 3, permanent: false, targets: 4, fewest: 3 },
+    },
+    showed: 'two replicas that had once been replaced waited for each other in a keyspace that was created later',
+  },
 ]

@@ -349,6 +349,7 @@ export class Wiring {
           : (member, nowMs) => (this.engine as Engine | undefined)?.hasGone(member, nowMs) === true,
       whoLacks: (feature) => this.#whoLacks(feature),
       life,
+      succession: identity.succession,
       membership,
       records: storage,
       own: storage.own(),

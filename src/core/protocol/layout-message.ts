@@ -25,7 +25,13 @@ export type Wish =
   | { readonly kind: 'set'; readonly ids: readonly string[] }
   | { readonly kind: 'copies'; readonly keyspace: number; readonly n: number }
   /** `isFirst`: it knows of no earlier data of its own, which only a member without keys is believed. */
-  | { readonly kind: 'record'; readonly id: string; readonly incarnation: number; readonly isFirst: boolean }
+  | {
+      readonly kind: 'record'
+      readonly id: string
+      readonly incarnation: number
+      readonly succession: number
+      readonly isFirst: boolean
+    }
   /** The members that cannot be reached are given up. */
   | { readonly kind: 'recover'; readonly lost: readonly string[] }
 

@@ -62,8 +62,11 @@ function whyNotReady(layout: ClusterLayout, id: string, { reached, reports }: Pl
   if (member < 0) return `${id} has not been started`
   if (layout.now.holders.includes(member)) return undefined
   if (!isIn(reached, member)) return `${id} cannot be reached at ${layout.members[member]?.url}`
-  if (hasRole(layout, member)) return undefined
   const own = reports.get(member)
+  // A move is taken back for one with other data. Few members had to know if its process was replaced, and the layout tells all.
+  if (own !== undefined && own.incarnation !== layout.members[member]?.incarnation && layout.former === undefined)
+    return `${id} is starting`
+  if (hasRole(layout, member)) return undefined
   if (own === undefined || own.incarnation !== layout.members[member]?.incarnation) return `${id} is starting`
   const apart = layout.now.holders.find((holder) => {
     const other = reports.get(holder)

@@ -29,6 +29,7 @@ import { granting, spareWish, type WishFacts } from './wishes.ts'
 
 export interface ReconfigurationConfig extends MoveConfig {
   readonly life: Life
+  readonly succession?: number | undefined
   /** The replica's own records at the start. */
   readonly own: readonly RecordWrite[]
   readonly random: Random
@@ -52,6 +53,8 @@ const TURN_BEATS = 5
 const CALM_BEATS = 0.25
 /** How long a member can be silent during a move, before the move goes on without it or is taken back. */
 const SILENT_BEATS = 2
+/** It doubles with each move that is taken back, so that one gets through on a network that loses many messages. */
+const SILENT_BEATS_MAX = 16
 
 export class Reconfiguration {
   readonly #config: ReconfigurationConfig
@@ -59,6 +62,7 @@ export class Reconfiguration {
   readonly #reports = new Map<number, Surveyed>()
   /** By member: when it could last be reached. */
   readonly #reachedAtMs: number[] = []
+  #silentBeats = SILENT_BEATS
   #move: MoveStep | undefined
   #round: LayoutRound | undefined
   /** The wish for which the round is. */
@@ -89,7 +93,11 @@ export class Reconfiguration {
   }
 
   /** The membership has a later layout. */
-  reconfigured({ hasMoved }: LayoutChange, step: Step): void {
+  reconfigured({ before, hasMoved }: LayoutChange, step: Step): void {
+    const { now, next, target } = this.#layout
+    if (JSON.stringify([now, target]) !== JSON.stringify([before.now, before.target])) this.#silentBeats = SILENT_BEATS
+    else if (next === undefined && before.next !== undefined)
+      this.#silentBeats = Math.min(SILENT_BEATS_MAX, 2 * this.#silentBeats)
     if (hasMoved) this.#move = this.#layout.next && new MoveStep(this.#config)
     this.#reports.clear()
     this.#round = this.#sinceMs = undefined
@@ -135,12 +143,14 @@ export class Reconfiguration {
 
   /** To have its incarnation recorded; or, where processes have no names, to let a spare one take over from one that has gone. */
   #ownWish(nowMs: number): Wish | undefined {
-    const { index, membership, life, recovery, hasGone } = this.#config
+    const { index, membership, life, succession = 0, recovery, hasGone } = this.#config
     const { layout } = membership
     const isFirst = !recovery.hadEarlierData
-    const isNeeded = hasRole(layout, index) ? !isFirst && !recovery.isWhole : true
+    const isNeeded = layout.now.holders.includes(index)
+      ? !isFirst && !recovery.isWhole
+      : !isFirst || !hasRole(layout, index)
     if (isNeeded && !recovery.isRecorded && recovery.whyClosed === undefined && layout.isForced !== true) {
-      return { kind: 'record', id: nameIn(membership, index), incarnation: life.incarnation, isFirst }
+      return { kind: 'record', id: nameIn(membership, index), incarnation: life.incarnation, succession, isFirst }
     }
     return hasGone === undefined || !this.#drives(nowMs)
       ? undefined
@@ -186,7 +196,7 @@ export class Reconfiguration {
 
   #facts(nowMs: number): WishFacts {
     const { index, definitions, usable, recovery, options } = this.#config
-    const silentMs = this.#layout.next === undefined ? 0 : SILENT_BEATS * options.heartbeatMs
+    const silentMs = this.#layout.next === undefined ? 0 : this.#silentBeats * options.heartbeatMs
     const present = presentIn(this.#layout)
     for (const member of present) if (member === index || usable(member, nowMs)) this.#reachedAtMs[member] = nowMs
     const reached = setOf(present.filter((member) => nowMs - (this.#reachedAtMs[member] ?? -Infinity) <= silentMs))

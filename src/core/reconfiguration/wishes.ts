@@ -134,12 +134,16 @@ function handingOver(layout: ClusterLayout, id: string, facts: WishFacts): Outco
   return leaving(layout, { target, out: [id] }, facts)
 }
 
-function recording(layout: ClusterLayout, { id, incarnation, isFirst }: Of<'record'>): Outcome {
+function recording(layout: ClusterLayout, { id, incarnation, succession, isFirst }: Of<'record'>): Outcome {
   const index = indexOf(layout, id)
   const member = layout.members[index]
   if (member?.incarnation === incarnation) return layout
   if (member === undefined || (isFirst && hasRole(layout, index))) return refused(`${id} may have had other data`)
-  return { ...layout, members: layout.members.with(index, { ...member, incarnation }) }
+  if (succession < (member.succession ?? 0)) return refused(`${id} has another process`)
+  return {
+    ...layout,
+    members: layout.members.with(index, { ...member, incarnation, ...(succession > 0 && { succession }) }),
+  }
 }
 
 /** The others keep their keys, and gather from each other whatever is left. */

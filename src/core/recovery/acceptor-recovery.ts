@@ -366,6 +366,13 @@ export class AcceptorQuorum {
     }
   }
 
+  /** No earlier incarnation has voted in this keyspace. The others may all have had some, and would wait for each other. */
+  created(definition: KeyspaceDefinition, step: Step): void {
+    const { acceptorRecovery, index } = this.#config
+    const others = this.#registers.map(([fingerprint]) => fingerprint)
+    if (definition.mode === 'cp') acceptorRecovery.admitFor(definitionFingerprint(definition), index, others, step)
+  }
+
   /** The CP keyspaces in which this replica does not vote. */
   abstains(mayVote: (definition: KeyspaceDefinition) => boolean): readonly number[] {
     const abstains: number[] = []
@@ -387,7 +394,7 @@ export class AcceptorQuorum {
     let isComplete = this.#complete.get(definition)
     if (isComplete === undefined) {
       const members = acceptorRecovery.quorumOf(definitionFingerprint(definition))
-      // It counts itself only after `giveUp`, and where it voted when keys moved.
+      // It counts itself only after `giveUp`, where it voted when keys moved, and in keyspaces that are younger.
       isComplete = isIn(members, this.#config.index) || quorums.of(definition).isAcceptorQuorum(members)
       this.#complete.set(definition, isComplete)
     }

@@ -71,7 +71,7 @@ export class LostRegistrations {
     const { index, membership } = this.#config
     const voters = votersOf(membership.layout)
     const inSync = countIn(this.#heardInSync, voters)
-    if (!voters.includes(index) || inSync > voters.length - majorityOf(voters.length)) return true
+    if (inSync > voters.length - majorityOf(voters.length)) return true
     return voters.every((voter) => voter === index || isIn(this.#heard, voter))
   }
 
@@ -79,6 +79,12 @@ export class LostRegistrations {
   allows(definition: KeyspaceDefinition): boolean {
     const [name, drops, keyspace] = registrationOf(definition)
     return this.#possible.every((other) => other[0] !== name || other[1] !== drops || other[2] === keyspace)
+  }
+
+  /** Whether a majority may have registered the keyspace before the data here was lost. */
+  mayHaveHad(definition: KeyspaceDefinition): boolean {
+    const [name, drops] = registrationOf(definition)
+    return this.#possible.some((other) => other[0] === name && other[1] === drops)
   }
 
   /** What another replica that has lost its data may have registered. It needs no confirmed definitions if it has the same. */

@@ -200,8 +200,10 @@ export class Recovery {
    * copy.
    */
   get whyClosed(): string | undefined {
+    const { membership, index, succession = 0 } = this.#config
     if (this.#isOlderCopy) return 'its data is an older copy'
-    return this.#isOpen || this.#beganEmpty || this.#isAlone || this.#config.membership.layout.isForced === true
+    if ((membership.members[index]?.succession ?? 0) > succession) return 'another process has replaced it'
+    return this.#isOpen || this.#beganEmpty || this.#isAlone || membership.layout.isForced === true
       ? undefined
       : 'it has just started, and no other replica has confirmed yet that its data is up to date'
   }
@@ -273,10 +275,12 @@ export class Recovery {
   /**
    * Whether writes may be missing in a keyspace that is new to this replica. A replica without earlier incarnations
    * is safe once enough others have confirmed that. One with earlier incarnations recovers the keyspaces that are in
-   * use.
+   * use. It has voted in none that it did not hear of during its recovery.
    */
   mayLackWrites(definition: KeyspaceDefinition, confirmed: boolean): boolean {
-    if (this.#self.past.length > 0) return confirmed || this.#self.isRecovering || definition.mode === 'cp'
+    const { past, isRecovering } = this.#self
+    if (past.length > 0)
+      return isRecovering || (definition.mode === 'cp' ? this.#registrations.mayHaveHad(definition) : confirmed)
     return !this.#isFirstLife(definition)
   }
 
@@ -321,6 +325,11 @@ export class Recovery {
       this.#self.past.length === 0 &&
       (this.isRecorded || this.#quorums.of(definition).coversWrites(this.#knowingNoOther))
     )
+  }
+
+  /** A keyspace is new to this replica, and lacks nothing. */
+  registered(definition: KeyspaceDefinition, step: Step): void {
+    this.#acceptorQuorum.created(definition, step)
   }
 
   /** The options of a keyspace are about to change. */
@@ -650,6 +659,8 @@ export interface RecoveryConfig {
   readonly index: number
   readonly membership: Membership
   readonly life: Life
+  /** The number of the succession in which this process became the replica. Omitted for its first process. */
+  readonly succession?: number | undefined
   readonly options: Pick<ResolvedCore, 'heartbeatMs' | 'timeoutMs'>
   readonly keyspaces: Keyspaces
   /** Votes of elections are recovered with the same messages. */

@@ -63,6 +63,8 @@ export interface KeyspacesConfig {
   readonly mayRegister: (definition: KeyspaceDefinition) => boolean
   /** A keyspace has to be recovered. */
   readonly behind: (definition: KeyspaceDefinition, step: Step) => void
+  /** The same for one that lacks none. */
+  readonly whole?: (definition: KeyspaceDefinition, step: Step) => void
   /** The options of a keyspace are about to change. */
   readonly revises: (before: KeyspaceDefinition, step: Step) => void
   /** A keyspace is no longer registered, and its records are to be erased. */
@@ -296,7 +298,8 @@ export class Keyspaces {
     }
     if (isKnown && definition.revised !== undefined) this.#notify(definition, step)
     else step.notices.push({ kind: 'keyspace', name: definition.name, confirmed })
-    if (!isCatchingUp || isKnown) return
+    if (isKnown) return
+    if (!isCatchingUp) return this.#config.whole?.(definition, step)
     this.#config.behind(definition, step)
     const why = 'this replica may have lost writes of this keyspace'
     step.notices.push({ kind: 'standing', standing: 'catching-up', keyspace: definition.name, why })

@@ -46,7 +46,7 @@ import type { Records } from '../model/records/storage-view.ts'
 import { HintStore } from '../hints/hint-store.ts'
 import { ERASER_SCAN, RecordEraser } from '../registry/record-eraser.ts'
 import { Keyspaces, type Registered } from '../registry/registered-keyspaces.ts'
-import { Recovery } from '../recovery/recovery.ts'
+import { Recovery, type RecoveryConfig } from '../recovery/recovery.ts'
 import { ElectionVoter } from '../elections/election-voter.ts'
 import { AcceptorRecovery } from '../recovery/acceptor-recovery.ts'
 import { RANGE_SCAN, RangeEraser } from '../reconfiguration/range-eraser.ts'
@@ -80,6 +80,7 @@ export interface ReplicaConfig {
    * Identifies the data and the run of the process. The incarnation is the actor of the dots that are assigned here.
    */
   readonly life: Life
+  readonly succession?: RecoveryConfig['succession']
   readonly membership: Membership
   readonly records: Records
   /** The replica's own records (`OWN_KEYSPACE`) at the start. */
@@ -214,6 +215,7 @@ export class Replica {
       mayForget: (definition, confirmed) => this.recovery?.mayLackWrites(definition, confirmed) === true,
       mayRegister: (definition) => this.recovery?.mayRegister(definition) !== false,
       behind: (definition, step) => this.recovery?.recover(definition, step),
+      whole: (definition, step) => this.recovery?.registered(definition, step),
       revises: (before, step) => this.recovery?.redefined(before, step),
       dropped: (definition, step) => this.#forget(definition, step),
     })
@@ -275,8 +277,9 @@ export class Replica {
     if (this.#config.membership.layout.former === undefined) this.#ranges?.reconfigured(step)
   }
 
-  #recoveryOf({ index, membership, life, options }: ReplicaConfig): Recovery {
+  #recoveryOf({ index, membership, life, succession, options }: ReplicaConfig): Recovery {
     return new Recovery({
+      succession,
       index,
       membership,
       life,

@@ -62,7 +62,7 @@ export const wish: Field<Wish> = union<Wish>('wish', {
       (n) => `${n} is no number of copies`,
     ),
   },
-  record: { id, incarnation: whole, isFirst: flag },
+  record: { id, incarnation: whole, succession: whole, isFirst: flag },
   recover: { lost: ids },
 })
 

@@ -44,7 +44,9 @@ class Cluster {
   /** A process starts and asks to be a member. */
   start(id: string, zone = ''): string {
     const verdict = this.wish({ kind: 'add', id, zone, url: `ws://${id}`, isSpare: true, urls: [] })
-    return verdict === 'granted' ? this.wish({ kind: 'record', id, incarnation: 7, isFirst: true }) : verdict
+    return verdict === 'granted'
+      ? this.wish({ kind: 'record', id, incarnation: 7, succession: 0, isFirst: true })
+      : verdict
   }
 
   started(letters: string): this {
@@ -347,7 +349,7 @@ describe('members', () => {
       cluster.start('a'),
       cluster.wish({ kind: 'add', id: 'd', zone: '', url: 'ws://other', isSpare: false, urls: [] }),
       new Cluster(membershipOf([{ id: 'a', zone: 'x' }]).layout).start('b'),
-      cluster.wish({ kind: 'record', id: 'a', incarnation: 9, isFirst: true }),
+      cluster.wish({ kind: 'record', id: 'a', incarnation: 9, succession: 0, isFirst: true }),
     ]).toEqual([
       'refused: a is a member already',
       'refused: d was added with the address ws://d',

@@ -340,7 +340,13 @@ const layoutWish: fc.Arbitrary<LayoutWish> = fc.oneof(
   fc.record({ kind: fc.constantFrom('remove', 'hand-over'), id: processName }),
   fc.record({ kind: fc.constant('set'), ids }),
   fc.record({ kind: fc.constant('copies'), keyspace: whole, n: fc.integer({ min: 1, max: 31 }) }),
-  fc.record({ kind: fc.constant('record'), id: processName, incarnation: whole, isFirst: fc.boolean() }),
+  fc.record({
+    kind: fc.constant('record'),
+    id: processName,
+    incarnation: whole,
+    succession: whole,
+    isFirst: fc.boolean(),
+  }),
   fc.record({ kind: fc.constant('recover'), lost: ids }),
 )
 const groupVote = fc.record({

@@ -109,7 +109,10 @@ export const KNOWN_BYTES: readonly (readonly [WireMessage, string])[] = [
   wishing({ kind: 'hand-over', id: 'a' }, '03 010061'),
   wishing({ kind: 'set', ids: ['a', 'b'] }, '04 02 010061 010062'),
   wishing({ kind: 'copies', keyspace: 2, n: 3 }, '05 0000000000000040 03'),
-  wishing({ kind: 'record', id: 'a', incarnation: 2, isFirst: true }, '06 010061 0000000000000040 01'),
+  wishing(
+    { kind: 'record', id: 'a', incarnation: 2, succession: 0, isFirst: true },
+    '06 010061 0000000000000040 0000000000000000 01',
+  ),
   wishing({ kind: 'recover', lost: ['a'] }, '07 01 010061'),
   [{ kind: 'wished', id: 1, verdict: 'later', why: 'a' }, '7c 000000000000f03f 02 010061'],
   [

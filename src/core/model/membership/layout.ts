@@ -22,6 +22,8 @@ export interface Member {
   readonly since?: number
   /** That of its data, if it was recorded: no answer of an earlier one counts from then on. */
   readonly incarnation?: number
+  /** The number of the succession of the process that has this data (successions.ts). Earlier processes answer nothing. */
+  readonly succession?: number
   /** It is removed once it holds no keys. */
   readonly isLeaving?: true
   /** Nobody waits for what only it has known. */
@@ -159,8 +161,11 @@ function isLayout(layout: ClusterLayout): boolean {
   )
 }
 
-function isMember({ id, zone, url = '', since = 0, incarnation = 0, removedIn = 0 }: Member): boolean {
-  return [id, zone, url].every((text) => typeof text === 'string') && [since, incarnation, removedIn].every(isWhole)
+function isMember({ id, zone, url = '', since = 0, incarnation = 0, succession = 0, removedIn = 0 }: Member): boolean {
+  return (
+    [id, zone, url].every((text) => typeof text === 'string') &&
+    [since, incarnation, succession, removedIn].every(isWhole)
+  )
 }
 
 function areCopies(copies: Roles['copies']): boolean {

@@ -85,9 +85,9 @@ export class Leadership {
     for (const { name } of plan.groups) {
       const votes = voters.listOf(groupName('group', name)).replicas.filter((replica) => core.includes(replica))
       const actors = this.#groups.filter((actor) => actor.name === name)
-      // Those on hosts that were replaced or removed have left with them.
-      const isManned = actors.some(({ host: { config, hasLeft } }) => {
-        const isThere = !hasLeft && hosts[config.index]?.config === config
+      // Those on hosts that were replaced or removed have left with them, and some hosts are never added.
+      const isManned = actors.some(({ host: { config, hasLeft, isWaiting } }) => {
+        const isThere = !hasLeft && !isWaiting && hosts[config.index]?.config === config
         return isThere && (config.disk === undefined || core.includes(config.index))
       })
       const leads = actors.filter((actor) => actor.leadsNow())

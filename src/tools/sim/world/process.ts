@@ -171,7 +171,7 @@ export class Process {
     const own = breakage === 'counters-restart' ? withoutFloors(disk.own()) : disk.own()
     const records = breakage === 'floor-ignored' ? withoutVotes(disk, () => this.#isAsked) : disk
     for (const write of own) this.#fencing.wrote(write)
-    const about = { index, life: lifeOfReplica, membership }
+    const about = { index, life: lifeOfReplica, succession: this.endpoint.succession, membership }
     this.#replica = new Replica({ records, own, options, antiEntropy, ...about })
     this.#effects = new ReplicaEffects({
       journal: this.#journalOf(disk),
