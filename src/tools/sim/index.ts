@@ -78,7 +78,7 @@ export type {
   ResolvedCore,
   ResolvedKeyspace,
 } from '../../core/model/options/options.ts'
-export type { Member } from '../../core/model/membership/layout.ts'
+export type { ClusterLayout, Member, Roles } from '../../core/model/membership/layout.ts'
 export type { Membership } from '../../core/model/membership/membership.ts'
 export type { QuorumShare, QuorumStrategy } from '../../core/model/options/quorum-options.ts'
 export type { Level, LevelWord } from '../../core/model/quorum/level.ts'
