@@ -30,7 +30,7 @@ const COMMANDS = new Map<string, () => Promise<Command>>([
   ['import', async () => (await import('./transfer/import.ts')).importCommand],
   ['backup', async () => (await import('./transfer/backup.ts')).backupCommand],
   ['restore', async () => (await import('./transfer/restore.ts')).restoreCommand],
-  ['recover', async () => (await import('./transfer/recover.ts')).recoverCommand],
+  ['recover', async () => (await import('./operate/recover.ts')).recoverCommand],
   ['status', async () => (await import('./operate/status.ts')).statusCommand],
   ['members', async () => (await import('./operate/members.ts')).membersCommand],
   ['repair', async () => (await import('./operate/repair.ts')).repairCommand],

@@ -150,7 +150,7 @@ test('PATCH of a name changes the options of the keyspace', async () => {
   await put(`${url}/k`, 'v')
   const changed = await ask(url, { method: 'PATCH', body: '{"r":1,"w":3}' })
   expect(changed).toMatchObject({ status: 200, json: { changed: true, definition: { read: '1', write: '3' } } })
-  const refused = await Promise.all(['{"n":2}', '[]', '{"r":9}'].map((body) => ask(url, { method: 'PATCH', body })))
+  const refused = await Promise.all(['{"n":4}', '[]', '{"r":9}'].map((body) => ask(url, { method: 'PATCH', body })))
   expect(refused.map(({ status }) => status)).toEqual([400, 400, 400])
   expect(await ask(`${url}/k`)).toMatchObject({ status: 200 })
 })

@@ -8,3 +8,7 @@ const SEEDS = Array.from({ length: effort({ quick: 100, long: 2_000 }) }, (_, at
 test.for(SEEDS)('the program of seed %i: returns only what the manual allows', async (seed) => {
   expect(await judgeSeed(seed), `npm run sim -- --profile library --seed ${seed}`).toBeUndefined()
 })
+
+test('an update that is begun anew because its key moves, and is then outrun: is repeated like any other', async () => {
+  expect(await judgeSeed(156, true)).toBeUndefined()
+})

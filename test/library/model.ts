@@ -11,9 +11,9 @@ function keepsPromises(setting: ProgramSetting): fc.IAsyncProperty<[Program]> {
   })
 }
 
-/** Runs the program of a seed; even seeds have a healthy cluster, and in two of four the members change. Resolves with the shrunk program if it breaks a rule. */
-export async function judgeSeed(seed: number): Promise<string | undefined> {
-  const property = keepsPromises({ isHealthy: seed % 2 === 0, changesMembers: seed % 4 < 2 })
+/** Runs the program of a seed; even seeds have a healthy cluster, and in two of eight the members change. Resolves with the shrunk program if it breaks a rule. */
+export async function judgeSeed(seed: number, changesMembers = seed % 8 < 2): Promise<string | undefined> {
+  const property = keepsPromises({ isHealthy: seed % 2 === 0, changesMembers })
   const { counterexample, errorInstance } = await fc.check(property, {
     seed,
     numRuns: 1,

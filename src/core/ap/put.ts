@@ -123,9 +123,14 @@ export class Put extends Operation {
   #newer: Stamp | undefined
   /** Positions that refused the timestamp. */
   #disputed = 0
+  readonly #isRenewed: boolean
+  /** Whether the condition of the write has failed for all its attempts. */
+  #isOutrun = false
 
-  constructor(plan: PutPlan) {
+  /** @param isRenewed as in `PutCall` */
+  constructor(plan: PutPlan, isRenewed = false) {
     super(plan.reach ?? plan.list, plan.times)
+    this.#isRenewed = isRenewed
     this.plan = plan
     this.#fallbacks = plan.reach && new Fallbacks(plan.reach, plan.list.replicas.length)
     this.kind = plan.value === null ? 'delete' : 'put'
@@ -242,7 +247,7 @@ export class Put extends Operation {
 
   override outcome(): Outcome {
     if (count(this.answered) > 0) return 'below-level'
-    return !this.#isRetry && (this.asked & ~this.refusedForGood) === 0 ? 'none' : 'unknown'
+    return (!this.#isRetry || this.#isOutrun) && (this.asked & ~this.refusedForGood) === 0 ? 'none' : 'unknown'
   }
 
   override waitingFor(names: Names): string {
@@ -378,7 +383,7 @@ export class Put extends Operation {
       return
     }
     // The condition fails for every copy of the request, as long as it is the same call.
-    const isOutrun = code === 'not-current' && !this.#isRetry
+    const isOutrun = (this.#isOutrun = code === 'not-current' && (!this.#isRetry || this.#isRenewed))
     const isCertain = isOutrun || (!this.#mayHaveDot && code !== 'too-late')
     if (isCertain) this.refusedForGood |= 1 << position
     const outgrows = code === 'too-large' && this.plan.replaces === 'merges'

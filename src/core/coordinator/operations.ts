@@ -191,7 +191,7 @@ export class Operations {
     const home = operation?.home
     // Named one by one: to spread a part of it would take as long as all the rest.
     const what = { keyspace, key, list, reach, write, op, at, after, by, value, expires, home, seen, replaces, times }
-    return new Put(what)
+    return new Put(what, call.isRenewed)
   }
 
   /** A write that was first tried before the horizon may have been deleted since, and that erased. */

@@ -52,6 +52,8 @@ export interface PutCall extends KeyCall {
   readonly session?: string | undefined
   /** The identity of an earlier attempt. */
   readonly operation?: OperationId | undefined
+  /** Whether the earlier attempts of that operation were this very call, which its coordinator has begun anew. */
+  readonly isRenewed?: boolean
 }
 
 /** Merges the record of a backup into what the replicas have. */

@@ -217,7 +217,8 @@ export abstract class Operation {
     const { operation } = this.identity()
     const isRetry = operation !== undefined && this.outcome() !== 'none'
     if (!isRetry || (call?.kind !== 'put' && call?.kind !== 'change')) return call
-    return { ...call, operation: parseOperationName(operation) }
+    const isRenewed = call.kind === 'put' && call.operation === undefined
+    return { ...call, operation: parseOperationName(operation), ...(isRenewed && { isRenewed }) }
   }
 
   /** What became of the call if it failed now. */

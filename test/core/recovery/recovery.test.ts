@@ -20,10 +20,11 @@ import type { Notice } from '../../../src/core/protocol/notice.ts'
 import { resolveCore } from '../../../src/core/model/options/options.ts'
 import { membershipOf } from '../../../src/core/model/membership/membership.ts'
 import type { RecordChange, RecordWrite, Sibling, StoredRecord } from '../../../src/core/model/records/record.ts'
-import { OWN_KEYSPACE } from '../../../src/core/model/records/own-records.ts'
+import { numbersRecord, writeOwn, OWN_KEYSPACE } from '../../../src/core/model/records/own-records.ts'
 import { Replica } from '../../../src/core/replica/replica.ts'
 import type { Recovery } from '../../../src/core/recovery/recovery.ts'
 import { Step, type Now } from '../../../src/core/protocol/step.ts'
+import { fingerprint } from '../../../src/core/base/hash.ts'
 
 const LIFE = { incarnation: 11, run: 7 }
 const CARTS: KeyspaceDefinition = { name: 'carts', mode: 'ap', n: 3, read: '2', write: '2', conflicts: 'siblings' }
@@ -401,6 +402,11 @@ describe('an acceptor', () => {
   }
 
   const NO = ['catching-up', 'catching-up', 'catching-up', 'catching-up']
+  /** Keyspaces of which it has heard during its recovery, without a confirmation. */
+  const heardOf = (...definitions: readonly KeyspaceDefinition[]): RecordWrite => {
+    const numbers = definitions.flatMap((one) => [fingerprint(one.name), 0, definitionFingerprint(one)])
+    return writtenBy((step) => writeOwn('/registrations', numbersRecord(1, numbers), step))
+  }
   const YES = ['promised', 'accepted', 'told', 'walks']
 
   test('votes once all others have confirmed that they know no earlier incarnation, and at once after restarts', () => {
@@ -435,7 +441,7 @@ describe('an acceptor', () => {
   }
 
   test('with an earlier incarnation votes once its recovery quorum is complete, and at once after a restart', () => {
-    const bench = openTo(new Bench([lostOnce()]), false)
+    const bench = openTo(new Bench([lostOnce(), heardOf(accounts)]), false)
     exchangeWithBoth(bench, bench.keeping({ kept: bench.birth - 1 }))
     expect(bench.standing.stateOf(accounts)).toBe('serving')
     expect(answers(bench)).toEqual(NO)
@@ -454,7 +460,7 @@ describe('an acceptor', () => {
   })
 
   test('with an earlier incarnation: its recovery quorum stays complete when another keyspace comes', () => {
-    const bench = new Bench([lostOnce()])
+    const bench = new Bench([lostOnce(), heardOf(accounts, { ...accounts, name: 'later' })])
     bench.told(1, NONE)
     exchangeWithBoth(openTo(bench, false), bench.keeping())
     const { birth } = bench
@@ -464,6 +470,12 @@ describe('an acceptor', () => {
     expect(bench.standing.mayVote(later.definition)).toBe(false)
     exchangeWithBoth(bench, { known: bench.replica.antiEntropy?.definitionsHash() ?? 0, ...bench.keeping() })
     expect(bench.standing.mayVote(later.definition)).toBe(true)
+  })
+
+  test('with an earlier incarnation: votes at once in a keyspace of which it did not hear during its recovery', () => {
+    const bench = new Bench([lostOnce(), heardOf({ ...accounts, name: 'other' })])
+    bench.told(1, NONE)
+    expect(answers(openTo(bench, true), [0, bench.birth])).toEqual(YES)
   })
 
   test('that voted before it heard of an earlier incarnation stops voting', () => {

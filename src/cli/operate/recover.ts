@@ -4,12 +4,12 @@
 import { Readable } from 'node:stream'
 import { Survivors, type SurvivingKeyspace } from '../../api/backup/offline-backup.ts'
 import { CLIENT_NOTES, CLIENT_OPTIONS } from '../connection/cluster-client.ts'
-import { recoverInPlace } from '../operate/recover-in-place.ts'
+import { recoverInPlace } from './recover-in-place.ts'
 import { usage, type Command, type Input } from '../terminal/command.ts'
 import type { Output } from '../terminal/output.ts'
-import { backupText } from './backup-file.ts'
+import { backupText } from '../transfer/backup-file.ts'
 import { entryCount, Progress } from '../terminal/progress.ts'
-import { save } from './save.ts'
+import { save } from '../transfer/save.ts'
 
 export const recoverCommand: Command = {
   name: 'recover',
