@@ -410,16 +410,21 @@ describe('adapters', () => {
 })
 
 describe('guards', () => {
-  test('data that is opened with other peers: is refused, unless it has no keyspace', () =>
+  test('data that is opened with other peers: stays readable while they do not come', () =>
     runVirtual({ seed: 1 }, async () => {
       const open = (peers: Record<string, string> = {}): Promise<Node> => openNode({ id: 'a', dataDir: 'data', peers })
       await (await open({ typo: URLS.b })).close()
       const alone = await open()
       await alone.map('users').set('k', 1)
       await alone.close()
-      expect((await errorOf(open({ b: URLS.b, c: URLS.c }))).message).toMatch(
-        /began with a, and the options name a, b, c.*addMember/,
-      )
+      const growing = await open({ b: URLS.b, c: URLS.c })
+      expect(growing.members().map(({ id, joins }) => [id, joins])).toEqual([
+        ['a', undefined],
+        ['b', 'copying'],
+        ['c', 'copying'],
+      ])
+      expect(await growing.map('users').get('k')).toBe(1)
+      await growing.close()
       expect(await (await open()).map('users').get('k')).toBe(1)
     }))
 
@@ -437,7 +442,7 @@ describe('guards', () => {
       await added.close()
       await sleep(3_000)
       expect((await errorOf(store.removeMember('d'))).message).toContain(
-        'holds the only copy of keys of keyspace single',
+        'acknowledged writes of keyspace single may be on none of the members that are left',
       )
       await open()
       await fleet.whole()
@@ -447,13 +452,14 @@ describe('guards', () => {
   async function founders(world: VirtualWorld, spreadMs: number): Promise<string[]> {
     world.network.setLatency({ minMs: 0.2, maxMs: 9 })
     const discover = Array.from({ length: 9 }, (_, at) => `ws://127.0.0.1:${7100 + at}`)
-    const opened: string[] = []
+    const opened: Node[] = []
     for (const at of discover.keys()) {
       const options = { cluster: 'shop', discover, size: 3, wait: true, listen: { port: 7100 + at } }
-      void sleep(Math.random() * spreadMs).then(async () => opened.push((await openNode(options)).id))
+      void sleep(Math.random() * spreadMs).then(async () => opened.push(await openNode(options)))
     }
     await sleep(4_000)
-    return opened
+    const isSpare = (node: Node): boolean => node.members().some(({ id, spare }) => id === node.id && spare === true)
+    return opened.filter((node) => !isSpare(node)).map(({ id }) => id)
   }
 
   test.for([0, 150, 400])(
