@@ -13,11 +13,11 @@ export const TIERS = {
   /** Searches over many seeds or orders. */
   searches: files(
     'sim/!(transactions|watching|altering|dropping|parts|wrong-approaches)',
-    'core/**/{move-model,replace-model,acceptor-model,every-order}',
+    'core/**/{replace-model,acceptor-model,every-order}',
     'predict/{trials,recommend,published}',
   ),
-  /** Minutes of faults on real processes. */
-  campaigns: files('process/campaign'),
+  /** Minutes of faults on real processes, and of a large cluster. */
+  campaigns: files('process/campaign', 'api/many-members'),
   kills: files('process/kill'),
   /** They replace modules, so they get the sources. */
   mocking: files('api/fence-file', 'runtime/storage/{level-sync,power-cut,sync-name}', 'http/values'),

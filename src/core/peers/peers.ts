@@ -1,13 +1,14 @@
 /**
  * The coordinator's view of the replicas: which can be reached, which are slow, and when to send a hedged request.
  */
-import { joinBirths, NO_BIRTHS, type Births } from '../model/membership/recovery-epochs.ts'
+import { joinBirths, NO_BIRTHS, withoutBirths, type Births } from '../model/membership/recovery-epochs.ts'
 import { ALL_FEATURES } from '../protocol/features.ts'
 import type { Life, Pong } from '../protocol/message.ts'
 import type { Reachability } from '../protocol/notice.ts'
-import { FailureDetector } from './failure-detector.ts'
+import { FailureDetector, restMsFor } from './failure-detector.ts'
 import { ReachabilityNotices } from './reachability-notices.ts'
-import type { Membership } from '../model/membership/membership.ts'
+import { isPresent, presentIn } from '../model/membership/layout.ts'
+import { nameIn, type Membership } from '../model/membership/membership.ts'
 import type { PreferenceList } from '../model/membership/placement.ts'
 import type { Step } from '../protocol/step.ts'
 import { RoundTrips } from './round-trips.ts'
@@ -26,7 +27,10 @@ export interface Absence {
   readonly isRefusal: boolean
 }
 
-/** What the coordinator knows of the replicas on an operation's preference list. Lists of the same order share the object. */
+/**
+ * What the coordinator knows of the replicas on an operation's preference list. Lists of the same order share the object. The masks
+ * mean nothing for a list of more than `POSITIONS_MAX` members (requests/wide-operation.ts).
+ */
 export interface View {
   /** Positions that can be asked now. */
   readonly usable: number
@@ -54,7 +58,7 @@ export interface PeersConfig {
   readonly local: number
   /** The incarnation and run of that replica. */
   readonly life: Life | undefined
-  readonly options: { readonly heartbeatMs: number }
+  readonly options: { readonly heartbeatMs: number; readonly horizonMs?: number }
 }
 
 /** The cached view of all preference lists with one order. */
@@ -68,8 +72,6 @@ interface ListView extends View {
   features: number
   nowMs: number
   madeAtMs: number
-  /** As in the preference list. */
-  readonly opening: number
 }
 
 const VIEW_MS = 1
@@ -86,6 +88,7 @@ export class Peers {
   readonly roundTrips: RoundTrips
   readonly #membership: Membership
   readonly #local: number
+  readonly #options: PeersConfig['options']
   readonly #detector: FailureDetector
   readonly #breaks: number[]
   readonly #lives: (Life | undefined)[]
@@ -106,10 +109,15 @@ export class Peers {
   #meanMs = 0
   #deviationMs = 0
   #pingAtMs = -Infinity
+  /** By replica: when the last ping was sent that it has answered over its present link. */
+  readonly #pongedMs: number[]
+  #restMs: number
   #births: Births = NO_BIRTHS
 
   constructor({ membership, local, life, options }: PeersConfig) {
     this.#membership = membership
+    this.#options = options
+    this.#restMs = restMsFor(presentIn(membership).length, options)
     this.names = membership.members.map(({ id }) => id)
     this.roundTrips = new RoundTrips()
     this.#lives = this.names.map((_, index) => (index === local ? life : undefined))
@@ -121,39 +129,55 @@ export class Peers {
     this.#outlook = new ReachabilityNotices(this.names)
     this.absences = this.names.map(() => undefined)
     this.#breaks = this.names.map(() => 0)
+    this.#pongedMs = this.names.map(() => -Infinity)
     this.#lackedAtMs = this.names.map(() => -Infinity)
-    for (const [index, { isRemoved }] of membership.members.entries()) if (isRemoved === true) this.remove(index)
+    for (const index of this.names.keys()) {
+      if (!isPresent(membership, index)) this.#renew(index)
+      this.#outlook.counts(index, membership.layout.now.holders.includes(index))
+    }
   }
 
-  /** A member was added. */
-  add(id: string): void {
-    this.names.push(id)
-    this.#lives.push(undefined)
-    this.#clocks.push(0)
-    this.#features.push(ALL_FEATURES)
-    this.#states.push('unreachable')
-    this.#breaks.push(0)
-    this.absences.push(undefined)
-    this.#detector.add()
+  /** Members were added or removed. `gone` as in `LayoutChange`. */
+  reconfigured(gone: readonly number[], step: Step): void {
+    for (const index of this.#membership.members.keys()) {
+      if (index >= this.names.length) this.#detector.add()
+      if (index >= this.names.length || gone.includes(index)) this.#renew(index)
+      this.#outlook.counts(index, this.#membership.layout.now.holders.includes(index))
+    }
+    this.#restMs = restMsFor(presentIn(this.#membership).length, this.#options)
+    this.#forgetBirths(gone)
+    step.notices.push(...this.#outlook.look(this.#states))
   }
 
-  /** A member was removed. Nothing waits for its incarnation, and its absence is not reported. */
-  remove(replica: number, step?: Step): void {
-    this.#lives[replica] = { incarnation: 0, run: 0 }
-    this.#outlook.remove(replica)
-    step?.notices.push(...this.#outlook.look(this.#states))
+  /** Nothing waits for the incarnation of a member that was removed, and its absence is not reported. */
+  #renew(replica: number): void {
+    const isThere = isPresent(this.#membership, replica)
+    this.names[replica] = nameIn(this.#membership, replica)
+    if (replica === this.#local) return
+    this.#lives[replica] = isThere ? undefined : { incarnation: 0, run: 0 }
+    this.#clocks[replica] = 0
+    this.#pongedMs[replica] = -Infinity
+    this.#features[replica] = ALL_FEATURES
+    this.#states[replica] ??= 'unreachable'
+    this.#breaks[replica] = (this.#breaks[replica] ?? -1) + 1
+    this.absences[replica] = undefined
+  }
+
+  #forgetBirths(members: readonly number[]): void {
+    this.#births = withoutBirths(this.#births, members)
+    for (const view of this.#views.values()) view.births = this.#births
   }
 
   /** The reachable replicas of a list. Updated once a millisecond. */
-  view({ replicas, opening = 0 }: PreferenceList, nowMs: number): View {
+  view({ replicas }: PreferenceList, nowMs: number): View {
     this.#detector.check(nowMs)
-    const view = this.#views.get(replicas) ?? this.#newView(replicas, opening)
+    const view = this.#views.get(replicas) ?? this.#newView(replicas)
     view.nowMs = nowMs
     if (nowMs - view.madeAtMs >= VIEW_MS || this.#changedAtMs >= view.madeAtMs) this.#look(view, replicas, nowMs)
     return view
   }
 
-  #newView(replicas: readonly number[], opening: number): ListView {
+  #newView(replicas: readonly number[]): ListView {
     const lives = this.#lives
     const about = { names: this.names, lives, births: this.#births }
     const view = {
@@ -166,7 +190,6 @@ export class Peers {
       ...about,
       nowMs: 0,
       madeAtMs: -Infinity,
-      opening,
     }
     this.#views.set(replicas, view)
     return view
@@ -180,7 +203,8 @@ export class Peers {
   /** An acceptor reported recovery epochs. Returns whether any was new. */
   learn(births: Births): boolean {
     const known = this.#births
-    this.#births = joinBirths(known, births)
+    const removed = [...this.names.keys()].filter((replica) => !isPresent(this.#membership, replica))
+    this.#births = joinBirths(known, withoutBirths(births, removed))
     for (const view of this.#views.values()) view.births = this.#births
     return this.#births !== known
   }
@@ -241,6 +265,7 @@ export class Peers {
   /** A replica answered the ping of `sentAt`. */
   ponged(replica: number, { sentAt, clock, incarnation, run }: Pong, nowMs: number, step: Step): void {
     this.roundTrips.ponged(replica, nowMs - sentAt)
+    this.#pongedMs[replica] = sentAt
     const life = this.#lives[replica]
     const isSame = life?.run === run && life.incarnation === incarnation
     if (!isSame) this.#lives[replica] = { incarnation, run }
@@ -257,11 +282,9 @@ export class Peers {
     this.#meanMs += (ms - this.#meanMs) / 16
   }
 
-  /** The replicas at these positions have not answered for this long. */
-  overdue(list: PreferenceList, positions: number, ms: number): void {
-    for (let position = 0; position < list.replicas.length; position++) {
-      if (positions & (1 << position)) this.#detector.overdue(list.replicas[position] as number, ms)
-    }
+  /** The replica has not answered for this long. */
+  overdue(replica: number, ms: number): void {
+    this.#detector.overdue(replica, ms)
   }
 
   /** Those of the replicas that have been heard from. */
@@ -281,6 +304,7 @@ export class Peers {
 
   linked(replica: number, up: boolean, nowMs: number, step: Step): void {
     this.#detector.linked(replica, up, nowMs)
+    this.#pongedMs[replica] = -Infinity
     if (!up) (this.#breaks[replica] as number)++
     if (up) this.#pingAtMs = -Infinity
     if (up) this.absences[replica] = undefined
@@ -319,18 +343,31 @@ export class Peers {
     if (told !== undefined) return told
     if (this.expected(replica, nowMs)) return 'the link is being established'
     if (this.#detector.state(replica, nowMs) === 'one-way') return 'its messages arrive, but it does not answer'
-    return `it has not answered for two heartbeats (${2 * this.#detector.heartbeatMs} ms)`
+    const { silenceMsMax } = this.#detector
+    return `it has not answered for ${this.#restMs === 0 ? `two heartbeats (${silenceMsMax} ms)` : `${silenceMsMax} ms`}`
   }
 
   /** Whether the next pings are due. */
   pingDue(nowMs: number, step: Step): boolean {
     this.#detector.check(nowMs)
+    this.#detector.rest(this.#restMs, nowMs)
     const isDue = nowMs >= this.#pingAtMs
     if (isDue) this.#detector.ticked(this.#pingAtMs, nowMs)
     for (let replica = 0; replica < this.names.length; replica++) this.#tell(replica, nowMs, step)
     if (!isDue) return false
     this.#pingAtMs = nowMs + this.#detector.heartbeatMs / 2
     return true
+  }
+
+  /** How much longer than half a heartbeat a replica that has answered waits for its next ping. */
+  get restMs(): number {
+    return this.#restMs
+  }
+
+  /** Whether a replica is left out of the pings that are due. One that owes an answer never is. */
+  isResting(replica: number, nowMs: number): boolean {
+    const sinceMs = nowMs - (this.#pongedMs[replica] as number)
+    return this.#restMs > 0 && sinceMs < this.#restMs + this.#detector.heartbeatMs / 4
   }
 
   get wakeAtMs(): number {
@@ -347,11 +384,7 @@ export class Peers {
       const replica = replicas[position] as number
       if (replica === this.#local) view.local = position
       else view.features &= this.#features[replica] as number
-      // One that takes the place of another will answer soon. No write may depend on it until then.
-      const isNew = (view.opening & (1 << position)) !== 0
-      const isOpening = isNew || this.#membership.members[replica]?.isOpening === true
-      if (isOpening || this.expected(replica, nowMs)) view.expected |= 1 << position
-      if (isOpening) continue
+      if (this.expected(replica, nowMs)) view.expected |= 1 << position
       if (!this.usable(replica, nowMs)) continue
       view.usable |= 1 << position
       this.#insert(order, replicas, position)
@@ -389,7 +422,7 @@ export class Peers {
     if (state === before) return
     this.#states[replica] = state
     this.#changedAtMs = nowMs
-    if (this.#membership.members[replica]?.isRemoved === true) return
+    if (!isPresent(this.#membership, replica)) return
     step.notices.push({ kind: 'reachability', replica: this.names[replica] as string, state, before })
     step.notices.push(...this.#outlook.look(this.#states))
   }

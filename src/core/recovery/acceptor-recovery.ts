@@ -23,7 +23,8 @@
  * registers, so this knowledge survives disks that are lost one after the other.
  */
 import { type Ballot, NO_BALLOT, compareBallots, higherBallot, isSameBallot } from '../base/ballot.ts'
-import { type Births, NO_BIRTHS, birthOf, withBirth } from '../model/membership/recovery-epochs.ts'
+import { type Births, NO_BIRTHS, birthOf, withBirth, withoutBirths } from '../model/membership/recovery-epochs.ts'
+import { isIn, NO_MEMBERS, only, type MemberSet } from '../model/membership/member-set.ts'
 import type { AcceptorTold, Acquainted, Life } from '../protocol/message.ts'
 import { type Membership, indexOf, nameIn } from '../model/membership/membership.ts'
 import type { RecordWrite, RegisterRecord } from '../model/records/record.ts'
@@ -35,6 +36,7 @@ import { PartitionSet } from './moving-keys.ts'
 import type { PeerProgress } from './peer-progress.ts'
 import type { RecoveryQuorums } from './recovery-quorum.ts'
 import type { Keyspaces } from '../registry/registered-keyspaces.ts'
+import { isPresent } from '../model/membership/layout.ts'
 
 const OWN_KEY = '/acceptor'
 const BOUND_KEY = '/promised'
@@ -119,10 +121,10 @@ export class AcceptorRecovery {
   }
 
   /** The members of the recovery quorum for a keyspace, as a set of indexes. */
-  quorumOf(keyspace: number): number {
-    let members = 0
+  quorumOf(keyspace: number): MemberSet {
+    let members = NO_MEMBERS
     for (const [member, { birth, abstains }] of this.#quorum) {
-      if (birth === this.birth && !abstains.includes(keyspace)) members |= 1 << member
+      if (birth === this.birth && !abstains.includes(keyspace)) members |= only(member)
     }
     return members
   }
@@ -195,11 +197,20 @@ export class AcceptorRecovery {
 
   #learn(member: number, { incarnation, birth }: Announced, step: Step): void {
     const { index, membership } = this.#config
-    const isMember = member !== index && member < membership.members.length
+    const isMember = member !== index && isPresent(membership, member)
     if (!isMember || birth <= birthOf(this.#births, member)) return
     this.#births = withBirth(this.#births, member, birth)
     this.#incarnations.set(member, incarnation)
     writeOwn(BIRTH_PREFIX + nameIn(membership, member), numbersRecord(birth, [incarnation]), step)
+  }
+
+  /** A member was removed. A later one with its id or index has lost nothing. */
+  forget(member: number, id: string, step: Step): void {
+    if (member === this.#config.index) return
+    this.#births = withoutBirths(this.#births, [member])
+    if (this.#incarnations.delete(member)) writeOwn(BIRTH_PREFIX + id, undefined, step)
+    if (this.#quorum.delete(member)) writeOwn(QUORUM_PREFIX + id, undefined, step)
+    this.changes++
   }
 
   /** What this acceptor reports to a member that announced itself. */
@@ -244,7 +255,7 @@ export class AcceptorRecovery {
     )
   }
 
-  /** This acceptor takes keys over. Enough of their earlier ones have told what they promised, and transferred what they accepted. */
+  /** Keys of this acceptor get other replicas. Enough of their earlier ones have told what they promised, and transferred what they accepted. */
   inherit(told: readonly AcceptorTold[], partitions: readonly number[], step: Step): void {
     let { counter } = this.#inheritedFloor
     for (const one of told) counter = Math.max(counter, this.#takeFrom(one, step))
@@ -322,16 +333,23 @@ export class AcceptorQuorum {
 
   /**
    * Registers may be on other members than before. In keyspaces in which this replica votes these count for the recovery quorum:
-   * no round can have counted both a lost vote and a member that did not have the key then.
+   * no round can have counted both a lost vote and a member that did not have the key then. So does this replica, which may be left
+   * alone with a key.
    */
   membersChanged(step: Step): void {
-    const { acceptorRecovery, quorums, peers, index } = this.#config
+    const { acceptorRecovery, quorums, peers } = this.#config
     const others = this.#registers.filter(([, definition]) => !this.isComplete(definition))
     quorums.forget()
     this.#complete.clear()
     if (acceptorRecovery.birth === 0) return
     const abstains = others.map(([fingerprint]) => fingerprint)
-    for (const member of peers.keys()) if (member !== index) acceptorRecovery.admit(member, abstains, step)
+    for (const member of peers.keys()) acceptorRecovery.admit(member, abstains, step)
+  }
+
+  /** What is lost is given up: this replica votes again with what it has. */
+  giveUp(step: Step): void {
+    const { acceptorRecovery, peers } = this.#config
+    for (const member of peers.keys()) acceptorRecovery.admit(member, [], step)
   }
 
   /**
@@ -346,6 +364,13 @@ export class AcceptorQuorum {
     for (const member of peers.keys()) {
       if (member !== index) acceptorRecovery.admitFor(keyspace, member, others, step)
     }
+  }
+
+  /** No earlier incarnation has voted in this keyspace. The others may all have had some, and would wait for each other. */
+  created(definition: KeyspaceDefinition, step: Step): void {
+    const { acceptorRecovery, index } = this.#config
+    const others = this.#registers.map(([fingerprint]) => fingerprint)
+    if (definition.mode === 'cp') acceptorRecovery.admitFor(definitionFingerprint(definition), index, others, step)
   }
 
   /** The CP keyspaces in which this replica does not vote. */
@@ -368,7 +393,9 @@ export class AcceptorQuorum {
     this.#completeAt = acceptorRecovery.changes
     let isComplete = this.#complete.get(definition)
     if (isComplete === undefined) {
-      isComplete = quorums.of(definition).isAcceptorQuorum(acceptorRecovery.quorumOf(definitionFingerprint(definition)))
+      const members = acceptorRecovery.quorumOf(definitionFingerprint(definition))
+      // It counts itself only after `giveUp`, where it voted when keys moved, and in keyspaces that are younger.
+      isComplete = isIn(members, this.#config.index) || quorums.of(definition).isAcceptorQuorum(members)
       this.#complete.set(definition, isComplete)
     }
     return isComplete

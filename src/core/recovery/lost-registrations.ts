@@ -9,10 +9,11 @@
  * Answers count if they were asked for after the last opening that could count the lost registration, since the rest of that
  * majority has stored its part by then. They are enough if they come from replicas that are in sync and meet every majority
  * without this one, or from all. Replicas pass on what they have learned in this way, so it survives disks that are lost one
- * after the other. The heir of a voter learns in the same way what its predecessor may have registered.
+ * after the other. A member that becomes a voter learns in the same way what the earlier voters may have registered.
  */
 import { fingerprint } from '../base/hash.ts'
 import type { Membership } from '../model/membership/membership.ts'
+import { countIn, isIn, NO_MEMBERS, only } from '../model/membership/member-set.ts'
 import { votersOf } from '../model/membership/voters.ts'
 import { definitionFingerprint, type KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import type { Acquainted } from '../protocol/message.ts'
@@ -41,8 +42,8 @@ export class LostRegistrations {
   /** Answers to announcements up to this id do not count. */
   #ignoredId = Infinity
   /** The members whose answer has counted, and those of them that were in sync. */
-  #heard = 0
-  #heardInSync = 0
+  #heard = NO_MEMBERS
+  #heardInSync = NO_MEMBERS
 
   constructor(config: LostRegistrationsConfig) {
     this.#config = config
@@ -62,16 +63,16 @@ export class LostRegistrations {
   /** No opening counts a lost registration any more. `lastId` is that of the last announcement so far. */
   askAfter(lastId: number): void {
     this.#ignoredId = lastId
-    this.#heard = this.#heardInSync = 0
+    this.#heard = this.#heardInSync = NO_MEMBERS
   }
 
   /** Whether enough replicas have told. Majorities are those of the voters. */
   get isComplete(): boolean {
     const { index, membership } = this.#config
-    const voters = votersOf(membership)
-    const inSync = voters.filter((voter) => this.#heardInSync & (1 << voter)).length
-    if (!voters.includes(index) || inSync > voters.length - majorityOf(voters.length)) return true
-    return voters.every((voter) => voter === index || (this.#heard & (1 << voter)) !== 0)
+    const voters = votersOf(membership.layout)
+    const inSync = countIn(this.#heardInSync, voters)
+    if (inSync > voters.length - majorityOf(voters.length)) return true
+    return voters.every((voter) => voter === index || isIn(this.#heard, voter))
   }
 
   /** Whether no other options can have been registered here for the keyspace. */
@@ -80,19 +81,30 @@ export class LostRegistrations {
     return this.#possible.every((other) => other[0] !== name || other[1] !== drops || other[2] === keyspace)
   }
 
+  /** Whether a majority may have registered the keyspace before the data here was lost. */
+  mayHaveHad(definition: KeyspaceDefinition): boolean {
+    const [name, drops] = registrationOf(definition)
+    return this.#possible.some((other) => other[0] === name && other[1] === drops)
+  }
+
   /** What another replica that has lost its data may have registered. It needs no confirmed definitions if it has the same. */
   report({ hasConfirmed }: { readonly hasConfirmed: boolean }): readonly number[] {
     const told = this.#config.keyspaces.all().filter(({ confirmed }) => !confirmed || !hasConfirmed)
     return [...told.map(({ definition }) => registrationOf(definition)), ...this.#possible].flat()
   }
 
-  /** A member has answered an announcement. What it reports is taken only during a recovery. */
-  answered(answer: Acquainted, from: { member: number; isRecovering: boolean }, step: Step): void {
-    const { member, isRecovering } = from
-    const counts = isRecovering && answer.id > this.#ignoredId && votersOf(this.#config.membership).includes(member)
-    const told = counts && !this.isComplete ? registrationsIn(answer.registrations ?? []) : []
-    if (counts) this.#heard |= 1 << member
-    if (counts && answer.whole) this.#heardInSync |= 1 << member
+  /** A member has answered an announcement. What it reports is taken only during a recovery, or by a voter in a move. */
+  answered(
+    answer: Acquainted,
+    from: { member: number; isRecovering: boolean; isGathering?: boolean },
+    step: Step,
+  ): void {
+    const { member, isRecovering, isGathering = false } = from
+    const counts =
+      isRecovering && answer.id > this.#ignoredId && votersOf(this.#config.membership.layout).includes(member)
+    const told = isGathering || (counts && !this.isComplete) ? registrationsIn(answer.registrations ?? []) : []
+    if (counts) this.#heard |= only(member)
+    if (counts && answer.whole) this.#heardInSync |= only(member)
     if (told.length === 0 && this.#possible.length === 0) return
     const distinct = new Map([...this.#possible, ...told].map((registration) => [String(registration), registration]))
     const possible = this.#undecided([...distinct.values()])

@@ -13,7 +13,7 @@ import type { Answer } from '../protocol/message.ts'
 import { refusalText, type RefusalCode } from '../protocol/refusal.ts'
 import { Reply, type Now, type Step } from '../protocol/step.ts'
 import { count, type Quorum } from '../model/quorum/quorum.ts'
-import type { KeyspaceCall } from './coordinator-calls.ts'
+import type { Call } from './coordinator-calls.ts'
 import { parseOperationName } from './operation-name.ts'
 import type { Turn } from './turn.ts'
 
@@ -26,6 +26,12 @@ export interface Failure {
   /** Continues the message "put in carts: …". */
   readonly why: string
   readonly retryAfterMs?: number
+}
+
+/** How many replicas an error counts, and what its message says of the quorum. */
+export interface Tallied {
+  readonly received: number
+  readonly shortfall: string
 }
 
 /** A number for each position of the list, negative until it is known. */
@@ -65,7 +71,7 @@ export abstract class Operation {
   /** Returned with the reply. */
   tag: unknown = undefined
   /** What it was made for. Omitted for operations of the coordinator itself. */
-  call: KeyspaceCall | undefined = undefined
+  call: Call | undefined = undefined
   readonly startedAtMs: number
   readonly deadlineMs: number
   /** When answers are overdue, and `hedge` is called. */
@@ -104,7 +110,7 @@ export abstract class Operation {
     | 'proposal'
   abstract readonly keyspaceName: string
   abstract readonly keyspaceFingerprint: number
-  abstract readonly quorum: Quorum
+  abstract get quorum(): Quorum
 
   constructor(list: PreferenceList, times: { readonly nowMs: number; readonly timeoutMs: number }) {
     this.list = list
@@ -148,6 +154,23 @@ export abstract class Operation {
     return this.asked & ~this.failed
   }
 
+  wasAsked(position: number): boolean {
+    return (this.asked & (1 << position)) !== 0
+  }
+
+  hasAnswered(position: number): boolean {
+    return (this.answered & (1 << position)) !== 0
+  }
+
+  hasFailed(position: number): boolean {
+    return (this.failed & (1 << position)) !== 0
+  }
+
+  /** The replica has refused, and certainly did not do what it was asked. `refused` follows. */
+  refusesForGood(position: number): void {
+    this.refusedForGood |= 1 << position
+  }
+
   /** Sends the first requests, or fails. */
   abstract begin(turn: Turn): void
   /** A replica has answered. */
@@ -173,8 +196,8 @@ export abstract class Operation {
   deserted(_position: number, _turn: Turn): void {}
 
   /**
-   * A member was added or has left, and keys have other replicas than when the operation began. What the earlier ones answer is
-   * worth nothing beside later answers of others.
+   * Keys have other replicas than when the operation began, or a replica has other data. Answers so far are worth nothing beside
+   * later ones.
    */
   displaced(turn: Turn): void {
     this.fail(
@@ -189,12 +212,13 @@ export abstract class Operation {
   }
 
   /** The call with which another operation goes on from here: a retry, if this one may have had an effect. */
-  get renewal(): KeyspaceCall | undefined {
+  get renewal(): Call | undefined {
     const { call } = this
     const { operation } = this.identity()
     const isRetry = operation !== undefined && this.outcome() !== 'none'
     if (!isRetry || (call?.kind !== 'put' && call?.kind !== 'change')) return call
-    return { ...call, operation: parseOperationName(operation) }
+    const isRenewed = call.kind === 'put' && call.operation === undefined
+    return { ...call, operation: parseOperationName(operation), ...(isRenewed && { isRenewed }) }
   }
 
   /** What became of the call if it failed now. */
@@ -232,15 +256,14 @@ export abstract class Operation {
   error(failure: Failure, names: Names): QuorateError {
     const { code, why, retryAfterMs }: Failure = this.#isForbidden(failure) ? FORBIDDEN : failure
     const { required } = this.quorum
-    const received = this.#received(code)
+    const { received, shortfall } = this.tallied(code, names)
     const outcome = this.outcome()
     const isHopeless = HOPELESS.has(code)
     const inDoubt = code === DROPPED.code ? 'no' : 'same-operation'
     const retry = outcome !== 'none' ? inDoubt : isHopeless ? 'no' : 'safe'
     const reasons = this.#reasons(names)
     const told = listed({ ...reasons, ...this.#refusalsBy(names) })
-    const shortfall = code === DROPPED.code ? '' : this.#shortfall(received, names)
-    const message = `${this.kind} in ${this.keyspaceName}: ${why}${shortfall}${told}`
+    const message = `${this.kind} in ${this.keyspaceName}: ${why}${code === DROPPED.code ? '' : shortfall}${told}`
     const replicas = this.said(names)
     const facts: ErrorDetail = {
       outcome,
@@ -274,13 +297,17 @@ export abstract class Operation {
    * expected soon would complete one; otherwise it fails.
    */
   protected unavailable(turn: Turn): void {
-    const { view } = turn
-    if (this.asked === 0 && view.expected !== 0 && this.couldBegin({ ...view, usable: view.usable | view.expected })) {
-      turn.wait()
-      return
-    }
-    this.failed = ~view.usable
+    if (this.couldBeginSoon(turn)) return turn.wait()
+    this.giveUpUnusable(turn.view)
     this.outOfReach('too few replicas can be reached; nothing was sent', turn)
+  }
+
+  protected couldBeginSoon({ view }: Turn): boolean {
+    return this.asked === 0 && view.expected !== 0 && this.couldBegin({ ...view, usable: view.usable | view.expected })
+  }
+
+  protected giveUpUnusable({ usable }: View): void {
+    this.failed = ~usable
   }
 
   /** Whether the replicas that the view calls usable are enough to begin. */
@@ -296,7 +323,7 @@ export abstract class Operation {
 
   /** The deadline passed while it waited for links, so nothing was sent. */
   neverBegan(turn: Turn): void {
-    this.failed = ~turn.view.usable
+    this.giveUpUnusable(turn.view)
     this.outOfReach(`too few replicas could be reached within ${this.timeoutMs} ms; nothing was sent`, turn)
   }
 
@@ -317,6 +344,11 @@ export abstract class Operation {
   /** Whether the error says how many replicas answered. It does not if another process asked them. */
   protected get countsAnswers(): boolean {
     return this.asked !== 0
+  }
+
+  protected tallied(code: ErrorCode, names: Names): Tallied {
+    const received = this.#received(code)
+    return { received, shortfall: this.#shortfall(received, names) }
   }
 
   get #had(): number {
@@ -348,7 +380,7 @@ export abstract class Operation {
   #reasons(names: Names): Record<string, string> {
     const reasons: Record<string, string> = {}
     this.list.replicas.forEach((replica, position) => {
-      const reason = this.answered & (1 << position) ? undefined : this.absences[replica]?.reason
+      const reason = this.hasAnswered(position) ? undefined : this.absences[replica]?.reason
       if (reason !== undefined) reasons[names[replica] as string] = reason
     })
     return reasons
@@ -364,14 +396,13 @@ export abstract class Operation {
   }
 
   #saidBy(position: number): ReplicaSaid {
-    const bit = 1 << position
     const refusal = this.refusals?.get(position)
     if (refusal !== undefined) return `refused: ${refusalText(refusal)}`
-    if (this.answered & bit) return 'answered'
+    if (this.hasAnswered(position)) return 'answered'
     const absence = this.absences[this.list.replicas[position] as number]
     if (absence?.isRefusal === true) return `refused: ${absence.reason}`
-    if (this.failed & bit || absence !== undefined) return 'unreachable'
-    return this.asked & bit ? 'silent' : 'not asked'
+    if (this.hasFailed(position) || absence !== undefined) return 'unreachable'
+    return this.wasAsked(position) ? 'silent' : 'not asked'
   }
 }
 

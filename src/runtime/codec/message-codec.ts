@@ -5,11 +5,10 @@
  * as they are. Reading checks every field and throws `Malformed`, upon which the link is closed.
  */
 import type { Succeed, Succeeded } from '../../core/reconfiguration/succession-request.ts'
+import { MEMBERS_MAX } from '../../core/model/membership/member-set.ts'
 import type { Submit } from '../../core/protocol/submit-message.ts'
 import type {
   Acquainted,
-  Advanced,
-  AdvanceRequest,
   Announce,
   Answer,
   Inquire,
@@ -20,7 +19,6 @@ import type {
   Told,
   Write,
 } from '../../core/protocol/message.ts'
-import { POSITIONS_MAX } from '../../core/model/quorum/quorum.ts'
 import type { Ballot } from '../../core/base/ballot.ts'
 import type { RegisterState, StoredRecord } from '../../core/model/records/record.ts'
 import type { ExchangeAnswer, Question } from '../../core/model/hash-tree/session-message.ts'
@@ -30,14 +28,12 @@ import type { MessageLimits } from './fields.ts'
 import {
   readTabled,
   writeTabled,
-  type Admit,
-  type Admitted,
   type Advertise,
   type Granted,
   type Inform,
-  type InformMembers,
+  type InformLayout,
   type KnownAddresses,
-  type KnownMembers,
+  type KnownLayout,
   type KnownSuccessions,
   type PackedKind,
   type Refusing,
@@ -47,6 +43,8 @@ import { readKey } from './protocol-fields.ts'
 import { readContext, readRecord, writeContext, writeRecord } from './record-codec.ts'
 import { readBallot, readBirths, readState, writeBallot, writeState } from './register-codec.ts'
 import { readAuthor, readExpiry, readMark, readSiblingValue, writeContent, type RecordLimits } from './value-bytes.ts'
+import type { LayoutAnswer, LayoutRequest } from '../../core/protocol/layout-message.ts'
+import type { OlderAnswer, OlderRequest } from '../upgrade/older-links.ts'
 
 export type { MessageLimits } from './fields.ts'
 export type { WireMessage } from './message-tables.ts'
@@ -227,12 +225,12 @@ export type RequestMessage =
   | Agree
   | Reap
   | Announce
-  | AdvanceRequest
+  | LayoutRequest
   | Advertise
   | Inform
   | Succeed
-  | InformMembers
-  | Admit
+  | InformLayout
+  | OlderRequest
 
 /** One request. Throws `Malformed` for anything that `writeMessage` would not have written within the limits. */
 export function readRequest(reader: ByteReader, limits: MessageLimits): RequestMessage {
@@ -252,9 +250,9 @@ type AnswerMessage =
   | KnownAddresses
   | KnownSuccessions
   | Succeeded
-  | Advanced
-  | KnownMembers
-  | Admitted
+  | LayoutAnswer
+  | KnownLayout
+  | OlderAnswer
 
 /** One answer. Throws `Malformed` for anything that `writeMessage` would not have written within the limits. */
 export function readAnswer(reader: ByteReader, limits: MessageLimits): AnswerMessage {
@@ -350,7 +348,7 @@ function readWrite(reader: ByteReader, limits: MessageLimits, head: Head & { rea
     return { kind: 'write', id, round, asOf, keyspace, key, repairs, asksBeside, record }
   }
   const owner = reader.uint8()
-  if (owner >= POSITIONS_MAX) throw new Malformed(`${owner} is not the index of a member`)
+  if (owner >= MEMBERS_MAX) throw new Malformed(`${owner} is not the index of a member`)
   const record = readRecord(reader, limits)
   return { kind: 'write', id, round, asOf, keyspace, key, repairs, asksBeside, record, owner }
 }

@@ -28,6 +28,7 @@ export {
   type SimulationStats,
 } from './run.ts'
 export type { ClusterPlan, GivenKeyspace, HostPlan } from './plans/cluster-plan.ts'
+export type { GivenChanges } from './plans/members-plan.ts'
 export type { Weights, WorkloadPlan } from './plans/workload-plan.ts'
 export type {
   ApFunction,
@@ -77,7 +78,8 @@ export type {
   ResolvedCore,
   ResolvedKeyspace,
 } from '../../core/model/options/options.ts'
-export type { Member, Membership } from '../../core/model/membership/membership.ts'
+export type { ClusterLayout, Member, Roles } from '../../core/model/membership/layout.ts'
+export type { Membership } from '../../core/model/membership/membership.ts'
 export type { QuorumShare, QuorumStrategy } from '../../core/model/options/quorum-options.ts'
 export type { Level, LevelWord } from '../../core/model/quorum/level.ts'
 export type { CrashMoment } from './world/host.ts'

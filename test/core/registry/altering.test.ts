@@ -80,8 +80,17 @@ describe('steps', () => {
 
   test('programs can name the present options, and those from before the last change', () => {
     const [last] = stepsOf(DONE, { ...CARTS, read: '3' }).slice(-1) as [KeyspaceDefinition]
-    expect([fits(CARTS, DONE), fits(WANTED, DONE), fits({ ...CARTS, read: '3' }, DONE)]).toEqual([true, true, false])
-    expect([fits(CARTS, last), fits(WANTED, last), fits({ ...CARTS, read: '3' }, last)]).toEqual([false, true, true])
+    const { layout } = MEMBERSHIP
+    expect([
+      fits(CARTS, DONE, layout),
+      fits(WANTED, DONE, layout),
+      fits({ ...CARTS, read: '3' }, DONE, layout),
+    ]).toEqual([true, true, false])
+    expect([
+      fits(CARTS, last, layout),
+      fits(WANTED, last, layout),
+      fits({ ...CARTS, read: '3' }, last, layout),
+    ]).toEqual([false, true, true])
   })
 
   test('texts that are none are refused', () => {
@@ -220,14 +229,15 @@ describe('the call that changes them', () => {
     const list = { partition: -1, replicas: [0, 1, 2], zones: ['', '', ''], fallbacks: [] }
     const [asked, ended]: [string[], unknown[]] = [[], []]
     const turn = {
-      view: { usable, expected: 0, names: ['a', 'b', 'c'], nowMs: 0 },
+      view: { order: [0, 1, 2].filter((position) => usable & (1 << position)), names: ['a', 'b', 'c'], nowMs: 0 },
       result: undefined,
-      thatKnow: () => able,
+      knows: (position: number) => (able & (1 << position)) !== 0,
+      expects: () => false,
       restartHedgeTimer: () => {},
       hedgeAt: () => asked.push('pause'),
-      send: (positions: number, message: Message) => {
+      sendToMembers: (members: bigint, message: Message) => {
         const { definition } = message as Revise
-        asked.push(`${positions} ${definition?.revised?.number ?? 'ask'}`)
+        asked.push(`${members} ${definition?.revised?.number ?? 'ask'}`)
       },
       end: (result: unknown) => ended.push(result),
     } as unknown as Turn

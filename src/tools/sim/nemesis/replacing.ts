@@ -6,10 +6,8 @@
  * its own (reconfiguration/succession-request.ts); here it learns at once when one has agreed.
  */
 import type { Random } from '../../../core/base/random.ts'
-import { Additions } from '../../../core/model/membership/additions.ts'
-import type { Membership } from '../../../core/model/membership/membership.ts'
+import { membershipFor, type Membership } from '../../../core/model/membership/membership.ts'
 import { Successions, writeSuccession, type Succession } from '../../../core/model/membership/successions.ts'
-import { voterCount } from '../../../core/model/leases/group.ts'
 import { isSuccessionKnown } from '../../../core/reconfiguration/succession-quorum.ts'
 import { NodeClock } from '../world/clocks.ts'
 import { SimDisk } from '../world/disk.ts'
@@ -18,6 +16,7 @@ import { Host } from '../world/host.ts'
 import type { Link, Network } from '../world/network.ts'
 import type { Places } from '../world/places.ts'
 import type { Simulator } from '../world/simulator.ts'
+import { setOf } from '../../../core/model/membership/member-set.ts'
 
 export interface ReplacingParts {
   readonly simulator: Simulator
@@ -85,9 +84,9 @@ export class Replacing {
     for (const link of links) network.cut(link, false)
     const { name, successions } = host.config
     const successor = { successor: `${name}${address}`, url: '' }
-    const succession = new Successions(membershipOf(host), successions).next(index, successor, random)
+    const succession = new Successions(membershipFor(host.layout), successions).next(index, successor, random)
     places.add(address, { replica: index, number: succession.number })
-    const change: Change = { host, address, succession, beside, informed: 0, views: [], isValid: false }
+    const change: Change = { host, address, succession, beside, views: new Map(), isValid: false }
     this.#ask(change)
     return () => {
       change.beside = []
@@ -95,7 +94,7 @@ export class Replacing {
     }
   }
 
-  /** Asks the members that have not agreed, until there are enough. */
+  /** Asks the members until enough have agreed. */
   #ask(change: Change): void {
     const { hosts, simulator, random } = this.#parts
     const { host, succession, beside } = change
@@ -103,7 +102,7 @@ export class Replacing {
     for (const member of hosts) {
       const { index, disk } = member.config
       const isAsked = disk !== undefined && index !== host.config.index && !beside.includes(index)
-      if (!isAsked || change.informed & (1 << index)) continue
+      if (!isAsked) continue
       simulator.after(random.fraction() * ASK_MS, () => {
         member.use((process, now) => {
           process.succeed([succession], now, () => this.#agreed(change, index, process.membership))
@@ -117,14 +116,14 @@ export class Replacing {
   #agreed(change: Change, member: number, view: Membership): void {
     const { host, succession } = change
     const { index, keyspace, breakage } = host.config
-    if ((change.informed & (1 << member)) === 0) change.views.push(view)
-    change.informed |= 1 << member
-    const { informed, views } = change
+    change.views.set(member, view)
+    // A process that asks begins anew when one of those has left.
+    const views = [...change.views].filter(([other]) => this.#parts.hosts[other]?.hasLeft === false)
+    const informed = setOf(views.map(([other]) => other))
     const isEnoughFor = (membership: Membership): boolean => {
-      const voters = voterCount(membership.founders)
-      return isSuccessionKnown({ membership, voters, definitions: [keyspace.definition], replica: index, informed })
+      return isSuccessionKnown({ membership, definitions: [keyspace.definition], replica: index, informed })
     }
-    const isEnough = breakage === 'succession-unknown' || views.every(isEnoughFor)
+    const isEnough = breakage === 'succession-unknown' || views.every(([, known]) => isEnoughFor(known))
     if (!isEnough || change.isValid) return
     change.isValid = true
     this.#parts.simulator.after(1, () => this.#start(change, succession))
@@ -138,23 +137,15 @@ export class Replacing {
     const step = { writes: [] }
     writeSuccession(succession, step)
     for (const write of step.writes) disk.replace(write)
-    const additions = host.config.additions.map((addition) => ({ ...addition, stage: 'joined' }) as const)
-    const own = { additions, address, disk, random: random.fork(), clock: new NodeClock(0), successions: [succession] }
+    const own = { address, disk, random: random.fork(), clock: new NodeClock(0), successions: [succession] }
     const successor = new Host({ ...host.config, ...own })
     successor.watcher = host.watcher
-    successor.isHeir = host.isHeir
+    successor.told = host.config.isAdded ? host.layout : host.told
     this.former.push(host)
     hosts[index] = successor
     network.join(successor)
     successor.startAnew()
   }
-}
-
-/** The members that a replica counts, with itself if it was added. */
-function membershipOf({ config }: Host): Membership {
-  const membership = { ...config.membership }
-  new Additions(membership).learn(config.additions.map((addition) => ({ ...addition, stage: 'joined' })))
-  return membership
 }
 
 interface Change {
@@ -163,10 +154,8 @@ interface Change {
   readonly succession: Succession
   /** Hosts that the new process cannot reach yet. */
   beside: readonly number[]
-  /** The members that have agreed, as a set of indexes. */
-  informed: number
-  /** Whom they knew as members then. */
-  readonly views: Membership[]
+  /** The members that have agreed, each with the members that it knew when it was last asked. */
+  readonly views: Map<number, Membership>
   /** Whether the new process can begin. */
   isValid: boolean
 }

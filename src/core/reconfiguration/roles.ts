@@ -1,0 +1,100 @@
+/**
+ * Which roles the members are to have, and whether every keyspace can live with them.
+ */
+import { QuorateError } from '../base/errors.ts'
+import type { ClusterLayout, Roles } from '../model/membership/layout.ts'
+import { isIn, setOf, type MemberSet } from '../model/membership/member-set.ts'
+import { settledIn, staysOnVoters, wantedCopies } from '../model/membership/placement.ts'
+import { proveQuorums } from '../model/membership/prove-quorums.ts'
+import { voterCount } from '../model/membership/voters.ts'
+import { isCount } from '../model/options/copies.ts'
+import { definitionFingerprint, type KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
+import { isWide, USUAL_COPIES, WIDE_COPIES_MAX } from '../model/options/quorum-options.ts'
+import { POSITIONS_MAX } from '../model/quorum/quorum.ts'
+
+export interface RoleFacts {
+  readonly definitions: readonly KeyspaceDefinition[]
+  /** The members that can be reached, as a set of indexes. */
+  readonly reached: MemberSet
+}
+
+/** The roles with these members as holders. */
+export function rolesFor(layout: ClusterLayout, holders: readonly number[], facts: RoleFacts): Roles {
+  const { now } = layout
+  const isSame = setOf(holders) === setOf(now.holders)
+  const copies = { ...now.copies, ...raisedCopies(layout, holders, facts), ...layout.copies }
+  return { holders, voters: isSame ? now.voters : votersAmong(holders, layout, facts), copies }
+}
+
+/** Keyspaces that had a copy on each of one or two members keep up with a cluster that grows. */
+function raisedCopies(layout: ClusterLayout, holders: readonly number[], { definitions }: RoleFacts): Roles['copies'] {
+  const { length } = layout.now.holders
+  const follows = (definition: KeyspaceDefinition): boolean =>
+    !staysOnVoters(definition, layout) && wantedCopies(definition, layout.now) === length && hasCounts(definition)
+  const raised = length < USUAL_COPIES && holders.length > length ? definitions.filter(follows) : []
+  return Object.fromEntries(raised.map((definition) => [definitionFingerprint(definition), USUAL_COPIES]))
+}
+
+/** Members in the zones with the fewest, and of these the present voters, each at its position. Quorums may name those. */
+function votersAmong(holders: readonly number[], layout: ClusterLayout, { definitions, reached }: RoleFacts): number[] {
+  const { members, now } = layout
+  const named = definitions.filter((definition) => definition.leader !== true && staysOnVoters(definition, layout))
+  // Of two members both vote, so that keyspaces with a leader have two copies.
+  const size = Math.min(holders.length, Math.max(2, voterCount(holders.length), ...named.map(({ n }) => n)))
+  const chosen: number[] = []
+  const costOf = (member: number): readonly number[] => {
+    const isNew = !now.voters.includes(member)
+    const isAway = !isIn(reached, member)
+    const inZone = chosen.filter((other) => members[other]?.zone === members[member]?.zone).length
+    return [Number(isNew && (isAway || named.length > 0)), inZone, Number(isNew), Number(isAway)]
+  }
+  while (chosen.length < size) {
+    const free = holders.filter((member) => !chosen.includes(member))
+    chosen.push(free.reduce((best, member) => (isLess(costOf(member), costOf(best)) ? member : best)))
+  }
+  const others = chosen.filter((member) => !now.voters.slice(0, size).includes(member))
+  return chosen.map((_, at) => (chosen.includes(now.voters[at] ?? -1) ? now.voters[at] : others.shift()) as number)
+}
+
+function isLess(one: readonly number[], other: readonly number[]): boolean {
+  return (one.map((cost, at) => cost - (other[at] as number)).find((difference) => difference !== 0) ?? 0) < 0
+}
+
+/** Why a keyspace cannot have these roles; `undefined` if all can. */
+export function whyNotRoles(layout: ClusterLayout, next: Roles, { definitions }: RoleFacts): string | undefined {
+  const { length } = next.holders
+  if (new Set([...layout.now.voters, ...next.voters]).size > POSITIONS_MAX) {
+    return `the voters before and after would be more than ${POSITIONS_MAX}: let more of the present ones stay at first`
+  }
+  const hasLimit = isWide({ members: layout.members, layout: { ...layout, next } })
+  for (const definition of definitions) {
+    const { name } = definition
+    const most = Math.max(wantedCopies(definition, layout.now), wantedCopies(definition, next))
+    if (hasLimit && definition.leader !== true && most > WIDE_COPIES_MAX) {
+      return `keyspace ${name} would have ${most} copies of each key, and more than ${POSITIONS_MAX} replicas allow ${WIDE_COPIES_MAX}: lower its n first`
+    }
+    const n = staysOnVoters(definition, layout) ? 0 : wantedCopies(definition, next)
+    if (n > Math.max(length, USUAL_COPIES)) {
+      return `keyspace ${name} has ${n} copies of each key, and ${length} replicas would be left: lower its n first`
+    }
+    // One that no call can use holds nothing up.
+    if (!hasCounts(definition) && !fits(definition, layout, next) && fits(definition, layout, layout.now)) {
+      return `the quorums of keyspace ${name} name replicas or zones that would not have all its keys: alter them first`
+    }
+  }
+  return undefined
+}
+
+function fits(definition: KeyspaceDefinition, layout: ClusterLayout, roles: Roles): boolean {
+  try {
+    proveQuorums({ definition }, settledIn(layout, roles))
+    return true
+  } catch (error) {
+    if (!(error instanceof QuorateError)) throw error
+    return false
+  }
+}
+
+function hasCounts({ read, write }: KeyspaceDefinition): boolean {
+  return isCount(read) && isCount(write)
+}
