@@ -43,6 +43,7 @@ export const TIERS = {
     'cli/transfer/{csv,json,law}',
     'cli/output',
     'virtual/{world,cluster}',
+    'api/fleet',
     'library/*',
     '{source,errors}',
   ),

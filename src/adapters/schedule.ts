@@ -51,6 +51,7 @@ export interface ScheduledJob extends AsyncDisposable {
 
 const FIELDS = ['every', 'at', 'lateMs', 'atLeastOnce', 'leaseMs', 'onError']
 const LATE_MS_MIN = 1_000
+const JOBS = Symbol.for('quorate.jobs')
 
 /**
  * Runs a job at its due times in one process of the fleet. Call it in every process, with the same name and due times.
@@ -61,6 +62,7 @@ const LATE_MS_MIN = 1_000
  *   that comes while the job runs begins afterwards, and of several the latest.
  * - A run needs a majority of the replicas. Without one it waits, up to `lateMs`.
  * - The first clock that shows the due time decides when it begins.
+ * - A job of the same name on the same store is closed, so that hot reload leaves only the latest code.
  *
  * A job that throws has ended: the next due time is the next attempt. Throws `QUORATE_INVALID_OPTION`.
  */
@@ -74,6 +76,9 @@ export function once(
   const plan = withinRun(planOf(name, options, job), running)
   const lock = checkName(`schedule.${name}`, 'a lock name')
   const stop = new AbortController()
+  const jobs = jobsOf(store)
+  jobs.get(name)?.abort()
+  jobs.set(name, stop)
   // Opened for each call, since a handle ends when its keyspace is dropped.
   const registers = (): CpKeyspace<Settled> => store.keyspace<Settled>('quorate-schedule', { mode: 'cp' })
   const runner = new Runner(
@@ -89,9 +94,15 @@ export function once(
   const ended = runner.run()
   const close = (): Promise<void> => {
     stop.abort()
+    if (jobs.get(name) === stop) jobs.delete(name)
     return running.getStore() === true ? Promise.resolve() : ended
   }
   return { close, [Symbol.asyncDispose]: close }
+}
+
+/** What stops the jobs of a store, by name. The store keeps it, because hot reload can evaluate this module again as well. */
+function jobsOf(store: Store): Map<string, AbortController> {
+  return ((store as { [JOBS]?: Map<string, AbortController> })[JOBS] ??= new Map())
 }
 
 /** Lets `close` know that the job itself calls it. The context is tracked only during a run, since that slows all promises. */

@@ -3,22 +3,22 @@
  */
 import { checkObject } from '../core/base/shape.ts'
 import { connect as connectTo, type Client, type ClientOptions } from './node/client.ts'
-import { connectFound, type FindOptions } from './discovery/connect.ts'
-import { isFinding, joinCluster, type JoinOptions } from './discovery/join.ts'
+import { connectFound, type FleetClientOptions } from './discovery/connect.ts'
+import { isFinding, joinCluster, type FleetOptions } from './discovery/join.ts'
 import { openNamed, type Node, type NodeOptions } from './node/node.ts'
 
 /**
  * Starts a replica and a coordinator in this process: opens the storage, listens, and connects to the peers. It does
  * not wait for peers that cannot be reached, and at most two heartbeats (2 seconds) for one that is silent.
  *
- * With `cluster`, `discover` and `size` in place of `id` and `peers` the process finds the others and its own id. This resolves once
+ * With `discover` in place of `id` and `peers` the process finds the others and its own id. This resolves once
  * they have agreed, and a majority can be reached.
  *
  * Throws `QUORATE_INVALID_OPTION` for invalid options, a port in use, or an id under which another process runs, and
  * `QUORATE_STORAGE` for a data directory that belongs to another replica, is in use, or is damaged. With `discover` also
  * `QUORATE_UNAVAILABLE` if all places are taken or the others are not found in time, and `QUORATE_ABORTED`.
  */
-export async function openNode(options: NodeOptions | JoinOptions): Promise<Node> {
+export async function openNode(options: NodeOptions | FleetOptions): Promise<Node> {
   checkObject(options, 'the argument with the options of a node')
   return isFinding(options) ? joinCluster(options) : openNamed(options)
 }
@@ -26,12 +26,12 @@ export async function openNode(options: NodeOptions | JoinOptions): Promise<Node
 /**
  * Connects to a cluster without storing data. Waits briefly for all replicas, then up to `timeoutMs` for at least one.
  *
- * With `cluster`, `discover` and `size` in place of `replicas` it finds them first.
+ * With `discover` in place of `replicas` it finds them first.
  *
  * Throws `QUORATE_UNAVAILABLE` if no replica answers, with the reason for each, `QUORATE_UNAUTHORIZED` or
  * `QUORATE_PROTOCOL` if the replicas refuse this client, and `QUORATE_INVALID_OPTION` for invalid options.
  */
-export async function connect(options: ClientOptions | FindOptions): Promise<Client> {
+export async function connect(options: ClientOptions | FleetClientOptions): Promise<Client> {
   checkObject(options, 'the argument with the options of a client')
   return isFinding(options) ? connectFound(options) : connectTo(options)
 }

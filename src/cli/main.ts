@@ -7,7 +7,7 @@ import { QuorateError } from '../core/base/errors.ts'
 import { helpOf, Input, type Command } from './terminal/command.ts'
 import { failureOf, UsageError } from './terminal/failure.ts'
 import { Output } from './terminal/output.ts'
-import { suggestion } from './terminal/suggestion.ts'
+import { suggestion } from '../api/service/suggestion.ts'
 
 const LINGER_MS = 500
 

@@ -1,4 +1,7 @@
 /** Promises that have been broken once, each in the shortest program that showed it. */
+import { mkdtempSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import path from 'node:path'
 import { Readable } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import Keyv from 'keyv'
@@ -520,12 +523,15 @@ describe('a set', () => {
 
 test('a client with discover: finds the replicas again after all have moved', () =>
   runVirtual({ seed: 1 }, async () => {
+    const folder = mkdtempSync(path.join(tmpdir(), 'quorate-moved-'))
     let discovered: string[] = []
     const where = { cluster: 'shop', size: 3, discover: () => discovered }
     const startAt = (first: number): Promise<Node[]> => {
       discovered = [0, 1, 2].map((at) => `ws://127.0.0.1:${first + at}`)
       return Promise.all(
-        [0, 1, 2].map((at) => openNode({ ...where, listen: { port: first + at }, dataDir: `data-${at}` })),
+        [0, 1, 2].map((at) =>
+          openNode({ ...where, listen: { port: first + at }, dataDir: path.join(folder, `${at}`) }),
+        ),
       )
     }
     const nodes = await startAt(7_100)

@@ -6,7 +6,8 @@ import type { Call } from '../../core/requests/coordinator-calls.ts'
 import type { Engine, Ticket } from '../../runtime/engine.ts'
 import { onAbort } from '../../runtime/system/abort-signals.ts'
 import { surface } from '../../runtime/system/uncaught-errors.ts'
-import type { EndedCall, Telemetry } from '../../runtime/telemetry/telemetry.ts'
+import { callTracing } from '../../runtime/telemetry/channels.ts'
+import { traced, type EndedCall, type Telemetry } from '../../runtime/telemetry/telemetry.ts'
 
 /** What a call ends with: turns the core's result into what the application gets. */
 export abstract class Finisher<Out> implements Ticket {
@@ -75,11 +76,23 @@ export abstract class Finisher<Out> implements Ticket {
 }
 
 /** Starts a call, whose `tag` is its finisher. What goes wrong before it begins is a rejection as well. */
-export function start<Out>(
+export function start<Out>(engine: Engine, call: Started<Out>, signal: AbortSignal | undefined): Promise<Out> {
+  return callTracing.hasSubscribers && 'keyspace' in call
+    ? beginTraced(engine, call, signal)
+    : begin(engine, call, signal)
+}
+
+type Started<Out> = Call & { readonly tag: Finisher<Out> }
+
+function beginTraced<Out>(
   engine: Engine,
-  call: Call & { readonly tag: Finisher<Out> },
+  call: Started<Out> & EndedCall,
   signal: AbortSignal | undefined,
 ): Promise<Out> {
+  return traced(call, () => begin(engine, call, signal))
+}
+
+function begin<Out>(engine: Engine, call: Started<Out>, signal: AbortSignal | undefined): Promise<Out> {
   const finisher = call.tag
   const promise = finisher.promise()
   if ('keyspace' in call) finisher.count(engine.telemetry, call)

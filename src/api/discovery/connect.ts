@@ -6,22 +6,28 @@ import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { membershipOf } from '../../core/model/membership/membership.ts'
 import { resolveCore } from '../../core/model/options/options.ts'
 import { connect, type Client, type ClientOptions } from '../node/client.ts'
-import { pickCore } from '../node/node.ts'
+import { CLUSTER_ID, pickCore } from '../node/node.ts'
 import { webSockets } from '../../runtime/transport/web-sockets.ts'
 import { drawIdentity, messageLimits } from '../node/wiring.ts'
 import { Gathering } from './peer-search.ts'
-import { checkMeant, drawName, type JoinOptions } from './join.ts'
+import { checkMeant, drawName } from './join.ts'
 import { askingFor, checkCertificates } from '../../runtime/transport/certificates.ts'
-import { nameIn } from './finder.ts'
+import { nameIn, type Discover } from './finder.ts'
 import type { Introduced } from '../../runtime/membership/introduction.ts'
 
 /** Options of a client that finds the replicas. */
-export interface FindOptions extends Omit<ClientOptions, 'replicas' | 'zone' | 'clusterId'> {
-  /** The name of the cluster. */
+export interface FleetClientOptions extends Omit<ClientOptions, 'replicas' | 'zone' | 'clusterId'> {
+  /** Where the processes are, as for `openNode`. A function is given an empty text. */
+  readonly discover: Discover
+  /** The name of the cluster. `quorate` by default. */
+  readonly cluster?: string
+  /** The `size` of the cluster, if its processes have one. */
+  readonly size?: number
+}
+
+/** The same, for a cluster with a name and a fixed size. */
+export interface FindOptions extends FleetClientOptions {
   readonly cluster: string
-  /** Where its processes are, as for `openNode`. A function is given an empty text. */
-  readonly discover: JoinOptions['discover']
-  /** How many replicas the cluster has. */
   readonly size: number
 }
 
@@ -30,8 +36,11 @@ const LOOK_MS = 10
 const GRACE_BEATS = 1
 
 /** Throws what `connect` throws, and `QUORATE_UNAVAILABLE` if no majority is found within `timeoutMs`. */
-export async function connectFound(options: FindOptions): Promise<Client> {
-  const { cluster, discover, size: _size, ...rest } = options
+export async function connectFound(
+  options: FleetClientOptions,
+  { awaitsReturn = false }: { readonly awaitsReturn?: boolean } = {},
+): Promise<Client> {
+  const { cluster = CLUSTER_ID, discover, size: _size, ...rest } = options
   const ids = checkMeant(options)
   const beside = ['replicas', 'zone', 'clusterId'].find((name) => name in rest)
   if (beside !== undefined) throw invalid(`${beside} and discover exclude each other: leave one of them out`)
@@ -65,7 +74,11 @@ export async function connectFound(options: FindOptions): Promise<Client> {
     }
   }
   const told = await find()
-  const client = await connect({ ...rest, ...(tls && { tls }), clusterId: cluster, replicas: told.urls }, told)
+  const client = await connect(
+    { ...rest, ...(tls && { tls }), clusterId: cluster, replicas: told.urls },
+    told,
+    awaitsReturn,
+  )
   // Calls tell of replicas that cannot be reached.
   void client.seekWith((signal) => find(signal).catch(() => undefined), heartbeatMs)
   return client

@@ -14,7 +14,7 @@ import { searchSrv } from './search-list.ts'
  */
 export type Discover = string | readonly string[] | ((url: string) => readonly string[] | Promise<readonly string[]>)
 
-const NAME = /^([^\s:/@#?]+):(\d{1,5})$/
+const NAME = /^([^\s:/@#?]+):(\d{1,5})((?:\/[\w.~-]+)*)$/
 const SERVICE = /^_[^\s:/]+$/
 const FORMS = "a name with a port such as 'shop:7101', a list of addresses such as ws://host:port, or a function"
 /** More than a cluster can have, while it is replaced twice over. */
@@ -51,10 +51,27 @@ export function nameIn(discover: unknown): string | undefined {
 }
 
 /** What cannot be found now may be there later, so only a function that makes no sense throws. */
-export async function find(
-  discover: Discover,
-  { self, isSecure }: { readonly self: string; readonly isSecure: boolean },
-): Promise<{ readonly urls: readonly string[]; readonly problem?: string }> {
+export async function find(discover: Discover, seeker: Seeker): Promise<Found> {
+  const found = await findAsGiven(discover, seeker)
+  const { path = '' } = seeker
+  const withPath = (url: string): string => (new URL(url).pathname === '/' ? url.replace(/\/?$/, path) : url)
+  return path === '' ? found : { ...found, urls: found.urls.map((url) => withPath(url)) }
+}
+
+interface Seeker {
+  /** The address of this process. */
+  readonly self: string
+  readonly isSecure: boolean
+  /** For addresses that have none, where the processes are at a server of the application. */
+  readonly path?: string | undefined
+}
+
+interface Found {
+  readonly urls: readonly string[]
+  readonly problem?: string
+}
+
+async function findAsGiven(discover: Discover, { self, isSecure }: Seeker): Promise<Found> {
   const scheme = isSecure ? 'wss' : 'ws'
   try {
     if (typeof discover === 'function') {
@@ -66,10 +83,10 @@ export async function find(
       const records = await searchSrv(discover)
       return { urls: records.map(({ name, port }) => `${scheme}://${name}:${port}`).slice(0, URLS_MAX) }
     }
-    const [, name = '', port = ''] = NAME.exec(discover) ?? []
+    const [, name = '', port = '', path = ''] = NAME.exec(discover) ?? []
     const found = await lookup(name, { all: true })
     const hosts = [...new Set(found.map(({ address }) => (isIPv6(address) ? `[${address}]` : address)))]
-    return { urls: hosts.map((host) => `${scheme}://${host}:${port}`).slice(0, URLS_MAX) }
+    return { urls: hosts.map((host) => `${scheme}://${host}:${port}${path}`).slice(0, URLS_MAX) }
   } catch (error) {
     if (error instanceof QuorateError) throw error
     const { code, message } = errorFrom(error) as NodeJS.ErrnoException

@@ -4,6 +4,7 @@
  * docs/internals/discovery.md has the rules. A place is given by core/reconfiguration in a new cluster, and by the
  * members in one that runs (runtime/membership/take-over.ts); this file tries until one of them succeeds.
  */
+import workers from 'node:cluster'
 import { randomBytes } from 'node:crypto'
 import { hostname } from 'node:os'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -13,7 +14,7 @@ import { presentIn, type ClusterLayout } from '../../core/model/membership/layou
 import { MEMBERS_MAX } from '../../core/model/membership/member-set.ts'
 import { indexOf, membershipOf, type Membership } from '../../core/model/membership/membership.ts'
 import { checkFields, resolveCore, type ResolvedCore } from '../../core/model/options/options.ts'
-import { checkNode, NODE_FIELDS, openNamed, pickCore, type Node, type NodeOptions } from '../node/node.ts'
+import { checkNode, CLUSTER_ID, NODE_FIELDS, openNamed, pickCore, type Node, type NodeOptions } from '../node/node.ts'
 import { checkSignal } from '../../runtime/system/abort-signals.ts'
 import type { Network } from '../../runtime/transport/transport.ts'
 import { webSockets } from '../../runtime/transport/web-sockets.ts'
@@ -24,14 +25,13 @@ import { leavePlace, readPlace, replicaDirectory, writePlace, type HeldPlace } f
 import { takeSite, type TakenSite } from './listen-address.ts'
 import { askingFor } from '../../runtime/transport/certificates.ts'
 import { wasRemoved } from '../../runtime/membership/introduction.ts'
+import { log } from '../../runtime/telemetry/log.ts'
+import { PATH } from '../../runtime/transport/address.ts'
 
 /** Options of a process that finds the others, and its own id. */
-export interface JoinOptions extends Omit<
-  NodeOptions,
-  'id' | 'process' | 'peers' | 'join' | 'zone' | 'clusterId' | 'server' | 'path'
-> {
-  /** The name of the cluster, the same for all its processes. Clients have it as `clusterId`. */
-  readonly cluster: string
+export interface FleetOptions extends Omit<NodeOptions, 'id' | 'process' | 'peers' | 'join' | 'zone' | 'clusterId'> {
+  /** The name of the cluster, the same for all its processes. `quorate` by default. Clients have it as `clusterId`. */
+  readonly cluster?: string
   /**
    * Where the others are: a name with a port whose addresses are those of the processes, such as `shop:7101`; the name of SRV
    * records, such as `_quorate._tcp.shop`; a list of addresses; or a function that gives one, and is given that of this process.
@@ -39,9 +39,13 @@ export interface JoinOptions extends Omit<
    * Unless `listen` is given, the process takes the first of these addresses that belongs to its machine and is free.
    */
   readonly discover: Discover
-  /** How many processes hold keys, the same for all: 1 to 26. They are called `a`, `b`, `c` and so on. Further ones are spare: they
-   * serve calls, and take over from one that goes. */
-  readonly size: number
+  /**
+   * How many processes hold keys, the same for all: 1 to 26. By default as many as there are, up to three. Further ones are spare: they
+   * serve calls, and take over from one that goes.
+   *
+   * With it the cluster begins only when so many processes see each other, and never has fewer places.
+   */
+  readonly size?: number
   /** Whether to wait when the cluster takes no further process, or no address is free. False by default: the call then fails at once. */
   readonly wait?: boolean
   /** How long to look for the others, and to wait until they agree, in milliseconds. 120,000 by default, 1 to 3,600,000. */
@@ -54,13 +58,30 @@ export interface JoinOptions extends Omit<
   readonly signal?: AbortSignal
 }
 
-const OWN_FIELDS = ['cluster', 'discover', 'size', 'wait', 'joinMs', 'silentMs', 'onWaiting', 'signal'] as const
+/** The same, for a cluster with a name and a fixed size. */
+export interface JoinOptions extends FleetOptions {
+  readonly cluster: string
+  readonly size: number
+}
+
+export const FLEET_FIELDS: readonly string[] = [
+  'cluster',
+  'discover',
+  'size',
+  'wait',
+  'joinMs',
+  'silentMs',
+  'onWaiting',
+  'signal',
+]
 /** What the process finds out, or cannot have. */
-const FOUND_FIELDS = new Set(['id', 'process', 'peers', 'join', 'zone', 'clusterId', 'server', 'path'])
+const FOUND_FIELDS = new Set(['id', 'process', 'peers', 'join', 'zone', 'clusterId'])
 const SIZE_MAX = 26
+/** How many processes hold keys in a cluster without a `size`, once there are so many. */
+const ELASTIC_SIZE = 3
 const LETTERS = 'abcdefghijklmnopqrstuvwxyz'.split('')
 const SPARE_IDS = ['', ...LETTERS].flatMap((first) => LETTERS.map((second) => first + second))
-const JOIN_MS = 120_000
+export const JOIN_MS = 120_000
 const SPAN_MS_MAX = 3_600_000
 /** How many heartbeats to wait for addresses of replicas that are not known. */
 const TELL_BEATS = 3
@@ -72,7 +93,7 @@ const SETTLE_BEATS = 20
 /** How many heartbeats a new process waits for the last one, so that all calls work at once. */
 const GRACE_BEATS = 5
 
-type MeantCluster = Pick<JoinOptions, 'cluster' | 'discover' | 'size'>
+type MeantCluster = Pick<FleetOptions, 'cluster' | 'discover' | 'size'>
 
 /** Whether a program asks for a cluster that has to be found, instead of naming replicas. */
 export function isFinding(options: object): options is MeantCluster {
@@ -81,7 +102,9 @@ export function isFinding(options: object): options is MeantCluster {
 
 /** What is known from the options alone. */
 interface Plan {
+  /** Without a `size` one process founds the cluster. */
   readonly options: JoinOptions
+  readonly isElastic: boolean
   readonly node: Omit<NodeOptions, 'id'>
   readonly membership: Membership
   readonly limits: ResolvedCore
@@ -90,7 +113,7 @@ interface Plan {
 }
 
 /** Which cluster is meant, and where it is: the ids of its replicas. Throws `QUORATE_INVALID_OPTION`. */
-export function checkMeant({ cluster, discover, size }: MeantCluster): readonly string[] {
+export function checkMeant({ cluster = CLUSTER_ID, discover, size = 1 }: MeantCluster): readonly string[] {
   const ids = checkSize(size)
   if (typeof cluster !== 'string') throw invalid(`cluster is ${shown(cluster)}: name the cluster`)
   checkDiscover(discover)
@@ -98,10 +121,10 @@ export function checkMeant({ cluster, discover, size }: MeantCluster): readonly 
 }
 
 /** Throws `QUORATE_INVALID_OPTION`. */
-function planOf(options: JoinOptions): Plan {
+function planOf(options: FleetOptions): Plan {
   const others = NODE_FIELDS.filter((name) => !FOUND_FIELDS.has(name))
-  checkFields(options, [...OWN_FIELDS, ...others], 'a node with `discover`')
-  const { cluster, wait, joinMs, silentMs, onWaiting, signal } = options
+  checkFields(options, [...FLEET_FIELDS, ...others], 'a node with `discover`')
+  const { cluster = CLUSTER_ID, size, wait, joinMs, silentMs, onWaiting, signal } = options
   const ids = checkMeant(options)
   if (wait !== undefined && typeof wait !== 'boolean') throw invalid(`wait is ${shown(wait)}: use true or false`)
   checkSpan('joinMs', joinMs)
@@ -110,12 +133,13 @@ function planOf(options: JoinOptions): Plan {
     throw invalid(`onWaiting is ${shown(onWaiting)}: give a function`)
   }
   checkSignal(signal)
-  const given = Object.entries(options).filter(([name]) => !(OWN_FIELDS as readonly string[]).includes(name))
+  const given = Object.entries(options).filter(([name]) => !FLEET_FIELDS.includes(name))
   const node = { ...(Object.fromEntries(given) as Omit<NodeOptions, 'id'>), clusterId: cluster }
   checkNode({ ...node, id: 'a' })
   const limits = resolveCore(pickCore(options))
   const membership = membershipOf(ids.map((id) => ({ id, zone: '' })))
-  return { options, node, membership, limits, silentMs: silentMs ?? 10 * limits.heartbeatMs, network: webSockets }
+  const meant = { options: { ...options, cluster, size: size ?? 1 }, isElastic: size === undefined }
+  return { ...meant, node, membership, limits, silentMs: silentMs ?? 10 * limits.heartbeatMs, network: webSockets }
 }
 
 function checkSize(size: unknown): readonly string[] {
@@ -139,7 +163,46 @@ export function drawName(): string {
   return `${machine === '' ? 'process' : machine}-${randomBytes(6).toString('hex')}`
 }
 
-export async function joinCluster(options: JoinOptions): Promise<Node> {
+/**
+ * Opens the replica of a directory without looking for others. In a new one it founds a cluster, which others can join later.
+ *
+ * A `server` is left alone, since nobody has to reach it.
+ */
+export async function openAlone(given: Partial<FleetOptions> & { readonly dataDir: string }): Promise<Node> {
+  const { server: _server, path: _path, dataDir, ...rest } = given
+  if (rest.size !== undefined) throw invalid('size needs `discover`, or QUORATE_DISCOVER: tell where the others are')
+  const { options, node, membership, silentMs } = planOf({ ...rest, discover: () => [] })
+  let held = await heldIn(dataDir, options)
+  if (held === undefined) {
+    const { cluster, size } = options
+    held = { cluster, size, id: 'a', process: 'a', founding: drawIdentity(), peers: {}, isSettled: true }
+    await writePlace(dataDir, held)
+  }
+  const { id, process, founding, peers } = held
+  const place = { founding, size: ELASTIC_SIZE, isElastic: true, keepsPlacesMs: silentMs, onRefused: () => {} }
+  const named = { ...node, id, process, peers, dataDir: replicaDirectory(dataDir) }
+  const opened = await openNamed(named, { place, told: { layout: membership.layout, urls: {} } })
+  const { all, served } = countOf(opened)
+  if (all === 1 || 2 * served > all) return opened
+  await opened.close()
+  throw invalid(`${dataDir} is one of the ${all} replicas of a fleet: set QUORATE_DISCOVER, and start the others too`)
+}
+
+/** The place that a directory has in this cluster. Throws if it belongs to another one. */
+async function heldIn(dataDir: string, { cluster, size }: JoinOptions): Promise<HeldPlace | undefined> {
+  const held = await readPlace(dataDir)
+  if (held === undefined || (held.cluster === cluster && held.size === size)) return held
+  throw invalid(
+    `${dataDir} belongs to cluster ${held.cluster} of ${held.size}, not to ${cluster} of ${size}: name another directory`,
+  )
+}
+
+export async function joinCluster(options: FleetOptions): Promise<Node> {
+  if (options.server !== undefined && workers.isWorker) {
+    throw invalid(
+      'workers of node:cluster share the port of `server`, so others could not reach this one: leave it out',
+    )
+  }
   const joining = new Joining(planOf(options))
   try {
     return await joining.node()
@@ -167,6 +230,9 @@ class Joining {
   #name = drawName()
   #held: HeldPlace | undefined
   #gatheredAtMs = 0
+  /** Whether the data says that this replica was removed. */
+  #isOut = false
+  #hasJoined = false
   /** Why it waits, since when, and whether that was told. */
   #waiting = { why: '', sinceMs: 0, isTold: false }
 
@@ -187,6 +253,7 @@ class Joining {
     for (;;) {
       if (signal?.aborted === true) throw new QuorateError('QUORATE_ABORTED', 'the process was told not to join')
       const attempt = await this.#attempt()
+      this.#hasJoined = !('why' in attempt)
       if (!('why' in attempt)) return attempt
       const { why, isFull = false } = attempt
       if (isFull && !wait) throw this.#failure(why)
@@ -204,7 +271,9 @@ class Joining {
     const { sinceMs, isTold } = this.#waiting
     if (isTold || nowMs - sinceMs < 2 * this.#plan.limits.heartbeatMs) return
     this.#waiting.isTold = true
-    this.#plan.options.onWaiting?.(why)
+    const { onWaiting, logger } = this.#plan.options
+    log(logger, 'warn', `quorate: waits for its cluster: ${why}`)
+    onWaiting?.(why)
   }
 
   #failure(why: string, code: ErrorCode = 'QUORATE_UNAVAILABLE'): QuorateError {
@@ -214,14 +283,9 @@ class Joining {
 
   /** The place that this process had before it was restarted. */
   async #remember(): Promise<void> {
-    const { dataDir, cluster, size } = this.#plan.options
-    const held = dataDir === undefined ? undefined : await readPlace(dataDir)
+    const { dataDir } = this.#plan.options
+    const held = dataDir === undefined ? undefined : await heldIn(dataDir, this.#plan.options)
     if (dataDir === undefined || held === undefined) return
-    if (held.cluster !== cluster || held.size !== size) {
-      throw invalid(
-        `${dataDir} belongs to cluster ${held.cluster} of ${held.size}, not to ${cluster} of ${size}: name another directory`,
-      )
-    }
     // A place that was being taken is asked for anew. That of a cluster that was being founded can have data already.
     if (held.isSettled || held.process === held.id) this.#held = held
     else await leavePlace(dataDir)
@@ -234,7 +298,9 @@ class Joining {
     }
     const gathering = this.#gathering as Gathering
     const finding = gathering.look()
-    if (this.#held !== undefined) return this.#return(gathering, this.#held, finding)
+    const held = this.#held
+    if (held !== undefined)
+      return (await this.#hindrance(gathering, held, finding)) ?? this.#return(gathering, held, finding)
     switch (finding.kind) {
       case 'founded':
         return this.#found(finding)
@@ -253,18 +319,19 @@ class Joining {
   }
 
   async #gather(): Promise<{ readonly why: string; readonly isFull: boolean } | undefined> {
-    const { options, membership, limits, silentMs, network } = this.#plan
-    const { cluster: clusterId, discover, listen, advertise, secret, encrypt, transport } = options
+    const { options, membership, limits, silentMs, network, isElastic } = this.#plan
+    const { cluster: clusterId, discover, listen, advertise, secret, encrypt, transport, server, path = PATH } = options
+    const shared = server && { server, path }
     const tls = askingFor(nameIn(discover), options.tls)
     const seed = drawIdentity()
     const name = this.#name
-    const common = { secret, encrypt, tls: () => tls, limits: transport, discover, network }
+    const common = { secret, encrypt, tls: () => tls, limits: transport, discover, network, shared }
     const local = { clusterId, id: name, role: 'client', incarnation: seed, epoch: membership.epoch } as const
     const taken = await takeSite({ ...common, local, listen, advertise })
     if ('why' in taken) return taken
     const { heartbeatMs } = limits
     const messages = messageLimits(limits)
-    const about = { name, clusterId, membership, messages, heartbeatMs, silentMs, seed, holds: this.#held }
+    const about = { name, clusterId, membership, messages, heartbeatMs, silentMs, seed, isElastic, holds: this.#held }
     this.#gathering = new Gathering({ ...common, ...about }, taken.site)
     this.#site = taken.site
     this.#gatheredAtMs = performance.now()
@@ -339,6 +406,50 @@ class Joining {
     return 'why' in opened ? opened : this.#settled(opened, place)
   }
 
+  /**
+   * Where one process is enough for a cluster, a directory alone must not make a second one: neither a copy of the founder's, such as in
+   * an image, nor that of a replica which was removed.
+   */
+  async #hindrance(gathering: Gathering, held: HeldPlace, finding: Finding): Promise<NoNode | undefined> {
+    const { isElastic, options } = this.#plan
+    if (!isElastic) return undefined
+    const isFound = finding.kind === 'full' || finding.kind === 'free'
+    if (isFound && finding.founding !== held.founding) {
+      throw invalid(
+        `the processes at ${Object.values(finding.peers).join(', ')} have begun a cluster without the data in ${options.dataDir}. ` +
+          'To keep that data, stop them, delete theirs, and start this process first. Otherwise delete it',
+      )
+    }
+    const twin = gathering.twinOf(held)
+    if (twin === 'runs' || (this.#isOut && isFound)) return this.#leave()
+    if (this.#isOut) return { why: `${held.id} has handed its keys to others, and none of them runs` }
+    const wasAlone = Object.keys(held.peers).length === 0
+    const isEarly = twin === 'starts' || (wasAlone && !isFound && !this.#isLate)
+    return isEarly ? { why: `looks whether another process has a copy of ${options.dataDir}` } : undefined
+  }
+
+  /** A replica that was away may have been removed meanwhile, which only a majority can tell. */
+  async #awaitMajority(node: Node): Promise<Attempt> {
+    const { signal, joinMs = JOIN_MS } = this.#plan.options
+    const endsAtMs = performance.now() + joinMs
+    for (; node.status().refused === undefined; await delay(LOOK_MS)) {
+      const { layout } = node.membership
+      const holders = new Set(layout.now.holders.map((holder) => layout.members[holder]?.id))
+      const away = node.members().filter(({ id, state }) => holders.has(id) && state !== 'reachable')
+      const isLeaving = layout.members[indexOf(layout, node.id)]?.isLeaving === true
+      if (2 * away.length < holders.size && !isLeaving) return node
+      const why = isLeaving
+        ? `${node.id} hands its keys over`
+        : `${away.map(({ id }) => id).join(', ')} cannot be reached`
+      this.#tell(why)
+      if (signal?.aborted !== true && performance.now() < endsAtMs) continue
+      await node.close()
+      return { why }
+    }
+    await node.close()
+    return { why: `${node.id} was removed`, isLost: true }
+  }
+
   /** Over its data, to its own place. Others that return as well may have new addresses, so they are waited for. */
   async #return(gathering: Gathering, held: HeldPlace, finding: Finding): Promise<Attempt> {
     if (gathering.wasReplaced(held.id, held.process)) return this.#leave()
@@ -347,21 +458,27 @@ class Joining {
     if (missing.length > 0 && !this.#isLate) return { why: `looks for ${missing.map(({ id }) => id).join(', ')}` }
     const { [held.id]: _own, ...peers } = { ...held.peers, ...found }
     const place = { ...held, peers }
-    const opened = await this.#open(place)
-    if ('why' in opened) return opened.isLost === true ? this.#leave() : opened
+    const { isElastic } = this.#plan
+    const first = await this.#open(place)
+    const opened = isElastic && !('why' in first) ? await this.#awaitMajority(first) : first
+    if ('why' in opened) {
+      this.#isOut = opened.isLost === true
+      return this.#isOut && !isElastic ? this.#leave() : opened
+    }
     return held.isSettled ? this.#settled(opened, place) : this.#meetMajority(opened, place)
   }
 
   async #leave(): Promise<NoNode> {
     const { dataDir } = this.#plan.options
     this.#held = undefined
+    this.#isOut = false
     await this.#beginAnew()
     if (dataDir !== undefined) await leavePlace(dataDir)
     return { why: 'another process has the place that this one had' }
   }
 
   async #open({ id, founding, peers, process }: PlaceTaken, join?: readonly string[]): Promise<Attempt> {
-    const { node, network, silentMs } = this.#plan
+    const { node, network, silentMs, isElastic } = this.#plan
     const gathering = this.#gathering as Gathering
     const { host, port, url } = this.#site as TakenSite['site']
     const { dataDir } = node
@@ -375,10 +492,17 @@ class Joining {
       process,
       peers: elsewhere(peers, url),
       advertise: url,
-      listen: { host, port },
+      ...(node.server === undefined && { listen: { host, port } }),
       ...(join && { join }),
     }
-    const place = { founding, keepsPlacesMs: silentMs, onRefused: (why: typeof refused) => void (refused = why) }
+    const place = {
+      founding,
+      size: isElastic ? ELASTIC_SIZE : this.#plan.options.size,
+      isElastic,
+      keepsPlacesMs: silentMs,
+      isJoining: () => isElastic && !this.#hasJoined,
+      onRefused: (why: typeof refused) => void (refused = why),
+    }
     const passing: Network = {
       listen: (listening) => gathering.passOn(listening),
       dial: (dialing) => network.dial(dialing),

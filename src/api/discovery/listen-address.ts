@@ -3,9 +3,17 @@
  * this machine and is free. So containers need no address of their own in their settings, and several processes of one machine
  * can have the same ones.
  */
-import { networkInterfaces } from 'node:os'
-import { QuorateError } from '../../core/base/errors.ts'
-import type { Listener, ListenOptions, Network, TransportOptions } from '../../runtime/transport/transport.ts'
+import { once } from 'node:events'
+import { networkInterfaces, type NetworkInterfaceInfo } from 'node:os'
+import { Server as TlsServer } from 'node:tls'
+import { invalid, QuorateError } from '../../core/base/errors.ts'
+import type {
+  Listener,
+  ListenOptions,
+  Network,
+  SharedServer,
+  TransportOptions,
+} from '../../runtime/transport/transport.ts'
 import { find, type Discover } from './finder.ts'
 import type { Site } from './peer-search.ts'
 
@@ -14,6 +22,7 @@ export interface SitePlan extends TransportOptions {
   readonly listen: { readonly host?: string; readonly port?: number } | undefined
   readonly advertise: string | undefined
   readonly network: Network
+  readonly shared: SharedServer | undefined
 }
 
 export interface TakenSite {
@@ -23,12 +32,15 @@ export interface TakenSite {
 
 const NOBODY = { up: () => {}, down: () => {}, frame: () => {} }
 const LOOPBACK = '127.0.0.1'
+/** A program that only listens after it has its node would wait for ever. */
+const LISTEN_MS = 2_000
 
 /** Gives the reason if no address is to be had now. `isFull` if all belong to this machine, and are in use. */
 export async function takeSite(
   plan: SitePlan,
 ): Promise<TakenSite | { readonly why: string; readonly isFull: boolean }> {
   const { discover, listen, advertise } = plan
+  if (plan.shared !== undefined) return atServer(plan, plan.shared)
   if (listen !== undefined || typeof discover === 'function') {
     const { host = LOOPBACK, port = 0 } = listen ?? {}
     return listenAt({ host, port }, advertise, plan)
@@ -52,6 +64,31 @@ export async function takeSite(
   return { why: `${what}: ${urls.join(', ')}. Give \`listen\` for another one`, isFull }
 }
 
+/** Others reach the server at that address of this machine which `discover` leads to, or else at its first one. */
+async function atServer(plan: SitePlan, shared: SharedServer): Promise<TakenSite | { why: string; isFull: false }> {
+  const { server, path } = shared
+  const { discover, advertise } = plan
+  if (!server.listening) await once(server, 'listening', { signal: AbortSignal.timeout(LISTEN_MS) }).catch(() => {})
+  const address = server.address()
+  if (address === null || typeof address === 'string') {
+    throw invalid('the others cannot reach this process, since `server` listens at no port: call its listen first')
+  }
+  const at = { host: address.address, port: address.port, shared }
+  if (advertise !== undefined || typeof discover === 'function') return listenAt(at, advertise, plan)
+  const { urls, problem } = await find(discover, { self: '', isSecure: server instanceof TlsServer, path })
+  if (problem !== undefined) return { why: problem, isFull: false }
+  const own = new Set(['localhost', ...interfaces().map((one) => one.address)])
+  const url = urls.find((one) => {
+    const { hostname, port } = new URL(one)
+    return own.has(hostname.replaceAll(/[[\]]/g, '')) && Number(port) === address.port
+  })
+  return listenAt(at, url, plan)
+}
+
+function interfaces(): readonly NetworkInterfaceInfo[] {
+  return Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? [])
+}
+
 /** What the system said where an address is not to be had; nothing for any other error. */
 function codeOf(error: unknown): string | undefined {
   if (!(error instanceof QuorateError)) return undefined
@@ -60,7 +97,7 @@ function codeOf(error: unknown): string | undefined {
 }
 
 async function listenAt(
-  at: Pick<ListenOptions, 'host' | 'port'>,
+  at: Pick<ListenOptions, 'host' | 'port' | 'shared'>,
   advertise: string | undefined,
   { network, local, secret, encrypt, tls, limits }: SitePlan,
 ): Promise<TakenSite> {
@@ -73,7 +110,6 @@ async function listenAt(
 function reachable(url: string): string {
   const at = new URL(url)
   if (at.hostname !== '0.0.0.0' && at.hostname !== '[::]') return url
-  const all = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? [])
-  const outside = all.find(({ internal, family }) => !internal && family === 'IPv4')
-  return `${at.protocol}//${outside?.address ?? LOOPBACK}:${at.port}`
+  const outside = interfaces().find(({ internal, family }) => !internal && family === 'IPv4')
+  return `${at.protocol}//${outside?.address ?? LOOPBACK}:${at.port}${at.pathname === '/' ? '' : at.pathname}`
 }

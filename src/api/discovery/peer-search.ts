@@ -9,7 +9,7 @@
 import type { ErrorCode } from '../../core/base/errors.ts'
 import { errorFrom } from '../../core/base/shape.ts'
 import { Random } from '../../core/base/random.ts'
-import type { ClusterLayout } from '../../core/model/membership/layout.ts'
+import { hasRole, type ClusterLayout } from '../../core/model/membership/layout.ts'
 import { FEATURES } from '../../core/protocol/features.ts'
 import { withAdditions } from '../../runtime/upgrade/additions.ts'
 import { adopt, indexOf, type Membership } from '../../core/model/membership/membership.ts'
@@ -28,8 +28,10 @@ import {
   type Listener,
   type ListenOptions,
   type Network,
+  type SharedServer,
   type TransportOptions,
 } from '../../runtime/transport/transport.ts'
+import { Server as TlsServer } from 'node:tls'
 import { find, type Discover } from './finder.ts'
 import { readWord, writeWord, type Holding } from './discovery-message.ts'
 
@@ -47,6 +49,10 @@ export interface GatheringConfig extends Omit<TransportOptions, 'local' | 'fault
   readonly seed: number
   /** The place that this process had before it was restarted. */
   readonly holds: Holding | undefined
+  /** The application's server, for a process without a port of its own. */
+  readonly shared?: SharedServer | undefined
+  /** Whether one process founds the cluster. It then gives others time to appear, and has to be among those that are listed. */
+  readonly isElastic?: boolean
 }
 
 /** Where this process listens, and where others reach it. */
@@ -88,6 +94,8 @@ const NOBODY = new Set(['ECONNREFUSED', 'ENOTFOUND', 'EADDRNOTAVAIL'])
 const BACKOFF_MS = 250
 /** For so many heartbeats it is possible that one of those that refuse is replaced by one that does not. */
 const REFUSED_BEATS = 5
+/** For so many heartbeats a process waits for one with data, before it founds a cluster alone. */
+const ALONE_BEATS = 3
 
 export class Gathering {
   readonly #site: Site | undefined
@@ -113,6 +121,9 @@ export class Gathering {
   #isSearching = false
   #searchedAtMs = -Infinity
   #failure: Error | undefined
+  readonly #begunAtMs = performance.now()
+  /** When a process was heard last that returns over a copy of this one's data, and goes first. */
+  #twinAtMs = -Infinity
 
   constructor(config: GatheringConfig, site?: Site) {
     const { name, heartbeatMs, seed } = config
@@ -204,9 +215,12 @@ export class Gathering {
     // With fewer, the earlier process and those that are away could be a majority
     // (core/reconfiguration/succession-quorum.ts).
     const needed = members.length - majorityOf(members.length) + 1
-    if (new Set(there).size >= needed) return { kind: 'free', ids, founding, peers }
+    const witnesses = new Set(
+      there.filter((id) => members.includes(id) || hasRole(this.layout, indexOf(this.layout, id))),
+    )
+    if (witnesses.size >= needed) return { kind: 'free', ids, founding, peers }
     const why =
-      `only ${[...taken].join(', ')} of ${members.length} replicas can be reached, and ${needed} are needed to give a place away. ` +
+      `${taken.size === 0 ? 'none' : `only ${[...taken].join(', ')}`} of ${members.length} replicas can be reached, and ${needed} are needed to give a place away. ` +
       'Start the others over their data, or stop all to begin without it'
     return { kind: 'waiting', why, peers }
   }
@@ -214,6 +228,12 @@ export class Gathering {
   /** Whether another process has taken the place of this one meanwhile, as far as replicas have told. */
   wasReplaced(id: string, process: string): boolean {
     return this.#successions.isFormer(indexOf(this.#config.membership, id), process)
+  }
+
+  /** Whether a process runs as this replica already, or is about to: one of the two directories is a copy. */
+  twinOf({ id, founding }: Holding): 'runs' | 'starts' | undefined {
+    if ([...this.#replicas().values()].some((one) => one.id === id && one.founding === founding)) return 'runs'
+    return performance.now() - this.#twinAtMs < ALONE_BEATS * this.#config.heartbeatMs ? 'starts' : undefined
   }
 
   /** By address: the processes that are replicas, and answer. */
@@ -248,8 +268,13 @@ export class Gathering {
       ...(nobodyAt.length === 0 ? [] : [`nothing listens at ${nobodyAt.join(', ')}`]),
       ...reasonsOf(silent.filter((contact) => !isNobody(contact))),
     ]
+    const isUnlisted = this.#config.isElastic === true && this.#hasFound && !this.#isListed
     const there =
-      this.#site === undefined ? 'no replica answers' : `${hears.length + 1} of ${places} processes are there`
+      this.#site === undefined
+        ? 'no replica answers'
+        : isUnlisted
+          ? `no replica answers, and \`discover\` does not lead to this process at ${this.#site.url}, so it begins no cluster`
+          : `${hears.length + 1} of ${places} processes are there`
     return told.length === 0 ? there : `${there}; ${told.join('; ')}`
   }
 
@@ -261,6 +286,16 @@ export class Gathering {
       return isSure && problem?.code !== 'QUORATE_UNAVAILABLE' ? problem?.code : undefined
     })
     return codes.includes(undefined) ? undefined : codes[0]
+  }
+
+  #mayFound(nowMs: number): boolean {
+    const { isElastic = false, heartbeatMs } = this.#config
+    const isDue = !isElastic || (this.#isListed && nowMs - this.#begunAtMs >= ALONE_BEATS * heartbeatMs)
+    return isDue && this.#isClear(nowMs)
+  }
+
+  get #isListed(): boolean {
+    return this.#listed.some((url) => this.#own.has(placeOf(url)))
   }
 
   /** Whether it is known of every address who is there. */
@@ -285,7 +320,7 @@ export class Gathering {
     const { holds } = this.#config
     this.#meet(nowMs)
     const takesPart = this.#site !== undefined
-    if (takesPart && holds === undefined) this.#founding.tick(nowMs, { isClear: this.#isClear(nowMs) })
+    if (takesPart && holds === undefined) this.#founding.tick(nowMs, { isClear: this.#mayFound(nowMs) })
     const word = writeWord({ said: this.#founding.says(nowMs), holds })
     for (const { dialer, outbox } of this.#contacts.values()) {
       const { link } = dialer
@@ -308,11 +343,13 @@ export class Gathering {
   async #search(): Promise<void> {
     this.#isSearching = true
     try {
-      const { discover, tls } = this.#config
+      const { discover, tls, shared } = this.#config
       const { urls, problem } = await find(discover, {
         self: this.#site?.url ?? '',
         // A client has no certificate of its own.
-        isSecure: (this.#site === undefined ? tls?.() : tls?.()?.cert) !== undefined,
+        isSecure:
+          (this.#site === undefined ? tls?.() : tls?.()?.cert) !== undefined || shared?.server instanceof TlsServer,
+        path: shared?.path,
       })
       this.#listed = urls
       this.#problem = problem
@@ -426,6 +463,9 @@ export class Gathering {
     this.#callers.add(said.url)
     if (holds === undefined) this.#founding.heard(said, performance.now())
     else this.#holdings.set(holds.id, { ...holds, url: said.url })
+    const own = this.#config.holds
+    const isTwin = own !== undefined && holds?.id === own.id && holds.founding === own.founding
+    if (isTwin && said.name < this.#config.name) this.#twinAtMs = performance.now()
   }
 
   #transport(): TransportOptions {

@@ -4,9 +4,10 @@
  * It is written before the replica first opens, and counts once the replica has reached a majority. Before that, nobody relies
  * on the data.
  */
+import { existsSync } from 'node:fs'
 import { readFile, rename, rm, writeFile } from 'node:fs/promises'
 import path from 'node:path'
-import { QuorateError } from '../../core/base/errors.ts'
+import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { errorFrom } from '../../core/base/shape.ts'
 import { makeDirectory } from '../../runtime/system/make-directory.ts'
 import { keepName } from '../../runtime/system/sync-name.ts'
@@ -40,7 +41,9 @@ export async function readPlace(dataDir: string): Promise<HeldPlace | undefined>
     return JSON.parse(await readFile(fileIn(dataDir), 'utf8')) as HeldPlace
   } catch (thrown) {
     const cause = errorFrom(thrown) as NodeJS.ErrnoException
-    if (cause.code === 'ENOENT') return undefined
+    if (cause.code === 'ENOENT' && !existsSync(path.join(dataDir, 'CURRENT'))) return undefined
+    if (cause.code === 'ENOENT')
+      throw invalid(`${dataDir} has the data of a replica with an id: give that \`id\`, or name another directory`)
     const message = `${fileIn(dataDir)} cannot be read (${cause.message}). Move ${dataDir} away: the replica then begins without data, and recovers from the others.`
     throw new QuorateError('QUORATE_STORAGE', message, { cause })
   }

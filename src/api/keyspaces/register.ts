@@ -1,7 +1,7 @@
 /**
  * What calls on registers give back, and how they fail.
  */
-import { QuorateError, type Current } from '../../core/base/errors.ts'
+import { brand, QuorateError, type Current } from '../../core/base/errors.ts'
 import type { LookCall } from '../../core/requests/coordinator-calls.ts'
 import type { Keyspace } from '../../core/requests/keyspace.ts'
 import type { Receipt } from '../../core/requests/receipt.ts'
@@ -47,6 +47,10 @@ export interface Settled {
 
 /** A failed change of a register. */
 export class RegisterError extends QuorateError {
+  static {
+    brand(this, 'RegisterError')
+  }
+
   readonly #settle: () => Promise<Settled>
 
   constructor(error: QuorateError, settle: () => Promise<Settled>) {

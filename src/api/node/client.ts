@@ -16,6 +16,7 @@ import type { TransportLimits } from '../../runtime/transport/transport.ts'
 import { webSockets } from '../../runtime/transport/web-sockets.ts'
 import { drawIdentity, messageLimits, Wiring } from './wiring.ts'
 import type { ReplicaSettings, Sizes } from '../../runtime/transport/transport.ts'
+import { checkLogger, type Logger } from '../../runtime/telemetry/log.ts'
 
 export interface ClientOptions extends CoreOptions {
   /** The addresses of replicas by id. Any one member is enough: it tells where the others are. */
@@ -38,6 +39,8 @@ export interface ClientOptions extends CoreOptions {
   readonly clusterId?: string
   /** The limits of the WebSocket links. */
   readonly transport?: Partial<TransportLimits>
+  /** Gets a line when a majority is lost, a disk is full, replicas come and go, and the like. None by default. */
+  readonly logger?: Logger
 }
 
 const FIELDS: readonly string[] = [
@@ -49,6 +52,7 @@ const FIELDS: readonly string[] = [
   'tls',
   'clusterId',
   'transport',
+  'logger',
   ...CORE_FIELDS,
 ]
 
@@ -112,35 +116,23 @@ export class Client extends Store {
  * Throws `QUORATE_UNAVAILABLE` if no replica answers, with the reason for each, `QUORATE_UNAUTHORIZED` or
  * `QUORATE_PROTOCOL` if the replicas refuse this client, and `QUORATE_INVALID_OPTION` for invalid options.
  */
-export async function connect(options: ClientOptions, told?: Introduced): Promise<Client> {
+export async function connect(options: ClientOptions, told?: Introduced, awaitsReturn = false): Promise<Client> {
   checkFields(options, FIELDS, 'a client')
+  checkLogger(options.logger)
   const limits = resolveCore(pickCore(options))
   if (options.replicas !== undefined) checkAddresses(options.replicas, 'replicas')
   checkCertificates(options.tls, ['ca'])
   if (options.clusterId !== undefined) checkClusterId(options.clusterId)
   const replicas = Object.entries(options.replicas ?? {})
   if (replicas.length === 0) throw invalid('replicas is empty: name the replicas of the cluster and their addresses')
-  const { zone = '', clusterId = CLUSTER_ID, secret, encrypt, tls, transport = {} } = options
+  const { zone = '', clusterId = CLUSTER_ID, secret, encrypt, tls, transport = {}, logger } = options
   const id = options.id ?? `client-${randomBytes(4).toString('hex')}`
   checkId(id, 'a client id')
   const named = membershipOf(replicas.map(([name, peer]) => memberOf(name, peer)))
   const membership = told === undefined ? named : membershipFor(told.layout)
   const identity = { clusterId, id, role: 'client', incarnation: drawIdentity(), epoch: membership.epoch } as const
-  const onFatal = (): void => {}
-  const config = {
-    identity,
-    membership,
-    zone,
-    limits,
-    secret,
-    encrypt,
-    tls,
-    transport,
-    storage: undefined,
-    faults: undefined,
-    onFatal,
-  }
-  const wiring = new Wiring(config)
+  const config = { identity, membership, zone, limits, secret, encrypt, tls, transport, logger, awaitsReturn }
+  const wiring = new Wiring({ ...config, storage: undefined, faults: undefined, onFatal: () => {} })
   const client = new Client({ id, clusterId, zone, membership, limits }, wiring)
   try {
     const urls = urlsOf(options.replicas)

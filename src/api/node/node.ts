@@ -82,6 +82,8 @@ import {
   type Peer,
 } from './first-layout.ts'
 import { warnOfShortSecret } from '../../runtime/access/short-secret.ts'
+import { checkLogger, log, type Logger } from '../../runtime/telemetry/log.ts'
+import { leaveFleet } from './leaving.ts'
 
 export interface NodeOptions extends CoreOptions {
   /** This replica's name, the same at every start: letters, digits, dots, dashes, underscores. */
@@ -172,6 +174,8 @@ export interface NodeOptions extends CoreOptions {
   readonly clusterId?: string
   /** The limits of the WebSocket links. */
   readonly transport?: Partial<TransportLimits>
+  /** Gets a line when a majority is lost, a disk is full, replicas come and go, and the like. None by default. */
+  readonly logger?: Logger
   /**
    * Called once if the storage fails. The replica has then stopped for good, and the outcome of calls in flight is
    * unknown. Without this function the error is thrown as an uncaught exception, so the process ends.
@@ -200,6 +204,7 @@ export const NODE_FIELDS: readonly string[] = [
   'tls',
   'clusterId',
   'transport',
+  'logger',
   'onFatal',
   ...CORE_FIELDS,
 ]
@@ -269,6 +274,9 @@ export class Node extends Store {
   readonly #urls: Readonly<Record<string, string>>
   readonly #heartbeatMs: number
   readonly #unfinished: UnfinishedChanges
+  readonly #logger: Logger | undefined
+  /** @internal Called once it has closed, for whatever reason. */
+  onClosed: (() => void) | undefined
 
   constructor(parts: NodeParts) {
     const { wiring, storage, limits, membership, clusterId, zone, id } = parts
@@ -280,6 +288,7 @@ export class Node extends Store {
     this.#reopen = parts.reopen
     this.#place = parts.place
     this.#urls = parts.urls
+    this.#logger = parts.logger
     this.#unfinished = new UnfinishedChanges({
       registered: () => this.definitions(),
       finish: (name) => this.alterKeyspace(name, {}),
@@ -440,7 +449,7 @@ export class Node extends Store {
     const waits = this.#place !== undefined || othersWithinMs > 0
     if (this.#closing === undefined && waits) await this.#untilSafe({ withinMs, othersWithinMs })
     const danger = this.#closing === undefined && !this.#storage.durable && dangerOfClosing(this, this.#membership)
-    if (danger) warn(danger)
+    if (danger) warn(danger, { id: this.id, logger: this.#logger })
     const { engine, coordinator } = this.#wiring
     const left = (): DrainLeft => {
       const { monoMs } = engine.now
@@ -452,15 +461,15 @@ export class Node extends Store {
       return { calls: coordinator.inFlight, held: engine.held, hintBytes }
     }
     const last = this.#closing === undefined ? await drain(engine, left, withinMs) : left()
-    await this.close()
+    await (this.#closing ??= this.#end())
     return last
   }
 
   async #untilSafe(times: { readonly withinMs: number; readonly othersWithinMs: number }): Promise<void> {
     const [heartbeatMs, membership, isDurable] = [this.#heartbeatMs, this.#membership, this.#storage.durable]
-    if (this.#place !== undefined)
-      await handOver(this, { ...times, changes: this.#wiring.changes, membership, isDurable, heartbeatMs })
-    else await othersServe(this, { heartbeatMs, withinMs: times.othersWithinMs })
+    if (this.#place === undefined) return othersServe(this, { heartbeatMs, withinMs: times.othersWithinMs })
+    const plan = { ...times, changes: this.#wiring.changes, membership, isDurable, heartbeatMs }
+    return this.#place.isElastic === true ? leaveFleet(this, plan) : handOver(this, plan)
   }
 
   /**
@@ -554,6 +563,7 @@ export class Node extends Store {
     await this.#wiring.close(how)
     await this.#anew
     await this.#storage.close()
+    this.onClosed?.()
   }
 
   /**
@@ -603,12 +613,19 @@ interface NodeParts {
   /** Sets the data aside, and opens an empty storage in its place. */
   readonly reopen: (before: Storage) => Promise<Reopened>
   readonly place: Place | undefined
+  readonly logger?: Logger | undefined
 }
 
 /** What a node knows that has found its id by itself. */
 export interface Place {
   /** Under which number the cluster was founded; 0 if its processes have names. */
   readonly founding: number
+  /** How many processes hold keys. */
+  readonly size: number
+  /** Whether fewer do while there are fewer. */
+  readonly isElastic?: boolean
+  /** Whether the program has not got the node yet, so that a refusal is no end. */
+  readonly isJoining?: () => boolean
   /** How long the places of silent replicas are kept for their processes. */
   readonly keepsPlacesMs: number
   /**
@@ -636,6 +653,10 @@ interface Reopened {
 /** Throws `QUORATE_INVALID_OPTION` for options with which no node can be. */
 export function checkNode(options: NodeOptions): void {
   checkFields(options, NODE_FIELDS, 'a node')
+  if ((options.id as unknown) === undefined) {
+    throw invalid('id is missing: name this replica, give `discover`, or use `open()`, which needs neither')
+  }
+  checkLogger(options.logger)
   checkListenAt(options.listen)
   checkShared(options)
   checkCertificates(options.tls)
@@ -711,11 +732,12 @@ async function grow(node: Node, options: NodeOptions): Promise<void> {
       const { zone } = memberOf(id, peer)
       await node.memberChanges.add(id, { url: urlOf(peer), ...(zone !== '' && { zone }) }, { looksThere: false })
     }
-  })().catch((error: unknown) => warn(error as QuorateError))
+  })().catch((error: unknown) => warn(error as QuorateError, options))
   const look = (): void => {
     if (!node.isMisplaced) return
     warn(
       invalid(`peers of ${node.id} were started before it, as a cluster of their own: start them again without data`),
+      options,
     )
   }
   if (coming.length > 0) setTimeout(look, 2 * GROWTH_MS).unref()
@@ -751,7 +773,7 @@ export async function prepareNode(
   { place, told }: { readonly place?: Place | undefined; readonly told?: Introduced | undefined } = {},
 ): Promise<Node> {
   const limits = resolveCore(pickCore(options))
-  const { id, zone = '', clusterId = CLUSTER_ID } = options
+  const { id, zone = '', clusterId = CLUSTER_ID, logger } = options
   assumedLayout(options)
   const clients = options.clients === undefined ? undefined : new ClientTable(options.clients, options.secret)
   warnOfShortSecret(options.secret)
@@ -764,7 +786,9 @@ export async function prepareNode(
     tellFatal(options, error)
   }
   const onRefused = (error: QuorateError | undefined): void => {
-    if (error !== undefined) (options.onFatal === undefined ? warn : onFatal)(error)
+    if (error === undefined || place?.isJoining?.() === true) return
+    if (options.onFatal === undefined) warn(error, options)
+    else onFatal(error)
   }
   const reopen = async (before: Storage): Promise<Reopened> => {
     await before.close()
@@ -789,11 +813,11 @@ export async function prepareNode(
       onIdInUse: (member) => onRefused(node?.refusedBy(member)),
       onSucceeded: (successor) => onRefused(node?.replacedBy(successor)),
       onRemoved: () => onRefused(node?.removed()),
-      keepsPlacesMs: place?.keepsPlacesMs,
+      place,
       ...(network && { network }),
     })
     await wiring.listen(placeOf(options))
-    node = new Node({ id, clusterId, zone, membership, urls, limits, wiring, storage, reopen, place })
+    node = new Node({ id, clusterId, zone, membership, urls, limits, wiring, storage, reopen, place, logger })
     return node
   } catch (error) {
     await wiring?.close()
@@ -802,13 +826,14 @@ export async function prepareNode(
   }
 }
 
-type Links = Pick<WiringConfig, 'secret' | 'encrypt' | 'tls' | 'advertise' | 'transport'>
+type Links = Pick<WiringConfig, 'secret' | 'encrypt' | 'tls' | 'advertise' | 'transport' | 'logger'>
 
-function linksOf({ secret, encrypt, tls, advertise, transport = {} }: NodeOptions): Links {
-  return { secret, encrypt, tls, advertise, transport }
+function linksOf({ secret, encrypt, tls, advertise, transport = {}, logger }: NodeOptions): Links {
+  return { secret, encrypt, tls, advertise, transport, logger }
 }
 
-function tellFatal({ onFatal = surface }: Pick<NodeOptions, 'onFatal'>, error: QuorateError): void {
+function tellFatal({ id, onFatal = surface, logger }: NodeOptions, error: QuorateError): void {
+  log(logger, 'error', `quorate ${id}: ${error.message}`)
   try {
     onFatal(error)
   } catch (thrown) {
@@ -885,8 +910,9 @@ async function openStorage(options: NodeOptions, disk: Disk): Promise<Storage> {
 }
 
 /** The process may have other work, and every call tells why its store is closed. */
-function warn({ message, code }: QuorateError): void {
-  process.emitWarning(message, { type: 'QuorateWarning', code })
+function warn({ message, code }: QuorateError, { id, logger }: { id: string; logger?: Logger | undefined }): void {
+  if (logger === undefined) process.emitWarning(message, { type: 'QuorateWarning', code })
+  else log(logger, 'error', `quorate ${id}: ${message}`)
 }
 
 function cannotGoOn(cause: unknown): QuorateError {

@@ -53,6 +53,7 @@ import { RemovedFounders } from '../../runtime/membership/removed-founders.ts'
 import { resolveLimits } from '../../runtime/transport/limits.ts'
 import type { ReplicaSettings } from '../../runtime/transport/transport.ts'
 import type { Secret } from '../../runtime/transport/key-id.ts'
+import { logNotice, type Logger } from '../../runtime/telemetry/log.ts'
 
 export interface WiringConfig {
   readonly identity: LinkIdentity
@@ -82,8 +83,11 @@ export interface WiringConfig {
   readonly onSucceeded?: (process: string) => void
   /** The replica here was removed from the cluster. */
   readonly onRemoved?: () => void
-  /** How long the place of a silent replica is kept for its process. */
-  readonly keepsPlacesMs?: number | undefined
+  /** Where processes have no names: how many hold keys, and how long the place of a silent one is kept. */
+  readonly place?: { readonly size: number; readonly keepsPlacesMs: number } | undefined
+  readonly logger?: Logger | undefined
+  /** Whether calls wait for a replica whose link has just ended, since another process is about to run it. */
+  readonly awaitsReturn?: boolean | undefined
 }
 
 /** The reason of a goodbye after which no request is in doubt. Earlier releases take it for any other. */
@@ -169,7 +173,7 @@ export class Wiring {
       onLayout: (change) => this.#reconfigured(change),
       onNotice: (notice) => this.tell(notice),
       onFatal: config.onFatal,
-      keepsPlacesMs: config.keepsPlacesMs,
+      keepsPlacesMs: config.place?.keepsPlacesMs,
       onNamesake: (link) => this.#refuse(link),
       clientOf: (name) => this.#clients?.get(name),
     })
@@ -334,7 +338,7 @@ export class Wiring {
   }
 
   #replicaOver(storage: Storage, life: Life): Replica {
-    const { membership, limits, identity } = this.#config
+    const { membership, limits, identity, place } = this.#config
     const { peers } = this.coordinator
     const usable = (index: number, nowMs: number): boolean => peers.usable(index, nowMs)
     const breaksOf = (index: number): number => peers.breaksOf(index)
@@ -343,10 +347,10 @@ export class Wiring {
     return new Replica({
       index: local,
       // The first tick is before there is an engine.
-      hasGone:
-        this.#config.keepsPlacesMs === undefined
-          ? undefined
-          : (member, nowMs) => (this.engine as Engine | undefined)?.hasGone(member, nowMs) === true,
+      places: place && {
+        size: place.size,
+        hasGone: (member, nowMs) => (this.engine as Engine | undefined)?.hasGone(member, nowMs) === true,
+      },
       whoLacks: (feature) => this.#whoLacks(feature),
       life,
       succession: identity.succession,
@@ -387,7 +391,9 @@ export class Wiring {
   }
 
   #tell(notice: Notice): void {
+    const { logger, identity } = this.#config
     this.telemetry.noted(notice)
+    if (logger !== undefined) logNotice(logger, identity.id, notice)
     if (this.#early === undefined) this.#emit(notice)
     else this.#early.push(notice)
   }
@@ -475,9 +481,11 @@ export class Wiring {
 
   #dial(index: number, url: string): void {
     const { identity, secret, encrypt, faults, transport, membership, network = webSockets } = this.#config
+    const { awaitsReturn = false, limits } = this.#config
     const id = nameIn(membership, index)
     // The link to a member that was removed closes while its index may have another one.
     const isOurs = (): boolean => this.#dialers.get(index) === dialer
+    let awaitedUntilMs = -Infinity
     this.#addresses.configure(id, url)
     const options: DialOptions = {
       url,
@@ -497,13 +505,17 @@ export class Wiring {
           if (!isOurs()) return
           if (code === CLOSE.goingAway && reason.includes(DRAINED)) this.engine.drained(index)
           this.engine.dialed(index, undefined)
+          if (awaitsReturn) {
+            awaitedUntilMs = performance.now() + limits.timeoutMs
+            this.engine.linking(index, undefined)
+          }
           if (code === CLOSE.goingAway) this.engine.saidGoodbye(index)
           if (code === CLOSE.idInUse) this.#config.onIdInUse?.(id)
         },
         frame: (link, bytes) => void (isOurs() && guarded(link, () => this.engine.answers(index, bytes))),
         refused: (error) => this.#tell({ kind: 'refused', replica: id, reason: error.message }),
         trying: () => this.engine.linking(index, undefined),
-        failed: (why) => this.engine.linking(index, why),
+        failed: (why) => this.engine.linking(index, performance.now() < awaitedUntilMs ? undefined : why),
       },
     }
     const dialer = this.engine.system.run(() => network.dial(options))
@@ -606,7 +618,7 @@ function stagesBetween(before: Stage | undefined, stage: Stage): readonly Stage[
 }
 
 /** The address at which this machine reaches what listens at all of its addresses. */
-function fromHere(url: string): string {
+export function fromHere(url: string): string {
   return url.replace('//0.0.0.0:', '//127.0.0.1:').replace('//[::]:', '//[::1]:')
 }
 

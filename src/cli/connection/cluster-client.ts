@@ -7,17 +7,19 @@ import type { Client, ClientOptions } from '../../api/node/client.ts'
 import type { Peer } from '../../api/node/first-layout.ts'
 import type { Level } from '../../core/model/quorum/level.ts'
 import type { Input, Option } from '../terminal/command.ts'
-import { FIND_OPTIONS, findOptions } from './find-options.ts'
-import { LINK_OPTIONS, linkOptions } from './link-options.ts'
-import { parseSeeds, type Seeds } from './replica-address.ts'
+import { UsageError } from '../terminal/failure.ts'
+import { parseSeeds, type Seeds } from '../../api/service/address-words.ts'
+import {
+  CLUSTER_ID_SETTING,
+  FIND_SETTINGS,
+  findOptions,
+  LINK_SETTINGS,
+  linkOptions,
+} from '../../api/service/replica-settings.ts'
+import type { FleetClientOptions } from '../../api/discovery/connect.ts'
 
 /** Where `quorate start` listens when nothing else is said. */
 export const DEFAULT_PORT = 7100
-
-export const CLUSTER_ID_OPTION: Option = {
-  value: 'NAME',
-  help: 'name of the cluster; quorate by default',
-}
 
 export const CLIENT_OPTIONS: Readonly<Record<string, Option>> = {
   replica: { value: '[ID=]URL', multiple: true, help: 'any member of the cluster, ws://host:port or a=ws://host:port' },
@@ -25,9 +27,9 @@ export const CLIENT_OPTIONS: Readonly<Record<string, Option>> = {
     value: 'N',
     help: `port of quorate start on this machine, if no replica is given; ${DEFAULT_PORT} by default`,
   },
-  'cluster-id': CLUSTER_ID_OPTION,
-  ...FIND_OPTIONS,
-  ...LINK_OPTIONS,
+  'cluster-id': CLUSTER_ID_SETTING,
+  ...FIND_SETTINGS,
+  ...LINK_SETTINGS,
   timeout: { value: 'MS', help: 'time limit for connecting, and for the call; 5000 by default' },
 }
 
@@ -55,10 +57,21 @@ async function targetOf(input: Input): Promise<Target> {
   return discover(input.number('port', { min: 1, max: 65_535 }) ?? DEFAULT_PORT)
 }
 
+/** Whether the replicas have to be found. Throws `UsageError` for `others` beside that, which would have no effect. */
+export function isFinding(input: Input, others: readonly string[]): boolean {
+  if (input.has('discover')) input.refuseBeside('discover', others)
+  else if (input.has('cluster') || input.has('size')) {
+    throw new UsageError('--discover is missing: tell where the replicas are.')
+  }
+  return input.has('discover')
+}
+
 /** Runs with a connected client that has the cluster's limits of size, and closes it. */
 export async function withClient<T>(input: Input, run: (client: Client) => Promise<T>): Promise<T> {
   const timeoutMs = input.number('timeout', { min: 1, max: 3_600_000 })
-  const sought = findOptions(input, ['replica', 'port', 'cluster-id'])
+  const sought = isFinding(input, ['replica', 'port', 'cluster-id'])
+    ? (findOptions(input) as FleetClientOptions)
+    : undefined
   const target = sought === undefined ? await targetOf(input) : undefined
   const clusterId = input.text('cluster-id') ?? target?.clusterId
   const secret = process.env['QUORATE_SECRET']
@@ -72,7 +85,8 @@ export async function withClient<T>(input: Input, run: (client: Client) => Promi
     // Loaded here, so that help and mistakes are answered at once.
     const library = await import('../../api/open.ts')
     const given = { replicas: target?.replicas ?? {}, ...options, ...limits }
-    if (target?.urls.length) return (await import('./bare-addresses.ts')).connectAt(target.urls, given)
+    if (target?.urls.length)
+      return (await import('../../api/discovery/bare-addresses.ts')).connectAt(target.urls, given)
     return library.connect(sought === undefined ? given : { ...sought, ...options, ...limits })
   }
   let client = await connect({})

@@ -2,7 +2,8 @@
  * `quorate start`: a cluster on this machine, a process for each replica, with data on disk, until Ctrl-C.
  */
 import { checkPorts, HOST, planCluster, PORT_MAX, REPLICAS_MAX, type ClusterPlan } from './cluster-plan.ts'
-import { CLUSTER_ID_OPTION, DEFAULT_PORT } from '../connection/cluster-client.ts'
+import { CLUSTER_ID_SETTING } from '../../api/service/replica-settings.ts'
+import { DEFAULT_PORT } from '../connection/cluster-client.ts'
 import type { Command, Input } from '../terminal/command.ts'
 import type { Output } from '../terminal/output.ts'
 import type { ReplicaEvent, ReplicaProcessStatus } from './replica-process.ts'
@@ -17,7 +18,7 @@ export const startCommand: Command = {
     replicas: { value: 'N', help: 'number of replicas; 3 by default, or as many as the data directory has' },
     data: { value: 'DIR', help: 'data directory; ./quorate-data by default' },
     port: { value: 'N', help: `port for HTTP; ${DEFAULT_PORT} by default. The replicas use the ports after it` },
-    'cluster-id': CLUSTER_ID_OPTION,
+    'cluster-id': CLUSTER_ID_SETTING,
     leader: { help: 'use a leader for the CP keyspace of the page' },
   },
   notes: `Replica a listens on port + 1 for other replicas and clients and on port + 101 for HTTP, b on port + 2 and port + 102,

@@ -3,16 +3,11 @@
  */
 import { parseArgs, type ParseArgsConfig } from 'node:util'
 import { UsageError } from './failure.ts'
-import { suggestion } from './suggestion.ts'
+import { Settings, type Environment, type Setting } from '../../api/service/settings.ts'
+import { suggestion } from '../../api/service/suggestion.ts'
 import type { Output } from './output.ts'
 
-export interface Option {
-  /** What stands for the value in help, such as `N`; left out for a switch. */
-  readonly value?: string
-  /** May be given several times. */
-  readonly multiple?: boolean
-  readonly help: string
-}
+export type Option = Setting
 
 export interface Command {
   readonly name: string
@@ -20,6 +15,8 @@ export interface Command {
   /** Names of the positional arguments; the last ones can be left out if they are in brackets. */
   readonly positionals: readonly string[]
   readonly options: Readonly<Record<string, Option>>
+  /** Where its options are looked for that the command line lacks. */
+  readonly variables?: () => Environment
   /** More to know, in whole sentences. */
   readonly notes?: string
   readonly examples: readonly string[]
@@ -32,47 +29,20 @@ const COMMON: Readonly<Record<string, Option>> = {
 }
 
 /** The arguments of one call, checked against the declaration. */
-export class Input {
+export class Input extends Settings {
   readonly #command: Command
   readonly #positionals: readonly string[]
-  readonly #values: Readonly<Record<string, string | boolean | readonly (string | boolean)[] | undefined>>
 
   constructor(command: Command, args: readonly string[]) {
     const { values, positionals } = parse(command, args)
+    super(command.options, { flags: values, env: values['help'] === true ? {} : (command.variables?.() ?? {}) })
     this.#command = command
-    this.#values = values
     this.#positionals = positionals
     if (!this.flag('help')) this.#checkPositionals()
   }
 
-  flag(name: string): boolean {
-    return this.#values[name] === true
-  }
-
-  text(name: string): string | undefined {
-    return this.#values[name] as string | undefined
-  }
-
-  texts(name: string): readonly string[] {
-    return (this.#values[name] as readonly string[] | undefined) ?? []
-  }
-
-  number(name: string, bounds: { readonly min: number; readonly max: number }): number | undefined {
-    const text = this.text(name)
-    if (text === undefined) return undefined
-    const { min, max } = bounds
-    const value = /^\d{1,16}$/.test(text) ? Number(text) : NaN
-    if (value >= min && value <= max) return value
-    throw usage(this.#command, `--${name} is ${JSON.stringify(text)}: use a whole number from ${min} to ${max}`)
-  }
-
-  /** Refuses options that this one takes no notice of: what would not be looked at must not seem to have been. */
-  refuseBeside(option: string, others: readonly string[]): void {
-    for (const other of others) {
-      const given = this.#values[other]
-      if (given === undefined || (Array.isArray(given) && given.length === 0)) continue
-      throw usage(this.#command, `--${option} takes no --${other}: leave one of them out`)
-    }
+  protected override mistake(problem: string): UsageError {
+    return usage(this.#command, problem)
   }
 
   positional(index: number): string {

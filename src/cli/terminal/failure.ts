@@ -4,14 +4,12 @@
  * The exit code is 1 for a command that failed, and 2 for an invalid command line.
  */
 import { QuorateError } from '../../core/base/errors.ts'
+import { UsageError } from '../../api/service/settings.ts'
 
 export const EXIT_FAILED = 1
 const EXIT_USAGE = 2
 
-/** The command line is not valid. */
-export class UsageError extends Error {
-  override readonly name = 'UsageError'
-}
+export { UsageError }
 
 /** The command worked, but its result is negative, such as a key that does not exist. */
 export class Failed extends Error {

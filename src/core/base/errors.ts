@@ -70,8 +70,27 @@ export interface ErrorDetail {
   readonly cause?: unknown
 }
 
+/**
+ * Makes `instanceof` hold for errors of another copy of the package: hot reload keeps a store, and can evaluate the package again.
+ * @internal
+ */
+export function brand(kind: { readonly prototype: object }, name: string): void {
+  const mark = Symbol.for(`quorate.${name}`)
+  Object.defineProperty(kind.prototype, mark, { value: true })
+  Object.defineProperty(kind, Symbol.hasInstance, {
+    value(this: object, value: unknown): boolean {
+      if (this !== kind) return Function.prototype[Symbol.hasInstance].call(this, value)
+      return typeof value === 'object' && value !== null && mark in value
+    },
+  })
+}
+
 /** Every error that quorate throws on purpose. */
 export class QuorateError extends Error {
+  static {
+    brand(this, 'QuorateError')
+  }
+
   override readonly name = 'QuorateError'
   /** The kind of error. Each code has a section in the documentation. */
   readonly code: ErrorCode

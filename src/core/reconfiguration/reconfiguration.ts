@@ -38,8 +38,8 @@ export interface ReconfigurationConfig extends MoveConfig {
   readonly hints: { readonly owners: MemberSet }
   /** The id of a connected process that lacks a feature. */
   readonly whoLacks?: (feature: number) => string | undefined
-  /** Where processes have no names: whether that of a member has gone for good. */
-  readonly hasGone?: ((member: number, nowMs: number) => boolean) | undefined
+  /** Where processes have no names: how many hold keys, and whether that of a member has gone for good. */
+  readonly places?: { readonly size: number; readonly hasGone: (member: number, nowMs: number) => boolean } | undefined
 }
 
 /** In heartbeats: how often it looks while something goes on, and when nothing has for a while. */
@@ -143,7 +143,7 @@ export class Reconfiguration {
 
   /** To have its incarnation recorded; or, where processes have no names, to let a spare one take over from one that has gone. */
   #ownWish(nowMs: number): Wish | undefined {
-    const { index, membership, life, succession = 0, recovery, hasGone } = this.#config
+    const { index, membership, life, succession = 0, recovery, places } = this.#config
     const { layout } = membership
     const isFirst = !recovery.hadEarlierData
     const isNeeded = layout.now.holders.includes(index)
@@ -152,9 +152,9 @@ export class Reconfiguration {
     if (isNeeded && !recovery.isRecorded && recovery.whyClosed === undefined && layout.isForced !== true) {
       return { kind: 'record', id: nameIn(membership, index), incarnation: life.incarnation, succession, isFirst }
     }
-    return hasGone === undefined || !this.#drives(nowMs)
+    return places === undefined || !this.#drives(nowMs)
       ? undefined
-      : spareWish(layout, (member) => hasGone(member, nowMs))
+      : spareWish(layout, places.size, (member) => places.hasGone(member, nowMs))
   }
 
   #drives(nowMs: number): boolean {

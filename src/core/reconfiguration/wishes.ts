@@ -7,7 +7,7 @@ import { isIn, MEMBERS_MAX, setOf, type MemberSet } from '../model/membership/me
 import { indexOf } from '../model/membership/membership.ts'
 import type { Wish, Wished } from '../protocol/layout-message.ts'
 import { MovingKeys } from '../recovery/moving-keys.ts'
-import { withRemoved } from './plan.ts'
+import { hasReached, withRemoved } from './plan.ts'
 import { rolesFor, whyNotRoles, type RoleFacts } from './roles.ts'
 
 export interface WishFacts extends RoleFacts {
@@ -112,18 +112,39 @@ function leaving(layout: ClusterLayout, { target, out }: Change, facts: WishFact
   return checked(present.some(hasHolder) ? withoutFormer : later, facts)
 }
 
-/** Where processes have no names: a spare member takes over from one that has gone, or fills a place that `recover` has left. */
-export function spareWish(layout: ClusterLayout, hasGone: (member: number) => boolean): Wish | undefined {
-  const { members, founders, target } = layout
+/** Where processes have no names: a spare member takes over from one that has gone, or fills one of `size` places that is free. */
+export function spareWish(layout: ClusterLayout, size: number, hasGone: (member: number) => boolean): Wish | undefined {
+  const { members, target } = layout
   const spares = presentIn(layout).filter((member) => isSpare(layout, member))
   if (spares.length === 0) return undefined
   const gone =
     spares.find(hasGone) ?? presentIn(layout).find((member) => members[member]?.isLeaving !== true && hasGone(member))
   if (gone !== undefined) return { kind: 'hand-over', id: (members[gone] as Member).id }
-  const coming = spares
-    .slice(0, Math.max(0, founders.length - target.length))
-    .map((spare) => (members[spare] as Member).id)
+  const coming = spares.slice(0, Math.max(0, size - target.length)).map((spare) => (members[spare] as Member).id)
   return coming.length === 0 ? undefined : { kind: 'set', ids: [...target, ...coming] }
+}
+
+/**
+ * What a member does next that leaves a fleet of any size, given those that are there and stay.
+ *
+ * It keeps its place where it can, so that a restart copies nothing: if the others are a majority without it, or nobody stays.
+ */
+export function stepToLeave(
+  layout: ClusterLayout,
+  { id, staying }: { readonly id: string; readonly staying: readonly string[] },
+): Wish | 'wait' | 'close' {
+  const { members, target } = layout
+  const stayers = staying.map((other) => indexOf(layout, other)).filter((one) => one >= 0 && !members[one]?.isLeaving)
+  const isLeaving = members[indexOf(layout, id)]?.isLeaving === true
+  if (!isLeaving && !target.includes(id)) return { kind: 'hand-over', id }
+  if (stayers.length === 0) return isLeaving && target.length > 0 && layout.next !== undefined ? 'wait' : 'close'
+  if (isLeaving) return 'wait'
+  if (stayers.some((member) => isSpare(layout, member))) return { kind: 'hand-over', id }
+  const holding = target.filter((other) => staying.includes(other))
+  if (holding.length === 0) return 'wait'
+  if (2 * holding.length > target.length) return hasReached(layout) ? 'close' : 'wait'
+  // The others go first: one of them may close at any time, and must not be needed then.
+  return { kind: 'remove', id: target.find((other) => other !== id && !holding.includes(other)) ?? id }
 }
 
 function handingOver(layout: ClusterLayout, id: string, facts: WishFacts): Outcome {

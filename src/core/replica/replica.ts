@@ -86,8 +86,8 @@ export interface ReplicaConfig {
   /** The replica's own records (`OWN_KEYSPACE`) at the start. */
   readonly own: readonly RecordWrite[]
   readonly options: ResolvedCore
-  /** Where processes have no names: whether that of a member has gone for good. */
-  readonly hasGone?: ReconfigurationConfig['hasGone']
+  /** Where processes have no names. */
+  readonly places?: ReconfigurationConfig['places']
   /** The id of a connected process that lacks a feature. */
   readonly whoLacks?: (feature: number) => string | undefined
   /**

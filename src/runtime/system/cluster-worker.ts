@@ -8,6 +8,6 @@ export function workerHint(): string {
   if (!cluster.isWorker) return ''
   return (
     ' This process is a worker of node:cluster, as in the cluster mode of PM2: workers cannot share a replica. ' +
-    'Run each replica in one process of its own (PM2: fork mode), and use `connect` in the workers.'
+    'Use `open()` without an id, or run each replica in one process of its own (PM2: fork mode), and use `connect` in the workers.'
   )
 }

@@ -4,8 +4,10 @@
  * `quorate:call` tells every call that ended, with the attribute names of OpenTelemetry's semantic conventions for
  * database clients, so that a subscriber can hand a message on as it is. `quorate:notice` tells what `store.observe` tells,
  * and by which store. `quorate:fenced` tells that a `FenceGate` refused a token.
+ *
+ * The tracing channel `quorate:call` tells the same calls from their start, in the async context of the caller.
  */
-import { channel, type Channel } from 'node:diagnostics_channel'
+import { channel, tracingChannel, type Channel, type TracingChannel } from 'node:diagnostics_channel'
 import type { Notice } from '../../core/protocol/notice.ts'
 
 /** A message of `quorate:call`. */
@@ -19,6 +21,13 @@ export interface CallMessage {
   readonly 'error.type'?: string
   /** The level that it was answered at, by its canonical name; nothing for a call that failed. */
   readonly 'quorate.level'?: string
+}
+
+/** What the events of the tracing channel `quorate:call` get: the same object for all of one call. */
+export interface CallTrace {
+  readonly attributes: Pick<CallMessage, 'db.system.name' | 'db.namespace' | 'db.operation.name'>
+  /** From the event `error` on, for a call that failed. */
+  readonly error?: unknown
 }
 
 /** A message of `quorate:notice`. */
@@ -38,5 +47,6 @@ export interface FencedMessage {
 export const FENCED_CHANNEL = 'quorate:fenced'
 
 export const callChannel: Channel = channel('quorate:call')
+export const callTracing: TracingChannel<unknown, CallTrace> = tracingChannel('quorate:call')
 export const noticeChannel: Channel = channel('quorate:notice')
 export const fencedChannel: Channel = channel(FENCED_CHANNEL)

@@ -6,7 +6,14 @@ import { QuorateError } from '../../core/base/errors.ts'
 import type { Notice } from '../../core/protocol/notice.ts'
 import type { Receipt } from '../../core/requests/receipt.ts'
 import { CallTimes } from './call-times.ts'
-import { callChannel, FENCED_CHANNEL, noticeChannel, type CallMessage, type NoticeMessage } from './channels.ts'
+import {
+  callChannel,
+  callTracing,
+  FENCED_CHANNEL,
+  noticeChannel,
+  type CallMessage,
+  type NoticeMessage,
+} from './channels.ts'
 import { Tallies } from './tallies.ts'
 
 /** What ended: a call on a keyspace. Changes of registers count as puts, as deletes do. */
@@ -73,6 +80,16 @@ export class Telemetry {
   close(): void {
     unsubscribe(FENCED_CHANNEL, this.#onFenced)
   }
+}
+
+/** Runs a call between the events of the tracing channel. */
+export function traced<Out>({ kind, keyspace }: EndedCall, run: () => Promise<Out>): Promise<Out> {
+  const attributes = {
+    'db.system.name': 'quorate',
+    'db.namespace': keyspace.name,
+    'db.operation.name': OPERATION[kind],
+  } as const
+  return callTracing.tracePromise(run, { attributes })
 }
 
 function receiptOf(result: unknown): Receipt | undefined {

@@ -105,7 +105,7 @@ function secureServer({ key, cert }: Certificates, { limits }: ListenOptions): S
 /** The server stays the application's: it starts and closes it, before or after. */
 class PathListener implements Listener {
   readonly #shared: SharedServer
-  readonly #acceptor: Acceptor
+  #acceptor: Acceptor
   readonly #release: () => void
 
   constructor(options: ListenOptions, shared: SharedServer) {
@@ -129,6 +129,13 @@ class PathListener implements Listener {
     const { server, path } = this.#shared
     const scheme = server instanceof TlsServer ? 'wss' : 'ws'
     return this.port === 0 ? path : `${scheme}://${inUrl(this.host)}:${this.port}${path}`
+  }
+
+  async passOn(options: ListenOptions): Promise<Listener> {
+    const before = this.#acceptor
+    this.#acceptor = new Acceptor(options)
+    await before.close()
+    return this
   }
 
   /** None while the server does not listen, or not on a port. */

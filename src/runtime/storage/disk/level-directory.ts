@@ -109,7 +109,8 @@ export async function lockOrRefuse(directory: string): Promise<DirectoryLock> {
 function inUse(directory: string): string {
   return (
     `The data directory ${directory} is in use by another process, or by another node in this one. ` +
-    `Stop it, or name another directory.${workerHint()}`
+    'Stop it, or name another directory. Under hot reload use `open()`, which gives the running store again.' +
+    workerHint()
   )
 }
 
@@ -125,7 +126,8 @@ async function loadLevel(): Promise<typeof ClassicLevel> {
     const [reason] = (error as Error).message.split('\n')
     throw refuse(
       `dataDir needs the native module of the package classic-level, which cannot be loaded (${reason}). ` +
-        'If this program is a bundle, keep the package out of it (esbuild: --external:classic-level) and install it ' +
+        'If this program is a bundle, keep the package out of it (esbuild: --external:classic-level; Next.js: ' +
+        "serverExternalPackages: ['quorate']; Vite: ssr.external) and install it " +
         'beside the bundle. Without dataDir, data stays in memory.',
       error,
     )
@@ -170,7 +172,8 @@ async function mkdirUnlessThere(directory: string): Promise<NodeJS.ErrnoExceptio
   }
 }
 
-function unusable(directory: string, error: unknown): string {
+/** Why a data directory cannot be made or written to, from the system's error. */
+export function unusable(directory: string, error: unknown): string {
   const { code, message } = error as NodeJS.ErrnoException
   switch (code) {
     case 'EEXIST':

@@ -1,11 +1,11 @@
 /**
  * Connects with addresses that have no id: whoever answers there tells the members.
  */
-import { drawName } from '../../api/discovery/join.ts'
-import { connect, type Client, type ClientOptions } from '../../api/node/client.ts'
-import { urlsOf } from '../../api/node/first-layout.ts'
-import { CLUSTER_ID, pickCore } from '../../api/node/node.ts'
-import { drawIdentity, messageLimits } from '../../api/node/wiring.ts'
+import { drawName } from './join.ts'
+import { connect, type Client, type ClientOptions } from '../node/client.ts'
+import { urlsOf } from '../node/first-layout.ts'
+import { CLUSTER_ID, pickCore } from '../node/node.ts'
+import { drawIdentity, messageLimits } from '../node/wiring.ts'
 import { QuorateError } from '../../core/base/errors.ts'
 import { resolveCore } from '../../core/model/options/options.ts'
 import { awaitLayout, isOtherMembers } from '../../runtime/membership/introduction.ts'

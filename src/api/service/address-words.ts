@@ -1,10 +1,10 @@
 /**
- * Replicas and addresses as they are written on the command line: `b=ws://host:port`, `b@eu=ws://host:port`,
+ * Replicas and addresses as they are written on the command line and in variables: `b=ws://host:port`, `b@eu=ws://host:port`,
  * `host:port`.
  */
-import type { Peer } from '../../api/node/first-layout.ts'
+import type { Peer } from '../node/first-layout.ts'
 import { addressProblem } from '../../runtime/transport/address.ts'
-import { UsageError } from '../terminal/failure.ts'
+import { UsageError } from './settings.ts'
 
 /** Replicas by id. Throws `UsageError`, naming `what` they were given as. */
 export function parseReplicas(texts: readonly string[], what: string): Record<string, Peer> {
@@ -49,11 +49,11 @@ export function parseAddress(text: string, what: string): string {
 }
 
 /** `host:port`, `[::1]:port`, or a port of this machine alone. Throws `UsageError`. */
-export function parseListen(text: string, option: string): { readonly host: string; readonly port: number } {
+export function parseListen(text: string, what: string): { readonly host: string; readonly port: number } {
   const match = /^(?:(?:\[([^\]]+)\]|([^:[\]]+)):)?(\d{1,5})$/.exec(text)
   const port = Number(match?.[3] ?? NaN)
   if (!(port <= 65_535))
-    throw new UsageError(`--${option} ${JSON.stringify(text)} must be a port up to 65535, or look like 127.0.0.1:7101.`)
+    throw new UsageError(`${what} ${JSON.stringify(text)} must be a port up to 65535, or look like 127.0.0.1:7101.`)
   return { host: match?.[1] ?? match?.[2] ?? '127.0.0.1', port }
 }
 

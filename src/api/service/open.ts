@@ -1,0 +1,150 @@
+/**
+ * `open()`: the store of a service, from options and variables. It chooses among `openNode` and `connect`, and keeps what it has opened.
+ */
+import path from 'node:path'
+import { invalid, type QuorateError } from '../../core/base/errors.ts'
+import { checkObject } from '../../core/base/shape.ts'
+import { checkFields } from '../../core/model/options/options.ts'
+import { currentSystem } from '../../runtime/host-system.ts'
+import { checkDataDir } from '../../runtime/storage/disk/level-directory.ts'
+import { surface } from '../../runtime/system/uncaught-errors.ts'
+import { checkLogger, type Logger } from '../../runtime/telemetry/log.ts'
+import { connectAt } from '../discovery/bare-addresses.ts'
+import { FLEET_FIELDS, type FleetOptions } from '../discovery/join.ts'
+import type { ClientOptions } from '../node/client.ts'
+import { Node, NODE_FIELDS, type NodeOptions } from '../node/node.ts'
+import type { Store } from '../node/store.ts'
+import { connect, openNode } from '../open.ts'
+import { parseSeeds } from './address-words.ts'
+import { openFolder, prepareFolder, type OpenStore } from './folder.ts'
+import { HTTP_SETTINGS, othersMsOf, REPLICA_SETTINGS, replicaOptions, withoutUndefined } from './replica-settings.ts'
+import { closeOnSignals, forget, remember, runningAt, type Running } from './running-stores.ts'
+import { misspeltVariable, Settings, UsageError, variableOf, type Environment } from './settings.ts'
+
+type AllOptions = Partial<NodeOptions & FleetOptions & Pick<ClientOptions, 'replicas'>>
+
+/** The options of `openNode` and `connect`. Each can be left out or `undefined`, and wins over its variable. */
+export type OpenOptions = { readonly [Name in keyof AllOptions]?: AllOptions[Name] | undefined }
+
+interface Plan {
+  readonly options: AllOptions
+  /** For a client: addresses of replicas without their ids. */
+  readonly urls: readonly string[]
+  readonly othersWithinMs: number | undefined
+}
+
+const FOLDER = '.quorate'
+/** Within the 30 seconds that Kubernetes and ECS leave before SIGKILL. */
+const LEAVE_MS = 25_000
+const FIELDS = [...NODE_FIELDS, ...FLEET_FIELDS, 'replicas']
+/** They differ from one evaluation of a module to the next. */
+const NOT_COMPARED: ReadonlySet<string> = new Set(['server', 'logger', 'signal', 'onFatal', 'onWaiting', 'dataDir'])
+const TO_STDERR: Logger = { info: () => {}, warn: (line) => console.warn(line), error: (line) => console.error(line) }
+
+/**
+ * Opens the store of this process. Without anything it is one replica with its data in the folder `.quorate`. With `QUORATE_DISCOVER` and
+ * `QUORATE_SECRET`, or the same as options, it is one of a fleet of any size. With `id` it is `openNode`, and with `replicas` `connect`.
+ *
+ * Called again in this process, as by hot reload, it gives the running store. Processes with the same folder share its replica.
+ * `close()` hands keys and leases over first; so do SIGTERM and SIGINT, unless the program listens for them.
+ *
+ * Throws what `openNode` and `connect` throw, and `QUORATE_INVALID_OPTION` for a variable that is misspelt or empty, and for other
+ * options than those with which the folder is open.
+ */
+export async function open(given: OpenOptions = {}): Promise<Store> {
+  const plan = await planOf(given, process.env).catch((error: unknown) => {
+    throw error instanceof UsageError ? invalid(error.message) : error
+  })
+  const { replicas, id, dataDir } = plan.options
+  const key =
+    replicas === undefined
+      ? path.resolve(dataDir ?? path.join(FOLDER, id ?? ''))
+      : JSON.stringify([replicas, plan.urls])
+  const options = compared(plan.options)
+  for (let known = runningAt(key); known !== undefined; known = runningAt(key)) {
+    if (known.closed === undefined) return sameAs(known, { key, options })
+    await known.closed
+  }
+  const running: Running = { options, store: start(plan, key, (closed) => (running.closed = closed)) }
+  remember(key, running)
+  running.store.then(closeOnSignals, () => forget(key))
+  return running.store
+}
+
+async function planOf(given: OpenOptions, env: Environment): Promise<Plan> {
+  checkObject(given, 'the argument with the options of a store')
+  checkFields(given, FIELDS, 'open()')
+  checkDataDir(given.dataDir)
+  checkLogger(given.logger)
+  if (currentSystem().disk !== undefined) {
+    throw invalid('open() uses a real folder, which a simulated test has not: give your service one of its `nodes`')
+  }
+  const misspelt = misspeltVariable(REPLICA_SETTINGS, env)
+  if (misspelt !== undefined) throw invalid(misspelt)
+  const empty = ['QUORATE_SECRET', 'QUORATE_REPLICAS'].find((name) => env[name]?.trim() === '')
+  if (empty !== undefined) throw invalid(`${empty} is empty: give it a value, or do not set it.`)
+  const settings = new Settings(REPLICA_SETTINGS, { flags: {}, env })
+  const forHttp = Object.keys(HTTP_SETTINGS).find((name) => settings.has(name))
+  if (forHttp !== undefined) {
+    throw invalid(`${variableOf(forHttp)} is for quorate serve. A program has mountHttp of quorate/http`)
+  }
+  const options: AllOptions = { ...(await replicaOptions(settings, env)), ...withoutUndefined(given) }
+  const othersWithinMs = othersMsOf(settings)
+  const named = env['QUORATE_REPLICAS']
+  const isClient = named !== undefined && (options.discover ?? options.id ?? options.replicas) === undefined
+  if (!isClient) return { options, urls: [], othersWithinMs }
+  const { replicas, urls } = parseSeeds(named.split(/[\s,]+/).filter(Boolean), 'QUORATE_REPLICAS')
+  return { options: { ...options, replicas }, urls, othersWithinMs }
+}
+
+function compared(options: AllOptions): Running['options'] {
+  const fields = Object.entries(options).filter(([name]) => !NOT_COMPARED.has(name))
+  return Object.fromEntries(fields.map(([name, value]) => [name, JSON.stringify(value) ?? 'a function']))
+}
+
+function sameAs(known: Running, { key, options }: { key: string; options: Running['options'] }): Promise<Store> {
+  const other = Object.keys({ ...known.options, ...options }).filter((name) => known.options[name] !== options[name])
+  if (other.length === 0) return known.store
+  throw invalid(
+    `${key} is open in this process with another ${other.join(', ')}. Call open() with the same options everywhere, ` +
+      'restart the process after a change of them, or name another dataDir',
+  )
+}
+
+/** `key` is the data folder, unless the store is a client. */
+async function start(plan: Plan, key: string, onClosing: (closed: Promise<void>) => void): Promise<Store> {
+  const { onFatal = surface, logger = TO_STDERR } = plan.options
+  let opened: OpenStore | undefined
+  let closing: Promise<void> | undefined
+  const close = (): Promise<void> => {
+    if (closing !== undefined || opened === undefined) return closing ?? Promise.resolve()
+    closing = opened.end().finally(() => forget(key))
+    onClosing(closing.catch(() => {}))
+    return closing
+  }
+  const failed = (error: QuorateError): void => {
+    close().catch(() => {})
+    onFatal(error)
+  }
+  opened = await openBy({ ...plan, options: { ...plan.options, logger } }, key, failed)
+  const { store } = opened
+  if (store instanceof Node) store.onClosed = () => void close().catch(() => {})
+  return Object.assign(store, { close })
+}
+
+async function openBy(plan: Plan, dataDir: string, onFatal: (error: QuorateError) => void): Promise<OpenStore> {
+  const { options, urls } = plan
+  const { replicas, id, discover } = options
+  if (replicas !== undefined) {
+    const store = await (urls.length > 0
+      ? connectAt(urls, { ...options, replicas })
+      : connect({ ...options, replicas }))
+    return { store, end: store.close.bind(store) }
+  }
+  const { othersWithinMs = discover === undefined ? undefined : LEAVE_MS } = plan
+  const leave = async (node: Node): Promise<void> => void (await node.drain(withoutUndefined({ othersWithinMs })))
+  if (id === undefined) return openFolder({ ...options, dataDir, onFatal }, leave)
+  if (options.dataDir === undefined) await prepareFolder(path.dirname(dataDir))
+  const store = await openNode({ ...options, id, dataDir, onFatal })
+  return { store, end: () => leave(store) }
+}

@@ -1,0 +1,212 @@
+/**
+ * The settings of a replica, in one table: the options of `quorate serve`, and the variables that it and `open()` read.
+ */
+import { readFileSync } from 'node:fs'
+import type { CoreOptions } from '../../core/model/options/options.ts'
+import type { ClientAccess } from '../../runtime/access/client-table.ts'
+import type { Certificates } from '../../runtime/transport/certificates.ts'
+import type { Secret } from '../../runtime/transport/key-id.ts'
+import type { FleetOptions } from '../discovery/join.ts'
+import type { NodeOptions } from '../node/node.ts'
+import { parseAddress, parseListen, parseReplicas } from './address-words.ts'
+import { UsageError, type Environment, type Setting, type Settings, type SettingTable } from './settings.ts'
+
+export const CLUSTER_ID_SETTING: Setting = { value: 'NAME', help: 'name of the cluster; quorate by default' }
+
+/** A cluster whose replicas have to be found. */
+export const FIND_SETTINGS: SettingTable = {
+  discover: {
+    value: 'WHERE',
+    multiple: true,
+    help: 'name and port whose addresses are those of the replicas, shop:7101; or one address, ws://host:port',
+  },
+  cluster: { value: 'NAME', help: 'name of the cluster that is found there; quorate by default' },
+  size: { value: 'N', help: 'fixed number of replicas with keys in it; without it, as many as run, up to three' },
+}
+
+export const LINK_SETTINGS: SettingTable = {
+  encrypt: {
+    value: 'WHICH',
+    help: 'all or none of the links; those to other machines by default, with QUORATE_SECRET',
+  },
+  'tls-ca': { value: 'FILE', help: 'authorities for wss:// addresses, as PEM; those of Node.js by default' },
+}
+
+/** The HTTP side, which only `quorate serve` starts. */
+export const HTTP_SETTINGS: SettingTable = {
+  http: { value: '[HOST:]PORT', help: 'address of the dashboard, metrics and HTTP API; on 127.0.0.1 by default' },
+  'http-auth': {
+    help: 'HTTP requests need QUORATE_SECRET as a bearer token or password; /ready and /metrics need none',
+  },
+  'http-name': {
+    value: 'NAME',
+    multiple: true,
+    help: 'a host name to accept in HTTP requests, such as the one that Prometheus uses',
+  },
+  watch: {
+    value: 'ID=URL',
+    multiple: true,
+    help: 'another replica to show on the dashboard, b=http://host:port',
+  },
+}
+
+export const REPLICA_SETTINGS: SettingTable = {
+  id: { value: 'NAME', help: 'name of this replica; keep it for the life of its data' },
+  process: {
+    value: 'NAME',
+    help: 'name of this process, if it replaces one that will not return; keep it, and give --advertise',
+  },
+  listen: { value: 'HOST:PORT', help: 'WebSocket address for other replicas and clients' },
+  advertise: {
+    value: 'URL',
+    help: 'where others reach this replica, ws://host:port; they follow it when that changes',
+  },
+  join: { value: 'URL', multiple: true, help: 'any member of a running cluster, ws://host:port, in place of --peer' },
+  joins: { help: 'wait to be added to the running cluster of the replicas that --peer names' },
+  peer: { value: 'ID=URL', multiple: true, help: 'another replica, b=ws://host:port, or b@zone=ws://host:port' },
+  ...FIND_SETTINGS,
+  wait: { help: 'wait instead of failing when that cluster takes no further process, or no address is free' },
+  data: { value: 'DIR', help: 'data directory; in memory if left out' },
+  'cluster-id': CLUSTER_ID_SETTING,
+  ...LINK_SETTINGS,
+  'tls-cert': { value: 'FILE', help: 'certificate, as PEM, to listen for wss:// instead of ws://' },
+  'tls-key': { value: 'FILE', help: 'private key of the certificate, as PEM' },
+  clients: {
+    value: 'FILE',
+    help: 'clients with secrets and rights of their own, as JSON; the same for all replicas',
+  },
+  zone: { value: 'NAME', help: 'zone of this replica; zones are used once every replica has one' },
+  ...HTTP_SETTINGS,
+  'heartbeat-ms': {
+    value: 'N',
+    help: 'heartbeat interval; a replica is unreachable after two without a response; 1000 by default',
+  },
+  'exchange-ms': { value: 'N', help: 'anti-entropy interval; 10000 by default' },
+  'horizon-ms': {
+    value: 'N',
+    help: 'grace period of tombstones, before they are removed everywhere; a day by default',
+  },
+  'hint-age-ms': { value: 'N', help: 'how long hints are kept for an unreachable replica; 3 hours by default' },
+  'timeout-ms': { value: 'N', help: 'how long a call can take; 5000 by default' },
+  'others-ms': {
+    value: 'N',
+    help: 'when told to stop, first wait so long for a spare process to take the keys, or for all others to serve; 0 by default',
+  },
+  'lease-ms-max': {
+    value: 'N',
+    help: 'longest lease of leaders and locks, for which a new replica waits until it votes; 60000 by default',
+  },
+}
+
+/** The options of the core that are spans of time; what fits together is for the node to say. */
+const SPANS = {
+  'heartbeat-ms': 'heartbeatMs',
+  'exchange-ms': 'exchangeMs',
+  'horizon-ms': 'horizonMs',
+  'hint-age-ms': 'hintAgeMsMax',
+  'timeout-ms': 'timeoutMs',
+  'lease-ms-max': 'leaseMsMax',
+} as const
+const SPAN_MS_MAX = 31_536_000_000
+
+/** The options of `openNode` that these settings give, whether they fit together or not. Throws `UsageError`. */
+export async function replicaOptions(
+  settings: Settings,
+  env: Environment,
+): Promise<Partial<NodeOptions & FleetOptions>> {
+  const [listen, clients] = [settings.text('listen'), settings.text('clients')]
+  const options = {
+    id: settings.text('id'),
+    process: settings.text('process'),
+    zone: settings.text('zone'),
+    clusterId: settings.text('cluster-id'),
+    advertise: settings.text('advertise'),
+    dataDir: settings.text('data'),
+    joins: settings.flag('joins') || undefined,
+    wait: settings.flag('wait') || undefined,
+    listen: listen === undefined ? undefined : parseListen(listen, settings.nameOf('listen')),
+    peers: settings.has('peer') ? parseReplicas(settings.texts('peer'), settings.nameOf('peer')) : undefined,
+    join: settings.has('join')
+      ? settings.texts('join').map((url) => parseAddress(url, settings.nameOf('join')))
+      : undefined,
+    secret: secretOf(env),
+    clients: clients === undefined ? undefined : await readClients(clients, settings.nameOf('clients')),
+    ...findOptions(settings),
+    ...spansOf(settings),
+    ...linkOptions(settings),
+  }
+  return withoutUndefined(options)
+}
+
+/** Only the fields that have a value. */
+export function withoutUndefined<T extends object>(options: T): { [Name in keyof T]?: Exclude<T[Name], undefined> } {
+  return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined)) as never
+}
+
+/** How long a process that is told to stop waits for others to take over. */
+export function othersMsOf(settings: Settings): number | undefined {
+  return settings.number('others-ms', { min: 1, max: 3_600_000 })
+}
+
+export function findOptions(settings: Settings): Partial<Pick<FleetOptions, 'cluster' | 'discover' | 'size'>> {
+  const places = settings.texts('discover')
+  const [first] = places
+  const isList = places.length > 1 || first?.includes('://') === true
+  const size = settings.number('size', { min: 1, max: 26 })
+  return withoutUndefined({ cluster: settings.text('cluster'), discover: isList ? places : first, size })
+}
+
+function spansOf(settings: Settings): CoreOptions {
+  const bounds = { min: 0, max: SPAN_MS_MAX }
+  return Object.fromEntries(Object.entries(SPANS).map(([name, option]) => [option, settings.number(name, bounds)]))
+}
+
+export function secretOf({ QUORATE_SECRET: used, QUORATE_OTHER_SECRET: other }: Environment): Secret | undefined {
+  if (other === undefined || other === '') return used
+  if (used === undefined) throw new UsageError('QUORATE_OTHER_SECRET is set, and QUORATE_SECRET is not.')
+  return [used, other]
+}
+
+/** Throws `UsageError` for another word, and for a file that cannot be read. */
+export function linkOptions(settings: Settings): { readonly encrypt?: boolean; readonly tls?: Certificates } {
+  const which = settings.text('encrypt')
+  if (which !== undefined && which !== 'all' && which !== 'none') {
+    throw new UsageError(`${settings.nameOf('encrypt')} is ${JSON.stringify(which)}: use all or none.`)
+  }
+  const files = (['ca', 'cert', 'key'] as const).flatMap((name) => {
+    const file = settings.text(`tls-${name}`)
+    return file === undefined ? [] : [[name, contentOf(file, settings.nameOf(`tls-${name}`))] as const]
+  })
+  return {
+    ...(which !== undefined && { encrypt: which === 'all' }),
+    ...(files.length > 0 && { tls: Object.fromEntries(files) }),
+  }
+}
+
+function contentOf(file: string, setting: string): Buffer {
+  try {
+    return readFileSync(file)
+  } catch (error) {
+    throw new UsageError(`${setting} cannot be read: ${(error as Error).message}.`)
+  }
+}
+
+/** What the list says is for the node to check. Throws `UsageError`. */
+export async function readClients(file: string, setting: string): Promise<readonly ClientAccess[]> {
+  const { readText } = await import('../../runtime/system/text-file.ts')
+  let text = ''
+  try {
+    text = await readText(file, { charsMax: 16 * 2 ** 20 })
+    return JSON.parse(text) as readonly ClientAccess[]
+  } catch (error) {
+    const { message } = error as Error
+    // The message of a mistake in JSON shows what stands around it, which may be a secret.
+    const why = error instanceof SyntaxError ? `${placeIn(text, message)}it is not JSON` : message
+    throw new UsageError(`${setting} cannot be read: ${why}.`)
+  }
+}
+
+function placeIn(text: string, message: string): string {
+  const [, position] = / at position (\d+)(?: \(.*\))?$/.exec(message) ?? []
+  return position === undefined ? '' : `line ${text.slice(0, Number(position)).split('\n').length}: `
+}

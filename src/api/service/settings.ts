@@ -1,0 +1,121 @@
+/**
+ * Settings as text, from a command line or from variables of the environment: `--heartbeat-ms` is `QUORATE_HEARTBEAT_MS`.
+ */
+import { suggestion } from './suggestion.ts'
+
+/** A setting is not valid. */
+export class UsageError extends Error {
+  override readonly name = 'UsageError'
+}
+
+export interface Setting {
+  /** What stands for the value in help, such as `N`; left out for a switch. */
+  readonly value?: string
+  /** May be given several times, or in a variable with commas between. */
+  readonly multiple?: boolean
+  readonly help: string
+}
+
+export type SettingTable = Readonly<Record<string, Setting>>
+export type Environment = Readonly<Record<string, string | undefined>>
+
+type Value = string | boolean | readonly (string | boolean)[] | undefined
+type Values = Readonly<Record<string, Value>>
+
+const SWITCH_WORDS: ReadonlyMap<string, boolean> = new Map([
+  ['1', true],
+  ['true', true],
+  ['0', false],
+  ['false', false],
+])
+
+export function variableOf(name: string): string {
+  return `QUORATE_${name.toUpperCase().replaceAll('-', '_')}`
+}
+
+export class Settings {
+  readonly #flags: Values
+  readonly #values: Record<string, Value>
+
+  /** A flag wins over its variable. Throws `UsageError` for a variable that is empty, or no word for a switch. */
+  constructor(table: SettingTable, { flags, env }: { readonly flags: Values; readonly env: Environment }) {
+    this.#flags = flags
+    this.#values = { ...flags }
+    for (const [name, setting] of Object.entries(table)) {
+      const text = env[variableOf(name)]
+      if (text !== undefined) this.#values[name] ??= this.#valueOf(variableOf(name), setting, text.trim())
+    }
+  }
+
+  #valueOf(variable: string, { value, multiple }: Setting, text: string): Value {
+    const words = text.split(/[\s,]+/).filter((word) => word !== '')
+    if (words.length === 0) throw new UsageError(`${variable} is empty: give it a value, or do not set it.`)
+    if (value !== undefined) return multiple === true ? words : text
+    const isOn = SWITCH_WORDS.get(text.toLowerCase())
+    if (isOn === undefined) throw new UsageError(`${variable} is ${JSON.stringify(text)}: use true or false.`)
+    return isOn || undefined
+  }
+
+  /** How the user has written it: the flag, or the variable. */
+  nameOf(name: string): string {
+    return this.#flags[name] === undefined && this.has(name) ? variableOf(name) : `--${name}`
+  }
+
+  has(name: string): boolean {
+    const given = this.#values[name]
+    return given !== undefined && !(Array.isArray(given) && given.length === 0)
+  }
+
+  flag(name: string): boolean {
+    return this.#values[name] === true
+  }
+
+  text(name: string): string | undefined {
+    return this.#values[name] as string | undefined
+  }
+
+  texts(name: string): readonly string[] {
+    return (this.#values[name] as readonly string[] | undefined) ?? []
+  }
+
+  number(name: string, bounds: { readonly min: number; readonly max: number }): number | undefined {
+    const text = this.text(name)
+    if (text === undefined) return undefined
+    const { min, max } = bounds
+    const value = /^\d{1,16}$/.test(text) ? Number(text) : NaN
+    if (value >= min && value <= max) return value
+    throw this.mistake(`${this.nameOf(name)} is ${JSON.stringify(text)}: use a whole number from ${min} to ${max}`)
+  }
+
+  /** Refuses settings that this one takes no notice of: what would not be looked at must not seem to have been. */
+  refuseBeside(name: string, others: readonly string[]): void {
+    const other = others.find((one) => this.has(one))
+    if (other === undefined) return
+    throw this.mistake(`${this.nameOf(name)} takes no ${this.nameOf(other)}: leave one of them out`)
+  }
+
+  protected mistake(problem: string): UsageError {
+    return new UsageError(`${problem}.`)
+  }
+}
+
+/** Variables of quorate that are no settings of a replica. */
+const OTHER_VARIABLES = ['secret', 'other-secret', 'replicas', 'http-client', 'debug', 'seed']
+/** Kubernetes sets these for a service whose name begins with quorate. */
+const OF_KUBERNETES = /_PORT(?:_|$)|_SERVICE_/
+
+/** What is wrong, if a variable is nearly one of the table. Those that resemble none may be the application's own. */
+export function misspeltVariable(table: SettingTable, env: Environment): string | undefined {
+  const known = [...Object.keys(table), ...OTHER_VARIABLES].map((name) => variableOf(name))
+  const initialOf = (variable: string): string | undefined => variable[variable.indexOf('_') + 1]
+  for (const variable of Object.keys(env)) {
+    if (!/^q/i.test(variable) || known.includes(variable) || OF_KUBERNETES.test(variable)) continue
+    const word = variable.toUpperCase().replace(/_DATA_?DIR$/, '_DATA')
+    const meant = suggestion(
+      word,
+      known.filter((name) => initialOf(name) === initialOf(word)),
+    )
+    if (meant !== undefined) return `the variable ${variable} has no meaning: did you mean ${meant}?`
+  }
+  return undefined
+}

@@ -1,0 +1,114 @@
+/**
+ * Notices as lines of a log: for the `logger` of a store, and for `quorate serve`.
+ */
+import { invalid } from '../../core/base/errors.ts'
+import { shown } from '../../core/base/shape.ts'
+import type { Notice } from '../../core/protocol/notice.ts'
+import { surface } from '../system/uncaught-errors.ts'
+
+/** Where a store writes what happens to it, a line at a time. `console`, pino and winston fit. */
+export interface Logger {
+  /** What needs no action: replicas and leaders that come and go. */
+  info(line: string): void
+  /** What can make calls fail, and can end by itself. */
+  warn(line: string): void
+  /** What needs somebody: a lost majority, a full disk, damage, a replica that has stopped. */
+  error(line: string): void
+}
+
+type LogLevel = keyof Logger
+
+const LEVELS: readonly LogLevel[] = ['info', 'warn', 'error']
+
+/** Throws `QUORATE_INVALID_OPTION`. */
+export function checkLogger(logger: unknown): void {
+  if (logger === undefined) return
+  if (LEVELS.every((level) => typeof (logger as Partial<Logger> | null)?.[level] === 'function')) return
+  throw invalid(`logger is ${shown(logger)}: give an object with info, warn and error, such as console`)
+}
+
+/** What a logger throws surfaces alone, as that of an observer does. */
+export function log(logger: Logger | undefined, level: LogLevel, line: string): void {
+  try {
+    logger?.[level](line)
+  } catch (error) {
+    surface(error)
+  }
+}
+
+export function logNotice(logger: Logger, store: string, notice: Notice): void {
+  const text = textOf(notice)
+  if (text !== undefined) log(logger, levelOf(notice), `quorate ${store}: ${text}`)
+}
+
+function levelOf(notice: Notice): LogLevel {
+  switch (notice.kind) {
+    case 'quorum':
+      return notice.state === 'lost' ? 'error' : 'warn'
+    case 'storage':
+      return notice.state === 'full' ? 'error' : 'warn'
+    case 'damaged':
+    case 'older-copy':
+      return 'error'
+    case 'partition':
+    case 'lease':
+    case 'refused':
+    case 'set-aside':
+      return 'warn'
+    default:
+      return 'info'
+  }
+}
+
+/** `undefined` for a notice that occurs with every call, which metrics count. */
+export function textOf(notice: Notice): string | undefined {
+  switch (notice.kind) {
+    case 'reachability':
+      return `replica ${notice.replica} is ${notice.state} (was ${notice.before})`
+    case 'quorum':
+      return `majority ${notice.state}: ${notice.reached} of ${notice.members} replicas can be reached`
+    case 'partition':
+      return notice.links.length === 0 ? 'the suspected partition has ended' : partitionText(notice.links)
+    case 'leader':
+      return notice.leader === undefined
+        ? `${notice.group}: no leader is known`
+        : `${notice.group}: ${notice.leader.id} leads, generation ${notice.leader.generation}`
+    case 'lease':
+      return `${notice.group}: the lease cannot be renewed, and ends in ${Math.round(notice.leftMs)} ms`
+    case 'handoff':
+      return `hinted handoff to ${notice.owner} ${notice.state}: ${notice.count} records`
+    case 'refused':
+      return `no connection with replica ${notice.replica}: ${notice.reason}`
+    case 'moved':
+      return `replica ${notice.replica} can now be reached at ${notice.url}`
+    case 'replaced':
+      return `replica ${notice.replica} was replaced: its process is now ${notice.successor}, at ${notice.url}`
+    case 'member':
+      return notice.stage === 'leaving' || notice.stage.startsWith('remov')
+        ? `member ${notice.replica}: ${notice.stage}`
+        : `member ${notice.replica}, which is being added: ${notice.stage}`
+    case 'damaged':
+      return `a record is damaged on this disk: ${notice.keyspace} ${JSON.stringify(notice.key)}`
+    case 'altered':
+      return `the options of keyspace ${notice.keyspace} were changed: quorums ${notice.read} and ${notice.write}`
+    case 'dropped':
+      return `keyspace ${notice.keyspace} was dropped`
+    case 'storage':
+      return notice.state === 'full'
+        ? 'the disk is nearly full, so this replica refuses writes and votes: free some space'
+        : 'the disk has room again: this replica accepts writes and votes'
+    case 'older-copy':
+      return `the data is an older copy: ${notice.why}`
+    case 'set-aside':
+      return `the older copy was ${notice.directory === undefined ? 'dropped' : `moved to ${notice.directory}`}; this replica starts empty`
+    case 'standing':
+      return `${notice.keyspace === undefined ? '' : `${notice.keyspace}: `}${notice.standing}: ${notice.why}`
+    default:
+      return undefined
+  }
+}
+
+function partitionText(links: readonly { readonly replica: string; readonly broken: 'there' | 'both' }[]): string {
+  const names = links.map(({ replica, broken }) => `${replica}${broken === 'there' ? ' (one way)' : ''}`)
+  return `suspected partition: no connection to ${names.join(', ')}`
+}

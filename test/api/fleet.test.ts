@@ -1,0 +1,201 @@
+/** Processes with `discover` and without a `size`: a cluster that follows their number. `FLEET_SEEDS=1-500` tries more histories. */
+import { cpSync, mkdtempSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import path from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { expect, test } from 'vitest'
+import { openAlone } from '../../src/api/discovery/join.ts'
+import { Random } from '../../src/core/base/random.ts'
+import { connect, openNode, type FleetOptions, type Node } from '../../src/index.ts'
+import { runVirtual, type VirtualWorld } from '../../src/tools/virtual/world.ts'
+
+const ALL = [0, 1, 2, 3, 4, 5, 6, 7]
+const discover = ALL.map((at) => `ws://127.0.0.1:${7_100 + at}`)
+
+class Fleet {
+  readonly nodes = new Map<number, Node>()
+  readonly fatal: string[] = []
+  readonly #folder = mkdtempSync(path.join(tmpdir(), 'quorate-fleet-'))
+  readonly #world: VirtualWorld
+  #written = 0
+
+  constructor(world: VirtualWorld) {
+    this.#world = world
+  }
+
+  dataOf(at: number): string {
+    return path.join(this.#folder, `${at}`)
+  }
+
+  /** All disks are those of one machine, so that directories can be copied. */
+  async start(ats: readonly number[], more: Partial<FleetOptions> = {}): Promise<void> {
+    const starting = ats.map(async (at) => {
+      const onFatal = ({ message }: Error): void => void this.fatal.push(`${at}: ${message}`)
+      const options = { discover, listen: { port: 7_100 + at }, dataDir: this.dataOf(at), onFatal, ...more }
+      this.nodes.set(at, await this.machine.run(() => openNode(options)))
+    })
+    await Promise.all(starting)
+  }
+
+  get machine(): ReturnType<VirtualWorld['machine']> {
+    return this.#world.machine('host')
+  }
+
+  async stop(ats: readonly number[], how: 'drain' | 'crash' = 'drain'): Promise<void> {
+    const stopping = ats.map(async (at) => {
+      const node = this.nodes.get(at) as Node
+      this.nodes.delete(at)
+      await (how === 'drain' ? node.drain({ othersWithinMs: 25_000 }) : node.crash())
+    })
+    await Promise.all(stopping)
+  }
+
+  async onLaptop(): Promise<void> {
+    this.nodes.set(0, await this.machine.run(() => openAlone({ dataDir: this.dataOf(0) })))
+    await this.check()
+    await this.stop([0])
+  }
+
+  /** Each process sees all that was acknowledged, and adds to it. */
+  async check(): Promise<void> {
+    for (const node of this.nodes.values()) {
+      const [count, names] = [node.map<number>('count', { mode: 'cp' }), node.map<number>('names')]
+      expect(await count.update('all', (before = 0) => before + 1)).toBe(this.#written + 1)
+      await names.set(`${this.#written++}`, 1)
+      expect(await Promise.all(Array.from({ length: this.#written }, (_, at) => names.get(`${at}`)))).not.toContain(
+        undefined,
+      )
+    }
+    expect(this.fatal).toEqual([])
+  }
+
+  get holders(): readonly string[] {
+    const [node] = this.nodes.values()
+    return (node?.members() ?? [])
+      .filter(({ spare, joins }) => spare !== true && joins === undefined)
+      .map(({ id }) => id)
+  }
+}
+
+function inFleet(run: (fleet: Fleet) => Promise<void>, seed = 1): Promise<void> {
+  return runVirtual({ seed }, (world) => run(new Fleet(world)))
+}
+
+test("a laptop's directory: becomes three processes, eight, two and one, and opens alone again", () =>
+  inFleet(async (fleet) => {
+    await fleet.onLaptop()
+    await fleet.start([1, 2, 0])
+    await fleet.check()
+    await sleep(10_000)
+    expect(fleet.holders).toEqual(['a', 'b', 'c'])
+    await fleet.start([3, 4, 5, 6, 7])
+    await fleet.check()
+    await fleet.stop([0, 1, 2, 3, 4, 5])
+    await fleet.check()
+    await fleet.stop([6])
+    await fleet.check()
+    expect(fleet.holders).toHaveLength(1)
+    expect(await (await connect({ discover })).map('count').get('all')).toBe(15)
+    await fleet.stop([7])
+    fleet.nodes.set(7, await fleet.machine.run(() => openAlone({ dataDir: fleet.dataOf(7) })))
+    await fleet.check()
+  }))
+
+test('three empty processes at once: found one cluster, which survives a crash', () =>
+  inFleet(async (fleet) => {
+    await fleet.start([0, 1, 2])
+    await fleet.check()
+    await sleep(10_000)
+    await fleet.stop([0], 'crash')
+    await fleet.check()
+  }))
+
+test('all stop at once: each keeps its place, and one alone says what it lacks', () =>
+  inFleet(async (fleet) => {
+    await fleet.start([0, 1, 2])
+    await sleep(10_000)
+    await fleet.check()
+    await fleet.stop([0, 1, 2])
+    await expect(fleet.machine.run(() => openAlone({ dataDir: fleet.dataOf(1) }))).rejects.toThrow(
+      /one of the 3 replicas/,
+    )
+    await expect(fleet.start([1], { joinMs: 10_000 })).rejects.toThrow(/cannot be reached/)
+    await fleet.start([1, 2])
+    await fleet.check()
+  }))
+
+test('a process that has handed its keys over: founds nothing, and waits for the one that has them', () =>
+  inFleet(async (fleet) => {
+    await fleet.start([0, 1])
+    await sleep(10_000)
+    await fleet.check()
+    await fleet.stop([0])
+    await fleet.stop([1])
+    const starting = fleet.start([0, 2])
+    await sleep(60_000)
+    expect(fleet.nodes.size).toBe(0)
+    await Promise.all([starting, fleet.start([1])])
+    await fleet.check()
+  }))
+
+test('copies of one directory, as in an image: become one cluster', () =>
+  inFleet(async (fleet) => {
+    await fleet.onLaptop()
+    for (const at of [1, 2]) {
+      cpSync(fleet.dataOf(0), fleet.dataOf(at), { recursive: true })
+      const [from, to] = [0, at].map((one) => path.join(fleet.dataOf(one), 'replica')) as [string, string]
+      fleet.machine.disk.copy({ from, to })
+    }
+    await fleet.start([0, 1, 2])
+    await fleet.check()
+    expect(new Set([...fleet.nodes.values()].map(({ id }) => id)).size).toBe(3)
+  }))
+
+test('a directory that comes after others have begun without it: is refused, and keeps its data', () =>
+  inFleet(async (fleet) => {
+    await fleet.onLaptop()
+    await fleet.start([1])
+    await expect(fleet.start([0])).rejects.toThrow(/have begun a cluster without the data/)
+    await fleet.stop([1])
+    await fleet.start([0])
+    await fleet.check()
+  }))
+
+test('a process to which discover does not lead: founds nothing, and says so', () =>
+  inFleet(async (fleet) => {
+    const starting = fleet.start([0], { discover: discover.slice(1), joinMs: 20_000 })
+    await expect(starting).rejects.toThrow(/does not lead to this process/)
+  }))
+
+const [FIRST = 1, LAST = 2] = process.env['FLEET_SEEDS']?.split('-').map(Number) ?? []
+
+test.for(Array.from({ length: LAST - FIRST + 1 }, (_, at) => FIRST + at))(
+  'seed %i: processes that start and drain in any number and order lose nothing',
+  (seed) =>
+    inFleet(async (fleet) => {
+      const random = new Random(seed)
+      const some = (ats: readonly number[], of: number): number[] => ats.filter(() => random.below(of) === 0)
+      const staggered = (ats: readonly number[], step: (at: number) => Promise<void>): Promise<unknown> => {
+        const spanMs = [1, 300, 2_000][random.below(3)] as number
+        return Promise.all(ats.map((at) => sleep(random.below(spanMs)).then(() => step(at))))
+      }
+      await fleet.onLaptop()
+      await fleet.start([0])
+      for (let round = 0; round < 5; round++) {
+        await staggered(
+          some(ALL, 2).filter((at) => !fleet.nodes.has(at)),
+          (at) => fleet.start([at]),
+        )
+        await fleet.check()
+        await sleep(random.below(3_000))
+        const running = [...fleet.nodes.keys()]
+        const staying = some(running, 3)
+        await staggered(
+          running.filter((at) => !staying.includes(at)),
+          (at) => fleet.stop([at]),
+        )
+        if (staying.length === 0) await staggered(running, (at) => fleet.start([at]))
+        await fleet.check()
+      }
+    }, seed),
+)

@@ -1,0 +1,210 @@
+/** `open()` with real folders, variables and signals. */
+import { spawn } from 'node:child_process'
+import { once as onceEmitted } from 'node:events'
+import { cpSync, mkdtempSync, writeFileSync } from 'node:fs'
+import { createServer, type Server } from 'node:http'
+import { tmpdir } from 'node:os'
+import path from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { once } from '../../src/adapters/schedule.ts'
+import { REPLICA_SETTINGS } from '../../src/api/service/replica-settings.ts'
+import { variableOf } from '../../src/api/service/settings.ts'
+import { open, openNode, QuorateError, startLocalCluster, type OpenOptions, type Store } from '../../src/index.ts'
+import type * as Library from '../../src/index.ts'
+import { until } from '../patience.ts'
+import { compiledFile, sharedCli } from './built-cli.ts'
+import { freePorts } from './ports.ts'
+
+const secret = 'x'.repeat(24)
+const newFolder = (): string => mkdtempSync(path.join(tmpdir(), 'quorate-open-'))
+
+afterEach(() => void vi.unstubAllEnvs())
+
+async function opened(options: OpenOptions): Promise<Store> {
+  const store = await open(options)
+  onTestFinished(() => store.close())
+  return store
+}
+
+/** Starts a process, and waits until it has printed this. */
+async function started(args: readonly string[], ready: string, env: Readonly<Record<string, string>> = {}) {
+  const child = spawn(process.execPath, args, { env: { ...process.env, ...env } })
+  const closed = onceEmitted(child, 'close')
+  onTestFinished(async () => void (child.kill('SIGKILL'), await closed))
+  let printed = ''
+  for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk: Buffer) => (printed += chunk.toString()))
+  await until(() => printed.includes(ready) || child.exitCode !== null)
+  expect(printed).toContain(ready)
+  return { child, closed, printed: () => printed }
+}
+
+function program(dataDir: string, rest: string): readonly string[] {
+  const head = `const { open } = await import('${pathToFileURL(compiledFile('index.js')).href}')`
+  return ['--input-type=module', '-e', `${head}; const store = await open(${JSON.stringify({ dataDir })}); ${rest}`]
+}
+
+describe('alone', () => {
+  test('opened again after a close: has the data', async () => {
+    const dataDir = path.join(newFolder(), 'made', 'on-demand')
+    const first = await open({ dataDir })
+    await first.map('carts').set('alice', ['milk'])
+    const closing = first.close()
+    const second = await opened({ dataDir })
+    await closing
+    expect(second).not.toBe(first)
+    expect(await second.map('carts').get('alice')).toEqual(['milk'])
+  })
+
+  test('a server without discover: is left alone, and needs no secret', async () => {
+    const server = createServer()
+    await opened({ dataDir: newFolder(), server })
+    expect(server.listenerCount('upgrade')).toBe(0)
+  })
+
+  test('SIGTERM: hands a lock on, so that the next process has it at once', async () => {
+    const dataDir = newFolder()
+    const holding = `store.withLock('job', () => new Promise(() => console.log('holds')), { leaseMs: 60_000 }).catch(() => {})`
+    const { child, closed } = await started(program(dataDir, holding), 'holds')
+    child.kill('SIGTERM')
+    expect(await closed).toEqual([null, 'SIGTERM'])
+    expect(await (await opened({ dataDir })).withLock('job', () => 'mine', { timeoutMs: 20_000 })).toBe('mine')
+  })
+
+  test('SIGTERM for which the program listens: leaves the store open until it closes it', async () => {
+    const last = `await new Promise((go) => setTimeout(go, 200)); await store.map('m').set('k', 1); await store.close()`
+    const { child, closed } = await started(
+      program(newFolder(), `process.once('SIGTERM', async () => { ${last} }); console.log('up')`),
+      'up',
+    )
+    child.kill('SIGTERM')
+    expect(await closed).toEqual([0, null])
+  })
+
+  test('a second process in the folder: is a client, and runs the replica when the first is killed', async () => {
+    const dataDir = newFolder()
+    const { child, closed } = await started(
+      program(dataDir, `await store.map('m').set('k', 1); console.log('up')`),
+      'up',
+    )
+    const store = await opened({ dataDir, timeoutMs: 60_000, logger: { info() {}, warn() {}, error() {} } })
+    expect(store.status().role).toBe('client')
+    child.kill('SIGKILL')
+    await closed
+    await until(() => store.status().replicas['a']?.state === 'reachable')
+    expect(await store.map('m').update('k', (before) => Number(before) + 1)).toBe(2)
+  })
+})
+
+describe('hot reload', () => {
+  test('open() again, also by another copy of the package: gives the running store, whose errors that copy knows', async () => {
+    const copy = mkdtempSync(compiledFile('../copy-'))
+    cpSync(compiledFile('.'), copy, { recursive: true })
+    const other = (await import(pathToFileURL(path.join(copy, 'index.js')).href)) as typeof Library
+    const dataDir = newFolder()
+    const [store, same] = await Promise.all([opened({ dataDir }), open({ dataDir, onFatal: () => {} })])
+    expect(same).toBe(store)
+    expect(await other.open({ dataDir })).toBe(store)
+    expect(other.QuorateError).not.toBe(QuorateError)
+    await expect(store.map('m').set('k', undefined)).rejects.toBeInstanceOf(other.QuorateError)
+  })
+
+  test('a job of the same name: replaces the earlier one', async () => {
+    const store = await opened({ dataDir: newFolder() })
+    const runs: string[] = []
+    for (const version of ['old', 'new']) once(store, 'job', { every: 1_000 }, () => runs.push(version))
+    await until(() => runs.length >= 3)
+    expect(new Set(runs)).toEqual(new Set(['new']))
+  })
+})
+
+describe('with others', () => {
+  test('two at servers of the application: are one fleet', async () => {
+    const ports = await freePorts(2)
+    const servers: Server[] = ports.map((port) => createServer().listen(port, '127.0.0.1'))
+    onTestFinished(() => servers.forEach((server) => server.close()))
+    vi.stubEnv('QUORATE_DISCOVER', ports.map((port) => `ws://127.0.0.1:${port}`).join(', '))
+    vi.stubEnv('QUORATE_SECRET', secret)
+    const [one, other] = await Promise.all(servers.map((server) => opened({ server, dataDir: newFolder() })))
+    await one?.map('m').set('k', 1)
+    expect(await other?.map('m').get('k')).toBe(1)
+    await Promise.all([one?.close(), other?.close()])
+  })
+
+  test('QUORATE_REPLICAS: makes it a client', async () => {
+    await using cluster = await startLocalCluster()
+    await cluster.store.map('m').set('k', 1)
+    vi.stubEnv('QUORATE_REPLICAS', cluster.urls['b'])
+    expect(await (await opened({})).map('m').get('k')).toBe(1)
+  })
+
+  test('quorate serve: takes variables, lets flags win, and warns of a misspelt one', async () => {
+    const [port] = await freePorts(1)
+    const env = { QUORATE_ID: 'from-variable', QUORATE_LISTEN: '1', QUORATE_DATA_DIR: 'x' }
+    const { printed } = await started([sharedCli(), 'serve', '--listen', `${port}`], 'serves', env)
+    expect(printed()).toContain(`replica from-variable serves ws://127.0.0.1:${port}`)
+    expect(printed()).toContain('did you mean QUORATE_DATA?')
+  })
+})
+
+describe('bad input', () => {
+  const refusal = (message: RegExp, code = 'QUORATE_INVALID_OPTION'): object => ({
+    code,
+    message: expect.stringMatching(message) as unknown,
+  })
+
+  test.for([
+    [{ QUORATE_DISCOVERY: 'shop:7101' }, /did you mean QUORATE_DISCOVER\?/],
+    [{ QUORAT_SECRET: secret }, /did you mean QUORATE_SECRET\?/],
+    [{ QUORATE_SECRET: '' }, /QUORATE_SECRET is empty/],
+    [{ QUORATE_HEARTBEAT_MS: '1s' }, /QUORATE_HEARTBEAT_MS is "1s"/],
+    [{ QUORATE_WAIT: 'maybe' }, /use true or false/],
+    [{ QUORATE_LISTEN: '0.0.0.0:0' }, /without a secret/],
+    [{ QUORATE_DISCOVER: 'shop' }, /discover is/],
+    [{ QUORATE_SIZE: '3' }, /size needs `discover`/],
+    [{ QUORATE_HTTP: '7201' }, /mountHttp/],
+  ] as const)('%o: is refused', async ([env, message]) => {
+    for (const [name, value] of Object.entries(env)) vi.stubEnv(name, value)
+    await expect(open({ dataDir: newFolder() })).rejects.toMatchObject(refusal(message))
+  })
+
+  test.for(Object.keys(REPLICA_SETTINGS).map((name) => variableOf(name)))('an empty %s: is refused', async (name) => {
+    vi.stubEnv(name, ' ')
+    await expect(open({ dataDir: newFolder() })).rejects.toMatchObject(refusal(new RegExp(`${name} is empty`)))
+  })
+
+  test("variables of Kubernetes and the application's own: are left alone", async () => {
+    for (const name of ['QUORATE_PORT', 'QUORATE_SERVICE_HOST', 'QUORATE_MODE']) vi.stubEnv(name, '1')
+    expect((await opened({ dataDir: newFolder() })).id).toBe('a')
+  })
+
+  test('other options for an open folder: are refused by name', async () => {
+    const dataDir = newFolder()
+    await opened({ dataDir })
+    await expect(open({ dataDir, timeoutMs: 100 })).rejects.toMatchObject(refusal(/another timeoutMs/))
+  })
+
+  test('a folder that cannot be made: is refused', async () => {
+    const file = path.join(newFolder(), 'file')
+    writeFileSync(file, '')
+    await expect(open({ dataDir: path.join(file, 'data') })).rejects.toMatchObject(
+      refusal(/not a directory/, 'QUORATE_STORAGE'),
+    )
+  })
+
+  test('the directory of a replica with an id: is not taken for an empty one', async () => {
+    const dataDir = newFolder()
+    await (await openNode({ id: 'x', dataDir })).close()
+    await expect(open({ dataDir })).rejects.toMatchObject(refusal(/replica with an id/))
+    expect((await opened({ dataDir, id: 'x' })).id).toBe('x')
+  })
+
+  test('a server that does not listen, with discover: is refused', async () => {
+    const options = { dataDir: newFolder(), server: createServer(), discover: 'localhost:7101', secret }
+    await expect(open(options)).rejects.toMatchObject(refusal(/call its listen first/))
+  })
+
+  test('openNode without an id: says what it lacks', async () => {
+    await expect(openNode({ dataDir: newFolder() } as never)).rejects.toMatchObject(refusal(/^id is missing/))
+  })
+})
