@@ -43,6 +43,21 @@ export class VirtualClock {
     for (const alarm of this.#alarms) this.#schedule(alarm)
   }
 
+  /** Both clocks jump ahead, and the alarms come so much sooner. */
+  jump(ms: number): void {
+    const { nowUs } = this.#scheduler
+    this.#clock.restart(this.#clock.at(nowUs).monoMs + ms, nowUs)
+    this.#clock.set(this.#clock.offsetMs(nowUs) + ms, nowUs)
+    for (const alarm of this.#alarms) this.#schedule(alarm)
+  }
+
+  /** The time until the next alarm. `Infinity` if none is set. */
+  get untilAlarmMs(): number {
+    let atMonoMs = Infinity
+    for (const alarm of this.#alarms) atMonoMs = Math.min(atMonoMs, alarm.atMonoMs)
+    return atMonoMs - this.#clock.at(this.#scheduler.nowUs).monoMs
+  }
+
   /** Both clocks. The object is the same at every call. */
   read(): Now {
     const scheduler = this.#scheduler
@@ -68,7 +83,7 @@ export class VirtualClock {
     if (alarm.task !== undefined) alarm.task.isCancelled = true
     if (this.#rate === 0) return
     // Rounded first: an error of floating point must not make the alarm a microsecond late.
-    alarm.task = this.#scheduler.at(this.#clock.whenUs(alarm.atMonoMs - 1e-6), () => {
+    alarm.task = this.#scheduler.alarmAt(this.#clock.whenUs(alarm.atMonoMs - 1e-6), () => {
       this.#alarms.delete(alarm)
       alarm.ring()
     })

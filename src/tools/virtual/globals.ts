@@ -14,21 +14,21 @@ import timers from 'node:timers'
 import promisedTimers from 'node:timers/promises'
 import tls from 'node:tls'
 import { supplySystems } from '../../runtime/host-system.ts'
-import { isLocalHost, type Endpoint, type Ports } from './ports.ts'
+import { isLocalHost, portsOf, type Endpoint } from './ports.ts'
 import { currentProcess, forgetProcesses, type VirtualProcess } from './process.ts'
 import { LOOPBACK, systemError } from './socket.ts'
 import { isVirtualTimer, promised, VirtualImmediate, VirtualTimeout, type SleepOptions } from './timers.ts'
 
 type Callback = (...given: unknown[]) => unknown
 
-interface Call {
+export interface Call {
   readonly owner: VirtualProcess
   readonly self: unknown
   /** Calls the original, with the same arguments by default. */
   readonly real: (given?: unknown[]) => unknown
 }
 
-class Replacements {
+export class Replacements {
   readonly #undo: (() => void)[] = []
 
   set<Value>(holder: object, name: string, replace: (original: Value) => Value): void {
@@ -60,12 +60,12 @@ class Replacements {
 }
 
 /** Returns a function that puts the originals back. */
-export function replaceGlobals(ports: Ports): () => void {
+export function replaceGlobals(): () => void {
   const replacements = new Replacements()
   replaceClocks(replacements)
   replaceTimers(replacements)
   replaceRandomness(replacements)
-  replaceSockets(replacements, ports)
+  replaceSockets(replacements)
   replaceResolver(replacements)
   syncBuiltinESMExports()
   supplySystems(currentProcess)
@@ -78,7 +78,7 @@ export function replaceGlobals(ports: Ports): () => void {
 }
 
 function replaceClocks(replacements: Replacements): void {
-  replacements.route(performance, 'now', ({ owner }) => owner.steadyMs())
+  replacements.route(performance, 'now', ({ owner }) => owner.hardware.clock.read().monoMs)
   replacements.route(Date, 'now', ({ owner }) => Math.floor(owner.hardware.clock.read().wallMs))
   replacements.set<DateConstructor>(globalThis, 'Date', (original) => {
     const construct = (_: unknown, given: unknown[], as: Function): object => {
@@ -173,20 +173,20 @@ function callbackIn(given: readonly unknown[]): Callback | undefined {
   return typeof last === 'function' ? (last as Callback) : undefined
 }
 
-function replaceSockets(replacements: Replacements, ports: Ports): void {
+function replaceSockets(replacements: Replacements): void {
   replacements.route(net.Server.prototype, 'listen', ({ owner, self, real }, ...given: unknown[]) => {
     const [server, endpoint, listener] = [self as net.Server, endpointIn(given), callbackIn(given)]
     if (endpoint === undefined) return real()
-    ports.listen(owner, listener === undefined ? server : server.once('listening', listener), endpoint)
+    portsOf(owner).listen(owner, listener === undefined ? server : server.once('listening', listener), endpoint)
     return server
   })
-  replacements.route(net.Server.prototype, 'close', ({ self, real }, done?: Callback) => {
-    return ports.close(self as net.Server, done) ? self : real()
+  replacements.route(net.Server.prototype, 'close', ({ owner, self, real }, done?: Callback) => {
+    return portsOf(owner).close(self as net.Server, done) ? self : real()
   })
   const connect = ({ owner, real }: Call, ...given: unknown[]): unknown => {
     const [endpoint, listener] = [endpointIn(given), callbackIn(given)]
     if (endpoint === undefined) return real()
-    const socket = ports.connect(owner, endpoint)
+    const socket = portsOf(owner).connect(owner, endpoint)
     return listener === undefined ? socket : socket.once('connect', listener)
   }
   replacements.route(net, 'connect', connect)
@@ -196,7 +196,7 @@ function replaceSockets(replacements: Replacements, ports: Ports): void {
     const endpoint = endpointIn(given)
     const options = given.find((one) => typeof one === 'object') ?? {}
     if (endpoint === undefined || 'socket' in options) return real()
-    return real([{ ...endpoint, ...options, socket: ports.connect(owner, endpoint) }, callbackIn(given)])
+    return real([{ ...endpoint, ...options, socket: portsOf(owner).connect(owner, endpoint) }, callbackIn(given)])
   })
 }
 

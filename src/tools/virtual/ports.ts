@@ -7,6 +7,7 @@
 import type { AddressInfo, Server } from 'node:net'
 import { Pipe, type VirtualNetwork } from './network.ts'
 import type { VirtualProcess } from './process.ts'
+import type { Scheduler } from './scheduler.ts'
 import { LOOPBACK, systemError, VirtualSocket } from './socket.ts'
 
 const LOCAL_HOST = /^(127\.\d+\.\d+\.\d+|localhost|::1?|0\.0\.0\.0)$/
@@ -42,14 +43,24 @@ function stopRealChecks(server: Server): void {
   if (timer !== undefined) clearInterval(Reflect.get(server, timer) as NodeJS.Timeout)
 }
 
+const PORTS = new WeakMap<Scheduler, Ports>()
+
+/** Those of the world that a process belongs to. */
+export function portsOf({ hardware }: VirtualProcess): Ports {
+  return PORTS.get(hardware.scheduler) as Ports
+}
+
 export class Ports {
+  /** Told of each attempt to connect to an address at which nothing in this world has ever listened. */
+  onUnknown: ((address: string) => void) | undefined
   readonly #network: VirtualNetwork
   readonly #byPort = new Map<number, Listening>()
   /** The machine that had a port last: a refusal travels from there, and meets the cuts on its way. */
   readonly #machines = new Map<number, string>()
   #nextEphemeral = FIRST_EPHEMERAL
 
-  constructor(network: VirtualNetwork) {
+  constructor(network: VirtualNetwork, scheduler: Scheduler) {
+    PORTS.set(scheduler, this)
     this.#network = network
   }
 
@@ -101,9 +112,10 @@ export class Ports {
     const to = this.#byPort.get(port)?.owner.hardware.name ?? this.#machines.get(port) ?? from
     const [there, back] = [new Pipe({ from, to }), new Pipe({ from: to, to: from })]
     const answer = (work: () => void): void => network.send(back, undefined, () => owner.dispatch('io', work))
+    const name = host ?? LOOPBACK
     if (owner.isDead) return socket
+    if (!isLocalHost(name) || !this.#machines.has(port)) this.onUnknown?.(`${name}:${port}`)
     network.send(there, undefined, () => {
-      const name = host ?? LOOPBACK
       const listening = this.#byPort.get(port)
       if (!isLocalHost(name)) return answer(() => socket.destroy(systemError('getaddrinfo', 'ENOTFOUND', name)))
       if (listening?.owner.hardware.name !== to) {

@@ -36,6 +36,8 @@ export class VirtualProcess implements System {
   readonly disk: Disk
   /** What the operating system does when the process is killed: it closes sockets, and frees ports and locks. */
   readonly releases: Set<() => void> = new Set()
+  /** Whether a node or client was opened in it. */
+  hasStore = false
   #isPaused = false
   #isDead = false
   /** What became due during a pause. As in Node.js, timers run before sockets are read. */
@@ -51,7 +53,9 @@ export class VirtualProcess implements System {
     return this.#isDead
   }
 
+  /** Only stores read this clock. */
   steadyMs(): number {
+    this.hasStore = true
     return this.hardware.clock.read().monoMs
   }
 

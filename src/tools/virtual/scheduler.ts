@@ -5,18 +5,19 @@
  */
 import { SimEvent, Simulator } from '../sim/world/simulator.ts'
 
-const realImmediate = setImmediate
-
 /** Real work that ends by itself: requests to the file system, and immediates that Node.js sets for its own streams. */
 const REAL_WORK = /^(FSReq|CloseReq|Immediate)/
 
 export class Task extends SimEvent {
   isCancelled = false
+  /** Alarms can be cancelled. All other tasks are work under way: a segment, a flush, an immediate. */
+  readonly isAlarm: boolean
   readonly #work: () => void
 
-  constructor(work: () => void) {
+  constructor(work: () => void, isAlarm: boolean) {
     super()
     this.#work = work
+    this.isAlarm = isAlarm
   }
 
   override fire(): void {
@@ -24,10 +25,25 @@ export class Task extends SimEvent {
   }
 }
 
+/** Looks at a world between its tasks. */
+export interface Supervisor {
+  /** @param isIdle whether only alarms are scheduled. */
+  beforeTask(isIdle: boolean): void
+  /** Without a supervisor the exception of a task is uncaught. */
+  threw(error: unknown): void
+}
+
 export class Scheduler {
+  supervisor: Supervisor | undefined
   readonly #events = new Simulator()
+  readonly #realImmediate: (turn: () => void) => unknown
+  #underWay = 0
   #isDriven = false
   #isStopped = false
+
+  constructor(realImmediate: (turn: () => void) => unknown) {
+    this.#realImmediate = realImmediate
+  }
 
   /** Microseconds since the world began. */
   get nowUs(): number {
@@ -40,8 +56,16 @@ export class Scheduler {
   }
 
   /** Tasks of one instant run in the order in which they were scheduled. */
-  at(atUs: number, work: () => void): Task {
-    const task = new Task(work)
+  at(atUs: number, work: () => void): void {
+    this.#underWay++
+    this.#add(atUs, new Task(work, false))
+  }
+
+  alarmAt(atUs: number, work: () => void): Task {
+    return this.#add(atUs, new Task(work, true))
+  }
+
+  #add(atUs: number, task: Task): Task {
     this.#events.scheduleAt(atUs, task)
     this.#drive()
     return task
@@ -60,22 +84,40 @@ export class Scheduler {
   #drive(): void {
     if (this.#isDriven) return
     this.#isDriven = true
-    realImmediate(this.#turn)
+    this.#realImmediate(this.#turn)
+  }
+
+  #next(): Task | undefined {
+    const events = this.#events
+    while ((events.next as Task | undefined)?.isCancelled === true) events.dropNext()
+    return this.#isStopped ? undefined : (events.next as Task | undefined)
   }
 
   readonly #turn = (): void => {
     this.#isDriven = false
-    const events = this.#events
-    while ((events.next as Task | undefined)?.isCancelled === true) events.dropNext()
-    const { next } = events
-    if (next === undefined || this.#isStopped) return
+    if (this.#next() === undefined) return
     const isWaiting = process.getActiveResourcesInfo().some((kind) => REAL_WORK.test(kind))
     // Before the task, which may throw.
     this.#drive()
     if (isWaiting) return
+    const { supervisor } = this
+    if (supervisor === undefined) return this.#fireNext()
+    try {
+      supervisor.beforeTask(this.#underWay === 0)
+      this.#fireNext()
+    } catch (error) {
+      supervisor.threw(error)
+    }
+  }
+
+  #fireNext(): void {
+    const next = this.#next()
+    if (next === undefined) return
+    const events = this.#events
     events.dropNext()
     events.nowUs = Math.max(events.nowUs, next.atUs)
     events.events++
+    if (!next.isAlarm) this.#underWay--
     next.fire()
   }
 }

@@ -32,6 +32,11 @@ export class Machine {
     this.#process = new VirtualProcess({ name, scheduler, random, clock: this.clock, disk: this.disk })
   }
 
+  /** The process that runs at present. */
+  get process(): VirtualProcess {
+    return this.#process
+  }
+
   /** Runs `work` on this machine. So does everything that it starts, such as a node. */
   run<Result>(work: () => Result): Result {
     return this.#process.run(work)
@@ -56,29 +61,36 @@ export class Machine {
 export class VirtualWorld {
   readonly seed: number
   readonly network: VirtualNetwork
-  readonly #scheduler: Scheduler
+  readonly ports: Ports
+  readonly scheduler: Scheduler
   readonly #random: Random
   readonly #machines = new Map<string, Machine>()
 
   constructor(seed: number, scheduler: Scheduler) {
     this.seed = seed
-    this.#scheduler = scheduler
+    this.scheduler = scheduler
     this.#random = new Random(seed)
     const isMachine = (name: string): boolean => this.#machines.has(name)
     this.network = new VirtualNetwork({ scheduler, random: this.#random.fork(), isMachine })
+    this.ports = new Ports(this.network, scheduler)
   }
 
   /** True time since the world began, whatever the clocks of its machines show. */
   get elapsedMs(): number {
-    return this.#scheduler.nowUs / 1_000
+    return this.scheduler.nowUs / 1_000
   }
 
   /** The machine of this name, which is made when it is first asked for. By default the one on which the program began. */
   machine(name: string = MAIN): Machine {
     const machine =
-      this.#machines.get(name) ?? new Machine(name, { scheduler: this.#scheduler, random: this.#random.fork() })
+      this.#machines.get(name) ?? new Machine(name, { scheduler: this.scheduler, random: this.#random.fork() })
     this.#machines.set(name, machine)
     return machine
+  }
+
+  /** A further machine with clocks of its own, which the network takes for `machine`. */
+  beside({ name }: Machine): Machine {
+    return new Machine(name, { scheduler: this.scheduler, random: this.#random.fork() })
   }
 }
 
@@ -95,19 +107,43 @@ export async function runVirtual<Result>(
   program: (world: VirtualWorld) => Promise<Result>,
 ): Promise<Result> {
   if (!Number.isSafeInteger(seed)) throw invalid(`the seed is ${shown(seed)}: give a whole number`)
+  return withWorlds((runWorld) =>
+    runWorld(seed, async (world) => {
+      try {
+        return await program(world)
+      } catch (error) {
+        if (error instanceof Error) noteSeed(error, world)
+        throw error
+      }
+    }),
+  )
+}
+
+/** Runs a program in a new world, which ends with it. */
+export type RunWorld = <Result>(seed: number, program: (world: VirtualWorld) => Promise<Result>) => Promise<Result>
+
+/**
+ * For many worlds, one after the other. The globals stay replaced between them, since V8 discards optimised code whenever they
+ * change. Rejects as `runVirtual` does.
+ */
+export async function withWorlds<Result>(work: (runWorld: RunWorld) => Promise<Result>): Promise<Result> {
   if (isRunning) throw invalid('another virtual world runs in this thread: wait until it has ended')
-  const scheduler = new Scheduler()
-  const world = new VirtualWorld(seed, scheduler)
-  const restore = replaceGlobals(new Ports(world.network))
+  const realImmediate = setImmediate
+  const restore = replaceGlobals()
   isRunning = true
   try {
-    return await world.machine().run(() => program(world))
-  } catch (error) {
-    if (error instanceof Error) noteSeed(error, world)
-    throw error
+    return await work(async (seed, program) => {
+      const world = new VirtualWorld(seed, new Scheduler(realImmediate))
+      try {
+        return await world.machine().run(() => program(world))
+      } finally {
+        world.scheduler.stop()
+        // Promises of this world that have yet to settle must not find the real timers.
+        await new Promise((resolve) => realImmediate(resolve))
+      }
+    })
   } finally {
     isRunning = false
-    scheduler.stop()
     restore()
   }
 }
