@@ -31,14 +31,18 @@ export interface CutOptions {
 }
 
 const READY_MS = 10_000
+/** The id of the client. */
+const STORE = 'store'
 
 export class LocalCluster {
-  /** A client of all replicas. */
+  /** A client of all replicas. It is on every side of a partition, unless a group names it as `'store'`. */
   readonly store: Client
   readonly #faults: LinkFaults
   readonly #nodes: Map<string, Node>
   readonly #optionsOf: (id: string) => NodeOptions
   readonly #urls: Readonly<Record<string, string>>
+  /** By id of a replica or of the client: the replicas that partitions have taken from it. */
+  readonly #apart = new Map<string, readonly string[]>()
   #isClosed = false
 
   constructor(parts: {
@@ -73,20 +77,31 @@ export class LocalCluster {
     return node
   }
 
-  /** Cuts all links between the groups, in both directions. Replicas that are not named form one more group. */
+  /**
+   * Cuts all links between the groups, in both directions. Replicas that are not named form one more group.
+   *
+   * All processes notice at once, so a call that needs the other side fails at once, with `QUORATE_UNAVAILABLE`. `store` reaches
+   * every replica, unless a group names it: `partition(['a', 'store'])`.
+   */
   partition(...groups: readonly (readonly string[])[]): void {
     const listed = checked(() => groups.flat())
-    for (const id of listed) this.#check(id)
+    for (const id of listed) if (id !== STORE) this.#check(id)
     const rest = this.ids.filter((id) => !listed.includes(id))
-    const all = rest.length > 0 ? [...groups, rest] : groups
-    for (const group of all) {
+    for (const group of [...groups, rest]) {
+      const others = this.ids.filter((id) => !group.includes(id))
       for (const from of group) {
-        for (const to of this.ids) if (!group.includes(to)) this.#faults.cut({ from, to })
+        for (const to of others) this.#faults.cut({ from, to })
+        this.#apart.set(from, [...(this.#apart.get(from) ?? []), ...others])
       }
     }
+    this.#tellPartitions()
   }
 
-  /** Drops messages in one direction: `cut({ from: 'a', to: 'b' })`. The other direction still works. */
+  #tellPartitions(): void {
+    for (const one of [this.store, ...this.#nodes.values()]) one.cutOff(this.#apart.get(one.id) ?? [])
+  }
+
+  /** Drops messages in one direction: `cut({ from: 'a', to: 'b' })`. The other direction still works. It takes two heartbeats to be noticed. */
   cut(link: CutOptions): void {
     this.#faults.cut(this.#direction(link))
   }
@@ -104,6 +119,8 @@ export class LocalCluster {
   /** Ends all cuts and delays. */
   heal(): void {
     this.#faults.clear()
+    this.#apart.clear()
+    this.#tellPartitions()
     this.#retryLinks()
   }
 
@@ -136,6 +153,7 @@ export class LocalCluster {
     node.dialPeers(this.#urls)
     this.#retryLinks()
     this.#nodes.set(id, node)
+    this.#tellPartitions()
   }
 
   /** Closes the client and all replicas. Can be called twice. */
@@ -202,7 +220,7 @@ export async function startLocalCluster(options: LocalClusterOptions = {}): Prom
     const urls = Object.fromEntries([...nodes].map(([id, node]) => [id, node.url]))
     for (const node of nodes.values()) node.dialPeers(urls)
     const members = Object.fromEntries(ids.map((id) => [id, { url: urls[id] as string, zone: zoneOf(id) }]))
-    const store = await connect({ ...core, id: 'store', replicas: members, ...(secret !== undefined && { secret }) })
+    const store = await connect({ ...core, id: STORE, replicas: members, ...(secret !== undefined && { secret }) })
     const cluster = new LocalCluster({ store, nodes, faults, urls, optionsOf })
     await everybodySeen([...nodes.values()])
     return cluster

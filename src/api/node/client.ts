@@ -76,6 +76,11 @@ export class Client extends Store {
     this.#wiring.retryLinks()
   }
 
+  /** @internal For hosts that play faults: these replicas, and no others, are behind a partition. */
+  cutOff(ids: readonly string[]): void {
+    this.#wiring.cutOff(ids)
+  }
+
   /** @internal */
   get sizes(): Sizes {
     return this.#wiring.settings.sizes

@@ -582,6 +582,11 @@ export class Node extends Store {
     this.#wiring.retryLinks()
   }
 
+  /** @internal For hosts that play faults: these replicas, and no others, are behind a partition. */
+  cutOff(ids: readonly string[]): void {
+    this.#wiring.cutOff(ids)
+  }
+
   /**
    * Starts to dial the other replicas. For hosts that learn addresses after all of them listen.
    * @hidden

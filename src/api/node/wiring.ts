@@ -88,6 +88,7 @@ export interface WiringConfig {
 
 /** The reason of a goodbye after which no request is in doubt. Earlier releases take it for any other. */
 const DRAINED = 'the replica has drained'
+const PARTITIONED = { reason: 'it is on the other side of a partition', isRefusal: false } as const
 const PROTOCOL_ERROR = 1002
 const IN_DOUBT = 'members may have begun to refuse its earlier process'
 /** Siblings in a record: what every replica of a key has taken at its bound, once they are joined. */
@@ -122,6 +123,8 @@ export class Wiring {
   #listener: Listener | undefined
   #certificates: Certificates | undefined
   #clients: ClientTable | undefined
+  /** Replicas behind a cut that a host has told of. */
+  #cutOff: ReadonlySet<number> = new Set()
   #isClosed = false
   /** Whether it dials others. */
   #isOpen = false
@@ -478,6 +481,7 @@ export class Wiring {
     const id = nameIn(membership, index)
     // The link to a member that was removed closes while its index may have another one.
     const isOurs = (): boolean => this.#dialers.get(index) === dialer
+    const isCut = (): boolean => this.#cutOff.has(index)
     this.#addresses.configure(id, url)
     const options: DialOptions = {
       url,
@@ -491,7 +495,7 @@ export class Wiring {
       limits: transport,
       handlers: {
         up: (link) => {
-          if (this.engine.dialed(index, link)) this.#addresses.reached(id)
+          if (!isCut() && this.engine.dialed(index, link)) this.#addresses.reached(id)
         },
         down: (_link, { code, reason }) => {
           if (!isOurs()) return
@@ -500,19 +504,34 @@ export class Wiring {
           if (code === CLOSE.goingAway) this.engine.saidGoodbye(index)
           if (code === CLOSE.idInUse) this.#config.onIdInUse?.(id)
         },
-        frame: (link, bytes) => void (isOurs() && guarded(link, () => this.engine.answers(index, bytes))),
+        frame: (link, bytes) => void (isOurs() && !isCut() && guarded(link, () => this.engine.answers(index, bytes))),
         refused: (error) => this.#tell({ kind: 'refused', replica: id, reason: error.message }),
-        trying: () => this.engine.linking(index, undefined),
-        failed: (why) => this.engine.linking(index, why),
+        trying: () => this.engine.linking(index, isCut() ? PARTITIONED : undefined),
+        failed: (why) => this.engine.linking(index, isCut() ? PARTITIONED : why),
       },
     }
     const dialer = this.engine.system.run(() => network.dial(options))
     this.#dialers.set(index, dialer)
   }
 
+  /**
+   * These replicas, and no others, are behind a partition: they count as unreachable without the two heartbeats that it takes to
+   * find out. Those that no longer are come back with `retryLinks`.
+   */
+  cutOff(ids: readonly string[]): void {
+    const before = this.#cutOff
+    this.#cutOff = new Set(ids.map((id) => indexOf(this.#config.membership, id)))
+    for (const index of this.#cutOff) {
+      if (before.has(index) || !this.#dialers.has(index)) continue
+      this.engine.dialed(index, undefined)
+      this.engine.linking(index, PARTITIONED)
+    }
+  }
+
   /** The network may be another than it was: every replica that does not answer is tried at once. */
   retryLinks(): void {
     for (const [index, dialer] of this.#dialers) {
+      if (this.#cutOff.has(index)) continue
       if (dialer.link === undefined) this.engine.system.run(() => dialer.hasten?.({ anew: true }))
       else this.engine.dialed(index, dialer.link)
     }
