@@ -1,0 +1,127 @@
+/**
+ * The time of a simulated test, which skips what would be nothing but heartbeats.
+ *
+ * The service and the nodes run on separate clocks. While the cluster is calm, the service's clocks jump to its next timer, and the
+ * wall clocks of the nodes jump with them. Their monotonic clocks do not. So values expire and jobs become due, while leases and
+ * links last as they would have with every heartbeat in between.
+ */
+import { invalid } from '../../core/base/errors.ts'
+import { shown } from '../../core/base/shape.ts'
+import type { Machine, VirtualWorld } from '../virtual/world.ts'
+
+/** Milliseconds, or a number with a unit: `'250ms'`, `'30s'`, `'5m'`, `'1h'`, `'7d'`. */
+export type Span = number | `${number}${'ms' | 's' | 'm' | 'h' | 'd'}`
+
+/** The clock that `Date`, `performance.now()` and all timers follow in a simulated test. It begins on 1 January 2026, UTC. */
+export interface Clock {
+  /** Lets this much time pass: timers fire, values expire and scheduled jobs run. */
+  advance(span: Span): Promise<void>
+}
+
+const UNITS_MS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const
+const SPAN_MS_MAX = 3_660 * UNITS_MS.d
+
+/** After a call: its last replicas are written, watchers told, a lock handed on. */
+const AFTER_CALL_MS = 250
+/** After a fault or a change of leaders: silent links are closed, and a round of anti-entropy has run. */
+const AFTER_FAULT_MS = 12_000
+/** Voters wait longer than a lease lasts, by `clockDriftMax`. */
+const LEASE_FACTOR = 1.25
+/** The end of an advance is not skipped, so that the nodes notice what has expired. */
+const LAST_MS = 1_000
+
+export function millisecondsOf(span: Span): number {
+  const [, count, unit] = (typeof span === 'string' && /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(span)) || []
+  const ms = unit === undefined ? span : Number(count) * UNITS_MS[unit as keyof typeof UNITS_MS]
+  if (typeof ms === 'number' && ms >= 0 && ms <= SPAN_MS_MAX) return ms
+  throw invalid(
+    `the span is ${shown(span)}: use milliseconds, or a text such as '30s', '5m', '1h' or '7d', up to ten years`,
+  )
+}
+
+export class SkippingClock {
+  /** Calls of the nodes that are in flight. Nothing is skipped meanwhile. */
+  calls = 0
+  readonly #world: VirtualWorld
+  readonly #services: Machine[]
+  readonly #nodes: Machine[] = []
+  #skippedMs = 0
+  /** In the time of the world, which does not count skips. */
+  #calmAtMs = 0
+  #leaseMsMax = 0
+  #advances = 0
+  #advancedAtMs = 0
+
+  constructor(world: VirtualWorld) {
+    this.#world = world
+    this.#services = [world.machine()]
+  }
+
+  /** The time since the world began, as the service sees it. */
+  get nowMs(): number {
+    return this.#world.elapsedMs + this.#skippedMs
+  }
+
+  /** How long the test has run since it began, or since its last `advance`. */
+  get unaskedMs(): number {
+    return this.#advances > 0 ? 0 : this.nowMs - this.#advancedAtMs
+  }
+
+  add({ node, service }: { readonly node: Machine; readonly service: Machine }): void {
+    this.#nodes.push(node)
+    this.#services.push(service)
+  }
+
+  /** A call has begun or ended. */
+  called(): void {
+    this.#stayFor(AFTER_CALL_MS)
+  }
+
+  /** A fault has begun or ended. Leases that it breaks have to run out. */
+  disturbed(): void {
+    this.#stayFor(AFTER_FAULT_MS + LEASE_FACTOR * this.#leaseMsMax)
+  }
+
+  /** The service has asked for a lease of this length. */
+  leased(leaseMs: number): void {
+    this.#leaseMsMax = Math.max(this.#leaseMsMax, leaseMs)
+  }
+
+  /** Calls back on the clock of the test, whatever machine asks. Unlike a timer it takes any span. */
+  after(ms: number, work: () => void): void {
+    const machine = this.#world.machine()
+    machine.clock.setAlarm(ms, () => machine.run(work))
+  }
+
+  sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => this.after(ms, resolve))
+  }
+
+  async advance(ms: number): Promise<void> {
+    this.#advances++
+    if (ms > LAST_MS) this.after(ms - LAST_MS, () => this.#stayFor(LAST_MS))
+    else this.#stayFor(ms)
+    await this.sleep(ms)
+    this.#advances--
+    this.#advancedAtMs = this.nowMs
+  }
+
+  /**
+   * Skips to the next timer of the service, and by `msMax` at most, if the cluster is calm. The caller knows that no message or
+   * flush is under way.
+   */
+  skip(msMax: number): void {
+    if (this.calls > 0 || this.#world.elapsedMs < this.#calmAtMs) return
+    // A node or client that the service has opened itself counts its leases on the service's clock.
+    if (this.#services.some(({ process }) => process.hasStore)) return
+    const ms = Math.floor(Math.min(msMax, ...this.#services.map(({ clock }) => clock.untilAlarmMs)))
+    if (ms < 1) return
+    this.#skippedMs += ms
+    for (const { clock } of this.#services) clock.jump(ms)
+    for (const { clock } of this.#nodes) clock.setOffset(this.#skippedMs)
+  }
+
+  #stayFor(ms: number): void {
+    this.#calmAtMs = Math.max(this.#calmAtMs, this.#world.elapsedMs + ms)
+  }
+}

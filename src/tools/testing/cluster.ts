@@ -1,0 +1,153 @@
+/**
+ * The hosts of a run, and the faults that are in force among them. The caller has checked all ids.
+ */
+import type { Direction } from '../virtual/network.ts'
+import type { VirtualWorld } from '../virtual/world.ts'
+import type { SkippingClock } from './clock.ts'
+import { Host, urlsOf } from './host.ts'
+import type { Timeline } from './timeline.ts'
+
+/** Directions that are cut, or slow by `delayMs`. */
+export interface LinkFault {
+  readonly directions: readonly Direction[]
+  readonly delayMs?: number
+  /** Whether the nodes are told of the cut, and need no heartbeats to find it. */
+  readonly isNoticed?: boolean
+}
+
+interface ClusterConfig {
+  readonly world: VirtualWorld
+  readonly clock: SkippingClock
+  readonly timeline: Timeline | undefined
+  readonly replicas: number
+  readonly fail: (error: unknown) => void
+}
+
+const FIRST_LOOK_MS = 10
+const LOOK_MS_MAX = 200
+
+/** Both directions between all members of different groups. */
+export function between(groups: readonly (readonly string[])[]): readonly Direction[] {
+  return groups.flatMap((group) => {
+    const others = groups.flat().filter((id) => !group.includes(id))
+    return group.flatMap((from) => others.map((to) => ({ from, to })))
+  })
+}
+
+export class Cluster {
+  readonly ids: readonly string[]
+  readonly hosts: readonly Host[]
+  readonly #config: ClusterConfig
+  readonly #linkFaults = new Set<LinkFault>()
+  readonly #restarts = new Map<Host, Promise<void>>()
+
+  constructor(config: ClusterConfig) {
+    const { world, clock, replicas, fail } = config
+    this.#config = config
+    this.ids = Array.from({ length: replicas }, (_, index) => String.fromCharCode(97 + index))
+    const urls = urlsOf(this.ids)
+    this.hosts = this.ids.map((id) => new Host({ id, urls, world, fail }))
+    for (const { machines } of this.hosts) clock.add(machines)
+  }
+
+  async start(): Promise<void> {
+    await Promise.all(this.hosts.map((host) => host.open()))
+    for (const host of this.hosts) host.join()
+    await this.#untilWhole()
+  }
+
+  add(fault: LinkFault, text: string): void {
+    this.#linkFaults.add(fault)
+    this.#changed(text)
+    this.#applyLinkFaults()
+  }
+
+  remove(fault: LinkFault, text: string): void {
+    if (!this.#linkFaults.delete(fault)) return
+    this.#changed(text)
+    this.#applyLinkFaults()
+  }
+
+  pause(host: Host): void {
+    this.#changed(`${host.id} is paused`)
+    host.pause()
+  }
+
+  resume(host: Host): void {
+    this.#changed(`${host.id} resumes`)
+    host.resume()
+  }
+
+  kill(host: Host): void {
+    this.#changed(`${host.id} is killed`)
+    host.kill()
+  }
+
+  /** A second call during a restart waits for the first. */
+  restart(host: Host): Promise<void> {
+    const restart = this.#restarts.get(host) ?? this.#restart(host).finally(() => this.#restarts.delete(host))
+    this.#restarts.set(host, restart)
+    return restart
+  }
+
+  async #restart(host: Host): Promise<void> {
+    this.#changed(`${host.id} restarts`)
+    await host.open()
+    host.join()
+    this.#tellCuts(host)
+  }
+
+  /** Ends all faults, and resolves once every node serves and reaches all others. */
+  async heal(): Promise<void> {
+    if (this.#linkFaults.size > 0) {
+      this.#linkFaults.clear()
+      this.#changed('the network heals')
+      this.#applyLinkFaults()
+    }
+    for (const host of this.hosts) if (host.state === 'paused') this.resume(host)
+    await Promise.all(this.hosts.filter(({ state }) => state === 'killed').map((host) => this.restart(host)))
+    if (!this.#isWhole()) for (const host of this.hosts) host.tell((node) => node.retryLinks())
+    await this.#untilWhole()
+  }
+
+  #changed(text: string): void {
+    this.#config.timeline?.fault(text)
+    this.#config.clock.disturbed()
+  }
+
+  #applyLinkFaults(): void {
+    const { network } = this.#config.world
+    network.heal()
+    for (const { directions, delayMs } of this.#linkFaults) {
+      for (const { from, to } of directions) {
+        if (delayMs === undefined) network.cut({ from, to })
+        else network.slow({ from, to, delayMs })
+      }
+    }
+    for (const host of this.hosts) this.#tellCuts(host)
+  }
+
+  #tellCuts(host: Host): void {
+    const noticed = [...this.#linkFaults].flatMap(({ directions, isNoticed }) => (isNoticed === true ? directions : []))
+    const ids = noticed.filter(({ from }) => from === host.id).map(({ to }) => to)
+    host.tell((node) => node.cutOff(ids))
+  }
+
+  #isWhole(): boolean {
+    return this.hosts.every(({ node }) => {
+      const { standing, replicas } = node.status()
+      const serve = Object.values(replicas).every(({ state, refuses }) => state === 'reachable' && refuses.length === 0)
+      return standing === 'serving' && serve
+    })
+  }
+
+  /** Gives up when a new fault begins, which a test can do without waiting for `heal`. */
+  async #untilWhole(): Promise<void> {
+    const { clock } = this.#config
+    const isFaulty = (): boolean => this.#linkFaults.size > 0 || this.hosts.some(({ state }) => state !== 'running')
+    clock.calls++
+    for (let ms = FIRST_LOOK_MS; !isFaulty() && !this.#isWhole(); ms = Math.min(ms * 1.5, LOOK_MS_MAX))
+      await clock.sleep(ms)
+    clock.calls--
+  }
+}

@@ -1,0 +1,120 @@
+/**
+ * Runs a test with many seeds, and reduces the first failure to the faults that it needs.
+ */
+import { invalid } from '../../core/base/errors.ts'
+import { shown } from '../../core/base/shape.ts'
+import { checkFields } from '../../core/model/options/options.ts'
+import { currentProcess } from '../virtual/process.ts'
+import { withWorlds } from '../virtual/world.ts'
+import { Guard, refuseFakeTimers } from './guard.ts'
+import { parseReplay, type Replay } from './replay.ts'
+import { reportOf } from './report.ts'
+import { runOnce, type Failure, type Simulation } from './run.ts'
+
+export interface ExploreOptions {
+  /** The number of nodes, named `a`, `b`, `c` and so on. 3 by default, 1 to 9. */
+  readonly replicas?: number
+  /** How often the test runs, with the seeds 1, 2, 3 and so on. 100 by default. */
+  readonly runs?: number
+  /**
+   * Runs only this seed, as a failure has printed it. The environment variable `QUORATE_SEED` by default.
+   *
+   * `'17:3,9'` is seed 17 with only its faults 3 and 9.
+   */
+  readonly seed?: number | string
+}
+
+interface Plan {
+  readonly replicas: number
+  readonly runs: number
+  readonly replay: Replay | undefined
+  readonly test: (simulation: Simulation) => unknown
+}
+
+/** @param isTold whether the run keeps a timeline. */
+type Attempt = (replay: Replay, isTold: boolean) => Promise<Failure | undefined>
+
+const REPLICAS_MAX = 9
+const RUNS_MAX = 1_000_000
+
+/** A thread has one set of clocks and timers, so explorations take turns. */
+let queue: Promise<unknown> = Promise.resolve()
+
+/**
+ * Runs `test` against a new cluster of real nodes in virtual time, once for each seed. The seed decides latencies, random numbers
+ * and the faults of `faults.during`. Concurrent calls wait for each other.
+ *
+ * Rejects with a `FailedRun` for the first run in which the test throws, and with `QUORATE_TIMEOUT` if it hangs. Rejects with
+ * `QUORATE_INVALID_OPTION` for invalid options, under fake timers, and if the test opens a real connection.
+ */
+export async function explore(options: ExploreOptions, test: (simulation: Simulation) => unknown): Promise<void> {
+  const plan = planOf(options, test)
+  if (currentProcess() !== undefined)
+    throw invalid('explore was called inside a simulated test: call it from the test runner')
+  const explored = queue.then(() => exploreNow(plan))
+  queue = explored.catch(() => {})
+  await explored
+}
+
+function planOf(options: ExploreOptions, test: Plan['test']): Plan {
+  if (typeof options === 'function') throw invalid('explore takes its options first: explore({}, test)')
+  checkFields(options, ['replicas', 'runs', 'seed'], 'explore')
+  const { replicas = 3, runs = 100, seed } = options
+  checkCount('replicas', replicas, REPLICAS_MAX)
+  checkCount('runs', runs, RUNS_MAX)
+  if (typeof test !== 'function') throw invalid(`the test is ${shown(test)}: give a function`)
+  const [name, given] = seed === undefined ? ['QUORATE_SEED', process.env['QUORATE_SEED']] : ['seed', seed]
+  return { replicas, runs, test, replay: given === undefined ? undefined : parseReplay(name, given) }
+}
+
+function checkCount(name: string, count: number, max: number): void {
+  if (Number.isInteger(count) && count >= 1 && count <= max) return
+  throw invalid(`${name} is ${shown(count)}: use a whole number from 1 to ${max}`)
+}
+
+async function exploreNow({ replicas, runs, replay, test }: Plan): Promise<void> {
+  refuseFakeTimers()
+  await withWorlds(async (runWorld) => {
+    const guard = new Guard()
+    const attempt: Attempt = (one, isTold) =>
+      runWorld(one.seed, (world) => runOnce(world, { replicas, test, guard, kept: one.kept, isTold }))
+    try {
+      if (replay !== undefined) return await judge(attempt, replay)
+      for (let seed = 1; seed <= runs; seed++) await judge(attempt, { seed, kept: undefined })
+    } finally {
+      guard.close()
+    }
+  })
+}
+
+/** Throws if the run fails. One that names its faults runs exactly once, for a debugger. */
+async function judge(attempt: Attempt, replay: Replay): Promise<void> {
+  const { seed, kept } = replay
+  const first = await attempt(replay, kept !== undefined)
+  if (first === undefined) return
+  if (kept !== undefined) throw reportOf({ seed, failure: first, drawn: first.faults.length, repeats: true })
+  const again = await attempt(replay, true)
+  const repeats = again !== undefined && isAlike(first, again)
+  const failure = repeats ? await shrink(attempt, seed, again) : first
+  throw reportOf({ seed, failure, drawn: first.faults.length, repeats })
+}
+
+/** Leaves out all faults, then one at a time, for as long as the test fails in the same way. */
+async function shrink(attempt: Attempt, seed: number, failure: Failure): Promise<Failure> {
+  const steps = failure.faults.map(({ step }) => step)
+  const fewer = steps.map((left) => steps.filter((step) => step !== left)).toReversed()
+  for (const kept of steps.length > 1 ? [[], ...fewer] : fewer) {
+    const smaller = await attempt({ seed, kept }, true)
+    if (smaller !== undefined && isAlike(failure, smaller)) return shrink(attempt, seed, smaller)
+  }
+  return failure
+}
+
+/** Messages hold values, which change with the faults. */
+function isAlike(one: Failure, other: Failure): boolean {
+  const kindOf = ({ error, isHang }: Failure): string => {
+    const { name, code } = Object(error) as { readonly name?: unknown; readonly code?: unknown }
+    return `${isHang} ${String(name)} ${String(code)}`
+  }
+  return kindOf(one) === kindOf(other)
+}

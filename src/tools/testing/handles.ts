@@ -1,0 +1,196 @@
+/**
+ * The nodes, maps and keyspaces that a test holds. Each passes its calls to the real object of the node's present process.
+ *
+ * On the way a call is noted in the timeline and counted as a step at which a fault can be drawn. Its result waits while the process
+ * is paused, and its callbacks run in the service's process.
+ */
+import { EventEmitter } from 'node:events'
+import { isThenable } from '../../core/base/shape.ts'
+import { currentProcess } from '../virtual/process.ts'
+import type { SkippingClock } from './clock.ts'
+import type { Host, SimulatedNode } from './host.ts'
+import type { Ending, Timeline } from './timeline.ts'
+
+export interface Witness {
+  readonly clock: SkippingClock
+  readonly timeline: Timeline | undefined
+  /** A call of this host has begun or ended. */
+  readonly step: (host: Host) => void
+}
+
+type Method = (...given: unknown[]) => unknown
+
+/** Methods whose result is opened again after a restart. */
+const OPENERS: ReadonlySet<PropertyKey> = new Set(['map', 'keyspace', 'with'])
+/** Methods of iterators that wait for other processes' writes, however long that takes. */
+const WAITERS: ReadonlySet<PropertyKey> = new Set(['watch', 'changes'])
+/** A call to a killed node takes time, or a loop of retries would keep the clock from moving. */
+const REFUSAL_MS = 10
+
+export class Handles {
+  readonly #host: Host
+  readonly #witness: Witness
+
+  constructor(host: Host, witness: Witness) {
+    this.#host = host
+    this.#witness = witness
+  }
+
+  node(): SimulatedNode {
+    const host = this.#host
+    const own = {
+      run: async (work: () => unknown) => this.#relay(host.run(work)),
+      onStart: (start: () => unknown) => host.onStart(start),
+    }
+    return this.#handle(`${host.id}: `, () => host.node, own) as SimulatedNode
+  }
+
+  /** @param own the methods that the real object lacks, or that the test has replaced, as a spy does. */
+  #handle(label: string, real: () => object, own: object = {}): object {
+    const methods = new Map<PropertyKey, Method>()
+    return new Proxy(own, {
+      getPrototypeOf: () => Object.getPrototypeOf(real()) as object,
+      has: (_, name) => name in own || name in real(),
+      get: (_, name) => {
+        if (Object.hasOwn(own, name)) return Reflect.get(own, name) as unknown
+        const value: unknown = Reflect.get(real(), name)
+        if (typeof value !== 'function' || name === 'constructor') return value
+        if (!methods.has(name)) methods.set(name, (...given) => this.#call({ label, real, name }, given))
+        return methods.get(name)
+      },
+    })
+  }
+
+  #call(
+    callee: { readonly label: string; readonly real: () => object; readonly name: string | symbol },
+    given: unknown[],
+  ): unknown {
+    const { label, real, name } = callee
+    const call = (all: unknown[]): unknown => Reflect.apply(Reflect.get(real(), name) as Method, real(), all)
+    if (OPENERS.has(name)) {
+      const inner = name === 'with' ? label : `${label}${String(given[0])}.`
+      return this.#handle(
+        inner,
+        this.#following(() => call(given) as object),
+      )
+    }
+    const title = `${label}${String(name)}`
+    if (name === 'withLock' || name === 'campaign') this.#noteLease(given.at(-1))
+    if (name === 'withLock' && typeof given[1] === 'function') return this.#withLock(title, given, call)
+    const result = call(given.map((one) => (typeof one === 'function' ? this.#inService(one as Method) : one)))
+    if (isThenable(result)) return this.#awaited(result, this.#witness.timeline?.call(title, given))
+    if (result instanceof EventEmitter) return this.#seat(result, `${label}${String(given[0])}`)
+    const isIterator =
+      typeof result === 'object' && result !== null && Symbol.asyncIterator in result && 'next' in result
+    return isIterator ? this.#iterator(result as AsyncGenerator, WAITERS.has(name)) : result
+  }
+
+  /** Opens now, so that invalid options throw at once, and again for each later node. */
+  #following(open: () => object): () => object {
+    let node = this.#host.node
+    let opened = open()
+    return () => {
+      if (node !== this.#host.node) [node, opened] = [this.#host.node, open()]
+      return opened
+    }
+  }
+
+  #noteLease(options: unknown): void {
+    const { leaseMs } = Object(options) as { readonly leaseMs?: unknown }
+    if (typeof leaseMs === 'number' && Number.isFinite(leaseMs)) this.#witness.clock.leased(leaseMs)
+  }
+
+  #inService(callback: Method): Method {
+    const { process } = this.#host.machines.service
+    return (...given) => process.run(() => callback(...given))
+  }
+
+  /** Marks a call as in flight, until the returned function is called. */
+  #begin(): () => void {
+    const { clock, step } = this.#witness
+    let isOver = false
+    clock.calls++
+    step(this.#host)
+    return () => {
+      if (isOver) return
+      isOver = true
+      clock.calls--
+      clock.called()
+      step(this.#host)
+    }
+  }
+
+  #awaited(result: PromiseLike<unknown>, note: Ending | undefined, end: () => void = this.#begin()): Promise<unknown> {
+    return this.#relay(result, (ended) => {
+      note?.(ended)
+      end()
+    })
+  }
+
+  /** A lock that is held is no call in flight: its function can sleep for hours. */
+  #withLock(title: string, [name, work, ...rest]: unknown[], call: (all: unknown[]) => unknown): Promise<unknown> {
+    const host = this.#host
+    const { process } = host.machines.service
+    const held = (lock: { readonly token: number }): Promise<unknown> => {
+      this.#witness.timeline?.note(`${host.id}: holds lock ${String(name)} with token ${lock.token}`)
+      end()
+      return new Promise((resolve) => process.dispatch('io', () => resolve((async () => (work as Method)(lock))())))
+    }
+    const end = this.#begin()
+    const result = process.run(() => call([name, held, ...rest])) as Promise<unknown>
+    return this.#awaited(result, this.#witness.timeline?.call(title, [name]), () => {
+      end()
+      this.#witness.clock.called()
+    })
+  }
+
+  /** Gives the caller a result once the process is not paused. A caller that has died with it gets none. */
+  #relay(result: PromiseLike<unknown>, onEnd?: Ending): Promise<unknown> {
+    const host = this.#host
+    const caller = currentProcess()
+    const { process } = host.machines.service
+    return new Promise((resolve, reject: (error: unknown) => void) => {
+      const end: Ending = (ended) => {
+        host.mourners.delete(mourn)
+        onEnd?.(ended)
+        const tell = (): void => ('error' in ended ? reject(ended.error) : resolve(ended.value))
+        if (caller === undefined) tell()
+        else caller.dispatch('io', tell)
+      }
+      const refuse = (outcome: 'none' | 'unknown'): void =>
+        this.#witness.clock.after(REFUSAL_MS, () => end({ error: host.down(outcome) }))
+      const mourn = (): void => refuse('unknown')
+      const isKilled = host.state === 'killed'
+      if (isKilled) refuse('none')
+      else host.mourners.add(mourn)
+      const pass: Ending = (ended) => void (isKilled || process.dispatch('io', () => end(ended)))
+      result.then(
+        (value) => pass({ value }),
+        (error: unknown) => pass({ error }),
+      )
+    })
+  }
+
+  #iterator(real: AsyncGenerator, waits: boolean): AsyncGenerator {
+    const next = real.next.bind(real)
+    const relayed = (): Promise<unknown> =>
+      waits ? this.#relay(next(), () => this.#witness.clock.called()) : this.#awaited(next(), undefined)
+    if (waits) this.#witness.clock.called()
+    return Object.assign(real, { next: relayed })
+  }
+
+  /** Seats and observers of groups. An election takes time that must not be skipped. */
+  #seat(real: EventEmitter, label: string): EventEmitter {
+    const { clock, timeline } = this.#witness
+    const emit = this.#inService(real.emit.bind(real) as Method)
+    clock.disturbed()
+    return Object.assign(real, {
+      emit: (event: string, ...given: unknown[]) => {
+        if (event !== 'newListener' && event !== 'removeListener' && event !== 'leader')
+          timeline?.note(`${label} ${event}`)
+        clock.disturbed()
+        return emit(event, ...given)
+      },
+    })
+  }
+}

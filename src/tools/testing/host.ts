@@ -1,0 +1,117 @@
+/**
+ * One process of a simulated fleet: a real node, and the part of the service that runs beside it. They pause and die together.
+ */
+import { invalid, QuorateError } from '../../core/base/errors.ts'
+import { shown } from '../../core/base/shape.ts'
+import { prepareNode, type Node } from '../../api/node/node.ts'
+import type { Machine, VirtualWorld } from '../virtual/world.ts'
+
+/**
+ * A node in a simulated test. It and its maps and keyspaces stay usable after a restart. While it is killed, and when it is killed
+ * during a call, calls reject with `QUORATE_UNAVAILABLE`.
+ */
+export interface SimulatedNode extends Node {
+  /**
+   * Runs code of the service in the process of this node: its timers stop while that is paused, and it ends when that is killed.
+   * The promise then rejects with `QUORATE_UNAVAILABLE`. Functions that are passed to the node, as to `withLock`, run there too.
+   */
+  run<Result>(work: () => Result | PromiseLike<Result>): Promise<Result>
+  /** Runs code in the process of this node now, and after every restart: for jobs, campaigns, watchers and servers. */
+  onStart(start: () => unknown): Promise<void>
+}
+
+const FIRST_PORT = 7_001
+
+export function urlsOf(ids: readonly string[]): Readonly<Record<string, string>> {
+  return Object.fromEntries(ids.map((id, index) => [id, `ws://127.0.0.1:${FIRST_PORT + index}`]))
+}
+
+interface HostConfig {
+  readonly id: string
+  readonly urls: Readonly<Record<string, string>>
+  readonly world: VirtualWorld
+  /** Gets errors that belong to no call of the test. */
+  readonly fail: (error: unknown) => void
+}
+
+export class Host {
+  readonly id: string
+  readonly machines: { readonly node: Machine; readonly service: Machine }
+  /** The latest node, also while it is killed. */
+  node!: Node
+  state: 'running' | 'paused' | 'killed' = 'killed'
+  /** Called once, when the process is killed. */
+  readonly mourners: Set<() => void> = new Set()
+  readonly #config: HostConfig
+  readonly #starts: (() => unknown)[] = []
+
+  constructor(config: HostConfig) {
+    const node = config.world.machine(config.id)
+    this.id = config.id
+    this.machines = { node, service: config.world.beside(node) }
+    this.#config = config
+  }
+
+  /** Opens the node over its disk. It listens, and dials with `join`. */
+  async open(): Promise<void> {
+    const { id, urls, fail } = this.#config
+    const { [id]: url = '', ...peers } = urls
+    const options = { id, peers, listen: { port: Number(new URL(url).port) }, dataDir: 'data', onFatal: fail }
+    this.node = await this.machines.node.run(() => prepareNode(options))
+    this.state = 'running'
+  }
+
+  /** Dials the other nodes, and starts the service. */
+  join(): void {
+    this.machines.node.run(() => this.node.dialPeers({}))
+    for (const start of this.#starts) this.machines.service.run(async () => start()).catch(this.#config.fail)
+  }
+
+  /** Tells the node something, as soon as it is not paused. */
+  tell(news: (node: Node) => void): void {
+    if (this.state !== 'killed') this.machines.node.process.dispatch('io', () => news(this.node))
+  }
+
+  pause(): void {
+    this.state = 'paused'
+    for (const machine of Object.values(this.machines)) machine.pause()
+  }
+
+  resume(): void {
+    this.state = 'running'
+    for (const machine of Object.values(this.machines)) machine.resume()
+  }
+
+  kill(): void {
+    this.state = 'killed'
+    for (const mourn of this.mourners) mourn()
+    this.mourners.clear()
+    for (const machine of Object.values(this.machines)) machine.crash()
+  }
+
+  /** Runs `work` in the service's process, as soon as that is not paused. Never ends if it is killed. */
+  run<Result>(work: () => Result | PromiseLike<Result>): Promise<Result> {
+    if (typeof work !== 'function') throw invalid(`the code to run on ${this.id} is ${shown(work)}: give a function`)
+    return new Promise((resolve) => {
+      if (this.state !== 'killed') this.machines.service.process.dispatch('io', () => resolve((async () => work())()))
+    })
+  }
+
+  async onStart(start: () => unknown): Promise<void> {
+    const started = this.run(start)
+    this.#starts.push(start)
+    // A kill leaves it to the restart.
+    if (this.state !== 'killed')
+      await Promise.race([started, new Promise<void>((resolve) => this.mourners.add(resolve))])
+  }
+
+  /** What a caller in another process learns of a killed one. */
+  down(outcome: 'none' | 'unknown'): QuorateError {
+    const message =
+      outcome === 'none' ? `${this.id} is killed; nothing was sent` : `${this.id} was killed during the call`
+    return new QuorateError('QUORATE_UNAVAILABLE', `node ${message}`, {
+      outcome,
+      retry: outcome === 'none' ? 'safe' : 'no',
+    })
+  }
+}
