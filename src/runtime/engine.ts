@@ -309,6 +309,7 @@ export class Engine {
     if (this.#stopped || this.#draining) return
     this.#draining = true
     this.#feed(({ seats }, now, step) => seats.closeAll(now, step))
+    this.#host?.keep((step) => this.#replica?.drains(this.#frameNow, step))
   }
 
   /** The last step of a drain: no request is read any more, so that all that were read can be answered. */

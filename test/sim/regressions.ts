@@ -580,4 +580,15 @@ export const REGRESSIONS: readonly Regression[] = [
     },
     showed: 'two replicas that had once been replaced waited for each other in a keyspace that was created later',
   },
+  {
+    seed: 2469,
+    mode: 'ap',
+    options: {
+      replicas: 5,
+      keyspace: { n: 5, r: 3, w: 3, sloppy: false },
+      workload: { durationMs: 40_000 },
+      nemesis: { replaced: 3, permanent: false, targets: 4, fewest: 3 },
+    },
+    showed: 'the run asked for five copies of four members, since one that was to stay had been removed',
+  },
 ]

@@ -386,8 +386,10 @@ class Joining {
     if (id === undefined || !takesSpares || presentIn(layout).length >= MEMBERS_MAX) {
       return { why: `all ${this.#plan.options.size} are taken (${listOf(peers)})`, isFull: true }
     }
-    const place = { id, founding, peers, process: id }
-    const opened = await this.#open(place, Object.values(peers))
+    // A process that was removed may still say that it has this name.
+    const { [id]: _former, ...others } = peers
+    const place = { id, founding, peers: others, process: id }
+    const opened = await this.#open(place, Object.values(others))
     return 'why' in opened ? opened : this.#settled(opened, place)
   }
 

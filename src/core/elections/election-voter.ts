@@ -289,6 +289,17 @@ export class ElectionVoter {
     }
   }
 
+  /** The process is about to end. It stores which leases are over, so that the next one does not wait for them. */
+  drains(nowMs: number, step: Step): void {
+    if (this.#config.isFull()) return
+    for (const [name, { voter }] of this.#groups) {
+      const latest = this.#recordOf(name)
+      if (latest !== undefined && latest.leaseMs > 0 && voter.leftMs(nowMs) === 0) {
+        this.#store(name, { ...latest, leaseMs: 0 }, step)
+      }
+    }
+  }
+
   /** The link from this process is gone. */
   forget(from: Address): void {
     for (const { line } of this.#groups.values()) line.forget(from)

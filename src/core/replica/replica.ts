@@ -500,6 +500,11 @@ export class Replica {
     return this.#hints.bytes
   }
 
+  /** The process is about to end. */
+  drains(now: Now, step: Step): void {
+    this.#voter.drains(now.monoMs, step)
+  }
+
   /** A connection was closed. Its address is not used again. */
   forget(from: Address): void {
     this.#voter.forget(from)

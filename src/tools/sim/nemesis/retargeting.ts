@@ -13,6 +13,7 @@ import { additionOf, type TargetChange } from '../plans/members-plan.ts'
 import type { Host } from '../world/host.ts'
 import type { Simulator } from '../world/simulator.ts'
 import type { Replacing } from './replacing.ts'
+import { USUAL_COPIES } from '../../../core/model/options/quorum-options.ts'
 
 export interface RetargetingParts {
   readonly simulator: Simulator
@@ -115,8 +116,10 @@ export class Retargeting {
     const isNamed = (id: string): boolean => this.layout.target.includes(id)
     if (ids.length !== this.layout.target.length || !ids.every(isNamed)) return { kind: 'set', ids }
     const keyspace = definitionFingerprint((hosts[0] as Host).config.keyspace.definition)
-    return n === undefined || { ...now.copies, ...next?.copies, ...copies }[keyspace] === n
+    // If nobody could stay in its place, more copies than members would be refused.
+    const most = Math.min(n ?? 0, Math.max(ids.length, USUAL_COPIES))
+    return n === undefined || { ...now.copies, ...next?.copies, ...copies }[keyspace] === most
       ? undefined
-      : { kind: 'copies', keyspace, n }
+      : { kind: 'copies', keyspace, n: most }
   }
 }
