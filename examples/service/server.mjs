@@ -33,4 +33,8 @@ app.get('/', (request, response) => {
   response.json({ visits: request.session.visits, banner })
 })
 app.put('/banner/:text', async (request, response) => response.json(await flags.set('banner', request.params.text)))
-app.listen(Number(PORT), '127.0.0.1', () => console.log(`listens at http://127.0.0.1:${PORT}`))
+const server = app.listen(Number(PORT), '127.0.0.1', () => console.log(`listens at http://127.0.0.1:${PORT}`))
+
+// Finishes its requests first. A program without such a listener has its store closed for it.
+const stop = () => server.close(() => void store.close().finally(() => process.exit()))
+process.once('SIGTERM', stop).once('SIGINT', stop)

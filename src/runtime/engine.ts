@@ -91,6 +91,8 @@ export interface EngineConfig {
   readonly onFatal: (error: QuorateError) => void
   /** How long the place of a silent replica is kept for its process; 0 by default. */
   readonly keepsPlacesMs?: number | undefined
+  /** Whether a replica whose link ends is about to be run by another process. */
+  readonly awaitsReturn?: boolean | undefined
   /** This link is of a second process under the id of a replica that runs: it has to go. */
   readonly onNamesake: (link: Link) => void
   /** A client with a secret of its own, by its name. */
@@ -150,12 +152,15 @@ export class Engine {
   #draining = false
   #isDeaf = false
   #heldAtStop = 0
+  #lostLinkAtMs = -Infinity
+  readonly awaitsReturn: boolean
   readonly #unforeseen = new Unforeseen()
   readonly #traffic = new Traffic()
 
   constructor(config: EngineConfig) {
     this.#config = config
     this.system = config.system
+    this.awaitsReturn = config.awaitsReturn ?? false
     this.#localIndex = config.local?.index ?? -1
     this.#broadcasts = new Broadcasts(this.#outboxes, this.#localIndex)
     this.duties = new Duties({ localIndex: this.#localIndex, heartbeatMs: config.heartbeatMs })
@@ -321,6 +326,15 @@ export class Engine {
   hasAnswered(link: Link): boolean {
     const outbox = this.#outboxes.get(this.#addresses.get(link) ?? -1)
     return this.#isDeaf && this.#heldAtStop === 0 && outbox?.dropped === 0
+  }
+
+  /** The link to a replica has ended. To be told before `drained` and `dialed`. */
+  lostLink(): void {
+    this.#lostLinkAtMs = this.system.steadyMs()
+  }
+
+  get hasJustLostLink(): boolean {
+    return this.system.steadyMs() - this.#lostLinkAtMs < this.#config.heartbeatMs
   }
 
   /** A replica has closed its link, and has not read the requests that it has not answered. */

@@ -98,7 +98,7 @@ test(
     await service.visit(portOf(0))
     await service.ranEachReportOnce()
     await stop([alone])
-    expect(alone.signalCode).toBe('SIGTERM')
+    expect(alone.exitCode).toBe(0)
     expect(readFileSync(path.join(service.folder, '0/.quorate/.gitignore'), 'utf8')).toBe('*\n')
 
     const fleet = {

@@ -96,6 +96,26 @@ describe('alone', () => {
   })
 })
 
+test('the process with the replica is told to stop: calls of the others go on, and none fails', async () => {
+  const dataDir = newFolder()
+  const { child, closed } = await started(program(dataDir, `console.log('up')`), 'up')
+  const map = (await opened({ dataDir, timeoutMs: 60_000 })).map<number>('m')
+  let [rounds, last] = [0, Infinity]
+  const calling = Array.from({ length: 8 }, async (_, key) => {
+    for (let value = 0; rounds < last; value++, rounds++) {
+      await map.set(`${key}`, value)
+      expect(await map.get(`${key}`)).toBe(value)
+    }
+  })
+  const stopping = async (): Promise<void> => {
+    await until(() => rounds > 50)
+    child.kill('SIGTERM')
+    await closed
+    last = rounds + 50
+  }
+  await Promise.all([...calling, stopping()])
+})
+
 describe('hot reload', () => {
   test('open() again, also by another copy of the package: gives the running store, whose errors that copy knows', async () => {
     const copy = mkdtempSync(compiledFile('../copy-'))

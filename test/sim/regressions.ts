@@ -582,7 +582,6 @@ export const REGRESSIONS: readonly Regression[] = [
   },
   {
     seed: 2469,
-    mode: 'ap',
     options: {
       replicas: 5,
       keyspace: { n: 5, r: 3, w: 3, sloppy: false },

@@ -15,6 +15,8 @@ export abstract class Finisher<Out> implements Ticket {
   #reject: ((error: unknown) => void) | undefined
   onEnd: (() => void) | undefined = undefined
   ended = false
+  /** Gives true if it makes the call again, in place of this error. */
+  repeats: ((error: QuorateError) => boolean) | undefined = undefined
   #telemetry: Telemetry | undefined
   #call: EndedCall | undefined
   #startedAtMs = 0
@@ -45,7 +47,7 @@ export abstract class Finisher<Out> implements Ticket {
 
   /** Never throws, whatever the result and those who are told of it: other calls end in the same turn. */
   done(result: unknown): void {
-    if (this.ended) return
+    if (this.ended || (this.repeats !== undefined && result instanceof QuorateError && this.repeats(result))) return
     this.ended = true
     this.#settle(result)
     try {
@@ -96,15 +98,34 @@ function begin<Out>(engine: Engine, call: Started<Out>, signal: AbortSignal | un
   const finisher = call.tag
   const promise = finisher.promise()
   if ('keyspace' in call) finisher.count(engine.telemetry, call)
+  if (engine.awaitsReturn) repeatOnReturn(engine, call, signal)
+  send(engine, call, signal)
+  return promise
+}
+
+function send<Out>(engine: Engine, call: Started<Out>, signal: AbortSignal | undefined): void {
+  const finisher = call.tag
   finisher.isStarting = true
   if (signal?.aborted) {
-    finisher.done(new QuorateError('QUORATE_ABORTED', 'the signal was aborted before the call; nothing was sent'))
-    return promise
+    return finisher.done(
+      new QuorateError('QUORATE_ABORTED', 'the signal was aborted before the call; nothing was sent'),
+    )
   }
   const id = engine.call(call)
   finisher.isStarting = false
   if (signal !== undefined && !finisher.ended) finisher.onEnd = onAbort(signal, () => engine.cancel(id))
-  return promise
+}
+
+/** A call that was cut off without effect, as its replica passed to another process, is made once more. */
+function repeatOnReturn<Out>(engine: Engine, call: Started<Out>, signal: AbortSignal | undefined): void {
+  const finisher = call.tag
+  finisher.repeats = ({ code, retry }) => {
+    finisher.repeats = undefined
+    if (code !== 'QUORATE_UNAVAILABLE' || retry !== 'safe' || !engine.hasJustLostLink) return false
+    finisher.onEnd?.()
+    setImmediate(() => send(engine, call, signal))
+    return true
+  }
 }
 
 /** For results that are handed on as they are. */

@@ -177,6 +177,7 @@ export class Wiring {
       onNotice: (notice) => this.tell(notice),
       onFatal: config.onFatal,
       keepsPlacesMs: config.place?.keepsPlacesMs,
+      awaitsReturn: config.awaitsReturn,
       onNamesake: (link) => this.#refuse(link),
       clientOf: (name) => this.#clients?.get(name),
     })
@@ -396,7 +397,9 @@ export class Wiring {
   #tell(notice: Notice): void {
     const { logger, identity } = this.#config
     this.telemetry.noted(notice)
-    if (logger !== undefined) logNotice(logger, identity.id, notice)
+    // Each store tells that it has a majority when it first gets one.
+    const isFirst = notice.kind === 'quorum' && this.telemetry.tallies.quorumLosses === 0
+    if (logger !== undefined && !isFirst) logNotice(logger, identity.id, notice)
     if (this.#early === undefined) this.#emit(notice)
     else this.#early.push(notice)
   }
@@ -507,6 +510,7 @@ export class Wiring {
         },
         down: (_link, { code, reason }) => {
           if (!isOurs()) return
+          this.engine.lostLink()
           if (code === CLOSE.goingAway && reason.includes(DRAINED)) this.engine.drained(index)
           this.engine.dialed(index, undefined)
           if (awaitsReturn) {

@@ -104,7 +104,9 @@ async function atLastPort(options: FolderOptions): Promise<Node> {
 
 /** Gives the error if the replica cannot be reached. */
 async function follow(options: FolderOptions): Promise<Client | QuorateError> {
-  const { dataDir, discover, secret, encrypt, tls, transport, logger } = options
+  const { dataDir, discover, secret, encrypt, tls, transport } = options
+  // That the only replica passes to another process is no event.
+  const logger = discover === undefined ? undefined : options.logger
   const address = await readAddress(dataDir)
   if (address === undefined) return new QuorateError('QUORATE_UNAVAILABLE', 'it has not started yet')
   const { url: _, ...meant } = address

@@ -18,11 +18,18 @@ function logsOf(directory: string): readonly string[] {
   return readdirSync(directory).filter((name) => name.startsWith('commits-'))
 }
 
-/** The directory as a crash would leave it, now. */
+/** The directory as a crash would leave it, now. A copy during which other threads made or removed files is of no one moment. */
 async function crashed(directory: string): Promise<string> {
   const copy = path.join(await newDirectory(), 'copy')
-  cpSync(directory, copy, { recursive: true })
-  return copy
+  const names = String(readdirSync(directory))
+  const isSame = (): boolean => String(readdirSync(directory)) === names
+  try {
+    cpSync(directory, copy, { recursive: true })
+  } catch (error) {
+    if (isSame()) throw error
+    return crashed(directory)
+  }
+  return isSame() ? copy : crashed(directory)
 }
 
 async function identityIn(directory: string): Promise<Buffer> {
