@@ -233,6 +233,8 @@ class Joining {
   /** Whether the data says that this replica was removed. */
   #isOut = false
   #hasJoined = false
+  /** Why it has not returned to its place so far. */
+  #lacks = 'looks for the others'
   /** Why it waits, since when, and whether that was told. */
   #waiting = { why: '', sinceMs: 0, isTold: false }
 
@@ -425,15 +427,15 @@ class Joining {
     const twin = gathering.twinOf(held)
     if (twin === 'runs' || (this.#isOut && isFound)) return this.#leave()
     if (this.#isOut) return { why: `${held.id} has handed its keys to others, and none of them runs` }
-    const wasAlone = Object.keys(held.peers).length === 0
-    const isEarly = twin === 'starts' || (wasAlone && !isFound && !this.#isLate)
-    return isEarly ? { why: `looks whether another process has a copy of ${options.dataDir}` } : undefined
+    if (twin === 'starts') return { why: `another process starts over a copy of ${options.dataDir}` }
+    return gathering.hasReplicas || this.#isLate ? undefined : { why: this.#lacks }
   }
 
   /** A replica that was away may have been removed meanwhile, which only a majority can tell. */
   async #awaitMajority(node: Node): Promise<Attempt> {
-    const { signal, joinMs = JOIN_MS } = this.#plan.options
-    const endsAtMs = performance.now() + joinMs
+    const { signal } = this.#plan.options
+    // Then it looks again: the others may be elsewhere by now.
+    const endsAtMs = performance.now() + GRACE_BEATS * this.#plan.limits.heartbeatMs
     for (; node.status().refused === undefined; await delay(LOOK_MS)) {
       const { layout } = node.membership
       const holders = new Set(layout.now.holders.map((holder) => layout.members[holder]?.id))
@@ -446,6 +448,7 @@ class Joining {
       this.#tell(why)
       if (signal?.aborted !== true && performance.now() < endsAtMs) continue
       await node.close()
+      this.#lacks = why
       return { why }
     }
     await node.close()

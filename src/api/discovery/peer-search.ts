@@ -230,6 +230,11 @@ export class Gathering {
     return this.#successions.isFormer(indexOf(this.#config.membership, id), process)
   }
 
+  /** Whether any replica answers. */
+  get hasReplicas(): boolean {
+    return this.#replicas().size > 0
+  }
+
   /** Whether a process runs as this replica already, or is about to: one of the two directories is a copy. */
   twinOf({ id, founding }: Holding): 'runs' | 'starts' | undefined {
     if ([...this.#replicas().values()].some((one) => one.id === id && one.founding === founding)) return 'runs'

@@ -469,7 +469,9 @@ export class Node extends Store {
     const [heartbeatMs, membership, isDurable] = [this.#heartbeatMs, this.#membership, this.#storage.durable]
     if (this.#place === undefined) return othersServe(this, { heartbeatMs, withinMs: times.othersWithinMs })
     const plan = { ...times, changes: this.#wiring.changes, membership, isDurable, heartbeatMs }
-    return this.#place.isElastic === true ? leaveFleet(this, plan) : handOver(this, plan)
+    if (this.#place.isElastic !== true) return handOver(this, plan)
+    const runOf = (id: string): number => this.#wiring.coordinator.peers.runOf(indexOf(membership, id))
+    return leaveFleet(this, { ...plan, runOf })
   }
 
   /**

@@ -287,6 +287,11 @@ export class Peers {
     this.#detector.overdue(replica, ms)
   }
 
+  /** What the process of a replica drew when it started, as it last told; 0 before that. */
+  runOf(replica: number): number {
+    return this.#lives[replica]?.run ?? 0
+  }
+
   /** Those of the replicas that have been heard from. */
   incarnations(): readonly number[] {
     return this.#lives.flatMap((life) => (life === undefined || life.incarnation === 0 ? [] : [life.incarnation]))
