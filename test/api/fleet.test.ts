@@ -167,35 +167,35 @@ test('a process to which discover does not lead: founds nothing, and says so', (
     await expect(starting).rejects.toThrow(/does not lead to this process/)
   }))
 
-const [FIRST = 1, LAST = 2] = process.env['FLEET_SEEDS']?.split('-').map(Number) ?? []
+const [FIRST, LAST = 0] = process.env['FLEET_SEEDS']?.split('-').map(Number) ?? []
+/** Each has shown a fault: a process that stayed was removed (12) or replaced (21), and one that returned never found the others (14). */
+const SEEDS = FIRST === undefined ? [12, 14, 21] : Array.from({ length: LAST - FIRST + 1 }, (_, at) => FIRST + at)
 
-test.for(Array.from({ length: LAST - FIRST + 1 }, (_, at) => FIRST + at))(
-  'seed %i: processes that start and drain in any number and order lose nothing',
-  (seed) =>
-    inFleet(async (fleet) => {
-      const random = new Random(seed)
-      const some = (ats: readonly number[], of: number): number[] => ats.filter(() => random.below(of) === 0)
-      const staggered = (ats: readonly number[], step: (at: number) => Promise<void>): Promise<unknown> => {
-        const spanMs = [1, 300, 2_000][random.below(3)] as number
-        return Promise.all(ats.map((at) => sleep(random.below(spanMs)).then(() => step(at))))
-      }
-      await fleet.onLaptop()
-      await fleet.start([0])
-      for (let round = 0; round < 5; round++) {
-        await staggered(
-          some(ALL, 2).filter((at) => !fleet.nodes.has(at)),
-          (at) => fleet.start([at]),
-        )
-        await fleet.check()
-        await sleep(random.below(3_000))
-        const running = [...fleet.nodes.keys()]
-        const staying = some(running, 3)
-        await staggered(
-          running.filter((at) => !staying.includes(at)),
-          (at) => fleet.stop([at]),
-        )
-        if (staying.length === 0) await staggered(running, (at) => fleet.start([at]))
-        await fleet.check()
-      }
-    }, seed),
+test.for(SEEDS)('seed %i: processes that start and drain in any number and order lose nothing', (seed) =>
+  inFleet(async (fleet) => {
+    const random = new Random(seed)
+    const some = (ats: readonly number[], of: number): number[] => ats.filter(() => random.below(of) === 0)
+    const staggered = (ats: readonly number[], step: (at: number) => Promise<void>): Promise<unknown> => {
+      const spanMs = [1, 300, 2_000][random.below(3)] as number
+      return Promise.all(ats.map((at) => sleep(random.below(spanMs)).then(() => step(at))))
+    }
+    await fleet.onLaptop()
+    await fleet.start([0])
+    for (let round = 0; round < 5; round++) {
+      await staggered(
+        some(ALL, 2).filter((at) => !fleet.nodes.has(at)),
+        (at) => fleet.start([at]),
+      )
+      await fleet.check()
+      await sleep(random.below(3_000))
+      const running = [...fleet.nodes.keys()]
+      const staying = some(running, 3)
+      await staggered(
+        running.filter((at) => !staying.includes(at)),
+        (at) => fleet.stop([at]),
+      )
+      if (staying.length === 0) await staggered(running, (at) => fleet.start([at]))
+      await fleet.check()
+    }
+  }, seed),
 )

@@ -307,7 +307,10 @@ class Joining {
       case 'founded':
         return this.#found(finding)
       case 'free':
-        return this.#succeed(finding)
+        // The process of that place may only be restarting. Where the members can agree, they decide when a spare one takes over.
+        return this.#plan.isElastic && 2 * finding.ids.length < gathering.layout.target.length
+          ? this.#stand({ ...finding, kind: 'full', takesSpares: true }, gathering.layout)
+          : this.#succeed(finding)
       case 'full':
         return this.#stand(finding, gathering.layout)
       case 'left-alone':
