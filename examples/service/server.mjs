@@ -17,7 +17,7 @@ const flags = store.map('flags')
 
 let banner = ''
 async function followBanner() {
-  for await (const { value } of flags.watch({ key: 'banner' })) banner = String(value ?? '')
+  for await (const { value } of flags.watch({ key: 'banner' })) banner = typeof value === 'string' ? value : ''
 }
 followBanner().catch((error) => {
   if (error.code !== 'QUORATE_CLOSED') throw error
@@ -32,7 +32,9 @@ app.get('/', (request, response) => {
   request.session.visits = (request.session.visits ?? 0) + 1
   response.json({ visits: request.session.visits, banner })
 })
-app.put('/banner/:text', async (request, response) => response.json(await flags.set('banner', request.params.text)))
+app.put('/banner/:text', (request, response, next) => {
+  flags.set('banner', request.params.text).then((receipt) => response.json(receipt), next)
+})
 const server = app.listen(Number(PORT), '127.0.0.1', () => console.log(`listens at http://127.0.0.1:${PORT}`))
 
 // Finishes its requests first. A program without such a listener has its store closed for it.

@@ -1,4 +1,5 @@
 /** Processes with `discover` and without a `size`: a cluster that follows their number. `FLEET_SEEDS=1-500` tries more histories. */
+import assert from 'node:assert/strict'
 import { cpSync, mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
@@ -60,13 +61,12 @@ class Fleet {
   async check(): Promise<void> {
     for (const node of this.nodes.values()) {
       const [count, names] = [node.map<number>('count', { mode: 'cp' }), node.map<number>('names')]
-      expect(await count.update('all', (before = 0) => before + 1)).toBe(this.#written + 1)
+      assert.equal(await count.update('all', (before = 0) => before + 1), this.#written + 1)
       await names.set(`${this.#written++}`, 1)
-      expect(await Promise.all(Array.from({ length: this.#written }, (_, at) => names.get(`${at}`)))).not.toContain(
-        undefined,
-      )
+      const values = await Promise.all(Array.from({ length: this.#written }, (_, at) => names.get(`${at}`)))
+      assert.ok(!values.includes(undefined), 'a key is lost')
     }
-    expect(this.fatal).toEqual([])
+    assert.deepEqual(this.fatal, [])
   }
 
   get holders(): readonly string[] {
@@ -106,6 +106,7 @@ test('three empty processes at once: found one cluster, which survives a crash',
     await fleet.start([0, 1, 2])
     await fleet.check()
     await sleep(10_000)
+    expect(fleet.holders).toEqual(['a', 'b', 'c'])
     await fleet.stop([0], 'crash')
     await fleet.check()
   }))
@@ -197,5 +198,6 @@ test.for(SEEDS)('seed %i: processes that start and drain in any number and order
       if (staying.length === 0) await staggered(running, (at) => fleet.start([at]))
       await fleet.check()
     }
+    expect(fleet.holders.length).toBeGreaterThan(0)
   }, seed),
 )

@@ -1,4 +1,5 @@
 /** The example service, unchanged, as real processes: alone, as a fleet that grows and shrinks, and as workers that are reloaded. */
+import assert from 'node:assert/strict'
 import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
@@ -60,7 +61,7 @@ class Service {
     child.stdout.on('data', heard)
     child.stderr.on('data', heard)
     await until(() => own.includes(ready) || !running.has(child))
-    expect(own).toContain(ready)
+    assert.ok(own.includes(ready), own)
     return child
   }
 
@@ -68,13 +69,13 @@ class Service {
   async visit(port: number): Promise<void> {
     const response = await fetch(`http://127.0.0.1:${port}`, { headers: { cookie: this.#cookie, connection: 'close' } })
     this.#cookie ||= response.headers.get('set-cookie')?.split(';')[0] ?? ''
-    expect(await response.text()).toContain(`"visits":${++this.#visits},`)
+    assert.match(await response.text(), new RegExp(`"visits":${++this.#visits},`))
   }
 
   async showsBanner({ setAt, seenAt }: { readonly setAt: number; readonly seenAt: number }): Promise<void> {
     const text = `after-${this.#visits}`
     const headers = { connection: 'close' }
-    expect((await fetch(`http://127.0.0.1:${setAt}/banner/${text}`, { method: 'PUT', headers })).status).toBe(200)
+    assert.equal((await fetch(`http://127.0.0.1:${setAt}/banner/${text}`, { method: 'PUT', headers })).status, 200)
     await until(async () => (await (await fetch(`http://127.0.0.1:${seenAt}`, { headers })).text()).includes(text))
   }
 
@@ -82,7 +83,7 @@ class Service {
     const reports = (): readonly string[] => this.printed.match(/^report for .*/gm) ?? []
     const before = reports().length
     await until(() => reports().length > before)
-    expect(reports()).toEqual([...new Set(reports())])
+    assert.deepEqual(reports(), [...new Set(reports())])
   }
 }
 
@@ -134,5 +135,6 @@ test(
     await service.ranEachReportOnce()
     for (let visit = 0; visit < 6; visit++) await service.visit(port)
     await service.showsBanner({ setAt: port, seenAt: port })
+    expect(service.printed).not.toMatch(/error/i)
   },
 )

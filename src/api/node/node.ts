@@ -789,7 +789,8 @@ export async function prepareNode(
   let wiring: Wiring | undefined
   let node: Node | undefined
   const onFatal = (error: QuorateError): void => {
-    void node?.close().catch(() => {})
+    // At once: the `close` of a store from `open()` hands over first.
+    if (node !== undefined) Node.prototype.close.call(node).catch(() => {})
     tellFatal(options, error)
   }
   const onRefused = (error: QuorateError | undefined): void => {

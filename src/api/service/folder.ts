@@ -77,13 +77,20 @@ async function host(
   lock: DirectoryLock,
   leave: (node: Node) => Promise<void>,
 ): Promise<OpenStore> {
+  const leaveAndRelease = async (store: Node): Promise<void> => {
+    try {
+      await leave(store)
+    } finally {
+      await lock.release()
+    }
+  }
   let node: Node | undefined
   try {
     const { discover, cluster, size, dataDir } = options
     const store = discover === undefined ? await atLastPort(options) : await joinCluster({ ...options, discover })
     node = store
     await writeAddress(dataDir, { ...withoutUndefined({ cluster, size }), url: fromHere(store.url) })
-    return { store, end: () => leave(store).finally(() => lock.release()) }
+    return { store, end: () => leaveAndRelease(store) }
   } catch (error) {
     await node?.close()
     await lock.release()

@@ -39,7 +39,10 @@ const LEAVE_MS = 25_000
 const FIELDS = [...NODE_FIELDS, ...FLEET_FIELDS, 'replicas']
 /** They differ from one evaluation of a module to the next. */
 const NOT_COMPARED: ReadonlySet<string> = new Set(['server', 'logger', 'signal', 'onFatal', 'onWaiting', 'dataDir'])
-const TO_STDERR: Logger = { info: () => {}, warn: (line) => console.warn(line), error: (line) => console.error(line) }
+const toStderr = (line: string): void =>
+  void process.stderr.write(`${line}
+`)
+const TO_STDERR: Logger = { info: () => {}, warn: toStderr, error: toStderr }
 
 /**
  * Opens the store of this process. Without anything it is one replica with its data in the folder `.quorate`. With `QUORATE_DISCOVER` and
@@ -65,7 +68,7 @@ export async function open(given: OpenOptions = {}): Promise<Store> {
     if (known.closed === undefined) return sameAs(known, { key, options })
     await known.closed
   }
-  const running: Running = { options, store: start(plan, key, (closed) => (running.closed = closed)) }
+  const running: Running = { options, store: start(plan, key, (closed) => void (running.closed = closed)) }
   remember(key, running)
   running.store.then(closeOnSignals, () => forget(key))
   return running.store
@@ -114,20 +117,13 @@ function sameAs(known: Running, { key, options }: { key: string; options: Runnin
 /** `key` is the data folder, unless the store is a client. */
 async function start(plan: Plan, key: string, onClosing: (closed: Promise<void>) => void): Promise<Store> {
   const { onFatal = surface, logger = TO_STDERR } = plan.options
-  let opened: OpenStore | undefined
+  const { store, end } = await openBy({ ...plan, options: { ...plan.options, logger } }, key, onFatal)
   let closing: Promise<void> | undefined
   const close = (): Promise<void> => {
-    if (closing !== undefined || opened === undefined) return closing ?? Promise.resolve()
-    closing = opened.end().finally(() => forget(key))
+    closing ??= end().finally(() => forget(key))
     onClosing(closing.catch(() => {}))
     return closing
   }
-  const failed = (error: QuorateError): void => {
-    close().catch(() => {})
-    onFatal(error)
-  }
-  opened = await openBy({ ...plan, options: { ...plan.options, logger } }, key, failed)
-  const { store } = opened
   if (store instanceof Node) store.onClosed = () => void close().catch(() => {})
   return Object.assign(store, { close })
 }

@@ -23,7 +23,7 @@ const LEVELS: readonly LogLevel[] = ['info', 'warn', 'error']
 /** Throws `QUORATE_INVALID_OPTION`. */
 export function checkLogger(logger: unknown): void {
   if (logger === undefined) return
-  if (LEVELS.every((level) => typeof (logger as Partial<Logger> | null)?.[level] === 'function')) return
+  if (LEVELS.every((level) => typeof Reflect.get(Object(logger) as object, level) === 'function')) return
   throw invalid(`logger is ${shown(logger)}: give an object with info, warn and error, such as console`)
 }
 
