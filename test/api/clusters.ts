@@ -103,3 +103,11 @@ export async function listOf<T>(scan: AsyncIterable<T>): Promise<T[]> {
   for await (const one of scan) all.push(one)
   return all
 }
+
+/** Unlike `partition`, it takes two heartbeats to be noticed, and calls are sent into it until then. */
+export function cutOffSilently(cluster: LocalCluster, id: string): void {
+  for (const other of cluster.ids.filter((one) => one !== id)) {
+    cluster.cut({ from: id, to: other })
+    cluster.cut({ from: other, to: id })
+  }
+}

@@ -3,6 +3,7 @@
  */
 import { afterEach, expect, test } from 'vitest'
 import { startLocalCluster, type LocalCluster, type LocalClusterOptions } from '../../src/index.ts'
+import { cutOffSilently } from './clusters.ts'
 import { until } from '../patience.ts'
 
 let cluster: LocalCluster
@@ -47,7 +48,7 @@ test('drain: what takes longer than it may is told, and ended as by close', asyn
   const node = cluster.node('a')
   const carts = node.keyspace<number>('carts', { mode: 'ap', n: 3, r: 2, w: 3 })
   await carts.put('alice', 0)
-  cluster.partition(['a', 'b'], ['c'])
+  cutOffSilently(cluster, 'c')
   const stuck = carts.put('alice', 1).catch((error: unknown) => error)
   expect(await node.drain({ withinMs: 100 })).toMatchObject({ calls: 1 })
   expect(await stuck).toMatchObject({ code: 'QUORATE_CLOSED', outcome: 'below-level' })

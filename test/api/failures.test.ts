@@ -10,6 +10,7 @@ import {
   GONE,
   listOf,
   ownClusters,
+  cutOffSilently,
   REACHABLE,
   seen,
   sharedCluster,
@@ -19,7 +20,7 @@ const start = ownClusters({ heartbeatMs: 500, timeoutMs: 5_000 })
 
 /** Node a is alone, and knows it. */
 async function isolated(cluster: LocalCluster): Promise<void> {
-  cluster.partition(['a'], ['b', 'c'])
+  cutOffSilently(cluster, 'a')
   await seen(cluster.node('a'), { b: GONE, c: GONE })
 }
 
@@ -184,7 +185,7 @@ describe('a write that is not finished', () => {
     const keyspace = freshKeyspace<string>(cluster.node('a'))
     await keyspace.put('k', 'base', { level: 'all' })
     // Nobody has noticed yet, so the write is sent.
-    cluster.partition(['a'], ['b', 'c'])
+    cutOffSilently(cluster, 'a')
     return keyspace
   }
 

@@ -1,4 +1,5 @@
 /** Local clusters: what they hold, the faults that they inject, and their end. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
 import { openNode, startLocalCluster, type LocalCluster, type Reachability } from '../../src/index.ts'
 import { errorOf, errorsOf, freshKeyspace, GONE, ownClusters, REACHABLE, seen, sharedCluster } from './clusters.ts'
@@ -94,6 +95,53 @@ describe('faults', () => {
       d: 'abc',
       e: 'abc',
     })
+  })
+
+  test.for([{ mode: 'ap' }, { mode: 'ap', conflicts: 'lww' }, { mode: 'cp' }, { mode: 'cp', leader: true }] as const)(
+    'the small side of a partition, %o: calls fail without delay and with one code',
+    async (options) => {
+      const own = await start()
+      for (const id of own.ids) {
+        const maps = [own.node(id), own.store].map((store) => store.map('seats', options))
+        for (const seats of maps) await seats.set('1a', 'alice')
+        own.partition([id, 'store'])
+        for (const waitMs of [0, 4_000, 7_000, 1_500, 1_500]) {
+          if (waitMs > 0) await sleep(waitMs)
+          const before = performance.now()
+          const unused = own.node(id).map(`unused-${id}`, options)
+          const calls = [...maps, unused].flatMap((seats) => [seats.set('1a', 'bob'), seats.update('1a', () => 'bob')])
+          const locked = own.node(id).withLock('seats', () => {})
+          const codes = await Promise.all(
+            [...calls, locked].map((call) => call.catch(({ code }: { code: string }) => code)),
+          )
+          expect(new Set(codes)).toEqual(new Set(['QUORATE_UNAVAILABLE']))
+          expect(performance.now() - before).toBeLessThan(100)
+        }
+        own.heal()
+        for (const seats of maps) expect(await seats.get('1a')).toBe('alice')
+      }
+    },
+  )
+
+  test('the store: is on every side unless a group names it', async () => {
+    const own = await start()
+    const reached = (): string[] => own.store.members().flatMap(({ id, state }) => (state === 'reachable' ? [id] : []))
+    own.partition(['a'])
+    expect(reached()).toEqual(['a', 'b', 'c'])
+    own.partition(['a'], ['b', 'c', 'store'])
+    expect(reached()).toEqual(['b', 'c'])
+    await own.store.map('seats', { mode: 'cp' }).set('1a', 'alice')
+  })
+
+  test('a replica that restarts within a partition: knows of it, and so do the others', async () => {
+    const own = await start()
+    own.partition(['a'])
+    await own.kill('a')
+    await own.restart('a')
+    const before = performance.now()
+    await expect(own.node('a').map('seats').get('1a')).rejects.toMatchObject({ code: 'QUORATE_UNAVAILABLE' })
+    expect(performance.now() - before).toBeLessThan(100)
+    expect(own.node('b').status().replicas['a']?.reason).toMatch(/other side of a partition/)
   })
 
   test('partitions add up until they are healed', async () => {

@@ -13,6 +13,8 @@ import { sharedCli } from '../process/built-cli.ts'
 const EXAMPLES = fileURLToPath(new URL('../../examples/', import.meta.url))
 /** Runs until it is stopped, and has a test of its own. */
 const SERVER = 'http-server'
+/** Has tests instead of a program. test/pack.ts runs them in Vitest and Jest as well. */
+const TESTED = 'tested-service'
 
 const names = readdirSync(EXAMPLES, { withFileTypes: true })
   .filter((entry) => entry.isDirectory() && existsSync(path.join(EXAMPLES, entry.name, 'main.mjs')))
@@ -28,7 +30,8 @@ beforeAll(() => {
   writeFileSync(path.join(project, 'package.json'), '{ "type": "commonjs" }')
   mkdirSync(path.join(project, 'node_modules'))
   symlinkSync(path.resolve(sharedCli(), '..', '..', '..'), path.join(project, 'node_modules', 'quorate'), 'junction')
-  for (const name of names) cpSync(path.join(EXAMPLES, name), path.join(project, name), { recursive: true })
+  for (const name of [...names, TESTED])
+    cpSync(path.join(EXAMPLES, name), path.join(project, name), { recursive: true })
 })
 
 afterAll(() => {
@@ -43,8 +46,8 @@ interface Program {
   readonly ended: Promise<{ readonly code: number | null; readonly failed: string }>
 }
 
-function start(name: string): Program {
-  const child = spawn(process.execPath, [path.join(name, 'main.mjs')], {
+function start(name: string, file = 'main.mjs'): Program {
+  const child = spawn(process.execPath, [path.join(name, file)], {
     cwd: project,
     env: { ...process.env, PORT: '0' },
     stdio: ['ignore', 'pipe', 'pipe'],
@@ -104,6 +107,12 @@ test('example: http-server stays up, refuses writes without a majority, and ends
     child.kill('SIGTERM')
   }
   expect(await ended).toEqual({ code: 0, failed: '' })
+})
+
+test('example: tested-service finds both faults, and passes when they are mended', async () => {
+  const { said, ended } = start(TESTED, 'node.test.cjs')
+  expect(await ended, said()).toEqual({ code: 0, failed: '' })
+  expect(said()).toMatch(/has joined[^]*QUORATE_SEED=[^]*was sold to[^]*is paused[^]*QUORATE_SEED=[^]*pass 4\n/)
 })
 
 test('examples: those that there should be are there', () => {

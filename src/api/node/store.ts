@@ -8,6 +8,7 @@ import { checkObject, shown } from '../../core/base/shape.ts'
 import type { Coordinator } from '../../core/coordinator/coordinator.ts'
 import type { Datatype } from '../../core/model/datatypes/datatype.ts'
 import type { Notice, Reachability } from '../../core/protocol/notice.ts'
+import { isBarred } from '../../core/peers/peers.ts'
 import type { Keyspace } from '../../core/requests/keyspace.ts'
 import type { DropResult } from '../../core/registry/drop.ts'
 import type { EnumerateResult } from '../../core/registry/enumerate.ts'
@@ -477,7 +478,7 @@ export abstract class Store {
     return {
       voters: voters.length,
       reached: voters.length - away.length,
-      refusing: voters.filter((index) => peers.absences[index]?.isRefusal === true).length,
+      refusing: voters.filter((index) => isBarred(peers.absences[index])).length,
       reasons: Object.fromEntries(away),
     }
   }

@@ -88,7 +88,7 @@ export interface WiringConfig {
 
 /** The reason of a goodbye after which no request is in doubt. Earlier releases take it for any other. */
 const DRAINED = 'the replica has drained'
-const PARTITIONED = { reason: 'it is on the other side of a partition', isRefusal: false } as const
+const PARTITIONED = { reason: 'it is on the other side of a partition', isRefusal: false, isCutOff: true } as const
 const PROTOCOL_ERROR = 1002
 const IN_DOUBT = 'members may have begun to refuse its earlier process'
 /** Siblings in a record: what every replica of a key has taken at its bound, once they are joined. */
@@ -516,7 +516,7 @@ export class Wiring {
 
   /**
    * These replicas, and no others, are behind a partition: they count as unreachable without the two heartbeats that it takes to
-   * find out. Those that no longer are come back with `retryLinks`.
+   * find out. Calls wait for those that no longer are, which come back with `retryLinks`.
    */
   cutOff(ids: readonly string[]): void {
     const before = this.#cutOff
@@ -525,6 +525,11 @@ export class Wiring {
       if (before.has(index) || !this.#dialers.has(index)) continue
       this.engine.dialed(index, undefined)
       this.engine.linking(index, PARTITIONED)
+    }
+    for (const index of before) {
+      if (this.#cutOff.has(index) || !this.#dialers.has(index)) continue
+      this.engine.linking(index, { reason: 'the link is being established', isRefusal: false })
+      this.engine.linking(index, undefined)
     }
   }
 

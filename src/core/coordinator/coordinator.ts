@@ -34,7 +34,7 @@ import { leaseReceipt } from '../leader/led-operation.ts'
 import { DROPPED, droppedError, type Failure, type Operation, type OperationAnswer } from '../requests/operation.ts'
 import { hedgeAtMs, Turn } from '../requests/turn.ts'
 import { WriteClock } from '../requests/write-clock.ts'
-import { Peers, type Absence } from '../peers/peers.ts'
+import { isBarred, Peers, type Absence } from '../peers/peers.ts'
 import type { OperationId } from '../requests/operation-name.ts'
 import { Replacement } from '../ap/replacement.ts'
 import type { RegisterResult } from '../registers/register-write.ts'
@@ -577,7 +577,7 @@ export class Coordinator {
       const position = operation.list.replicas.indexOf(replica)
       const isAwaited = position >= 0 && operation.wasAsked(position) && !operation.hasAnswered(position)
       if (isAwaited) this.#giveTurn(operation, (turn) => operation.deserted(position, turn), now, step)
-      if (!absence.isRefusal || !this.#inFlight.has(operation)) continue
+      if (!isBarred(absence) || !this.#inFlight.has(operation)) continue
       this.#giveTurn(operation, (turn) => operation.barred(turn), now, step)
     }
   }

@@ -25,6 +25,13 @@ export interface Absence {
   readonly reason: string
   /** Whether one side refuses the other. The replica does not answer until its configuration is changed. */
   readonly isRefusal: boolean
+  /** Whether the host knows of a partition between the two. False if omitted. */
+  readonly isCutOff?: boolean
+}
+
+/** Whether not even locks and new keyspaces wait for the replica. */
+export function isBarred(absence: Absence | undefined): boolean {
+  return absence?.isRefusal === true || absence?.isCutOff === true
 }
 
 /**

@@ -18,7 +18,7 @@ import { afterDrops, definitionText, VOTE_MS, type KeyspaceDefinition } from '..
 import type { RefusalCode } from '../protocol/refusal.ts'
 import { inEffect, type PreferenceList } from '../model/membership/placement.ts'
 import { count, firstPositions, type Quorum } from '../model/quorum/quorum.ts'
-import type { Names, View } from '../peers/peers.ts'
+import { isBarred, type Names, type View } from '../peers/peers.ts'
 import { Operation, type Failure, type OperationAnswer } from '../requests/operation.ts'
 import type { Turn } from '../requests/turn.ts'
 import { fits } from './revision-steps.ts'
@@ -180,7 +180,7 @@ export class Open extends Operation {
   override barred(turn: Turn): void {
     const allPositions = firstPositions(this.list.replicas.length)
     const refusing = this.list.replicas.reduce((mask, replica, position) => {
-      return this.absences[replica]?.isRefusal === true ? mask | (1 << position) : mask
+      return isBarred(this.absences[replica]) ? mask | (1 << position) : mask
     }, 0)
     const isPending = ((this.asked & ~this.failed) | turn.view.expected) & ~this.answered & ~refusing
     if (refusing === 0 || isPending !== 0 || this.quorum.met(allPositions & ~refusing)) return

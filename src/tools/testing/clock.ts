@@ -29,6 +29,7 @@ const AFTER_FAULT_MS = 12_000
 const LEASE_FACTOR = 1.25
 /** The end of an advance is not skipped, so that the nodes notice what has expired. */
 const LAST_MS = 1_000
+const UNASKED_MS_MAX = 300_000
 
 export function millisecondsOf(span: Span): number {
   const [, count, unit] = (typeof span === 'string' && /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(span)) || []
@@ -62,9 +63,9 @@ export class SkippingClock {
     return this.#world.elapsedMs + this.#skippedMs
   }
 
-  /** How long the test has run since it began, or since its last `advance`. */
-  get unaskedMs(): number {
-    return this.#advances > 0 ? 0 : this.nowMs - this.#advancedAtMs
+  /** How long the test can go on without `advance` before it counts as hanging. */
+  get leftMs(): number {
+    return this.#advances > 0 ? Infinity : this.#advancedAtMs + UNASKED_MS_MAX - this.nowMs
   }
 
   add({ node, service }: { readonly node: Machine; readonly service: Machine }): void {
@@ -72,7 +73,7 @@ export class SkippingClock {
     this.#services.push(service)
   }
 
-  /** A call has begun or ended. */
+  /** A call has ended. */
   called(): void {
     this.#stayFor(AFTER_CALL_MS)
   }
@@ -107,14 +108,14 @@ export class SkippingClock {
   }
 
   /**
-   * Skips to the next timer of the service, and by `msMax` at most, if the cluster is calm. The caller knows that no message or
+   * Skips to the next timer of the service if the cluster is calm. The caller knows that no message or
    * flush is under way.
    */
-  skip(msMax: number): void {
+  skip(): void {
     if (this.calls > 0 || this.#world.elapsedMs < this.#calmAtMs) return
     // A node or client that the service has opened itself counts its leases on the service's clock.
     if (this.#services.some(({ process }) => process.hasStore)) return
-    const ms = Math.floor(Math.min(msMax, ...this.#services.map(({ clock }) => clock.untilAlarmMs)))
+    const ms = Math.floor(Math.min(this.leftMs, ...this.#services.map(({ clock }) => clock.untilAlarmMs)))
     if (ms < 1) return
     this.#skippedMs += ms
     for (const { clock } of this.#services) clock.jump(ms)

@@ -10,7 +10,7 @@ import type { Nemesis } from './nemesis.ts'
 
 export interface PartitionOptions {
   /**
-   * False by default: the nodes find out after two heartbeats, and calls until then time out in doubt. With `true` they know at
+   * False by default: the nodes find out after two heartbeats, and calls until then time out. With `true` they know at
    * once, and a call that needs the other side fails at once with `QUORATE_UNAVAILABLE`.
    */
   readonly noticed?: boolean

@@ -6,6 +6,7 @@ import http from 'node:http'
 import net from 'node:net'
 import { invalid, type QuorateError } from '../../core/base/errors.ts'
 import { Replacements } from '../virtual/globals.ts'
+import { takeOverSleeps } from './stored-sleeps.ts'
 
 function fakeTimers(): QuorateError {
   return invalid(
@@ -35,6 +36,7 @@ export class Guard {
   readonly #replacements = new Replacements()
   readonly #globals = { setTimeout, setInterval, setImmediate, Date }
   readonly #agent = http.globalAgent
+  readonly #leaveSleeps = takeOverSleeps()
 
   constructor() {
     const refuse = (what: string): never => {
@@ -73,6 +75,7 @@ export class Guard {
 
   close(): void {
     http.globalAgent = this.#agent
+    this.#leaveSleeps()
     this.#replacements.restore()
   }
 }

@@ -108,6 +108,7 @@ export class Handles {
   /** Marks a call as in flight, until the returned function is called. */
   #begin(): () => void {
     const { clock, step } = this.#witness
+    const beganAtMs = clock.nowMs
     let isOver = false
     clock.calls++
     step(this.#host)
@@ -115,7 +116,8 @@ export class Handles {
       if (isOver) return
       isOver = true
       clock.calls--
-      clock.called()
+      // One that took no time has sent nothing.
+      if (clock.nowMs > beganAtMs) clock.called()
       step(this.#host)
     }
   }

@@ -47,9 +47,7 @@ const LATENCIES: readonly Latency[] = [
   { minMs: 2, maxMs: 20 },
 ]
 
-/** A test hangs if it runs so long without asking for time with `advance`. */
-const UNASKED_MS_MAX = 300_000
-/** It spins if so many tasks follow each other without a call or a rest, or so many calls without a task. */
+/** A test spins if so many tasks follow each other without a call or a rest, or so many calls without a task. */
 const SPINS_MAX = 50_000
 
 const WAITS =
@@ -123,7 +121,7 @@ class Run implements Supervisor {
 
   #step(host: Host): void {
     this.#busyTasks = 0
-    if (++this.#stepsInTask === 4 * SPINS_MAX) {
+    if (++this.#stepsInTask === SPINS_MAX) {
       this.#hang(SPINS)
       // Nothing else ends a loop of promises: no further call gets its result.
       for (const one of this.#cluster.hosts) one.pause()
@@ -136,8 +134,8 @@ class Run implements Supervisor {
     this.#stepsInTask = 0
     this.#busyTasks = isIdle ? 0 : this.#busyTasks + 1
     if (this.#busyTasks > SPINS_MAX) return this.#hang(SPINS)
-    if (isIdle) this.#clock.skip(UNASKED_MS_MAX - this.#clock.unaskedMs + 1)
-    if (this.#clock.unaskedMs > UNASKED_MS_MAX) this.#hang(WAITS)
+    if (isIdle) this.#clock.skip()
+    if (this.#clock.leftMs < 1) this.#hang(WAITS)
   }
 
   threw(error: unknown): void {

@@ -70,7 +70,7 @@ export function seconds(ms: number): string {
 
 /** A receipt says little about a history. */
 function resultOf(value: unknown): string {
-  const isReceipt = typeof value === 'object' && value !== null && 'required' in value && 'replicas' in value
+  const isReceipt = typeof value === 'object' && value !== null && 'reached' in value && 'strict' in value
   return isReceipt ? 'ok' : brief(value)
 }
 

@@ -30,6 +30,8 @@ export interface Call {
 
 export class Replacements {
   readonly #undo: (() => void)[] = []
+  readonly #set: { readonly holder: object; readonly name: string; readonly value: unknown }[] = []
+  #isRestored = false
 
   set<Value>(holder: object, name: string, replace: (original: Value) => Value): void {
     const before = Object.getOwnPropertyDescriptor(holder, name)
@@ -40,13 +42,16 @@ export class Replacements {
       writable: true,
       enumerable: before?.enumerable === true,
     })
+    this.#set.push({ holder, name, value })
     this.#undo.push(() => (before ? Object.defineProperty(holder, name, before) : Reflect.deleteProperty(holder, name)))
   }
 
   route(holder: object, name: string, virtual: (call: Call, ...given: never[]) => unknown): void {
+    // Fake timers can put a replacement back after its world has ended. It must not serve the next one.
+    const isRestored = (): boolean => this.#isRestored
     this.set<Callback>(holder, name, (original) => {
       return function (this: unknown, ...given: unknown[]): unknown {
-        const owner = currentProcess()
+        const owner = isRestored() ? undefined : currentProcess()
         if (owner === undefined) return original.apply(this, given)
         const real = (others = given): unknown => original.apply(this, others)
         return virtual({ owner, self: this, real }, ...(given as never[]))
@@ -54,8 +59,16 @@ export class Replacements {
     })
   }
 
+  /** What other code has replaced meanwhile, such as fake timers, stays for that code to undo. */
   restore(): void {
+    this.#isRestored = true
+    const foreign = this.#set.flatMap(({ holder, name, value }) => {
+      const present: unknown = Reflect.get(holder, name)
+      return present === value ? [] : [{ holder, name, present }]
+    })
     for (const undo of this.#undo.toReversed()) undo()
+    syncBuiltinESMExports()
+    for (const { holder, name, present } of foreign) Reflect.set(holder, name, present)
   }
 }
 
@@ -72,7 +85,6 @@ export function replaceGlobals(): () => void {
   return () => {
     supplySystems(undefined)
     replacements.restore()
-    syncBuiltinESMExports()
     forgetProcesses()
   }
 }

@@ -1,0 +1,6 @@
+/** Run it: `npx vitest run vitest.test.mjs` */
+import { test } from 'vitest'
+import scenarios from './scenarios.cjs'
+
+// 200 runs can take longer than Vitest's 5 s.
+scenarios((name, run) => test(name, run, 120_000))
