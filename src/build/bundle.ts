@@ -14,21 +14,43 @@ export interface Build {
   readonly entries: readonly string[]
 }
 
+/** The chunks of what `import 'quorate'` loads, each importing only those above it. The first that fits has a module. */
+const LIBRARY: Readonly<Record<string, RegExp>> = {
+  // All that the tools of analysis need.
+  base: /^core\/(?:base|model\/quorum)\//,
+  core: /^core\//,
+  // `ws` has to load between these two, and the imports of a file load before all of its code.
+  'temporary-require': /^runtime\/transport\/temporary-require\.ts$/,
+  ws: /^runtime\/transport\/ws\.ts$/,
+  library: /^/,
+}
+
+/** package.json says that no module has any. By that, what happens around the import of `ws` would be dropped. */
+const SIDE_EFFECTS: Plugin = { name: 'side-effects', transform: () => ({ moduleSideEffects: true }) }
+
 export async function bundle({ source, dist, entries, format }: Build & { format: 'esm' | 'cjs' }): Promise<void> {
   const ending = format === 'esm' ? 'js' : 'cjs'
   const { plugin, foldersOf } = placedModules(source)
+  const library = libraryChunks(source)
   const { output } = await build({
     cwd: path.dirname(source),
     input: Object.fromEntries(entries.map((entry) => [entry, path.join(source, `${entry}.ts`)])),
     platform: 'node',
+    preserveEntrySignatures: 'allow-extension',
     external: (specifier) => !specifier.startsWith('.') && !path.isAbsolute(specifier),
-    plugins: [plugin],
+    plugins: [plugin, library.plugin, SIDE_EFFECTS],
+    // Warnings fail the build, and a busy machine must not.
+    checks: { bundlerTimings: false },
     onLog: (level, log, tell) => tell(level === 'warn' ? 'error' : level, log),
     output: {
       dir: dist,
       format,
       entryFileNames: `[name].${ending}`,
       chunkFileNames: ({ moduleIds }) => `${foldersOf(moduleIds)[0] ?? 'chunks'}/[name]-[hash].${ending}`,
+      codeSplitting: {
+        includeDependenciesRecursively: false,
+        groups: [{ name: library.chunkOf, debugName: 'library' }],
+      },
       // Jest has no `import()` unless Node.js is started with a flag.
       dynamicImportInCjs: false,
       minifyInternalExports: false,
@@ -47,7 +69,27 @@ function placedModules(source: string): { plugin: Plugin; foldersOf: (ids: reado
   const folders = new Map<string, string>()
   const transform = (code: string, id: string): void => {
     if (!/(?<!`)import\.meta\.url/.test(code)) return
-    folders.set(id, path.relative(source, path.dirname(id)).replaceAll('\\', '/') || '.')
+    folders.set(id, path.posix.dirname(nameOf(id, { source })))
   }
   return { plugin: { name: 'placed', transform }, foldersOf: (ids) => ids.flatMap((id) => folders.get(id) ?? []) }
+}
+
+/** Left to itself, the bundler makes a chunk for each set of commands that share a module: fifty for the library. */
+function libraryChunks(source: string): { plugin: Plugin; chunkOf: (id: string) => string | undefined } {
+  const loaded = new Set([path.join(source, 'index.ts')])
+  const plugin: Plugin = {
+    name: 'library',
+    buildEnd() {
+      for (const id of loaded) for (const imported of this.getModuleInfo(id)?.importedIds ?? []) loaded.add(imported)
+    },
+  }
+  const chunkOf = (id: string): string | undefined => {
+    if (!loaded.has(id)) return undefined
+    return Object.entries(LIBRARY).find(([, pattern]) => pattern.test(nameOf(id, { source })))?.[0]
+  }
+  return { plugin, chunkOf }
+}
+
+function nameOf(file: string, { source }: Pick<Build, 'source'>): string {
+  return path.relative(source, file).replaceAll('\\', '/')
 }

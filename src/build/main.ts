@@ -21,8 +21,6 @@ const PAGE = 'http/dashboard/page'
 /** It reads the files of the page from beside itself. */
 const PAGE_READER = 'http/dashboard/page-files'
 
-/** `ws` has to load between these two, and a file's imports load before all of its code. */
-const AROUND_WS = ['runtime/transport/temporary-require', 'runtime/transport/ws']
 /** For programs that look into the commit log of a data directory. */
 const LOG_FORMAT = 'runtime/storage/disk/commit-log-format'
 /** `quorate bench` starts them by their paths. */
@@ -41,7 +39,7 @@ const [source, dist] = [path.join(ROOT, 'src'), path.join(ROOT, 'dist')]
 rmSync(dist, { recursive: true, force: true })
 await Promise.all([
   writeDeclarations({ source, dist, entries }),
-  bundle({ source, dist, format: 'esm', entries: [...entries, ...programs, ...AROUND_WS, PAGE_READER, LOG_FORMAT] }),
+  bundle({ source, dist, format: 'esm', entries: [...entries, ...programs, PAGE_READER, LOG_FORMAT] }),
   bundle({ source, dist, format: 'cjs', entries: [...entries, PAGE_READER] }),
 ])
 chmodSync(path.join(ROOT, manifest.bin.quorate), 0o755)
