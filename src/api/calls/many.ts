@@ -139,7 +139,7 @@ export function checkKeys(keys: unknown): readonly string[] {
 
 /** What `putMany` is to write. Throws `QUORATE_INVALID_OPTION` for anything but pairs of a key and a value. */
 export function checkPairs(entries: unknown): readonly (readonly [string, unknown])[] {
-  if (!(entries instanceof Object && Symbol.iterator in entries)) throw noPairs()
+  if (typeof entries !== 'object' || entries === null || !(Symbol.iterator in entries)) throw noPairs()
   const pairs: (readonly [string, unknown])[] = []
   for (const pair of entries as Iterable<unknown>) {
     if (!Array.isArray(pair) || pair.length !== 2) throw noPairs()

@@ -21,7 +21,7 @@ import {
 } from 'node:fs'
 import path from 'node:path'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
-import { shown } from '../../core/base/shape.ts'
+import { shown, isError } from '../../core/base/shape.ts'
 import { fenced, type FenceStorage } from './fence-gate.ts'
 import { withFileLock } from '../../runtime/system/file-lock.ts'
 import { syncFolder } from '../../runtime/system/sync-folder.ts'
@@ -227,6 +227,6 @@ function writeWhole(descriptor: number, text: string, position: number): void {
 }
 
 function broken(file: string, cause: unknown): QuorateError {
-  const why = cause instanceof Error ? cause.message : String(cause)
+  const why = isError(cause) ? cause.message : String(cause)
   return new QuorateError('QUORATE_STORAGE', `the tokens in ${file} cannot be used: ${why}`, { cause })
 }

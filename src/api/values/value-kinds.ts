@@ -21,7 +21,7 @@ interface Kind<Value extends object> {
   readonly prototype: Value
 }
 
-/** The typed arrays that msgpackr knows, beside buffers. */
+/** The typed arrays that msgpackr knows, beside buffers, in the order in which it numbers them. */
 export const TYPED_ARRAY_KINDS: readonly Kind<NodeJS.TypedArray>[] = [
   Int8Array,
   Uint8Array,

@@ -17,6 +17,7 @@ import {
   isPlainError,
   tagOf,
   toldAsJson,
+  TYPED_ARRAY_KINDS,
   whyNotStored,
 } from './value-kinds.ts'
 import { NOTE, withNotes, type Note } from './value-notes.ts'
@@ -326,7 +327,18 @@ export class ValueWriter {
     if (value instanceof RegExp && !isWellFormed(value.source)) {
       throw new Refusal('an expression with half of a surrogate pair: write it as an escape')
     }
-    this.#encoded(value)
+    if (types.isTypedArray(value) && !types.isUint8Array(value)) this.#numbers(value)
+    else this.#encoded(value)
+  }
+
+  /**
+   * msgpackr knows a typed array by the base class of `Uint8Array`, which under Jest is not that of the others: it would
+   * write their fields. So it writes the bytes, and the number of the kind, which stands before them, is set here.
+   */
+  #numbers(numbers: NodeJS.TypedArray): void {
+    const { buffer, byteOffset, byteLength } = numbers
+    this.#encoded(new Uint8Array(buffer, byteOffset, byteLength))
+    this.#slab[this.#at - byteLength - 1] = TYPED_ARRAY_KINDS.findIndex((kind) => numbers instanceof kind)
   }
 
   /** Older readers make an object of a map, and fail on keys that they cannot make a text of. */

@@ -27,10 +27,17 @@ function textOf(value: unknown): string {
   }
 }
 
+/** Also one of another realm: under Jest, the errors of Node.js are not of the class `Error`. */
+export function isError(value: unknown): value is Error {
+  return value instanceof Error || ERROR_TAGS.has(Object.prototype.toString.call(value))
+}
+
+const ERROR_TAGS: ReadonlySet<string> = new Set(['[object Error]', '[object DOMException]'])
+
 /** Converts a thrown value to an error. Never throws, even for values that cannot be printed. */
 export function errorFrom(thrown: unknown): Error {
   try {
-    if (thrown instanceof Error) return thrown
+    if (isError(thrown)) return thrown
   } catch {
     // A proxy can throw here.
   }

@@ -8,6 +8,7 @@ import { TextDecoder } from 'node:util'
 import { getHeapStatistics } from 'node:v8'
 import { createGunzip } from 'node:zlib'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
+import { isError } from '../../core/base/shape.ts'
 import { encodingOf } from './text-encoding.ts'
 
 const CHUNK_BYTES = 256 * 1024
@@ -98,7 +99,7 @@ export async function* linesOf(pieces: AsyncIterable<string>, charsMax: number):
 /** The whole text, with `\n` between lines. Throws the error of the file system as it is, for a caller that names the file. */
 export function readText(file: string, options: WholeOptions): Promise<string> {
   return wholeText(file, options).catch((error: Error) => {
-    throw error.cause instanceof Error ? error.cause : error
+    throw isError(error.cause) ? error.cause : error
   })
 }
 

@@ -9,6 +9,7 @@
  * Failures?", 2020). So nothing is tried again: every waiting and later caller gets the error, and stops the replica.
  */
 import { QuorateError } from '../../../core/base/errors.ts'
+import { isError } from '../../../core/base/shape.ts'
 
 /** Changes that become durable together. */
 export interface Batch {
@@ -82,7 +83,7 @@ export class GroupCommit<Item, Filled extends Batch> {
   }
 
   #failed(group: Group<Item, Filled>, cause: unknown): void {
-    const reason = cause instanceof Error ? cause.message : String(cause)
+    const reason = isError(cause) ? cause.message : String(cause)
     const failure = new QuorateError(
       'QUORATE_STORAGE',
       `a write to the disk failed, so no further writes are accepted: ${reason}`,

@@ -12,7 +12,7 @@ import { dirname, resolve } from 'node:path'
 import type { ClassicLevel } from 'classic-level'
 import { invalid, QuorateError } from '../../../core/base/errors.ts'
 import { invariant } from '../../../core/base/invariant.ts'
-import { shown } from '../../../core/base/shape.ts'
+import { shown, isError } from '../../../core/base/shape.ts'
 import { workerHint } from '../../system/cluster-worker.ts'
 import { Malformed } from '../../codec/bytes.ts'
 import { recoverLogs } from './commit-log.ts'
@@ -230,7 +230,7 @@ function damaged(directory: string, damage: string): string {
 
 function whyNotOpen(directory: string, error: unknown): string {
   if (error instanceof Malformed) return damaged(directory, error.message)
-  const cause = (error as Error).cause instanceof Error ? ((error as Error).cause as Error) : (error as Error)
+  const cause = isError((error as Error).cause) ? ((error as Error).cause as Error) : (error as Error)
   if ((cause as NodeJS.ErrnoException).code === 'LEVEL_LOCKED') return inUse(directory)
   if (cause.message.startsWith('Corruption')) return damaged(directory, cause.message)
   // A full disk or too many open files: nothing is wrong with the data.
