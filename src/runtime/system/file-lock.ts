@@ -13,8 +13,11 @@ import path from 'node:path'
 /** Node has no constant for it; it is the same on macOS, FreeBSD, NetBSD and OpenBSD. */
 export const O_EXLOCK = 0x20
 const WITH_EXLOCK: ReadonlySet<NodeJS.Platform> = new Set(['darwin', 'freebsd', 'netbsd', 'openbsd'])
-/** Versions of Node differ in whether they pad a shorter name, so it has the full length of a socket's address. */
-const NAME_LENGTH = 107
+/**
+ * Versions of Node differ in whether they pad a shorter name, so it has the full length of a socket's address. Bun refuses
+ * that length: its processes see only each other's locks.
+ */
+const NAME_LENGTH = 'bun' in process.versions ? 106 : 107
 
 const WAIT_MS_MAX = 5_000
 const RETRY_MS = 2

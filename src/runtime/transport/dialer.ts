@@ -14,7 +14,7 @@ import { QuorateError, type ErrorCode } from '../../core/base/errors.ts'
 import { certificateProblem } from './certificates.ts'
 import { CLOSE, refusalFor, type HandshakeRefusal } from './close-codes.ts'
 import { Connection, type ConnectionHandlers } from './connection.ts'
-import { CannotEncrypt, channelOf, encryptedConnection, OtherKey } from './encryption.ts'
+import { CannotEncrypt, channelOf, encryptedConnection, NoSharedKeys, OtherKey } from './encryption.ts'
 import { DialerHandshake } from './handshake.ts'
 import { checkDial, isLoopback, isMissing, resolveLimits } from './limits.ts'
 import { StepDeadline } from './step-deadline.ts'
@@ -56,7 +56,7 @@ export function backoffMs(
 function refusalOf(cause: NodeJS.ErrnoException): Pick<HandshakeRefusal, 'errorCode' | 'reason'> | undefined {
   if (cause instanceof CannotEncrypt) return refusalFor(CLOSE.notEncrypted)
   if (cause instanceof OtherKey) return refusalFor(CLOSE.secretWrong)
-  const reason = certificateProblem(cause)
+  const reason = cause instanceof NoSharedKeys ? cause.message : certificateProblem(cause)
   return reason === undefined ? undefined : { errorCode: 'QUORATE_UNAUTHORIZED', reason }
 }
 

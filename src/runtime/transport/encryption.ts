@@ -47,6 +47,20 @@ export class CannotEncrypt extends Error {}
 /** The other side derives another key. */
 export class OtherKey extends Error {}
 
+/** The TLS of one side ignores the key, as that of Bun and Deno does. No reason for a plain link: nobody has chosen one. */
+export class NoSharedKeys extends Error {
+  constructor(runtime: string, options?: ErrorOptions) {
+    super(
+      `${runtime} has no TLS with pre-shared keys, by which the \`secret\` encrypts links (Bun and Deno lack them); ` +
+        'give the replicas certificates (`tls`) and wss:// addresses, or set `encrypt: false` in a network that you trust',
+      options,
+    )
+  }
+}
+
+/** What a listener answers that has looked for a certificate. One with another key finds the proof of ours wrong. */
+const NO_CERTIFICATE = /_ALERT_(?:HANDSHAKE_FAILURE|INTERNAL_ERROR|ACCESS_DENIED)$/
+
 function keyOf(secret: string): Buffer {
   return Buffer.from(hkdfSync('sha256', secret, '', 'quorate link encryption', KEY_BYTES))
 }
@@ -97,7 +111,7 @@ export interface EncryptedConnection {
 }
 
 /**
- * Fails with `CannotEncrypt`, `OtherKey`, or what the network says.
+ * Fails with `CannotEncrypt`, `NoSharedKeys`, `OtherKey`, or what the network says.
  *
  * @param how `agreed`: called when the other side has agreed to encrypt, and TLS begins
  */
@@ -145,20 +159,31 @@ export function encryptedConnection(
 
 function secure(socket: Socket, key: PSKCallbackNegotation, done: Connected): void {
   socket.on('error', () => {})
+  let isKeyUsed = false
   const encrypted = connect({
     ...SUITE,
     socket,
-    pskCallback: () => key,
+    pskCallback: () => {
+      isKeyUsed = true
+      return key
+    },
     // There is no certificate; the key proves the other side.
     checkServerIdentity: () => undefined,
   })
   const failed = (error: NodeJS.ErrnoException): void => {
     socket.destroy()
-    done(error.code?.startsWith('ERR_SSL_') === true ? new OtherKey('the key is another', { cause: error }) : error)
+    done(error.code?.startsWith('ERR_SSL_') === true ? whyNoTls(error, { isKeyUsed }) : error)
   }
   encrypted.once('error', failed)
   encrypted.once('secureConnect', () => {
+    if (!isKeyUsed) return void encrypted.destroy(new NoSharedKeys('this runtime'))
     encrypted.off('error', failed)
     done(null, encrypted)
   })
+}
+
+function whyNoTls(cause: NodeJS.ErrnoException, { isKeyUsed }: { readonly isKeyUsed: boolean }): Error {
+  if (!isKeyUsed) return new NoSharedKeys('this runtime', { cause })
+  if (NO_CERTIFICATE.test(cause.code ?? '')) return new NoSharedKeys('its runtime', { cause })
+  return new OtherKey('the key is another', { cause })
 }

@@ -3,8 +3,24 @@
  */
 // First, since `ws` calls `require` while it loads.
 import { removeRequire } from './temporary-require.ts'
-import { WebSocket, WebSocketServer } from 'ws'
+import { WebSocket as NamedSocket, WebSocketServer as NamedServer } from 'ws'
 
 removeRequire()
 
-export { WebSocket, WebSocketServer }
+interface Classes {
+  readonly WebSocket: typeof NamedSocket
+  readonly WebSocketServer: typeof NamedServer
+}
+
+/** Under the name `ws` Bun gives a module of its own, whose WebSockets have no socket. By its path it gives the package. */
+function byPath(): Classes {
+  // Not imported, so that bundlers do not try to follow it.
+  const load = process.getBuiltinModule('node:module').createRequire(import.meta.url)
+  return load(load.resolve('ws/package.json').replace(/package\.json$/, 'index.js')) as Classes
+}
+
+const classes = 'bun' in process.versions ? byPath() : { WebSocket: NamedSocket, WebSocketServer: NamedServer }
+
+export const WebSocket: Classes['WebSocket'] = classes.WebSocket
+export type WebSocket = NamedSocket
+export const WebSocketServer: Classes['WebSocketServer'] = classes.WebSocketServer

@@ -1,7 +1,7 @@
 /** Encrypted links: what others can read, who agrees on what, and that nobody between can undo it. */
 import { once } from 'node:events'
 import { connect, createServer, type AddressInfo, type Server, type Socket } from 'node:net'
-import type { TLSSocket } from 'node:tls'
+import { TLSSocket } from 'node:tls'
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { warnOfShortSecret } from '../../../src/runtime/access/short-secret.ts'
 import { encryptedConnection } from '../../../src/runtime/transport/encryption.ts'
@@ -112,6 +112,27 @@ test('another secret: refused at once', async () => {
   const pair = await startThrough({ dialer: { encrypt: true, secret: 'another secret of the tests' } })
   const refused = await pair.dialer.watcher.next('refused')
   expect(refused).toMatchObject({ code: 'QUORATE_UNAUTHORIZED', message: matching('different secrets') })
+})
+
+test('a listener whose TLS has no pre-shared keys: refused, certificates are named, and no plain link is tried', async () => {
+  const requests: string[] = []
+  const server = createServer((socket) => {
+    sockets.push(socket.on('error', () => {}))
+    socket.once('data', (request) => {
+      requests.push(request.toString())
+      socket.write(
+        'HTTP/1.1 101 Yes\r\nconnection: upgrade\r\nupgrade: websocket\r\nquorate-encryption: tls-psk\r\n\r\n',
+      )
+      new TLSSocket(socket, { isServer: true }).on('error', () => {})
+    })
+  })
+  relays.push(server)
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const { port } = server.address() as AddressInfo
+  const refused = await startDialer({ port }, { secret, url: `ws://${ELSEWHERE}:${port}` }).watcher.next('refused')
+  expect(refused.code).toBe('QUORATE_UNAUTHORIZED')
+  expect(refused.message).toMatch(/its runtime has no TLS with pre-shared keys.*certificates \(`tls`\)/)
+  expect(requests.filter((request) => !request.includes('tls-psk'))).toEqual([])
 })
 
 test('a secret that can be guessed: the process is warned, once', () => {
