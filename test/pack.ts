@@ -4,9 +4,9 @@
  * Run by `npm run test:pack`, after the build. It installs without install scripts, as npm does by default from version
  * 12 on, and compiles its programs against the installed types before it runs them: the ones below, and every `ts`
  * block of the README that starts a local cluster. The clone is installed as it was last committed; npm builds it, which
- * takes longest and so runs beside the rest.
+ * takes longest and so runs beside the rest. Bun and Deno are tried if they are on the PATH.
  */
-import { execFile, execFileSync } from 'node:child_process'
+import { execFile, execFileSync, spawnSync } from 'node:child_process'
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
@@ -16,6 +16,13 @@ import { build } from 'esbuild'
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
 const TIMEOUT_MS = 300_000
+/** Far more files than these mean that sources, maps or unused types are packed. */
+const FILES_MAX = 600
+/** Each file that `import 'quorate'` loads costs about a millisecond, whatever is in it. */
+const LOADED_FILES_MAX = 10
+const RUNTIMES = { bun: ['--no-install'], deno: ['run', '--allow-all'] }
+/** Bun and Deno would call their makers. */
+const OFFLINE = { ...process.env, DENO_NO_UPDATE_CHECK: '1', DO_NOT_TRACK: '1' }
 const INSTALL = ['install', '--prefer-offline', '--no-audit', '--no-fund']
 
 const EMBED = `
@@ -34,7 +41,7 @@ const SUBPATHS = `
 import { createRequire } from 'node:module'
 
 const adapters = ['express-rate-limit', 'express-session', 'keyv', 'level', 'node-cron', 'schedule', 'unstorage']
-const parts = ['quorum', 'sim', 'check', 'predict', 'http', ...adapters]
+const parts = ['quorum', 'sim', 'check', 'predict', 'testing', 'http', ...adapters]
 for (const subpath of ['quorate', ...parts.map((part) => 'quorate/' + part)]) {
   const names = Object.keys(await import(subpath))
   if (names.length === 0) throw new Error(subpath + ' exports nothing')
@@ -44,6 +51,21 @@ const inner = await import('quorate' + '/dist/core/step.js').catch((error) => er
 if (inner !== 'ERR_PACKAGE_PATH_NOT_EXPORTED') throw new Error('the inside can be imported')
 const { name } = createRequire(import.meta.url)('quorate/package.json')
 if (name !== 'quorate') throw new Error('quorate/package.json is of ' + name)
+const isShared = createRequire(import.meta.url)('quorate').openNode === (await import('quorate')).openNode
+if (process.features.require_module && !isShared) throw new Error('require loads a second copy')
+`
+
+/** Only compiled. Both formats have to mean the same classes. */
+const TYPED_COMMONJS = `
+import { startLocalCluster, type Store } from 'quorate'
+import { once } from 'quorate/schedule'
+import type { Store as Imported } from 'quorate' with { 'resolution-mode': 'import' }
+
+export async function start(): Promise<Imported> {
+  const store: Store = (await startLocalCluster({ replicas: 1 })).store
+  once(store, 'nightly', { every: 1000 }, () => {})
+  return store
+}
 `
 
 /** Ends with what became of the data directory, which needs a native module. No top-level await: CommonJS has none. */
@@ -71,11 +93,12 @@ const STRICT = { target: 'es2023', lib: ['es2023', 'esnext.disposable'], strict:
 const TSCONFIGS = {
   'tsconfig.json': { ...STRICT, module: 'nodenext' },
   'tsconfig.bundler.json': { ...STRICT, module: 'esnext', moduleResolution: 'bundler', noEmit: true },
+  'tsconfig.node16.json': { ...STRICT, module: 'node16', noEmit: true },
 }
 
 function run(folder: string, command: string, args: readonly string[]): void {
   console.log(`\n> ${path.basename(command)} ${args.join(' ')}`)
-  execFileSync(command, args, { cwd: folder, stdio: 'inherit', timeout: TIMEOUT_MS })
+  execFileSync(command, args, { cwd: folder, stdio: 'inherit', timeout: TIMEOUT_MS, env: OFFLINE })
 }
 
 function emptyProject(folder: string): string {
@@ -93,7 +116,37 @@ function pack(folder: string): string {
   for (const file of ['package.json', 'README.md', 'LICENSE', 'CHANGELOG.md', 'dist/index.js', 'dist/index.d.ts']) {
     if (!packed.files.some((entry) => entry.path === file)) throw new Error(`${file} is not in the package`)
   }
+  if (packed.files.length > FILES_MAX) throw new Error(`the package has more than ${FILES_MAX} files`)
   return path.join(folder, packed.filename)
+}
+
+/** The manual is there with all that it links to, what is internal is deprecated, and an import loads few files. */
+async function checkInstalled(folder: string): Promise<void> {
+  const textOf = (file: string): string => readFileSync(path.join(folder, file), 'utf8')
+  const pages = new Set(['README.md'])
+  for (const page of pages) {
+    for (const [, link = ''] of textOf(page).matchAll(/\]\((?!https?:)([^)#\s]+)/g)) {
+      const target = path.join(path.dirname(page), link)
+      if (!existsSync(path.join(folder, target)))
+        throw new Error(`${page} links to ${link}, which is not in the package`)
+      if (target.endsWith('.md')) pages.add(target)
+    }
+  }
+  if (!/@deprecated[^/]*\/\s*crash\(/.test(textOf('dist/types/api/node/node.d.ts'))) {
+    throw new Error('the hidden methods of Node are not deprecated')
+  }
+  const entryPoints = [path.join(folder, 'dist/index.js')]
+  const { metafile } = await build({
+    entryPoints,
+    bundle: true,
+    format: 'esm',
+    packages: 'external',
+    write: false,
+    metafile: true,
+  })
+  const loaded = Object.keys(metafile.inputs).length
+  console.log(`\nThe manual has ${pages.size} pages, and an import loads ${loaded} files of the package.`)
+  if (loaded > LOADED_FILES_MAX) throw new Error(`expected at most ${LOADED_FILES_MAX} files`)
 }
 
 /** The README's examples that need nothing from outside. */
@@ -107,6 +160,7 @@ function useTarball(folder: string, tarball: string): void {
   run(folder, 'npm', [...INSTALL, '--ignore-scripts', tarball])
   const programs = [EMBED, ...readmePrograms()]
   for (const [at, text] of programs.entries()) writeFileSync(path.join(folder, `program-${at}.ts`), text)
+  writeFileSync(path.join(folder, 'typed.cts'), TYPED_COMMONJS)
   for (const [name, options] of Object.entries(TSCONFIGS)) {
     const compilerOptions = { ...options, typeRoots: [path.join(ROOT, 'node_modules/@types')] }
     writeFileSync(path.join(folder, name), JSON.stringify({ compilerOptions }))
@@ -120,6 +174,30 @@ function useTarball(folder: string, tarball: string): void {
   run(folder, command, ['bench', '--only', 'answer', '--runs', '1'])
   cpSync(path.join(folder, 'node_modules/quorate/examples/cart'), path.join(folder, 'cart'), { recursive: true })
   run(folder, process.execPath, [path.join('cart', 'main.mjs')])
+}
+
+/** Without a configuration, in a CommonJS project below the one that has the package. Jest has to end by itself. */
+function useJest(folder: string): void {
+  mkdirSync(folder)
+  writeFileSync(path.join(folder, 'package.json'), '{ "private": true }\n')
+  cpSync(path.join(ROOT, 'test/package/jest.cjs'), path.join(folder, 'service.test.js'))
+  run(folder, path.join(ROOT, 'node_modules/.bin/jest'), ['--cacheDirectory', path.join(folder, 'cache')])
+}
+
+function useRuntimes(folder: string): void {
+  cpSync(path.join(ROOT, 'test/package/runtime.mjs'), path.join(folder, 'runtime.mjs'))
+  const [, first] = /^```ts\n([^]*?)^```$/m.exec(readFileSync(path.join(ROOT, 'README.md'), 'utf8')) ?? []
+  if (first === undefined) throw new Error('the README has no program')
+  writeFileSync(path.join(folder, 'first.ts'), first)
+  writeFileSync(path.join(folder, 'embed.ts'), EMBED)
+  for (const [command, args] of Object.entries(RUNTIMES)) {
+    if (spawnSync(command, ['--version'], { env: OFFLINE }).error !== undefined) {
+      console.log(`\n${command} is not installed: skipped.`)
+      continue
+    }
+    for (const program of ['first.ts', 'embed.ts']) run(folder, command, [...args, program])
+    run(folder, command, [...args, 'runtime.mjs', path.join(ROOT, 'test/runtime/transport/certificates')])
+  }
 }
 
 /** Bundles run away from the installed packages, where only data directories fail, and beside them with all. */
@@ -158,6 +236,9 @@ try {
   clone.catch(() => {})
   const project = emptyProject(path.join(folder, 'tarball'))
   useTarball(project, pack(folder))
+  await checkInstalled(path.join(project, 'node_modules/quorate'))
+  useJest(path.join(project, 'jest'))
+  useRuntimes(project)
   await useBundled(project, emptyProject(path.join(folder, 'elsewhere')))
   await clone
   console.log('\nThe package installs and runs in an empty folder.')
