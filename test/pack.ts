@@ -7,7 +7,7 @@
  * takes longest and so runs beside the rest. Bun and Deno are tried if they are on the PATH.
  */
 import { execFile, execFileSync, spawnSync } from 'node:child_process'
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
@@ -184,6 +184,19 @@ function useJest(folder: string): void {
   run(folder, path.join(ROOT, 'node_modules/.bin/jest'), ['--cacheDirectory', path.join(folder, 'cache')])
 }
 
+/** The example of `quorate/testing`, as the package has it. */
+function useTestRunners(project: string): void {
+  const folder = path.join(project, 'tested-service')
+  cpSync(path.join(project, 'node_modules/quorate/examples/tested-service'), folder, { recursive: true })
+  writeFileSync(path.join(folder, 'package.json'), '{ "private": true }\n')
+  mkdirSync(path.join(folder, 'node_modules'))
+  symlinkSync(path.join(ROOT, 'node_modules/vitest'), path.join(folder, 'node_modules/vitest'), 'junction')
+  const bin = (name: string): string => path.join(ROOT, 'node_modules/.bin', name)
+  run(folder, process.execPath, ['--test', 'node.test.cjs'])
+  run(folder, bin('vitest'), ['run', 'vitest.test.mjs'])
+  run(folder, bin('jest'), ['--cacheDirectory', path.join(folder, 'cache'), 'jest.test.cjs'])
+}
+
 function useRuntimes(folder: string): void {
   cpSync(path.join(ROOT, 'test/package/runtime.mjs'), path.join(folder, 'runtime.mjs'))
   const [, first] = /^```ts\n([^]*?)^```$/m.exec(readFileSync(path.join(ROOT, 'README.md'), 'utf8')) ?? []
@@ -238,6 +251,7 @@ try {
   useTarball(project, pack(folder))
   await checkInstalled(path.join(project, 'node_modules/quorate'))
   useJest(path.join(project, 'jest'))
+  useTestRunners(project)
   useRuntimes(project)
   await useBundled(project, emptyProject(path.join(folder, 'elsewhere')))
   await clone

@@ -118,7 +118,7 @@ describe('faults', () => {
           expect(performance.now() - before).toBeLessThan(100)
         }
         own.heal()
-        for (const seats of maps) expect(await seats.get('1a')).toBe('alice')
+        for (const seats of maps) expect(await seats.update('1a', () => 'carol')).toBe('carol')
       }
     },
   )

@@ -26,6 +26,8 @@ const OPENERS: ReadonlySet<PropertyKey> = new Set(['map', 'keyspace', 'with'])
 const WAITERS: ReadonlySet<PropertyKey> = new Set(['watch', 'changes'])
 /** A call to a killed node takes time, or a loop of retries would keep the clock from moving. */
 const REFUSAL_MS = 10
+/** A call that ends sooner has reached neither a disk nor another node, and leaves nothing to wait for. */
+const LOCAL_MS = 0.1
 
 export class Handles {
   readonly #host: Host
@@ -116,8 +118,7 @@ export class Handles {
       if (isOver) return
       isOver = true
       clock.calls--
-      // One that took no time has sent nothing.
-      if (clock.nowMs > beganAtMs) clock.called()
+      if (clock.nowMs - beganAtMs >= LOCAL_MS) clock.called()
       step(this.#host)
     }
   }

@@ -94,6 +94,7 @@ class Run implements Supervisor {
   async start(): Promise<void> {
     const { scheduler, network, seed } = this.#world
     scheduler.supervisor = this
+    network.isTraced = false
     try {
       await this.#cluster.start()
       network.setLatency(LATENCIES[seed % LATENCIES.length] as Latency)

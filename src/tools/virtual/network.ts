@@ -38,6 +38,8 @@ const WEBSOCKET_NONCE = /^sec-websocket-(key|accept): .*$/gim
 const HTTP_HEAD = /^(GET |HTTP)/
 
 export class VirtualNetwork {
+  /** Whether `traceHash` is kept, which takes time. */
+  isTraced = true
   readonly #scheduler: Scheduler
   readonly #random: Random
   readonly #isMachine: (name: string) => boolean
@@ -99,8 +101,8 @@ export class VirtualNetwork {
 
   /** @internal Calls `deliver` when the segment arrives. */
   send(pipe: Pipe, bytes: Buffer | undefined, deliver: () => void): void {
-    this.#trace.update(`${this.#scheduler.nowUs} ${keyOf(pipe.direction)} `)
-    if (bytes !== undefined) this.#trace.update(withoutNonce(bytes))
+    if (this.isTraced) this.#trace.update(`${this.#scheduler.nowUs} ${keyOf(pipe.direction)} `)
+    if (this.isTraced && bytes !== undefined) this.#trace.update(withoutNonce(bytes))
     if (pipe.segments.push({ dueUs: this.#dueUs(pipe), deliver }) === 1) this.#scheduleOldest(pipe, 0)
   }
 
