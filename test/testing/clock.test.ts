@@ -47,6 +47,15 @@ test.for([{ mode: 'ap' }, { mode: 'ap', conflicts: 'lww' }, { mode: 'cp' }, { mo
   },
 )
 
+test('a test that waits for an expiry without advance: is told, and is not taken for hanging', async () => {
+  await explore(FEW, async ({ nodes: [a, b] }) => {
+    const before = Date.now()
+    await a.map('sessions').set('k', 'here', { ttlMs: 60_000 })
+    for await (const { value } of b.map('sessions').watch()) if (value === undefined) break
+    expect(Date.now() - before).toBeGreaterThanOrEqual(60_000)
+  })
+})
+
 test('a job of all nodes: runs once at each due time, also while one is killed and after its restart', async () => {
   await explore(FEW, async ({ nodes, faults, clock }) => {
     const runs: number[][] = []

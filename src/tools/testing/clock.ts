@@ -30,6 +30,8 @@ const LEASE_FACTOR = 1.25
 /** The end of an advance is not skipped, so that the nodes notice what has expired. */
 const LAST_MS = 1_000
 const UNASKED_MS_MAX = 300_000
+/** Without an advance the test may wait for the nodes, as for an expiry. They run for `LAST_MS` whenever so much was skipped. */
+const UNASKED_SKIP_MS = 10_000
 
 export function millisecondsOf(span: Span): number {
   const [, count, unit] = (typeof span === 'string' && /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(span)) || []
@@ -50,6 +52,7 @@ export class SkippingClock {
   /** In the time of the world, which does not count skips. */
   #calmAtMs = 0
   #leaseMsMax = 0
+  #skippedUnaskedMs = 0
   #advances = 0
   #advancedAtMs = 0
 
@@ -115,11 +118,15 @@ export class SkippingClock {
     if (this.calls > 0 || this.#world.elapsedMs < this.#calmAtMs) return
     // A node or client that the service has opened itself counts its leases on the service's clock.
     if (this.#services.some(({ process }) => process.hasStore)) return
-    const ms = Math.floor(Math.min(this.leftMs, ...this.#services.map(({ clock }) => clock.untilAlarmMs)))
+    const msMax = this.#advances > 0 ? Infinity : Math.min(this.leftMs, UNASKED_SKIP_MS)
+    const ms = Math.floor(Math.min(msMax, ...this.#services.map(({ clock }) => clock.untilAlarmMs)))
     if (ms < 1) return
     this.#skippedMs += ms
     for (const { clock } of this.#services) clock.jump(ms)
     for (const { clock } of this.#nodes) clock.setOffset(this.#skippedMs)
+    if (this.#advances > 0 || (this.#skippedUnaskedMs += ms) < UNASKED_SKIP_MS) return
+    this.#skippedUnaskedMs = 0
+    this.#stayFor(LAST_MS)
   }
 
   #stayFor(ms: number): void {
