@@ -181,7 +181,13 @@ function useJest(folder: string): void {
   mkdirSync(folder)
   writeFileSync(path.join(folder, 'package.json'), '{ "private": true }\n')
   cpSync(path.join(ROOT, 'test/package/jest.cjs'), path.join(folder, 'service.test.js'))
-  run(folder, path.join(ROOT, 'node_modules/.bin/jest'), ['--cacheDirectory', path.join(folder, 'cache')])
+  const [, shown = ''] = /^```cjs\n([^]*?)^```$/m.exec(readFileSync(path.join(ROOT, 'docs/runtimes.md'), 'utf8')) ?? []
+  writeFileSync(path.join(folder, 'manual.test.js'), shown)
+  run(folder, path.join(ROOT, 'node_modules/.bin/jest'), [
+    '--runInBand',
+    '--cacheDirectory',
+    path.join(folder, 'cache'),
+  ])
 }
 
 function useRuntimes(folder: string): void {
