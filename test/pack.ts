@@ -183,11 +183,8 @@ function useJest(folder: string): void {
   cpSync(path.join(ROOT, 'test/package/jest.cjs'), path.join(folder, 'service.test.js'))
   const [, shown = ''] = /^```cjs\n([^]*?)^```$/m.exec(readFileSync(path.join(ROOT, 'docs/runtimes.md'), 'utf8')) ?? []
   writeFileSync(path.join(folder, 'manual.test.js'), shown)
-  run(folder, path.join(ROOT, 'node_modules/.bin/jest'), [
-    '--runInBand',
-    '--cacheDirectory',
-    path.join(folder, 'cache'),
-  ])
+  const jest = fileURLToPath(import.meta.resolve('jest/bin/jest'))
+  run(folder, process.execPath, [jest, '--runInBand', '--cacheDirectory', path.join(folder, 'cache')])
 }
 
 function useRuntimes(folder: string): void {
