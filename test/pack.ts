@@ -181,7 +181,10 @@ function useJest(folder: string): void {
   mkdirSync(folder)
   writeFileSync(path.join(folder, 'package.json'), '{ "private": true }\n')
   cpSync(path.join(ROOT, 'test/package/jest.cjs'), path.join(folder, 'service.test.js'))
-  run(folder, path.join(ROOT, 'node_modules/.bin/jest'), ['--cacheDirectory', path.join(folder, 'cache')])
+  const [, shown = ''] = /^```cjs\n([^]*?)^```$/m.exec(readFileSync(path.join(ROOT, 'docs/runtimes.md'), 'utf8')) ?? []
+  writeFileSync(path.join(folder, 'manual.test.js'), shown)
+  const jest = fileURLToPath(import.meta.resolve('jest/bin/jest'))
+  run(folder, process.execPath, [jest, '--runInBand', '--cacheDirectory', path.join(folder, 'cache')])
 }
 
 /** The example of `quorate/testing`, as the package has it. */
