@@ -194,10 +194,10 @@ function useTestRunners(project: string): void {
   writeFileSync(path.join(folder, 'package.json'), '{ "private": true }\n')
   mkdirSync(path.join(folder, 'node_modules'))
   symlinkSync(path.join(ROOT, 'node_modules/vitest'), path.join(folder, 'node_modules/vitest'), 'junction')
-  const bin = (name: string): string => path.join(ROOT, 'node_modules/.bin', name)
+  const jest = fileURLToPath(import.meta.resolve('jest/bin/jest'))
   run(folder, process.execPath, ['--test', 'node.test.cjs'])
-  run(folder, bin('vitest'), ['run', 'vitest.test.mjs'])
-  run(folder, bin('jest'), ['--cacheDirectory', path.join(folder, 'cache'), 'jest.test.cjs'])
+  run(folder, path.join(ROOT, 'node_modules/.bin/vitest'), ['run', 'vitest.test.mjs'])
+  run(folder, process.execPath, [jest, '--cacheDirectory', path.join(folder, 'cache'), 'jest.test.cjs'])
 }
 
 function useRuntimes(folder: string): void {

@@ -3,10 +3,10 @@
  */
 const assert = require('node:assert/strict')
 const { explore } = require('quorate/testing')
-const service = require('./service.cjs')
+const { joinWaitlist, joinWaitlistCarelessly, sellSeat, sellSeatCarelessly } = require('./service.cjs')
 
 /** Three customers join, each through another node. All who were told so are on the list. */
-const nobodyIsForgotten = (/** @type {typeof service.joinWaitlist} */ join) =>
+const nobodyIsForgotten = (/** @type {typeof joinWaitlist} */ join) =>
   explore({ replicas: 3, runs: 200 }, async ({ nodes, faults }) => {
     /** @type {string[]} */
     const joined = []
@@ -18,7 +18,7 @@ const nobodyIsForgotten = (/** @type {typeof service.joinWaitlist} */ join) =>
   })
 
 /** Three customers want one seat. Calls can fail, but a customer who was sold the seat has it. */
-const seatIsSoldOnce = (/** @type {typeof service.sellSeat} */ sell) =>
+const seatIsSoldOnce = (/** @type {typeof sellSeat} */ sell) =>
   explore({ replicas: 3, runs: 200 }, async ({ nodes, faults }) => {
     /** @type {string[]} */
     const sold = []
@@ -37,9 +37,8 @@ const finds = (/** @type {Promise<void>} */ explored, /** @type {RegExp} */ faul
   })
 
 module.exports = (/** @type {(name: string, run: () => Promise<void>) => unknown} */ test) => {
-  test('get and set in an AP map lose an update', () =>
-    finds(nobodyIsForgotten(service.joinWaitlistCarelessly), /has joined/))
-  test('update in a CP map loses none', () => nobodyIsForgotten(service.joinWaitlist))
-  test('a lock alone sells a seat twice', () => finds(seatIsSoldOnce(service.sellSeatCarelessly), /was sold to/))
-  test('a lock with its fencing token sells it once', () => seatIsSoldOnce(service.sellSeat))
+  test('get and set in an AP map lose an update', () => finds(nobodyIsForgotten(joinWaitlistCarelessly), /has joined/))
+  test('update in a CP map loses none', () => nobodyIsForgotten(joinWaitlist))
+  test('a lock alone sells a seat twice', () => finds(seatIsSoldOnce(sellSeatCarelessly), /was sold to/))
+  test('a lock with its fencing token sells it once', () => seatIsSoldOnce(sellSeat))
 }

@@ -101,7 +101,7 @@ async function judge(attempt: Attempt, replay: Replay): Promise<void> {
 
 /** Leaves out all faults, then one at a time, for as long as the test fails in the same way. */
 async function shrink(attempt: Attempt, seed: number, failure: Failure): Promise<Failure> {
-  const steps = failure.faults.map(({ step }) => step)
+  const { steps } = failure
   const fewer = steps.map((left) => steps.filter((step) => step !== left)).toReversed()
   for (const kept of steps.length > 1 ? [[], ...fewer] : fewer) {
     const smaller = await attempt({ seed, kept }, true)

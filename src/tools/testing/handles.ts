@@ -81,7 +81,7 @@ export class Handles {
     if (name === 'withLock' && typeof given[1] === 'function') return this.#withLock(title, given, call)
     const result = call(given.map((one) => (typeof one === 'function' ? this.#inService(one as Method) : one)))
     if (isThenable(result)) return this.#awaited(result, this.#witness.timeline?.call(title, given))
-    if (result instanceof EventEmitter) return this.#seat(result, `${label}${String(given[0])}`)
+    if (result instanceof EventEmitter) return this.#seat(result as EventEmitter, `${label}${String(given[0])}`)
     const isIterator =
       typeof result === 'object' && result !== null && Symbol.asyncIterator in result && 'next' in result
     return isIterator ? this.#iterator(result as AsyncGenerator, WAITERS.has(name)) : result
@@ -152,11 +152,11 @@ export class Handles {
     const host = this.#host
     const caller = currentProcess()
     const { process } = host.machines.service
-    return new Promise((resolve, reject: (error: unknown) => void) => {
+    return new Promise((resolve, reject) => {
       const end: Ending = (ended) => {
         host.mourners.delete(mourn)
         onEnd?.(ended)
-        const tell = (): void => ('error' in ended ? reject(ended.error) : resolve(ended.value))
+        const tell = (): void => ('error' in ended ? reject(ended.error as Error) : resolve(ended.value))
         if (caller === undefined) tell()
         else caller.dispatch('io', tell)
       }

@@ -42,6 +42,8 @@ const AIMED = 0.7
 export class Nemesis {
   /** Those that have happened. */
   readonly faults: DrawnFault[] = []
+  /** The steps at which one was drawn, also if its node was down already. A replay needs them all. */
+  readonly steps: number[] = []
   readonly #config: NemesisConfig
   readonly #chance: number
   #step = 0
@@ -76,6 +78,7 @@ export class Nemesis {
     const lengthMs = Math.round(random.pick(LENGTHS_MS) * (1 + random.fraction() / 4))
     const { text, begin } = this.#choose(random, host)
     const round = this.#round
+    this.steps.push(step)
     // In a task of its own: a process does not die in the middle of a function.
     clock.after(random.chance(0.5) ? 0 : 5 * random.fraction(), () => {
       if (round !== this.#round || host.state !== 'running') return

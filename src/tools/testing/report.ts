@@ -34,7 +34,7 @@ const NOT_REPEATED =
 
 export function reportOf({ seed, failure, drawn, repeats }: Finding): Error {
   const { error, faults, timeline, isHang } = failure
-  const replay = replayText({ seed, kept: faults.map(({ step }) => step) })
+  const replay = replayText({ seed, kept: failure.steps })
   const count = drawn > faults.length ? `${faults.length} of its ${drawn}` : `${faults.length}`
   const head = `Seed ${seed} fails with ${count} drawn ${Math.max(drawn, faults.length) === 1 ? 'fault' : 'faults'}`
   const message = [

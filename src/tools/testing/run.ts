@@ -28,6 +28,8 @@ export interface Failure {
   readonly error: unknown
   readonly isHang: boolean
   readonly faults: readonly DrawnFault[]
+  /** Those of `Nemesis`. */
+  readonly steps: readonly number[]
   readonly timeline: readonly string[]
 }
 
@@ -151,6 +153,6 @@ class Run implements Supervisor {
   #fail(error: unknown, isHang: boolean): void {
     this.#world.scheduler.stop()
     const faults = this.#nemesis.faults.toSorted((one, other) => one.step - other.step)
-    this.#end({ error, isHang, faults, timeline: this.#timeline?.lines() ?? [] })
+    this.#end({ error, isHang, faults, steps: [...this.#nemesis.steps], timeline: this.#timeline?.lines() ?? [] })
   }
 }
