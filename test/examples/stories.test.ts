@@ -112,7 +112,7 @@ test('example: http-server stays up, refuses writes without a majority, and ends
 test('example: tested-service finds both faults, and passes when they are mended', async () => {
   const { said, ended } = start(TESTED, 'node.test.cjs')
   expect(await ended, said()).toEqual({ code: 0, failed: '' })
-  expect(said()).toMatch(/has joined[^]*QUORATE_SEED=[^]*was sold to[^]*is paused[^]*QUORATE_SEED=[^]*pass 4\n/)
+  expect(said()).toMatch(/has joined[^]*QUORATE_SEED=[^]*was sold to[^]*#\d+ .* for [^]*QUORATE_SEED=[^]*pass 4\n/)
 })
 
 test('examples: those that there should be are there', () => {
