@@ -156,7 +156,8 @@ export class Handles {
       const end: Ending = (ended) => {
         host.mourners.delete(mourn)
         onEnd?.(ended)
-        const tell = (): void => ('error' in ended ? reject(ended.error as Error) : resolve(ended.value))
+        // oxlint-disable-next-line typescript/prefer-promise-reject-errors -- whatever the service has thrown
+        const tell = (): void => ('error' in ended ? reject(ended.error) : resolve(ended.value))
         if (caller === undefined) tell()
         else caller.dispatch('io', tell)
       }
