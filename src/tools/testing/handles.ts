@@ -26,6 +26,8 @@ const OPENERS: ReadonlySet<PropertyKey> = new Set(['map', 'keyspace', 'with'])
 const WAITERS: ReadonlySet<PropertyKey> = new Set(['watch', 'changes'])
 /** A call to a killed node takes time, or a loop of retries would keep the clock from moving. */
 const REFUSAL_MS = 10
+/** A call that ends sooner has reached neither a disk nor another node, and leaves nothing to wait for. */
+const LOCAL_MS = 0.1
 
 export class Handles {
   readonly #host: Host
@@ -79,7 +81,7 @@ export class Handles {
     if (name === 'withLock' && typeof given[1] === 'function') return this.#withLock(title, given, call)
     const result = call(given.map((one) => (typeof one === 'function' ? this.#inService(one as Method) : one)))
     if (isThenable(result)) return this.#awaited(result, this.#witness.timeline?.call(title, given))
-    if (result instanceof EventEmitter) return this.#seat(result, `${label}${String(given[0])}`)
+    if (result instanceof EventEmitter) return this.#seat(result as EventEmitter, `${label}${String(given[0])}`)
     const isIterator =
       typeof result === 'object' && result !== null && Symbol.asyncIterator in result && 'next' in result
     return isIterator ? this.#iterator(result as AsyncGenerator, WAITERS.has(name)) : result
@@ -108,6 +110,7 @@ export class Handles {
   /** Marks a call as in flight, until the returned function is called. */
   #begin(): () => void {
     const { clock, step } = this.#witness
+    const beganAtMs = clock.nowMs
     let isOver = false
     clock.calls++
     step(this.#host)
@@ -115,7 +118,7 @@ export class Handles {
       if (isOver) return
       isOver = true
       clock.calls--
-      clock.called()
+      if (clock.nowMs - beganAtMs >= LOCAL_MS) clock.called()
       step(this.#host)
     }
   }
@@ -149,10 +152,11 @@ export class Handles {
     const host = this.#host
     const caller = currentProcess()
     const { process } = host.machines.service
-    return new Promise((resolve, reject: (error: unknown) => void) => {
+    return new Promise((resolve, reject) => {
       const end: Ending = (ended) => {
         host.mourners.delete(mourn)
         onEnd?.(ended)
+        // oxlint-disable-next-line typescript/prefer-promise-reject-errors -- whatever the service has thrown
         const tell = (): void => ('error' in ended ? reject(ended.error) : resolve(ended.value))
         if (caller === undefined) tell()
         else caller.dispatch('io', tell)
