@@ -3,7 +3,7 @@
  *
  * Run by `npm run test:pack`, after the build. It installs without install scripts, as npm does by default from version
  * 12 on, and compiles its programs against the installed types before it runs them: the ones below, and every `ts`
- * block of the README that starts a local cluster. The clone is installed as it was last committed; npm builds it, which
+ * block of the README that opens a store. The clone is installed as it was last committed; npm builds it, which
  * takes longest and so runs beside the rest. Bun and Deno are tried if they are on the PATH.
  */
 import { execFile, execFileSync, spawnSync } from 'node:child_process'
@@ -153,7 +153,7 @@ async function checkInstalled(folder: string): Promise<void> {
 function readmePrograms(): string[] {
   const readme = readFileSync(path.join(ROOT, 'README.md'), 'utf8')
   const blocks = [...readme.matchAll(/^```ts\n([^]*?)^```$/gm)].map((match) => match[1] ?? '')
-  return blocks.filter((block) => block.includes("from 'quorate'") && block.includes('startLocalCluster('))
+  return blocks.filter((block) => block.includes("from 'quorate'") && block.includes('await open()'))
 }
 
 function useTarball(folder: string, tarball: string): void {
