@@ -262,7 +262,7 @@ describe('nodes, clients and clusters', () => {
       /is not a replica id/,
     ],
     ['a client with an address that is none', () => connect({ replicas: { a: 'here' } }), /./],
-    ['a node without a name', () => openNode({} as never), /is not a replica id/],
+    ['a node without a name', () => openNode({} as never), /id is missing/],
     [
       'a node whose peers are in a Map',
       () => openNode({ id: 'a', peers: new Map([['b', 'ws://127.0.0.1:1']]) as never }),

@@ -51,6 +51,12 @@ class Fleet {
     await Promise.all(stopping)
   }
 
+  /** Of the first directory. */
+  copyTo(at: number): void {
+    cpSync(this.dataOf(0), this.dataOf(at), { recursive: true })
+    this.machine.disk.copy({ from: path.join(this.dataOf(0), 'replica'), to: path.join(this.dataOf(at), 'replica') })
+  }
+
   async onLaptop(): Promise<void> {
     this.nodes.set(0, await this.machine.run(() => openAlone({ dataDir: this.dataOf(0) })))
     await this.check()
@@ -142,14 +148,34 @@ test('a process that has handed its keys over: founds nothing, and waits for the
 test('copies of one directory, as in an image: become one cluster', () =>
   inFleet(async (fleet) => {
     await fleet.onLaptop()
-    for (const at of [1, 2]) {
-      cpSync(fleet.dataOf(0), fleet.dataOf(at), { recursive: true })
-      const [from, to] = [0, at].map((one) => path.join(fleet.dataOf(one), 'replica')) as [string, string]
-      fleet.machine.disk.copy({ from, to })
-    }
+    for (const at of [1, 2]) fleet.copyTo(at)
     await fleet.start([0, 1, 2])
     await fleet.check()
     expect(new Set([...fleet.nodes.values()].map(({ id }) => id)).size).toBe(3)
+  }))
+
+test("a copy of the laptop's directory: never takes the place of one that has served since", () =>
+  inFleet(async (fleet) => {
+    await fleet.onLaptop()
+    for (const at of [1, 2, 3, 4]) fleet.copyTo(at)
+    await fleet.start([0])
+    await fleet.check()
+    await fleet.stop([0])
+    await fleet.start([1])
+    await expect(fleet.start([0])).rejects.toThrow(/over a copy of .*, which may lack writes/)
+    await fleet.stop([1])
+    await fleet.start([0, 2, 3, 4])
+    await fleet.check()
+  }))
+
+test('a second process over a directory that is in use: is refused, and moves nothing', () =>
+  inFleet(async (fleet) => {
+    await fleet.start([0])
+    await fleet.check()
+    await expect(fleet.start([1], { dataDir: fleet.dataOf(0) })).rejects.toMatchObject({ code: 'QUORATE_STORAGE' })
+    await fleet.stop([0])
+    await fleet.start([0])
+    await fleet.check()
   }))
 
 test('a directory that comes after others have begun without it: is refused, and keeps its data', () =>
@@ -161,6 +187,16 @@ test('a directory that comes after others have begun without it: is refused, and
     await fleet.start([0])
     await fleet.check()
   }))
+
+test.for([
+  ['secret', { secret: 'x'.repeat(24) }, /secret/],
+  ['size', { size: 2 }, /another `size`/],
+] as const)('a process that lacks the %s of the others: founds nothing, and says so', ([, theirs, why]) =>
+  inFleet(async (fleet) => {
+    await fleet.start([0, 1], theirs)
+    await expect(fleet.start([2], { joinMs: 20_000 })).rejects.toThrow(why)
+  }),
+)
 
 test('a process to which discover does not lead: founds nothing, and says so', () =>
   inFleet(async (fleet) => {

@@ -15,6 +15,7 @@ import type * as Library from '../../src/index.ts'
 import { until } from '../patience.ts'
 import { compiledFile, sharedCli } from './built-cli.ts'
 import { freePorts } from './ports.ts'
+import { checkFolder } from '../../src/api/service/folder.ts'
 
 const secret = 'x'.repeat(24)
 const newFolder = (): string => mkdtempSync(path.join(tmpdir(), 'quorate-open-'))
@@ -69,6 +70,16 @@ describe('alone', () => {
     child.kill('SIGTERM')
     expect(await closed).toEqual([null, 'SIGTERM'])
     expect(await (await opened({ dataDir })).withLock('job', () => 'mine', { timeoutMs: 20_000 })).toBe('mine')
+  })
+
+  test('SIGTERM beside a listener that only acts alone, as that of signal-exit: closes the store first', async () => {
+    const bystander = `globalThis[Symbol.for('signal-exit emitter')] = { count: 1 }
+      process.on('SIGTERM', () => process.listenerCount('SIGTERM') === 1 && process.exit(9))
+      process.on('exit', () => console.log(store.health().obstacles[0]?.code)); console.log('up')`
+    const { child, closed, printed } = await started(program(newFolder(), bystander), 'up')
+    child.kill('SIGTERM')
+    expect(await closed).toEqual([143, null])
+    expect(printed()).toBe('up\nclosing\n')
   })
 
   test('SIGTERM for which the program listens: leaves the store open until it closes it', async () => {
@@ -158,6 +169,14 @@ describe('with others', () => {
     expect(await (await opened({})).map('m').get('k')).toBe(1)
   })
 
+  test('options that say what to open: win over the variables of a fleet', async () => {
+    await using cluster = await startLocalCluster()
+    vi.stubEnv('QUORATE_DISCOVER', 'localhost:7101')
+    vi.stubEnv('QUORATE_DATA', newFolder())
+    expect((await opened({ replicas: cluster.urls })).status().role).toBe('client')
+    expect((await opened({ id: 'x' })).id).toBe('x')
+  })
+
   test('quorate serve: takes variables, lets flags win, and warns of a misspelt one', async () => {
     const [port] = await freePorts(1)
     const env = { QUORATE_ID: 'from-variable', QUORATE_LISTEN: '1', QUORATE_DATA_DIR: 'x' }
@@ -182,6 +201,7 @@ describe('bad input', () => {
     [{ QUORATE_LISTEN: '0.0.0.0:0' }, /without a secret/],
     [{ QUORATE_DISCOVER: 'shop' }, /discover is/],
     [{ QUORATE_SIZE: '3' }, /size needs `discover`/],
+    [{ QUORATE_PEER: 'b=ws://127.0.0.1:7102' }, /QUORATE_ID/],
     [{ QUORATE_HTTP: '7201' }, /mountHttp/],
   ] as const)('%o: is refused', async ([env, message]) => {
     for (const [name, value] of Object.entries(env)) vi.stubEnv(name, value)
@@ -217,6 +237,14 @@ describe('bad input', () => {
     await (await openNode({ id: 'x', dataDir })).close()
     await expect(open({ dataDir })).rejects.toMatchObject(refusal(/replica with an id/))
     expect((await opened({ dataDir, id: 'x' })).id).toBe('x')
+  })
+
+  test('an id beside the data of a store without one, and the reverse: are refused', async () => {
+    const [nameless, named] = [newFolder(), newFolder()]
+    await (await open({ dataDir: nameless })).close()
+    await (await open({ id: 'x', dataDir: path.join(named, 'x') })).close()
+    await expect(checkFolder(nameless, 'x')).rejects.toMatchObject(refusal(/leave the id out/))
+    await expect(checkFolder(named, undefined)).rejects.toMatchObject(refusal(/replica x: give that id/))
   })
 
   test('a server that does not listen, with discover: is refused', async () => {

@@ -10,6 +10,8 @@ import { addressProblem } from '../../runtime/transport/address.ts'
 export interface Holding {
   readonly id: string
   readonly founding: number
+  /** Whether the data has only been used alone so far, never with `discover`. */
+  readonly isLocal?: boolean
 }
 
 export interface Word {

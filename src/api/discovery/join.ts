@@ -27,6 +27,8 @@ import { askingFor } from '../../runtime/transport/certificates.ts'
 import { wasRemoved } from '../../runtime/membership/introduction.ts'
 import { log } from '../../runtime/telemetry/log.ts'
 import { PATH } from '../../runtime/transport/address.ts'
+import { currentSystem } from '../../runtime/host-system.ts'
+import { fileSystem } from '../../runtime/storage/disk/file-system.ts'
 
 /** Options of a process that finds the others, and its own id. */
 export interface FleetOptions extends Omit<NodeOptions, 'id' | 'process' | 'peers' | 'join' | 'zone' | 'clusterId'> {
@@ -113,7 +115,9 @@ interface Plan {
 }
 
 /** Which cluster is meant, and where it is: the ids of its replicas. Throws `QUORATE_INVALID_OPTION`. */
-export function checkMeant({ cluster = CLUSTER_ID, discover, size = 1 }: MeantCluster): readonly string[] {
+export function checkMeant(meant: MeantCluster): readonly string[] {
+  // One that is given as `undefined` is a variable that was forgotten.
+  const { cluster, discover, size } = { cluster: CLUSTER_ID, size: 1, ...meant }
   const ids = checkSize(size)
   if (typeof cluster !== 'string') throw invalid(`cluster is ${shown(cluster)}: name the cluster`)
   checkDiscover(discover)
@@ -175,7 +179,7 @@ export async function openAlone(given: Partial<FleetOptions> & { readonly dataDi
   let held = await heldIn(dataDir, options)
   if (held === undefined) {
     const { cluster, size } = options
-    held = { cluster, size, id: 'a', process: 'a', founding: drawIdentity(), peers: {}, isSettled: true }
+    held = { cluster, size, id: 'a', process: 'a', founding: drawIdentity(), peers: {}, isSettled: true, isLocal: true }
     await writePlace(dataDir, held)
   }
   const { id, process, founding, peers } = held
@@ -428,10 +432,31 @@ class Joining {
       )
     }
     const twin = gathering.twinOf(held)
+    if (twin === 'runs') await this.#checkUnused(gathering, held)
     if (twin === 'runs' || (this.#isOut && isFound)) return this.#leave()
     if (this.#isOut) return { why: `${held.id} has handed its keys to others, and none of them runs` }
     if (twin === 'starts') return { why: `another process starts over a copy of ${options.dataDir}` }
     return gathering.hasReplicas || this.#isLate ? undefined : { why: this.#lacks }
+  }
+
+  /** Throws unless the data can be set aside for the process that runs under its id. */
+  async #checkUnused(gathering: Gathering, { id, process, isLocal }: HeldPlace): Promise<void> {
+    const { dataDir = '', cluster, logger } = this.#plan.options
+    const { disk = fileSystem } = currentSystem()
+    const directory = replicaDirectory(dataDir)
+    // Containers with one volume see only LevelDB's lock of each other.
+    if (disk.has(directory))
+      await (await disk.open({ directory, clusterId: cluster, replicaId: id, randomIdentity: drawIdentity })).close()
+    const { layout } = gathering
+    const member = layout.members[indexOf(layout, id)]
+    if (member === undefined || member.since !== undefined || gathering.wasReplaced(id, process)) return
+    const copy = `another process runs as replica ${id}, over a copy of ${dataDir}`
+    if (isLocal !== true) {
+      throw invalid(
+        `${copy}, which may lack writes. Stop the processes that began with that copy, and delete their data`,
+      )
+    }
+    log(logger, 'warn', `quorate: ${copy}. This one is set aside, and the process joins without data`)
   }
 
   /** A replica that was away may have been removed meanwhile, which only a majority can tell. */

@@ -295,8 +295,13 @@ export class Gathering {
 
   #mayFound(nowMs: number): boolean {
     const { isElastic = false, heartbeatMs } = this.#config
-    const isDue = !isElastic || (this.#isListed && nowMs - this.#begunAtMs >= ALONE_BEATS * heartbeatMs)
-    return isDue && this.#isClear(nowMs)
+    if (!isElastic) return this.#isClear(nowMs)
+    // Whoever refuses it, for another secret or size, is likely the cluster that was meant.
+    const isRefused = [...this.#contacts.values()].some(({ dialer: { link, problem } }) => {
+      return link === undefined && problem !== undefined && problem.code !== 'QUORATE_UNAVAILABLE'
+    })
+    const isDue = nowMs - this.#begunAtMs >= ALONE_BEATS * heartbeatMs
+    return isDue && this.#isListed && !isRefused && this.#isClear(nowMs)
   }
 
   get #isListed(): boolean {
@@ -470,7 +475,8 @@ export class Gathering {
     else this.#holdings.set(holds.id, { ...holds, url: said.url })
     const own = this.#config.holds
     const isTwin = own !== undefined && holds?.id === own.id && holds.founding === own.founding
-    if (isTwin && said.name < this.#config.name) this.#twinAtMs = performance.now()
+    const isFirst = holds?.isLocal === own?.isLocal ? said.name < this.#config.name : own?.isLocal === true
+    if (isTwin && isFirst) this.#twinAtMs = performance.now()
   }
 
   #transport(): TransportOptions {

@@ -276,7 +276,7 @@ export class Node extends Store {
   readonly #unfinished: UnfinishedChanges
   readonly #logger: Logger | undefined
   /** @internal Called once it has closed, for whatever reason. */
-  onClosed: (() => void) | undefined
+  readonly onClosed: (() => void)[] = []
 
   constructor(parts: NodeParts) {
     const { wiring, storage, limits, membership, clusterId, zone, id } = parts
@@ -565,7 +565,7 @@ export class Node extends Store {
     await this.#wiring.close(how)
     await this.#anew
     await this.#storage.close()
-    this.onClosed?.()
+    for (const listener of this.onClosed) listener()
   }
 
   /**

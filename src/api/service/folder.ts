@@ -3,11 +3,11 @@
  *
  * The process that has the folder's lock runs its replica. The others are clients of it, and one of them runs it when the lock is free.
  */
-import { constants } from 'node:fs'
-import { access, readFile, rename, stat, writeFile } from 'node:fs/promises'
+import { constants, existsSync } from 'node:fs'
+import { access, readdir, readFile, rename, stat, writeFile } from 'node:fs/promises'
 import path from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { QuorateError } from '../../core/base/errors.ts'
+import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { errorFrom } from '../../core/base/shape.ts'
 import { lockDirectory, type DirectoryLock } from '../../runtime/storage/disk/directory-lock.ts'
 import { unusable } from '../../runtime/storage/disk/level-directory.ts'
@@ -19,6 +19,7 @@ import { pickCore, type Node } from '../node/node.ts'
 import type { Store } from '../node/store.ts'
 import { fromHere } from '../node/wiring.ts'
 import { withoutUndefined } from './replica-settings.ts'
+import { log } from '../../runtime/telemetry/log.ts'
 
 export interface FolderOptions extends Partial<FleetOptions> {
   readonly dataDir: string
@@ -40,6 +41,7 @@ interface Address {
 
 /** How often the others try the lock. */
 const LOOK_MS = 100
+const TELL_MS = 2_000
 
 /** Makes the folder, which git then ignores. Throws `QUORATE_STORAGE`. */
 export async function prepareFolder(folder: string): Promise<void> {
@@ -56,16 +58,33 @@ export async function prepareFolder(folder: string): Promise<void> {
   }
 }
 
+/** The folder has the data of a store without an id, or a folder for each id. Throws if it has the other kind, which would seem empty. */
+export async function checkFolder(folder: string, id: string | undefined): Promise<void> {
+  const names = await readdir(folder).catch((): string[] => [])
+  const isNameless = names.includes('place.json')
+  const named = isNameless
+    ? []
+    : names.filter((name) => !name.startsWith('replica') && existsSync(path.join(folder, name, 'CURRENT')))
+  if (id === undefined ? named.length === 0 : !isNameless) return
+  const has = id === undefined ? `replica ${named.join(', ')}: give that id` : 'a store without an id: leave the id out'
+  throw invalid(`${folder} has the data of ${has}, or name another folder with QUORATE_DATA`)
+}
+
 /** `leave` closes the replica. */
 export async function openFolder(options: FolderOptions, leave: (node: Node) => Promise<void>): Promise<OpenStore> {
   const { dataDir, joinMs = JOIN_MS, signal } = options
   await prepareFolder(dataDir)
+  let tellsAtMs = performance.now() + TELL_MS
   for (const endsAtMs = performance.now() + joinMs; ; await delay(LOOK_MS)) {
     if (signal?.aborted === true) throw new QuorateError('QUORATE_ABORTED', 'the process was told not to open')
     const lock = await lockDirectory(dataDir)
     if (lock !== undefined) return host(options, lock, leave)
     const client = await follow(options)
     if (!(client instanceof QuorateError)) return standBy(client, options, leave)
+    if (performance.now() >= tellsAtMs) {
+      tellsAtMs = Infinity
+      log(options.logger, 'warn', `quorate: waits for the process that has opened ${dataDir}: ${client.message}`)
+    }
     if (client.code === 'QUORATE_UNAVAILABLE' && performance.now() < endsAtMs) continue
     const message = `another process has opened ${dataDir}, and this one cannot use its replica: ${client.message}`
     throw new QuorateError(client.code, message, { cause: client })
@@ -77,11 +96,13 @@ async function host(
   lock: DirectoryLock,
   leave: (node: Node) => Promise<void>,
 ): Promise<OpenStore> {
+  let released: Promise<void> | undefined
+  const release = (): Promise<void> => (released ??= lock.release())
   const leaveAndRelease = async (store: Node): Promise<void> => {
     try {
       await leave(store)
     } finally {
-      await lock.release()
+      await release()
     }
   }
   let node: Node | undefined
@@ -89,11 +110,12 @@ async function host(
     const { discover, cluster, size, dataDir } = options
     const store = discover === undefined ? await atLastPort(options) : await joinCluster({ ...options, discover })
     node = store
+    store.onClosed.push(() => void release())
     await writeAddress(dataDir, { ...withoutUndefined({ cluster, size }), url: fromHere(store.url) })
     return { store, end: () => leaveAndRelease(store) }
   } catch (error) {
     await node?.close()
-    await lock.release()
+    await release()
     throw error
   }
 }
@@ -116,12 +138,14 @@ async function follow(options: FolderOptions): Promise<Client | QuorateError> {
   const logger = discover === undefined ? undefined : options.logger
   const address = await readAddress(dataDir)
   if (address === undefined) return new QuorateError('QUORATE_UNAVAILABLE', 'it has not started yet')
-  const { url: _, ...meant } = address
+  const meant = withoutUndefined({ cluster: address.cluster, size: address.size })
+  const atAddress = async (): Promise<readonly string[]> => [(await readAddress(dataDir))?.url ?? address.url]
   const client: FleetClientOptions = {
     ...meant,
     ...pickCore(options),
     ...withoutUndefined({ secret, encrypt, logger, tls: tls?.ca === undefined ? undefined : { ca: tls.ca } }),
-    discover: discover ?? (async () => [(await readAddress(dataDir))?.url ?? address.url]),
+    // A certificate names what `discover` does.
+    discover: address.url.startsWith('wss:') ? (discover ?? atAddress) : atAddress,
     transport: { backoffMsMin: LOOK_MS / 4, backoffMsMax: LOOK_MS, ...transport },
   }
   return connectFound(client, { awaitsReturn: true }).catch((error: unknown) => {
@@ -158,11 +182,16 @@ function fileIn(folder: string): string {
   return path.join(folder, 'address.json')
 }
 
-/** The file is only a hint, so one that cannot be read is none. */
+async function identityOf(folder: string): Promise<string> {
+  const { dev, ino } = await stat(folder, { bigint: true })
+  return `${dev}:${ino}`
+}
+
+/** The file is only a hint, so one that cannot be read is none. That in a copy of the folder leads to the replica of the original. */
 async function readAddress(folder: string): Promise<Address | undefined> {
   try {
-    const address = JSON.parse(await readFile(fileIn(folder), 'utf8')) as Address
-    return URL.canParse(address.url) ? address : undefined
+    const address = JSON.parse(await readFile(fileIn(folder), 'utf8')) as Address & { readonly folder: string }
+    return URL.canParse(address.url) && address.folder === (await identityOf(folder)) ? address : undefined
   } catch {
     return undefined
   }
@@ -170,7 +199,7 @@ async function readAddress(folder: string): Promise<Address | undefined> {
 
 async function writeAddress(folder: string, address: Address): Promise<void> {
   try {
-    await writeFile(`${fileIn(folder)}.new`, `${JSON.stringify(address)}\n`)
+    await writeFile(`${fileIn(folder)}.new`, `${JSON.stringify({ ...address, folder: await identityOf(folder) })}\n`)
     await rename(`${fileIn(folder)}.new`, fileIn(folder))
   } catch (error) {
     throw new QuorateError('QUORATE_STORAGE', unusable(folder, error), { cause: error })

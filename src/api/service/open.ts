@@ -12,11 +12,11 @@ import { checkLogger, type Logger } from '../../runtime/telemetry/log.ts'
 import { connectAt } from '../discovery/bare-addresses.ts'
 import { FLEET_FIELDS, type FleetOptions } from '../discovery/join.ts'
 import type { ClientOptions } from '../node/client.ts'
-import { Node, NODE_FIELDS, type NodeOptions } from '../node/node.ts'
+import { Node, NODE_FIELDS, pickCore, type NodeOptions } from '../node/node.ts'
 import type { Store } from '../node/store.ts'
 import { connect, openNode } from '../open.ts'
 import { parseSeeds } from './address-words.ts'
-import { openFolder, prepareFolder, type OpenStore } from './folder.ts'
+import { checkFolder, openFolder, prepareFolder, type OpenStore } from './folder.ts'
 import { HTTP_SETTINGS, othersMsOf, REPLICA_SETTINGS, replicaOptions, withoutUndefined } from './replica-settings.ts'
 import { closeOnSignals, forget, remember, runningAt, type Running } from './running-stores.ts'
 import { misspeltVariable, Settings, UsageError, variableOf, type Environment } from './settings.ts'
@@ -37,6 +37,8 @@ const FOLDER = '.quorate'
 /** Within the 30 seconds that Kubernetes and ECS leave before SIGKILL. */
 const LEAVE_MS = 25_000
 const FIELDS = [...NODE_FIELDS, ...FLEET_FIELDS, 'replicas']
+/** What only a replica with an id has. */
+const NAMED = ['process', 'peers', 'join', 'joins', 'zone', 'clusterId'] as const
 /** They differ from one evaluation of a module to the next. */
 const NOT_COMPARED: ReadonlySet<string> = new Set(['server', 'logger', 'signal', 'onFatal', 'onWaiting', 'dataDir'])
 const toStderr = (line: string): void =>
@@ -68,7 +70,8 @@ export async function open(given: OpenOptions = {}): Promise<Store> {
     if (known.closed === undefined) return sameAs(known, { key, options })
     await known.closed
   }
-  const running: Running = { options, store: start(plan, key, (closed) => void (running.closed = closed)) }
+  const isInFleet = plan.options.discover !== undefined
+  const running: Running = { options, isInFleet, store: start(plan, key, (closed) => void (running.closed = closed)) }
   remember(key, running)
   running.store.then(closeOnSignals, () => forget(key))
   return running.store
@@ -91,13 +94,25 @@ async function planOf(given: OpenOptions, env: Environment): Promise<Plan> {
   if (forHttp !== undefined) {
     throw invalid(`${variableOf(forHttp)} is for quorate serve. A program has mountHttp of quorate/http`)
   }
-  const options: AllOptions = { ...(await replicaOptions(settings, env)), ...withoutUndefined(given) }
+  const options: AllOptions = { ...fitting(await replicaOptions(settings, env), given), ...withoutUndefined(given) }
   const othersWithinMs = othersMsOf(settings)
   const named = env['QUORATE_REPLICAS']
-  const isClient = named !== undefined && (options.discover ?? options.id ?? options.replicas) === undefined
+  const isClient =
+    named !== undefined && (options.discover ?? options.id ?? options.dataDir ?? options.replicas) === undefined
   if (!isClient) return { options, urls: [], othersWithinMs }
   const { replicas, urls } = parseSeeds(named.split(/[\s,]+/).filter(Boolean), 'QUORATE_REPLICAS')
   return { options: { ...options, replicas }, urls, othersWithinMs }
+}
+
+/** Options that say what to open win over the variables for anything else. */
+function fitting(variables: AllOptions, { replicas, id, discover }: OpenOptions): AllOptions {
+  const { clusterId, zone, secret, encrypt, tls } = variables
+  if (replicas !== undefined) {
+    const authorities = tls?.ca === undefined ? undefined : { ca: tls.ca }
+    return { ...pickCore(variables), ...withoutUndefined({ clusterId, zone, secret, encrypt, tls: authorities }) }
+  }
+  const others: readonly string[] = id === undefined ? (discover === undefined ? [] : ['id', ...NAMED]) : FLEET_FIELDS
+  return Object.fromEntries(Object.entries(variables).filter(([name]) => !others.includes(name)))
 }
 
 function compared(options: AllOptions): Running['options'] {
@@ -124,7 +139,7 @@ async function start(plan: Plan, key: string, onClosing: (closed: Promise<void>)
     onClosing(closing.catch(() => {}))
     return closing
   }
-  if (store instanceof Node) store.onClosed = () => void close().catch(() => {})
+  if (store instanceof Node) store.onClosed.push(() => void close().catch(() => {}))
   return Object.assign(store, { close })
 }
 
@@ -139,6 +154,10 @@ async function openBy(plan: Plan, dataDir: string, onFatal: (error: QuorateError
   }
   const { othersWithinMs = discover === undefined ? undefined : LEAVE_MS } = plan
   const leave = async (node: Node): Promise<void> => void (await node.drain(withoutUndefined({ othersWithinMs })))
+  if (id === undefined && NAMED.some((name) => options[name] !== undefined)) {
+    throw invalid('id is missing: a replica with peers, join, a zone or a cluster id needs `id`, or QUORATE_ID')
+  }
+  if (options.dataDir === undefined) await checkFolder(path.resolve(FOLDER), id)
   if (id === undefined) return openFolder({ ...options, dataDir, onFatal }, leave)
   if (options.dataDir === undefined) await prepareFolder(path.dirname(dataDir))
   const store = await openNode({ ...options, id, dataDir, onFatal })

@@ -163,7 +163,7 @@ function spansOf(settings: Settings): CoreOptions {
 
 export function secretOf({ QUORATE_SECRET: used, QUORATE_OTHER_SECRET: other }: Environment): Secret | undefined {
   if (other === undefined || other === '') return used
-  if (used === undefined) throw new UsageError('QUORATE_OTHER_SECRET is set, and QUORATE_SECRET is not.')
+  if (used === undefined) throw new UsageError('The variable QUORATE_OTHER_SECRET is set, and QUORATE_SECRET is not.')
   return [used, other]
 }
 

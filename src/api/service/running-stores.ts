@@ -10,6 +10,7 @@ export interface Running {
   /** The options that can be compared, as text by name. */
   readonly options: Readonly<Record<string, string>>
   readonly store: Promise<Store>
+  readonly isInFleet: boolean
   /** Once it closes. Never rejects. */
   closed?: Promise<void>
 }
@@ -19,6 +20,7 @@ interface Shared {
   readonly stores: Map<string, Running>
   /** Removes the listeners for signals, while there are any. */
   unlisten?: (() => void) | undefined
+  isStopping?: boolean
 }
 
 const KEY = Symbol.for('quorate.open')
@@ -45,13 +47,13 @@ export function forget(key: string): void {
 /**
  * Closes the stores before SIGTERM or SIGINT ends the process. A program that listens for the signal itself decides when they close.
  *
- * The listener runs first, and is gone when others count the listeners, as the package signal-exit does.
+ * The listener runs first, before those that are for one time have gone.
  */
 export function closeOnSignals(): void {
   const state = shared()
   if (state.unlisten !== undefined) return
   const listeners = SIGNALS.map((signal) => ({ signal, listener: () => void stopBy(signal) }))
-  for (const { signal, listener } of listeners) process.prependOnceListener(signal, listener)
+  for (const { signal, listener } of listeners) process.prependListener(signal, listener)
   state.unlisten = () => {
     state.unlisten = undefined
     for (const { signal, listener } of listeners) process.off(signal, listener)
@@ -59,11 +61,35 @@ export function closeOnSignals(): void {
 }
 
 async function stopBy(signal: (typeof SIGNALS)[number]): Promise<void> {
-  if (process.listenerCount(signal) > 0) return
-  const { stores, unlisten } = shared()
-  unlisten?.()
-  await Promise.allSettled([...stores.values()].map(async ({ store }) => (await store).close()))
+  const state = shared()
+  if (process.listenerCount(signal) > 1 + bystanders()) {
+    state.unlisten?.()
+    process.once('exit', warnOfOpenStores)
+    return
+  }
+  // A second signal ends the process at once.
+  if (state.isStopping !== true) {
+    state.isStopping = true
+    await Promise.allSettled([...state.stores.values()].map(async ({ store }) => (await store).close()))
+  }
+  state.unlisten?.()
   process.kill(process.pid, signal)
   // The first process of a container does not end by a signal.
   process.exit(128 + constants.signals[signal])
+}
+
+/** The listeners of the package signal-exit, versions 4 and 3, which many tools load. They act only where no other one listens. */
+function bystanders(): number {
+  const emitters: readonly unknown[] = [
+    Reflect.get(globalThis, Symbol.for('signal-exit emitter')),
+    Reflect.get(process, '__signal_exit_emitter__'),
+  ]
+  return emitters.reduce<number>((sum, emitter) => sum + ((emitter as { count?: number } | undefined)?.count ?? 0), 0)
+}
+
+function warnOfOpenStores(): void {
+  if (![...shared().stores.values()].some(({ isInFleet }) => isInFleet)) return
+  process.stderr.write(
+    'quorate: the process ends without leaving its fleet. Await store.close() when it is told to stop\n',
+  )
 }

@@ -17,6 +17,7 @@ import {
   linkOptions,
 } from '../../api/service/replica-settings.ts'
 import type { FleetClientOptions } from '../../api/discovery/connect.ts'
+import { Settings } from '../../api/service/settings.ts'
 
 /** Where `quorate start` listens when nothing else is said. */
 export const DEFAULT_PORT = 7100
@@ -38,9 +39,9 @@ export const LEVEL_OPTION: Option = {
   help: 'one, two, three, quorum, all, a number of replicas, any (for a sloppy put), or an expression such as "2 of (a, b, c)"',
 }
 
-export const CLIENT_NOTES = `Name any one member with --replica, or several with QUORATE_REPLICAS=ws://…,ws://…. Without either, the command uses the
-cluster that quorate start runs on this machine. If the cluster has a secret, set QUORATE_SECRET: to that, or to the
-client's own.`
+export const CLIENT_NOTES = `Name any one member with --replica, or several with QUORATE_REPLICAS=ws://…,ws://…. Without either, the command uses
+QUORATE_DISCOVER, or else the cluster that quorate start runs on this machine. If the cluster has a secret, set
+QUORATE_SECRET: to that, or to the client's own.`
 
 /** Which cluster is meant. */
 interface Target extends Seeds {
@@ -66,12 +67,19 @@ export function isFinding(input: Input, others: readonly string[]): boolean {
   return input.has('discover')
 }
 
+/** From the flags, or from the variables of a fleet if nothing else says where to connect. */
+function soughtBy(input: Input): FleetClientOptions | undefined {
+  const others = ['replica', 'port', 'cluster-id']
+  if (isFinding(input, others)) return findOptions(input) as FleetClientOptions
+  const { env } = process
+  if (others.some((name) => input.has(name)) || env['QUORATE_REPLICAS'] || !env['QUORATE_DISCOVER']) return undefined
+  return findOptions(new Settings(FIND_SETTINGS, { flags: {}, env })) as FleetClientOptions
+}
+
 /** Runs with a connected client that has the cluster's limits of size, and closes it. */
 export async function withClient<T>(input: Input, run: (client: Client) => Promise<T>): Promise<T> {
   const timeoutMs = input.number('timeout', { min: 1, max: 3_600_000 })
-  const sought = isFinding(input, ['replica', 'port', 'cluster-id'])
-    ? (findOptions(input) as FleetClientOptions)
-    : undefined
+  const sought = soughtBy(input)
   const target = sought === undefined ? await targetOf(input) : undefined
   const clusterId = input.text('cluster-id') ?? target?.clusterId
   const secret = process.env['QUORATE_SECRET']

@@ -18,7 +18,7 @@ import {
   replicaOptions,
   secretOf,
 } from '../../api/service/replica-settings.ts'
-import { misspeltVariable } from '../../api/service/settings.ts'
+import { misspeltVariable, variableOf, type Environment } from '../../api/service/settings.ts'
 import type { Output } from '../terminal/output.ts'
 import { parseListen, parseWatched } from '../../api/service/address-words.ts'
 import { tellNotices, tellTroubles } from './notice-lines.ts'
@@ -31,13 +31,15 @@ import { usedOf, type Secret } from '../../runtime/transport/key-id.ts'
 const CLOSE_MS = 5_000
 /** The time limit for closing after the storage has failed. */
 const CLOSE_BROKEN_MS = 500
+const NAMED = ['id', 'process', 'peer', 'join', 'zone', 'cluster-id']
+const FOUND = ['discover', 'cluster', 'size', 'wait']
 
 export const serveCommand: Command = {
   name: 'serve',
   summary: 'Run one replica in this process.',
   positionals: [],
   options: REPLICA_SETTINGS,
-  variables: () => (isSupervised() ? {} : process.env),
+  variables: variablesBeside,
   notes: `Start the replicas of a new cluster with the same ids and zones. A later one needs only --join, and gets keys when
 quorate members --set names it. To listen on an address other than loopback, set QUORATE_SECRET to at
 least 16 random characters, the same for all replicas and clients. With --clients, each client has a secret and rights:
@@ -58,6 +60,14 @@ Each option has a variable, which it wins over: QUORATE_HEARTBEAT_MS for --heart
     'quorate serve --cluster shop --discover shop:7101 --size 3 --wait --http 7201',
   ],
   run: serve,
+}
+
+/** A replica with `--id` ignores the variables for finding one, and the reverse. Those of `quorate start` have only flags. */
+function variablesBeside(flags: readonly string[]): Environment {
+  const others = flags.includes('id') ? FOUND : flags.includes('discover') ? NAMED : []
+  return isSupervised()
+    ? {}
+    : { ...process.env, ...Object.fromEntries(others.map((name) => [variableOf(name), undefined])) }
 }
 
 async function serve(input: Input, output: Output): Promise<void> {
@@ -146,7 +156,7 @@ async function openReplica(
   hooks: Required<Pick<FleetOptions, 'onFatal' | 'onWaiting' | 'signal'>>,
   observed: (node: Node) => void,
 ): Promise<OpenReplica> {
-  const isFound = isFinding(input, ['id', 'process', 'peer', 'join', 'zone', 'cluster-id'])
+  const isFound = isFinding(input, NAMED)
   if (!isFound && input.flag('wait')) throw usage(serveCommand, '--wait is for a replica with --discover')
   const address = httpOf(input, secretOf(process.env))
   const given = await replicaOptions(input, process.env)

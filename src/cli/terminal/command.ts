@@ -16,7 +16,7 @@ export interface Command {
   readonly positionals: readonly string[]
   readonly options: Readonly<Record<string, Option>>
   /** Where its options are looked for that the command line lacks. */
-  readonly variables?: () => Environment
+  readonly variables?: (flags: readonly string[]) => Environment
   /** More to know, in whole sentences. */
   readonly notes?: string
   readonly examples: readonly string[]
@@ -35,7 +35,10 @@ export class Input extends Settings {
 
   constructor(command: Command, args: readonly string[]) {
     const { values, positionals } = parse(command, args)
-    super(command.options, { flags: values, env: values['help'] === true ? {} : (command.variables?.() ?? {}) })
+    super(command.options, {
+      flags: values,
+      env: values['help'] === true ? {} : (command.variables?.(Object.keys(values)) ?? {}),
+    })
     this.#command = command
     this.#positionals = positionals
     if (!this.flag('help')) this.#checkPositionals()
