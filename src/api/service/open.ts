@@ -24,7 +24,11 @@ import { misspeltVariable, Settings, UsageError, variableOf, type Environment } 
 type AllOptions = Partial<NodeOptions & FleetOptions & Pick<ClientOptions, 'replicas'>>
 
 /** The options of `openNode` and `connect`. Each can be left out or `undefined`, and wins over its variable. */
-export type OpenOptions = { readonly [Name in keyof AllOptions]?: AllOptions[Name] | undefined }
+export type OpenOptions = {
+  readonly [Name in keyof NodeOptions | keyof FleetOptions | 'replicas']?:
+    | (NodeOptions & FleetOptions & Pick<ClientOptions, 'replicas'>)[Name]
+    | undefined
+}
 
 interface Plan {
   readonly options: AllOptions

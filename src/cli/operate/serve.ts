@@ -50,8 +50,8 @@ Files for --clients and --tls-… are read again when they change, and with SIGH
 SIGTERM and Ctrl-C stop the replica: it resigns as leader, delivers its hints, and finishes calls in flight. Acknowledged
 writes are on disk before that.
 Use the same heartbeat, horizon and longest lease for all replicas; with a horizon of 0, tombstones are never removed.
-With --discover replicas need no --id and no --peer: they find each other, and a new process takes the
-place of one that has gone. Those beyond --size, or three, are spare: they serve calls, and one that is stopped hands its keys to them.
+With --discover replicas need no --id and no --peer: they find each other, and a new process takes the place of one that has
+gone. Those beyond --size, or three, are spare: they serve calls, and one that is stopped hands its keys to them.
 They listen on the address that is found and belongs to their machine, unless --listen is given.
 Each option has a variable, which it wins over: QUORATE_HEARTBEAT_MS for --heartbeat-ms. Put commas between repeated values.`,
   examples: [
