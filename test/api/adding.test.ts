@@ -107,6 +107,22 @@ test('quorums that name replicas: their keys stay on these while a member is add
   await writeAndRead(4)
 })
 
+test('an id that is used again elsewhere: is dialed there first, not where its earlier member was', async () => {
+  const cluster = await Cluster.start()
+  const client = await cluster.client()
+  const patiently = { timeoutMs: PATIENTLY.timeout }
+  await client.addMember('d', { url: cluster.urlOf('d'), ...patiently })
+  await cluster.start('d', { onFatal: () => {} })
+  await client.setMembers([...FIRST, 'd'], patiently)
+  await pause().then(pause).then(pause)
+  await client.removeMember('d', patiently)
+  const dialed = new Set<string | undefined>()
+  await client.addMember('d', { url: cluster.urlOf('e'), ...patiently })
+  for (let look = 0; look < 10; look++, await pause()) dialed.add(client.status().replicas['d']?.url)
+  expect(dialed).not.toContain(cluster.urlOf('d'))
+  expect(dialed).toContain(cluster.urlOf('e'))
+})
+
 test('a member that is removed as soon as it has started: it stops, and its id can be used again', async () => {
   const cluster = await Cluster.start()
   const client = await cluster.client()

@@ -59,8 +59,8 @@ export const LAYOUT_MUTANTS: readonly Mutant[] = [
   {
     name: 'switch-before-gather',
     file: 'core/reconfiguration/plan.ts',
-    before: 'isForced ? undefined : moving.whyNotServedBy(done)',
-    after: 'undefined',
+    before: 'const done = where(({ isDone }) => isDone)',
+    after: 'const done = where(({ isDone }) => isDone || layout.jointSince !== undefined)',
     breaks: 'the earlier replicas count until a write quorum of the later ones has gathered',
     tests: PLAN,
   },

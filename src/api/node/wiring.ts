@@ -256,7 +256,12 @@ export class Wiring {
       for (const stage of stagesBetween(isNew ? undefined : stageOf(before, member), stageOf(layout, member))) {
         this.#tell({ kind: 'member', replica: id, stage })
       }
-      if (isNew && url !== undefined) this.#urls = { ...this.#urls, [id]: url }
+      if (!isNew || url === undefined) continue
+      this.#urls = { ...this.#urls, [id]: url }
+      // What an earlier member with this id has advertised would be dialed first.
+      const isStale = this.#addresses.all.some((known) => known.id === id && known.url !== url)
+      const isHere = this.replica !== undefined && id === identity.id
+      if (isStale && !isHere) this.engine.keepAddress(this.#addresses.succeeded(id, url))
     }
     if (this.replica !== undefined && gone.includes(indexOf(before, identity.id))) onRemoved?.()
     else if (this.#isOpen && !this.#isClosed) this.dialAll({})

@@ -152,6 +152,17 @@ test('keys of a keyspace with a leader: the new voter has the position of the ea
   expect([[B], [A, B], [B, C]].map(hasGathered)).toEqual([false, true, true])
 })
 
+test('acceptors that have lost their promises: are no source of registers, although they have the records', () => {
+  const all = setOf([A, B, C])
+  const hasGathered = (voting: readonly number[]): boolean =>
+    new MovingKeys([ACCOUNTS], joint(COPYING)).hasGathered(
+      D,
+      { inSync: all, all, votersOf: () => setOf(voting) },
+      setOf([]),
+    )
+  expect([[B], [B, C]].map(hasGathered)).toEqual([false, true])
+})
+
 test('a voter that loses its disk while its keys move: is no source for the new one until it has recovered them', () => {
   for (const definition of [LED, CARTS]) {
     const quorum = new RecoveryQuorum(definition, membershipFor(joint(COPYING)), A)
