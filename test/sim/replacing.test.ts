@@ -4,9 +4,6 @@ import { judgedRun } from '../../src/cli/tools/sim-run.ts'
 import { simulate } from '../../src/tools/sim/index.ts'
 import { faultsOf } from './judge.ts'
 
-/** With a member that is added beside: siblings, registers with a leader, and registers. */
-const ADDING = [545, 546, 547]
-
 /** Keyspaces of each kind, and leaders. */
 const SEEDS = Array.from({ length: 8 }, (_, seed) => 500 + seed)
 
@@ -20,10 +17,16 @@ test('replicas are replaced: every promise holds', () => {
   expect(replaced).toBeGreaterThanOrEqual(SEEDS.length / 2)
 })
 
-test('a member is added beside: every promise holds', () => {
-  const runs = ADDING.map((seed) => judgedRun({ seed, profile: 'members', breakage: undefined }))
-  expect(runs.flatMap(({ verdict: { seed, violations } }) => violations.map((one) => `${seed}: ${one}`))).toEqual([])
-  expect(runs.map(({ run }) => run?.stats.added)).toEqual(ADDING.map(() => 1))
+test.for([
+  [545, { mode: 'ap' }],
+  [546, { mode: 'cp', leader: true }],
+  [547, { mode: 'cp', leader: false }],
+] as const)('a member is added beside, seed %i, %o: every promise holds', ([seed, kind]) => {
+  const keyspace = { n: 3, r: 2, w: 2, sloppy: false, ...kind }
+  const nemesis = { replaced: 3, permanent: false, adds: true }
+  const run = simulate({ seed, replicas: 3, keyspace, nemesis, workload: { durationMs: 40_000 } })
+  expect(faultsOf(run)).toEqual([])
+  expect(run.stats.added).toBe(1)
 })
 
 test.for([
