@@ -666,4 +666,17 @@ export const REGRESSIONS: readonly Regression[] = [
     options: { keyspace: { mode: 'cp', leader: false } },
     showed: 'the simulator compared the replicas of a register while the release of a reservation was on its way',
   },
+  {
+    seed: 8006506,
+    mode: 'cp',
+    options: { keyspace: { mode: 'cp', leader: false } },
+    showed:
+      'reads, writes and repairs of one register kept preempting each other on slow links, for a minute after healing',
+  },
+  {
+    seed: 8023720,
+    mode: 'cp',
+    options: { keyspace: { mode: 'cp', leader: false } },
+    showed: 'the same, where most rounds were those of reads and repairs',
+  },
 ]

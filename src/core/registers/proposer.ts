@@ -18,13 +18,15 @@ import type { Stuck } from '../protocol/message.ts'
 import type { Keyspace } from '../requests/keyspace.ts'
 import type { Failure } from '../requests/operation.ts'
 import type { Turn } from '../requests/turn.ts'
+import { choose } from '../model/quorum/tally.ts'
 import { KeyQueue } from './key-queue.ts'
 import type { Decided, Proposal, ProposalEnd, RoundRunner } from './proposal.ts'
-import { phasesOf, type RegisterOperation, type RegisterPlan, type Rounds } from './register-operation.ts'
+import { phasesOf, PREEMPTED, type RegisterOperation, type RegisterPlan, type Rounds } from './register-operation.ts'
+import { RegisterRead } from './register-read.ts'
 import { FRESH_READ, RegisterRepairs } from './register-repairs.ts'
 import { RegisterWrite } from './register-write.ts'
 import { hasSoleWriter, Reservations, type Prepared } from './reservations.ts'
-import { backoffMs } from './retry.ts'
+import { backoffMs, REPAIR_LOSSES_MAX } from './retry.ts'
 import type { Now, Step } from '../protocol/step.ts'
 
 /** The services of the coordinator. */
@@ -194,13 +196,30 @@ export class Proposer implements Rounds, RoundRunner {
   }
 
   #backOff(queue: Queue, proposal: Proposal, now: Now, step: Step): void {
-    const spanMs = backoffMs(now.monoMs - proposal.startedAtMs, queue.losses)
+    // The acceptor in this process refuses at once, while the competing round still needs its whole time.
+    const roundMs = Math.max(now.monoMs - proposal.startedAtMs, this.#roundMs(proposal.plan, now))
+    const spanMs = backoffMs(roundMs, queue.losses)
     queue.losses++
     queue.leapMs = 2 * spanMs
     queue.resumesAtMs = now.monoMs + this.#host.random.fraction() * spanMs
-    for (const operation of queue.waiting) operation.isPreempted = true
     this.#pausing.add(queue)
     step.wakeAt = Math.min(step.wakeAt, queue.resumesAtMs)
+    for (const operation of queue.waiting.slice()) {
+      operation.isPreempted = true
+      if (queue.losses >= REPAIR_LOSSES_MAX && this.#repairs.has(operation)) {
+        this.#host.turn(operation, (turn) => operation.fail(PREEMPTED, turn), now, step)
+      } else if (operation instanceof RegisterRead && operation.canGiveWay) {
+        this.#dequeue(operation)
+        this.#host.turn(operation, (turn) => operation.giveWay(turn), now, step)
+      }
+    }
+  }
+
+  /** The usual duration of a round that succeeds: two round trips to the nearest quorum. */
+  #roundMs({ keyspace, list }: RegisterPlan, now: Now): number {
+    const { peers } = this.#host
+    const nearest = choose(phasesOf(keyspace, list).both, peers.view(list, now.monoMs).order) ?? 0
+    return 2 * Math.max(...list.replicas.map((replica, at) => (nearest & (1 << at) ? peers.latencyMs(replica) : 0)))
   }
 
   #begin(queue: Queue, now: Now, step: Step): void {

@@ -164,7 +164,7 @@ export abstract class RegisterOperation extends Operation {
 /** The reason for a timeout while the key's queue has no round. */
 export const WAITING = 'earlier operations on the same key did not finish'
 
-const PREEMPTED: Failure = {
+export const PREEMPTED: Failure = {
   code: 'QUORATE_PREEMPTED',
   why: 'other processes kept changing the same key until the call timed out',
 }

@@ -10,9 +10,12 @@
  * - If no acceptor has promised more than b, no newer proposal had finished phase 1. A partial write that the read did
  *   not see can then never be chosen (CASSANDRA-12126).
  *
- * If an acceptor has promised more, a change is under way, or was abandoned. The read asks once more after a pause, and
- * then joins a round of the key, which changes nothing and completes or discards the partial write. The only
- * promise that it can ignore is an unused reservation of its own process (reservations.ts).
+ * If an acceptor has promised more, a change is under way, or was abandoned. The read asks again after a pause. It waits
+ * only for rounds that began before it: a state that is chosen at or above the highest promise in its first answers has
+ * completed or discarded all of them. It also ignores an unused reservation of its own process (reservations.ts).
+ *
+ * If the promise stays the same, the read joins a round of the key, which changes nothing. If that round is preempted, the read
+ * goes back to asking. Any round that succeeds serves it, and competing would only keep the others from succeeding.
  *
  * A process that may not write the key proposes nothing. Where a proposal is needed, it asks one replica after the other
  * to read on its behalf.
@@ -40,12 +43,12 @@ import {
 } from './register-operation.ts'
 import type { RegisterResult } from './register-write.ts'
 import { hasSoleWriter } from './reservations.ts'
-import { READ_ATTEMPTS_MAX, READ_PAUSE_MS_MIN, STALE_READ_ATTEMPTS_MAX } from './retry.ts'
+import { OUTDATED_READ_ATTEMPTS_MAX, READ_ATTEMPTS_MAX, READ_PAUSE_MS_MIN } from './retry.ts'
 
 export interface RegisterReadPlan extends RegisterPlan {
   /** Whether the answer of one replica is enough. */
   readonly isStale: boolean
-  /** The pause for a change under way: a share, from 0 to 1, of the time that the first answers took. */
+  /** The pause for a change under way: a share, from 0 to 1, of the mean time of an attempt. */
   readonly patience: number
   /** Whether this process may not write the key. */
   readonly isReader: boolean
@@ -89,6 +92,9 @@ export class RegisterRead extends RegisterOperation {
   /** In `repeat`: the proposal that is repeated. */
   #ballot: Ballot = NO_BALLOT
   #state: RegisterState = UNWRITTEN
+  /** The highest promise in the first answers, and in those before the last pause. */
+  #firstPromised: Ballot | undefined
+  #lastPromised: Ballot | undefined
   /** The recovery epochs that were known when it asked. Answers count only under these. */
   #recoveryEpochs: RecoveryEpochs = NO_RECOVERY_EPOCHS
 
@@ -169,9 +175,8 @@ export class RegisterRead extends RegisterOperation {
   #outdated(position: number, recoveryEpochs: RecoveryEpochs, turn: Turn): void {
     turn.learn(recoveryEpochs)
     if (turn.view.recoveryEpochs === this.#recoveryEpochs) return this.lost(position, turn)
-    const canAskAgain =
-      this.#stage === 'inquire' && this.#attempts < (this.#isStale ? STALE_READ_ATTEMPTS_MAX : READ_ATTEMPTS_MAX)
-    if (canAskAgain) this.#askAgain(turn)
+    const attemptsMax = this.#isStale ? READ_ATTEMPTS_MAX : OUTDATED_READ_ATTEMPTS_MAX
+    if (this.#stage === 'inquire' && this.#attempts < attemptsMax) this.#askAgain(turn)
     else if (this.#isStale) this.unavailable(turn)
     else if (this.#stage === 'inquire' || this.#stage === 'repeat') this.#queue(turn)
   }
@@ -219,7 +224,21 @@ export class RegisterRead extends RegisterOperation {
 
   /** The layout has changed: a round of the key asks its current replicas. A stale read may still use a former one. */
   override displaced(turn: Turn): void {
+    this.#firstPromised = undefined
     if (!this.#isStale && this.#stage !== 'queued') this.#queue(turn)
+  }
+
+  /** Whether it can leave the queue of its key, and wait for the round of another process. */
+  get canGiveWay(): boolean {
+    return this.#firstPromised !== undefined && this.#attempts < READ_ATTEMPTS_MAX
+  }
+
+  /** Pauses, and then asks again. */
+  giveWay(turn: Turn): void {
+    const { nowMs } = turn.view
+    this.#stage = 'pause'
+    this.proposal = undefined
+    turn.hedgeAt(nowMs + READ_PAUSE_MS_MIN + (this.#patience * (nowMs - this.startedAtMs)) / this.#attempts)
   }
 
   /** Asks the nearest of these acceptors for its state, and the others for their ballots. */
@@ -258,6 +277,7 @@ export class RegisterRead extends RegisterOperation {
       highest = higherBallot(highest, fact.accepted)
       promised = higherBallot(promised, fact.promised)
     }
+    const first = (this.#firstPromised ??= promised)
     let holders = 0
     let state = isSameBallot(highest, NO_BALLOT) ? UNWRITTEN : undefined
     for (const [position, fact] of this.#answers.entries()) {
@@ -271,9 +291,13 @@ export class RegisterRead extends RegisterOperation {
     } else if (this.#isStale) this.#finish(visibleIn(withoutExpired(state, turn.wallMs)), holders, turn)
     // A round deletes the value, so that no later read returns it.
     else if (isExpired(state, turn.wallMs)) this.#queue(turn)
-    else if (this.#mayBeChanging(promised, highest)) this.#pause(isReserved(state, promised, turn), turn)
-    else if (this.phases.phase2.met(holders)) this.#finish(visibleIn(state), holders, turn)
-    else this.#repeat({ ballot: highest, state, holders }, turn)
+    else {
+      const isChanging = this.#mayBeChanging(promised, highest)
+      const isSettled = !isChanging || compareBallots(highest, first) >= 0
+      if (isSettled && this.phases.phase2.met(holders)) this.#finish(visibleIn(state), holders, turn)
+      else if (isChanging) this.#awaitChange(state, promised, turn)
+      else this.#repeat({ ballot: highest, state, holders }, turn)
+    }
   }
 
   #mayBeChanging(promised: Ballot, accepted: Ballot): boolean {
@@ -281,12 +305,14 @@ export class RegisterRead extends RegisterOperation {
     return this.rounds.hasReserved?.(this.plan, { promised, accepted }) !== true
   }
 
-  /** @param isFutile whether the promise will outlast a pause */
-  #pause(isFutile: boolean, turn: Turn): void {
-    if (isFutile || this.#attempts >= READ_ATTEMPTS_MAX) return this.#queue(turn)
-    const { nowMs } = turn.view
-    this.#stage = 'pause'
-    turn.hedgeAt(nowMs + READ_PAUSE_MS_MIN + this.#patience * (nowMs - this.startedAtMs))
+  /** Pauses while other processes make new rounds. A promise that stays needs a round of this process. */
+  #awaitChange(state: RegisterState, promised: Ballot, turn: Turn): void {
+    const last = this.#lastPromised
+    this.#lastPromised = promised
+    const stays = isReserved(state, promised, turn) || (last !== undefined && isSameBallot(promised, last))
+    if (stays || !this.canGiveWay) return this.#queue(turn)
+    this.isPreempted ||= last !== undefined
+    this.giveWay(turn)
   }
 
   #askAgain(turn: Turn): void {

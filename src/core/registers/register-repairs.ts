@@ -19,6 +19,10 @@ export class RegisterRepairs {
     return this.#running.size >= REPAIRS_MAX
   }
 
+  has(operation: RegisterOperation): boolean {
+    return this.#running.has(operation)
+  }
+
   /** @param start gives the operation to the coordinator, which refuses it, with id 0, if too many are in flight */
   run(operation: RegisterOperation, start: () => void): void {
     this.#running.add(operation)

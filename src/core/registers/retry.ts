@@ -12,10 +12,13 @@ export const ACCEPT_RETRY_MS = 500
 /** A preempted round that cannot be won ends this soon at the earliest, so that the other acceptors can answer. */
 export const PREEMPTED_MS_MIN = 10
 
-/** The number of times that a linearizable read asks for ballots before it joins a round. */
-export const READ_ATTEMPTS_MAX = 2
-/** The limit for a stale read, which repeats only after an acceptor reported a newer recovery epoch. */
-export const STALE_READ_ATTEMPTS_MAX = 8
+/** A repair ends after this many preempted rounds in a row. Any round that succeeds repairs the register as well. */
+export const REPAIR_LOSSES_MAX = 2
+
+/** The most times that a read asks for ballots. A linearizable read then stays in the queue of its key. */
+export const READ_ATTEMPTS_MAX = 8
+/** The limit for a linearizable read whose acceptors report newer recovery epochs. */
+export const OUTDATED_READ_ATTEMPTS_MAX = 2
 /** The shortest time that a read gives a change under way before it asks again. */
 export const READ_PAUSE_MS_MIN = 1
 
@@ -31,8 +34,9 @@ const DOUBLINGS_MAX = 5
 /**
  * The longest time that a proposer waits after a preempted round: twice as long after each, so that competing proposers
  * get out of step. The proposer draws a random share of it.
+ * @param roundMs the duration of a round
  * @param losses preempted rounds in a row before this one
  */
-export function backoffMs(tookMs: number, losses: number): number {
-  return Math.min(BACKOFF_MS_MAX, Math.max(BACKOFF_MS_MIN, tookMs) * 2 ** Math.min(losses, DOUBLINGS_MAX))
+export function backoffMs(roundMs: number, losses: number): number {
+  return Math.min(BACKOFF_MS_MAX, Math.max(BACKOFF_MS_MIN, roundMs) * 2 ** Math.min(losses, DOUBLINGS_MAX))
 }

@@ -145,3 +145,43 @@ test('a read that learns of a newer recovery epoch twice: joins a round, and lat
   ])
   expect(look(client, { stale: true })).toMatchObject([{ message: { kind: 'inquire', recoveryEpochs: [0, 6] } }])
 })
+
+const ballot = (counter: number): typeof BALLOT => ({ ...BALLOT, counter })
+
+/** Answers the inquiries with these ballots, and gives what is sent then, or after the pause that follows. */
+function tell(
+  client: Client,
+  sent: readonly Sent[],
+  counters: { accepted: number; promised: number },
+): readonly Sent[] {
+  expect(kindsOf(sent)).toEqual(['inquire', 'inquire'])
+  const told = { kind: 'told', accepted: ballot(counters.accepted), promised: ballot(counters.promised), state: STATE }
+  const next = client.answer(sent, () => told)
+  return next.length > 0 ? next : client.later(20)
+}
+
+test('the round that a read has waited for is over, and the next has begun: the read ends without a round', () => {
+  const client = new Client({ mode: 'cp' })
+  const again = tell(client, look(client), { accepted: 5, promised: 6 })
+  expect(tell(client, again, { accepted: 6, promised: 7 })).toEqual([])
+  expect(client.results).toMatchObject([{ kind: 'register', revision: 3 }])
+})
+
+test('others keep preempting each other: the read asks eight times before it competes', () => {
+  const client = new Client({ mode: 'cp' })
+  let sent = look(client)
+  for (let attempt = 1; attempt <= 8; attempt++) sent = tell(client, sent, { accepted: 5, promised: 5 + attempt })
+  expect(kindsOf(sent)).toEqual(['prepare', 'prepare'])
+  expect(client.results).toEqual([])
+})
+
+test("a read whose round is preempted: asks again, and ends with the other process's round", () => {
+  const client = new Client({ mode: 'cp' })
+  const open = { accepted: 5, promised: 6 }
+  let sent = tell(client, tell(client, look(client), open), open)
+  expect(kindsOf(sent)).toEqual(['prepare', 'prepare'])
+  const rival = 2 ** 47
+  while (sent.length > 0) sent = client.answer(sent, () => ({ kind: 'preempted', promised: ballot(rival) }))
+  expect(tell(client, client.later(100), { accepted: rival, promised: rival })).toEqual([])
+  expect(client.results).toMatchObject([{ kind: 'register', revision: 3 }])
+})
