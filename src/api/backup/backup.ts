@@ -1,7 +1,7 @@
 /** Reads the records of a keyspace for a backup, tombstones included, and merges them back into a cluster. */
 import type { GetResult } from '../../core/ap/get.ts'
-import type { ScanResult } from '../../core/ap/scan.ts'
-import { NO_BALLOT } from '../../core/base/ballot.ts'
+import { isSameBallot, NO_BALLOT } from '../../core/base/ballot.ts'
+import { compareKeys } from '../../core/base/key-order.ts'
 import { covers } from '../../core/model/records/causal-context.ts'
 import { contextOf, versionsOf } from '../../core/model/records/merge.ts'
 import { optionsFingerprint, type KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
@@ -43,6 +43,9 @@ export interface SavedKeyspace {
  */
 export type Restored = 'restored' | 'outdated' | 'deleted'
 
+/** The most reads of a deleted register that keeps changing. */
+const TRIES = 3
+
 /** A keyspace that is being backed up or restored. */
 export class BackupKeyspace implements SavedKeyspace {
   readonly definition: KeyspaceDefinition
@@ -64,8 +67,10 @@ export class BackupKeyspace implements SavedKeyspace {
     const isCp = this.definition.mode === 'cp'
     // A leader writes the last transactions to the registers before it answers.
     if (this.definition.leader === true) await this.#readRegister(slotKey(0))
-    for await (const page of pagesOf(this.#config, { prefix: '', after, limit: Infinity }, NOTHING)) {
-      yield* isCp ? await this.#registers(page) : page
+    let previous = after
+    for await (const page of this.#pages(after)) {
+      yield* isCp ? await this.#registers(page, previous) : page
+      previous = page.at(-1)?.key ?? previous
     }
   }
 
@@ -97,16 +102,49 @@ export class BackupKeyspace implements SavedKeyspace {
     })
   }
 
-  /** A scanned register state may never have been chosen, so each register is read. */
-  async #registers(page: ScanResult['entries']): Promise<readonly KeyCopy[]> {
-    const { inFlightMax } = this.#config.limits
+  #pages(after: string): AsyncGenerator<readonly KeyCopy[]> {
+    return pagesOf(this.#config, { prefix: '', after, limit: Infinity }, NOTHING)
+  }
+
+  /**
+   * A scanned state may never be chosen, so each register is read. A read does not return the revision of a deleted register, and
+   * a scanned revision that is too high would make a restore delete a later write. A read completes or discards all earlier
+   * proposals, so a tombstone is chosen if the scans before and after it both find it.
+   *
+   * @param after a key before the first of the page
+   */
+  async #registers(page: readonly KeyCopy[], after: string, triesLeft = TRIES): Promise<readonly KeyCopy[]> {
     const scanned = new Map(page.map(({ key, record }) => [key, record as RegisterRecord]))
     const read = await many({
       keys: [...scanned.keys()],
-      inFlightMax,
+      inFlightMax: this.#config.limits.inFlightMax,
       prepare: (key) => ({ bytes: scanned.get(key)?.state.value?.length ?? 0, run: () => this.#readRegister(key) }),
     })
-    return [...allOf(read).results].map(([key, found]) => copyOf(key, scanned.get(key) as RegisterRecord, found))
+    const found = allOf(read).results
+    const deleted = [...scanned.keys()].filter((key) => (found.get(key)?.value ?? null) === null)
+    const rescanned = await this.#scanKeys(deleted, after)
+    const isChosen = (key: string): boolean => {
+      const [before, now] = [scanned.get(key) as RegisterRecord, rescanned.get(key)]
+      return before.state.value === null && now !== undefined && isSameBallot(before.accepted, now.accepted)
+    }
+    const changed = [...rescanned].filter(([key]) => !isChosen(key)).map(([key, record]) => ({ key, record }))
+    const again = changed.length > 0 && triesLeft > 1 ? await this.#registers(changed, after, triesLeft - 1) : []
+    const later = new Map(again.map((copy) => [copy.key, copy]))
+    return [...scanned].map(
+      ([key, record]) => later.get(key) ?? copyOf(key, record, found.get(key) as RegisterResult, isChosen(key)),
+    )
+  }
+
+  /** @param keys in the order of a scan */
+  async #scanKeys(keys: readonly string[], after: string): Promise<ReadonlyMap<string, RegisterRecord>> {
+    const [wanted, last] = [new Set(keys), keys.at(-1)]
+    const records = new Map<string, RegisterRecord>()
+    if (last === undefined) return records
+    for await (const page of this.#pages(after)) {
+      for (const { key, record } of page) if (wanted.has(key)) records.set(key, record as RegisterRecord)
+      if (page.some(({ key }) => compareKeys(key, last) >= 0)) break
+    }
+    return records
   }
 
   #readRegister(key: string): Promise<RegisterResult> {
@@ -124,16 +162,18 @@ function isSame(a: Uint8Array | null | undefined, b: Uint8Array | null | undefin
 /**
  * A read returns neither the revision of a deleted register, nor its token, nor the time of its last change. These come from the
  * scan, unless the register has changed since. The copy carries that time in `forgottenAt`.
+ *
+ * @param isChosen whether the scanned state is a chosen tombstone. Any other gets the lowest revision, which outranks no write.
  */
-function copyOf(key: string, { state }: RegisterRecord, { value = null, revision, expires }: RegisterResult): KeyCopy {
+function copyOf(key: string, { state }: RegisterRecord, found: RegisterResult, isChosen: boolean): KeyCopy {
+  const { value = null, revision, expires } = found
   const hasChanged = value !== null && revision !== state.revision
   const forgottenAt = Math.max(newestOf(state), hasChanged ? stampOf(Date.now()) : 0)
   const now = {
     ...UNWRITTEN,
     value,
     expires,
-    // A scanned value that the read does not find may be a write under way, which a higher revision would delete.
-    revision: value === null ? state.revision : revision,
+    revision: value === null ? Math.min(state.revision, isChosen ? Infinity : 1) : revision,
     token: state.token,
     forgottenAt,
   }
