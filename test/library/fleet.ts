@@ -76,16 +76,29 @@ export class Fleet {
     this.#joining.add(id)
   }
 
+  /** Resolves once these processes reach all members. */
+  async linked(names: () => readonly MachineName[]): Promise<void> {
+    await waitUntil(() => names().every((name) => this.#reachesAll(name)), 'the members do not reach each other')
+  }
+
   async whole(): Promise<void> {
-    const reachesAll = (name: MachineName): boolean =>
-      this.store(name)
-        .members()
-        .every(({ state }) => state === 'reachable')
     const serves = (id: ReplicaId): boolean => this.node(id).status().refuses.length === 0
-    for (let waitedMs = 0; !([...this.#stores.keys()].every(reachesAll) && this.ids.every(serves)); waitedMs += 50) {
-      if (waitedMs > 120_000) throw new Error('the cluster does not become whole')
-      await sleep(50)
-    }
+    const isWhole = (): boolean =>
+      [...this.#stores.keys()].every((name) => this.#reachesAll(name)) && this.ids.every(serves)
+    await waitUntil(isWhole, 'the cluster does not become whole')
+  }
+
+  #reachesAll(name: MachineName): boolean {
+    return this.store(name)
+      .members()
+      .every(({ state }) => state === 'reachable')
+  }
+}
+
+async function waitUntil(holds: () => boolean, otherwise: string): Promise<void> {
+  for (let waitedMs = 0; !holds(); waitedMs += 50) {
+    if (waitedMs > 120_000) throw new Error(otherwise)
+    await sleep(50)
   }
 }
 

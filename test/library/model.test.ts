@@ -20,6 +20,7 @@ test.for([
   [4_022_489, 'a request whose call has failed does not undo a later setMembers'],
   [8_008_707, 'a watcher that could not begin is begun again'],
   [9_013_341, 'a backup takes no write under way for a delete, which its restore would carry out'],
+  [9_033_521, 'setMembers is refused until the members that it leaves out are reached again'],
 ] as const)('the program of seed %i: %s', async ([seed]) => {
   expect(await judgeSeed(seed)).toBeUndefined()
 })

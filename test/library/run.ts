@@ -77,6 +77,8 @@ class Run {
 
   readonly #jobs = new Map<MachineName, ReturnType<typeof once>>()
   readonly #pendingRequests: Promise<void>[] = []
+  /** Whether anything but a change of the members has happened. */
+  #hasFaults = false
   #hasLostDisk = false
   /** Whether a member that makes calls was left out of a target. It may take along what only it has, as a lost disk does. */
   #hasLostMember = false
@@ -142,7 +144,13 @@ class Run {
     const members = this.#members
     if (members !== undefined) {
       await Promise.all(this.#pendingRequests)
-      await this.#fleet.store('client').setMembers(members, { timeoutMs: HANG_MS })
+      const reach = (): Promise<void> => this.#fleet.store('client').setMembers(members, { timeoutMs: HANG_MS })
+      await reach().catch(async (error: unknown) => {
+        // The manual refuses to remove members that may have the only copies and cannot be reached. Links take time to come back.
+        if (!this.#hasFaults || !String(error).includes('may be on none of the members that are left')) throw error
+        await this.#fleet.linked(() => this.#fleet.ids.filter((id) => !this.#away.has(id)))
+        await reach()
+      })
       // Those that were removed hear of it.
       await sleep(3_000)
     }
@@ -205,6 +213,7 @@ class Run {
 
   #strike(fault: Fault): void {
     const { world } = this.#fleet
+    this.#hasFaults ||= fault.kind !== 'members'
     switch (fault.kind) {
       case 'slow':
         return world.network.slow(fault)

@@ -228,7 +228,9 @@ function checkTarget(layout: ClusterLayout, facts: RequestFacts): Outcome {
       : new MovingKeys(facts.definitions, { ...layout, next }).findOldQuorumGap(~setOf(lost))
   if (why === undefined) return layout
   const ids = lost.map((member) => layout.members[member]?.id).join(', ')
-  return refused(`${why}, since ${ids} cannot be reached. Start it, or give up what only it has with quorate recover`)
+  const advice =
+    lost.length === 1 ? 'Start it, or give up what only it has' : 'Start them, or give up what only they have'
+  return refused(`${why}, since ${ids} cannot be reached. ${advice} with quorate recover`)
 }
 
 function refused(why: string): Outcome {
