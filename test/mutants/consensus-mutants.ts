@@ -250,7 +250,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
     before: 'compareBallots(highest, first) >= 0',
     after: 'this.#attempts > 1',
     breaks: 'a read answers only once the rounds that began before it are over',
-    tests: ORDERS,
+    tests: STORIES,
   },
   {
     name: 'read-of-one-acceptor',

@@ -19,6 +19,15 @@ export const NO_BALLOT: Ballot = { counter: 0, proposer: 0, step: 0 }
 /** Counters do not reach this in centuries. Higher ones would soon exceed the safe integers. */
 export const BALLOT_COUNTER_MAX: number = 2 ** 50
 
+/** A ballot below all ballots with this counter. No proposer uses it. */
+export function floorAt(counter: number): Ballot {
+  return counter === 0 ? NO_BALLOT : { counter, proposer: 0, step: 0 }
+}
+
+export function isFloor({ counter, proposer }: Ballot): boolean {
+  return proposer === 0 && counter > 0
+}
+
 /** Negative if `a` is lower than `b`, 0 if they are equal, positive if `a` is higher. */
 export function compareBallots(a: Ballot, b: Ballot): number {
   return a.counter - b.counter || a.proposer - b.proposer || a.step - b.step

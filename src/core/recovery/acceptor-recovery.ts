@@ -22,7 +22,7 @@
  * which it votes. Each member also reports the epochs and incarnations of other replicas and the highest state of
  * removed registers, so this knowledge survives disks that are lost one after the other.
  */
-import { type Ballot, NO_BALLOT, compareBallots, higherBallot, isSameBallot } from '../base/ballot.ts'
+import { type Ballot, NO_BALLOT, compareBallots, floorAt, higherBallot, isSameBallot } from '../base/ballot.ts'
 import {
   type RecoveryEpochs,
   NO_RECOVERY_EPOCHS,
@@ -162,13 +162,13 @@ export class AcceptorRecovery {
   }
 
   /**
-   * The promised ballot to report. It is at least the ballot floor if the value was received during recovery and not
-   * accepted here.
+   * The promised ballot to report. If the value was received during recovery and not accepted here, it is a floor above all
+   * promises, by which a read recognises this.
    */
   promisedOf(key: string, { promised, accepted }: RegisterRecord): Ballot {
     const floor = this.#inherited.hasKey(key) ? this.ballotFloor : this.#ballotFloor
     const isTaken = !isSameBallot(accepted, NO_BALLOT) && compareBallots(accepted, floor) < 0
-    return isTaken ? higherBallot(promised, floor) : promised
+    return isTaken ? higherBallot(floorAt(promised.counter + 1), floor) : promised
   }
 
   /** The highest counter that can be promised without a call of `promise`. */
@@ -335,11 +335,6 @@ export class AcceptorRecovery {
   #persistOwn(step: Step): void {
     writeOwn(OWN_KEY, numbersRecord(this.recoveryEpoch, [this.#ballotFloor.counter]), step)
   }
-}
-
-/** A ballot below all ballots with this counter. */
-function floorAt(counter: number): Ballot {
-  return counter === 0 ? NO_BALLOT : { counter, proposer: 0, step: 0 }
 }
 
 export interface AcceptorQuorumConfig {

@@ -21,13 +21,14 @@
  * to read on its behalf.
  */
 import { NO_RECOVERY_EPOCHS, type RecoveryEpochs } from '../model/membership/recovery-epochs.ts'
-import { compareBallots, higherBallot, isSameBallot, NO_BALLOT, type Ballot } from '../base/ballot.ts'
+import { compareBallots, higherBallot, isFloor, isSameBallot, NO_BALLOT, type Ballot } from '../base/ballot.ts'
 import type { Outcome } from '../base/errors.ts'
 import { visibleIn, type Attempt, type Verdict, type Visible } from '../model/paxos/change.ts'
 import { isExpired, UNWRITTEN, withoutExpired } from '../model/paxos/register-state.ts'
 import { CountQuorum, firstPositions, type ListQuorum, type Quorum } from '../model/quorum/quorum.ts'
 import { choose } from '../model/quorum/tally.ts'
 import type { RegisterState } from '../model/records/record.ts'
+import { FEATURES } from '../protocol/features.ts'
 import type { SubmitResult } from '../protocol/submit-message.ts'
 import type { Names } from '../peers/peers.ts'
 import type { OperationAnswer } from '../requests/operation.ts'
@@ -293,11 +294,20 @@ export class RegisterRead extends RegisterOperation {
     else if (isExpired(state, turn.wallMs)) this.#queue(turn)
     else {
       const isChanging = this.#mayBeChanging(promised, highest)
-      const isSettled = !isChanging || compareBallots(highest, first) >= 0
+      const isSettled = !isChanging || (compareBallots(highest, first) >= 0 && this.#areOwnVotes(turn))
       if (isSettled && this.phases.phase2.met(holders)) this.#finish(visibleIn(state), holders, turn)
       else if (isChanging) this.#awaitChange(state, promised, turn)
       else this.#repeat({ ballot: highest, state, holders }, turn)
     }
+  }
+
+  /**
+   * Whether each acceptor has accepted its state itself. One that received it in recovery or with moved keys reports a floor as its
+   * promise, and does not count. Replicas of 0.2.0, which lack reservations, hide that floor behind a later promise.
+   */
+  #areOwnVotes({ view }: Turn): boolean {
+    const hasFloor = this.#answers.some((fact) => fact !== undefined && isFloor(fact.promised))
+    return !hasFloor && (view.features & FEATURES.reservations) !== 0
   }
 
   #mayBeChanging(promised: Ballot, accepted: Ballot): boolean {

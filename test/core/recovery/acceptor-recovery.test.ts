@@ -129,6 +129,8 @@ describe('an acceptor that was born again', () => {
     const promised = (counter: number): number =>
       recovery.promisedOf('k', { ...EMPTY_REGISTER, promised: at(counter), accepted: at(counter) }).counter
     expect([promised(3), promised(40), promised(41), promised(60)]).toEqual([41, 41, 41, 60])
+    const promisedLater = recovery.promisedOf('k', { ...EMPTY_REGISTER, promised: at(60), accepted: at(3) })
+    expect(promisedLater, 'a later promise does not hide the floor').toEqual({ counter: 61, proposer: 0, step: 0 })
     expect(recovery.promisedOf('k', EMPTY_REGISTER)).toBe(EMPTY_REGISTER.promised)
   })
 

@@ -1,9 +1,11 @@
 /** Reads of registers that meet trouble, and calls of a client that lacks a right: a replica reads for it, or refuses. */
 import { expect, test } from 'vitest'
+import { floorAt } from '../../../src/core/base/ballot.ts'
 import { QuorateError } from '../../../src/core/base/errors.ts'
 import { Random } from '../../../src/core/base/random.ts'
 import { membershipOf } from '../../../src/core/model/membership/membership.ts'
 import { Coordinator } from '../../../src/core/coordinator/coordinator.ts'
+import { ALL_FEATURES, FEATURES } from '../../../src/core/protocol/features.ts'
 import type { LocalMessage, ToCoordinator } from '../../../src/core/protocol/message.ts'
 import { resolveCore, resolveKeyspace, type AnyKeyspaceOptions } from '../../../src/core/model/options/options.ts'
 import { Step } from '../../../src/core/protocol/step.ts'
@@ -184,4 +186,20 @@ test("a read whose round is preempted: asks again, and ends with the other proce
   while (sent.length > 0) sent = client.answer(sent, () => ({ kind: 'preempted', promised: ballot(rival) }))
   expect(tell(client, client.later(100), { accepted: rival, promised: rival })).toEqual([])
   expect(client.results).toMatchObject([{ kind: 'register', revision: 3 }])
+})
+
+test('an acceptor has the state only by recovery: a later answer does not end the read, since the state may not be chosen', () => {
+  const client = new Client({ mode: 'cp' })
+  const again = tell(client, look(client), { accepted: 5, promised: 6 })
+  const promises = [ballot(6), floorAt(9)]
+  client.answer(again, () => ({ kind: 'told', accepted: ballot(6), promised: promises.shift(), state: STATE }))
+  expect(client.results).toEqual([])
+})
+
+test('a replica of 0.2.0 does not say whether it has a state only by recovery: the read waits for later rounds too', () => {
+  const client = new Client({ mode: 'cp' })
+  client.coordinator.peers.announced(0, ALL_FEATURES & ~FEATURES.reservations)
+  client.later(5)
+  tell(client, tell(client, look(client), { accepted: 5, promised: 6 }), { accepted: 6, promised: 7 })
+  expect(client.results).toEqual([])
 })
