@@ -6,7 +6,9 @@ import type { KeyspaceDefinition } from '../../src/core/model/options/keyspace-d
 import type { RegisterRecord } from '../../src/core/model/records/record.ts'
 import type { ReplicatedMap, Store } from '../../src/index.ts'
 import { runVirtual } from '../../src/tools/virtual/world.ts'
-import { Fleet } from './fleet.ts'
+import { Fleet, REPLICAS, type MachineName, type ReplicaId } from './fleet.ts'
+
+const LED = { mode: 'cp', leader: true } as const
 
 const accountsIn = (store: Store): ReplicatedMap<string> => store.map<string>('accounts', { mode: 'cp' })
 
@@ -75,4 +77,34 @@ test('values that were deleted or have expired, over several pages: are saved wi
     })
   })
   expect(saved).toEqual(keys.map((key, at) => (at % 3 === 2 ? [key, false, 1] : [key, true, 2])))
+})
+
+test('a leader proposes a write and a delete in vain, and stops: the restore keeps a later write', async () => {
+  const value = await runVirtual({ seed: 1 }, async (world) => {
+    const fleet = await Fleet.start(world)
+    const ledIn = (name: MachineName): ReplicatedMap<string> => fleet.store(name).map<string>('accounts', LED)
+    await ledIn('client').delete('k')
+    const leader = fleet.store('client').keyspace('accounts', LED).leader?.id as ReplicaId
+    const others = REPLICAS.filter((id) => id !== leader)
+    const keyspace = await backupOf(fleet.store('client'))
+
+    world.network.slow({ from: others[0] as ReplicaId, to: 'client', delayMs: 20 })
+    const map = ledIn(leader)
+    const cut = (): string => {
+      world.network.partition([leader], others)
+      return 'lost'
+    }
+    // The last two calls wait for the round of the first, and share the next.
+    void world.machine(leader).run(() => Promise.allSettled([map.delete('k'), map.update('k', cut), map.delete('k')]))
+    await sleep(50)
+    const saving = copiesOf(keyspace)
+    await sleep(500)
+    world.machine(leader).crash()
+    const copies = await saving
+
+    await ledIn('client').set('k', 'later', { timeoutMs: 60_000 })
+    for (const copy of copies) await keyspace.restore(copy)
+    return ledIn('client').get('k')
+  })
+  expect(value).toBe('later')
 })

@@ -124,8 +124,9 @@ export class BackupKeyspace implements SavedKeyspace {
     const deleted = [...scanned.keys()].filter((key) => (found.get(key)?.value ?? null) === null)
     const rescanned = await this.#scanKeys(deleted, after)
     const isChosen = (key: string): boolean => {
-      const [before, now] = [scanned.get(key) as RegisterRecord, rescanned.get(key)]
-      return before.state.value === null && now !== undefined && isSameBallot(before.accepted, now.accepted)
+      const { state, accepted } = scanned.get(key) as RegisterRecord
+      const isTombstone = state.value === null && !isSameBallot(accepted, NO_BALLOT)
+      return isTombstone && isSameBallot(accepted, rescanned.get(key)?.accepted ?? NO_BALLOT)
     }
     const changed = [...rescanned].filter(([key]) => !isChosen(key)).map(([key, record]) => ({ key, record }))
     const again = changed.length > 0 && triesLeft > 1 ? await this.#registers(changed, after, triesLeft - 1) : []

@@ -103,8 +103,9 @@ export class KeyspaceLeader implements RoundRunner {
     const entry = this.#entryOf(call.key)
     if (change.kind === 'read' && change.isFresh === true && !entry.isBusy) this.#setState(entry, undefined)
     if (isJournalKey(call.key)) return this.#transactions.whenWritten(call, now, step)
-    if (change.kind === 'read' && entry.state !== undefined && !isExpired(entry.state, now.wallMs)) {
-      return call.respond({ kind: 'read', now: visibleIn(entry.state) }, undefined, now, step)
+    const { state } = entry
+    if (change.kind === 'read' && state !== undefined && !isExpired(state, now.wallMs) && !entry.isDeletedAgain) {
+      return call.respond({ kind: 'read', now: visibleIn(state) }, undefined, now, step)
     }
     if (call.isRetry) call.attempt.history = this.#history.of(() => entry.forgottenAt)
     // An empty list would grow to room for seventeen.

@@ -40,4 +40,12 @@ export class LeaderEntry extends KeyQueue<LeaderCall> {
   get isBusy(): boolean {
     return this.round !== undefined || this.isLocked
   }
+
+  /**
+   * Whether the round under way proposes a tombstone in place of a tombstone. Reads wait for it, so that a backup does not take
+   * the scanned revision for a chosen one (api/backup/backup.ts).
+   */
+  get isDeletedAgain(): boolean {
+    return this.state?.value === null && this.round?.isAccepting === true && this.round.state.value === null
+  }
 }
