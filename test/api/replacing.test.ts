@@ -146,7 +146,13 @@ test('a member that is replaced before there is another machine: is refused at o
   const url = cluster.urlAt(3)
   const refusal = (id: string, process: string, place = url): Promise<QuorateError> =>
     errorOf(client.replaceMember(id, { process, url: place }))
-  expect((await refusal('c', 'c-2')).message).toMatch(/a: it reaches process c, which is to be replaced/)
+  const objected = await refusal('c', 'c-2')
+  expect(objected.message).toMatch(/a: it reaches process c, which is to be replaced/)
+  expect(objected.outcome).toBe('none')
+  const abort = new AbortController()
+  const aborted = errorOf(client.replaceMember('c', { process: 'c-2', url, signal: abort.signal }))
+  abort.abort()
+  expect(await aborted).toMatchObject({ code: 'QUORATE_ABORTED', outcome: 'unknown' })
   expect((await refusal('d', 'd-2')).message).toMatch(/d is not a replica of this cluster: its replicas are a, b, c/)
   expect((await refusal('c', 'c-2', cluster.urlAt(1))).message).toMatch(/is the address of replica b/)
   expect((await errorOf((nodes[0] as Node).replaceMember('a', { process: 'a-2', url }))).message).toMatch(

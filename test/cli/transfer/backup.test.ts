@@ -220,3 +220,12 @@ test('backups from before a drop and from after its restore: count each addition
   }
   expect(counts).toEqual([10, 10, 11, 11, 11, 11])
 })
+
+test('a restore that fails after some keyspaces: has the outcome unknown, and says that it can be repeated', async () => {
+  await using cluster = await startLocalCluster()
+  await cluster.store.keyspace('stock', { mode: 'ap' }).put('k', 1)
+  const { code, stderr, data } = await restore(cluster, file)
+  expect(code).toBe(1)
+  expect(data).toMatchObject({ error: { code: 'QUORATE_KEYSPACE_MISMATCH', outcome: 'unknown' } })
+  expect(stderr).toContain('The command can be repeated')
+})
