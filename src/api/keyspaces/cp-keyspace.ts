@@ -97,7 +97,9 @@ export class CpKeyspace<V = unknown> {
 
   /**
    * Reads a key. The result includes every change that was acknowledged before the read began, and no older change
-   * takes effect after it. With `level: 'stale'` the nearest replica answers, and its value can be old.
+   * takes effect after it. A write with the outcome `unknown` still can in a keyspace with a leader, or if it was the
+   * first of its key and its only copy was unreachable while keys moved or another replica recovered a lost disk.
+   * With `level: 'stale'` the nearest replica answers, and its value can be old.
    */
   get(key: string, options: LookOptions = NOTHING): Promise<Register<V>> {
     try {
