@@ -54,6 +54,7 @@ test.for<[string, Parameters<typeof proposeInVain>[1]]>([
     await sleep(80)
     world.machine('a').pause()
     const copies = await saving
+    expect(copies, 'the scan has found the key').toContainEqual(expect.objectContaining({ key: 'k' }))
 
     await accountsIn(client).set('k', 'later')
     for (const copy of copies) await keyspace.restore(copy)
@@ -101,6 +102,7 @@ test('a leader proposes a write and a delete in vain, and stops: the restore kee
     await sleep(500)
     world.machine(leader).crash()
     const copies = await saving
+    expect(copies, 'the scan has found the key').toContainEqual(expect.objectContaining({ key: 'k' }))
 
     await ledIn('client').set('k', 'later', { timeoutMs: 60_000 })
     for (const copy of copies) await keyspace.restore(copy)

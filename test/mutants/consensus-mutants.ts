@@ -5,6 +5,7 @@ const TALLY = ['core/model/quorum/tally.test.ts']
 const ACCEPTOR = ['core/model/paxos/acceptor.test.ts']
 const ORDERS = ['core/registers/every-order.test.ts']
 const RESERVED = ['core/registers/reservations.test.ts']
+const READER = ['core/registers/reader.test.ts']
 const STORIES = ['scenario/scenario.test.ts']
 const STATE = ['core/model/paxos/register-state.test.ts']
 const VOTER = ['core/model/leases/voter.test.ts']
@@ -251,6 +252,30 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
     after: 'this.#attempts > 1',
     breaks: 'a read answers only once the rounds that began before it are over',
     tests: STORIES,
+  },
+  {
+    name: 'read-counts-recovered-state',
+    file: 'core/registers/register-read.ts',
+    before: 'return !hasFloor && ',
+    after: 'return ',
+    breaks: 'a state that an acceptor received in recovery does not count as accepted',
+    tests: READER,
+  },
+  {
+    name: 'read-trusts-older-replicas',
+    file: 'core/registers/register-read.ts',
+    before: '(view.features & FEATURES.reservations) !== 0',
+    after: 'true',
+    breaks: 'a read ignores later promises only if all replicas report their floors',
+    tests: READER,
+  },
+  {
+    name: 'repair-never-gives-way',
+    file: 'core/registers/proposer.ts',
+    before: 'queue.losses >= REPAIR_LOSSES_MAX',
+    after: 'queue.losses >= Infinity',
+    breaks: 'a repair does not keep preempting the calls on its key',
+    tests: READER,
   },
   {
     name: 'read-of-one-acceptor',

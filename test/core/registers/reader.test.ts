@@ -203,3 +203,16 @@ test('a replica of 0.2.0 does not say whether it has a state only by recovery: t
   tell(client, tell(client, look(client), { accepted: 5, promised: 6 }), { accepted: 6, promised: 7 })
   expect(client.results).toEqual([])
 })
+
+test('a repair that is preempted again and again: ends after two rounds', () => {
+  const client = new Client({ mode: 'cp' })
+  const { definition } = client.keyspace
+  let sent = client.receive(0, { kind: 'stuck', id: 0, round: 0, definition, key: 'k', promised: HIGHER })
+  const rounds = new Set<number>()
+  for (let turn = 0; turn < 20; turn++) {
+    for (const { message } of sent) if (message.kind === 'prepare') rounds.add(message.ballot.counter)
+    const promised = ballot(Math.max(...rounds) + 1)
+    sent = sent.length > 0 ? client.answer(sent, () => ({ kind: 'preempted', promised })) : client.later(20)
+  }
+  expect([rounds.size, client.results]).toEqual([2, []])
+})
