@@ -4,11 +4,12 @@
  */
 import type { EventEmitter } from 'node:events'
 import { errorFrom } from '../core/base/shape.ts'
+import { TTL_MS_MAX } from '../core/model/options/options.ts'
 import type { ReplicatedMap } from '../api/maps/map.ts'
 
 /** The part of a session that determines its expiry. */
 export interface SessionData {
-  readonly cookie: { readonly expires?: Date | string | null | undefined }
+  readonly cookie: { readonly expires?: Date | string | false | null | undefined }
 }
 
 /** A callback in the style of express-session. */
@@ -76,9 +77,10 @@ export function quorateSessions<Base extends EventEmitter>(
   return Object.assign(new (session.Store as new () => Base)(), calls)
 }
 
+/** A cookie ends with the browser if it has no date: `expires` is `false` or missing, or invalid after a `maxAge` of `Infinity`. */
 function lifeOf({ cookie: { expires } }: SessionData): { readonly ttlMs: number } {
-  const leftMs = expires === null || expires === undefined ? BROWSER_MS : new Date(expires).getTime() - Date.now()
-  return { ttlMs: Math.max(1, leftMs) }
+  const leftMs = expires ? new Date(expires).getTime() - Date.now() : NaN
+  return { ttlMs: Number.isNaN(leftMs) ? BROWSER_MS : Math.min(Math.max(1, leftMs), TTL_MS_MAX) }
 }
 
 /** Deferred, so that an exception from the callback is not mistaken for a failure of the store. */

@@ -5,6 +5,8 @@
 import { once } from 'node:events'
 import type { Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
+import { setTimeout as delay } from 'node:timers/promises'
+import { promisify } from 'node:util'
 import express from 'express'
 import session, { type SessionData } from 'express-session'
 import { afterAll, beforeAll, expect, test } from 'vitest'
@@ -89,4 +91,34 @@ test('clear: ends all sessions', async () => {
   const store = quorateSessions(session, cluster().store.map('sessions'))
   await new Promise((resolve) => store.clear(resolve))
   expect(await eve(1, '/get')).toBeNull()
+})
+
+const HOUR_MS = 3_600_000
+const DAY_MS = 24 * HOUR_MS
+
+test.for([
+  ['expires', false, DAY_MS],
+  ['expires', null, DAY_MS],
+  ['expires', undefined, DAY_MS],
+  ['maxAge', false, DAY_MS],
+  ['maxAge', null, DAY_MS],
+  ['maxAge', Infinity, DAY_MS],
+  ['maxAge', 2 * HOUR_MS + 0.5, 2 * HOUR_MS],
+  ['maxAge', 1_000 * 365 * DAY_MS, 36_525 * DAY_MS],
+  ['maxAge', 0, 0],
+  ['maxAge', -1, 0],
+  ['expires', new Date(0), 0],
+] as const)('cookie.%s = %s: set and touch keep the session for %i ms', async ([name, value, lifeMs]) => {
+  const map = cluster().store.map('sessions')
+  const store = quorateSessions(session, map)
+  const cookieOf = (options: object): SessionData['cookie'] => Object.assign(new session.Cookie(), options)
+  for (const call of ['set', 'touch'] as const) {
+    await promisify(store.set)('id', { cookie: cookieOf({ maxAge: HOUR_MS }) })
+    await promisify(store[call])('id', { cookie: cookieOf({ [name]: value }) })
+    await delay(50)
+    const { versions } = await map.details('id')
+    const leftMs = (versions[0]?.expiresAt?.getTime() ?? Date.now()) - Date.now()
+    expect(Math.abs(leftMs - lifeMs), call).toBeLessThan(10_000)
+    expect((await promisify(store.get)('id')) === null).toBe(lifeMs === 0)
+  }
 })
