@@ -3,7 +3,7 @@
  *
  * Run by `npm run test:pack`, after the build. It installs without install scripts, as npm does by default from version
  * 12 on, and compiles its programs against the installed types before it runs them: the ones below, and every `ts`
- * block of the README that opens a store. The clone is installed as it was last committed; npm builds it, which
+ * block of the README that opens a store. `package/released-uses.ts` is only compiled. The clone is installed as it was last committed; npm builds it, which
  * takes longest and so runs beside the rest. Bun and Deno are tried if they are on the PATH.
  */
 import { execFile, execFileSync, spawnSync } from 'node:child_process'
@@ -161,6 +161,7 @@ function useTarball(folder: string, tarball: string): void {
   const programs = [EMBED, ...readmePrograms()]
   for (const [at, text] of programs.entries()) writeFileSync(path.join(folder, `program-${at}.ts`), text)
   writeFileSync(path.join(folder, 'typed.cts'), TYPED_COMMONJS)
+  cpSync(path.join(ROOT, 'test/package/released-uses.ts'), path.join(folder, 'released-uses.ts'))
   for (const [name, options] of Object.entries(TSCONFIGS)) {
     const compilerOptions = { ...options, typeRoots: [path.join(ROOT, 'node_modules/@types')] }
     writeFileSync(path.join(folder, name), JSON.stringify({ compilerOptions }))

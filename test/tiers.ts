@@ -6,13 +6,11 @@
 const files = (...names: readonly string[]): string[] => names.map((name) => `test/${name}.test.ts`)
 
 export const TIERS = {
-  /** A thread of their own: the core is twice as fast where V8 has seen only the simulator call it. */
-  regressions: files('sim/regressions'),
   /** A third party's suite, in virtual time. */
   conformance: files('adapters/level-conformance'),
   /** Searches over many seeds or orders. */
   searches: files(
-    'sim/!(transactions|watching|altering|dropping|parts|wrong-approaches)',
+    'sim/!(transactions|watching|altering|dropping|false-alarms|parts|wrong-approaches)',
     'core/**/{replace-model,acceptor-model,every-order}',
     'predict/{trials,recommend,published}',
   ),
@@ -27,7 +25,7 @@ export const TIERS = {
   smoke: files('smoke'),
   /** About real sockets, disks, clocks, memory or programs, in folders that otherwise run in virtual time. */
   real: files(
-    'api/{real-disk,memory}',
+    'api/{real-disk,memory,released-contexts}',
     'virtual/memory',
     'runtime/{steady-clock,fast-requests}',
     'runtime/transport/{dialer,listener,certificates,encryption}',

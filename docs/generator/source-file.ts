@@ -102,10 +102,7 @@ export class SourceFile {
   code({ start, end }: Span): string {
     const text = this.#text.slice(start, end)
     const short = text.replaceAll(/\b(?:readonly (?!\S*\[\])|override |async |abstract )/g, '')
-    const optional = short.replaceAll(
-      /\w+: (\{[^{}]*\}|\w+)(?: & CheckedLevel<L>)? = (?:\{\}|NOTHING)/g,
-      'options?: $1',
-    )
+    const optional = short.replaceAll(/\w+: (\{[^{}]*\}|\w+) = (?:\{\}|NOTHING)/g, 'options?: $1')
     return optional.replace(/(options: \w+,\s+)options\?/, '$1callOptions?').trim()
   }
 
@@ -144,7 +141,7 @@ export function signatureOf(file: SourceFile, member: Syntax): string {
     file
       .line({ start: member.start, end })
       .replace(/^get (\w+)\(\)/, '$1')
-      // What only checks the spelling of levels is left out.
-      .replaceAll(/^\*|;$|<L extends Level>| & CheckedLevel<L>/g, '')
+      // The type parameter of a level has no effect.
+      .replaceAll(/^\*|;$|<_L extends Level>/g, '')
   )
 }

@@ -15,6 +15,8 @@ import { Client, connect } from './node/client.ts'
 import type { NodeOptions } from './node/node-options.ts'
 import type { Node } from './node/node.ts'
 import { prepareNode } from './node/open-node.ts'
+import { opening } from './node/opening.ts'
+import { inBackground } from '../runtime/async-context.ts'
 
 export interface LocalClusterOptions extends CoreOptions {
   /** The number of replicas, named `a`, `b`, `c` and so on. 3 by default, 26 at most. */
@@ -145,7 +147,11 @@ export class LocalCluster {
    * Starts a killed replica at the same address and, with `dataDir`, with the same records. Rejects with `QUORATE_CLOSED` once
    * the cluster is closed.
    */
-  async restart(id: string): Promise<void> {
+  restart(id: string): Promise<void> {
+    return inBackground(() => this.#restart(id))
+  }
+
+  async #restart(id: string): Promise<void> {
     this.#check(id)
     if (this.#isClosed) throw closed()
     if (this.#nodes.has(id)) throw invalid(`replica ${id} is running: kill it first`)
@@ -199,7 +205,11 @@ const FIELDS: readonly string[] = ['replicas', 'zones', 'dataDir', 'secret', ...
  * Starts real replicas in this process, connected over loopback WebSockets, for development and tests. Resolves once
  * all of them can reach each other.
  */
-export async function startLocalCluster(options: LocalClusterOptions = {}): Promise<LocalCluster> {
+export function startLocalCluster(options: LocalClusterOptions = {}): Promise<LocalCluster> {
+  return opening(options, start)
+}
+
+async function start(options: LocalClusterOptions): Promise<LocalCluster> {
   checkFields(options, FIELDS, 'a local cluster')
   const { replicas = 3, zones, dataDir, secret, ...core } = options
   if (!Number.isInteger(replicas) || replicas < 1 || replicas > 26) {

@@ -7,6 +7,7 @@ import { connect as connectTo, type Client, type ClientOptions } from './node/cl
 import type { NodeOptions } from './node/node-options.ts'
 import type { Node } from './node/node.ts'
 import { openNamed } from './node/open-node.ts'
+import { opening } from './node/opening.ts'
 
 /**
  * Starts a replica and a coordinator in this process: opens the storage, listens, and connects to the peers. It does not wait for
@@ -19,9 +20,11 @@ import { openNamed } from './node/open-node.ts'
  * `QUORATE_STORAGE` for a data directory that belongs to another replica, is in use, or is damaged. With `discover` also
  * `QUORATE_UNAVAILABLE` if the cluster is full or the others are not found in time, and `QUORATE_ABORTED`.
  */
-export async function openNode(options: NodeOptions | FleetOptions): Promise<Node> {
-  checkObject(options, 'the argument with the options of a node')
-  return usesDiscovery(options) ? joinCluster(options) : openNamed(options)
+export function openNode(options: NodeOptions | FleetOptions): Promise<Node> {
+  return opening(options, (given) => {
+    checkObject(given, 'the argument with the options of a node')
+    return usesDiscovery(given) ? joinCluster(given) : openNamed(given)
+  })
 }
 
 /**
@@ -32,7 +35,9 @@ export async function openNode(options: NodeOptions | FleetOptions): Promise<Nod
  * Throws `QUORATE_UNAVAILABLE` if no replica answers, with the reason for each, `QUORATE_UNAUTHORIZED` or
  * `QUORATE_PROTOCOL` if the replicas refuse this client, and `QUORATE_INVALID_OPTION` for invalid options.
  */
-export async function connect(options: ClientOptions | FleetClientOptions): Promise<Client> {
-  checkObject(options, 'the argument with the options of a client')
-  return usesDiscovery(options) ? discoverAndConnect(options) : connectTo(options)
+export function connect(options: ClientOptions | FleetClientOptions): Promise<Client> {
+  return opening(options, (given) => {
+    checkObject(given, 'the argument with the options of a client')
+    return usesDiscovery(given) ? discoverAndConnect(given) : connectTo(given)
+  })
 }

@@ -12,6 +12,7 @@ import { checkShared, PATH } from '../runtime/transport/address.ts'
 import { claimRequests } from '../runtime/transport/shared-server.ts'
 import { HttpRequests } from './http-requests.ts'
 import { SECRET_LENGTH_MIN } from '../runtime/access/short-secret.ts'
+import { inBackground } from '../runtime/async-context.ts'
 
 export interface MountOptions {
   /** A node or a client, whose keyspaces are served. */
@@ -47,7 +48,7 @@ export function mountHttp(options: MountOptions): MountedHttp {
   if (typeof secret !== 'string' || secret.length < SECRET_LENGTH_MIN) {
     throw invalid(`secret is too short, or missing: give at least ${SECRET_LENGTH_MIN} random characters`)
   }
-  const requests = new HttpRequests({ store, path, secret, hostNames: [] })
+  const requests = inBackground(() => new HttpRequests({ store, path, secret, hostNames: [] }))
   const serve = (request: IncomingMessage, response: ServerResponse): void => {
     const rest = (request.url ?? '').slice(path.length)
     // Relative URLs in the page need the trailing slash.

@@ -6,8 +6,10 @@
  *
  * An exception ends what caused it and nothing else. The coordinator ends the operation in whose turn it happened. One that
  * reaches this file loses one message, like the network. A replica whose state may be half changed stops (replica-host.ts).
+ * A violated invariant of the coordinator stops the engine.
  */
 import { invalid, QuorateError } from '../core/base/errors.ts'
+import { Violation } from '../core/base/invariant.ts'
 import { errorFrom } from '../core/base/shape.ts'
 import type { Coordinator } from '../core/coordinator/coordinator.ts'
 import type { Call } from '../core/requests/coordinator-calls.ts'
@@ -43,13 +45,14 @@ import { ReplicaRefusals, type LocalReplica } from './links/replica-refusals.ts'
 import { FastRequests } from './fast-path/fast-requests.ts'
 import { ReplicaHost, type DamagedRecord } from './replica-host.ts'
 import type { System } from './host-system.ts'
-import { UnexpectedErrors } from './system/uncaught-errors.ts'
+import { UnexpectedErrors, violated } from './system/uncaught-errors.ts'
 import type { Telemetry } from './telemetry/telemetry.ts'
 import { CLOSE } from './transport/close-codes.ts'
 import type { Link } from './transport/transport.ts'
 import { isBatchRequest, requestsOf } from '../core/protocol/batch-message.ts'
 import { LinkTable } from './links/link-table.ts'
 import { isMemberRequest, MemberLinks, type MemberLinksConfig } from './membership/member-links.ts'
+import { inBackground } from './async-context.ts'
 
 /** Receives the outcome of a call: the `tag` of every call is one of these. An exception in `done` affects no other call. */
 export interface Ticket {
@@ -63,7 +66,7 @@ export interface EngineConfig extends MemberLinksConfig {
   readonly limits: MessageLimits
   readonly telemetry: Telemetry
   readonly onNotice: (notice: Notice) => void
-  /** The storage failed, so the process must not continue as this replica. */
+  /** The storage failed or an invariant was violated, so the process must not continue. */
   readonly onFatal: (error: QuorateError) => void
   /** Whether a replica whose link ends is about to be run by another process. */
   readonly awaitsReturn?: boolean | undefined
@@ -104,6 +107,7 @@ export class Engine {
   #timerAtMs = Infinity
   #stopped = false
   #whyStopped = ''
+  #isViolated = false
   #uninterrupted = false
   #draining = false
   #isDeaf = false
@@ -166,7 +170,7 @@ export class Engine {
 
   /** The two clocks, read once per turn, and the monotonic one again with every frame. */
   get now(): Now {
-    if (!this.#turnOpen) this.system.run(this.#beginTurn)
+    if (!this.#turnOpen) inBackground(this.#beginTurn, this.system)
     return this.#now
   }
 
@@ -252,7 +256,7 @@ export class Engine {
     try {
       input(this.#config.coordinator, this.#frameNow, this.#step)
     } catch (error) {
-      this.#unexpectedErrors.warn(error)
+      this.#threw(error)
     }
     this.#pump()
   }
@@ -277,7 +281,8 @@ export class Engine {
     try {
       id = this.#config.coordinator.call(this.granted.delegated(call), now, this.#step)
     } catch (error) {
-      this.#end(call.tag as Ticket, errorFrom(error))
+      if (error instanceof Violation) this.#threw(error)
+      else this.#end(call.tag as Ticket, errorFrom(error))
     }
     this.#pump()
     return id
@@ -310,7 +315,7 @@ export class Engine {
   repair(): RequestedSessions {
     if (this.#stopped) return NOTHING_DEMANDED
     if (this.#uninterrupted) throw interrupting()
-    const demanded = this.#host?.demand(this.now)
+    const demanded = inBackground(() => this.#host?.demand(this.now))
     this.#pump()
     return demanded ?? NOTHING_DEMANDED
   }
@@ -412,8 +417,18 @@ export class Engine {
     try {
       this.#config.coordinator.receive(message, from, now, this.#step)
     } catch (error) {
-      this.#unexpectedErrors.warn(error)
+      this.#threw(error)
     }
+  }
+
+  /** After a violation nothing that the coordinator has prepared is sent, and calls in flight end. */
+  #threw(error: unknown): void {
+    if (!(error instanceof Violation)) return this.#unexpectedErrors.warn(error)
+    if (this.#isViolated) return
+    this.#isViolated = true
+    this.#step.clearSends()
+    this.stop({ isCrash: true, why: error.message })
+    this.#config.onFatal(violated(error))
   }
 
   /** A frame from a process that has dialed this one. Throws `Malformed`: the caller closes the link. */
@@ -503,6 +518,14 @@ export class Engine {
   /** Carries out the coordinator's effects, and those that follow from them within this process. */
   readonly #pump = (): void => {
     if (this.#pumping || this.#stopped) return
+    const { messages, notices } = this.#step
+    const pending = messages.length + notices.length + this.#localRequests.length + this.#localAnswers.length
+    // Most calls only join a batch or get their reply. Anything else can start work that outlives the call.
+    if (pending === 0) this.#pumpAll()
+    else inBackground(this.#pumpAll)
+  }
+
+  readonly #pumpAll = (): void => {
     this.#pumping = true
     const now = this.now
     do {
@@ -550,7 +573,7 @@ export class Engine {
     clearTimeout(this.#timer)
     this.#timerAtMs = wakeAtMs
     const waitMs = Math.max(0, Math.ceil(wakeAtMs - this.system.monotonicMs()))
-    this.#timer = this.system.run(() => setTimeout(this.#tick, waitMs))
+    this.#timer = inBackground(() => setTimeout(this.#tick, waitMs), this.system)
     this.#timer.unref()
   }
 

@@ -8,9 +8,10 @@
  * together, nor dropped, since the machine already counts on them: the replica stops. Without any, nothing was promised,
  * because every part of the machine appends the write at once that makes a change durable: the one request is refused,
  * and the replica goes on. Elections and lives are the exception: there it stops in any case, rather than go on with a
- * vote of which it is not sure.
+ * vote of which it is not sure. A violated invariant always stops it.
  */
 import { QuorateError } from '../core/base/errors.ts'
+import { Violation } from '../core/base/invariant.ts'
 import { errorFrom } from '../core/base/shape.ts'
 import { definitionFingerprint } from '../core/model/options/keyspace-definition.ts'
 import { isSessionAnswer, isQuestion, type LocalMessage, type ToReplica } from '../core/protocol/message.ts'
@@ -25,6 +26,7 @@ import { Malformed, type ByteReader } from './codec/bytes.ts'
 import type { Asker, WrittenTo } from './fast-path/frame-request.ts'
 import type { FastRequests } from './fast-path/fast-requests.ts'
 import type { Storage } from './storage/storage.ts'
+import { violated } from './system/uncaught-errors.ts'
 import type { LocalRead } from '../core/fast-path/batch.ts'
 
 export interface ReplicaHostConfig {
@@ -186,9 +188,9 @@ export class ReplicaHost {
       run(step)
       waits = this.#effects.stage()
     } catch (error) {
-      const isHalfDone = step.writes.length > 0
+      const mustStop = step.writes.length > 0 || error instanceof Violation
       step.clear()
-      if (isHalfDone || (dropped === undefined && !isDamage(error))) this.#fail(error, UNFINISHED)
+      if (mustStop || (dropped === undefined && !isDamage(error))) this.#fail(error, UNFINISHED)
       else dropped?.()
       return
     }
@@ -315,9 +317,9 @@ export class ReplicaHost {
    */
   #threw(error: unknown, message: ToReplica, from: Address, now: Now): void {
     const { step } = this.#effects
-    const isHalfDone = step.writes.length > 0
+    const mustStop = step.writes.length > 0 || error instanceof Violation
     step.clear()
-    if (isHalfDone || !(isDamage(error) || DROPPED.has(message.kind))) {
+    if (mustStop || !(isDamage(error) || DROPPED.has(message.kind))) {
       this.#fail(error, UNFINISHED)
       return
     }
@@ -337,6 +339,7 @@ export class ReplicaHost {
   #fail(cause: unknown, what = 'the storage failed'): void {
     if (this.#failed) return
     this.#failed = true
+    if (cause instanceof Violation) return this.#config.onFatal(violated(cause))
     const why = errorFrom(cause).message
     const message = `${what}, so this replica stops: ${why}. What was under way may or may not be on disk.`
     this.#config.onFatal(new QuorateError('QUORATE_STORAGE', message, { outcome: 'unknown', cause }))

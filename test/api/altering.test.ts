@@ -1,8 +1,6 @@
 /** Options of a keyspace that change while it is in use: each kind of keyspace, old handles, and programs with either options. */
 import { describe, expect, test } from 'vitest'
 import { connect, type AlterOptions, type QuorateError, type Store } from '../../src/index.ts'
-import { FEATURES } from '../../src/core/protocol/features.ts'
-import { closeAll, identity, member } from '../runtime/transport/harness.ts'
 import { errorOf, errorsOf, GONE, ownClusters, REACHABLE, seen, sharedCluster } from './clusters.ts'
 
 const start = ownClusters({ heartbeatMs: 500 })
@@ -191,21 +189,6 @@ test('a replica that cannot be reached: nothing changes until it is back', async
   await seen(here.node('a'), { c: REACHABLE })
   expect((await here.node('a').alterKeyspace('carts', { r: 1, w: 3 })).changed).toBe(true)
   expect((await here.node('c').keyspace<string>('carts').get('k')).receipt?.level).toBe('1')
-})
-
-test('a client of an earlier version, which could not know the new options: is named, and nothing changes', async () => {
-  const here = await start({ replicas: 3 })
-  await here.store.map('carts').set('k', 'v')
-  const epoch = here.node('a').status().epoch
-  const local = identity('old', { clusterId: here.node('a').status().clusterId, role: 'client', epoch })
-  await member({ port: Number(new URL(here.urls['b'] as string).port) }, { features: FEATURES.drops, local })
-  const error = await errorOf(here.store.alterKeyspace('carts', { r: 1, w: 3 }))
-  expect(error).toMatchObject({ code: 'QUORATE_UNAVAILABLE', outcome: 'none' })
-  expect(error.message).toMatch(
-    /b: refused, bad-definition \(old is connected, whose version cannot know new options: upgrade it/,
-  )
-  expect((await here.store.registered('carts'))?.revised).toBeUndefined()
-  await closeAll()
 })
 
 test('two changes at once: both come to an end, one after the other', async () => {

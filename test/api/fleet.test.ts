@@ -117,6 +117,21 @@ test('three empty processes at once: found one cluster, which survives a crash',
     await fleet.check()
   }))
 
+test('options for three members, named while the fleet has one: work at once, and hold when it has three', () =>
+  inFleet(async (fleet) => {
+    await fleet.start([0])
+    const first = fleet.nodes.get(0) as Node
+    const options = { n: 3, r: 1, w: 3 }
+    const carts = first.map('carts', options)
+    expect((await carts.set('alice', 1)).reached).toBe(1)
+    expect(() => first.map('other', { n: 4 })).toThrow(/n is 4/)
+    expect(() => first.map('other', { mode: 'cp', n: 3, phase1: 1, phase2: 2 })).toThrow(/do not meet/)
+    await fleet.start([1, 2])
+    await sleep(10_000)
+    expect((await carts.set('bob', 2)).reached).toBe(3)
+    expect(await fleet.nodes.get(2)?.map('carts', options).get('alice')).toBe(1)
+  }))
+
 test('all stop at once: each keeps its place, and one alone says what it lacks', () =>
   inFleet(async (fleet) => {
     await fleet.start([0, 1, 2])

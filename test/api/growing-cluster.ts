@@ -33,8 +33,13 @@ export class Cluster {
     this.replicas = Object.fromEntries(FIRST.map((id) => [id, this.urlOf(id)]))
   }
 
+  /** Starts no replica. */
+  static async create(): Promise<Cluster> {
+    return new Cluster(await freePorts(6))
+  }
+
   static async start(): Promise<Cluster> {
-    const cluster = new Cluster(await freePorts(6))
+    const cluster = await Cluster.create()
     await cluster.startAll(FIRST)
     return cluster
   }
@@ -57,6 +62,14 @@ export class Cluster {
     const node = await openNode({ ...about, dataDir: path.join(DATA, more.process ?? id), ...TIMES, ...more })
     open.add(node)
     this.nodes.set(id, node)
+    return node
+  }
+
+  /** Starts a member that the target does not name yet. It stops when it is removed. */
+  async spare(id: string, more: Partial<NodeOptions> = {}): Promise<Node> {
+    const about = { id, join: this.urlOf('b'), listen: { port: Number(new URL(this.urlOf(id)).port) } }
+    const node = await openNode({ ...about, dataDir: path.join(DATA, id), onFatal: () => {}, ...TIMES, ...more })
+    open.add(node)
     return node
   }
 

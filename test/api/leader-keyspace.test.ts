@@ -129,7 +129,7 @@ describe('a keyspace with a leader', () => {
     expect(() => node.keyspace('ap', { mode: 'ap', leader: true } as never)).toThrow(/"leader" is not an option/)
     const { handles } = await everywhere<string>(shared())
     const { name } = [...handles.values()][0] as CpKeyspace<string>
-    const other = node.keyspace(name, { mode: 'cp' })
+    const other = node.keyspace(name, { mode: 'cp', leader: false })
     expect(await errorOf(other.get('k'))).toMatchObject({ code: 'QUORATE_KEYSPACE_MISMATCH' })
   })
 })

@@ -1,11 +1,9 @@
 /** A new process takes the place of a replica that will not return. */
 import { afterEach, expect, test } from 'vitest'
 import { connect, openNode, type Client, type Node, type NodeOptions, type QuorateError } from '../../src/index.ts'
-import { FEATURES } from '../../src/core/protocol/features.ts'
 import { until } from '../patience.ts'
 import { freePorts } from '../process/ports.ts'
 import { errorOf, REACHABLE, seen } from './clusters.ts'
-import { closeAll, identity, member } from '../runtime/transport/harness.ts'
 
 const TIMES = { heartbeatMs: 200, timeoutMs: 1_000, leaseMsMax: 500, transport: { backoffMsMax: 200 } } as const
 const IDS = ['a', 'b', 'c'] as const
@@ -15,7 +13,6 @@ const open = new Set<Node | Client>()
 afterEach(async () => {
   await Promise.all([...open].map((store) => store.close()))
   open.clear()
-  await closeAll()
 })
 
 type StartOptions = Partial<NodeOptions> & {
@@ -130,10 +127,6 @@ test('a replacement that cannot be: is refused with the reason, and changes noth
   expect(await refusal({ process: 'c-2', peers: others })).toMatchObject({ code: 'QUORATE_UNAUTHORIZED' })
   expect(await refusal({ process: 'c 2' })).toMatchObject({ code: 'QUORATE_INVALID_OPTION' })
   expect(await refusal({ process: 'c-2', peers: {} })).toMatchObject({ code: 'QUORATE_INVALID_OPTION' })
-  // A client of an earlier version would go on with the process that is replaced.
-  const local = identity('old', { clusterId: 'quorate', role: 'client', epoch: nodes[0]?.status().epoch as number })
-  await member({ port: Number(new URL(cluster.urlAt(1)).port) }, { features: FEATURES.addresses, local })
-  expect((await refusal({ process: 'c-2' })).message).toMatch(/b: old is connected, whose version does not support/)
   expect(nodes.map((node) => node.status().replicas['c']?.process)).toEqual(['c', 'c'])
   await whole(...nodes, await cluster.start('c'))
 })

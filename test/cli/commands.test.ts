@@ -30,6 +30,35 @@ afterAll(async () => {
 const run = (...args: readonly string[]): Promise<Run> => quorate(args, { env })
 const json = ({ stdout }: Run): unknown => JSON.parse(stdout)
 
+describe('variables', () => {
+  test('empty ones: count as unset', async () => {
+    const empty = { QUORATE_SECRET: '', QUORATE_DISCOVER: ' ', QUORATE_DEBUG: '' }
+    expect(await quorate(['status'], { env: { ...env, ...empty } })).toMatchObject({ code: 0 })
+  })
+
+  test.for([
+    [['serve', '--id', 'a'], { QUORATE_DAAT: 'data' }, 'did you mean QUORATE_DATA?'],
+    [
+      ['status'],
+      { QUORATE_REPLICAS: 'ws://127.0.0.1:1', QUORATE_DISCOVER: 'ws://127.0.0.1:1' },
+      'leave one of them out',
+    ],
+  ] as const)('%j with %j: is refused', async ([args, variables, why]) => {
+    const refused = await quorate(args, { env: variables })
+    expect([refused.code, refused.stderr]).toEqual([2, expect.stringContaining(why)])
+  })
+
+  test('QUORATE_CLUSTER_ID: names the cluster of a command', async () => {
+    const refused = await quorate(['status'], { env: { ...env, QUORATE_CLUSTER_ID: 'another' } })
+    expect(refused.stderr).toContain('QUORATE_UNAUTHORIZED')
+  })
+
+  test('QUORATE_DISCOVER with --cluster-id: is refused', async () => {
+    const refused = await quorate(['status', '--cluster-id', 'shop'], { env: { QUORATE_DISCOVER: 'ws://127.0.0.1:1' } })
+    expect([refused.code, refused.stderr]).toEqual([2, expect.stringContaining('not --cluster-id')])
+  })
+})
+
 describe('registers', () => {
   test('put, get, compare-and-set, delete, scan: with the revision', async () => {
     const first = await run('put', 'accounts', 'bob', '10', '--mode', 'cp', '--if-revision', '0')
@@ -314,6 +343,10 @@ describe('what fails says one line and what to do:', () => {
     [2, ['serve', '--id', 'a', '--listen', 'here'], '"here"', '127.0.0.1:7101'],
     [2, ['serve', '--id', 'a', '--listen', '1', '--peer', 'b'], '"b"', 'b=ws://host:port'],
     [2, ['get', 'a', 'b', '--replica', 'a=http://x'], '"a=http://x"', 'ws://'],
+    [2, ['get', 'a', 'b', '--port', '1', '--replica', 'ws://127.0.0.1:1'], '--replica takes no --port', 'leave'],
+    [2, ['get', 'a', 'b', '--port', '1'], '--port and QUORATE_REPLICAS', 'leave'],
+    [2, ['repair', '--port', '1', '--http', 'http://127.0.0.1:1'], '--http takes no --port', 'leave'],
+    [2, ['serve', '--id', 'a', '--listen', '0', '--http-name', 'a'], '--http-name needs --http', '--help'],
     [2, ['get', 'a', 'b', '--replica', 'a='], '"a="', 'ws://'],
     [2, ['status', '--replica', 'a=ws://my host:1'], 'replica a in --replica is "ws://my host:1"', 'ws://host:port'],
     [2, ['serve', '--id', 'a', '--listen', '1', '--peer', 'b=ws://h:port'], 'replica b in --peer', 'ws://host:port'],
@@ -327,7 +360,7 @@ describe('what fails says one line and what to do:', () => {
     [1, ['put', 'carts', 'x', '1', '--context', 'mine'], 'QUORATE_INVALID_OPTION', 'unchanged'],
     [
       1,
-      ['get', 'carts', 'x', '--port', '1', '--replica', 'a=ws://127.0.0.1:1', '--timeout', '300'],
+      ['get', 'carts', 'x', '--replica', 'a=ws://127.0.0.1:1', '--timeout', '300'],
       'QUORATE_UNAVAILABLE',
       'replicas run',
     ],

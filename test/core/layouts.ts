@@ -1,5 +1,5 @@
 /** Layouts made by hand, each with the number after the one that it is made from. */
-import type { ClusterLayout, Roles } from '../../src/core/model/membership/layout.ts'
+import { withPlannedMoves, type ClusterLayout, type Roles } from '../../src/core/model/membership/layout.ts'
 import { membershipOf } from '../../src/core/model/membership/membership.ts'
 import { withRemoved } from '../../src/core/reconfiguration/plan.ts'
 
@@ -17,7 +17,7 @@ export function added(layout: ClusterLayout, id: string, zone = ''): ClusterLayo
 
 /** The first step of a move to these roles. What is left out stays. */
 export function copying(before: ClusterLayout, roles: Partial<Roles>): ClusterLayout {
-  const { former: _, ...layout } = before
+  const layout = withPlannedMoves(before)
   const next = { ...layout.now, ...roles }
   const target = next.holders.map((holder) => layout.members[holder]?.id ?? '')
   return { ...layout, number: layout.number + 1, target, next }

@@ -4,7 +4,8 @@ import { Random } from '../../src/core/base/random.ts'
 import type { ClusterLayout } from '../../src/core/model/membership/layout.ts'
 import { adopt, membershipFor, type Membership } from '../../src/core/model/membership/membership.ts'
 import { Coordinator } from '../../src/core/coordinator/coordinator.ts'
-import type { Read, Write } from '../../src/core/protocol/message.ts'
+import type { Mint, Read, Write } from '../../src/core/protocol/message.ts'
+import type { RefusalCode } from '../../src/core/protocol/refusal.ts'
 import { resolveCore, resolveKeyspace } from '../../src/core/model/options/options.ts'
 import { Step } from '../../src/core/protocol/step.ts'
 import type { Level } from '../../src/core/model/quorum/level.ts'
@@ -81,6 +82,19 @@ class Bench {
     const read = { kind: 'read-answer', ...about, digest: 0, record: undefined } as const
     const answer = kind === 'read' ? read : ({ kind: 'written', ...about } as const)
     return this.step((step) => this.#coordinator.receive(answer, from, this.#now, step))
+  }
+
+  /** A write of a keyspace with siblings that fails if the key has changed. */
+  update(key: string): void {
+    const keyspace = this.#coordinator.keyspace(resolveKeyspace('notes', { mode: 'ap' }, this.#membership))
+    const call = { kind: 'put', tag: 'mine', keyspace, key, value: null, replaces: 'current' } as const
+    this.step((step) => this.#coordinator.call(call, this.#now, step))
+  }
+
+  refuse({ id, round }: Mint, from: number, code: RefusalCode): Step {
+    return this.step((step) =>
+      this.#coordinator.receive({ kind: 'refused', id, round, code, detail: '' }, from, this.#now, step),
+    )
   }
 
   look(key: string, { stale }: { readonly stale: boolean }): void {
@@ -163,6 +177,16 @@ test('a put while its key moves: needs its quorum before and after, and goes on 
   expect(before.flatMap((from) => bench.answer(write as Write, from).replies)).toEqual([])
   expect(sentIn(bench.learn(SWITCHED)).size).toBe(0)
   expect(bench.answer(write as Write, ADDED).replies).toMatchObject([{ result: { kind: 'put' } }])
+})
+
+test('an update that is begun anew because its key moves, and finds the key changed: has no effect', () => {
+  const bench = new Bench()
+  bench.update(movingKey())
+  bench.learn(COPYING)
+  const { messages, to } = bench.learn(JOINT)
+  expect(messages).toMatchObject([{ kind: 'mint', again: true }])
+  const { replies } = bench.refuse(messages[0] as Mint, to[0] as number, 'not-current')
+  expect(replies).toMatchObject([{ result: { code: 'QUORATE_CONDITION_FAILED', outcome: 'none' } }])
 })
 
 test('a watcher of a key that moves: listens to its present replicas', () => {

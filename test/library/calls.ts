@@ -1,18 +1,38 @@
-/** What each call of a program does with the public API. */
+/** What each plain call of a program does with the public API. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { QuorateRateLimit, type Hits } from '../../src/adapters/express-rate-limit.ts'
 import { KeyvQuorate } from '../../src/adapters/keyv.ts'
 import { quorateDriver } from '../../src/adapters/unstorage.ts'
-import type { ReplicatedMap, Store } from '../../src/index.ts'
-import { MAPS, type Call, type MapName, type Way } from './programs.ts'
+import type { MapOptions, ReplicatedMap, Store } from '../../src/index.ts'
+import { MAPS, type HandleOptions, type MapName, type PlainCall, type Program, type Way } from './programs.ts'
 import { BackupKeyspace, keyspaceToRestore, type KeyCopy } from '../../src/api/backup/backup.ts'
 import { originOf } from '../../src/api/backup/restore-options.ts'
 import { afterDrops, type KeyspaceDefinition } from '../../src/core/model/options/keyspace-definition.ts'
 
-export const KEY = 'key'
 export const BRIEF_MS = 2_000
 
 export const mapIn = (store: Store, name: MapName): ReplicatedMap<string> => store.map<string>(name, MAPS[name])
+
+/** A process of a program, with the handles that it keeps. No handle registers `visits` before a call needs it. */
+export interface Process {
+  readonly store: Store
+  readonly maps: Readonly<Record<MapName | 'visits', ReplicatedMap<string>>>
+}
+
+/** Makes the handles that the program needs. */
+export function processOf(store: Store, { steps }: Program, { names, ...local }: HandleOptions): Process {
+  const used = new Set(
+    steps.map((step) => 'call' in step && ('map' in step.call ? step.call.map : `${step.call.kind}s`)),
+  )
+  const needed = Object.entries({ ...MAPS, visits: {} }).filter(([name]) => used.has(name))
+  const maps = needed.map(([name, all]) => {
+    const mode = { mode: 'mode' in all ? all.mode : 'ap' } as const
+    const options = { ...{ all, mode, none: {} }[names], ...local } as MapOptions<string>
+    return [name, store.map<string>(name, names === 'none' && Object.keys(options).length === 0 ? undefined : options)]
+  })
+  return { store, maps: Object.fromEntries(maps) as Process['maps'] }
+}
+
 export const accountsIn = (store: Store): ReplicatedMap<number> => store.map<number>('accounts', MAPS.led)
 
 const union = (lists: readonly string[][]): string[] => [...new Set(lists.flat())].toSorted()
@@ -21,48 +41,54 @@ const union = (lists: readonly string[][]): string[] => [...new Set(lists.flat()
 export const mergedIn = (store: Store): ReplicatedMap<string[]> =>
   store.map<string[]>('merged', { level: 'one', resolve: union })
 
-function get(map: ReplicatedMap, way: Way): Promise<unknown> {
-  if (way === 'many') return map.getMany([KEY, 'none']).then((values) => values.get(KEY))
-  if (way === 'keyv') return new KeyvQuorate(map).getMany([KEY]).then(([value]) => value)
-  if (way === 'map') return map.get(KEY)
+/** `name` is unique. */
+interface Place {
+  readonly name: string
+  readonly key: string
+}
+
+function get(map: ReplicatedMap, way: Way, key: string): Promise<unknown> {
+  if (way === 'many') return map.getMany([key, 'none']).then((values) => values.get(key))
+  if (way === 'keyv') return new KeyvQuorate(map).getMany([key]).then(([value]) => value)
+  if (way === 'map') return map.get(key)
   return quorateDriver(map)
-    .getItem(KEY)
+    .getItem(key)
     .then((value) => value ?? undefined)
 }
 
-function set(map: ReplicatedMap, way: Way, value: string): Promise<unknown> {
-  if (way === 'many') return map.setMany([[KEY, value]])
-  if (way === 'keyv') return new KeyvQuorate(map).setMany([{ key: KEY, value }])
-  return way === 'map' ? map.set(KEY, value) : quorateDriver(map).setItem(KEY, value)
+function set(map: ReplicatedMap, way: Way, [key, value]: readonly [string, string]): Promise<unknown> {
+  if (way === 'many') return map.setMany([[key, value]])
+  if (way === 'keyv') return new KeyvQuorate(map).setMany([{ key, value }])
+  return way === 'map' ? map.set(key, value) : quorateDriver(map).setItem(key, value)
 }
 
 function onMap(
   map: ReplicatedMap<string>,
-  call: Extract<Call, { readonly map: MapName }>,
-  name: string,
+  call: Extract<PlainCall, { readonly map: MapName }>,
+  { name, key }: Place,
 ): Promise<unknown> {
   const append = (value = 'none'): string => `${value}+${name}`
   const untyped = map as ReplicatedMap
   switch (call.kind) {
     case 'get':
-      return get(untyped, call.way)
+      return get(untyped, call.way, key)
     case 'set':
-      return set(untyped, call.way, name)
+      return set(untyped, call.way, [key, name])
     case 'delete':
-      return call.way === 'map' ? map.delete(KEY) : quorateDriver(untyped).removeItem(KEY)
+      return call.way === 'map' ? map.delete(key) : quorateDriver(untyped).removeItem(key)
     case 'set-brief':
       return map.set(name, name, { ttlMs: BRIEF_MS })
     case 'update':
-      return map.update(KEY, append)
+      return map.update(key, append)
     case 'slow-update':
-      return map.update(KEY, (value) => sleep(15, append(value)))
+      return map.update(key, (value) => sleep(15, append(value)))
     case 'scan':
       return map
-        .values({ prefix: KEY })
+        .values({ prefix: key })
         .next()
         .then(({ value }): unknown => value)
     case 'clear':
-      return map.clear({ prefix: KEY })
+      return map.clear({ prefix: key })
   }
 }
 
@@ -91,16 +117,16 @@ async function restoreLater(store: Store): Promise<void> {
   await Promise.all(definitions.map(restore))
 }
 
-/** `name` is unique. A job is started by run.ts, which has to stop it. */
-export function carryOut(store: Store, call: Call, name: string): Promise<unknown> {
-  if ('map' in call) return onMap(mapIn(store, call.map), call, name)
+/** A job is started by run.ts, which has to stop it. */
+export function carryOut({ store, maps }: Process, call: PlainCall, { name, key }: Place): Promise<unknown> {
+  if ('map' in call) return onMap(maps[call.map], call, { name, key })
   switch (call.kind) {
     case 'count':
-      return store.map('counts', { type: 'counter' }).add(KEY, 1)
+      return store.map('counts', { type: 'counter' }).add(key, 1)
     case 'tag':
-      return store.map<string>('tags', { type: 'set' }).add(KEY, name)
+      return store.map<string>('tags', { type: 'set' }).add(key, name)
     case 'tag-many':
-      return store.map<string>('tags', { type: 'set' }).addMany(KEY, [name, `${name}+too`])
+      return store.map<string>('tags', { type: 'set' }).addMany(key, [name, `${name}+too`])
     case 'transfer':
       return accountsIn(store).transact(['from', 'to'], ([from = 0, to = 0]) => [from - 1, to + 1])
     case 'lock':
@@ -108,10 +134,10 @@ export function carryOut(store: Store, call: Call, name: string): Promise<unknow
     case 'hit': {
       const limit = new QuorateRateLimit(store.keyspace<Hits>('hits', MAPS.registers))
       limit.init({ windowMs: 3_600_000 })
-      return limit.increment(KEY).then(({ totalHits }) => totalHits)
+      return limit.increment(key).then(({ totalHits }) => totalHits)
     }
     case 'merge':
-      return mergedIn(store).update(KEY, (names = []) => [...names, name])
+      return mergedIn(store).update(key, (names = []) => [...names, name])
     case 'session':
       return readOwnWrite(store, name)
     case 'note':

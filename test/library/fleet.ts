@@ -1,6 +1,6 @@
-/** Three nodes and a client, each on a machine of its own in a virtual world. Two more nodes can join. */
+/** Nodes and a client, each on a machine of its own in a virtual world. Three nodes begin by default, and five can be members. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { connect, openNode, QuorateError, type Node, type Store } from '../../src/index.ts'
+import { connect, openNode, QuorateError, type CoreOptions, type Node, type Store } from '../../src/index.ts'
 import type { VirtualWorld } from '../../src/tools/virtual/world.ts'
 
 export const REPLICAS = ['a', 'b', 'c'] as const
@@ -12,24 +12,39 @@ export type MachineName = ReplicaId | 'client'
 export const URLS = { a: 'ws://127.0.0.1:7001', b: 'ws://127.0.0.1:7002', c: 'ws://127.0.0.1:7003' } as const
 const ALL_URLS = { ...URLS, d: 'ws://127.0.0.1:7004', e: 'ws://127.0.0.1:7005' } as const
 
+export interface FleetOptions {
+  readonly founders?: readonly ReplicaId[]
+  readonly isInMemory?: boolean
+  /** For every process. */
+  readonly options?: CoreOptions
+  /** Called as soon as a process is open. */
+  readonly onOpened?: (name: MachineName, store: Store) => void
+}
+
 export class Fleet {
   readonly world: VirtualWorld
   /** Called when a node stops because it was removed. */
   onRemoved: (id: ReplicaId) => void = () => {}
   readonly #stores = new Map<MachineName, Store>()
   /** Those that are started with `join`. */
-  readonly #joining = new Set<ReplicaId>(NEWCOMERS)
+  readonly #joining = new Set<ReplicaId>([...REPLICAS, ...NEWCOMERS])
+  readonly #founders: Readonly<Record<string, string>>
+  readonly #given: FleetOptions
 
-  private constructor(world: VirtualWorld) {
+  private constructor(world: VirtualWorld, founders: readonly ReplicaId[], given: FleetOptions) {
     this.world = world
+    this.#given = given
+    this.#founders = Object.fromEntries(founders.map((id) => [id, ALL_URLS[id]]))
+    for (const id of founders) this.#joining.delete(id)
   }
 
   /** Resolves once every process reaches every replica, and all of them serve. */
-  static async start(world: VirtualWorld): Promise<Fleet> {
-    const fleet = new Fleet(world)
-    for (const id of NEWCOMERS) world.machine(id)
-    await Promise.all(REPLICAS.map((id) => fleet.open(id)))
-    fleet.#stores.set('client', await world.machine('client').run(() => connect({ replicas: URLS })))
+  static async start(world: VirtualWorld, given: FleetOptions = {}): Promise<Fleet> {
+    const { founders = REPLICAS, options } = given
+    const fleet = new Fleet(world, founders, given)
+    for (const id of fleet.#joining) world.machine(id)
+    await Promise.all(founders.map((id) => fleet.open(id)))
+    fleet.#opened('client', await world.machine('client').run(() => connect({ replicas: fleet.#founders, ...options })))
     await fleet.whole()
     return fleet
   }
@@ -54,20 +69,26 @@ export class Fleet {
       Object.entries(urls).filter(([other]) => other !== id)
     const members = this.#joining.has(id)
       ? { join: others(ALL_URLS).map(([, url]) => url) }
-      : { peers: Object.fromEntries(others(URLS)) }
+      : { peers: Object.fromEntries(others(this.#founders)) }
     const onFatal = (error: QuorateError): void => {
       if (!isRemoval(error)) throw error
       this.onRemoved(id)
     }
     const listen = { port: Number(new URL(ALL_URLS[id]).port) }
+    const options = { ...this.#given.options, ...(this.#given.isInMemory !== true && { dataDir: 'data' }) }
     try {
-      this.#stores.set(id, await machine.run(() => openNode({ id, ...members, listen, dataDir: 'data', onFatal })))
+      this.#opened(id, await machine.run(() => openNode({ id, ...members, listen, ...options, onFatal })))
     } catch (error) {
       const isUnavailable = error instanceof QuorateError && error.code === 'QUORATE_UNAVAILABLE'
       if (isRemoval(error)) this.forget(id)
       else if (!isUnavailable || !this.#joining.has(id)) throw error
       await this.open(id)
     }
+  }
+
+  #opened(name: MachineName, store: Store): void {
+    this.#stores.set(name, store)
+    this.#given.onOpened?.(name, store)
   }
 
   /** What the manual tells for a member that was removed. */

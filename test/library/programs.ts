@@ -1,6 +1,6 @@
-/** Programs over the public API, as fast-check draws them: calls of several processes at once, and faults between them. */
-import fc from 'fast-check'
-import { MACHINES, NEWCOMERS, REPLICAS, type MachineName, type ReplicaId } from './fleet.ts'
+/** Programs over the public API: calls of several processes at once, and what happens to the cluster between them. */
+import type { AlterOptions } from '../../src/index.ts'
+import type { MachineName, ReplicaId } from './fleet.ts'
 
 export const MAPS = {
   plain: {},
@@ -15,7 +15,8 @@ export type MapName = keyof typeof MAPS
 /** The way of a call to the map: its method, its bulk call, or an adapter. */
 export type Way = 'map' | 'many' | 'keyv' | 'unstorage'
 
-const FEATURES = [
+/** calls.ts says what each one does. */
+export const FEATURES = [
   'count',
   'tag',
   'tag-many',
@@ -31,12 +32,50 @@ const FEATURES = [
   'restore',
 ] as const
 
-export type Call =
+export type Feature = (typeof FEATURES)[number]
+
+/** A call that uses nothing of an earlier one, except the handles of its process. */
+export type PlainCall =
   | { readonly kind: 'get' | 'set' | 'delete'; readonly map: MapName; readonly way: Way }
   /** `slow-update` has a function that takes 15 ms. `set-brief` writes a value that expires, under a key of its own. */
   | { readonly kind: 'update' | 'slow-update' | 'set-brief' | 'scan' | 'clear'; readonly map: MapName }
-  /** calls.ts says what each one does. */
-  | { readonly kind: (typeof FEATURES)[number] }
+  | { readonly kind: Feature }
+
+/** How a write can get an operation: from `operation(key)`, from the error of a timeout of 8 ms, or from any other error. */
+export type Attempt = 'named' | 'hasty' | 'usual'
+
+/** The options of a process's handles: which of the registered ones they name, and those that are not registered. */
+export interface HandleOptions {
+  readonly names: 'all' | 'mode' | 'none'
+  readonly ttlMs?: number
+  readonly timeoutMs?: number
+}
+
+export type CartsName = 'carts' | 'stamps'
+export type RegistersName = 'registers' | 'led'
+
+/** A call that leaves something for later, or uses what the step `of` has left. late-calls.ts says what each one does. */
+export type LateCall =
+  | { readonly kind: 'pay'; readonly digit: number; readonly attempt: Attempt }
+  | { readonly kind: 'put' | 'erase'; readonly in: CartsName; readonly attempt: Attempt; readonly of?: string }
+  | { readonly kind: 'read'; readonly in: CartsName }
+  | { readonly kind: 'append'; readonly in: RegistersName; readonly attempt: Attempt }
+  | { readonly kind: 'look'; readonly in: RegistersName }
+  | { readonly kind: 'swap'; readonly in: RegistersName; readonly of: string }
+  /** With `cut-off`, its process is isolated between the two phases of the write. */
+  | { readonly kind: 'claim'; readonly attempt: 'hasty' | 'cut-off' }
+  | { readonly kind: 'check'; readonly of: string }
+  | { readonly kind: 'balance' | 'push' | 'list' | 'visit' | 'own-put' | 'own-delete' | 'own-get' }
+
+export type Call = PlainCall | LateCall
+
+/** What a process does beside calls. */
+export type Chore =
+  /** Repeats the write of that step with its operation, whether it has failed or not. */
+  | { readonly kind: 'retry'; readonly of: string }
+  | { readonly kind: 'reopen'; readonly options: HandleOptions }
+  /** Takes over a watcher from its last cursor, for a moment. */
+  | { readonly kind: 'resume'; readonly map: MapName }
 
 export type Fault =
   | { readonly kind: 'slow'; readonly from: MachineName; readonly to: MachineName; readonly delayMs: number }
@@ -44,78 +83,48 @@ export type Fault =
   | { readonly kind: 'cut'; readonly from: MachineName; readonly to: MachineName }
   | { readonly kind: 'isolate' | 'pause' | 'crash' | 'drain' | 'wipe'; readonly replica: ReplicaId }
   | { readonly kind: 'heal' }
+
+/** What an operator does. None of it is a fault: every call finds all replicas reachable. */
+export type Change =
   /** New members are started, and removed ones join again as spares. */
-  | { readonly kind: 'members'; readonly ids: readonly ReplicaId[] }
+  | { readonly kind: 'members'; readonly ids: readonly ReplicaId[]; readonly isAwaited: boolean }
+  | { readonly kind: 'alter'; readonly keyspace: string; readonly options: AlterOptions; readonly isAwaited: boolean }
+  /** While no call is under way. */
+  | { readonly kind: 'restart'; readonly ids: readonly ReplicaId[] }
+  /** All replicas keep their data in memory and restart, under a client that stays. */
+  | { readonly kind: 'start-over' }
+  | { readonly kind: 'rest'; readonly forMs: number }
 
-/** A call does not wait for the ones before it. */
-export type Step = { readonly afterMs: number } & (
+export type Action =
   | { readonly by: MachineName; readonly call: Call }
+  | { readonly by: MachineName; readonly chore: Chore }
   | { readonly fault: Fault }
-)
+  | { readonly change: Change }
 
-export interface Program {
+/** A call does not wait for the ones before it. `name` is unique: a `set` writes it, and an update appends it. */
+export type Step = { readonly name: string; readonly afterMs: number } & Action
+
+export interface Setting {
+  /** With `delays`, slow links and wrong clocks, every process still reaches every replica all the time. */
+  readonly faults: 'none' | 'delays' | 'failures'
+  /** The initial members. A cluster of one has grown to three when the program ends. */
+  readonly founders: readonly ReplicaId[]
+  readonly isInMemory: boolean
+  /** Whether the grace period of tombstones is `GRACE_MS`, and not a day. */
+  readonly hasShortGrace: boolean
+  /** Whether the nodes keep updating lists while keys move. */
+  readonly isBusy: boolean
+  /** Every process makes its handles as soon as it is open. */
+  readonly handles: HandleOptions
+  /** Plain calls and those on registers use the first. Other late calls are made for each, since keys move differently. */
+  readonly keys: readonly [string, ...string[]]
+}
+
+export const GRACE_MS = 8_000
+
+export interface Program extends Setting {
   readonly seed: number
-  /** Whether every process reaches every replica all the time. */
-  readonly isHealthy: boolean
   readonly steps: readonly Step[]
 }
 
-export interface ProgramSetting extends Pick<Program, 'isHealthy'> {
-  readonly changesMembers: boolean
-}
-
-const SOME = { minLength: 1, maxLength: 3 }
-
-const machine = fc.constantFrom(...MACHINES)
-
-/** A program keeps to a few maps and features, so that their calls meet (Groce et al., "Swarm Testing", 2012). */
-function callOf(maps: readonly MapName[], features: readonly (typeof FEATURES)[number][]): fc.Arbitrary<Call> {
-  const map = fc.constantFrom(...maps)
-  const way = fc.constantFrom<Way>('map', 'map', 'map', 'many', 'keyv', 'unstorage')
-  const others = features.includes('drop') ? [...features, 'note' as const] : features
-  return fc.oneof<fc.WeightedArbitrary<Call>[]>(
-    { weight: 8, arbitrary: fc.record({ kind: fc.constantFrom('set', 'set', 'get', 'get', 'delete'), map, way }) },
-    { weight: 4, arbitrary: fc.record({ kind: fc.constantFrom('update', 'slow-update'), map }) },
-    { weight: 1, arbitrary: fc.record({ kind: fc.constantFrom('set-brief', 'scan', 'clear'), map }) },
-    { weight: 4, arbitrary: fc.record({ kind: fc.constantFrom(...others) }) },
-  )
-}
-
-/** Every process still reaches every replica. */
-const nuisance = fc.oneof<fc.Arbitrary<Fault>[]>(
-  fc.record({ kind: fc.constant('slow'), from: machine, to: machine, delayMs: fc.constantFrom(5, 12, 30, 100) }),
-  fc.record({ kind: fc.constant('skew'), machine, aheadMs: fc.constantFrom(-200, -20, 20, 200) }),
-)
-
-const replica = fc.constantFrom(...REPLICAS)
-
-const failure = fc.oneof<fc.WeightedArbitrary<Fault>[]>(
-  { weight: 10, arbitrary: nuisance },
-  { weight: 10, arbitrary: fc.record({ kind: fc.constant('cut'), from: machine, to: machine }) },
-  { weight: 10, arbitrary: fc.record({ kind: fc.constantFrom('isolate', 'pause', 'crash', 'drain'), replica }) },
-  { weight: 10, arbitrary: fc.constant({ kind: 'heal' }) },
-  { weight: 1, arbitrary: fc.record({ kind: fc.constant('wipe'), replica }) },
-)
-
-/** In a healthy cluster the processes that make calls stay. */
-function membersOf(isHealthy: boolean): fc.Arbitrary<Fault> {
-  const ids = isHealthy
-    ? fc.subarray([...NEWCOMERS]).map((more) => [...REPLICAS, ...more])
-    : fc.subarray([...REPLICAS, ...NEWCOMERS], { minLength: 3 })
-  return fc.record({ kind: fc.constant('members'), ids })
-}
-
-/** Slow links and wrong clocks, with calls so close that they overlap; or also cuts, pauses, crashes, drains and a lost disk. */
-export function programs({ isHealthy, changesMembers }: ProgramSetting): fc.Arbitrary<Program> {
-  const afterMs = isHealthy ? fc.constantFrom(0, 1, 3, 6, 12, 40, 300) : fc.constantFrom(0, 2, 6, 20, 300, 1_500)
-  const maps = fc.array(fc.constantFrom<MapName>('plain', 'plain', 'plain', ...(Object.keys(MAPS) as MapName[])), SOME)
-  const features = fc.array(fc.constantFrom(...FEATURES.filter((kind) => !isHealthy || kind !== 'alter')), SOME)
-  return fc.noShrink(fc.tuple(fc.nat(1_000_000), maps, features)).chain(([seed, ...chosen]) => {
-    const step = fc.oneof<fc.WeightedArbitrary<Step>[]>(
-      { weight: 5, arbitrary: fc.record({ afterMs, by: machine, call: callOf(...chosen) }) },
-      { weight: 1, arbitrary: fc.record({ afterMs, fault: isHealthy ? nuisance : failure }) },
-      ...(changesMembers ? [{ weight: 1, arbitrary: fc.record({ afterMs, fault: membersOf(isHealthy) }) }] : []),
-    )
-    return fc.array(step, { maxLength: 50, size: 'max' }).map((steps) => ({ seed, isHealthy, steps }))
-  })
-}
+export const isHealthy = ({ faults }: Setting): boolean => faults !== 'failures'

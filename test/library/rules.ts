@@ -1,92 +1,40 @@
 /** Which returned values the manual allows. Each rule gives what it has found, as sentences. */
 import { isDeepStrictEqual } from 'node:util'
 import { QuorateError } from '../../src/index.ts'
-import { KEY } from './calls.ts'
-import type { Call, MapName, Program } from './programs.ts'
-import { isDropped, type Observed, type Recorded } from './run.ts'
-
-type Value = string | undefined
-
-/** A call on the key, against a map in one process. */
-interface KeyCall extends Pick<Recorded, 'beganAtMs' | 'endedAtMs'> {
-  /** Whether it may also not have happened. */
-  readonly isInDoubt: boolean
-  /** The value after it; `false` if it cannot have found this one. */
-  readonly apply: (value: Value) => Value | false
-}
-
-function keyCallOf({ call, name, outcome, result, beganAtMs, endedAtMs }: Recorded): KeyCall {
-  const isInDoubt = outcome !== 'ok'
-  const apply = (value: Value): Value | false => {
-    if (call.kind === 'get' || call.kind === 'scan') return value === result && value
-    if (call.kind === 'set' || call.kind === 'delete') return call.kind === 'set' ? name : undefined
-    const made = `${value ?? 'none'}+${name}`
-    return (isInDoubt || made === result) && made
-  }
-  return { beganAtMs, endedAtMs: isInDoubt ? Infinity : endedAtMs, isInDoubt, apply }
-}
-
-/** Whether an order that respects real time explains the calls (Wing and Gong, 1993). `isPossible` prunes values that nobody saw. */
-function hasOrder(calls: readonly KeyCall[], isPossible: (value: string) => boolean): boolean {
-  const failed = new Set<string>()
-  const search = (left: readonly number[], value: Value): boolean => {
-    if (left.every((at) => calls[at]?.isInDoubt === true)) return true
-    const state = `${left.join()} ${value}`
-    if (failed.has(state)) return false
-    failed.add(state)
-    const firstEndMs = Math.min(...left.map((at) => (calls[at] as KeyCall).endedAtMs))
-    return left.some((at) => {
-      const { beganAtMs, apply } = calls[at] as KeyCall
-      const next = beganAtMs <= firstEndMs && apply(value)
-      if (next === false || (next?.includes('+') === true && !isPossible(next))) return false
-      return search(
-        left.filter((other) => other !== at),
-        next,
-      )
-    })
-  }
-  return search([...calls.keys()], undefined)
-}
-
-function story(calls: readonly Recorded[]): string {
-  const lines = calls.map(({ by, call, name, beganAtMs, endedAtMs, outcome, result }) => {
-    const gave = call.kind === 'get' || typeof result === 'string' ? ` ${String(result)}` : ''
-    return `${beganAtMs.toFixed(1)} to ${endedAtMs.toFixed(1)} ms: ${by} ${call.kind} ${name}: ${outcome}${gave}`
-  })
-  return lines.join('\n')
-}
+import { hasCode, withoutRetries, type Observed, type Recorded } from './history.ts'
+import { isDropped, isLate, keyspaceOf } from './late-calls.ts'
+import * as late from './late-rules.ts'
+import { hasOrder, isRead, type Value } from './orders.ts'
+import { isHealthy, type Call, type MapName, type Program } from './programs.ts'
 
 /** A `clear` is a delete of the key, or a read that finds nothing. */
 function callsOn({ calls }: Observed, map: MapName): readonly Recorded[] {
-  return calls.flatMap((one) => {
-    const { call, outcome, result } = one
-    if (!('map' in call) || call.map !== map || call.kind === 'set-brief') return []
-    if (call.kind === 'get' || call.kind === 'scan') return outcome === 'ok' ? [one] : []
-    if (outcome === 'none') return []
+  return withoutRetries(calls).flatMap((one) => {
+    const { call, outcome, result, error } = one
+    if (('map' in call ? call.map : 'in' in call && call.in) !== map || call.kind === 'set-brief') return []
+    if (isRead(one)) return outcome === 'ok' ? [one] : []
+    if (outcome === 'none') return hasCode(error, 'QUORATE_CONDITION_FAILED') ? [one] : []
     if (call.kind !== 'clear') return [one]
     const as: Call = result === 0 ? { kind: 'scan', map } : { kind: 'delete', map, way: 'map' }
     return [{ ...one, call: as, result: undefined }]
   })
 }
 
-const isRead = ({ call }: Recorded): boolean => call.kind === 'get' || call.kind === 'scan'
-
+/** The key is the only one in its map that does not expire. */
 function lastOf({ maps }: Observed, map: MapName): Value {
-  return maps.get(map)?.['client']?.[KEY]
+  return Object.entries(maps.get(map)?.['client'] ?? {}).find(([key]) => key.startsWith('key'))?.[1]
 }
 
+/** With a leader, a write in doubt can still take effect after a `get`. */
 function ordered(observed: Observed, map: MapName, calls: readonly Recorded[]): readonly string[] {
-  const last = lastOf(observed, map)
-  const final: KeyCall = {
-    beganAtMs: Number.MAX_VALUE,
-    endedAtMs: Number.MAX_VALUE,
-    isInDoubt: false,
-    apply: (value) => value === last && value,
-  }
-  const seen = [last, ...calls.map(({ result }) => result)].filter((value) => typeof value === 'string')
-  const isSeen = (value: string): boolean => seen.some((one) => `${one}+`.startsWith(`${value}+`))
-  if (hasOrder([...calls.map(keyCallOf), final], isSeen)) return []
-  return [`no order of the calls on ${map} explains their values, and ${last} in the end:\n${story(calls)}`]
+  const [first] = calls
+  if (first === undefined) return []
+  const result = lastOf(observed, map)
+  const times = { beganAtMs: Number.MAX_VALUE, endedAtMs: Number.MAX_VALUE }
+  const last: Recorded = { ...first, call: { kind: 'scan', map }, outcome: 'ok', result, error: undefined, ...times }
+  const all = observed.maps.has(map) ? [...calls, last] : calls
+  if (hasOrder(all, { areReadsFinal: map === 'registers', sinceMs: observed.beganAtMs })) return []
+  return [`no order of the calls on ${map} explains their values${all === calls ? '' : `, and ${result} in the end`}`]
 }
 
 /** docs/guide/levels.md: the calls on a key of a CP map take effect one after the other, under any faults. */
@@ -95,7 +43,8 @@ function registersAreLinearizable(observed: Observed): readonly string[] {
 }
 
 /** docs/guide/levels.md: so do those of a default map while every process reaches every replica, except a `get` during a `set`. */
-function mapIsOrdered(observed: Observed): readonly string[] {
+function mapIsOrdered(observed: Observed, program: Program): readonly string[] {
+  if (!isHealthy(program)) return []
   const calls = callsOn(observed, 'plain')
   const sets = calls.filter(({ call }) => call.kind === 'set' || call.kind === 'delete')
   const isDuringSet = (get: Recorded): boolean =>
@@ -120,7 +69,7 @@ function readsAreFresh(observed: Observed): readonly string[] {
   }
   const stale = calls.filter((one) => isRead(one) && isStale(one.result, one.beganAtMs)).map(({ name }) => name)
   if (isStale(lastOf(observed, 'plain'), Infinity)) stale.push(`the last read, of ${lastOf(observed, 'plain')},`)
-  return stale.map((name) => `${name} misses a write that was acknowledged before it:\n${story(calls)}`)
+  return stale.map((name) => `${name} misses a write that was acknowledged before it`)
 }
 
 /** docs/guide/levels.md: at any level a write is replaced only by one that had seen it, and a session reads its own writes. */
@@ -158,18 +107,46 @@ function callsEnd({ calls }: Observed): readonly string[] {
   })
 }
 
-function noCallFails({ calls }: Observed): readonly string[] {
-  return calls.flatMap(({ by, call, error }) =>
-    error === undefined || (call.kind === 'note' && isDropped(error))
-      ? []
-      : [`${call.kind} by ${by}: ${(error as Error).message}`],
+/** Whether the manual lets this call fail although every replica is reachable. */
+function mayFail(one: Recorded, { calls, beganAtMs }: Observed, { steps, hasShortGrace }: Program): boolean {
+  const { call, error, first, source } = one
+  if (call.kind === 'note') return isDropped(error)
+  if (!isLate(call)) return false
+  if (call.kind === 'swap') return hasCode(error, 'QUORATE_CONDITION_FAILED')
+  if ('attempt' in call && call.attempt === 'hasty' && first === undefined) return true
+  // What was learnt from data that is gone.
+  if (beganAtMs > (source ?? first ?? one).beganAtMs) return true
+  if (call.kind.startsWith('own-')) return steps.some((step) => 'change' in step && step.change.kind === 'start-over')
+  if (!('attempt' in call) || (first === undefined && call.attempt !== 'named')) return false
+  // A replica remembers 16 replaced writes of a key, and none once it has given up the key or collected its tombstone.
+  const writes = calls.filter(
+    (other) => other.key === one.key && keyspaceIn(other.call) === keyspaceOf(call) && !isRead(other),
   )
+  const moves = steps.some((step) => 'change' in step && 'isAwaited' in step.change)
+  return one.outcome === 'unknown' && (writes.length > 16 || moves || hasShortGrace)
+}
+
+const keyspaceIn = (call: Call): string | undefined =>
+  'map' in call ? call.map : isLate(call) ? keyspaceOf(call) : undefined
+
+/** While every replica is reachable, and after all faults have healed. `handlesFit` reports refused handles. */
+function noCallFails(observed: Observed, program: Program): readonly string[] {
+  return observed.calls.flatMap((one) => {
+    const { by, call, name, error, isLast } = one
+    if (error === undefined || hasCode(error, 'QUORATE_KEYSPACE_MISMATCH')) return []
+    const isAllowed = !isLast && (!isHealthy(program) || mayFail(one, observed, program))
+    return isAllowed ? [] : [`${call.kind} ${name} by ${by}: ${(error as Error).message}`]
+  })
 }
 
 /** docs/reference/errors.md: with outcome `none` nothing was written. */
-function failedWritesStayAway({ calls, maps, tags, merged, notes }: Observed): readonly string[] {
+function failedWritesStayAway({ calls: attempts, maps, tags, merged, notes }: Observed): readonly string[] {
+  // The steps of other late calls write several keys, and have rules of their own.
+  const calls = withoutRetries(attempts).filter(
+    ({ call }) => !isLate(call) || call.kind === 'append' || call.kind === 'swap',
+  )
   const values = [
-    ...calls.map(({ result }) => result),
+    ...attempts.map(({ result }) => result),
     ...[...maps.values()].flatMap((views) => Object.values(views).flatMap((view) => Object.values(view))),
     ...merged,
     ...notes,
@@ -210,14 +187,14 @@ function tokensRise({ calls }: Observed): readonly string[] {
       (one.result === other.result || (one.endedAtMs < other.beganAtMs && Number(one.result) > Number(other.result)))
     )
   }
-  return locks.some((one) => locks.some((other) => isWrong(one, other))) ? [`tokens do not rise:\n${story(locks)}`] : []
+  return locks.some((one) => locks.some((other) => isWrong(one, other))) ? ['tokens do not rise'] : []
 }
 
 /** docs/guide/watching.md and docs/guide/maps.md: in the end readers and watchers agree, and expired values are gone for both. */
-function allAgree(observed: Observed): readonly string[] {
+function allAgree(observed: Observed, { keys: [key] }: Program): readonly string[] {
   return [...observed.maps].flatMap(([map, views]) => {
     const value = lastOf(observed, map)
-    const expected = value === undefined ? {} : { [KEY]: value }
+    const expected = value === undefined ? {} : { [key]: value }
     const wrong = Object.entries(views).filter(([, view]) => !isDeepStrictEqual(view, expected))
     return wrong.map(
       ([who, view]) => `${map} has ${JSON.stringify(expected)}, and the ${who} view ${JSON.stringify(view)}`,
@@ -230,7 +207,8 @@ function jobsRunOnce({ dues }: Observed): readonly string[] {
   return new Set(dues).size === dues.length ? [] : [`a due time has two runs: ${dues.join()}`]
 }
 
-const ALWAYS = [
+const RULES: Readonly<Record<string, (observed: Observed, program: Program) => readonly string[]>> = {
+  ...late,
   callsEnd,
   failedWritesStayAway,
   registersAreLinearizable,
@@ -242,8 +220,15 @@ const ALWAYS = [
   weakCallsLoseNothing,
   dropsAreExact,
   hitsAreCounted,
-]
+  noCallFails,
+  mapIsOrdered,
+}
 
-export function findings(observed: Observed, { isHealthy }: Program): readonly string[] {
-  return [...ALWAYS, ...(isHealthy ? [noCallFails, mapIsOrdered] : [])].flatMap((rule) => rule(observed))
+export interface Finding {
+  readonly rule: string
+  readonly text: string
+}
+
+export function findings(observed: Observed, program: Program): readonly Finding[] {
+  return Object.entries(RULES).flatMap(([rule, check]) => check(observed, program).map((text) => ({ rule, text })))
 }

@@ -1,189 +1,250 @@
 /** Runs a program on real nodes in a virtual world, and records what its callers see. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { once } from '../../src/adapters/schedule.ts'
-import { QuorateError, type ReplicatedMap } from '../../src/index.ts'
-import { runVirtual } from '../../src/tools/virtual/world.ts'
-import { Fleet, MACHINES, NEWCOMERS, type MachineName, type ReplicaId } from './fleet.ts'
-import { accountsIn, BRIEF_MS, carryOut, KEY, mapIn, mergedIn } from './calls.ts'
-import { MAPS, type Call, type Fault, type MapName, type Program } from './programs.ts'
+import { QuorateError, type MapOptions } from '../../src/index.ts'
+import type { VirtualWorld } from '../../src/tools/virtual/world.ts'
+import { accountsIn, BRIEF_MS, carryOut, mapIn, mergedIn, processOf, type Process } from './calls.ts'
+import { Fleet, REPLICAS, type MachineName, type ReplicaId } from './fleet.ts'
+import { hasCode, isOpen, type Happening, type Line, type Observed, type Recorded } from './history.ts'
+import { carryOutLate, isDropped, isLate, keyspaceOf, KEYSPACES, PATIENTLY } from './late-calls.ts'
+import { Mirror } from './mirror.ts'
+import { HANG_MS, Operator } from './operator.ts'
+import {
+  GRACE_MS,
+  isHealthy,
+  MAPS,
+  type Call,
+  type Change,
+  type Chore,
+  type LateCall,
+  type MapName,
+  type Program,
+  type Step,
+} from './programs.ts'
 
-/** Far beyond the time limit of any call. */
-const HANG_MS = 60_000
-/** A leader may have to be elected first. */
-const PATIENTLY = { timeoutMs: 30_000 }
+type Beginning = Pick<Recorded, 'by' | 'call' | 'name' | 'key'> & Partial<Pick<Recorded, 'source' | 'first' | 'isLast'>>
 
-export interface Recorded {
-  readonly by: MachineName
-  readonly call: Call
-  /** Unique. A `set` writes it, and an update appends it. */
-  readonly name: string
-  readonly beganAtMs: number
-  endedAtMs: number
-  /** `open` until it ends, and for good if its process was killed. */
-  outcome: 'ok' | 'none' | 'unknown' | 'open'
-  result?: unknown
-  error?: unknown
-  isKilled?: boolean
+/** One watcher runs all the time. The other is interrupted, and goes on from its cursor in any process. */
+interface Mirrors {
+  readonly live: Mirror
+  readonly resumed: Mirror
 }
 
-export interface Observed {
-  readonly calls: readonly Recorded[]
-  /** After all faults have healed: the entries of each map that was used, through two processes and as watchers know them. */
-  readonly maps: ReadonlyMap<MapName, Readonly<Record<string, Record<string, string>>>>
-  readonly count: number
-  readonly tags: ReadonlySet<string>
-  readonly accounts: readonly (number | undefined)[]
-  readonly merged: readonly string[]
-  readonly notes: readonly string[]
-  readonly hasLostDisk: boolean
-  /** The due times for which the scheduled job began. */
-  readonly dues: readonly number[]
-}
-
-/** Keeps a copy of a map from its changes, as a cache would. */
-class Mirror {
-  readonly entries = new Map<string, string>()
-  #cursor: string | undefined
-
-  /** Goes on from where it stopped. A watcher needs a quorum to begin, and only then outlasts faults. */
-  async follow(map: ReplicatedMap<string>, signal: AbortSignal): Promise<void> {
-    try {
-      await this.#follow(map, signal)
-    } catch (error) {
-      const isUnavailable = error instanceof QuorateError && error.code === 'QUORATE_UNAVAILABLE'
-      if (!isUnavailable || this.#cursor !== undefined) throw error
-      await this.follow(map, signal)
-    }
-  }
-
-  async #follow(map: ReplicatedMap<string>, signal: AbortSignal): Promise<void> {
-    for await (const change of map.changes({ signal, ...(this.#cursor !== undefined && { since: this.#cursor }) })) {
-      if (change.kind === 'gap') this.entries.clear()
-      else if (change.kind === 'set') this.entries.set(change.key, change.value)
-      else if (change.kind === 'delete') this.entries.delete(change.key)
-      this.#cursor = change.cursor
-    }
-  }
-}
-
-type Absence = 'crash' | 'drain' | 'wipe' | 'removed' | 'new'
+/** The most updates of a busy program. */
+const PUSHES_MAX = 400
+const PROGRAM_MS_MAX = 5 * HANG_MS
 
 class Run {
+  readonly #program: Program
   readonly #fleet: Fleet
+  readonly #operator: Operator
+  readonly #processes: Map<MachineName, Process>
+  readonly #lines: Line[]
+  /** Those of all lives of the data. */
   readonly #calls: Recorded[] = []
   readonly #dues: number[] = []
-  /** Replicas that are being restarted. */
-  readonly #away = new Map<ReplicaId, Promise<void>>()
-
   readonly #jobs = new Map<MachineName, ReturnType<typeof once>>()
-  readonly #pendingRequests: Promise<void>[] = []
-  /** Whether anything but a change of the members has happened. */
-  #hasFaults = false
-  #hasLostDisk = false
-  /** Whether a member that makes calls was left out of a target. It may take along what only it has, as a lost disk does. */
-  #hasLostMember = false
-  /** The last target. */
-  #members: readonly ReplicaId[] | undefined
+  readonly #mirrors = new Map<MapName, Mirrors>()
+  readonly #following: Promise<void>[] = []
+  /** Ends the watchers that are to be resumed. */
+  readonly #interrupt = new AbortController()
+  #lifeBeganAtMs = 0
+  #isBusy = false
+  #pushes = 0
+  /** Whether faults have ended for this life. A call of a paused process can still reach the point of its cut. */
+  #isHealed = false
 
-  constructor(fleet: Fleet) {
+  constructor(program: Program, fleet: Fleet, processes: Map<MachineName, Process>, lines: Line[]) {
+    this.#program = program
     this.#fleet = fleet
-    fleet.onRemoved = (id) => this.#keepAway(id, 'removed')
+    this.#processes = processes
+    this.#lines = lines
+    this.#operator = new Operator(fleet, (id) => this.#killed(id))
+    for (const call of this.#planned) {
+      if ('map' in call) this.#mirrors.set(call.map, { live: new Mirror(), resumed: new Mirror() })
+    }
   }
 
-  async play({ steps }: Program): Promise<Observed> {
-    const client = this.#fleet.store('client')
-    const names = [...new Set(steps.flatMap((step) => ('call' in step && 'map' in step.call ? [step.call.map] : [])))]
-    await Promise.all([...names, 'plain' as const].map((name) => mapIn(client, name).get(KEY)))
-    const [interrupt, end] = [new AbortController(), new AbortController()]
-    const mirrors = names.map((name) => ({ name, map: mapIn(client, name), live: new Mirror(), resumed: new Mirror() }))
-    const following = mirrors.flatMap(({ map, live, resumed }) => [
-      live.follow(map, end.signal),
-      resumed.follow(map, interrupt.signal),
-    ])
-    for (const [index, step] of steps.entries()) {
+  async play(): Promise<readonly Observed[]> {
+    const lives: Observed[] = []
+    const end = new AbortController()
+    await this.#beginLife()
+    for (const [name, { live, resumed }] of this.#mirrors) {
+      const map = mapIn(this.#fleet.store('client'), name)
+      this.#watch(live.follow(map, end.signal))
+      this.#watch(resumed.follow(map, this.#interrupt.signal))
+    }
+    for (const step of this.#program.steps) {
       if (step.afterMs > 0) await sleep(step.afterMs)
-      if ('fault' in step) this.#strike(step.fault)
-      else this.#begin(step.by, step.call, `v${index}`)
+      if ('change' in step && step.change.kind === 'start-over') lives.push(await this.#endLife())
+      await this.#take(step)
     }
-    await sleep(300)
-    interrupt.abort()
-    await this.#settle(names)
-    const [read, observed] = [await Promise.all(names.map((name) => this.#entries(name))), await this.#observe()]
-    following.push(...mirrors.map(({ map, resumed }) => resumed.follow(map, end.signal)))
-    await sleep(2_000)
+    lives.push(await this.#endLife())
     end.abort()
-    await Promise.all(following)
-    const maps = mirrors.map(({ name, live, resumed }, at) => {
-      const watched = { live: Object.fromEntries(live.entries), resumed: Object.fromEntries(resumed.entries) }
-      return [name, { ...read[at], ...watched }] as const
-    })
-    return { ...observed, maps: new Map(maps) }
+    await Promise.all(this.#following)
+    return lives
   }
 
-  /** Heals all faults, and waits until calls have ended, hints are delivered and brief values have expired. */
-  async #settle(names: readonly MapName[]): Promise<void> {
-    const { world } = this.#fleet
-    for (const job of this.#jobs.values()) void job.close()
-    this.#heal()
-    await this.#reachMembers()
-    const isOpen = ({ outcome, isKilled }: Recorded): boolean => outcome === 'open' && isKilled !== true
-    const hasHints = (id: ReplicaId): boolean =>
-      Object.values(this.#fleet.node(id).health().hintBytes).some((bytes) => bytes > 0)
-    const isBusy = (): boolean => this.#calls.some(isOpen) || this.#fleet.ids.some(hasHints)
-    for (const endMs = world.elapsedMs + HANG_MS; isBusy() && world.elapsedMs < endMs;) await sleep(50)
-    await this.#fleet.whole()
-    await sleep(this.#has('set-brief') ? BRIEF_MS + 500 : 500)
-    // Writes that failed below their level are settled by a read of all replicas.
-    for (const name of names.filter((one) => !('mode' in MAPS[one]))) {
-      await mapIn(this.#fleet.store('client'), name).get(KEY, { level: 'all' })
+  get #planned(): readonly Call[] {
+    return this.#program.steps.flatMap((step) => ('call' in step ? [step.call] : []))
+  }
+
+  get #life(): readonly Recorded[] {
+    return this.#calls.filter(({ beganAtMs }) => beganAtMs >= this.#lifeBeganAtMs)
+  }
+
+  /** Its error is thrown when the program ends. */
+  #watch(following: Promise<void>): void {
+    this.#following.push(following)
+    following.catch(() => {})
+  }
+
+  /** Registers the keyspaces, so that handles can leave out their options. */
+  async #beginLife(): Promise<void> {
+    this.#lifeBeganAtMs = this.#fleet.world.elapsedMs
+    this.#isHealed = false
+    const used = this.#planned.flatMap((call) => ('map' in call ? [call.map] : isLate(call) ? [keyspaceOf(call)] : []))
+    const names = new Set(['plain', ...used, ...(this.#program.isBusy ? ['lists'] : [])])
+    const keyspaces = Object.entries({ ...MAPS, ...KEYSPACES }).filter(([name]) => names.has(name))
+    const store = this.#fleet.store('a')
+    await Promise.all(keyspaces.map(([name, options]) => store.map(name, options as MapOptions).get('none', PATIENTLY)))
+    this.#isBusy = this.#program.isBusy
+    if (this.#isBusy) void this.#keepBusy()
+  }
+
+  async #take(step: Step): Promise<void> {
+    if ('call' in step) return this.#call(step.by, step.call, step.name)
+    if ('chore' in step && step.chore.kind === 'retry') return this.#retry(step.by, step.chore.of)
+    const line: Happening = { step, beganAtMs: this.#fleet.world.elapsedMs }
+    this.#lines.push(line)
+    if ('fault' in step) this.#operator.strike(step.fault)
+    else if ('chore' in step) this.#doChore(step.by, step.chore)
+    else await this.#change(step.change, line)
+  }
+
+  async #change(change: Change, line: Happening): Promise<void> {
+    if (change.kind === 'rest') return sleep(change.forMs)
+    if (change.kind === 'restart') {
+      this.#isBusy = false
+      await this.#until(() => !this.#calls.some(isOpen))
+      await this.#operator.restart(change.ids)
+      this.#isBusy = this.#program.isBusy
+    } else if (change.kind === 'start-over') {
+      await this.#operator.restart(this.#fleet.ids)
+      await this.#beginLife()
+    } else {
+      const request = this.#operator.request(change).then((error) => (line.error = error))
+      if (change.isAwaited) await request
     }
   }
 
-  /** Earlier wishes have ended by then, so this one is the last. */
-  async #reachMembers(): Promise<void> {
-    const members = this.#members
-    if (members !== undefined) {
-      await Promise.all(this.#pendingRequests)
-      const reach = (): Promise<void> => this.#fleet.store('client').setMembers(members, { timeoutMs: HANG_MS })
-      await reach().catch(async (error: unknown) => {
-        // The manual refuses to remove members that may have the only copies and cannot be reached. Links take time to come back.
-        if (!this.#hasFaults || !String(error).includes('may be on none of the members that are left')) throw error
-        await this.#fleet.linked(() => this.#fleet.ids.filter((id) => !this.#away.has(id)))
-        await reach()
+  #isUp(by: MachineName): boolean {
+    return by === 'client' || this.#operator.isUp(by)
+  }
+
+  /** From a timer of that machine, so that a process which is paused does nothing. */
+  #on(by: MachineName, work: (process: Process) => void): void {
+    this.#fleet.world.machine(by).run(() => setImmediate(() => work(this.#processes.get(by) as Process)))
+  }
+
+  #doChore(by: MachineName, chore: Chore): void {
+    if (!this.#isUp(by)) return
+    if (chore.kind === 'reopen')
+      this.#on(by, ({ store }) => this.#processes.set(by, processOf(store, this.#program, chore.options)))
+    if (chore.kind !== 'resume') return
+    this.#on(by, ({ store }) => {
+      const moment = new AbortController()
+      setTimeout(() => moment.abort(), 100)
+      const following = this.#mirrors.get(chore.map)?.resumed.followOnce(mapIn(store, chore.map), moment.signal)
+      // The process can be killed before its watcher ends, so only a failure is waited for.
+      following?.catch((error: Error) => {
+        const isExcused = !isHealthy(this.#program) && error instanceof QuorateError
+        if (!isExcused && !hasCode(error, 'QUORATE_CLOSED')) this.#watch(Promise.reject(error))
       })
-      // Those that were removed hear of it.
-      await sleep(3_000)
+    })
+  }
+
+  /** A call whose source has nothing for it yet is left out, except a `put`, which is then blind. */
+  #call(by: MachineName, call: Call, name: string, isLast = false): void {
+    const { keys } = this.#program
+    const isOnFirst = !isLate(call) || keyspaceOf(call) in MAPS || call.kind === 'visit'
+    for (const key of isOnFirst ? [keys[0]] : keys) {
+      if (call.kind === 'claim' || call.kind === 'check') {
+        const claim = call.kind === 'check' ? call.of : name
+        for (const seat of [1, 2]) this.#begin({ by, call, name, key: `${key}/${claim}/${seat}`, isLast })
+        continue
+      }
+      const of = 'of' in call ? call.of : undefined
+      const source = this.#calls.find((one) => one.name === of && one.key === key && one.outcome === 'ok')
+      if (of === undefined || source !== undefined) this.#begin({ by, call, name, key, source, isLast })
+      else if (call.kind === 'put')
+        this.#begin({ by, call: { kind: 'put', in: call.in, attempt: call.attempt }, name, key })
     }
-    while (this.#away.size > 0) await Promise.all(this.#away.values())
   }
 
-  #setMembers(ids: readonly ReplicaId[]): void {
-    const client = this.#fleet.store('client')
-    this.#members = ids
-    this.#hasLostMember ||= MACHINES.some((name) => name !== 'client' && !ids.includes(name))
-    for (const id of ids.filter((one) => !this.#fleet.ids.includes(one))) this.#keepAway(id, 'new')
-    const wish = this.#fleet.world.machine('client').run(() => client.setMembers(ids, { timeoutMs: 2_000 }))
-    this.#pendingRequests.push(
-      wish.catch((error: unknown) => {
-        if (!(error instanceof QuorateError)) throw error
-      }),
-    )
+  #retry(by: MachineName, of: string): void {
+    const firsts = this.#calls.filter(({ name, operation, first }) => name === of && operation && !first)
+    for (const first of firsts)
+      this.#begin({ by, call: first.call, name: of, key: first.key, source: first.source, first })
   }
 
-  #keepAway(id: ReplicaId, how: Absence): void {
-    if (this.#away.has(id)) return
-    // The client's machine never crashes.
-    const back = this.#fleet.world
-      .machine('client')
-      .run(() => (how === 'new' ? this.#fleet.open(id) : this.#restart(id, how)))
-    this.#away.set(
-      id,
-      back.finally(() => this.#away.delete(id)),
-    )
+  #begin({ by, call, name, key, source, first, isLast = false }: Beginning): Recorded | undefined {
+    const { world } = this.#fleet
+    const isOwn = (one: Pick<Recorded, 'call' | 'key'>): boolean => one.call.kind.startsWith('own-') && one.key === key
+    const before = isOwn({ call, key }) ? this.#calls.findLast(isOwn) : undefined
+    // The calls of a session follow each other.
+    if (!this.#isUp(by) || (before !== undefined && isOpen(before))) return undefined
+    const times = { beganAtMs: world.elapsedMs, endedAtMs: Infinity }
+    const recorded: Recorded = { by, call, name, key, source, first, isLast, ...times, outcome: 'open' }
+    if (before?.session !== undefined) recorded.session = before.session
+    this.#calls.push(recorded)
+    this.#lines.push(recorded)
+    const ended = (how: Partial<Recorded>): void => {
+      if (recorded.isKilled !== true) Object.assign(recorded, how, { endedAtMs: world.elapsedMs })
+    }
+    const failed = (error: unknown): void => {
+      const known = error instanceof QuorateError ? error : undefined
+      ended({
+        error,
+        outcome: known?.outcome === 'none' ? 'none' : 'unknown',
+        operation: recorded.operation ?? known?.operation,
+      })
+    }
+    const cutOff = (): void =>
+      void (by !== 'client' && !this.#isHealed && this.#operator.strike({ kind: 'isolate', replica: by }))
+    this.#on(by, (process) => {
+      if (call.kind === 'job') this.#schedule(by)
+      const made = isLate(call) ? carryOutLate(process, call, recorded, cutOff) : carryOut(process, call, recorded)
+      void made.then((result) => ended({ result, outcome: 'ok' }), failed)
+    })
+    return recorded
   }
 
-  #has(...kinds: readonly Call['kind'][]): boolean {
-    return this.#calls.some(({ call }) => kinds.includes(call.kind))
+  /** Each node has an update of each list under way while it sees keys move, and for a moment after. */
+  async #keepBusy(): Promise<void> {
+    const { world } = this.#fleet
+    const writers = REPLICAS.flatMap((by) => this.#program.keys.map((key) => ({ by, key })))
+    const last: (Recorded | undefined)[] = []
+    const seesMove = (id: ReplicaId): boolean =>
+      this.#isUp(id) &&
+      this.#fleet
+        .node(id)
+        .members()
+        .some(({ joins }) => joins === 'moving' || joins === 'leaving')
+    for (let untilMs = 0; this.#pushes < PUSHES_MAX; await sleep(world.elapsedMs < untilMs ? 2 : 25)) {
+      if (this.#isBusy && seesMove('a')) untilMs = world.elapsedMs + 40
+      if (!this.#isBusy || world.elapsedMs >= untilMs) continue
+      for (const [at, writer] of writers.entries()) {
+        if (last[at]?.outcome !== 'open')
+          last[at] = this.#begin({ ...writer, call: { kind: 'push' }, name: `p${this.#pushes++}` })
+      }
+    }
+  }
+
+  #killed(id: ReplicaId): void {
+    this.#jobs.delete(id)
+    const killed = { isKilled: true, endedAtMs: this.#fleet.world.elapsedMs }
+    for (const call of this.#calls) if (call.by === id && isOpen(call)) Object.assign(call, killed)
   }
 
   #schedule(name: MachineName): void {
@@ -192,70 +253,65 @@ class Run {
       this.#jobs.set(name, once(this.#fleet.store(name), 'job', { every: 700, onError: () => {} }, job))
   }
 
-  #begin(by: MachineName, call: Call, name: string): void {
+  #has(...kinds: readonly Call['kind'][]): boolean {
+    return this.#life.some(({ call }) => kinds.includes(call.kind))
+  }
+
+  async #until(holds: () => boolean | Promise<boolean>, forMs = HANG_MS): Promise<void> {
     const { world } = this.#fleet
-    if (by !== 'client' && this.#away.has(by)) return
-    const recorded: Recorded = { by, call, name, beganAtMs: world.elapsedMs, endedAtMs: Infinity, outcome: 'open' }
-    this.#calls.push(recorded)
-    const ended = (how: Partial<Recorded>): void => {
-      if (recorded.isKilled !== true) Object.assign(recorded, how, { endedAtMs: world.elapsedMs })
-    }
-    const failed = (error: unknown): void => {
-      ended({ error, outcome: error instanceof QuorateError && error.outcome === 'none' ? 'none' : 'unknown' })
-    }
-    // From a timer of that machine, so that a process which is paused makes no call.
-    const made = (): void => {
-      if (call.kind === 'job') this.#schedule(by)
-      void carryOut(this.#fleet.store(by), call, name).then((result) => ended({ result, outcome: 'ok' }), failed)
-    }
-    world.machine(by).run(() => setImmediate(made))
+    for (const endMs = world.elapsedMs + forMs; !(await holds()) && world.elapsedMs < endMs;) await sleep(50)
   }
 
-  #strike(fault: Fault): void {
-    const { world } = this.#fleet
-    this.#hasFaults ||= fault.kind !== 'members'
-    switch (fault.kind) {
-      case 'slow':
-        return world.network.slow(fault)
-      case 'skew':
-        return world.machine(fault.machine).clock.setOffset(fault.aheadMs)
-      case 'cut':
-        return world.network.cut(fault)
-      case 'isolate':
-        return world.network.partition(
-          [fault.replica],
-          [...MACHINES, ...NEWCOMERS].filter((name) => name !== fault.replica),
-        )
-      case 'pause':
-        return world.machine(fault.replica).pause()
-      case 'heal':
-        return this.#heal()
-      case 'members':
-        return this.#setMembers(fault.ids)
-      default:
-        return this.#keepAway(fault.replica, fault.kind)
+  async #endLife(): Promise<Observed> {
+    await sleep(300)
+    this.#interrupt.abort()
+    await this.#settle()
+    await this.#readLast()
+    const mirrors = [...this.#mirrors]
+    const [read, observed] = [await Promise.all(mirrors.map(([name]) => this.#entries(name))), await this.#observe()]
+    const end = new AbortController()
+    for (const [name, { resumed }] of mirrors) {
+      this.#watch(resumed.follow(mapIn(this.#fleet.store('client'), name), end.signal))
+    }
+    if (mirrors.length > 0) await sleep(2_000)
+    end.abort()
+    const maps = mirrors.map(([name, { live, resumed }], at) => {
+      const watched = { live: Object.fromEntries(live.entries), resumed: Object.fromEntries(resumed.entries) }
+      return [name, { ...read[at], ...watched }] as const
+    })
+    return { ...observed, maps: new Map(maps) }
+  }
+
+  /** Heals all faults, and waits until calls have ended, hints are delivered and brief values have expired. */
+  async #settle(): Promise<void> {
+    for (const job of this.#jobs.values()) void job.close()
+    this.#jobs.clear()
+    this.#isHealed = true
+    await this.#operator.mend()
+    this.#isBusy = false
+    const hasHints = (id: ReplicaId): boolean =>
+      Object.values(this.#fleet.node(id).health().hintBytes).some((bytes) => bytes > 0)
+    await this.#until(() => !this.#calls.some(isOpen) && !this.#fleet.ids.some(hasHints))
+    await this.#fleet.whole()
+    await sleep(this.#has('set-brief') ? BRIEF_MS + 500 : 500)
+    // Writes that failed below their level are settled by a read of all replicas.
+    for (const name of [...this.#mirrors.keys()].filter((one) => !('mode' in MAPS[one]))) {
+      await mapIn(this.#fleet.store('client'), name).get(this.#program.keys[0], { level: 'all' })
     }
   }
 
-  async #restart(id: ReplicaId, how: Absence): Promise<void> {
-    const machine = this.#fleet.world.machine(id)
-    if (how === 'drain') await machine.run(() => this.#fleet.node(id).drain())
-    // A call that the drain has ended may still be on its way to the caller.
-    await sleep(how === 'drain' || how === 'removed' ? 50 : 0)
-    machine.crash()
-    this.#jobs.delete(id)
-    // A write at `quorum` survives the loss of one disk.
-    if (how === 'wipe' && !this.#hasLostDisk) machine.disk.remove('data')
-    if (how === 'removed') this.#fleet.forget(id)
-    this.#hasLostDisk ||= how === 'wipe'
-    for (const call of this.#calls) if (call.by === id && call.outcome === 'open') call.isKilled = true
-    await sleep(200)
-    await this.#fleet.open(id)
-  }
-
-  #heal(): void {
-    this.#fleet.world.network.heal()
-    for (const id of this.#fleet.ids) this.#fleet.world.machine(id).resume()
+  /** Reads what late calls have written. A claim is read through the node that made it, which may have the only copy. */
+  async #readLast(): Promise<void> {
+    const reads = new Map<string, readonly [MachineName, LateCall]>()
+    for (const { by, call, name } of this.#life) {
+      if (call.kind === 'pay') reads.set('paid', ['client', { kind: 'balance' }])
+      if (call.kind === 'push') reads.set('lists', ['client', { kind: 'list' }])
+      if (call.kind === 'claim') reads.set(name, [by, { kind: 'check', of: name }])
+      if (call.kind === 'put') reads.set(call.in, ['client', { kind: 'read', in: call.in }])
+      if (call.kind === 'append' || call.kind === 'swap') reads.set(call.in, ['client', { kind: 'look', in: call.in }])
+    }
+    for (const [by, call] of reads.values()) this.#call(by, call, 'last', true)
+    await this.#until(() => !this.#calls.some(isOpen))
   }
 
   async #entries(name: MapName): Promise<Record<string, Record<string, string>>> {
@@ -264,29 +320,47 @@ class Run {
     return { client: await through('client'), node: await through('b') }
   }
 
+  /** A keyspace that was registered while the cluster grew can take another move. */
+  async #copies(): Promise<Observed['copies']> {
+    const altered = new Set(
+      this.#program.steps.flatMap((step) =>
+        'change' in step && step.change.kind === 'alter' && 'n' in step.change.options ? [step.change.keyspace] : [],
+      ),
+    )
+    let copies: Observed['copies'] = {}
+    const haveGrown = async (): Promise<boolean> => {
+      const all = await this.#fleet.store('client').listKeyspaces(PATIENTLY)
+      const own = all.filter(({ name, leader }) => leader !== true && !altered.has(name))
+      copies = Object.fromEntries(own.map(({ name, n }) => [name, n]))
+      return own.every(({ n }) => n >= 3)
+    }
+    await this.#until(haveGrown, 15_000)
+    return copies
+  }
+
   async #observe(): Promise<Omit<Observed, 'maps'>> {
     const client = this.#fleet.store('client')
+    const [key] = this.#program.keys
     const all = { level: 'all' }
     const has = this.#has.bind(this)
     // A handle that was made before its process has heard of a drop fails.
     const notes = (): Promise<string[]> => listOf(client.map('notes').keys(all))
     return {
-      calls: this.#calls,
+      beganAtMs: this.#lifeBeganAtMs,
+      calls: this.#life,
       accounts: has('transfer') ? await accountsIn(client).transact(['from', 'to'], () => {}, PATIENTLY) : [],
-      count: has('count') ? await client.map('counts', { type: 'counter' }).get(KEY, all) : 0,
-      tags: has('tag', 'tag-many') ? await client.map<string>('tags', { type: 'set' }).get(KEY, all) : new Set(),
-      merged: has('merge') ? ((await mergedIn(client).get(KEY, all)) ?? []) : [],
+      count: has('count') ? await client.map('counts', { type: 'counter' }).get(key, all) : 0,
+      tags: has('tag', 'tag-many') ? await client.map<string>('tags', { type: 'set' }).get(key, all) : new Set(),
+      merged: has('merge') ? ((await mergedIn(client).get(key, all)) ?? []) : [],
       notes: has('note')
         ? await notes().catch((error: Error) => (isDropped(error) ? notes() : Promise.reject(error)))
         : [],
-      hasLostDisk: this.#hasLostDisk || this.#hasLostMember,
-      dues: this.#dues,
+      copies: await this.#copies(),
+      hasLostDisk: this.#operator.hasLostDisk,
+      losses: this.#operator.losses,
+      dues: this.#dues.splice(0),
     }
   }
-}
-
-export function isDropped(error: unknown): boolean {
-  return error instanceof QuorateError && error.code === 'QUORATE_KEYSPACE_DROPPED'
 }
 
 async function listOf<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
@@ -295,9 +369,17 @@ async function listOf<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
   return list
 }
 
-export function run(program: Program): Promise<Observed> {
-  return runVirtual({ seed: program.seed }, async (world) => {
-    world.network.setLatency({ minMs: 0.2, maxMs: 9 })
-    return new Run(await Fleet.start(world)).play(program)
+/** @param lines gets each call and step as it begins, so that they can be printed if the program cannot end */
+export async function run(program: Program, world: VirtualWorld, lines: Line[]): Promise<readonly Observed[]> {
+  const { founders, isInMemory, hasShortGrace, handles } = program
+  const processes = new Map<MachineName, Process>()
+  world.network.setLatency({ minMs: 0.2, maxMs: 9 })
+  const fleet = await Fleet.start(world, {
+    founders,
+    isInMemory,
+    options: hasShortGrace ? { horizonMs: GRACE_MS, hintAgeMsMax: GRACE_MS / 2 } : {},
+    onOpened: (name, store) => processes.set(name, processOf(store, program, handles)),
   })
+  const overdue = sleep(PROGRAM_MS_MAX).then(() => Promise.reject(new Error('the program does not end')))
+  return Promise.race([new Run(program, fleet, processes, lines).play(), overdue])
 }

@@ -1,6 +1,6 @@
 /**
- * `npm run sim`: `quorate sim` from the sources, with one more profile. `library` runs the model of the public API, which needs
- * fast-check and so is not in the package.
+ * `npm run sim`: `quorate sim` from the sources, with one more profile. `library` runs the model of the public API, which is
+ * not in the package.
  */
 import { randomInt } from 'node:crypto'
 import { availableParallelism } from 'node:os'
@@ -8,6 +8,7 @@ import type { Command, Input } from '../../src/cli/terminal/command.ts'
 import type { Output } from '../../src/cli/terminal/output.ts'
 import { runInPool } from '../../src/tools/processes/pool.ts'
 import { runScript } from '../script.ts'
+import type { Question } from './sim-process.ts'
 
 const WHOLE = { min: 1, max: 10 ** 15 - 1 }
 
@@ -21,6 +22,7 @@ const library: Command = {
     seed: { value: 'N', help: 'seed of the first program; each further one adds 1. Random by default' },
     runs: { value: 'N', help: 'number of programs, 1 by default' },
     workers: { value: 'N', help: 'number of processes; one for each core by default' },
+    whole: { help: 'print programs that break a rule as they were drawn, without shrinking them' },
   },
   notes: 'The command exits with 1 if a program breaks a rule of the manual, and prints it shrunk.',
   examples: ['npm run sim -- --profile library --runs 200'],
@@ -36,8 +38,9 @@ async function search(input: Input, output: Output): Promise<void> {
   const startedAtMs = performance.now()
   let ended = 0
   await runInPool(seedsFrom(first, runs), pool, async (seed, worker) => {
+    const question: Question = { seed, shrinks: !input.flag('whole') }
     // A worker that dies, as by an unhandled rejection, is a finding of its seed.
-    const found = (await worker.ask(seed).catch((error: Error) => error.message)) as string | undefined
+    const found = (await worker.ask(question).catch((error: Error) => error.message)) as string | undefined
     if (found !== undefined) findings.push({ seed, found })
     if (found !== undefined && !output.json) output.print(undefined, `seed ${seed}: ${found}`)
     output.progress(`${++ended} of ${runs} programs, ${findings.length} with findings`)

@@ -44,6 +44,24 @@ describe('two watchers of the same keys in one process', () => {
       for (const values of watchers) expect(values).toEqual(['light', 'dark'])
     }))
 
+  test('after a gap: one that had fallen behind does not get what the other has read before it', () =>
+    inFleet(async (fleet) => {
+      const map = fleet.store('client').map<string>('flags')
+      await map.set('mode', 'light', { level: 'all' })
+      const [ahead, behind] = [map.watch()[Symbol.asyncIterator](), map.watch()[Symbol.asyncIterator]()]
+      await Promise.all([ahead.next(), behind.next()])
+      await map.set('mode', 'dim', { level: 'all' })
+      await sleep(500)
+      await ahead.next()
+      fleet.world.network.partition(['client'], [...REPLICAS])
+      await restart(fleet, REPLICAS)
+      await fleet.node('a').map<string>('flags').set('mode', 'dark')
+      fleet.world.network.heal()
+      await fleet.whole()
+      await sleep(1_000)
+      expect((await behind.next()).value).toMatchObject({ value: 'dark' })
+    }))
+
   test.for(Object.entries(MAPS))('of a value that expires in the map %s: both get the delete', ([name, options]) =>
     inFleet(async (fleet) => {
       const map = fleet.store('client').map<string>(name, options)

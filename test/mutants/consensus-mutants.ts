@@ -176,8 +176,8 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
   {
     name: 'released-ballot-used',
     file: 'core/registers/reservations.ts',
-    before: 'this.take(reservation)\n',
-    after: '',
+    before: 'this.take(reservation)\n      release(',
+    after: 'release(',
     breaks: 'a released ballot is not proposed again',
     tests: RESERVED,
   },
@@ -256,17 +256,9 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
   {
     name: 'read-counts-recovered-state',
     file: 'core/registers/register-read.ts',
-    before: 'return !hasFloor && ',
-    after: 'return ',
+    before: ' && this.#areOwnVotes()',
+    after: '',
     breaks: 'a state that an acceptor received in recovery does not count as accepted',
-    tests: READER,
-  },
-  {
-    name: 'read-trusts-older-replicas',
-    file: 'core/registers/register-read.ts',
-    before: '(view.features & FEATURES.reservations) !== 0',
-    after: 'true',
-    breaks: 'a read ignores later promises only if all replicas report their floors',
     tests: READER,
   },
   {

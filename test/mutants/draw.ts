@@ -6,10 +6,7 @@ import { createHash } from 'node:crypto'
 import { readdirSync, readFileSync } from 'node:fs'
 import path from 'node:path'
 import { parseSync, Visitor, type Expression, type Span } from 'oxc-parser'
-
-/** Below `src`. */
-const DRAWN_FROM =
-  /^(core\/(leader|registers|elections|watch|fast-path)\/|runtime\/(fast-path|access)\/|runtime\/storage\/disk\/(commit-log|group-commit|dirty-keys|level-save)|core\/model\/options\/rights).*\.ts$/
+import type { Area } from './areas.ts'
 
 export interface Drawn extends Span {
   readonly name: string
@@ -24,22 +21,26 @@ export interface Drawn extends Span {
 
 const BOUNDS: Readonly<Record<string, string>> = { '<': '<=', '<=': '<', '>': '>=', '>=': '>' }
 
-function placesIn(file: string, text: string): Drawn[] {
+const CHECK = /^(invariant|checkCounter|checkBallots)\(/
+
+function hashOf(text: string): string {
+  return createHash('sha256').update(text).digest('hex').slice(0, 8)
+}
+
+function placesIn(file: string, text: string, mayUnsetFields: boolean): Drawn[] {
   const places: Drawn[] = []
+  const spared: Span[] = []
   const seen = new Map<string, number>()
   const code = ({ start, end }: Span): string => text.slice(start, end)
   const add = ({ start, end }: Span, how: string, switched: (name: string) => string): void => {
     const change = `${code({ start, end }).replaceAll(/\s+/g, ' ')} → ${how}`
     seen.set(change, (seen.get(change) ?? 0) + 1)
-    const name = createHash('sha256')
-      .update(`${file} ${change} ${seen.get(change)}`)
-      .digest('hex')
-      .slice(0, 8)
+    const name = hashOf(`${file} ${change} ${seen.get(change)}`)
     const line = text.slice(0, start).split('\n').length
     places.push({ name, file, line, start, end, change, switched: switched(`'${name}'`) })
   }
   const fix = (test: Expression, value: boolean): void =>
-    add(test, `${value}`, (name) => `mutate(${name}, Boolean(${code(test)}), ${value})`)
+    add(test, `${value}`, (name) => `mutate(${name}, (${code(test)}), ${value})`)
   const branch = ({ test }: { readonly test: Expression }): void => [true, false].forEach((value) => fix(test, value))
   new Visitor({
     IfStatement: branch,
@@ -54,25 +55,42 @@ function placesIn(file: string, text: string): Drawn[] {
       if (other !== undefined)
         add(node, other, (name) => `applyBound(${both(name)}, ${code(node.left)}, ${code(node.right)})`)
     },
+    MethodDefinition: ({ kind, value }) => {
+      if (kind !== 'constructor' || mayUnsetFields) return
+      spared.push(...(value.body?.body ?? []).filter((node) => /^this\.#?\w+ = /.test(code(node))))
+    },
     ExpressionStatement: (node) => {
+      if (CHECK.test(code(node))) spared.push(node)
       if (!code(node).startsWith('super('))
         add(node, 'nothing', (name) => `{ if (mutate(${name}, true, false)) ${code(node)} }`)
     },
   }).visit(parseSync(file, text).program)
-  return places
+  return places.filter((place) => !spared.some(({ start, end }) => start <= place.start && place.end <= end))
 }
 
-/** The places whose names come first, without those that overlap an earlier one. */
-export function draw(tree: string, count: number): readonly Drawn[] {
-  const source = path.join(tree, 'src')
-  const names = readdirSync(source, { recursive: true, encoding: 'utf8' }).map((name) => name.replaceAll('\\', '/'))
-  const files = names.filter((file) => DRAWN_FROM.test(file))
-  const places = files.flatMap((file) => placesIn(file, readFileSync(path.join(source, file), 'utf8')))
+/** Every place of the area. A check of an invariant changes nothing while the rest is right, so it is none. */
+function placesOf(tree: string, { sources, isLenient }: Area): readonly Drawn[] {
+  const folder = path.join(tree, 'src')
+  const names = readdirSync(folder, { recursive: true, encoding: 'utf8' }).map((name) => name.replaceAll('\\', '/'))
+  return sources.flatMap(({ files, lines = /^/ }) =>
+    names
+      .filter((file) => files.test(file))
+      .flatMap((file) => {
+        const text = readFileSync(path.join(folder, file), 'utf8')
+        const textOfLines = text.split('\n')
+        return placesIn(file, text, isLenient === true).filter(({ line }) => lines.test(textOfLines[line - 1] ?? ''))
+      }),
+  )
+}
+
+/** The places that come first in the seed's order, without those that overlap an earlier one. Seed 0 orders by name. */
+export function draw(tree: string, area: Area, seed = 0): readonly Drawn[] {
+  const turnOf = ({ name }: Drawn): string => (seed === 0 ? name : hashOf(`${seed} ${name}`))
   const sample: Drawn[] = []
-  for (const place of places.toSorted((a, b) => (a.name < b.name ? -1 : 1))) {
+  for (const place of placesOf(tree, area).toSorted((a, b) => (turnOf(a) < turnOf(b) ? -1 : 1))) {
     const overlaps = ({ file, start, end }: Drawn): boolean =>
       file === place.file && start < place.end && place.start < end
-    if (sample.length < count && !sample.some(overlaps)) sample.push(place)
+    if (sample.length < area.count && !sample.some(overlaps)) sample.push(place)
   }
   return sample
 }

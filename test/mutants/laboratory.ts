@@ -7,6 +7,7 @@ import { once } from 'node:events'
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
+import type { Area } from './areas.ts'
 import { mutated, type Mutant } from './mutant.ts'
 import { withSwitches, type Drawn } from './draw.ts'
 import type { Order, Outcome, Reach } from './tester.ts'
@@ -19,16 +20,16 @@ const RUN_FACTOR = 5
 const FIRST_RUN_MS = 1_800_000
 const PROFILES = ['ap', 'sloppy', 'cp', 'leader']
 const RUNS = 30
-/** The tests that judge drawn mutants. */
-const CHECKERS =
-  /^(core|scenario|library|api|adapters|runtime|sim\/(regressions|transactions|watching)|http\/http-access)/
 /** A drawn mutant meets tests that reach it in rounds, each for those that have survived the one before. */
 const ROUNDS = [
   { first: 'nearest', filesMax: 2, msMax: 1_500 },
   { first: 'nearest', filesMax: 3, msMax: 10_000 },
   { first: 'quickest', filesMax: 8, msMax: 4_000 },
 ] as const
+/** Where an assertion has to catch it, it then meets all tests that are left. */
+const LAST_ROUND = { first: 'quickest', filesMax: Infinity, msMax: Infinity } as const
 const DRAWN_RUN_MS = 15_000
+const NO_END = 'no end after'
 
 /** Who noticed a mutant, and at which stage. */
 export interface Catch {
@@ -47,6 +48,7 @@ export class Laboratory {
   #testerEnd: Promise<Outcome> | undefined
   readonly #changed: string[] = []
   #drawn: readonly Drawn[] = []
+  #area: Area | undefined
   /** Once drawn mutants are in the source. */
   #reaches: readonly Reach[] | undefined
   /** By run: how long it took on the unchanged source, where it passes. */
@@ -76,14 +78,15 @@ export class Laboratory {
   }
 
   /** Builds all of them into the source, each with a switch, and finds out which tests reach them. */
-  async prepare(mutants: readonly Drawn[]): Promise<void> {
+  async prepare(area: Area, mutants: readonly Drawn[]): Promise<void> {
     for (const file of new Set(mutants.map((mutant) => mutant.file))) {
       const [whole, its] = [path.join(this.#tree, 'src', file), mutants.filter((mutant) => mutant.file === file)]
       writeFileSync(whole, withSwitches(readFileSync(whole, 'utf8'), its))
     }
     this.#drawn = mutants
+    this.#area = area
     this.#reaches = []
-    const { failed, reaches = [] } = await this.#order({ files: this.#testFiles(CHECKERS) }, FIRST_RUN_MS)
+    const { failed, reaches = [] } = await this.#order({ files: this.#testFiles(area.tests) }, FIRST_RUN_MS)
     if (failed !== undefined) throw new Error(`this fails on the unchanged source: ${failed}`)
     this.#reaches = reaches.toSorted((a, b) => a.ms - b.ms)
   }
@@ -93,7 +96,8 @@ export class Laboratory {
     const left = new Set(this.#reaches?.filter(({ mutants }) => mutants.includes(name)))
     const nearness = this.#nearnessTo(source)
     const byNearness = (a: Reach, b: Reach): number => (nearness.get(b.file) ?? 0) - (nearness.get(a.file) ?? 0)
-    for (const { first, filesMax, msMax } of ROUNDS) {
+    const isLenient = this.#area?.isLenient === true
+    for (const { first, filesMax, msMax } of isLenient ? ROUNDS : [...ROUNDS, LAST_ROUND]) {
       const [files, testIds] = [new Set<string>(), [] as string[]]
       let ms = 0
       for (const test of first === 'nearest' ? [...left].toSorted(byNearness) : left) {
@@ -106,7 +110,7 @@ export class Laboratory {
       if (files.size === 0) break
       const limitMs = DRAWN_RUN_MS + RUN_FACTOR * (ms + 500 * files.size)
       const by = await this.#test({ files: [...files], testIds, mutant: name }, limitMs)
-      if (by === undefined) continue
+      if (by === undefined || (by.startsWith(NO_END) && !isLenient)) continue
       // A test can depend on one before it that was left out.
       const failing = [...files].filter((file) => by.startsWith(file))
       if (failing.length === 0 || by !== (await this.#test({ files: failing, testIds }, limitMs)))
@@ -183,15 +187,12 @@ export class Laboratory {
 
   async #started(): Promise<ChildProcess> {
     if (this.#tester?.connected === true) return this.#tester
-    const tester = fork(
-      path.join(this.#tree, 'test/mutants/tester.ts'),
-      [this.#reaches === undefined ? 'mutants' : 'drawn'],
-      {
-        cwd: this.#tree,
-        execArgv: ['--import', 'tsx'],
-        stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
-      },
-    )
+    const drawnMode = this.#area?.isLenient === true ? 'drawn' : 'drawn-quick'
+    const tester = fork(path.join(this.#tree, 'test/mutants/tester.ts'), [this.#area ? drawnMode : 'mutants'], {
+      cwd: this.#tree,
+      execArgv: ['--import', 'tsx'],
+      stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
+    })
     this.#tester = tester
     this.#testerEnd = once(tester, 'exit').then(() => ({ failed: 'the process of the tests ended' }))
     await once(tester, 'message')
@@ -225,5 +226,5 @@ async function within(
   }, limitMs)
   const failed = await work()
   clearTimeout(timer)
-  return isLate ? `no end after ${Math.round(limitMs / 1_000)} s` : failed
+  return isLate ? `${NO_END} ${Math.round(limitMs / 1_000)} s` : failed
 }

@@ -83,8 +83,8 @@ export const LAYOUT_MUTANTS: readonly Mutant[] = [
   {
     name: 'erased-dots-unnoted',
     file: 'core/reconfiguration/range-eraser.ts',
-    before: 'hasDotsOf(record.context, incarnation)',
-    after: '(false as boolean)',
+    before: "remove(moved, 'moved', step)",
+    after: "remove(moved, 'dropped', step)",
     breaks: 'a replica assigns no dot twice when a key comes back to it',
     tests: ERASER,
   },

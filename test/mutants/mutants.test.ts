@@ -1,10 +1,18 @@
 /** The table of mutants keeps up with the source. `npm run mutants` shows that tests catch them. */
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
+import { AREAS } from './areas.ts'
+import { draw } from './draw.ts'
 import { mutated } from './mutant.ts'
 import { MUTANTS } from './mutants.ts'
 
 test('mutants: each has its place in the source, exactly once', () => {
   const tree = fileURLToPath(new URL('../..', import.meta.url))
   expect(MUTANTS.filter((mutant) => mutated(tree, mutant) === undefined).map(({ name }) => name)).toEqual([])
+})
+
+test('drawn mutants: the files of the areas have places for all 100', () => {
+  const tree = fileURLToPath(new URL('../..', import.meta.url))
+  const areas = Object.values(AREAS).filter(({ isLenient }) => isLenient !== true)
+  expect(areas.flatMap((area) => draw(tree, area))).toHaveLength(100)
 })

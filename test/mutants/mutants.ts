@@ -5,6 +5,7 @@ import { FOUNDING_MUTANTS } from './founding-mutants.ts'
 import { LAYOUT_MUTANTS } from './layout-mutants.ts'
 import type { Mutant } from './mutant.ts'
 import { RECOVERY_MUTANTS } from './recovery-mutants.ts'
+import { REGRESSION_MUTANTS } from './regression-mutants.ts'
 import { STORAGE_MUTANTS } from './storage-mutants.ts'
 
 export const MUTANTS: readonly Mutant[] = [
@@ -14,4 +15,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...RECOVERY_MUTANTS,
   ...FOUNDING_MUTANTS,
   ...LAYOUT_MUTANTS,
+  ...REGRESSION_MUTANTS,
 ]

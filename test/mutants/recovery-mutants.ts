@@ -8,8 +8,8 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
   {
     name: 'own-lost-write-unnoticed',
     file: 'core/ap/record-merger.ts',
-    before: 'sibling.actor === actor && sibling.counter > highestSeen(context, actor)',
-    after: 'sibling.actor === actor && sibling.counter < 0',
+    before: 'sibling.actor === actor && isUnknown(sibling.counter)',
+    after: 'sibling.actor === actor && isUnknown(0)',
     breaks: 'a received write of its own that a replica does not know shows that its data is an older copy',
     tests: RECOVERY,
   },
@@ -144,10 +144,10 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'dot-dropped-with-hint',
-    file: 'core/hints/hint-store.ts',
-    before: "if (record?.kind === 'dotted' && hasDotsOf(record.context, incarnation)) return true\n",
-    after: '',
-    breaks: 'a fallback replica keeps a record with its own dots, so that none is assigned twice',
+    file: 'core/replica/replica.ts',
+    before: "remove([write], 'moved', step)",
+    after: "remove([write], 'dropped', step)",
+    breaks: 'a fallback replica assigns no dot twice after it has removed a hinted record',
     tests: REPLICA,
   },
   {

@@ -198,7 +198,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   {
     name: 'half-done-request-dropped',
     file: 'runtime/replica-host.ts',
-    before: 'if (isHalfDone || !(isDamage(error) || DROPPED.has(message.kind))) {',
+    before: 'if (mustStop || !(isDamage(error) || DROPPED.has(message.kind))) {',
     after: 'if (!(isDamage(error) || DROPPED.has(message.kind))) {',
     breaks: 'a replica stops when a request fails after it has changed something',
     tests: ['runtime/replica-host.test.ts'],
@@ -238,7 +238,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   {
     name: 'old-log-replayed',
     file: 'runtime/storage/disk/commit-log.ts',
-    before: 'log === undefined ? [] : await readLogs(directory, numbersFrom(log, numbers))',
+    before: 'meta.log === undefined ? [] : await readLogs(directory, numbersFrom(meta.log, numbers))',
     after: 'await readLogs(directory, numbers)',
     breaks: 'a commit log that LevelDB has taken over brings no older record back',
     tests: ['runtime/storage/commit-log.test.ts'],

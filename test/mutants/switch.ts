@@ -14,8 +14,8 @@ declare module 'vitest' {
 const on = inject('mutant')
 const reached = new Set<string>()
 
-Reflect.set(globalThis, 'mutate', (name: string, usual: boolean, mutated: boolean): boolean => {
-  if (on === '' && usual !== mutated) reached.add(name)
+Reflect.set(globalThis, 'mutate', (name: string, usual: unknown, mutated: boolean): unknown => {
+  if (on === '' && Boolean(usual) !== mutated) reached.add(name)
   return name === on ? mutated : usual
 })
 

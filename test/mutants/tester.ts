@@ -25,7 +25,7 @@ export interface Reach {
   readonly mutants: readonly string[]
 }
 
-/** The first test that failed, with its file; `undefined` if none did. */
+/** The first test that failed, with its file and the class of its error; `undefined` if none did. */
 export interface Outcome {
   readonly failed: string | undefined
   readonly reaches?: readonly Reach[]
@@ -75,5 +75,6 @@ function failureIn(module: TestModule): readonly string[] {
   if (module.ok()) return []
   const file = path.relative(TESTS, module.moduleId)
   const [test] = module.children.allTests('failed')
-  return [`${file}: ${test?.fullName ?? module.errors()[0]?.message ?? 'it did not run'}`]
+  if (test === undefined) return [`${file}: ${module.errors()[0]?.message ?? 'it did not run'}`]
+  return [`${file}: ${test.fullName} (${test.result().errors?.[0]?.name})`]
 }

@@ -20,6 +20,9 @@ import { checkFolder } from '../../src/api/service/folder.ts'
 const secret = 'x'.repeat(24)
 const newFolder = (): string => mkdtempSync(path.join(tmpdir(), 'quorate-open-'))
 
+const VARIABLES = [...Object.keys(REPLICA_SETTINGS), 'secret', 'other-secret', 'replicas', 'discovery']
+const EMPTY = Object.fromEntries(VARIABLES.map((name) => [variableOf(name), '']))
+
 afterEach(() => void vi.unstubAllEnvs())
 
 async function opened(options: OpenOptions): Promise<Store> {
@@ -169,17 +172,30 @@ describe('with others', () => {
     expect(await (await opened({})).map('m').get('k')).toBe(1)
   })
 
-  test('options that say what to open: win over the variables of a fleet', async () => {
+  test('options that name a cluster: win over the variables, with a warning that names those', async () => {
     await using cluster = await startLocalCluster()
+    const logger = { info() {}, warn: vi.fn<(line: string) => void>(), error() {} }
     vi.stubEnv('QUORATE_DISCOVER', 'localhost:7101')
     vi.stubEnv('QUORATE_DATA', newFolder())
-    expect((await opened({ replicas: cluster.urls })).status().role).toBe('client')
-    expect((await opened({ id: 'x' })).id).toBe('x')
+    expect((await opened({ replicas: cluster.urls, logger })).status().role).toBe('client')
+    expect((await opened({ id: 'x', peers: {}, logger })).id).toBe('x')
+    expect(logger.warn.mock.calls.map(([line]) => /QUORATE_.* not used/.exec(line)?.[0]).filter(Boolean)).toEqual([
+      'QUORATE_DISCOVER, QUORATE_DATA are not used',
+      'QUORATE_DISCOVER is not used',
+    ])
   })
 
-  test('quorate serve: takes variables, lets flags win, and warns of a misspelt one', async () => {
+  test('quorate serve: starts with empty variables, and warns of those that its flags override', async () => {
     const [port] = await freePorts(1)
-    const env = { QUORATE_ID: 'from-variable', QUORATE_LISTEN: '1', QUORATE_DATA_DIR: 'x' }
+    const env = { ...EMPTY, QUORATE_DISCOVER: 'localhost:7101', QUORATE_REPLICAS: 'ws://127.0.0.1:7101' }
+    const { printed } = await started([sharedCli(), 'serve', '--id', 'a', '--listen', `${port}`], 'serves', env)
+    await until(() => printed().includes('warning'))
+    expect(printed()).toContain('QUORATE_DISCOVER, QUORATE_REPLICAS are not used')
+  })
+
+  test('quorate serve: takes variables, lets flags win, and warns of one that may be misspelt', async () => {
+    const [port] = await freePorts(1)
+    const env = { QUORATE_ID: 'from-variable', QUORATE_LISTEN: '1', QUORAT_DATA: 'x' }
     const { printed } = await started([sharedCli(), 'serve', '--listen', `${port}`], 'serves', env)
     expect(printed()).toContain(`replica from-variable serves ws://127.0.0.1:${port}`)
     expect(printed()).toContain('did you mean QUORATE_DATA?')
@@ -195,7 +211,6 @@ describe('bad input', () => {
   test.for([
     [{ QUORATE_DISCOVERY: 'shop:7101' }, /did you mean QUORATE_DISCOVER\?/],
     [{ QUORAT_SECRET: secret }, /did you mean QUORATE_SECRET\?/],
-    [{ QUORATE_SECRET: '' }, /QUORATE_SECRET is empty/],
     [{ QUORATE_HEARTBEAT_MS: '1s' }, /QUORATE_HEARTBEAT_MS is "1s"/],
     [{ QUORATE_WAIT: 'maybe' }, /use true or false/],
     [{ QUORATE_LISTEN: '0.0.0.0:0' }, /without a secret/],
@@ -208,9 +223,26 @@ describe('bad input', () => {
     await expect(open({ dataDir: newFolder() })).rejects.toMatchObject(refusal(message))
   })
 
-  test.for(Object.keys(REPLICA_SETTINGS).map((name) => variableOf(name)))('an empty %s: is refused', async (name) => {
-    vi.stubEnv(name, ' ')
-    await expect(open({ dataDir: newFolder() })).rejects.toMatchObject(refusal(new RegExp(`${name} is empty`)))
+  test.for(['', ' '])('variables that are %j: count as unset', async (text) => {
+    for (const name of Object.keys(EMPTY)) vi.stubEnv(name, text)
+    expect((await opened({ dataDir: newFolder() })).id).toBe('a')
+  })
+
+  const REPLICAS = { QUORATE_REPLICAS: 'ws://127.0.0.1:1' }
+  const DISCOVER = { QUORATE_DISCOVER: 'ws://127.0.0.1:1' }
+
+  test.for([
+    [{ ...REPLICAS, QUORATE_DATA: newFolder() }, {}, /QUORATE_REPLICAS .* QUORATE_DATA/],
+    [{ ...REPLICAS, QUORATE_ID: 'x' }, {}, /QUORATE_REPLICAS .* QUORATE_ID/],
+    [{ ...REPLICAS, QUORATE_LISTEN: '0' }, {}, /QUORATE_REPLICAS .* QUORATE_LISTEN/],
+    [{ ...REPLICAS, ...DISCOVER }, {}, /QUORATE_REPLICAS .* QUORATE_DISCOVER/],
+    [REPLICAS, { dataDir: newFolder() }, /QUORATE_REPLICAS .* dataDir/],
+    [REPLICAS, { id: 'x' }, /QUORATE_REPLICAS .* id/],
+    [DISCOVER, { id: 'x', dataDir: newFolder() }, /QUORATE_DISCOVER .* id/],
+    [{ ...DISCOVER, QUORATE_ID: 'x' }, { dataDir: newFolder() }, /id.*`discover`|`discover`.*id/],
+  ] as const)('%o with the options %o: is refused', async ([env, options, message]) => {
+    for (const [name, value] of Object.entries(env)) vi.stubEnv(name, value)
+    await expect(opened(options)).rejects.toMatchObject(refusal(message))
   })
 
   test("variables of Kubernetes and the application's own: are left alone", async () => {

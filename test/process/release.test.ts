@@ -1,209 +1,188 @@
-/**
- * Each earlier release beside this one: a cluster of three replicas is upgraded one by one, over the data that the release
- * wrote, while clients of both write and read through replicas of both.
- *
- * releases/ has the packages as they were packed, without types, source maps, and the subpaths that are not run here.
- */
-import { execFileSync } from 'node:child_process'
-import { mkdtempSync, rmSync, symlinkSync } from 'node:fs'
+/** Each earlier release beside this one: whose data and backups each reads, and whose processes it refuses. */
+import { execFile } from 'node:child_process'
+import { mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
-import { fileURLToPath, pathToFileURL } from 'node:url'
-import { afterAll, expect, test } from 'vitest'
-import { connect, openNode, type Client, type QuorateError } from '../../src/index.ts'
+import { promisify } from 'node:util'
+import { afterAll, describe, expect, onTestFinished, test } from 'vitest'
+import { connect, open, openNode, type Client, type Node, type NodeOptions } from '../../src/index.ts'
 import { matching } from '../core/matching.ts'
+import { until } from '../patience.ts'
 import { sharedCli } from './built-cli.ts'
 import { Cluster } from './cluster.ts'
 import { freePorts } from './ports.ts'
+import { DISTANT, PREVIOUS, RELEASES, unpacked } from './released.ts'
 import { killAll } from './replica.ts'
-import { until } from '../patience.ts'
-import { Retries } from '../retries.ts'
 
 const IDS = ['a', 'b', 'c'] as const
-const RELEASES = ['0.1.0', '0.2.0'] as const
-/** Calls that may be refused in one upgrade, before anything of them is sent: a starved machine misses heartbeats. */
-const REFUSALS_MAX = 40
-const MODULES = fileURLToPath(new URL('../../node_modules', import.meta.url))
+const KEYSPACES = {
+  siblings: { mode: 'ap', conflicts: 'siblings' },
+  lww: { mode: 'ap', conflicts: 'lww' },
+  registers: { mode: 'cp' },
+  led: { mode: 'cp', leader: true },
+} as const
+const NAMES = Object.keys(KEYSPACES) as (keyof typeof KEYSPACES)[]
+const KEYS = Array.from({ length: 10 }, (_, at) => `key-${at}`)
+const DELETED = 'key-3'
+const PASS_THROUGH = matching(`upgrade all replicas and clients to ${PREVIOUS} first`)
 
-const folder = mkdtempSync(path.join(tmpdir(), 'quorate-release-'))
-symlinkSync(MODULES, path.join(folder, 'node_modules'), 'junction')
+afterAll(killAll)
 
-interface Release {
-  readonly main: string
-  readonly connect: typeof connect
-  readonly openNode: typeof openNode
+async function started(main: string, ids: readonly string[] = IDS): Promise<Cluster> {
+  const cluster = await Cluster.start({ main, ids })
+  onTestFinished(() => cluster.close())
+  return cluster
 }
 
-async function unpacked(version: (typeof RELEASES)[number]): Promise<Release> {
-  const into = mkdtempSync(path.join(folder, version))
-  execFileSync('tar', ['-xzf', fileURLToPath(new URL(`releases/${version}.tar.gz`, import.meta.url)), '-C', into])
-  const dist = path.join(into, 'package', 'dist')
-  const library = (await import(pathToFileURL(path.join(dist, 'index.js')).href)) as Omit<Release, 'main'>
-  return { ...library, main: path.join(dist, 'cli', 'main.js') }
+function kept<Store extends { close(): Promise<void> }>(store: Store): Store {
+  onTestFinished(() => store.close())
+  return store
 }
 
-let retries: Retries
-let inDoubt: string[]
+/** Uses only calls that every release has. */
+async function fill(client: Client): Promise<void> {
+  for (const name of NAMES) {
+    const keyspace = client.keyspace<string>(name, KEYSPACES[name] as { readonly mode: 'ap' })
+    const all = KEYSPACES[name].mode === 'ap' ? { level: 'all' as const } : {}
+    for (const key of KEYS) await keyspace.put(key, `${name} ${key}`, all)
+    const { context } = await keyspace.get(DELETED)
+    await keyspace.delete(DELETED, { ...all, ...(name === 'siblings' && { context }) })
+  }
+}
 
-afterAll(() => {
-  killAll()
-  rmSync(folder, { recursive: true, force: true })
+async function expectFilled(client: Client): Promise<void> {
+  for (const name of NAMES) {
+    const found = await Promise.all(KEYS.map((key) => client.map<string>(name, KEYSPACES[name]).get(key)))
+    expect(found).toEqual(KEYS.map((key) => (key === DELETED ? undefined : `${name} ${key}`)))
+  }
+}
+
+/** Runs a command line against the replica `a` of a cluster. */
+async function quorate(main: string, cluster: Cluster, ...words: readonly string[]): Promise<unknown> {
+  const replica = `a=ws://127.0.0.1:${(await cluster.proxies.portsFor('shell'))['a']}`
+  return promisify(execFile)(process.execPath, [main, ...words, '--replica', replica])
+}
+
+describe('data directories', () => {
+  test.for(RELEASES)('of %s, closed or after a crash: open whole, as the same incarnations', async (version) => {
+    const release = await unpacked(version)
+    const cluster = await started(release.main)
+    const writer = await cluster.client('old', {}, release.connect)
+    await fill(writer)
+    await writer.close()
+    const incarnations = (): Promise<number[]> =>
+      Promise.all(IDS.map(async (id) => (await cluster.status(id)).incarnation))
+    const before = await incarnations()
+    await Promise.all([cluster.replica('a').kill('SIGTERM'), cluster.kill('b', 'c')])
+    for (const id of IDS) cluster.runs(id, sharedCli())
+    await cluster.up(...IDS)
+    await expectFilled(await cluster.client('new'))
+    expect(await incarnations()).toEqual(before)
+  })
+
+  test.for(RELEASES)('that this release has used, new or of %s: are refused by it, and stay whole', async (version) => {
+    const release = await unpacked(version)
+    for (const first of [sharedCli(), release.main]) {
+      const cluster = await started(first, ['a'])
+      await cluster.replica('a').kill('SIGTERM')
+      cluster.runs('a', sharedCli())
+      await cluster.up('a')
+      const client = await cluster.client('new')
+      await fill(client)
+      for (const signal of ['SIGKILL', 'SIGTERM'] as const) {
+        await cluster.replica('a').kill(signal)
+        const opened = release.openNode({ id: 'a', listen: { port: 0 }, peers: {}, dataDir: cluster.disk('a') })
+        await expect(opened.then(kept)).rejects.toMatchObject({
+          code: 'QUORATE_STORAGE',
+          message: matching('in format 3'),
+        })
+        await cluster.up('a')
+      }
+      await expectFilled(await cluster.client('later'))
+    }
+  })
 })
 
-/** Writes new keys to keyspaces of every kind, one after the other, and reads each again. */
-class Load {
-  readonly #client: Client
-  readonly #name: string
-  readonly failures: unknown[] = []
-  /** By keyspace, the keys that were acknowledged. */
-  readonly written: Record<Kind, string[]> = { siblings: [], lww: [], registers: [], led: [] }
-  #isOver = false
-  readonly #work: Promise<unknown>
+describe('backups', () => {
+  test.for(['0.2.0', PREVIOUS] as const)(
+    'of %s: are restored, and it refuses those of this release',
+    async (version) => {
+      const release = await unpacked(version)
+      const [old, present] = await Promise.all([started(release.main, ['a']), started(sharedCli(), ['a'])])
+      await fill(await old.client('old', {}, release.connect))
+      await quorate(release.main, old, 'backup', old.file('backup'))
+      await quorate(sharedCli(), present, 'restore', old.file('backup'))
+      await expectFilled(await present.client('new'))
+      await quorate(sharedCli(), present, 'backup', present.file('backup'))
+      await expect(quorate(release.main, old, 'restore', present.file('backup'))).rejects.toMatchObject({
+        stderr: matching('the backup has format 2'),
+      })
+    },
+  )
 
-  constructor(client: Client, name: string) {
-    this.#client = client
-    this.#name = name
-    this.#work = Promise.all(KINDS.map((kind) => this.#run(kind)))
-  }
+  test(`of this release: its command restores them into a cluster of ${PREVIOUS}`, async () => {
+    const release = await unpacked(PREVIOUS)
+    const [old, present] = await Promise.all([started(release.main, ['a']), started(sharedCli(), ['a'])])
+    await fill(await present.client('new'))
+    await quorate(sharedCli(), present, 'backup', present.file('backup'))
+    await quorate(sharedCli(), old, 'restore', present.file('backup'))
+    await expectFilled(await old.client('old', {}, release.connect))
+  })
+})
 
-  get count(): number {
-    return Math.min(...KINDS.map((kind) => this.written[kind].length))
-  }
+describe.for(DISTANT)('processes of %s', (version) => {
+  const urlOf = (port: number): string => `ws://127.0.0.1:${port}`
+  const alone = (port: number): NodeOptions => ({ id: 'a', listen: { port }, peers: {} })
+  const REFUSAL = { code: 'QUORATE_PROTOCOL', message: PASS_THROUGH }
 
-  end(): Promise<unknown> {
-    this.#isOver = true
-    return this.#work
-  }
-
-  async #run(kind: Kind): Promise<void> {
-    for (let turn = 0; !this.#isOver; turn++) {
-      const key = `${this.#name}-${turn}`
-      try {
-        await put(this.#client, kind, key)
-        this.written[kind].push(key)
-        const found = await get(this.#client, kind, key)
-        if (found !== key) throw new Error(`${kind}: ${key} was acknowledged and reads as ${found}`)
-      } catch (error) {
-        this.failures.push(error)
-        return
+  test(`upgraded one by one to ${PREVIOUS}, and then to this release: serve all keys after each step`, async () => {
+    const [first, previous] = await Promise.all([unpacked(version), unpacked(PREVIOUS)])
+    const cluster = await started(first.main)
+    const client = await cluster.client('between', { timeoutMs: 60_000 }, previous.connect)
+    const writer = await cluster.client('old', {}, first.connect)
+    await fill(writer)
+    await writer.close()
+    for (const main of [previous.main, sharedCli()]) {
+      for (const id of IDS) {
+        await cluster.replica(id).kill('SIGTERM')
+        cluster.runs(id, main)
+        await cluster.up(id)
+        await until(() => client.status().replicas[id]?.state === 'reachable')
+        await expectFilled(client)
       }
     }
-  }
-}
-
-const KINDS = ['siblings', 'lww', 'registers', 'led'] as const
-type Kind = (typeof KINDS)[number]
-
-function put(client: Client, kind: Kind, key: string): Promise<unknown> {
-  return retries.of<unknown>(() => {
-    if (kind === 'led') return client.keyspace<string>(kind, { mode: 'cp', leader: true }).put(key, key)
-    if (kind === 'registers') return client.keyspace<string>(kind, { mode: 'cp' }).put(key, key)
-    return putOnce(client, kind, key)
+    await expectFilled(await cluster.client('new'))
   })
-}
 
-/**
- * A replica of 0.2.0 stops without answering the writes that it was to coordinate. They are in doubt, and are repeated with
- * their `operation` when it is back, as docs/reference/errors.md says.
- */
-async function putOnce(client: Client, conflicts: 'siblings' | 'lww', key: string): Promise<unknown> {
-  const keyspace = client.keyspace<string>(conflicts, { mode: 'ap', conflicts })
-  try {
-    return await keyspace.put(key, key)
-  } catch (error) {
-    const { retry, operation } = error as QuorateError
-    if (retry !== 'same-operation' || operation === undefined) throw error
-    inDoubt.push(String(error))
-    await until(() => client.members().every(({ state, refuses }) => state === 'reachable' && refuses.length === 0))
-    return keyspace.put(key, key, { operation })
-  }
-}
-
-async function get(client: Client, kind: Kind, key: string): Promise<string | undefined> {
-  const found = await retries.of<{ readonly value: string | undefined }>(() => {
-    if (kind === 'led') return client.keyspace<string>(kind, { mode: 'cp', leader: true }).get(key)
-    if (kind === 'registers') return client.keyspace<string>(kind, { mode: 'cp' }).get(key)
-    return client.keyspace<string>(kind, { mode: 'ap', conflicts: kind }).get(key)
+  test('a client: is told the release to pass through', async () => {
+    const [port = 0] = await freePorts(1)
+    kept(await openNode(alone(port)))
+    const connected = (await unpacked(version)).connect({ replicas: { a: urlOf(port) }, timeoutMs: 1_000 })
+    await expect(connected.then(kept)).rejects.toMatchObject({ message: PASS_THROUGH })
   })
-  return found.value
-}
 
-test.for(RELEASES)(
-  'a rolling upgrade from %s: every call gets done, and everything acknowledged is there',
-  async (version, { annotate, onTestFinished }) => {
-    const { main, connect: connectReleased } = await unpacked(version)
-    inDoubt = []
-    retries = new Retries(REFUSALS_MAX, ({ retry }) => retry === 'safe')
-    const cluster = await Cluster.start({ main, ids: IDS })
-    onTestFinished(() => cluster.close())
-    // Longer than a restart.
-    const patient = { timeoutMs: 60_000 }
-    const clients = [
-      await cluster.client('old', patient, connectReleased),
-      await cluster.client('new', patient),
-    ] as const
-    const loads = clients.map((client, i) => new Load(client, `client-${i}`))
-    const goesOn = async (): Promise<void> => {
-      const before = loads.map(({ count }) => count)
-      const isOn = ({ count }: Load, i: number): boolean => count >= (before[i] as number) + 20
-      await until(() => loads.some(({ failures }) => failures.length > 0) || loads.every(isOn))
-    }
-    await goesOn()
-    for (const id of IDS) {
-      const { code } = await cluster.replica(id).kill('SIGTERM')
-      expect(code).toBe(0)
-      // What it advertises must not reach a process that does not know the message.
-      cluster.runs(id, sharedCli(), { advertises: true })
-      await cluster.up(id)
-      await until(() => clients.every((client) => client.status().replicas[id]?.state === 'reachable'))
-      await goesOn()
-    }
-    for (const load of loads) await load.end()
-    const keys = loads.flatMap(({ written }) => Object.values(written).flat())
-    await annotate(
-      `${keys.length} keys written and read; ${retries.errors.length} calls were refused. ${retries.errors.join(' ')}`,
-    )
-    expect(loads.flatMap(({ failures }) => failures)).toEqual([])
-    // One for each client and stop.
-    expect(inDoubt.length, inDoubt.join('\n')).toBeLessThanOrEqual(version === '0.2.0' ? 6 : 0)
-    for (const client of clients) {
-      for (const { written } of loads) {
-        for (const kind of KINDS) {
-          const found = await Promise.all(written[kind].map((key) => get(client, kind, key)))
-          expect(found).toEqual(written[kind])
-        }
-      }
-    }
-  },
-)
-
-test('links to other machines: 0.1.0 and this release connect to each other, although only this one encrypts', async () => {
-  const { connect: connectReleased, openNode: openReleased } = await unpacked('0.1.0')
-  const ports = await freePorts(2)
-  // As another machine would reach this one: links within a machine are not encrypted anyway.
-  const [a, b] = ports.map((port) => `ws://0.0.0.0:${port}`) as [string, string]
-  const listenAt = (port: number | undefined): { host: string; port: number } => ({
-    host: '0.0.0.0',
-    port: port as number,
+  test('a replica: is refused by clients, and by processes that join or discover', async () => {
+    const [port = 0, own = 0] = await freePorts(2)
+    kept(await (await unpacked(version)).openNode(alone(port)))
+    const url = urlOf(port)
+    const dataDir = mkdtempSync(path.join(tmpdir(), 'quorate-joining-'))
+    const ways = [
+      () => connect({ replicas: { a: url } }),
+      () => openNode({ id: 'b', listen: { port: own }, advertise: urlOf(own), join: [url], dataDir }),
+      () => open({ discover: [url], listen: { port: own } }),
+    ]
+    for (const way of ways) await expect(way().then(kept), String(way)).rejects.toMatchObject(REFUSAL)
   })
-  const secret = 'a secret of the tests'
-  const stores = await Promise.all([
-    openReleased({ id: 'a', listen: listenAt(ports[0]), peers: { b }, secret }),
-    openNode({ id: 'b', listen: listenAt(ports[1]), peers: { a }, secret }),
-    connectReleased({ replicas: { a, b }, secret }),
-    connect({ replicas: { a, b }, secret }),
-  ])
-  try {
-    const all = stores.map((store) => store.keyspace<string>('carts', { mode: 'ap' }))
-    for (const [i, carts] of all.entries()) await carts.put(`key-${i}`, 'tea', { level: 'all' })
-    // The earlier release takes such contexts only in its own form.
-    const session = stores[3].session()
-    const own = stores[3].keyspace<string>('carts', { mode: 'ap' }).with(session)
-    for (let turn = 0; turn < 6; turn++) await own.put('key-0', `milk ${turn}`, { level: 'all' })
-    for (const carts of all) expect((await carts.get('key-0')).siblings.toSorted()).toEqual(['milk 5', 'tea'])
-    const strict = connect({ replicas: { a, b: a }, secret, encrypt: true })
-    await expect(strict).rejects.toMatchObject({ message: matching('does not encrypt') })
-  } finally {
-    await Promise.all(stores.map((store) => store.close()))
-  }
+
+  test('a replica of the same cluster: both sides give the release as the reason', async () => {
+    const [a = 0, b = 0] = await freePorts(2)
+    const old = kept(await (await unpacked(version)).openNode({ id: 'a', listen: { port: a }, peers: { b: urlOf(b) } }))
+    const present = kept(await openNode({ id: 'b', listen: { port: b }, peers: { a: urlOf(a) } }))
+    const shows = (node: Node): boolean => JSON.stringify(node.status()).includes(`to ${PREVIOUS} first`)
+    await until(() => shows(present) && (version === '0.1.0' || shows(old)))
+    expect([present.status().replicas['a']?.state, old.status().replicas['b']?.state]).toEqual([
+      'unreachable',
+      'unreachable',
+    ])
+  })
 })

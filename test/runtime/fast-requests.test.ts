@@ -14,7 +14,6 @@ import {
 import { stampOf } from '../../src/core/model/records/hybrid-time.ts'
 import { membershipOf, type Membership } from '../../src/core/model/membership/membership.ts'
 import { groupName } from '../../src/core/model/leases/group.ts'
-import { FEATURES } from '../../src/core/protocol/features.ts'
 import { definitionFingerprint, type KeyspaceDefinition } from '../../src/core/model/options/keyspace-definition.ts'
 import type { Amend, Message, BatchRequest } from '../../src/core/protocol/message.ts'
 import { resolveCore } from '../../src/core/model/options/options.ts'
@@ -111,7 +110,6 @@ class Side {
   ) {
     this.storage = storage
     const link: Partial<Link> = {
-      features: FEATURES.expiringRegisters,
       send: (frame) => this.sent.push(...answersIn(Buffer.from(frame)), `frame ${this.frames++}`) > 0,
     }
     this.#outbox = new Outbox(EPOCH, link as Link)

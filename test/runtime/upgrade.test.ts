@@ -8,15 +8,13 @@ import { membershipFor, membershipOf } from '../../src/core/model/membership/mem
 import { placementOf, settledIn } from '../../src/core/model/membership/placement.ts'
 import type { KeyspaceDefinition } from '../../src/core/model/options/keyspace-definition.ts'
 import { OWN_KEYSPACE } from '../../src/core/model/records/own-records.ts'
-import { FEATURES } from '../../src/core/protocol/features.ts'
 import {
   transitionsIn,
   readTransitions,
   withTransitions,
   type MemberTransition,
 } from '../../src/runtime/upgrade/member-transitions.ts'
-import { whyTooOld } from '../../src/runtime/upgrade/older-links.ts'
-import { added, copying, founded } from '../core/layouts.ts'
+import { added, founded } from '../core/layouts.ts'
 
 /** The index of a member, the number of its stage, and the lines of its record. */
 type Stored = readonly [member: number, stage: number, text: string]
@@ -80,7 +78,7 @@ test.for<readonly [string, founders: string, digest: string, ...Stored[]]>([
   expect(parseLayout(JSON.stringify(layout))).toEqual(layout)
 })
 
-test('the epoch and the numbers of hash trees: are those that processes of 0.2.0 use', () => {
+test('the epoch and the numbers of hash trees: are those that processes of 0.3.0 use', () => {
   const [first, grown] = [upgraded('a b c', []), upgraded('a b c', [JOINED])]
   expect(membershipFor(grown).epoch).toBe(3_279_784_590_056_907)
   expect([first, grown].flatMap((layout) => [PLAIN, LED].map((one) => treeNumberOf(one, { layout })))).toEqual([
@@ -106,11 +104,4 @@ test('news of members: later stages replace earlier ones, and nothing else is ta
     expect(withTransitions(joined, [told])).toBe(joined)
   const chosen = added(founded('abc'), 'e')
   expect(withTransitions(chosen, [D])).toBe(chosen)
-})
-
-test('a process of 0.2.0: stays until keys move, and is then told to be upgraded', () => {
-  const known = added(founded('abc'), 'd')
-  const moving = copying(known, { holders: [0, 1, 2, 3] })
-  expect([whyTooOld(known, FEATURES.heirs), whyTooOld(moving, FEATURES.layouts)]).toEqual([undefined, undefined])
-  expect(whyTooOld(moving, FEATURES.heirs)).toContain('upgrade it')
 })

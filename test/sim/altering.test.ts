@@ -4,7 +4,7 @@ import { checkedRun } from '../../src/cli/tools/sim-run.ts'
 import { simulate, type SimulateOptions } from '../../src/tools/sim/index.ts'
 import { faultsOf } from './judge.ts'
 
-/** Siblings or the last write, and registers. Regression seeds have more. */
+/** Siblings or the last write, and registers. */
 const SEEDS = [12, 14]
 
 test('quorums change among all other faults: every promise holds', () => {

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { checkedRun } from '../../src/cli/tools/sim-run.ts'
 
-/** Siblings and last writes, and registers with a leader. Regression seeds have registers. */
+/** Siblings and last writes, and registers with a leader. */
 const SEEDS = [401, 403]
 
 test('keyspaces are dropped: nothing comes back, and every other promise holds', () => {

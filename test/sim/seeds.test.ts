@@ -2,6 +2,7 @@
  * Many seeds, each judged by everything that was promised. `npm run sim -- --runs 5000` runs more of the same.
  */
 import { describe, expect, test } from 'vitest'
+import { checkedRun, PROFILES } from '../../src/cli/tools/sim-run.ts'
 import { checkApHistory } from '../../src/tools/check/index.ts'
 import { FAULT_CLASSES, simulate, type SimulationRun } from '../../src/tools/sim/index.ts'
 import { apOptionsOf, faultsOf } from './judge.ts'
@@ -10,6 +11,8 @@ const BLOCK = 50
 const BLOCKS = [1, 2, 3, 4]
 /** Seeds of this test alone, so that more of the default ones are run elsewhere. */
 const FIRST = 70_000
+/** A profile varies its settings over this many consecutive seeds. */
+const VARIANTS = 16
 
 const blocks = new Map<number, readonly SimulationRun[]>()
 
@@ -26,6 +29,15 @@ describe('seeds', () => {
     const broken = runBlock(block).flatMap((run) =>
       faultsOf(run).map((fault) => `npm run sim -- --seed ${run.seed}: ${fault}`),
     )
+    expect(broken).toEqual([])
+  })
+
+  test.for(PROFILES)('profile %s: every promise holds', (profile) => {
+    const seeds = Array.from({ length: VARIANTS }, (_, i) => FIRST + i)
+    const broken = seeds.flatMap((seed) => {
+      const { violations } = checkedRun({ seed, profile, breakage: undefined }).verdict
+      return violations.map((violation) => `npm run sim -- --profile ${profile} --seed ${seed}: ${violation}`)
+    })
     expect(broken).toEqual([])
   })
 

@@ -262,7 +262,7 @@ describe('what is refused', () => {
     )
   })
 
-  test('a missing test, an empty variable, and an exploration inside another', async () => {
+  test('a missing test, an invalid variable, and an exploration inside another', async () => {
     await expectRefusal(explore({}, undefined as never), /the test is undefined/)
     await explore(ONCE, () =>
       expectRefusal(
@@ -270,10 +270,12 @@ describe('what is refused', () => {
         /inside a simulated test/,
       ),
     )
-    vi.stubEnv('QUORATE_SEED', '')
+    vi.stubEnv('QUORATE_SEED', 'x')
     await expectRefusal(
       explore({}, () => {}),
-      /QUORATE_SEED is ""/,
+      /QUORATE_SEED is "x"/,
     )
+    vi.stubEnv('QUORATE_SEED', '')
+    await explore(ONCE, () => {})
   })
 })

@@ -15,6 +15,8 @@ function openOn(machine: Machine, directory: string, replicaId = 'a'): Promise<S
 
 storageContract('virtual', async () => {
   const directory = `data-${++directories}`
+  // A storage takes any record in place of any other. Only a replica must not ask it to.
+  world().machine().disk.isAudited = false
   const reopen = (): Promise<Storage> => openOn(world().machine(), directory)
   return { storage: await reopen(), reopen, dispose: async () => {} }
 })

@@ -30,6 +30,7 @@ export interface KeyCopy {
 
 /** A source of records for a backup. */
 export interface SavedKeyspace {
+  /** The options for the backup (`optionsToSave`). */
   readonly definition: KeyspaceDefinition
   /** The keys after this one, in order. */
   copies(after: string): AsyncIterable<KeyCopy>
@@ -189,9 +190,7 @@ export async function keyspaceToRestore(store: Store, saved: SavedOptions, origi
   const access = store.backupAccess
   const wanted = optionsFor(access.membership, saved, origin)
   const { former, ...options } = wanted
-  const there = await store.registered(options.name)
-  const isSameKind = there?.conflicts === options.conflicts && there.type === options.type
-  let definition = there !== undefined && isSameKind ? there : (await store.handle(options).open()).definition
+  let { definition } = await store.handle(options).open()
   const isAsSaved = optionsFingerprint(definition) === optionsFingerprint(options)
   const isAltered = definition.revised !== undefined && stepOf(definition.revised) === 0
   if (former !== undefined && isAsSaved && !isAltered)

@@ -10,11 +10,14 @@ import { wallOf } from '../../core/model/records/hybrid-time.ts'
 import { mergeRecords, versionsOf } from '../../core/model/records/merge.ts'
 import { decodeEntry, rebuild, SLOTS, type Unwritten } from '../../core/leader/journal.ts'
 import { definitionFingerprint, type KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
+import { isLater } from '../../core/model/options/revision.ts'
+import { readLayout, type ClusterLayout } from '../../core/model/membership/layout.ts'
 import { isJournalKey, slotKey } from '../../core/model/records/journal-key.ts'
 import type { RecordWrite, RegisterRecord, StoredRecord } from '../../core/model/records/record.ts'
 import { newestOf, UNWRITTEN } from '../../core/model/paxos/register-state.ts'
 import { droppedIn, registeredIn, type Registered } from '../../core/registry/registered-keyspaces.ts'
 import type { KeyCopy, SavedKeyspace } from './backup.ts'
+import { optionsToSave, originOf, type Origin } from './restore-options.ts'
 import { openLevelStorage } from '../../runtime/storage/disk/level-storage.ts'
 import type { Storage } from '../../runtime/storage/storage.ts'
 
@@ -48,7 +51,19 @@ export class Survivors {
 
   keyspaces(): SurvivingKeyspace[] {
     const definitions = definitionsIn(this.#storages.flatMap((storage) => storage.own()))
-    return definitions.map((definition) => new SurvivingKeyspace(this.#storages, definition))
+    return definitions.map((definition) => new SurvivingKeyspace(this.#storages, definition, this.#layout))
+  }
+
+  /** A restore treats the records as those of another cluster, so it gets no incarnations. */
+  get origin(): Origin | undefined {
+    const layout = this.#layout
+    return layout && originOf({ incarnations: [], membership: { members: layout.members, layout } })
+  }
+
+  /** The latest layout in the directories. Those of 0.2.0 have none. */
+  get #layout(): ClusterLayout | undefined {
+    const layouts = this.#storages.flatMap((storage) => readLayout(storage.own()) ?? [])
+    return layouts.toSorted((a, b) => b.number - a.number)[0]
   }
 
   async close(): Promise<void> {
@@ -68,7 +83,8 @@ export function definitionsIn(own: readonly RecordWrite[]): KeyspaceDefinition[]
     const registered = registeredIn(write)
     const { name = '', drops: before = 0 } = registered?.definition ?? {}
     if (registered === undefined || before !== drops.get(name)) continue
-    if (found.get(name)?.confirmed !== true) found.set(name, registered)
+    const known = found.get(name)
+    if (known?.confirmed !== true || isLater(registered.definition, known.definition)) found.set(name, registered)
   }
   return [...found.values()].map(({ definition }) => definition).toSorted((a, b) => compareKeys(a.name, b.name))
 }
@@ -84,9 +100,9 @@ export class SurvivingKeyspace implements SavedKeyspace {
   readonly #storages: readonly Storage[]
   readonly #keyspace: number
 
-  constructor(storages: readonly Storage[], definition: KeyspaceDefinition) {
+  constructor(storages: readonly Storage[], definition: KeyspaceDefinition, layout?: ClusterLayout) {
     this.#storages = storages
-    this.definition = definition
+    this.definition = optionsToSave(definition, layout)
     this.#keyspace = definitionFingerprint(definition)
   }
 

@@ -1,20 +1,28 @@
 /**
  * The options with which a restore registers a keyspace, so that the applications that wrote it run unchanged.
  *
- * An application that omits `n` means the default of its current cluster, and one may still pass the options from before an
- * `alter`.
+ * A keyspace with the default `n` of its cluster gets that of this one. An application may still name the options from
+ * before the restore, or from before an `alter`.
  */
+import type { ClusterLayout } from '../../core/model/membership/layout.ts'
 import type { Membership } from '../../core/model/membership/membership.ts'
+import { hasChosenCopies, inEffect, wantedCopies } from '../../core/model/membership/placement.ts'
+import { withCopies } from '../../core/model/options/copies.ts'
 import { optionsFingerprint, type KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
-import { resolveKeyspace } from '../../core/model/options/options.ts'
+import {
+  defaultCopies,
+  USUAL_COPIES,
+  withUsualMembers,
+  type ClusterShape,
+} from '../../core/model/options/quorum-options.ts'
+import { isLevel } from '../../core/model/quorum/quorum-text.ts'
 import { majorityOf } from '../../core/model/quorum/quorum.ts'
 import type { WantedOptions } from '../../core/registry/revision-steps.ts'
-import type { BackupAccess } from '../node/store.ts'
 
-/** The cluster from which a backup was taken. Backups of 0.2.0 and of `quorate recover` do not record it. */
+/** The cluster from which a backup was taken. Backups of 0.2.0, and those of `quorate recover` before 0.4.0, do not record it. */
 export interface Origin {
   readonly incarnations: readonly number[]
-  /** The default `n` of that cluster. */
+  /** The copies that a default keyspace had there: three, or one on each member. */
   readonly n: number | undefined
 }
 
@@ -27,27 +35,54 @@ export interface SavedOptions {
   readonly former: number | undefined
 }
 
-export function originOf({ incarnations, membership }: BackupAccess): Origin {
-  return { incarnations, n: defaultN(membership, false) }
+export function originOf({
+  incarnations,
+  membership,
+}: {
+  readonly incarnations: readonly number[]
+  readonly membership: ClusterShape
+}): Origin {
+  return { incarnations, n: defaultCopies(membership, 'counts') }
 }
 
-function defaultN(membership: Membership, leader: boolean): number {
-  return resolveKeyspace('any', { mode: 'cp', leader }, membership).definition.n
+/** A registered keyspace as a backup records it: with the `n` that it has when there are enough members. */
+export function optionsToSave(definition: KeyspaceDefinition, layout: ClusterLayout | undefined): KeyspaceDefinition {
+  if (layout === undefined) return definition
+  const isCounted = definition.leader !== true && hasLevels(definition)
+  if (!isCounted) return inEffect(definition, layout)
+  const saved = withCopies(definition, wantedCopies(definition, layout.now))
+  return hasChosenCopies(definition, layout.now) ? keepingCopies(saved) : saved
 }
 
-/** Adapts the options to this cluster. Quorums of a majority or of all replicas scale; others keep their number if it fits. */
+function keepingCopies(definition: KeyspaceDefinition): KeyspaceDefinition {
+  return definition.n < USUAL_COPIES ? { ...definition, keepsCopies: true } : definition
+}
+
+/** The options with which calls used a saved keyspace. */
+export function optionsInUse({ definition }: SavedOptions, { n = USUAL_COPIES }: Origin): KeyspaceDefinition {
+  return n < USUAL_COPIES ? withCopies(definition, Math.min(n, definition.n)) : definition
+}
+
+function hasLevels({ read, write }: KeyspaceDefinition): boolean {
+  return isLevel(read) && isLevel(write)
+}
+
+/**
+ * Adapts the options to this cluster. Quorums of a majority or of all replicas scale; others keep their number if it fits. In
+ * a backup of unknown origin, fewer than three copies count as a default: that error costs disk space, and the other one data.
+ */
 export function optionsFor(
   membership: Membership,
   { definition, former }: SavedOptions,
   origin: Origin,
 ): WantedOptions {
-  const { n, read, write, leader = false } = definition
-  const to = defaultN(membership, leader)
-  const follows = leader || n === origin.n || n > membership.layout.now.holders.length
-  if (!follows || n === to || !/^\d+ \d+$/.test(`${read} ${write}`)) return { ...definition, ...(former && { former }) }
-  const scaled = (count: number): string =>
-    `${count === majorityOf(n) ? majorityOf(to) : count === n ? to : Math.min(count, to)}`
-  const resized = { ...definition, n: to, read: scaled(Number(read)), write: scaled(Number(write)) }
+  const { n, leader = false } = definition
+  const cluster = withUsualMembers(membership)
+  const to = defaultCopies(cluster, leader ? 'leader' : 'counts')
+  const wasDefault = definition.keepsCopies !== true && (origin.n === undefined ? n < USUAL_COPIES : n === origin.n)
+  const follows = leader || wasDefault || n > Math.max(to, membership.layout.now.holders.length)
+  if (!follows || n === to || !hasLevels(definition)) return { ...keepingCopies(definition), ...(former && { former }) }
+  const resized = withCopies(definition, to)
   if (former === undefined) return n < to && !leader ? { ...resized, former: optionsFingerprint(definition) } : resized
   // Only the fingerprint is known, so the usual options are tried.
   const { sloppy: _, requireFence: __, ...plain } = definition

@@ -8,6 +8,7 @@ import { onAbort } from '../../runtime/system/abort-signals.ts'
 import { reportUncaught } from '../../runtime/system/uncaught-errors.ts'
 import { callTracing } from '../../runtime/telemetry/channels.ts'
 import { traced, type EndedCall, type Telemetry } from '../../runtime/telemetry/telemetry.ts'
+import { CallContext } from '../../runtime/async-context.ts'
 
 /** What a call ends with: turns the core's result into what the application gets. */
 export abstract class Finisher<Out> implements Ticket {
@@ -20,6 +21,8 @@ export abstract class Finisher<Out> implements Ticket {
   #telemetry: Telemetry | undefined
   #call: EndedCall | undefined
   #startedAtMs = 0
+  /** For the subscribers of calls, if there are any. */
+  #context: CallContext | undefined
   /** While the call is being made: results are then those of the same turn. */
   isStarting = false
 
@@ -27,7 +30,9 @@ export abstract class Finisher<Out> implements Ticket {
   count(telemetry: Telemetry, call: EndedCall): void {
     this.#telemetry = telemetry
     this.#call = call
-    if (telemetry.isAsked) this.#startedAtMs = performance.now()
+    if (!telemetry.isAsked) return
+    this.#startedAtMs = performance.now()
+    this.#context = new CallContext()
   }
 
   /** The application's promise. Called once, before the call is made. */
@@ -52,10 +57,20 @@ export abstract class Finisher<Out> implements Ticket {
     this.#settle(result)
     try {
       this.onEnd?.()
-      if (this.#call !== undefined) this.#telemetry?.ended(this.#call, result, this.#startedAtMs)
+      if (this.#context === undefined) this.#report(result)
+      else this.#reportIn(this.#context, result)
     } catch (error) {
       reportUncaught(error)
     }
+  }
+
+  #report(result: unknown): void {
+    if (this.#call !== undefined) this.#telemetry?.ended(this.#call, result, this.#startedAtMs)
+  }
+
+  #reportIn(context: CallContext, result: unknown): void {
+    this.#context = undefined
+    context.run(() => this.#report(result))
   }
 
   /**
@@ -74,6 +89,9 @@ export abstract class Finisher<Out> implements Ticket {
     } catch (error) {
       this.#reject?.(result instanceof Error ? result : error)
     }
+    // The core may keep its ticket for a while, and the promise holds the caller's async context.
+    this.#resolve = undefined
+    this.#reject = undefined
   }
 }
 

@@ -1,7 +1,7 @@
 /** Connects to addresses without ids: the first replica that answers reports the members. */
 import { QuorateError } from '../../core/base/errors.ts'
 import { resolveCore } from '../../core/model/options/options.ts'
-import { awaitLayout, isMemberListMismatch } from '../../runtime/membership/layout-query.ts'
+import { awaitLayout } from '../../runtime/membership/layout-query.ts'
 import { randomId, linkOptionsOf } from '../../runtime/membership/temporary-link.ts'
 import { checkClusterId } from '../../runtime/transport/address.ts'
 import { checkCertificates } from '../../runtime/transport/certificates.ts'
@@ -20,15 +20,11 @@ export async function connectAt(urls: readonly string[], options: ClientOptions)
   const plan = {
     identity: { clusterId, id: randomName(), incarnation: randomId() },
     urls: [...new Set([...urls, ...Object.values(urlsOf(replicas))])],
-    assumed: undefined,
     links: linkOptionsOf(options, limits),
   }
   const reported = await awaitLayout(plan, limits.timeoutMs)
   if (!(reported instanceof QuorateError)) return connect({ ...options, replicas: reported.urls }, reported)
-  const advice = isMemberListMismatch(reported)
-    ? 'Replicas of 0.2.0 need all ids and addresses, as a=ws://host:port.'
-    : 'Check the addresses, and that the replicas run.'
   const why = reported.message.replace(`Replica ${ANY_REPLICA} `, 'the process ').replace(/\.$/, '')
-  const message = `no replica can be reached: ${why}. ${advice}`
+  const message = `no replica can be reached: ${why}. Check the addresses, and that the replicas run.`
   throw new QuorateError(reported.code, message, { retry: 'safe' })
 }

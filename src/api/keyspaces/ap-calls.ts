@@ -77,15 +77,11 @@ export function asEntry<V>(result: GetResult, call: ApGet<V, Entry<V>>): Entry<V
   return call.entryOf(result)
 }
 
-export type Newest<V> = V | undefined | Promise<V | undefined>
-
-/** `Entry.newest`, usually without building an entry. The application's `resolve` runs outside the engine's turn. */
-export function asNewest<V>(result: GetResult, call: ApGet<V, Newest<V>>): Newest<V> {
+/** `Entry.newest`, usually without building an entry. Not for a keyspace with `resolve`: this runs in the engine's turn. */
+export function asNewest<V>(result: GetResult, call: ApGet<V, V | undefined>): V | undefined {
   if (result.record === undefined) return undefined
   const value = soleValueOf(result.record)
-  return value === undefined
-    ? Promise.resolve(call.entryOf(result)).then(({ newest }) => newest)
-    : (decodeValue(value) as V)
+  return value === undefined ? call.entryOf(result).newest : (decodeValue(value) as V)
 }
 
 export class ApPut extends Finisher<Put> implements PutCall {

@@ -2,6 +2,7 @@
  * The application's handle for an AP keyspace. The first call opens the keyspace, for which the members agree on its
  * options. Arguments are checked before anything is sent; errors are rejected promises.
  */
+// oxlint-disable typescript/no-unnecessary-type-parameters -- programs for 0.3.0 can name `_L`, as in get<'all'>(key)
 import { invalid, type QuorateError } from '../../core/base/errors.ts'
 import type { CausalContext } from '../../core/model/records/causal-context.ts'
 import { parseOperationName, type OperationId } from '../../core/requests/operation-name.ts'
@@ -49,7 +50,7 @@ import {
   type KeyEvent,
   type WatchOptions,
 } from './watch.ts'
-import type { CheckedLevel, Level } from '../../core/model/quorum/level.ts'
+import type { Level } from '../../core/model/quorum/level.ts'
 
 export interface ApKeyspaceConfig<V> extends KeyspaceConfig {
   readonly resolve: ((siblings: V[]) => V) | undefined
@@ -82,7 +83,7 @@ export class ApKeyspace<V = unknown> {
   }
 
   /** Reads a key. For a key that was never written or was deleted the entry has `found: false`. */
-  get<L extends Level>(key: string, given: GetOptions & CheckedLevel<L> = NOTHING): Promise<Entry<V>> {
+  get<_L extends Level>(key: string, given: GetOptions = NOTHING): Promise<Entry<V>> {
     return this.read(key, given, asEntry)
   }
 
@@ -106,7 +107,7 @@ export class ApKeyspace<V = unknown> {
   }
 
   /** Writes a value. It replaces what `context` has seen; other versions stay as siblings. */
-  put<L extends Level>(key: string, value: V, options: PutOptions & CheckedLevel<L> = NOTHING): Promise<Put> {
+  put<_L extends Level>(key: string, value: V, options: PutOptions = NOTHING): Promise<Put> {
     try {
       return this.#write(key, encodeValue(value, this.#config.limits.valueBytesMax), options)
     } catch (error) {
@@ -115,7 +116,7 @@ export class ApKeyspace<V = unknown> {
   }
 
   /** Deletes a key: the tombstone replaces what `context` has seen; other versions stay. */
-  delete<L extends Level>(key: string, options: PutOptions & CheckedLevel<L> = NOTHING): Promise<Put> {
+  delete<_L extends Level>(key: string, options: PutOptions = NOTHING): Promise<Put> {
     try {
       return this.#write(key, null, options)
     } catch (error) {
@@ -130,10 +131,10 @@ export class ApKeyspace<V = unknown> {
    * It is no transaction: of two concurrent updates siblings keep both results, and `lww` keeps one. `timeoutMs` covers
    * the whole update.
    */
-  async update<L extends Level>(
+  async update<_L extends Level>(
     key: string,
     change: (value: V | undefined) => V | Promise<V>,
-    given: PutOptions & CheckedLevel<L> = NOTHING,
+    given: PutOptions = NOTHING,
   ): Promise<Put> {
     const options = checked(() => {
       checkChange(change)
@@ -164,10 +165,7 @@ export class ApKeyspace<V = unknown> {
    * Reads many keys with the same options. Keys that fail are in `errors`. Rejects only if a key is given twice, or
    * more than 100,000 are.
    */
-  async getMany<L extends Level>(
-    keys: readonly string[],
-    given: GetOptions & CheckedLevel<L> = NOTHING,
-  ): Promise<Many<Entry<V>>> {
+  async getMany<_L extends Level>(keys: readonly string[], given: GetOptions = NOTHING): Promise<Many<Entry<V>>> {
     const checkedKeys = checked(() => checkKeys(keys))
     return gathered(checkedKeys, await this.readMany(checkedKeys, given))
   }
@@ -192,9 +190,9 @@ export class ApKeyspace<V = unknown> {
    * Writes many keys with the same options, each on its own: some can succeed and others fail. Rejects only as
    * `getMany` does.
    */
-  async putMany<L extends Level>(
+  async putMany<_L extends Level>(
     entries: Iterable<readonly [key: string, value: V]>,
-    given: PutManyOptions & CheckedLevel<L> = NOTHING,
+    given: PutManyOptions = NOTHING,
   ): Promise<Many<Put>> {
     const options = checked(() => optionsOf(given, PUT_FIELDS, 'a put'))
     return writeMany(entries, this.#config.limits, (key) => (value) => this.#write(key, value, options))
@@ -230,8 +228,8 @@ export class ApKeyspace<V = unknown> {
   }
 
   /** Keys and entries in key order, without deleted keys. */
-  async *scan<L extends Level>(
-    given: ScanOptions & CheckedLevel<L> = NOTHING,
+  async *scan<_L extends Level>(
+    given: ScanOptions = NOTHING,
   ): AsyncGenerator<{ readonly key: string; readonly entry: Entry<V> }> {
     const options = checked(() => optionsOf(given, SCAN_FIELDS, 'a scan'))
     const range = checked(() => rangeOf(options, this.#config.limits))

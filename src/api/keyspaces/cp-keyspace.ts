@@ -65,6 +65,7 @@ import {
   type KeyEvent,
   type WatchOptions,
 } from './watch.ts'
+import { bound } from '../../runtime/async-context.ts'
 
 export interface CpKeyspaceConfig extends KeyspaceConfig {
   /** Returns the last known leader. */
@@ -97,8 +98,7 @@ export class CpKeyspace<V = unknown> {
 
   /**
    * Reads a key. The result includes every change that was acknowledged before the read began, and no older change
-   * takes effect after it. A write with the outcome `unknown` still can in a keyspace with a leader, or if it was the
-   * first of its key and its only copy was unreachable while keys moved or another replica recovered a lost disk.
+   * takes effect after it. In a keyspace with a leader, a write with the outcome `unknown` still can.
    * With `level: 'stale'` the nearest replica answers, and its value can be old.
    */
   get(key: string, options: LookOptions = NOTHING): Promise<Register<V>> {
@@ -238,14 +238,14 @@ export class CpKeyspace<V = unknown> {
   /** Wraps the function for a round, which calls it in the middle of the engine's turn. It must not call the store. */
   #applying<T>({ decode, encode }: Coding<T>, change: (value: T) => T | Promise<T>): (now: Visible) => Uint8Array {
     const { engine } = this.#config
-    return (now) => {
+    return bound((now) => {
       const value = decode(now.value)
       return engine.uninterrupted(() => {
         const made = change(value)
         if (isThenable(made)) throw new AsyncChange(made, now)
         return encode(made)
       })
-    }
+    })
   }
 
   /** Reads many keys with the same options. Keys that fail are in `errors`. */

@@ -13,6 +13,7 @@ import type { Listener, LogPosition, WatchedRange } from '../../core/watch/liste
 import type { ListenerEvent } from '../../core/watch/listeners.ts'
 import type { Engine, Ticket } from '../../runtime/engine.ts'
 import { PassThrough, start } from '../calls/tickets.ts'
+import { inBackground } from '../../runtime/async-context.ts'
 
 /** One watcher. */
 export interface Sink {
@@ -95,7 +96,7 @@ export class Feed implements Ticket {
     }
     const number = ++this.#number
     const ask = (): Promise<Found> => this.#ask(key)
-    const found = known === undefined ? ask() : known.found.then(ask, ask)
+    const found = inBackground(() => (known === undefined ? ask() : known.found.then(ask, ask)))
     const read: Read = { number, found, version: undefined, served: new WeakSet([sink]), isOld: false }
     this.#reads.delete(key)
     this.#reads.set(key, read)

@@ -14,6 +14,7 @@ import { checkName, type ResolvedCore } from '../../core/model/options/options.t
 import { checked, optionsOf } from '../calls/call-options.ts'
 import { onAbort } from '../../runtime/system/abort-signals.ts'
 import { checkLease, Seat, type Elected, type SeatSetting } from './seat.ts'
+import { bound } from '../../runtime/async-context.ts'
 
 export interface LockOptions {
   /**
@@ -89,8 +90,10 @@ export async function withLock<T>(
   let removeAbortListener: (() => void) | undefined
   try {
     const { generation, signal: held } = await acquired(seat, { timeoutMs, signal, ...setting })
-    removeAbortListener = signal && onAbort(signal, () => stop.abort(signal.reason))
-    held.addEventListener('abort', () => stop.abort(held.reason), { once: true })
+    // The work's listeners to its signal belong to this call as well.
+    const abort = bound((reason: unknown) => stop.abort(reason))
+    removeAbortListener = signal && onAbort(signal, () => abort(signal.reason))
+    held.addEventListener('abort', () => abort(held.reason), { once: true })
     const remainingMs = (): number => (held.aborted ? 0 : seat.leaseLeftMs)
     const result = await work({ token: generation, signal: stop.signal, remainingMs })
     if (held.aborted || !seat.isLeader) throw lost(name)

@@ -9,6 +9,8 @@ import type { Seat as CoreSeat, Watch } from '../../core/elections/campaigns.ts'
 import { checkFields, checkName, checkTimeout, type ResolvedCore } from '../../core/model/options/options.ts'
 import type { Engine, Ticket } from '../../runtime/engine.ts'
 import { checkSignal, onAbort } from '../../runtime/system/abort-signals.ts'
+import { bound, inBackground } from '../../runtime/async-context.ts'
+import { bindListeners } from './bound-listeners.ts'
 
 export interface CampaignOptions {
   /**
@@ -67,6 +69,10 @@ const LEASE_MS_MIN = 50
 const FIELDS = ['leaseMs', 'onFence', 'fenceMs', 'signal']
 
 export class Seat extends EventEmitter<SeatEvents> {
+  static {
+    bindListeners(this.prototype)
+  }
+
   /** The group's name, as it was given. */
   readonly group: string
   readonly #setting: SeatSetting
@@ -137,7 +143,9 @@ export class Seat extends EventEmitter<SeatEvents> {
     this.close()
   }
 
-  readonly #ticket: Ticket = { done: (result) => this.#handle(result as CampaignEvent | LeaderChange) }
+  readonly #ticket: Ticket = {
+    done: (result) => inBackground(() => this.#handle(result as CampaignEvent | LeaderChange)),
+  }
 
   #handle(event: CampaignEvent | LeaderChange): void {
     switch (event.kind) {
@@ -205,6 +213,10 @@ export class Seat extends EventEmitter<SeatEvents> {
 
 /** Watches a group without campaigning. */
 export class GroupObserver extends EventEmitter<{ leader: [LeaderChange] }> {
+  static {
+    bindListeners(this.prototype)
+  }
+
   readonly group: string
   readonly #engine: Engine
   readonly #watch: Watch
@@ -256,7 +268,7 @@ function checkCampaign(options: CampaignOptions, limits: ResolvedCore): Campaign
   // Copied, since `onFence` is read again at every election.
   return {
     ...(leaseMs !== undefined && { leaseMs }),
-    ...(onFence && { onFence }),
+    ...(onFence && { onFence: bound(onFence) }),
     ...(fenceMs !== undefined && { fenceMs }),
     ...(signal && { signal }),
   }

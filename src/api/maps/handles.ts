@@ -1,39 +1,50 @@
 /**
  * Creates the keyspace and map handles of one store. Handles with the same name and options share one registration, which is sent
- * with the first call.
+ * with the first call. A handle asserts only the options that it names (core/model/options/named-options.ts).
  */
 import { QuorateError } from '../../core/base/errors.ts'
 import { checkObject } from '../../core/base/shape.ts'
 import type { Coordinator } from '../../core/coordinator/coordinator.ts'
 import type { Datatype } from '../../core/model/datatypes/datatype.ts'
 import type { Membership } from '../../core/model/membership/membership.ts'
-import { inEffect } from '../../core/model/membership/placement.ts'
 import { proveQuorums } from '../../core/model/membership/prove-quorums.ts'
-import { definitionText, type KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
+import type { KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
 import {
+  definitionFor,
+  isTyped,
+  kindOf,
+  splitOptions,
+  withSomeCopies,
+  type HandleOptions,
+  type LocalOptions,
+  type NamedOptions,
+} from '../../core/model/options/named-options.ts'
+import {
+  checkMode,
   checkName,
-  resolveKeyspace,
-  resolveTyped,
   type AnyKeyspaceOptions,
   type KeyspaceOptions,
   type ResolvedCore,
   type ResolvedKeyspace,
   type TypedKeyspaceOptions,
 } from '../../core/model/options/options.ts'
+import { withUsualMembers } from '../../core/model/options/quorum-options.ts'
 import type { Level } from '../../core/model/quorum/level.ts'
 import type { OpenResult } from '../../core/registry/open.ts'
 import type { Keyspace } from '../../core/requests/keyspace.ts'
+import { inBackground } from '../../runtime/async-context.ts'
 import type { Engine } from '../../runtime/engine.ts'
 import { checked, levelIn } from '../calls/call-options.ts'
 import { PassThrough, start } from '../calls/tickets.ts'
-import { ApKeyspace, type ApKeyspaceConfig } from '../keyspaces/ap-keyspace.ts'
+import { ApKeyspace } from '../keyspaces/ap-keyspace.ts'
 import { CpKeyspace, type CpKeyspaceConfig } from '../keyspaces/cp-keyspace.ts'
 import type { KeyspaceConfig } from '../keyspaces/keyspace-calls.ts'
 import { Feeds } from '../keyspaces/watch-feed.ts'
+import { copyOfValue } from '../values/value-codec.ts'
 import { ApMap } from './ap-map.ts'
 import { CpMap } from './cp-map.ts'
 import { MapMemory } from './map-memory.ts'
-import { ReplicatedMap, type MapBackend, type MapOptions } from './map.ts'
+import { ReplicatedMap, type Copier, type MapBackend, type MapOptions } from './map.ts'
 import { typedKeyspace, type TypedKeyspaces } from './typed-keyspace.ts'
 
 export type AnyTyped<V> = TypedKeyspaces<V>[Datatype]
@@ -44,7 +55,21 @@ export interface HandleParts {
   readonly limits: ResolvedCore
   readonly coordinator: Coordinator
   readonly engine: Engine
+  readonly isFleet: boolean
 }
+
+/** What a handle asks for. */
+interface Request {
+  readonly name: string
+  readonly named: NamedOptions
+  readonly local: LocalOptions
+  /** Whether the name is looked up before anything is offered, since the handle expects a keyspace there. */
+  readonly adopts?: true
+  /** The definition to offer in place of the named options and the defaults. */
+  readonly offer?: KeyspaceDefinition
+}
+
+const NO_LOCAL_OPTIONS: LocalOptions = { repair: undefined, timeoutMs: undefined }
 
 /** The registration of one keyspace name with one set of options. */
 interface Opening {
@@ -67,117 +92,127 @@ export class KeyspaceHandles {
   /** The current definitions of the keyspaces that were opened and not dropped. */
   get opened(): readonly KeyspaceDefinition[] {
     const { coordinator } = this.#parts
-    return [...this.#openings.values()].flatMap(({ opened }) => {
+    const definitions = [...this.#openings.values()].flatMap(({ opened }) => {
       return opened === undefined || coordinator.hasDropped(opened) ? [] : [coordinator.present(opened).definition]
     })
+    return [...new Map(definitions.map((definition) => [definition.name, definition])).values()]
   }
 
   /** Looks a name up in the registry. Registers nothing. */
   registered(name: string): Promise<KeyspaceDefinition | undefined> {
     checked(() => checkName(name))
-    return this.#register(name, undefined)
+    return this.#register({ name, named: {} }, undefined)
   }
 
   keyspace<V>(
     name: string,
     options: AnyKeyspaceOptions<V> | TypedKeyspaceOptions | undefined,
   ): ApKeyspace<V> | CpKeyspace<V> | AnyTyped<V> {
-    const { membership } = this.#parts
     checkName(name)
-    if (isTyped(options)) return this.#typed<V>(resolveTyped(name, options, membership))
-    if (options?.mode === 'cp') return this.#cp<V>(resolveKeyspace(name, options, membership))
-    return new ApKeyspace<V>(this.#apConfig(name, options))
+    if (options === undefined) return this.#ap<V>(withoutOptions(name, 'ap'), undefined)
+    if (isTyped(options)) return this.#typed<V>(this.#requestFor(name, options))
+    checkObject(options, 'the argument with the options of a keyspace')
+    checkMode(options.mode)
+    const request = this.#requestFor(name, options)
+    return options.mode === 'cp' ? new CpKeyspace<V>(this.#config(request)) : this.#ap(request, options.resolve)
   }
 
   async adopt<V>(name: string): Promise<ApKeyspace<V> | CpKeyspace<V> | undefined> {
     const definition = await this.registered(name)
-    if (definition?.mode !== 'cp') return definition && new ApKeyspace<V>(this.#apConfig(name, undefined))
-    return this.#cp<V>(adopted(inEffect(definition, this.#parts.membership.layout)))
+    if (definition?.mode !== 'cp') return definition && this.#ap<V>(withoutOptions(name, 'ap'), undefined)
+    return new CpKeyspace<V>(this.configFor(definition))
   }
 
   typedAs(definition: KeyspaceDefinition): AnyTyped<unknown> | undefined {
-    return definition.type === undefined ? undefined : this.#typed(adopted(definition))
+    return definition.type === undefined ? undefined : this.#typed(likeDefinition(definition))
   }
 
-  configFor(definition: KeyspaceDefinition): KeyspaceConfig {
-    return this.#config(definition.name, adopted(definition))
+  /** For a keyspace with records of the same kind. The definition is registered if the name has none. */
+  configFor(definition: KeyspaceDefinition): CpKeyspaceConfig {
+    return this.#config(likeDefinition(definition))
   }
 
-  #cp<V>(resolved: ResolvedKeyspace): CpKeyspace<V> {
-    return new CpKeyspace<V>(this.#config(resolved.definition.name, resolved))
+  #ap<V>(request: Request, resolve: KeyspaceOptions<V>['resolve']): ApKeyspace<V> {
+    return new ApKeyspace<V>({ ...this.#config(request), resolve, session: undefined })
   }
 
-  #typed<V>(resolved: ResolvedKeyspace, level?: Level): AnyTyped<V> {
-    const config = this.#config(resolved.definition.name, resolved)
-    const type = resolved.definition.type as Datatype
-    return typedKeyspace<V>({ ...config, type, coordinator: this.#parts.coordinator, session: undefined, level })
+  #typed<V>(request: Request, level?: Level): AnyTyped<V> {
+    const { coordinator } = this.#parts
+    const type = request.named.type as Datatype
+    return typedKeyspace<V>({ ...this.#config(request), type, coordinator, session: undefined, level })
   }
 
   map<V>(name: string, options: MapOptions<V> | TypedKeyspaceOptions | undefined): ReplicatedMap<V> | AnyTyped<V> {
     checkName(name)
-    if (options === undefined) return this.#map<V>(name, undefined, undefined)
-    checkObject(options, 'the argument with the options of a map')
-    const { level: given, ...others } = options as MapOptions<V>
+    if (options !== undefined) checkObject(options, 'the argument with the options of a map')
+    const { level: given, ...others } = (options ?? {}) as MapOptions<V>
     const level = given === undefined ? undefined : levelIn({ level: given })
-    if (isTyped(others)) return this.#typed<V>(resolveTyped(name, others, this.#parts.membership), level)
-    // A level alone says nothing about the keyspace.
-    return this.#map(name, level !== undefined && Object.keys(others).length === 0 ? undefined : others, level)
+    const request = Object.keys(others).length === 0 ? withoutOptions(name) : this.#requestFor(name, others)
+    if (isTyped(others)) return this.#typed<V>(request, level)
+    const { inFlightMax, timeoutMs, valueBytesMax } = this.#parts.limits
+    const backend = this.#backendFor(request, (others as KeyspaceOptions<V>).resolve)
+    const copierUntilOpen = (): Copier | undefined =>
+      backend.isKnown() ? undefined : (value) => copyOfValue(value, valueBytesMax)
+    const settings = { inFlightMax, level, copierUntilOpen }
+    return new ReplicatedMap(name, backend.get, request.local.timeoutMs ?? timeoutMs, settings)
   }
 
-  #map<V>(name: string, options: MapOptions<V> | undefined, level: Level | undefined): ReplicatedMap<V> {
-    const { limits } = this.#parts
-    const settings = { inFlightMax: limits.inFlightMax, level }
-    if (options === undefined) return new ReplicatedMap(name, this.#adoptedMap<V>(name), limits.timeoutMs, settings)
-    const chosen = { ...options, mode: options.mode ?? 'ap' } as AnyKeyspaceOptions<V>
-    const backend =
-      chosen.mode === 'cp'
-        ? new CpMap<V>(this.#cp<V>(resolveKeyspace(name, chosen, this.#parts.membership)), limits)
-        : this.#apMap(name, this.#apConfig(name, chosen))
-    return new ReplicatedMap(name, () => backend, chosen.timeoutMs ?? limits.timeoutMs, settings)
-  }
-
-  /** Looks the keyspace up with the first call, and again if that fails. */
-  #adoptedMap<V>(name: string): () => MapBackend<V> | Promise<MapBackend<V>> {
-    let known: MapBackend<V> | undefined
+  /** A map that names no mode learns it with its first call, and tries again with the next if that fails. */
+  #backendFor<V>(request: Request, resolve: KeyspaceOptions<V>['resolve']): LazyBackend<V> {
+    const backendIn = (mode: NamedOptions['mode'], config: CpKeyspaceConfig): MapBackend<V> =>
+      mode === 'cp' ? new CpMap(new CpKeyspace<V>(config), this.#parts.limits) : this.#apMap(config, resolve)
+    const { named, adopts = false } = request
+    let known = named.mode === undefined ? undefined : backendIn(named.mode, this.#config(request))
     let asked: Promise<MapBackend<V>> | undefined
-    return () => {
-      if (known !== undefined) return known
-      asked ??= this.adopt<V>(name).then(
-        (keyspace) => {
-          known =
-            keyspace?.mode === 'cp'
-              ? new CpMap(keyspace, this.#parts.limits)
-              : this.#apMap(name, this.#apConfig<V>(name, undefined))
-          return known
-        },
-        (error: unknown) => {
-          asked = undefined
-          throw error
-        },
-      )
-      return asked
+    const open = async (): Promise<MapBackend<V>> => {
+      try {
+        // The keyspace that other handles have opened may have been dropped without this process hearing of it.
+        if (adopts && this.#openings.get(keyOf(request))?.opened !== undefined) await this.registered(request.name)
+        const config = this.#config(request)
+        return (known = backendIn((await config.open()).definition.mode, config))
+      } finally {
+        asked = undefined
+      }
     }
+    const get = (): MapBackend<V> | Promise<MapBackend<V>> => {
+      if (known !== undefined || asked !== undefined) return known ?? (asked as Promise<MapBackend<V>>)
+      const opened = adopts ? undefined : this.#openingOf(request).opened
+      return opened === undefined
+        ? (asked = inBackground(open))
+        : (known = backendIn(opened.definition.mode, this.#config(request)))
+    }
+    return { get, isKnown: () => known !== undefined }
   }
 
-  #apMap<V>(name: string, config: ApKeyspaceConfig<V>): ApMap<V> {
-    let memory = this.#maps.get(name)
-    if (memory === undefined) this.#maps.set(name, (memory = new MapMemory()))
-    return new ApMap<V>({ ...config, coordinator: this.#parts.coordinator, memory })
+  #apMap<V>(config: KeyspaceConfig, resolve: KeyspaceOptions<V>['resolve']): ApMap<V> {
+    let memory = this.#maps.get(config.name)
+    if (memory === undefined) this.#maps.set(config.name, (memory = new MapMemory()))
+    return new ApMap<V>({ ...config, resolve, session: undefined, coordinator: this.#parts.coordinator, memory })
   }
 
-  #apConfig<V>(name: string, options: KeyspaceOptions<V> | undefined): ApKeyspaceConfig<V> {
-    const resolved = options === undefined ? undefined : resolveKeyspace(name, options, this.#parts.membership)
-    return { ...this.#config(name, resolved), resolve: options?.resolve, session: undefined }
+  /** Throws for options that no keyspace of this cluster can have. */
+  #requestFor<V>(name: string, options: HandleOptions<V>): Request {
+    const { membership, isFleet } = this.#parts
+    const cluster = isFleet ? withUsualMembers(membership) : membership
+    const request = { name, ...splitOptions(name, options, cluster) }
+    if (this.#openings.has(keyOf(request))) return request
+    const { named, local } = request
+    const strategy = named.read === undefined ? undefined : local.strategy
+    withSomeCopies(named, cluster, (counted) => {
+      const definition = definitionFor(name, counted, { cluster: membership, isFleet })
+      proveQuorums({ definition, strategy }, membership)
+    })
+    return request
   }
 
-  #config(name: string, resolved: ResolvedKeyspace | undefined): CpKeyspaceConfig {
+  #config(request: Request): CpKeyspaceConfig {
     const { coordinator, engine, limits } = this.#parts
-    const opening = this.#openingOf(name, resolved)
+    const opening = this.#openingOf(request)
     return {
-      name,
+      name: request.name,
       engine,
       limits,
-      open: () => this.#open(name, opening, resolved),
+      open: () => this.#open(request, opening),
       opened: () => opening.opened,
       newOperation: (keyspace, key) => coordinator.newOperation(keyspace, key, engine.now),
       feeds: this.#feeds,
@@ -185,69 +220,91 @@ export class KeyspaceHandles {
     }
   }
 
-  #openingOf(name: string, resolved: ResolvedKeyspace | undefined): Opening {
-    const text = resolved === undefined ? undefined : definitionText(resolved.definition)
-    const key = JSON.stringify([name, text, resolved?.repair, resolved?.timeoutMs, resolved?.strategy])
+  #openingOf(request: Request): Opening {
+    const key = keyOf(request)
     const known = this.#openings.get(key)
     const isOver = known?.opened !== undefined && this.#parts.coordinator.hasDropped(known.opened)
     if (known !== undefined && !isOver) return known
-    if (resolved !== undefined) proveQuorums(resolved, this.#parts.membership)
     const opening: Opening = { opening: undefined, opened: undefined }
     this.#openings.set(key, opening)
     return opening
   }
 
   /** A failed opening is forgotten, so that the next call tries again. */
-  #open(name: string, opening: Opening, resolved: ResolvedKeyspace | undefined): Promise<Keyspace> {
-    opening.opening ??= this.#agree(name, resolved).then(
-      (keyspace) => (opening.opened = keyspace),
-      (error: unknown) => {
-        opening.opening = undefined
-        throw error
-      },
+  #open(request: Request, opening: Opening): Promise<Keyspace> {
+    opening.opening ??= inBackground(() =>
+      this.#agree(request).then(
+        (keyspace) => (opening.opened = keyspace),
+        (error: unknown) => {
+          opening.opening = undefined
+          throw error
+        },
+      ),
     )
     return opening.opening
   }
 
-  async #agree(name: string, resolved: ResolvedKeyspace | undefined): Promise<Keyspace> {
+  /** Options that do not work with the defaults can still fit a keyspace that is registered. */
+  async #agree(request: Request): Promise<Keyspace> {
     const { coordinator, membership } = this.#parts
-    const registered = await this.#register(name, resolved?.definition)
-    if (resolved !== undefined)
-      return coordinator.keyspace({ ...resolved, definition: registered ?? resolved.definition })
-    if (registered !== undefined) {
-      if (registered.mode === 'cp') throw holdsRegisters(name)
-      if (registered.type !== undefined) throw hasType(name, registered.type)
-      const resolvedThere = adopted(registered)
-      proveQuorums(resolvedThere, membership)
-      return coordinator.keyspace(resolvedThere)
+    const opened = (definition: KeyspaceDefinition): ResolvedKeyspace => {
+      const { timeoutMs, ttlMs } = request.local
+      return definition.mode === 'cp'
+        ? { definition, repair: undefined, timeoutMs, ttlMs }
+        : { ...request.local, definition }
     }
-    const fallback = resolveKeyspace(name, { mode: 'ap' }, membership)
-    const definition = (await this.#register(name, fallback.definition)) ?? fallback.definition
-    return coordinator.keyspace({ ...fallback, definition })
+    let offer = request.adopts === true ? undefined : this.#offerOf(request)
+    if (offer === undefined || offer instanceof QuorateError) {
+      const registered = await this.#register(request, undefined)
+      if (registered !== undefined) {
+        proveQuorums(opened(registered), membership)
+        return coordinator.keyspace(opened(registered))
+      }
+      offer = this.#offerOf(request)
+      if (offer instanceof QuorateError) throw offer
+    }
+    return coordinator.keyspace(opened((await this.#register(request, offer)) ?? offer))
   }
 
-  #register(name: string, definition: KeyspaceDefinition | undefined): Promise<KeyspaceDefinition | undefined> {
+  /** The definition to register among the present members, or the reason why there is none. */
+  #offerOf({ name, named, local, offer }: Request): KeyspaceDefinition | QuorateError {
+    const { membership, isFleet } = this.#parts
+    try {
+      const definition = offer ?? definitionFor(name, named, { cluster: membership, isFleet })
+      proveQuorums({ definition, strategy: local.strategy }, membership)
+      return definition
+    } catch (error) {
+      if (error instanceof QuorateError) return error
+      throw error
+    }
+  }
+
+  #register(
+    { name, named }: Pick<Request, 'name' | 'named'>,
+    definition: KeyspaceDefinition | undefined,
+  ): Promise<KeyspaceDefinition | undefined> {
     const tag = new PassThrough<OpenResult>()
-    const opened = start(this.#parts.engine, { kind: 'open', tag, name, definition }, undefined)
+    const opened = start(this.#parts.engine, { kind: 'open', tag, name, definition, named }, undefined)
     return opened.then((result) => result.definition)
   }
 }
 
-function holdsRegisters(name: string): QuorateError {
-  const message = `keyspace ${name} stores registers: open it with { mode: 'cp' } and its other options, or by store.map without options`
-  return new QuorateError('QUORATE_KEYSPACE_MISMATCH', message)
+interface LazyBackend<V> {
+  readonly get: () => MapBackend<V> | Promise<MapBackend<V>>
+  readonly isKnown: () => boolean
 }
 
-function hasType(name: string, type: Datatype): QuorateError {
-  const message = `the values of keyspace ${name} have the type ${type}: open it with { type: '${type}' } and its other options`
-  return new QuorateError('QUORATE_KEYSPACE_MISMATCH', message)
+/** Equal for requests that can share an opening. JSON has no `Infinity`. */
+function keyOf({ name, named, local, adopts, offer }: Request): string {
+  const { repair, timeoutMs, ttlMs, strategy } = local
+  return JSON.stringify([name, named, adopts, offer, repair, timeoutMs, String(ttlMs), strategy])
 }
 
-/** An unknown type counts too, so that the error names the type and not an unknown option. */
-function isTyped(options: object | undefined): options is TypedKeyspaceOptions {
-  return (Object(options) as { readonly type?: unknown }).type !== undefined
+/** For a handle of opaque values, in this mode or in either. */
+function withoutOptions(name: string, mode?: 'ap'): Request {
+  return { name, named: { mode, type: false }, local: NO_LOCAL_OPTIONS, adopts: true }
 }
 
-function adopted(definition: KeyspaceDefinition): ResolvedKeyspace {
-  return { definition, repair: undefined, timeoutMs: undefined }
+function likeDefinition(offer: KeyspaceDefinition): Request {
+  return { name: offer.name, named: kindOf(offer), local: NO_LOCAL_OPTIONS, adopts: true, offer }
 }

@@ -6,6 +6,7 @@
  * become siblings. Without `resolve` the version with the highest rank is then the value, and all versions stay until a
  * later write has seen them.
  */
+// oxlint-disable typescript/no-unnecessary-type-parameters -- programs for 0.3.0 can name `_L`, as in get<'all'>(key)
 import type { Receipt } from '../../core/requests/receipt.ts'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import type { CpKeyspaceOptions, KeyspaceOptions } from '../../core/model/options/options.ts'
@@ -25,7 +26,7 @@ import {
 } from '../calls/call-options.ts'
 import { clearingOf, clearKeys, type ClearOptions } from './clear.ts'
 import type { VersionInfo } from '../keyspaces/entry.ts'
-import { allOf, checkKeys, many, type MapValues, type Many, type ReadyCall } from '../calls/many.ts'
+import { allOf, checkKeys, checkPairs, many, type MapValues, type Many, type ReadyCall } from '../calls/many.ts'
 import { checkSession, type Session } from '../keyspaces/session.ts'
 import type { TransactionChange } from '../values/transaction-values.ts'
 import {
@@ -37,11 +38,11 @@ import {
   type WatchOptions,
 } from '../keyspaces/watch.ts'
 import { changesOfValues, watchValues, type MapEvent, type MapFound } from './watch-values.ts'
-import type { CheckedLevel, Level } from '../../core/model/quorum/level.ts'
+import type { Level } from '../../core/model/quorum/level.ts'
 
 /**
- * The options of a keyspace; `mode` is `ap` if omitted. `level` is the default for the map's calls in this program, and
- * is not registered.
+ * The options of a keyspace. Without `mode`, the map has the registered one, and a new keyspace has `ap`. `level` is the
+ * default for the map's calls in this program, and is not registered.
  */
 export type MapOptions<V = unknown> =
   | (CpKeyspaceOptions & Pick<LookOptions, 'level'>)
@@ -105,7 +106,14 @@ export interface MapSettings {
   readonly inFlightMax: number
   /** The default level of calls. */
   readonly level?: Level | undefined
+  /**
+   * Returns a function while calls have to wait for the mode of the keyspace. They copy their arguments with it, since the
+   * caller may change those as soon as the call has returned.
+   */
+  readonly copierUntilOpen?: () => Copier | undefined
 }
+
+export type Copier = <T>(value: T) => T
 
 export class ReplicatedMap<V = unknown> {
   /** The keyspace's name. */
@@ -145,23 +153,25 @@ export class ReplicatedMap<V = unknown> {
   }
 
   /** The value, or `undefined` if the key does not exist. */
-  get<L extends Level>(key: string, options?: MapGetOptions & CheckedLevel<L>): Promise<V | undefined> {
+  get<_L extends Level>(key: string, options?: MapGetOptions): Promise<V | undefined> {
     return this.#run(options, (backend) => backend.get(key, this.#leveled(options, 'read')))
   }
 
   /** Whether the key exists. */
-  async has<L extends Level>(key: string, options?: MapGetOptions & CheckedLevel<L>): Promise<boolean> {
-    return (await this.get<L>(key, options)) !== undefined
+  async has<_L extends Level>(key: string, options?: MapGetOptions): Promise<boolean> {
+    return (await this.get(key, options)) !== undefined
   }
 
   /** Writes a value, replacing any earlier one. The receipt says which replicas have it. */
-  set<L extends Level>(key: string, value: V, options?: MapSetOptions & CheckedLevel<L>): Promise<Receipt> {
+  set<_L extends Level>(key: string, value: V, options?: MapSetOptions): Promise<Receipt> {
     if (value === undefined) return Promise.reject(invalid('a value is undefined: use null, or delete the key'))
-    return this.#run(options, (backend) => backend.write(key, value, this.#leveled(options, 'write')))
+    const copy = this.#settings.copierUntilOpen?.()
+    const given = copy === undefined ? value : copy(value)
+    return this.#run(options, (backend) => backend.write(key, given, this.#leveled(options, 'write')))
   }
 
   /** Deletes a key, whether it exists or not. */
-  delete<L extends Level>(key: string, options?: MapSetOptions & CheckedLevel<L>): Promise<Receipt> {
+  delete<_L extends Level>(key: string, options?: MapSetOptions): Promise<Receipt> {
     return this.#run(options, (backend) => backend.write(key, undefined, this.#leveled(options, 'write')))
   }
 
@@ -190,11 +200,7 @@ export class ReplicatedMap<V = unknown> {
    * An AP keyspace accepts updates on both sides of a partition, and they become siblings; `lww` keeps one of two
    * updates that overlap. For exact counts across partitions use `mode: 'cp'`.
    */
-  async update<L extends Level>(
-    key: string,
-    change: MapChange<V>,
-    options?: MapSetOptions & CheckedLevel<L>,
-  ): Promise<V> {
+  async update<_L extends Level>(key: string, change: MapChange<V>, options?: MapSetOptions): Promise<V> {
     const hasLimit = checked(() => typeof change !== 'function' || options?.timeoutMs !== undefined)
     const made = hasLimit ? change : givenUpAfter(this.#timeoutMs, change)
     return this.#run(options, (backend) => backend.update(key, made, this.#leveled(options, 'write')))
@@ -215,25 +221,27 @@ export class ReplicatedMap<V = unknown> {
   }
 
   /** The value of each existing key. A key that could not be read is in `errors`, and `get` throws its error. */
-  getMany<L extends Level>(keys: readonly string[], options?: MapGetOptions & CheckedLevel<L>): Promise<MapValues<V>> {
-    return this.#run(options, (backend) => backend.getMany(keys, this.#leveled(options, 'read')))
+  getMany<_L extends Level>(keys: readonly string[], options?: MapGetOptions): Promise<MapValues<V>> {
+    const waits = this.#settings.copierUntilOpen?.() !== undefined
+    const given = waits && Array.isArray(keys) ? [...(keys as readonly string[])] : keys
+    return this.#run(options, (backend) => backend.getMany(given, this.#leveled(options, 'read')))
   }
 
   /** Sets many keys independently, from pairs, a `Map`, or an object. Rejects if any key fails, and names it. */
-  setMany<L extends Level>(
+  async setMany<_L extends Level>(
     entries: Iterable<readonly [key: string, value: V]> | Readonly<Record<string, V>>,
-    options?: MapSetOptions & CheckedLevel<L>,
+    options?: MapSetOptions,
   ): Promise<Many<Receipt>> {
-    return this.#run(options, async (backend) => {
-      return backend.setMany(
-        checked(() => pairsOf(entries)),
-        this.#leveled(options, 'write'),
-      )
+    const copy = this.#settings.copierUntilOpen?.()
+    const pairs = checked(() => {
+      const given = pairsOf(entries)
+      return copy === undefined ? given : checkPairs(given).map(([key, value]) => [key, copy(value as V)] as const)
     })
+    return this.#run(options, (backend) => backend.setMany(pairs, this.#leveled(options, 'write')))
   }
 
   /** The receipt, siblings and versions behind a value. */
-  details<L extends Level>(key: string, options?: MapGetOptions & CheckedLevel<L>): Promise<MapDetails<V>> {
+  details<_L extends Level>(key: string, options?: MapGetOptions): Promise<MapDetails<V>> {
     return this.#run(options, (backend) => backend.details(key, this.#leveled(options, 'read')))
   }
 
@@ -241,9 +249,7 @@ export class ReplicatedMap<V = unknown> {
    * Keys in order with their values. A value that cannot be decoded is skipped, and its error is thrown after the last
    * entry.
    */
-  async *entries<L extends Level>(
-    options?: MapRangeOptions & CheckedLevel<L>,
-  ): AsyncGenerator<[key: string, value: V]> {
+  async *entries<_L extends Level>(options?: MapRangeOptions): AsyncGenerator<[key: string, value: V]> {
     let failure: QuorateError | undefined
     for await (const { key, read } of this.walk(options)) {
       let value: V
@@ -284,7 +290,7 @@ export class ReplicatedMap<V = unknown> {
   readonly #source = async (): Promise<FollowSource<MapFound<V>>> => (await this.#backend()).source
 
   /** Keys in order. */
-  async *keys<L extends Level>(options?: MapRangeOptions & CheckedLevel<L>): AsyncGenerator<string> {
+  async *keys<_L extends Level>(options?: MapRangeOptions): AsyncGenerator<string> {
     for await (const { key } of this.walk(options)) yield key
   }
 
@@ -295,8 +301,8 @@ export class ReplicatedMap<V = unknown> {
   }
 
   /** Values in the order of their keys. */
-  async *values<L extends Level>(options?: MapRangeOptions & CheckedLevel<L>): AsyncGenerator<V> {
-    for await (const [, value] of this.entries<L>(options)) yield value
+  async *values<_L extends Level>(options?: MapRangeOptions): AsyncGenerator<V> {
+    for await (const [, value] of this.entries(options)) yield value
   }
 
   [Symbol.asyncIterator](): AsyncGenerator<[key: string, value: V]> {

@@ -1,6 +1,7 @@
 /**
  * The application's handles for AP keyspaces with a type: counters, sets and maps of fields.
  */
+// oxlint-disable typescript/no-unnecessary-type-parameters -- programs for 0.3.0 can name `_L`, as in get<'all'>(key)
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
 import { versionsOf } from '../../core/model/records/merge.ts'
@@ -24,7 +25,7 @@ import {
 } from '../keyspaces/watch.ts'
 import { changesOfValues, watchValues, type MapEvent, type MapFound } from './watch-values.ts'
 import { fieldBytes } from '../../core/model/datatypes/state-bytes.ts'
-import type { CheckedLevel, Level } from '../../core/model/quorum/level.ts'
+import type { Level } from '../../core/model/quorum/level.ts'
 
 /** The value of a key with a type, with its metadata. */
 export interface TypedDetails<Value> {
@@ -58,19 +59,19 @@ export abstract class TypedKeyspace<Value> {
   }
 
   /** The value: 0 or empty if the key does not exist. */
-  async get<L extends Level>(key: string, options?: GetOptions & CheckedLevel<L>): Promise<Value> {
-    return (await this.details<L>(key, options)).value
+  async get<_L extends Level>(key: string, options?: GetOptions): Promise<Value> {
+    return (await this.details(key, options)).value
   }
 
   /** The value, whether the key exists, and the receipt. */
-  async details<L extends Level>(key: string, options?: GetOptions & CheckedLevel<L>): Promise<TypedDetails<Value>> {
+  async details<_L extends Level>(key: string, options?: GetOptions): Promise<TypedDetails<Value>> {
     const { record, receipt } = await this.calls.get(key, options)
     const value = typedValue(this.type, versionsOf(record))
     return { found: value !== undefined, value: (value ?? emptyValue(this.type)) as Value, receipt }
   }
 
   /** Deletes a key. A concurrent addition stays if the delete has not seen it. */
-  delete<L extends Level>(key: string, options?: MergeOptions & CheckedLevel<L>): Promise<Receipt> {
+  delete<_L extends Level>(key: string, options?: MergeOptions): Promise<Receipt> {
     return this.calls.replace(key, () => ({ kind: 'clear' }), options)
   }
 
@@ -91,7 +92,7 @@ export abstract class TypedKeyspace<Value> {
   }
 
   /** Keys in order with their values. */
-  entries<L extends Level>(options?: ScanOptions & CheckedLevel<L>): AsyncGenerator<[key: string, value: Value]> {
+  entries<_L extends Level>(options?: ScanOptions): AsyncGenerator<[key: string, value: Value]> {
     return this.calls.scan(options, (versions) => typedValue(this.type, versions) as Value | undefined)
   }
 
@@ -149,7 +150,7 @@ export class CounterKeyspace extends TypedKeyspace<number> {
   }
 
   /** Adds a whole number, which can be negative. It counts once, however often the request is retried. */
-  add<L extends Level>(key: string, amount = 1, options?: MergeOptions & CheckedLevel<L>): Promise<Receipt> {
+  add<_L extends Level>(key: string, amount = 1, options?: MergeOptions): Promise<Receipt> {
     const change = (): { readonly kind: 'add'; readonly amount: number } => {
       if (Number.isSafeInteger(amount)) return { kind: 'add', amount }
       throw invalid(`amount is ${shown(amount)}: use a whole number, such as cents in place of euros`)
@@ -166,16 +167,12 @@ export class SetKeyspace<V = unknown> extends TypedKeyspace<Set<V>> {
   }
 
   /** Adds a value. It stays until a `remove` or `delete` that has seen it. */
-  add<L extends Level>(key: string, value: V, options?: MergeOptions & CheckedLevel<L>): Promise<Receipt> {
+  add<_L extends Level>(key: string, value: V, options?: MergeOptions): Promise<Receipt> {
     return this.calls.add(key, () => ({ kind: 'put', name: this.encoded(value), content: NO_CONTENT }), options)
   }
 
   /** Adds one or more values in one change: a reader sees all of them or none. */
-  addMany<L extends Level>(
-    key: string,
-    values: Iterable<V>,
-    options?: MergeOptions & CheckedLevel<L>,
-  ): Promise<Receipt> {
+  addMany<_L extends Level>(key: string, values: Iterable<V>, options?: MergeOptions): Promise<Receipt> {
     return this.calls.add(key, () => ({ kind: 'put-all', names: this.#namesOf(values) }), options)
   }
 
@@ -198,7 +195,7 @@ export class SetKeyspace<V = unknown> extends TypedKeyspace<Set<V>> {
   }
 
   /** Removes a value, whether it exists or not. A concurrent addition of it wins. */
-  remove<L extends Level>(key: string, value: V, options?: MergeOptions & CheckedLevel<L>): Promise<Receipt> {
+  remove<_L extends Level>(key: string, value: V, options?: MergeOptions): Promise<Receipt> {
     return this.calls.replace(key, () => ({ kind: 'remove', name: this.encoded(value) }), options)
   }
 }
@@ -211,12 +208,7 @@ export class MapKeyspace<V = unknown> extends TypedKeyspace<Record<string, V>> {
   }
 
   /** Writes a field. Of concurrent writes, the one with the later timestamp wins. */
-  set<L extends Level>(
-    key: string,
-    field: string,
-    value: V,
-    options?: MergeOptions & CheckedLevel<L>,
-  ): Promise<Receipt> {
+  set<_L extends Level>(key: string, field: string, value: V, options?: MergeOptions): Promise<Receipt> {
     const change = (): { readonly kind: 'put'; readonly name: Uint8Array; readonly content: Uint8Array } => {
       return { kind: 'put', name: this.#nameOf(field), content: this.encoded(value) }
     }
@@ -224,7 +216,7 @@ export class MapKeyspace<V = unknown> extends TypedKeyspace<Record<string, V>> {
   }
 
   /** Removes a field, whether it exists or not. A concurrent write of it wins. */
-  remove<L extends Level>(key: string, field: string, options?: MergeOptions & CheckedLevel<L>): Promise<Receipt> {
+  remove<_L extends Level>(key: string, field: string, options?: MergeOptions): Promise<Receipt> {
     return this.calls.replace(key, () => ({ kind: 'remove', name: this.#nameOf(field) }), options)
   }
 

@@ -1,6 +1,7 @@
 /**
  * A client: a coordinator without a replica, for processes that only use a cluster.
  */
+import { reportUncaught } from '../../runtime/system/uncaught-errors.ts'
 import { randomBytes } from 'node:crypto'
 import { setTimeout as delay } from 'node:timers/promises'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
@@ -16,6 +17,7 @@ import { memberOf, urlsOf, type Peer } from './first-layout.ts'
 import { CLUSTER_ID, pickCore } from './node-options.ts'
 import { Store } from './store.ts'
 import { Wiring } from './wiring.ts'
+import { inBackground } from '../../runtime/async-context.ts'
 
 export interface ClientOptions extends CoreOptions {
   /** The addresses of replicas by id. One member is enough: it reports the addresses of the others. */
@@ -109,8 +111,10 @@ export class Client extends Store {
 
   /** Ends calls in flight with `QUORATE_CLOSED` and closes the links. Can be called twice. */
   override close(): Promise<void> {
-    this.#closed.abort()
-    this.#closing ??= this.#wiring.close()
+    this.#closing ??= inBackground(() => {
+      this.#closed.abort()
+      return this.#wiring.close()
+    })
     return this.#closing
   }
 }
@@ -124,7 +128,7 @@ export class Client extends Store {
 export async function connect(
   options: ClientOptions,
   reported?: ReportedLayout,
-  awaitsReturn = false,
+  discovery?: { readonly awaitsReturn: boolean },
 ): Promise<Client> {
   checkFields(options, FIELDS, 'a client')
   checkLogger(options.logger)
@@ -141,13 +145,22 @@ export async function connect(
   const membership = reported === undefined ? named : membershipFor(reported.layout)
   const identity = { clusterId, id, role: 'client', incarnation: randomId(), epoch: membership.epoch } as const
   const links = linkOptionsOf(options, limits)
-  const config = { identity, membership, zone, limits, links, logger, awaitsReturn }
-  const wiring = new Wiring({ ...config, storage: undefined, onFatal: () => {} })
+  const config = {
+    identity,
+    membership,
+    zone,
+    limits,
+    links,
+    logger,
+    awaitsReturn: discovery?.awaitsReturn ?? false,
+    hasDiscovered: discovery !== undefined,
+  }
+  const wiring = new Wiring({ ...config, storage: undefined, onFatal: reportUncaught })
   const client = new Client(wiring)
   try {
     const urls = urlsOf(options.replicas)
     wiring.mesh.dialAll({ ...urls, ...reported?.urls })
-    const plan = { identity, urls: Object.values(urls), assumed: named.layout, links }
+    const plan = { identity, urls: Object.values(urls), links }
     const ask = async (): Promise<ReportedLayout | undefined> =>
       matchingLayout(urls, membership.epoch, await askForLayout(plan))
     const other = await wiring.notices.deferUntil(

@@ -93,7 +93,7 @@ export async function firstLayoutOf(options: MemberOptions, plan: FirstLayoutPla
   const layout = isOfData ? stored : (reported?.layout ?? stored)
   const isNew = !isBound(own) && (join !== undefined || (joins && (layout === undefined || indexOf(layout, id) < 0)))
   const seeds = join === undefined ? Object.values(urlsOf(peers)) : [join].flat()
-  const asking = { ...plan.asking, urls: seeds, assumed }
+  const asking = { ...plan.asking, urls: seeds }
   const known =
     isNew || layout === undefined
       ? await askToJoin(asking, (one) => nextFor(options, plan, one))
@@ -171,7 +171,7 @@ export async function findOwnCluster(
   asking: QueryIdentity,
 ): Promise<ReportedLayout | undefined> {
   for (const endsAtMs = performance.now() + GROWTH_MS; performance.now() < endsAtMs; await delay(ASK_MS)) {
-    const reported = await askForLayout({ ...asking, urls: Object.values(urlsOf(peers)), assumed })
+    const reported = await askForLayout({ ...asking, urls: Object.values(urlsOf(peers)) })
     if (reported === undefined) return undefined
     const { layout } = reported
     const member = layout.members[indexOf(layout, id)]

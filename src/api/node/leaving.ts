@@ -3,7 +3,7 @@
  *
  * - `awaitOthersServing`: a replica with an id keeps its keys, and waits until the others serve.
  * - `handOver`: a cluster with a fixed `size` never shrinks, so the process can only pass its keys to a spare one. Without one,
- *   processes in memory take turns, and wait like `awaitOthersServing`. That needs no change of the layout, which 0.2.0 cannot agree to.
+ *   processes in memory take turns, and wait like `awaitOthersServing`. That needs no change of the layout.
  * - `leaveFleet`: a cluster without a `size` also shrinks, so processes that leave together must know of each other.
  */
 import { setTimeout as delay } from 'node:timers/promises'

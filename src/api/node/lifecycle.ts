@@ -8,6 +8,7 @@ import { until } from '../../runtime/system/until.ts'
 import { log, type Logger } from '../../runtime/telemetry/log.ts'
 import type { ReplicaSlot } from './node-options.ts'
 import type { Wiring } from './wiring.ts'
+import { inBackground } from '../../runtime/async-context.ts'
 
 export interface NodeParts {
   readonly wiring: Wiring
@@ -96,7 +97,7 @@ export class Lifecycle {
   }
 
   close(how?: StopOptions): Promise<void> {
-    this.#closing ??= this.#close(how)
+    this.#closing ??= inBackground(() => this.#close(how))
     return this.#closing
   }
 

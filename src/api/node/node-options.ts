@@ -113,8 +113,8 @@ export interface NodeOptions extends CoreOptions {
   /** Receives a line for events such as a lost majority, a full disk, or a replica that goes down or returns. None by default. */
   readonly logger?: Logger
   /**
-   * Called once if the storage fails. The replica has then stopped for good, and the outcome of calls in flight is unknown.
-   * Without this function the error is thrown as an uncaught exception, so the process ends.
+   * Called once if the storage fails or an invariant is violated. The replica has then stopped for good, and the outcome of
+   * calls in flight is unknown. Without this function the error is thrown as an uncaught exception, so the process ends.
    *
    * Also called if the other replicas refuse this process because it was replaced, or because another one runs under its id.
    * Without this function that only emits a process warning.

@@ -5,6 +5,7 @@ import type { Notice } from '../../core/protocol/notice.ts'
 import { reportUncaught } from '../../runtime/system/uncaught-errors.ts'
 import { logNotice, type Logger } from '../../runtime/telemetry/log.ts'
 import { Telemetry } from '../../runtime/telemetry/telemetry.ts'
+import { bound, inBackground } from '../../runtime/async-context.ts'
 
 type Observer = (notice: Notice) => void
 
@@ -23,11 +24,14 @@ export class Notices {
     this.#logger = logger
   }
 
-  /** Returns the function that removes the observer. */
+  /** The observer runs in the context of this call. Returns the function that removes it. */
   observe(observer: Observer): () => void {
-    const own: Observer = (notice) => observer(notice)
+    let own: Observer | undefined = bound(observer)
     this.#observers = [...this.#observers, own]
-    return () => void (this.#observers = this.#observers.filter((other) => other !== own))
+    return () => {
+      this.#observers = this.#observers.filter((other) => other !== own)
+      own = undefined
+    }
   }
 
   /** Holds notices back until just after `opened` settles, so that an observer that is added right away gets them too. */
@@ -44,7 +48,12 @@ export class Notices {
     }
   }
 
+  /** A notice belongs to no call, even if one has brought it to light. */
   report(notice: Notice): void {
+    inBackground(() => this.#report(notice))
+  }
+
+  #report(notice: Notice): void {
     this.telemetry.noted(notice)
     // Every store reports its first majority, which is not worth a log line.
     const isFirst = notice.kind === 'quorum' && this.telemetry.tallies.quorumLosses === 0

@@ -243,9 +243,7 @@ async function identityOf(options: NodeOptions, around: IdentityParts): Promise<
   }
   const successions = await replacementsFor(storage, plan).catch(async (error: unknown) => {
     const isOutdated = reported === undefined && error instanceof QuorateError && isMemberListMismatch(error)
-    const later = isOutdated
-      ? await askForLayout({ ...asking, urls: Object.values(peers), assumed: layout })
-      : undefined
+    const later = isOutdated ? await askForLayout({ ...asking, urls: Object.values(peers) }) : undefined
     if (later === undefined || !hasChanged(later)) throw error
     return later
   })

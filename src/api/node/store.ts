@@ -63,6 +63,8 @@ export interface AlteredKeyspace {
 export interface BackupAccess {
   readonly membership: Membership
   readonly incarnations: readonly number[]
+  /** Looks a name up, with `n` and the quorums as they were registered. */
+  readonly registered: (name: string) => Promise<KeyspaceDefinition | undefined>
   readonly alter: (present: KeyspaceDefinition, wanted: WantedOptions) => Promise<KeyspaceDefinition>
 }
 
@@ -88,9 +90,9 @@ export abstract class Store {
   }
 
   /**
-   * Opens a keyspace with causal contexts, revisions and receipts. Nothing is sent before its first call: then the
-   * members register the options, or refuse other than the registered ones with `QUORATE_KEYSPACE_MISMATCH`. Without
-   * options the registered ones are used, or the defaults are registered.
+   * Opens a keyspace with causal contexts, revisions and receipts. Nothing is sent before its first call, which registers a new
+   * keyspace with these options and the defaults. An existing one keeps its options: the call fails with
+   * `QUORATE_KEYSPACE_MISMATCH` if one that is named here differs.
    *
    * Throws `QUORATE_INVALID_OPTION` for invalid options and `QUORATE_QUORUMS_DISJOINT` for sets of replicas that do not
    * meet.
@@ -122,8 +124,8 @@ export abstract class Store {
   /** Opens a keyspace of objects whose fields are written separately. */
   map<V = unknown>(name: string, options: TypedKeyspaceOptions<'map'> & Pick<GetOptions, 'level'>): MapKeyspace<V>
   /**
-   * Opens a replicated map: `get`, `set`, `update` and `delete` with plain values. Takes the options of a keyspace,
-   * with `mode: 'ap'` by default. Without options it uses what is registered under the name, in either mode.
+   * Opens a replicated map: `get`, `set`, `update` and `delete` with plain values. Takes the options of a keyspace, and
+   * uses the registered ones for those that it omits, also the mode. A new keyspace has `mode: 'ap'` by default.
    * `level` is the default of its calls.
    */
   map<V = unknown>(name: string, options?: MapOptions<V>): ReplicatedMap<V>
@@ -139,7 +141,7 @@ export abstract class Store {
     return this.#handles.adopt(name)
   }
 
-  /** @internal Opens a keyspace for a backup or restore. Registers these options if the cluster has none. */
+  /** @internal Opens a keyspace with records of this kind, for a backup or restore. Registers these options if the cluster has none. */
   handle(definition: KeyspaceDefinition): KeyspaceConfig {
     return this.#handles.configFor(definition)
   }
@@ -289,9 +291,10 @@ export abstract class Store {
     return {
       membership,
       incarnations: coordinator.peers.incarnations(),
+      registered: (name) => this.#handles.registered(name),
       alter: async (known, wanted) => {
         const present = (await this.#handles.registered(known.name)) ?? known
-        return this.#inEffect(await alter({ coordinator, config: { engine, limits }, present, wanted }, NOTHING))
+        return alter({ coordinator, config: { engine, limits }, present, wanted }, NOTHING)
       },
     }
   }

@@ -9,19 +9,37 @@ import { checkFields } from '../../core/model/options/options.ts'
 import { currentSystem } from '../../runtime/host-system.ts'
 import { checkDataDir } from '../../runtime/storage/disk/level-directory.ts'
 import { reportUncaught } from '../../runtime/system/uncaught-errors.ts'
-import { checkLogger, type Logger } from '../../runtime/telemetry/log.ts'
+import { checkLogger, log, type Logger } from '../../runtime/telemetry/log.ts'
 import { connectAt } from '../discovery/bare-addresses.ts'
 import { FLEET_FIELDS, type FleetOptions } from '../discovery/fleet-options.ts'
 import type { ClientOptions } from '../node/client.ts'
-import { NODE_FIELDS, pickCore, type NodeOptions } from '../node/node-options.ts'
+import { NODE_FIELDS, type NodeOptions } from '../node/node-options.ts'
 import { Node } from '../node/node.ts'
 import type { Store } from '../node/store.ts'
 import { connect, openNode } from '../open.ts'
 import { parseSeeds } from './address-words.ts'
 import { checkFolder, openFolder, prepareFolder, type OpenStore } from './folder.ts'
-import { HTTP_SETTINGS, othersMsOf, REPLICA_SETTINGS, replicaOptions, withoutUndefined } from './replica-settings.ts'
+import {
+  FLEET_SETTINGS,
+  HTTP_SETTINGS,
+  NAMED_SETTINGS,
+  othersMsOf,
+  REPLICA_SETTINGS,
+  replicaOptions,
+  withoutUndefined,
+} from './replica-settings.ts'
 import { closeOnSignals, forget, remember, runningAt, type Running } from './running-stores.ts'
-import { misspeltVariable, Settings, UsageError, variableOf, type Environment } from './settings.ts'
+import {
+  listIn,
+  misspeltVariable,
+  Settings,
+  unusedVariables,
+  UsageError,
+  variableOf,
+  type Environment,
+} from './settings.ts'
+import { opening } from '../node/opening.ts'
+import { inBackground } from '../../runtime/async-context.ts'
 
 type AllOptions = Partial<NodeOptions & FleetOptions & Pick<ClientOptions, 'replicas'>>
 
@@ -37,6 +55,8 @@ interface Plan {
   /** For a client: addresses of replicas without their ids. */
   readonly urls: readonly string[]
   readonly othersWithinMs: number | undefined
+  /** Names the variables that the options have put out of use. */
+  readonly warning: string | undefined
 }
 
 const FOLDER = '.quorate'
@@ -45,11 +65,24 @@ const LEAVE_MS = 25_000
 const FIELDS = [...NODE_FIELDS, ...FLEET_FIELDS, 'replicas']
 /** Options that need an `id`. */
 const NAMED = ['process', 'peers', 'join', 'joins', 'zone', 'clusterId'] as const
+/** The settings that a client has no use for. */
+const OF_REPLICAS = [
+  ...FLEET_SETTINGS,
+  'id',
+  'process',
+  'peer',
+  'join',
+  'joins',
+  'listen',
+  'advertise',
+  'data',
+  'tls-cert',
+  'tls-key',
+  'clients',
+]
 /** These options differ between evaluations of a module. */
 const NOT_COMPARED: ReadonlySet<string> = new Set(['server', 'logger', 'signal', 'onFatal', 'onWaiting', 'dataDir'])
-const toStderr = (line: string): void =>
-  void process.stderr.write(`${line}
-`)
+const toStderr = (line: string): void => void process.stderr.write(`${line}\n`)
 const TO_STDERR: Logger = { info: () => {}, warn: toStderr, error: toStderr }
 
 /**
@@ -60,10 +93,14 @@ const TO_STDERR: Logger = { info: () => {}, warn: toStderr, error: toStderr }
  * A second call in this process, as after a hot reload, returns the running store. Processes with the same folder share its
  * replica. `close()` hands keys and leases over first; so do SIGTERM and SIGINT, unless the application listens for them.
  *
- * Throws what `openNode` and `connect` throw, and `QUORATE_INVALID_OPTION` for a misspelt or empty variable, and if the folder is
- * already open with other options.
+ * Throws what `openNode` and `connect` throw, and `QUORATE_INVALID_OPTION` for a misspelt variable, for settings that contradict
+ * each other, and if the folder is already open with other options.
  */
-export async function open(given: OpenOptions = {}): Promise<Store> {
+export function open(options: OpenOptions = {}): Promise<Store> {
+  return opening(options, openOrReuse)
+}
+
+async function openOrReuse(given: OpenOptions): Promise<Store> {
   const plan = await planOf(given, process.env).catch((error: unknown) => {
     throw error instanceof UsageError ? invalid(error.message) : error
   })
@@ -96,35 +133,45 @@ async function planOf(given: OpenOptions, env: Environment): Promise<Plan> {
   }
   const misspelt = misspeltVariable(REPLICA_SETTINGS, env)
   if (misspelt !== undefined) throw invalid(misspelt)
-  const empty = ['QUORATE_SECRET', 'QUORATE_REPLICAS'].find((name) => env[name]?.trim() === '')
-  if (empty !== undefined) throw invalid(`${empty} is empty: give it a value, or do not set it.`)
-  const settings = new Settings(REPLICA_SETTINGS, { flags: {}, env })
-  const forHttp = Object.keys(HTTP_SETTINGS).find((name) => settings.has(name))
+  const all = new Settings(REPLICA_SETTINGS, { flags: {}, env })
+  const forHttp = Object.keys(HTTP_SETTINGS).find((name) => all.has(name))
   if (forHttp !== undefined) {
     throw invalid(`${variableOf(forHttp)} is for quorate serve. A program has mountHttp of quorate/http`)
   }
-  const options: AllOptions = {
-    ...applicableVariables(await replicaOptions(settings, env), given),
-    ...withoutUndefined(given),
+  const overridden = overriddenBy(given, all)
+  const rest = { ...env, ...Object.fromEntries(overridden.map((name) => [variableOf(name), undefined])) }
+  const settings = new Settings(REPLICA_SETTINGS, { flags: {}, env: rest })
+  const options: AllOptions = { ...(await replicaOptions(settings, env)), ...withoutUndefined(given) }
+  const warning = unusedVariables(env, overridden, 'the options of open() name the cluster')
+  const plan = { options, urls: [], othersWithinMs: othersMsOf(settings), warning }
+  const named = listIn(rest, 'QUORATE_REPLICAS')
+  if (named.length === 0) return plan
+  const variable = OF_REPLICAS.find((name) => settings.has(name))
+  const other =
+    variable === undefined
+      ? (['id', 'dataDir'] as const).find((name) => given[name] !== undefined)
+      : variableOf(variable)
+  if (other !== undefined) {
+    throw invalid(`QUORATE_REPLICAS is for a client without data, and ${other} for a replica: leave one of them out`)
   }
-  const othersWithinMs = othersMsOf(settings)
-  const named = env['QUORATE_REPLICAS']
-  const isClient =
-    named !== undefined && (options.discover ?? options.id ?? options.dataDir ?? options.replicas) === undefined
-  if (!isClient) return { options, urls: [], othersWithinMs }
-  const { replicas, urls } = parseSeeds(named.split(/[\s,]+/).filter(Boolean), 'QUORATE_REPLICAS')
-  return { options: { ...options, replicas }, urls, othersWithinMs }
+  const { replicas, urls } = parseSeeds(named, 'QUORATE_REPLICAS')
+  return { ...plan, options: { ...options, replicas }, urls }
 }
 
-/** Drops the variables that do not apply to the kind of store that the options select. */
-function applicableVariables(variables: AllOptions, { replicas, id, discover }: OpenOptions): AllOptions {
-  const { clusterId, zone, secret, encrypt, tls } = variables
-  if (replicas !== undefined) {
-    const authorities = tls?.ca === undefined ? undefined : { ca: tls.ca }
-    return { ...pickCore(variables), ...withoutUndefined({ clusterId, zone, secret, encrypt, tls: authorities }) }
+/**
+ * The settings whose variables do not count, since the options name a cluster in another way. An `id` or a folder alone names
+ * none, and would give a private store in place of the cluster of the variables.
+ */
+function overriddenBy(given: OpenOptions, variables: Settings): readonly string[] {
+  const { replicas, id, discover, peers, join } = given
+  if (replicas !== undefined) return [...OF_REPLICAS, 'others-ms', 'replicas']
+  if (discover !== undefined) return id === undefined ? [...NAMED_SETTINGS, 'replicas'] : []
+  if (peers !== undefined || join !== undefined) return [...FLEET_SETTINGS, 'replicas']
+  if (id === undefined) return []
+  if (variables.has('discover') && !variables.has('peer') && !variables.has('join')) {
+    throw invalid('QUORATE_DISCOVER is for a member of a fleet, and id for a replica with peers: leave one of them out')
   }
-  const others: readonly string[] = id === undefined ? (discover === undefined ? [] : ['id', ...NAMED]) : FLEET_FIELDS
-  return Object.fromEntries(Object.entries(variables).filter(([name]) => !others.includes(name)))
+  return FLEET_SETTINGS
 }
 
 function comparableOptions(options: AllOptions): Running['options'] {
@@ -144,10 +191,11 @@ function sameAs(known: Running, { key, options }: { key: string; options: Runnin
 /** `key` is the data folder, unless the store is a client. */
 async function start(plan: Plan, key: string, onClosing: (closed: Promise<void>) => void): Promise<Store> {
   const { onFatal = reportUncaught, logger = TO_STDERR } = plan.options
+  if (plan.warning !== undefined) log(logger, 'warn', `quorate: ${plan.warning}`)
   const { store, end } = await openFromPlan({ ...plan, options: { ...plan.options, logger } }, key, onFatal)
   let closing: Promise<void> | undefined
   const close = (): Promise<void> => {
-    closing ??= end().finally(() => forget(key))
+    closing ??= inBackground(() => end().finally(() => forget(key)))
     onClosing(closing.catch(() => {}))
     return closing
   }

@@ -9,7 +9,7 @@ import type { Secret } from '../../runtime/transport/key-id.ts'
 import type { FleetOptions } from '../discovery/fleet-options.ts'
 import type { NodeOptions } from '../node/node-options.ts'
 import { parseAddress, parseListen, parseReplicas } from './address-words.ts'
-import { UsageError, type Environment, type Setting, type Settings, type SettingTable } from './settings.ts'
+import { UsageError, variableIn, type Environment, type Setting, type Settings, type SettingTable } from './settings.ts'
 
 export const CLUSTER_ID_SETTING: Setting = { value: 'NAME', help: 'name of the cluster; quorate by default' }
 
@@ -98,6 +98,10 @@ export const REPLICA_SETTINGS: SettingTable = {
   },
 }
 
+/** The settings of a replica with a fixed id, and those of one that discovers the others. They exclude each other. */
+export const NAMED_SETTINGS: readonly string[] = ['id', 'process', 'peer', 'join', 'joins', 'zone', 'cluster-id']
+export const FLEET_SETTINGS: readonly string[] = ['discover', 'cluster', 'size', 'wait']
+
 /** The core's durations. The node checks that they fit together. */
 const SPANS = {
   'heartbeat-ms': 'heartbeatMs',
@@ -161,8 +165,9 @@ function spansOf(settings: Settings): CoreOptions {
   return Object.fromEntries(Object.entries(SPANS).map(([name, option]) => [option, settings.number(name, bounds)]))
 }
 
-export function secretOf({ QUORATE_SECRET: used, QUORATE_OTHER_SECRET: other }: Environment): Secret | undefined {
-  if (other === undefined || other === '') return used
+export function secretOf(env: Environment): Secret | undefined {
+  const [used, other] = [variableIn(env, 'QUORATE_SECRET'), variableIn(env, 'QUORATE_OTHER_SECRET')]
+  if (other === undefined) return used
   if (used === undefined) throw new UsageError('The variable QUORATE_OTHER_SECRET is set, and QUORATE_SECRET is not.')
   return [used, other]
 }

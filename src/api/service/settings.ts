@@ -31,24 +31,40 @@ export function variableOf(name: string): string {
   return `QUORATE_${name.toUpperCase().replaceAll('-', '_')}`
 }
 
+/** The value of a variable. One that is empty or blank counts as unset: deployment files often leave them so. */
+export function variableIn(env: Environment, variable: string): string | undefined {
+  const text = env[variable]
+  return text?.trim() === '' ? undefined : text
+}
+
+/** The entries of a variable that takes a list. */
+export function listIn(env: Environment, variable: string): readonly string[] {
+  return env[variable]?.split(/[\s,]+/).filter((word) => word !== '') ?? []
+}
+
+/** The warning for variables that a flag or an option has put out of use, if any of them is set. */
+export function unusedVariables(env: Environment, names: readonly string[], because: string): string | undefined {
+  const set = names.map((name) => variableOf(name)).filter((variable) => variableIn(env, variable) !== undefined)
+  return set.length === 0 ? undefined : `${set.join(', ')} ${set.length === 1 ? 'is' : 'are'} not used: ${because}`
+}
+
 export class Settings {
   readonly #flags: Values
   readonly #values: Record<string, Value>
 
-  /** A flag overrides its variable. Throws `UsageError` for an empty variable, and for a switch that is not true or false. */
+  /** A flag overrides its variable. Throws `UsageError` for a switch that is not true or false. */
   constructor(table: SettingTable, { flags, env }: { readonly flags: Values; readonly env: Environment }) {
     this.#flags = flags
     this.#values = { ...flags }
     for (const [name, setting] of Object.entries(table)) {
-      const text = env[variableOf(name)]
-      if (text !== undefined) this.#values[name] ??= this.#valueOf(variableOf(name), setting, text.trim())
+      this.#values[name] ??= this.#valueOf(env, variableOf(name), setting)
     }
   }
 
-  #valueOf(variable: string, { value, multiple }: Setting, text: string): Value {
-    const words = text.split(/[\s,]+/).filter((word) => word !== '')
-    if (words.length === 0) throw new UsageError(`${variable} is empty: give it a value, or do not set it.`)
-    if (value !== undefined) return multiple === true ? words : text
+  #valueOf(env: Environment, variable: string, { value, multiple }: Setting): Value {
+    const text = variableIn(env, variable)?.trim()
+    if (text === undefined) return undefined
+    if (value !== undefined) return multiple === true ? listIn(env, variable) : text
     const isOn = SWITCH_WORDS.get(text.toLowerCase())
     if (isOn === undefined) throw new UsageError(`${variable} is ${JSON.stringify(text)}: use true or false.`)
     return isOn || undefined
@@ -118,6 +134,7 @@ export function misspeltVariable(table: SettingTable, env: Environment): string 
   const initialOf = (variable: string): string | undefined => variable[variable.indexOf('_') + 1]
   for (const variable of Object.keys(env)) {
     if (!/^q/i.test(variable) || known.includes(variable) || OF_KUBERNETES.test(variable)) continue
+    if (variableIn(env, variable) === undefined) continue
     const word = variable.toUpperCase().replace(/_DATA_?DIR$/, '_DATA')
     const meant = suggestion(
       word,

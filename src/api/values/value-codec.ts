@@ -39,6 +39,15 @@ export function encodeValue(value: unknown, sizeBytesMax: number): Uint8Array {
   return bytes
 }
 
+/** The value as a read would return it. One that cannot be stored is returned as it is, for its write to refuse. */
+export function copyOfValue<V>(value: V, sizeBytesMax: number): V {
+  try {
+    return decodeValue(encodeValue(value, sizeBytesMax)) as V
+  } catch {
+    return value
+  }
+}
+
 function tooLarge(bytes: number, bytesMax: number): QuorateError {
   const message = `the value takes ${bytes} bytes, and at most ${bytesMax} are allowed: split it, or raise valueBytesMax`
   return new QuorateError('QUORATE_LIMIT', message)

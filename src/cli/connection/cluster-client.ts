@@ -12,7 +12,7 @@ import {
   linkOptions,
   withoutUndefined,
 } from '../../api/service/replica-settings.ts'
-import { Settings } from '../../api/service/settings.ts'
+import { listIn, Settings, variableIn } from '../../api/service/settings.ts'
 import { QuorateError } from '../../core/base/errors.ts'
 import type { Level } from '../../core/model/quorum/level.ts'
 import type { Input, Option } from '../terminal/command.ts'
@@ -51,10 +51,14 @@ interface Target extends Seeds {
 /** The replicas that were named, or those of the cluster that runs on this machine. */
 async function targetOf(input: Input): Promise<Target> {
   const named = input.texts('replica')
-  if (named.length > 0) return parseSeeds(named, '--replica')
-  const environment = process.env['QUORATE_REPLICAS']?.split(/[\s,]+/).filter((text) => text !== '') ?? []
-  if (environment.length > 0) return parseSeeds(environment, 'QUORATE_REPLICAS')
-  return discover(portOf(input))
+  if (named.length > 0) {
+    input.rejectConflicts('replica', ['port'])
+    return parseSeeds(named, '--replica')
+  }
+  const environment = listIn(process.env, 'QUORATE_REPLICAS')
+  if (environment.length === 0) return discover(portOf(input))
+  if (input.has('port')) throw new UsageError('--port and QUORATE_REPLICAS each name a cluster: leave one of them out.')
+  return parseSeeds(environment, 'QUORATE_REPLICAS')
 }
 
 /** Whether the command uses discovery. Throws `UsageError` if one of `others` is given as well, since it would have no effect. */
@@ -68,10 +72,13 @@ export function usesDiscovery(input: Input, others: readonly string[]): boolean 
 
 /** The discovery options: from the flags, or from the environment if no other setting names the cluster. */
 function discoveryOf(input: Input): FleetClientOptions | undefined {
-  const others = ['replica', 'port', 'cluster-id']
-  if (usesDiscovery(input, others)) return findOptions(input) as FleetClientOptions
   const { env } = process
-  if (others.some((name) => input.has(name)) || env['QUORATE_REPLICAS'] || !env['QUORATE_DISCOVER']) return undefined
+  if (usesDiscovery(input, ['replica', 'port', 'cluster-id'])) return findOptions(input) as FleetClientOptions
+  if (!input.has('replica') && listIn(env, 'QUORATE_REPLICAS').length > 0 && listIn(env, 'QUORATE_DISCOVER').length > 0)
+    throw new UsageError('Both QUORATE_REPLICAS and QUORATE_DISCOVER name a cluster: leave one of them out.')
+  const isNamed = input.has('replica') || input.has('port') || listIn(env, 'QUORATE_REPLICAS').length > 0
+  if (isNamed || listIn(env, 'QUORATE_DISCOVER').length === 0) return undefined
+  if (input.has('cluster-id')) throw new UsageError('With QUORATE_DISCOVER, set QUORATE_CLUSTER, not --cluster-id.')
   return findOptions(new Settings(FIND_SETTINGS, { flags: {}, env })) as FleetClientOptions
 }
 
@@ -80,8 +87,9 @@ export async function withClient<T>(input: Input, run: (client: Client) => Promi
   const timeout = timeoutOf(input)
   const discovery = discoveryOf(input)
   const target = discovery === undefined ? await targetOf(input) : undefined
-  const clusterId = input.text('cluster-id') ?? target?.clusterId
-  const secret = process.env['QUORATE_SECRET']
+  const clusterId =
+    input.text('cluster-id') ?? target?.clusterId ?? (target && variableIn(process.env, 'QUORATE_CLUSTER_ID')?.trim())
+  const secret = variableIn(process.env, 'QUORATE_SECRET')
   const options = { ...timeout, ...withoutUndefined({ secret, clusterId }), ...linkOptions(input) }
   const connect = async (limits: Partial<ClientOptions>): Promise<Client> => {
     // Imported lazily, so that help and usage errors are fast.
@@ -148,7 +156,7 @@ async function discover(port: number): Promise<Target> {
 
 /** The headers for the HTTP server of a node that has `clients` or `--http-auth`. */
 export function httpCredentials(otherwise?: string): Readonly<Record<string, string>> {
-  const sent = process.env['QUORATE_HTTP_CLIENT'] ?? otherwise
+  const sent = variableIn(process.env, 'QUORATE_HTTP_CLIENT') ?? otherwise
   return sent === undefined ? {} : { authorization: `Bearer ${sent}` }
 }
 

@@ -10,7 +10,6 @@ import { withoutUndefined } from '../../api/service/replica-settings.ts'
 import { invalid } from '../../core/base/errors.ts'
 import type { Receipt } from '../../core/requests/receipt.ts'
 import { valueText } from '../../http/json/json-text.ts'
-import { mapOfRegisters } from '../../http/routes/map-routes.ts'
 import { CLIENT_NOTES, CLIENT_OPTIONS, LEVEL_OPTION, levelOf, withClient } from '../connection/cluster-client.ts'
 import { usage, type Command, type Input, type Option } from '../terminal/command.ts'
 import { Failed } from '../terminal/failure.ts'
@@ -117,7 +116,7 @@ ${CLIENT_NOTES}`,
       const [name, key] = [input.positional(0), input.positional(1)]
       const mode = modeOf(input)
       const options = { ...levelOf(input), ...ttlOf(input) }
-      const map = mode === 'cp' ? await mapOfRegisters(client, name) : client.map(name, mode && { mode })
+      const map = client.map(name, mode && { mode })
       const receipt = await map.set(key, value, options)
       output.print({ receipt }, okText(receipt))
       remarkOnLoss(receipt, output)

@@ -54,7 +54,9 @@ async function toFile(file: string, input: Input, output: Output): Promise<void>
     const keyspaces = survivors.keyspaces()
     const progress = new Progress(output)
     let saved = 0
-    const source = Readable.from(backupText(keyspaces, (count) => progress.show('saved', (saved = count))))
+    const source = Readable.from(
+      backupText(keyspaces, (count) => progress.show('saved', (saved = count)), survivors.origin),
+    )
     if (file === '-') return await output.printContent(source)
     await save(source, file)
     const { replicas } = survivors

@@ -38,6 +38,7 @@ type Line =
 
 async function runRepair(input: Input, output: Output): Promise<void> {
   const named = input.texts('http')
+  if (named.length > 0) input.rejectConflicts('http', ['port'])
   const odd = named.find((url) => !/^https?:\/\//.test(url) || !URL.canParse(url))
   if (odd !== undefined) throw usage(repairCommand, `--http is ${JSON.stringify(odd)}: use http://host:port`)
   const urls = named.length > 0 ? named : await discover(portOf(input))

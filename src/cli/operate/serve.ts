@@ -4,14 +4,16 @@ import type { NodeOptions } from '../../api/node/node-options.ts'
 import type { Node } from '../../api/node/node.ts'
 import { parseListen, parseWatched } from '../../api/service/address-words.ts'
 import {
+  FLEET_SETTINGS,
   linkOptions,
+  NAMED_SETTINGS,
   othersMsOf,
   readClients,
   REPLICA_SETTINGS,
   replicaOptions,
   secretOf,
 } from '../../api/service/replica-settings.ts'
-import { misspeltVariable, variableOf, type Environment } from '../../api/service/settings.ts'
+import { misspeltVariable, unusedVariables, variableOf, type Environment } from '../../api/service/settings.ts'
 import { QuorateError } from '../../core/base/errors.ts'
 import type { Notice } from '../../core/protocol/notice.ts'
 import { ClusterWatch, httpSource } from '../../http/dashboard/cluster-watch.ts'
@@ -30,8 +32,6 @@ import { isSupervised, obeySupervisor, sendToSupervisor } from './supervision.ts
 const CLOSE_MS = 5_000
 /** The time limit for closing after the storage has failed. */
 const CLOSE_BROKEN_MS = 500
-const NAMED = ['id', 'process', 'peer', 'join', 'zone', 'cluster-id']
-const FOUND = ['discover', 'cluster', 'size', 'wait']
 
 export const serveCommand: Command = {
   name: 'serve',
@@ -61,19 +61,35 @@ Each option overrides a variable: QUORATE_HEARTBEAT_MS for --heartbeat-ms. Put c
   run: serve,
 }
 
-/** With `--id` the discovery variables are ignored, and the reverse. Replicas of `quorate start` use only flags. */
+/** `--id` overrides the variables of discovery, and the reverse. Replicas of `quorate start` use only flags. */
 function variablesBeside(flags: readonly string[]): Environment {
-  const others = flags.includes('id') ? FOUND : flags.includes('discover') ? NAMED : []
+  const others = flags.includes('id') ? FLEET_SETTINGS : flags.includes('discover') ? NAMED_SETTINGS : []
   return isSupervised()
     ? {}
     : { ...process.env, ...Object.fromEntries(others.map((name) => [variableOf(name), undefined])) }
 }
 
+/** A shell may have these variables for other commands, so they are no error. */
+function unusedBeside(input: Input): string | undefined {
+  const isFound = input.has('discover')
+  const others = (isFound ? NAMED_SETTINGS : FLEET_SETTINGS).filter((name) => !input.has(name))
+  const because = `this replica gets its cluster from ${isFound ? input.nameOf('discover') : '--peer or --join, and is alone without them'}`
+  return unusedVariables(process.env, [...others, 'replicas'], because)
+}
+
+/** A variable without the prefix may belong to another program. */
+function checkSpelling(output: Output): void {
+  const own = Object.entries(process.env).filter(([name]) => name.startsWith('QUORATE_'))
+  const refused = misspeltVariable(REPLICA_SETTINGS, Object.fromEntries(own))
+  if (refused !== undefined) throw usage(serveCommand, refused)
+  const reason = misspeltVariable(REPLICA_SETTINGS, process.env)
+  if (reason !== undefined) output.print({ event: 'warning', reason }, `warning: ${reason}`)
+}
+
 async function serve(input: Input, output: Output): Promise<void> {
   const othersWithinMs = othersMsOf(input)
   const supervised = isSupervised()
-  const misspelt = supervised ? undefined : misspeltVariable(REPLICA_SETTINGS, process.env)
-  if (misspelt !== undefined) output.print({ event: 'warning', reason: misspelt }, `warning: ${misspelt}`)
+  if (!supervised) checkSpelling(output)
   const reloads = filesIn(input, ['clients', ...CERTIFICATE_FILES]).length > 0
   const signals = new StopSignals(supervised ? ['SIGINT', 'SIGHUP'] : reloads ? ['SIGHUP'] : [])
   if (supervised) {
@@ -169,7 +185,7 @@ async function openReplica(
   hooks: Required<Pick<FleetOptions, 'onFatal' | 'onWaiting' | 'signal'>>,
   observer: (notice: Notice) => void,
 ): Promise<OpenReplica> {
-  const isFound = usesDiscovery(input, NAMED)
+  const isFound = usesDiscovery(input, NAMED_SETTINGS)
   if (!isFound && input.flag('wait')) throw usage(serveCommand, '--wait is for a replica with --discover')
   const address = httpOf(input, secretOf(process.env))
   const given = await replicaOptions(input, process.env)
@@ -204,7 +220,11 @@ function httpOf(input: Input, secret: Secret | undefined): Omit<HttpOptions, 'st
   if (asksSecret && (!secret || at === undefined)) {
     throw usage(serveCommand, '--http-auth needs --http, and the secret of the cluster in QUORATE_SECRET')
   }
-  if (at === undefined) return undefined
+  if (at === undefined) {
+    const stray = ['http-name', 'watch'].find((name) => input.has(name))
+    if (stray !== undefined) throw usage(serveCommand, `${input.nameOf(stray)} needs --http`)
+    return undefined
+  }
   return {
     ...parseListen(at, input.nameOf('http')),
     hostNames: input.texts('http-name'),
@@ -221,8 +241,9 @@ function printReady({ node, http }: OpenReplica, input: Input, output: Output): 
     { event: 'ready', id, url, http: http?.url, data, pid: process.pid },
     `replica ${id} serves ${url}${web} (${where})`,
   )
-  if (!node.httpHooks.settings.isHttpOpen) return
-  output.print({ event: 'warning', reason: openHttpWarning(id) }, `warning: ${openHttpWarning(id)}`)
+  for (const reason of [node.httpHooks.settings.isHttpOpen ? openHttpWarning(id) : undefined, unusedBeside(input)]) {
+    if (reason !== undefined) output.print({ event: 'warning', reason }, `warning: ${reason}`)
+  }
 }
 
 /** The sources of the dashboard: this replica, and those named by `--watch`. */

@@ -4,7 +4,7 @@
  * The exit code is 1 for a command that failed, and 2 for an invalid command line.
  */
 import { QuorateError } from '../../core/base/errors.ts'
-import { UsageError } from '../../api/service/settings.ts'
+import { UsageError, variableIn } from '../../api/service/settings.ts'
 import { errorFrom } from '../../core/base/shape.ts'
 
 export const EXIT_FAILED = 1
@@ -52,7 +52,8 @@ export function failureOf(error: unknown, { onTerminal, takesOperation }: Settin
     return { exitCode: EXIT_FAILED, line, data: { error } }
   }
   const message = oneLine(errorFrom(error).message)
-  const stack = process.env['QUORATE_DEBUG'] !== undefined && error instanceof Error ? `\n${error.stack ?? ''}` : ''
+  const stack =
+    variableIn(process.env, 'QUORATE_DEBUG') !== undefined && error instanceof Error ? `\n${error.stack ?? ''}` : ''
   const line = `unexpected: ${message} (QUORATE_DEBUG=1 shows where)${stack}`
   return { exitCode: EXIT_FAILED, line, data: { error: { code: 'QUORATE_PROTOCOL', message } } }
 }

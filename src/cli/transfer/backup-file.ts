@@ -23,7 +23,11 @@ import { resumed } from './outgoing.ts'
 import { faultAt, linesOf, textOf, type Line } from '../../runtime/system/text-file.ts'
 import type { Origin, SavedOptions } from '../../api/backup/restore-options.ts'
 
-const VERSION = 1
+/**
+ * Version 1 has the same lines. 0.2.0 accepts it, and would restore a later file without the ranks of its versions, the times of its
+ * registers and the history of its keyspaces.
+ */
+const VERSION = 2
 const PIECE_CHARS = 64 * 1024
 const KIND_OF = { siblings: 'dotted', lww: 'lww', registers: 'register' } as const
 
@@ -39,7 +43,8 @@ export async function* backupText(
   for (const keyspace of keyspaces) {
     const { definition } = keyspace
     const options: unknown = JSON.parse(definitionText(afterDrops(definition, 0)))
-    piece += `${JSON.stringify({ keyspace: options, drops: definition.drops, former: definition.revised?.former })}\n`
+    const { drops, revised, keepsCopies } = definition
+    piece += `${JSON.stringify({ keyspace: options, drops, former: revised?.former, keepsCopies })}\n`
     for await (const { key, record } of resumed((after) => keyspace.copies(after))) {
       writer.reset()
       writeRecord(writer, record)
@@ -121,9 +126,9 @@ class PartReader {
     this.#line = line
     if (isFirst) return void (this.#origin = originIn(content, line))
     if (Array.isArray(content)) return this.#keyOf(content as readonly unknown[], line, text.length)
-    const { keyspace, drops, former, end } = content as Readonly<Record<string, unknown>>
+    const { keyspace, drops, former, keepsCopies, end } = content as Readonly<Record<string, unknown>>
     if (end === undefined) {
-      this.#definition = definitionOf(keyspace, line)
+      this.#definition = { ...definitionOf(keyspace, line), ...(keepsCopies === true && { keepsCopies }) }
       return { definition: this.#definition, drops: positiveIn(drops) ?? 0, former: positiveIn(former) }
     }
     if (end !== this.#count)
@@ -164,9 +169,9 @@ function originIn(content: object, line: number): Origin {
   const { quorate, version, incarnations, n } = content as Readonly<Record<string, unknown>>
   if (quorate !== 'backup')
     throw faultAt(line, 'this is not a file of quorate backup; for other files use quorate import')
-  if (version === VERSION)
+  if (version === 1 || version === VERSION)
     return { incarnations: Array.isArray(incarnations) ? (incarnations as number[]) : [], n: positiveIn(n) }
-  throw faultAt(line, `the backup has format ${shown(version)}, and this release reads format ${VERSION}`)
+  throw faultAt(line, `the backup has format ${shown(version)}, and this release reads formats 1 and ${VERSION}`)
 }
 
 function definitionOf(given: unknown, line: number): KeyspaceDefinition {

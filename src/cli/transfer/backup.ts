@@ -9,7 +9,7 @@ import { Failed } from '../terminal/failure.ts'
 import { backupText } from './backup-file.ts'
 import { entryCount, Progress } from '../terminal/progress.ts'
 import { save } from './save.ts'
-import { originOf } from '../../api/backup/restore-options.ts'
+import { optionsToSave, originOf } from '../../api/backup/restore-options.ts'
 
 export const backupCommand: Command = {
   name: 'backup',
@@ -27,9 +27,10 @@ ${CLIENT_NOTES}`,
     const named = [...new Set(input.texts('keyspace'))]
     const file = input.positional(0)
     await withClient(input, async (client) => {
-      const definitions = named.length === 0 ? await client.listKeyspaces() : await definitionsOf(client, named)
+      const definitions = named.length === 0 ? await client.registeredKeyspaces() : await definitionsOf(client, named)
+      const { layout } = client.backupAccess.membership
       const names = definitions.map(({ name }) => name)
-      const keyspaces = definitions.map((definition) => new BackupKeyspace(client, definition))
+      const keyspaces = definitions.map((definition) => new BackupKeyspace(client, optionsToSave(definition, layout)))
       const progress = new Progress(output)
       let saved = 0
       const step = (count: number): void => progress.show('saved', (saved = count))
@@ -44,7 +45,7 @@ ${CLIENT_NOTES}`,
 async function definitionsOf(client: Client, names: readonly string[]): Promise<readonly KeyspaceDefinition[]> {
   const definitions: KeyspaceDefinition[] = []
   for (const name of names) {
-    const definition = await client.registered(name)
+    const definition = await client.backupAccess.registered(name)
     if (definition === undefined) throw new Failed(`not found: keyspace ${name} is not registered.`, { found: false })
     definitions.push(definition)
   }

@@ -4,7 +4,6 @@
 import { afterProgress, invalid } from '../../core/base/errors.ts'
 import type { ApKeyspace } from '../../api/keyspaces/ap-keyspace.ts'
 import type { Client } from '../../api/node/client.ts'
-import { mapOfRegisters } from '../../http/routes/map-routes.ts'
 import { datatypeOf, typedFor } from '../../http/json/typed-change.ts'
 import { CLIENT_NOTES, CLIENT_OPTIONS, LEVEL_OPTION, levelOf, withClient } from '../connection/cluster-client.ts'
 import { usage, type Command, type Input } from '../terminal/command.ts'
@@ -119,7 +118,7 @@ async function targetOf(client: Client, name: string, input: Input): Promise<Wri
   const type = datatypeOf(input.text('type'))
   const typed = await (type === undefined ? typedIn(client, name) : typedFor(client, name, type))
   if (typed !== undefined) return typedTarget(typed)
-  return modeOf(input) === 'cp' ? mapOfRegisters(client, name) : client.map(name)
+  return modeOf(input) === 'cp' ? client.map(name, { mode: 'cp' }) : client.map(name)
 }
 
 /** Entries before an error in the file are written first. */

@@ -3,8 +3,10 @@
  */
 import { afterProgress } from '../../core/base/errors.ts'
 import { GENERATION_AHEAD_MAX } from '../../core/model/leases/group.ts'
+import { inEffect } from '../../core/model/membership/placement.ts'
 import { checkName } from '../../core/model/options/options.ts'
 import { keyspaceToRestore, type BackupKeyspace } from '../../api/backup/backup.ts'
+import { optionsInUse } from '../../api/backup/restore-options.ts'
 import type { Client } from '../../api/node/client.ts'
 import { CLIENT_NOTES, CLIENT_OPTIONS, withClient } from '../connection/cluster-client.ts'
 import type { Command } from '../terminal/command.ts'
@@ -64,7 +66,7 @@ ${CLIENT_NOTES}`,
 function reportEnd({ restored, outdated, deleted, first, changed }: Restorer, output: Output): void {
   const parts = [
     `restored ${entryCount(restored)}`,
-    outdated > 0 && `${outdated} of them gave way to a newer write or delete, such as ${first.outdated}`,
+    outdated > 0 && `${outdated} of them met a newer write or delete, which stays, such as ${first.outdated}`,
     deleted > 0 && `${deleted} stay deleted, such as ${first.deleted}`,
   ]
   output.print(
@@ -106,8 +108,9 @@ class Restorer {
   async begin({ saved, origin }: Part & { readonly kind: 'keyspace' }): Promise<void> {
     await this.flush()
     this.#keyspace = await keyspaceToRestore(this.#client, saved, origin)
-    const { definition } = this.#keyspace
-    if (optionsFingerprint(definition) !== optionsFingerprint(saved.definition)) this.changed.push(definition)
+    const definition = inEffect(this.#keyspace.definition, this.#client.backupAccess.membership.layout)
+    if (optionsFingerprint(definition) !== optionsFingerprint(optionsInUse(saved, origin)))
+      this.changed.push(definition)
   }
 
   add(keys: readonly SavedKey[]): Promise<void> {

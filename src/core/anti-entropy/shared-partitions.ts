@@ -5,7 +5,7 @@
  * from those that hold it now.
  */
 import { append } from '../base/append.ts'
-import type { ClusterLayout } from '../model/membership/layout.ts'
+import { hasFirstPlacement, hasPlannedMoves, type ClusterLayout } from '../model/membership/layout.ts'
 import { isIn } from '../model/membership/member-set.ts'
 import type { Membership } from '../model/membership/membership.ts'
 import { PARTITIONS, Placement, staysOnVoters, wantedCopies } from '../model/membership/placement.ts'
@@ -20,11 +20,12 @@ const ON_VOTERS = POSITIONS_MAX + 1
  * changes, the higher value applies.
  */
 export function treeNumberOf(definition: KeyspaceDefinition, { layout }: Pick<Membership, 'layout'>): number {
-  const { now, next = now, former } = layout
-  // For compatibility with 0.2.0.
-  const n =
-    former === undefined ? Math.max(wantedCopies(definition, now), wantedCopies(definition, next)) : definition.n
-  return former !== '' && staysOnVoters(definition, layout) ? n + ON_VOTERS : n
+  const { now, next = now } = layout
+  // Until a move is planned, the registered `n` applies. Replicas of 0.3.0 compute the same numbers.
+  const n = hasPlannedMoves(layout)
+    ? Math.max(wantedCopies(definition, now), wantedCopies(definition, next))
+    : definition.n
+  return !hasFirstPlacement(layout) && staysOnVoters(definition, layout) ? n + ON_VOTERS : n
 }
 
 /** The placement for a tree number. */

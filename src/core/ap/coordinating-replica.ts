@@ -4,6 +4,18 @@
  * It is one incarnation of one replica, chosen before the write is sent and named in the write's identity. No other
  * replica assigns the dot, so a write has one dot however often it is retried, and through whichever coordinator. In
  * exchange, writes in flight to a replica that stops end in doubt, and stay so until it returns.
+ *
+ * The updates of a key all go to its *orderer*, which refuses those that have not read its latest version. A move hands
+ * this task over at the seal:
+ *
+ * | | so that |
+ * | --- | --- |
+ * | a replica orders only while its own layout says so | the old orderer has stopped once it knows of the seal |
+ * | until the switch, the read of an update waits for the old orderer too. Its request tells of the seal | the update sees all that was ordered there |
+ * | an update is sent only if the orderer is the one from before its read | it relies on no read that did not wait |
+ * | the new orderer catches up from the old one before the switch (recovery/range-catch-up.ts) | later updates need not ask |
+ *
+ * If the orderer cannot be reached, the next replica stands in, and two updates can become siblings.
  */
 import type { PreferenceList } from '../model/membership/placement.ts'
 import type { View } from '../peers/peers.ts'
@@ -19,12 +31,20 @@ export function chooseCoordinating(list: PreferenceList, view: View, refused = 0
   return 31 - Math.clz32(lowest(fast === 0 ? able : fast))
 }
 
+/** The index of the member that orders the updates of these keys: the first replica, and during a move the first new one. */
+export function ordererOf(list: PreferenceList): number {
+  return (list.joint?.[1] ?? list).replicas[0] as number
+}
+
 /**
- * The position of the coordinating replica for a write that replaces the current version: the first reachable one in
- * the preference list. Coordinators that reach the same replicas choose the same one, so it orders their writes.
+ * The position of the coordinating replica for a write that replaces the current version: the orderer, or else the first
+ * reachable one. Coordinators that reach the same replicas choose the same one.
  */
 export function commonCoordinating(list: PreferenceList, view: View, refused = 0): number {
-  return 31 - Math.clz32(lowest(ableOf(list, view) & ~refused))
+  const able = ableOf(list, view) & ~refused
+  // The previous release keeps to the old orderer until the switch.
+  const orderer = list.joint === undefined || view.older !== 0 ? 0 : list.replicas.indexOf(ordererOf(list))
+  return able & (1 << orderer) ? orderer : 31 - Math.clz32(lowest(able))
 }
 
 /** As `chooseCoordinating`, but the same replica for all keys on the same replicas: the one with the lowest index. */

@@ -3,25 +3,37 @@
  *
  * No dot is assigned twice, and no write gets two, however often and late its request arrives. Duplicates are
  * recognised by the stored record, by the last requests of each sender, and by the floor of removed records.
+ *
+ * Every dot lies above the counters of all records that have left the replica (tombstones/erased-dots.ts). A write's
+ * context includes the counters that it skips, so the record's context has no gap.
  */
-import { hasDot, joinContexts, withAllUpTo, type CausalContext } from '../model/records/causal-context.ts'
 import {
+  hasDot,
+  highestSeen,
+  joinContexts,
+  seenUpTo,
+  withRun,
+  type CausalContext,
+} from '../model/records/causal-context.ts'
+import {
+  checkCounter,
+  deltaOf,
   dotOf,
   EMPTY_RECORD,
   isPlausible,
   mayHaveForgotten,
   mergeAt,
-  mint,
-  ordinalIn,
+  nextDot,
   type Dot,
   type UnmintedWrite,
 } from '../model/records/dotted-record.ts'
 import { mintChange, type Datatype } from '../model/datatypes/datatype.ts'
-import type { Life, Mint } from '../protocol/message.ts'
+import { isConditional, type Life, type Mint } from '../protocol/message.ts'
 import type { ResolvedCore } from '../model/options/options.ts'
 import type { DottedRecord, RecordChange, StoredRecord } from '../model/records/record.ts'
 import type { Refusal } from '../protocol/refusal.ts'
 import { RecentChanges, ReplayGuard, Retried } from '../requests/replay-guard.ts'
+import type { ErasedDots } from '../tombstones/erased-dots.ts'
 import type { ErasedFloor } from '../tombstones/erased-floor.ts'
 import { whyOverBudget } from './sibling-budget.ts'
 import type { Address, Now, Step } from '../protocol/step.ts'
@@ -34,6 +46,7 @@ export interface DotAssignerConfig {
   readonly reservation: DotReservation
   readonly options: ResolvedCore
   readonly floor: ErasedFloor
+  readonly dots: ErasedDots
   readonly read: (keyspace: number, key: string) => StoredRecord | undefined
   readonly isFull: () => boolean
   readonly change: (change: RecordChange, before: StoredRecord | undefined, step: Step) => void
@@ -46,6 +59,10 @@ export interface MintState {
   readonly type: Datatype | undefined
   /** How many keyspaces of its name were dropped before; none if omitted. */
   readonly drops?: number | undefined
+  /** Whether other replicas may hold live dots of this one for the key that it lacks, since the key was away. */
+  readonly mayLackDots?: boolean
+  /** Whether this replica orders the updates of the key (coordinating-replica.ts). */
+  readonly isOrderer?: boolean
   /** Whether the request is from a batch of this process, which can use a dot before it is on disk. */
   readonly isLocalBatch?: boolean
 }
@@ -87,7 +104,7 @@ export class DotAssigner {
       return { code: 'other-life', detail }
     }
     const { id, round, keyspace, key } = request
-    const start = (state.drops ?? 0) * DOTS_PER_KEYSPACE
+    const floor = this.floorIn(keyspace, state)
     const before = read(keyspace, key)
     // An early dot would carry an unflushed write out of the process; after a crash its caller assumes it was not sent.
     const mayLeaveEarly = state.isLocalBatch === true && !reservation.hasReadStaged
@@ -105,36 +122,40 @@ export class DotAssigner {
       })
       return undefined
     }
-    const reason = this.#whyNot(request, from, current, start) ?? (state.isServing ? undefined : whyNotYet(request))
+    const reason = this.#whyNot(request, from, current, state) ?? whyNotYet(request, state)
     if (reason !== undefined) return reason
-    const floor = hasOwnDots(current, reservation) ? 0 : this.floorIn(state)
     const held = replacesUnseen(request, current)
     const seen = held ? joinContexts(request.context, current.context) : request.context
-    const context = withAllUpTo(seen, { actor: reservation.actor, counter: floor })
+    const { actor } = reservation
+    const above = state.mayLackDots === true ? floor : lastUsedIn(current, { actor, counter: floor })
+    const context = withRun(seen, { actor, above, upTo: floor })
     // A write ranks above the versions that it replaces, regardless of clock skew.
     const outranks = request.replaces === 'held' && state.type === undefined
     const by = outranks ? placed(request, { kind: 'above', rank: highestRank(current.siblings) }) : request.by
     const { op, at, value, expires } = request
-    const delta = this.#deltaOf({ op, at, by, value, expires, context }, current, state.type)
+    const delta = this.#deltaOf({ op, at, by, value, expires, context }, current, { type: state.type, floor })
     if (delta === undefined) return TOO_LARGE
+    const { counter } = delta.siblings[0] as Dot
+    if (!Number.isSafeInteger(counter)) return TOO_LARGE
+    checkCounter(counter, Math.max(floor, highestSeen(current.context, actor)))
     if (request.again) this.#retried.note(request)
     const isUnflushed = mayLeaveEarly && reservation.use(now, step)
     change({ keyspace, key, record: before === undefined ? delta : mergeAt(incarnation, current, delta) }, before, step)
-    const { actor, counter } = delta.siblings[0] as Dot
     if (state.type !== undefined) this.#changes.note(request, counter)
-    const record = held || by !== request.by ? delta : undefined
-    if (!isUnflushed) step.send(from, { kind: 'minted', id, round, actor, counter, floor, record })
+    // The coordinator can add the skipped counters itself, unless they leave a gap in its context.
+    const skipped = above < floor && seenUpTo(context, actor) >= floor ? floor : 0
+    const record = held || by !== request.by || (above < floor && skipped === 0) ? delta : undefined
+    if (!isUnflushed) step.send(from, { kind: 'minted', id, round, actor, counter, floor: skipped, record })
     else {
-      step.send(from, { kind: 'minted', id, round, actor, counter, floor, record, isUnflushed })
+      step.send(from, { kind: 'minted', id, round, actor, counter, floor: skipped, record, isUnflushed })
       step.send(from, { kind: 'written', id, round })
     }
     return undefined
   }
 
-  /** The first dot of this replica in a record lies above this counter. */
-  floorIn({ drops = 0 }: Pick<MintState, 'drops'>): number {
-    const { floor, reservation } = this.#config
-    return Math.max(drops * DOTS_PER_KEYSPACE, floor.counterOf(reservation.actor))
+  /** Every further dot of this replica in the keyspace lies above this counter. */
+  floorIn(keyspace: number, { drops = 0 }: Pick<MintState, 'drops'>): number {
+    return Math.max(drops * DOTS_PER_KEYSPACE, this.#config.dots.counterOf(keyspace))
   }
 
   /** The dot that was assigned to an earlier request for this write. */
@@ -147,31 +168,44 @@ export class DotAssigner {
   }
 
   /** The write with its dot. `undefined` if the result of a change is too large. */
-  #deltaOf(write: UnmintedWrite, current: DottedRecord, type: Datatype | undefined): DottedRecord | undefined {
+  #deltaOf(
+    write: UnmintedWrite,
+    current: DottedRecord,
+    { type, floor }: { readonly type: Datatype | undefined; readonly floor: number },
+  ): DottedRecord | undefined {
     const { reservation, options } = this.#config
     const { op, at, by, value, context } = write
-    if (type === undefined || value === null) return mint(current, reservation.actor, write)
+    if (type === undefined || value === null) {
+      const { actor, counter } = nextDot(current, reservation.actor, context)
+      return deltaOf(write, { actor, counter: Math.max(counter, floor + 1) })
+    }
     return mintChange(type, current, reservation.actor, { op, at, by, value, context, bytesMax: options.valueBytesMax })
   }
 
   /** The refusal of a write without a dot, if any. A request that was refused once is never accepted later. */
-  #whyNot(request: Mint, from: Address, current: DottedRecord, start: number): Refusal | undefined {
+  #whyNot(request: Mint, from: Address, current: DottedRecord, state: MintState): Refusal | undefined {
     const isNew = this.#guard.note(from, request.id) === 'new'
     const { again, at } = request
     if (request.op >= UNFLUSHED) {
       return { code: 'too-late', detail: 'the first attempt may have reached other replicas, and is not known here' }
     }
-    const isErased = again && this.#config.floor.mayHold('dotted', at)
-    const isLost = isErased || (again ? mayHaveForgotten(current, at) : this.#retried.has(request))
+    if (again && (this.#config.floor.mayHold('dotted', at) || this.#config.dots.mayHaveMoved(request))) {
+      return {
+        code: 'too-late',
+        detail: 'records that would tell whether the first attempt happened were collected or moved',
+      }
+    }
+    const isLost = again ? mayHaveForgotten(current, at) : this.#retried.has(request)
     if (!isNew || isLost) {
       return { code: 'too-late', detail: 'too many writes followed the first attempt to tell whether it happened' }
     }
     if (this.#config.isFull()) return { code: 'storage-full', detail: '' }
-    if (!isPlausible(current, request.context, { floor: this.#config.floor.dots, start })) {
+    if (!isPlausible(current, request.context, this.floorIn(request.keyspace, state))) {
       return { code: 'bad-context', detail: 'the context names writes that this key never had' }
     }
     if (request.replaces === 'held' || request.replaces === 'merges') return undefined
-    if (request.replaces === 'current' && hasUnseen(current, request.context))
+    if (request.replaces === 'ordered' && state.isOrderer !== true) return { code: 'not-current', detail: '' }
+    if (isConditional(request.replaces) && hasUnseen(current, request.context))
       return { code: 'not-current', detail: '' }
     const over = whyOverBudget(current, request, this.#config.options)
     return over === undefined ? undefined : { code: 'too-many-siblings', detail: `${over}; read the key first` }
@@ -183,8 +217,11 @@ const TOO_LARGE: Refusal = {
   detail: 'the value would exceed valueBytesMax, or the range of exact numbers',
 }
 
-function whyNotYet({ replaces }: Mint): Refusal | undefined {
-  return replaces === undefined
+/** A replica that may lack dots of its own still orders updates, which no other one may do. They bring what a quorum has. */
+function whyNotYet({ replaces }: Mint, { isServing, mayLackDots = false }: MintState): Refusal | undefined {
+  if (mayLackDots && !isConditional(replaces))
+    return { code: 'catching-up', detail: 'the key was on other replicas meanwhile' }
+  return isServing || replaces === undefined
     ? undefined
     : { code: 'catching-up', detail: 'the replica is recovering, and cannot tell yet what the write replaces' }
 }
@@ -199,12 +236,10 @@ function hasUnseen({ siblings }: DottedRecord, context: CausalContext): boolean 
   return false
 }
 
-/**
- * Whether the record contains all dots that this actor has assigned for the key since its first write or its last
- * removal. The context alone does not show this, since it can come from a write that had seen some of the removed
- * versions.
- */
-function hasOwnDots({ siblings, replaced }: DottedRecord, { actor, ordinal }: DotReservation): boolean {
-  for (let i = 2; i < replaced.length; i += 3) if (ordinalIn(replaced[i] as number) === ordinal) return true
-  return siblings.some((sibling) => sibling.actor === actor)
+/** The actor's counter from which on, up to the floor, no dot can be live: the record would have it. */
+function lastUsedIn({ context, siblings }: DottedRecord, floor: Dot): number {
+  let last = seenUpTo(context, floor.actor)
+  for (const { actor, counter } of siblings)
+    if (actor === floor.actor && counter <= floor.counter) last = Math.max(last, counter)
+  return last
 }

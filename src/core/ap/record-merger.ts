@@ -14,6 +14,7 @@ import type { ResolvedCore } from '../model/options/options.ts'
 import type { DottedRecord, LwwRecord, RecordChange, RecordWrite, StoredRecord } from '../model/records/record.ts'
 import type { Records } from '../model/records/storage-view.ts'
 import type { Refusal } from '../protocol/refusal.ts'
+import type { ErasedDots } from '../tombstones/erased-dots.ts'
 import type { ErasedFloor } from '../tombstones/erased-floor.ts'
 import type { HintStore, HintedWrite } from '../hints/hint-store.ts'
 import type { ReplicaRegisters } from '../registers/acceptors.ts'
@@ -38,6 +39,7 @@ export interface RecordMergerConfig {
   readonly options: ResolvedCore
   readonly records: Records
   readonly floor: ErasedFloor
+  readonly dots: ErasedDots
   readonly hints: HintStore
   readonly registers: ReplicaRegisters
   /** The registered definitions, by fingerprint. */
@@ -100,7 +102,7 @@ export class RecordMerger {
     if (record.kind === 'lww' && this.#isOvertaken(write, before as Stamp | undefined, now)) {
       return { code: 'clock-ahead', detail: OVERTAKEN }
     }
-    if (isDotted(before) && isDotted(record) && this.#isBefore(before, record)) {
+    if (isDotted(before) && isDotted(record) && this.#isBefore(keyspace, before, record)) {
       this.#config.recovery()?.foundLostWrite(key, step)
       return { code: 'catching-up', detail: this.#config.recovery()?.refusalReason ?? '' }
     }
@@ -126,12 +128,14 @@ export class RecordMerger {
   }
 
   /**
-   * Whether the record contains a write of this replica's present actor that the stored record does not know. Then this replica has
-   * lost data.
+   * Whether the record contains a write of this replica's present actor that is in no record that it has or has
+   * removed. Then this replica has lost data.
    */
-  #isBefore({ context }: DottedRecord, { siblings }: DottedRecord): boolean {
-    const { actor } = this.#config
-    return siblings.some((sibling) => sibling.actor === actor && sibling.counter > highestSeen(context, actor))
+  #isBefore(keyspace: number, { context }: DottedRecord, { siblings }: DottedRecord): boolean {
+    const { actor, dots } = this.#config
+    const isUnknown = (counter: number): boolean =>
+      counter > Math.max(highestSeen(context, actor), dots.counterOf(keyspace))
+    return siblings.some((sibling) => sibling.actor === actor && isUnknown(sibling.counter))
   }
 
   #whyNoMerge(write: Mergeable, definition: KeyspaceDefinition, now: Now): Refusal | undefined {

@@ -3,12 +3,17 @@
  *
  * A replica that has forgotten a keyspace is taught it from here. Handles that the application holds stay valid while the
  * options change: each call uses the present definition in place of that of its handle.
+ *
+ * Drop counts only rise while a majority of the voters keeps its data. Without one, they are learned again, and a keyspace
+ * whose name was given to another one counts as dropped.
  */
 import {
   definitionFingerprint,
   requestFingerprint,
   type KeyspaceDefinition,
 } from '../model/options/keyspace-definition.ts'
+import { countIn, NO_MEMBERS, only, type MemberSet } from '../model/membership/member-set.ts'
+import { majorityOf } from '../model/quorum/quorum.ts'
 import { isLater } from '../model/options/revision.ts'
 import type { Keyspace } from '../requests/keyspace.ts'
 
@@ -17,6 +22,12 @@ export class OpenedKeyspaces {
   readonly #opened = new Map<number, KeyspaceDefinition>()
   /** By name: how many keyspaces were dropped, as far as this process has heard. */
   readonly #drops = new Map<string, number>()
+  /** The record fingerprints of keyspaces that were in use here, and are gone. */
+  readonly #gone = new Set<number>()
+  /** The replicas with a new incarnation, since the drop counts were last forgotten. */
+  #renewed = NO_MEMBERS
+  /** By record fingerprint, for keyspaces from before that: the replicas that have another keyspace of the name. */
+  readonly #contradicted = new Map<number, MemberSet>()
   /** Whether the options of any were changed. */
   hasRevised = false
 
@@ -31,6 +42,7 @@ export class OpenedKeyspaces {
 
   /** Whether the keyspace was dropped, as far as this process has heard. */
   hasDropped({ definition }: Pick<Keyspace, 'definition'>): boolean {
+    if (this.#gone.size > 0 && this.#gone.has(definitionFingerprint(definition))) return true
     return this.#drops.size > 0 && (definition.drops ?? 0) < this.dropsOf(definition.name)
   }
 
@@ -69,8 +81,43 @@ export class OpenedKeyspaces {
   dropped(name: string, drops: number): readonly number[] | undefined {
     if (drops <= this.dropsOf(name)) return undefined
     this.#drops.set(name, drops)
-    const gone = [...this.#opened].filter(([, definition]) => this.hasDropped({ definition })).map(([number]) => number)
-    for (const number of gone) this.#opened.delete(number)
-    return gone
+    return this.#removeDropped()
+  }
+
+  /** A replica has a new incarnation. */
+  lostData(replica: number, voters: readonly number[]): void {
+    this.#renewed |= only(replica)
+    if (countIn(this.#renewed, voters) < majorityOf(voters.length)) return
+    this.#renewed = NO_MEMBERS
+    this.#drops.clear()
+    for (const definition of this.#opened.values())
+      this.#contradicted.set(definitionFingerprint(definition), NO_MEMBERS)
+  }
+
+  /** A replica has this confirmed definition. Returns the numbers of the keyspaces in use that it proves to be gone. */
+  confirmed(definition: KeyspaceDefinition, replica: number, voters: readonly number[]): readonly number[] {
+    if (this.#contradicted.size === 0) return []
+    const records = definitionFingerprint(definition)
+    for (const [other, by] of this.#contradicted) {
+      if (other === records || this.#opened.get(other)?.name !== definition.name) continue
+      this.#contradicted.set(other, by | only(replica))
+      if (countIn(by | only(replica), voters) >= majorityOf(voters.length)) this.#gone.add(other)
+    }
+    return this.#removeDropped()
+  }
+
+  /** The members have agreed on this definition just now. */
+  agreed(definition: KeyspaceDefinition): void {
+    if (this.#gone.size > 0) this.#gone.delete(definitionFingerprint(definition))
+  }
+
+  #removeDropped(): readonly number[] {
+    const gone = [...this.#opened].filter(([, definition]) => this.hasDropped({ definition }))
+    for (const [number, definition] of gone) {
+      this.#opened.delete(number)
+      this.#gone.add(definitionFingerprint(definition))
+      this.#contradicted.delete(number)
+    }
+    return gone.map(([number]) => number)
   }
 }

@@ -90,6 +90,19 @@ export class Restarts {
     }
   }
 
+  /** Restarts reads and rounds that could write what the replica's earlier incarnation has told them. */
+  afterDataLoss(replica: number, now: Now, step: Step): void {
+    const { inFlight, turn } = this.#config
+    for (const operation of inFlight.all()) {
+      const { list, tookMs, call, kind } = operation
+      const position = list.replicas.indexOf(replica)
+      // A round can build on the answers to an earlier one.
+      if (position < 0 || (kind !== 'proposal' && (tookMs[position] ?? -1) < 0) || !inFlight.has(operation)) continue
+      if (kind === 'proposal' || call?.kind === 'look') turn(operation, (its) => operation.displaced(its), now, step)
+      else if (call?.kind === 'get') this.#restart(operation, now, step)
+    }
+  }
+
   #restart(operation: Operation, now: Now, step: Step): void {
     const call = operation.renewal
     this.#config.remove(operation)

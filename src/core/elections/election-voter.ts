@@ -5,6 +5,7 @@
  * it has recovered them, it neither votes nor renews leases. The stored vote is read with each request, so the host can
  * hold back an answer whose record is not on disk yet.
  */
+import { invariant } from '../base/invariant.ts'
 import type { Ballot } from '../base/ballot.ts'
 import type { ElectionRequest, PreVote, Recollection, Ruled } from '../protocol/election-message.ts'
 import { Voter, isFarAhead, type Ruling } from '../model/leases/voter.ts'
@@ -26,7 +27,7 @@ import { TURN_MS } from '../model/leases/timing.ts'
 import { isVoteRecoveryQuorum, FLOOR_GAP, VoteRecovery } from './vote-recovery.ts'
 import { mergeVotes, VoteTransfer, type Vote } from './vote-transfer.ts'
 import type { ResolvedCore } from '../model/options/options.ts'
-import type { Roles } from '../model/membership/layout.ts'
+import { hasPlannedMoves, type Roles } from '../model/membership/layout.ts'
 import { isIn, NO_MEMBERS, only, type MemberSet } from '../model/membership/member-set.ts'
 import type { LayoutChange, Membership } from '../model/membership/membership.ts'
 import type { GroupVote, Recall, Recalled } from '../protocol/layout-message.ts'
@@ -138,7 +139,7 @@ export class ElectionVoter {
     const { index, membership } = this.#config
     const { layout } = membership
     // In 0.2.0 an added member replaced a voter without receiving its votes.
-    const hadAnother = answer.hadAnother || (layout.former !== undefined && index >= layout.founders.length)
+    const hadAnother = answer.hadAnother || (!hasPlannedMoves(layout) && index >= layout.founders.length)
     const floor = this.#recovery?.heard(member, { ...answer, hadAnother }, layout)
     if (floor !== undefined) this.#persistFloor(floor, step)
   }
@@ -216,6 +217,7 @@ export class ElectionVoter {
   }
 
   #store(group: string, record: GroupRecord, step: Step): void {
+    invariant(record.generation >= (this.#recordOf(group)?.generation ?? 0), "a voter's term never falls")
     this.#recorded.add(group)
     this.#floors.clear()
     this.#voted = Math.max(this.#voted, record.generation)
@@ -332,8 +334,14 @@ export class ElectionVoter {
       return { code: 'too-many-groups', detail }
     }
     const { voter, line } = this.#groupOf(group, record)
+    const isLeased = voter.leftMs(at.nowMs) > 0
     const ruling =
       request.kind === 'vote' ? voter.vote(request, record, at.nowMs) : voter.renew(request, record, at.nowMs)
+    if (ruling.granted && record !== undefined) {
+      const isSame = request.proposer === record.proposer
+      invariant(isSame ? generation >= record.generation : generation > record.generation, 'a term has one vote')
+      invariant(isSame || !isLeased || request.kind === 'renew', "no vote is given during another candidate's lease")
+    }
     if (request.kind === 'renew' && ruling.granted) line.won(request.proposer)
     if (ruling.write !== undefined) {
       // The lease stays granted in memory. It only delays other candidates.

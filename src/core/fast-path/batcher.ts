@@ -9,6 +9,7 @@
  * answer), an operation such as `Put` or `Get` takes over. Both paths have the same results, and the requests for one key
  * leave in the order of the calls.
  */
+import { ordererOf } from '../ap/coordinating-replica.ts'
 import { CLOCK_ACTOR, seenUpTo } from '../model/records/causal-context.ts'
 import { hasRuns } from '../model/records/dot-cloud.ts'
 import { BATCH_KEYS_MAX } from '../protocol/batch-message.ts'
@@ -106,7 +107,8 @@ export class Batcher {
     if (call.kind === 'look') return !call.stale
     if (call.kind === 'restore') return sizeOf(call.record) < BATCH_BYTES && this.#host.knowsHolders()
     if (call.kind !== 'put' || call.operation !== undefined) return false
-    const { context } = call
+    const { context, orderer } = call
+    if (orderer !== undefined && orderer !== ordererOf(call.keyspace.listOf(call.key))) return false
     // Earlier releases know no runs of dots, and a timestamp far ahead may take several attempts.
     return (
       context === undefined ||

@@ -85,7 +85,8 @@ export class PutBatch extends WriteBatch<PendingPut> {
     if (this.unsent.length > 0) return this.#sendRecords(now, step)
     const { incarnation, run } = this.#life as Life
     const entries = calls.map(({ plan }) => plan as PutPlan)
-    const { replaces } = entries[0] as PutPlan
+    const { replaces: asked } = entries[0] as PutPlan
+    const replaces = asked === 'current' && !(route.view.older & (1 << route.first)) ? 'ordered' : asked
     const keyspace = route.keyspace.fingerprint
     step.send(route.replicas[0] as number, {
       kind: 'mint-many',

@@ -17,6 +17,10 @@ import type { MessageAge } from '../tombstones/message-age.ts'
 import type { AcceptorRecovery } from '../recovery/acceptor-recovery.ts'
 import type { Recovery } from '../recovery/recovery.ts'
 import type { Keyspaces } from '../registry/registered-keyspaces.ts'
+import { ordererOf } from '../ap/coordinating-replica.ts'
+import type { Placements } from '../model/membership/placement.ts'
+import type { Replaces } from '../protocol/message.ts'
+import type { ErasedDots } from '../tombstones/erased-dots.ts'
 import type { DotAssigner } from '../ap/dot-assigner.ts'
 
 export interface PlainRulesParts {
@@ -33,8 +37,9 @@ export interface PlainRulesParts {
   readonly voter: ElectionVoter
   readonly dotAssigner: DotAssigner
   readonly isServing: (definition: KeyspaceDefinition) => boolean
-  /** Whether there are keys for which the replica may assign no dots (reconfiguration/range-eraser.ts). */
-  readonly holdsForgotten: (keyspace: number) => boolean
+  readonly index: number
+  readonly dots: Pick<ErasedDots, 'away'>
+  readonly placements: Placements
 }
 
 export class FastPathRules {
@@ -67,12 +72,20 @@ export class FastPathRules {
     return this.#stores(asOf, now) && this.reads(keyspace, now) === 'siblings'
   }
 
-  /** The counter above which this replica's first dot for a key lies, if such a value also gets its dot without more; else -1. */
+  /** The counter above which this replica's dots lie, if such a value also gets its dot without more; else -1. */
   mintsAbove(keyspace: number, now: Now): number {
-    const { keyspaces, holdsForgotten, dotAssigner } = this.#parts
+    const { keyspaces, dotAssigner } = this.#parts
     const definition = keyspaces.definitionOf(keyspace)
-    if (definition === undefined || definition.type !== undefined || holdsForgotten(keyspace)) return -1
-    return this.takesSiblings(keyspace, { asOf: undefined }, now) ? dotAssigner.floorIn(definition) : -1
+    if (definition === undefined || definition.type !== undefined) return -1
+    return this.takesSiblings(keyspace, { asOf: undefined }, now) ? dotAssigner.floorIn(keyspace, definition) : -1
+  }
+
+  /** Whether that holds for a write in this partition. */
+  mintsIn(keyspace: number, partition: number, replaces: Replaces | undefined): boolean {
+    const { keyspaces, dots, placements, index } = this.#parts
+    if (dots.away.size > 0 && dots.away.get(keyspace)?.has(partition) === true) return false
+    const definition = replaces === 'ordered' ? keyspaces.definitionOf(keyspace) : undefined
+    return definition === undefined || ordererOf(placements.of(definition).listAt(partition)) === index
   }
 
   /** Of which kind the records of this keyspace are, if each read is answered with the record as it is, or with its digest. */

@@ -8,7 +8,7 @@
  */
 import { stampOf } from '../model/records/hybrid-time.ts'
 import { digestOf } from '../model/records/merge.ts'
-import { hintBytes, hintKey, hintMarker, hintPrefix, HINTS_KEYSPACE, newestStampIn, type HintedKey } from './hint.ts'
+import { hintBytes, hintKey, hintMarker, hintPrefix, HINTS_KEYSPACE, newestStampIn } from './hint.ts'
 import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import type { DropHint, Scan } from '../protocol/message.ts'
 import type { ResolvedCore } from '../model/options/options.ts'
@@ -20,16 +20,14 @@ import { writeOwn } from '../model/records/own-records.ts'
 import type { RecordWrite, StoredRecord } from '../model/records/record.ts'
 import type { Refusal } from '../protocol/refusal.ts'
 import type { Now, Step } from '../protocol/step.ts'
-import { hasDotsOf } from '../model/records/actor.ts'
 
 export interface HintStoreConfig {
   readonly index: number
-  readonly incarnation: number
   readonly membership: Membership
   readonly options: Pick<ResolvedCore, 'hintBytesMax' | 'hintAgeMsMax'>
   readonly read: (keyspace: number, key: string) => StoredRecord | undefined
-  /** Removes a record from the store. `before` is the record as stored. */
-  readonly erase: (key: HintedKey, before: StoredRecord, step: Step) => void
+  /** Removes the record of a key that has other replicas. */
+  readonly remove: (write: RecordWrite, step: Step) => void
 }
 
 /** A write to be stored as a hint for its owner. */
@@ -118,8 +116,8 @@ export class HintStore {
     if (bytes === 0) return
     const record = this.#config.read(keyspace, key)
     if (digest !== undefined && digestOf(record) !== digest) return
-    const isNeeded = definition === undefined || this.#isNeeded(request, record, definition)
-    if (record !== undefined && !isNeeded) this.#config.erase({ keyspace, key }, record, step)
+    const isNeeded = definition === undefined || this.#isNeeded(request, definition)
+    if (record !== undefined && !isNeeded) this.#config.remove({ keyspace, key, record }, step)
     step.writes.push({ keyspace: HINTS_KEYSPACE, key: marker, record: undefined })
     this.#setSum(owner, Math.max(0, (this.#sums[owner] as number) - bytes), step)
   }
@@ -149,17 +147,9 @@ export class HintStore {
     return undefined
   }
 
-  /**
-   * Whether the record has to stay: this replica is one of the key's own, another owner has a hint for it, or it
-   * contains dots that this replica assigned, whose counters must not start over.
-   */
-  #isNeeded(
-    { owner, keyspace, key }: DropHint,
-    record: StoredRecord | undefined,
-    definition: KeyspaceDefinition,
-  ): boolean {
-    const { index, incarnation, membership } = this.#config
-    if (record?.kind === 'dotted' && hasDotsOf(record.context, incarnation)) return true
+  /** Whether the record has to stay: this replica is one of the key's own, or another owner has a hint for it. */
+  #isNeeded({ owner, keyspace, key }: DropHint, definition: KeyspaceDefinition): boolean {
+    const { index, membership } = this.#config
     if (isIn(placementOf(definition, membership).holdersOf(partitionOf(key)), index)) return true
     return membership.members.some(
       ({ id }, other) => other !== owner && this.#sizeIn(hintKey(id, { keyspace, key })) > 0,

@@ -260,7 +260,10 @@ export class ForwardedOperation extends RegisterWrite {
   protected override identity(): Pick<ErrorDetail, 'operation' | 'leader'> {
     if (this.#isRead) return { leader: this.leader }
     const { op, at } = this.#attempt
-    return { operation: operationName({ op, at, coordinatingIncarnation: 0 }), leader: this.leader }
+    return {
+      operation: operationName({ op, at, coordinatingIncarnation: 0, drops: this.plan.keyspace.definition.drops }),
+      leader: this.leader,
+    }
   }
 
   get #isUpdate(): boolean {

@@ -65,6 +65,8 @@ interface LeaderRoute {
   /** The term of the leader that `check` saw last. */
   knownTerm: number
   readonly waiting: Set<ForwardedOperation>
+  /** Replicas that have lost their data, and so may not campaign for the keyspace. */
+  readonly unaware: Set<number>
 }
 
 export class Leaders implements LeaderSearch {
@@ -79,6 +81,8 @@ export class Leaders implements LeaderSearch {
   /** Calls from other processes that are being served. */
   #remote = 0
   #serial = 0
+  /** Calls up to this one may name a term from before the terms started again. */
+  #serialAtDataLoss = 0
 
   constructor(host: LeadersHost) {
     this.#host = host
@@ -144,8 +148,9 @@ export class Leaders implements LeaderSearch {
 
   /** The process to which the operation was sent has answered. */
   answered(operation: ForwardedOperation, result: SubmitResult): void {
+    const isOld = operation.serial > 0 && operation.serial <= this.#serialAtDataLoss
     operation.serial = 0
-    if (result.kind !== 'not-leader') return
+    if (result.kind !== 'not-leader' || isOld) return
     const led = this.#led.get(operation.plan.keyspace.fingerprint)
     if (led === undefined) return
     const { isOver, leader } = result
@@ -187,6 +192,18 @@ export class Leaders implements LeaderSearch {
     const what = { keyspace, key, list: keyspace.listOf(key), times, change: FRESH_READ, isRetry: false }
     const operation = new ForwardedOperation({ ...what, op: this.#host.random.identity(), at: 0 }, this)
     this.#repairs.run(operation, () => this.#host.run(operation, now, step))
+  }
+
+  /** A replica has a new incarnation. If the others have too, the terms start again. */
+  lostData(replica: number): void {
+    for (const led of this.#led.values()) {
+      led.endedTerm = led.knownTerm = 0
+      led.hint = undefined
+      led.unaware.add(replica)
+      const position = led.watch.list.replicas.indexOf(replica)
+      if (position >= 0) led.watch.observer.forget(position)
+    }
+    this.#serialAtDataLoss = this.#serial
   }
 
   /** The link from this process is gone. */
@@ -273,7 +290,7 @@ export class Leaders implements LeaderSearch {
     const { seat, lead } = this.#campaignFor(keyspace, now, step)
     const shared = { endedTerm: 0, hint: undefined, knownTerm: 0, waiting: new Set<ForwardedOperation>() }
     const calls: RemoteCallHost = { leader: (nowMs) => leaderOf(led, nowMs), ended: () => this.#remote-- }
-    const led: LeaderRoute = { keyspace, watch, seat, lead, ...shared, calls }
+    const led: LeaderRoute = { keyspace, watch, seat, lead, ...shared, unaware: new Set(), calls }
     this.#led.set(keyspace.fingerprint, led)
     this.#wanted.delete(keyspace.fingerprint)
     return led
@@ -324,6 +341,7 @@ export class Leaders implements LeaderSearch {
     const { usable, expected } = peers.view(list, now.monoMs)
     const reaches = phase1.met(usable) && phase2.met(usable)
     const mayReach = phase1.met(usable | expected) && phase2.met(usable | expected)
+    if (leader === undefined) this.#teach(led, now, step)
     const operations = [...waiting]
     for (const operation of operations) {
       operation.leader = leader
@@ -337,6 +355,15 @@ export class Leaders implements LeaderSearch {
     if (waiting.size === 0) return
     watch.observer.hasten(LEADER_POLL_MS)
     step.wakeAt = Math.min(step.wakeAt, Math.max(now.monoMs + 1, watch.observer.wakeAtMs))
+  }
+
+  /** Sends the definition to replicas that may have lost it. No refusal would show that, since no request names it. */
+  #teach({ keyspace: { definition }, unaware }: LeaderRoute, now: Now, step: Step): void {
+    for (const replica of unaware) {
+      if (!this.#host.peers.usable(replica, now.monoMs)) continue
+      unaware.delete(replica)
+      step.send(replica, { kind: 'open', id: 0, round: 0, name: definition.name, definition, confirmed: true })
+    }
   }
 
   #send(

@@ -133,7 +133,3 @@ export interface LayoutChosen {
 
 export type LayoutRequest = ChangeRequestMessage | Propose | Survey | Recall
 export type LayoutAnswer = ChangeResponse | Proposed | Surveyed | Recalled
-
-export function isLayoutRequest({ kind }: { readonly kind: string }): boolean {
-  return kind === 'wish' || kind === 'propose' || kind === 'survey' || kind === 'recall'
-}

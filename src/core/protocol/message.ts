@@ -70,8 +70,7 @@ export interface Write extends Numbered {
   /** Whether this is a copy of a stored record, and not a new write. */
   readonly repairs: boolean
   /**
-   * Whether the answer has to contain the versions that the write did not replace. Only for replicas that support it
-   * (features.ts).
+   * Whether the answer has to contain the versions that the write did not replace.
    */
   readonly asksBeside?: boolean
 }
@@ -80,8 +79,7 @@ export interface Write extends Numbered {
 export interface Written extends Numbered {
   readonly kind: 'written'
   /**
-   * The number of writes with consecutive ids that this answers; 1 if omitted. Only for coordinators that support it
-   * (features.ts).
+   * The number of writes with consecutive ids that this answers; 1 if omitted.
    */
   readonly count?: number | undefined
   /**
@@ -97,10 +95,16 @@ export interface Written extends Numbered {
  * - `seen`: none. They become its siblings.
  * - `held`: all that the coordinating replica has.
  * - `current`: none, and the write is refused (`not-current`) if the coordinating replica has any.
+ * - `ordered`: as `current`, and also refused if the replica does not order the key's updates (ap/coordinating-replica.ts).
  * - `merges`: all that the coordinating replica has. The value is a change, and the replica stores its result
  *   (datatypes/datatype.ts). Used in all keyspaces with a type, and only there.
  */
-export type Replaces = 'seen' | 'held' | 'current' | 'merges'
+export type Replaces = 'seen' | 'held' | 'current' | 'ordered' | 'merges'
+
+/** Whether such a write fails if the key was changed since it was read. */
+export function isConditional(replaces: Replaces | undefined): boolean {
+  return replaces === 'current' || replaces === 'ordered'
+}
 
 /**
  * Asks the coordinating replica to assign a dot to a write and to store it. Refused if the replica has another
@@ -118,7 +122,7 @@ export interface Mint extends Numbered, Life {
   readonly expires?: number | undefined
   /** Whether an earlier attempt may have reached this replica. */
   readonly again: boolean
-  /** `seen` if omitted. Other values only for replicas that support them (features.ts). */
+  /** `seen` if omitted. */
   readonly replaces?: Replaces | undefined
 }
 
@@ -128,8 +132,7 @@ export interface Minted extends Numbered {
   readonly actor: number
   readonly counter: number
   /**
-   * All dots of the actor up to this one are obsolete for the key, because records with them were removed; 0 if there
-   * are none.
+   * The write has seen all dots of the actor up to this one, since it skips those of removed records; else 0.
    */
   readonly floor: number
   /**
@@ -354,7 +357,7 @@ export interface Accept extends Numbered, Witnessed {
 
 /**
  * `accept` for an acceptor that holds the state on which this one builds: `state` has only the operations that are new.
- * Refused (`other-state`) if it holds another one. Only for replicas that support it (features.ts).
+ * Refused (`other-state`) if it holds another one.
  */
 export interface Amend extends Numbered, Witnessed {
   readonly kind: 'amend'
@@ -368,7 +371,7 @@ export interface Amend extends Numbered, Witnessed {
   /** The whole state if `after` is `NO_BALLOT` and `keeps` is 0. */
   readonly state: RegisterState
   /**
-   * Also a `prepare` of this ballot (`FEATURES.reservations`). The answer `accepted` then includes the promise. An acceptor
+   * Also a `prepare` of this ballot. The answer `accepted` then includes the promise. An acceptor
    * that refuses `ballot` answers the `prepare` alone.
    */
   readonly next?: Ballot | undefined
@@ -460,8 +463,9 @@ export interface AcceptorReport {
   readonly lives: readonly number[]
   /** It has promised no ballot with a higher counter, except to leaders. */
   readonly bound: number
-  /** Of all removed registers: the highest revision, and the latest time of an operation. */
+  /** The highest revision of all removed registers. */
   readonly revision: number
+  /** The latest time of an operation in them, or of a removed `lww` record. */
   readonly forgottenAt: number
 }
 
@@ -485,7 +489,7 @@ export interface Acquainted extends Recollection {
   readonly acceptor: AcceptorReport
   /**
    * For a receiver that has lost its data, or may become a voter: the options of keyspaces that it may have registered, three numbers for each
-   * (recovery/lost-registrations.ts). Omitted if there are none, and by earlier releases.
+   * (recovery/lost-registrations.ts). Omitted if there are none.
    */
   readonly registrations?: readonly number[]
 }

@@ -12,7 +12,7 @@ export const TRANSACTION_KEYS_MAX = 64
 
 /**
  * The operation for the leader. `others` are the further keys of a transaction: the value and the revision are then
- * those of the joined register (paxos/joined-registers.ts). Only for leaders that support it (features.ts).
+ * those of the joined register (paxos/joined-registers.ts).
  */
 export type LeaderOperation = SingleKeyOperation & { readonly others?: readonly string[] | undefined }
 
@@ -24,14 +24,14 @@ type SingleKeyOperation =
       readonly kind: 'set'
       readonly value: Uint8Array | null
       readonly ifRevision: number | undefined
-      /** When the value expires, in Unix milliseconds. Only for leaders that support it (features.ts). */
+      /** When the value expires, in Unix milliseconds. */
       readonly expires?: number | undefined
       readonly isUpdate: boolean
-      /** As in `Change`. Only for leaders that support it (features.ts). */
+      /** As in `Change`. */
       readonly renews?: boolean
     }
   | { readonly kind: 'cancel' }
-  /** Only for leaders that support it (features.ts), and not for transactions. */
+  /** Not for transactions. */
   | RestoreChange
 
 export interface Submit extends OperationStamp {

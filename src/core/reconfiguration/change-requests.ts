@@ -2,7 +2,14 @@
  * Applies a change request to a layout. A request changes the target or the member list, never the roles,
  * which plan.ts derives. Only `recover` begins a move itself.
  */
-import { hasRole, isSpare, presentIn, type ClusterLayout, type Member } from '../model/membership/layout.ts'
+import {
+  withPlannedMoves,
+  hasRole,
+  isSpare,
+  presentIn,
+  type ClusterLayout,
+  type Member,
+} from '../model/membership/layout.ts'
 import { isIn, MEMBERS_MAX, setOf, type MemberSet } from '../model/membership/member-set.ts'
 import { indexOf } from '../model/membership/membership.ts'
 import type { ChangeRequest, ChangeResponse } from '../protocol/layout-message.ts'
@@ -110,9 +117,7 @@ function setTarget(layout: ClusterLayout, { target, out }: TargetChange, facts: 
   })
   const later = withRemoved({ ...layout, members, target }, unused)
   const hasHolder = (index: number): boolean => members[index]?.isLeaving === true && hasRole(layout, index)
-  // Processes of 0.2.0 would wait for a member that was given up.
-  const { former: _, ...withoutFormer } = later
-  return checkTarget(present.some(hasHolder) ? withoutFormer : later, facts)
+  return checkTarget(present.some(hasHolder) ? withPlannedMoves(later) : later, facts)
 }
 
 /** With discovery: lets a spare replace a member that is gone, or fill a free one of the `size` replica slots. */

@@ -7,6 +7,7 @@
  */
 import { voterMs } from '../model/leases/lease.ts'
 import { givenUpIn, type ClusterLayout } from '../model/membership/layout.ts'
+import type { MemberSet } from '../model/membership/member-set.ts'
 import type { Membership } from '../model/membership/membership.ts'
 import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import type { ResolvedCore } from '../model/options/options.ts'
@@ -51,7 +52,8 @@ export class MoveStep {
     return this.#hasKeys && this.#layout.jointSince !== undefined
   }
 
-  tick(now: Now, step: Step): void {
+  /** @param reached the members that this replica has reached lately */
+  tick(reached: MemberSet, now: Now, step: Step): void {
     const { index, recovery } = this.#config
     if (this.isDone || recovery.refusalReason !== undefined) return
     if (this.#layout.jointSince === undefined) {
@@ -61,7 +63,7 @@ export class MoveStep {
       this.#hasKeys = stays || this.#layout.next?.holders.includes(index) !== true || this.#copying.areDone(now.monoMs)
       return
     }
-    this.#hasKeys ||= recovery.catchUpOnMove(this.#movingKeys, now, step)
+    this.#hasKeys ||= recovery.catchUpOnMove(this.#movingKeys, reached, now, step)
     this.#hasVotes ||= this.#copyVotes(now, step)
   }
 

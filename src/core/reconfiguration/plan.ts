@@ -1,7 +1,17 @@
 /**
  * The next step from a layout towards its target, as a pure function of what the members report. Any member can propose it.
  */
-import { givenUpIn, hasRole, presentIn, type ClusterLayout, type Roles } from '../model/membership/layout.ts'
+import { invariant } from '../base/invariant.ts'
+import {
+  hasPlannedMoves,
+  withPlannedMoves,
+  givenUpIn,
+  hasRole,
+  presentIn,
+  rolesInUse,
+  type ClusterLayout,
+  type Roles,
+} from '../model/membership/layout.ts'
 import { isIn, setOf, type MemberSet } from '../model/membership/member-set.ts'
 import { indexOf } from '../model/membership/membership.ts'
 import type { Surveyed } from '../protocol/layout-message.ts'
@@ -45,16 +55,24 @@ export function plan(layout: ClusterLayout, facts: PlanFacts): PlanStep {
   if (next !== undefined) {
     const hasCopies = Object.entries(layout.copies ?? {}).every(([keyspace, n]) => next.copies[keyspace] === n)
     // Voters that did not know of the move yet may have registered a keyspace.
-    const fits = hasCopies && findRoleProblem(layout, next, facts) === undefined
-    const stays = layout.isForced === true || (setOf(holders) === setOf(next.holders) && fits)
+    const fits = findRoleProblem(layout, next, facts) === undefined
+    const isWantedStill = hasCopies && setOf(holders) === setOf(next.holders)
+    // From the seal on the new replicas order updates. Only a further move hands that back without losing one.
+    const isCommitted = layout.jointSince !== undefined && next.holders.every(ready)
+    const stays = layout.isForced === true || (fits && (isWantedStill || isCommitted))
     return stays ? advance(layout, next, facts) : withoutMove(layout)
   }
   if (setOf(holders) === setOf(now.holders) && layout.copies === undefined) {
     return planRemoval(layout, facts) ?? missing ?? 'a member that leaves has hints to deliver'
   }
   const roles = rolesFor(layout, holders, facts)
-  const { former: _, ...later } = layout
-  return findRoleProblem(layout, roles, facts) ?? { ...later, next: roles }
+  return findRoleProblem(layout, roles, facts) ?? { ...withPlannedMoves(layout), next: roles }
+}
+
+/** Gives a planned layout its number. */
+export function successorOf(layout: ClusterLayout, planned: ClusterLayout): ClusterLayout {
+  invariant(rolesInUse(layout).includes(planned.now), 'roles change only by way of joint quorums')
+  return { ...planned, number: layout.number + 1 }
 }
 
 /** Explains why a target member gets no keys yet. It and every responding holder have to reach each other. */
@@ -66,7 +84,7 @@ function findReadinessProblem(layout: ClusterLayout, id: string, { reached, repo
   const own = reports.get(member)
   // A move is rolled back for a member with another incarnation. Only a few members had to learn of a replacement,
   // whereas the layout reaches all.
-  if (own !== undefined && own.incarnation !== layout.members[member]?.incarnation && layout.former === undefined)
+  if (own !== undefined && own.incarnation !== layout.members[member]?.incarnation && hasPlannedMoves(layout))
     return `${id} is starting`
   if (hasRole(layout, member)) return undefined
   if (own === undefined || own.incarnation !== layout.members[member]?.incarnation) return `${id} is starting`
@@ -97,9 +115,10 @@ function advance(layout: ClusterLayout, next: Roles, { definitions, reached, rep
   if (busy !== undefined) return `${idOf(layout, busy)} is catching up`
   const why = isForced ? undefined : moving.findNewQuorumGap(done)
   if (why !== undefined) return why
-  const { copies, isForced: _, ...rest } = withoutMove(layout)
-  // A forced move ignores the requested copies, so they stay pending.
-  return { ...rest, ...(isForced && copies && { copies }), now: next }
+  const { copies = {}, isForced: _, ...rest } = withoutMove(layout)
+  // A forced move ignores the requested copies, and any move those that were requested after its seal.
+  const isPending = Object.entries(copies).some(([keyspace, n]) => next.copies[keyspace] !== n)
+  return { ...rest, ...(isPending && { copies }), now: next }
 }
 
 function withoutMove(layout: ClusterLayout): ClusterLayout {

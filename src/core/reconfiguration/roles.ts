@@ -2,7 +2,7 @@
 import { QuorateError } from '../base/errors.ts'
 import type { ClusterLayout, Roles } from '../model/membership/layout.ts'
 import { isIn, setOf, type MemberSet } from '../model/membership/member-set.ts'
-import { settledIn, staysOnVoters, wantedCopies } from '../model/membership/placement.ts'
+import { hasChosenCopies, settledIn, staysOnVoters, wantedCopies } from '../model/membership/placement.ts'
 import { proveQuorums } from '../model/membership/prove-quorums.ts'
 import { voterCount } from '../model/membership/voters.ts'
 import { isCount } from '../model/options/copies.ts'
@@ -24,11 +24,17 @@ export function rolesFor(layout: ClusterLayout, holders: readonly number[], fact
   return { holders, voters: isSame ? now.voters : votersAmong(holders, layout, facts), copies }
 }
 
-/** Keyspaces with a copy on every member of a cluster of one or two get more copies as it grows. */
+/**
+ * A default `n` is registered as the number of members if that is one or two and an earlier release takes part, or if the quorums
+ * need it (options/named-options.ts). Such keyspaces get more copies as the cluster grows.
+ */
 function raisedCopies(layout: ClusterLayout, holders: readonly number[], { definitions }: RoleFacts): Roles['copies'] {
   const { length } = layout.now.holders
   const follows = (definition: KeyspaceDefinition): boolean =>
-    !staysOnVoters(definition, layout) && wantedCopies(definition, layout.now) === length && hasCounts(definition)
+    !staysOnVoters(definition, layout) &&
+    !hasChosenCopies(definition, layout.now) &&
+    definition.n === length &&
+    hasCounts(definition)
   const raised = length < USUAL_COPIES && holders.length > length ? definitions.filter(follows) : []
   return Object.fromEntries(raised.map((definition) => [definitionFingerprint(definition), USUAL_COPIES]))
 }

@@ -22,6 +22,7 @@
  * which it votes. Each member also reports the epochs and incarnations of other replicas and the highest state of
  * removed registers, so this knowledge survives disks that are lost one after the other.
  */
+import { invariant } from '../base/invariant.ts'
 import { type Ballot, NO_BALLOT, compareBallots, floorAt, higherBallot, isSameBallot } from '../base/ballot.ts'
 import {
   type RecoveryEpochs,
@@ -185,6 +186,7 @@ export class AcceptorRecovery {
 
   /** Begins recovery under a new epoch. The recovery quorum has to form from the start. */
   begin(recoveryEpoch: number, step: Step): void {
+    invariant(recoveryEpoch >= this.recoveryEpoch, 'a recovery epoch never falls')
     this.#recoveryEpochs = withRecoveryEpoch(this.#recoveryEpochs, this.#config.index, recoveryEpoch)
     this.#quorum.clear()
     this.changes++
@@ -231,7 +233,8 @@ export class AcceptorRecovery {
   /** The state that this acceptor reports to a member that announced itself. */
   toReport({ abstains, kept, lives }: Pick<AcceptorReport, 'abstains' | 'kept' | 'lives'>): AcceptorReport {
     const { index, life, floor } = this.#config
-    const { revision, forgottenAt } = floor.erased
+    const { revision, forgottenAt: inRegisters } = floor.erased
+    const forgottenAt = Math.max(inRegisters, floor.newestOf('lww'))
     const recoveryEpochs: number[] = []
     for (let i = 0; i < this.#recoveryEpochs.length; i += 2) {
       const [member, recoveryEpoch] = [this.#recoveryEpochs[i] as number, this.#recoveryEpochs[i + 1] as number]

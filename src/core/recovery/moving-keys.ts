@@ -6,7 +6,7 @@
  * of the new list has caught up from them, the old list is no longer needed.
  */
 import type { ClusterLayout, Roles } from '../model/membership/layout.ts'
-import { NO_MEMBERS, setOf, type MemberSet } from '../model/membership/member-set.ts'
+import { NO_MEMBERS, only, setOf, type MemberSet } from '../model/membership/member-set.ts'
 import {
   PARTITIONS,
   partitionOf,
@@ -50,6 +50,8 @@ const KNOWN_MAX = 8
 
 export class MovingKeys {
   readonly #parts: readonly Part[]
+  /** By member: the first replicas of the keys with siblings for which it becomes the first. */
+  readonly #orderersBefore = new Map<number, MemberSet>()
   readonly #now: Roles
   readonly #next: Roles
   readonly #isForced: boolean
@@ -65,6 +67,10 @@ export class MovingKeys {
       for (let partition = 0; partition < PARTITIONS; partition++) {
         const [had, have] = [former.holdersOf(partition), later.holdersOf(partition)]
         if (had === have && !isForced) continue
+        if (definition.conflicts === 'siblings' && definition.type === undefined) {
+          const [from = -1, to = -1] = [former, later].map((placement) => placement.listAt(partition).replicas[0])
+          if (from !== to) this.#orderersBefore.set(to, this.orderersBefore(to) | only(from))
+        }
         const name = `${definition.name} ${had} ${have}`
         const on = (list: PreferenceList): ListQuorums => quorumsOn(list, definition, layout)
         const part = parts.get(name) ?? {
@@ -112,6 +118,11 @@ export class MovingKeys {
       // After sessions with all old replicas, no more data exists.
       return hasAll || intersectsOldQuorums(part, inSync | givenUp)
     })
+  }
+
+  /** The members that have ordered updates which this one will order. */
+  orderersBefore(member: number): MemberSet {
+    return this.#orderersBefore.get(member) ?? NO_MEMBERS
   }
 
   /** The members from which `member` catches up. */

@@ -5,6 +5,9 @@
  * if it did not restart in between. Enough sources together know every acknowledged write, every value that an acceptor
  * may have accepted, and the highest promised ballot (moving-keys.ts). Later calls cannot complete without the new
  * replicas.
+ *
+ * A replica that takes over the ordering of updates also waits for those that ordered them so far, while it reaches them: they
+ * may hold an update that no other replica has yet (ap/coordinating-replica.ts).
  */
 import type { Membership } from '../model/membership/membership.ts'
 import { countIn, isIn, NO_MEMBERS, only, setOf, type MemberSet } from '../model/membership/member-set.ts'
@@ -70,7 +73,7 @@ export class RangeCatchUp {
    */
   resultFor(
     moving: MovingKeys,
-    own: { isInSync: boolean; report: AcceptorReport },
+    own: { reached: MemberSet; isInSync: boolean; report: AcceptorReport },
   ): readonly AcceptorReport[] | undefined {
     const { index, membership, definitionsHash } = this.#config
     const inSync =
@@ -92,7 +95,8 @@ export class RangeCatchUp {
     const unheard = ~setOf(agreeing.map(([peer]) => peer)) & ~givenUp
     const hasAll =
       countIn(unheard, voters) < majorityOf(voters.length) &&
-      moving.hasCaughtUp(index, { inSync, all, votersOf }, givenUp)
+      moving.hasCaughtUp(index, { inSync, all, votersOf }, givenUp) &&
+      (moving.orderersBefore(index) & own.reached & ~all & ~givenUp) === NO_MEMBERS
     return hasAll ? reports.map(([, acceptor]) => acceptor) : undefined
   }
 }

@@ -19,6 +19,7 @@
  * replica without earlier incarnations votes after every other replica has confirmed that it knows none. By then each
  * has stored the present incarnation, so a later one will learn of it.
  */
+import { invariant } from '../base/invariant.ts'
 import { RecoveryQuorums } from './recovery-quorum.ts'
 import { type KeyspaceDefinition, definitionFingerprint, VOTE_MS } from '../model/options/keyspace-definition.ts'
 import { type BootRecord, NEW_SELF, type SelfRecord, readSelf, withPastIncarnation, writeSelf } from './boot-counter.ts'
@@ -40,6 +41,7 @@ import type { Address, Now, Step } from '../protocol/step.ts'
 import { type AcceptorRecovery, AcceptorQuorum } from './acceptor-recovery.ts'
 import type { ResolvedCore } from '../model/options/options.ts'
 import type { Keyspaces } from '../registry/registered-keyspaces.ts'
+import type { ErasedFloor } from '../tombstones/erased-floor.ts'
 import type { ElectionVoter } from '../elections/election-voter.ts'
 
 /** `VOTE_MS` plus a margin for clock drift. */
@@ -145,10 +147,14 @@ export class Recovery {
   }
 
   /** Catches up on moving keys. Call it on every tick until it returns true, while calls need both quorums. */
-  catchUpOnMove(moving: MovingKeys, now: Now, step: Step): boolean {
+  catchUpOnMove(moving: MovingKeys, reached: MemberSet, now: Now, step: Step): boolean {
     const { acceptorRecovery, hastenSessions, index, membership } = this.#config
     this.#catchUp ??= new RangeCatchUp(this.#config, this.announceToAll())
-    const reports = this.#catchUp.resultFor(moving, { isInSync: this.isInSync, report: this.#acceptorReport(0) })
+    const reports = this.#catchUp.resultFor(moving, {
+      reached,
+      isInSync: this.isInSync,
+      report: this.#acceptorReport(0),
+    })
     if (reports === undefined) {
       hastenSessions(this.#catchUp.pendingSources(moving.sourcesOf(index)), now.monoMs)
       return false
@@ -410,6 +416,9 @@ export class Recovery {
       recoveryEpoch: this.#config.acceptorRecovery.recoveryEpoch,
       nowMs: now.monoMs,
     })
+    // The peer has collected tombstones of keys that this replica takes from it.
+    if (this.#self.isRecovering || this.#catchUp !== undefined)
+      this.#config.floor.raiseNewest('lww', answer.acceptor.forgottenAt, step)
     this.#catchUp?.answered(answer, index, { incarnation, nowMs: now.monoMs })
     const { voter } = this.#config
     this.#registrations.answered(
@@ -661,6 +670,7 @@ export class Recovery {
   }
 
   #persist(self: SelfRecord, step: Step): void {
+    invariant(self.bootCounter >= this.#self.bootCounter, 'the boot counter never falls')
     this.#self = self
     writeSelf(self, step)
   }
@@ -677,6 +687,7 @@ export interface RecoveryConfig {
   /** Votes of elections are recovered with the same messages. */
   readonly voter: Pick<ElectionVoter, 'hasRecoveredVotes' | 'recorded' | 'voted' | 'noteRequest' | 'heard'>
   readonly acceptorRecovery: AcceptorRecovery
+  readonly floor: Pick<ErasedFloor, 'raiseNewest'>
   /** A hash of the definitions that are confirmed here. */
   readonly definitionsHash: () => number
   /** The number of anti-entropy sessions that have begun. */

@@ -7,11 +7,13 @@
 import { compareBallots, higherBallot, isSameBallot, NO_BALLOT, type Ballot } from '../base/ballot.ts'
 import {
   accept,
+  checkBallots,
   EMPTY_REGISTER,
   isStuck,
   prepare,
   promisedBy,
   takeOver,
+  withOpenPromise,
   type Transition,
 } from '../model/paxos/acceptor.ts'
 import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
@@ -107,7 +109,8 @@ export class ReplicaRegisters {
     if (isStuck(before, record)) {
       step.send(this.#config.index, { kind: 'stuck', id: 0, round: 0, definition, key, promised: before.promised })
     }
-    const after = takeOver(before, record)
+    const isOnlyPromised = before === this.#config.absent(keyspace) && isSameBallot(record.accepted, NO_BALLOT)
+    const after = isOnlyPromised ? withOpenPromise(before) : takeOver(before, record)
     if (after !== before) this.#store({ keyspace, key, record: after }, before, step)
   }
 
@@ -144,6 +147,7 @@ export class ReplicaRegisters {
   }
 
   #store(write: RecordWrite, before: RegisterRecord, step: Step): void {
+    checkBallots(before, write.record as RegisterRecord)
     this.#config.change(write, before === this.#config.absent(write.keyspace) ? undefined : before, step)
   }
 }

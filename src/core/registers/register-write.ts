@@ -158,7 +158,9 @@ export class RegisterWrite extends RegisterOperation {
 
   protected override identity(): Pick<ErrorDetail, 'operation' | 'leader'> {
     const { op, at } = this.#attempt
-    return { operation: operationName({ op, at, coordinatingIncarnation: 0 }) }
+    return {
+      operation: operationName({ op, at, coordinatingIncarnation: 0, drops: this.plan.keyspace.definition.drops }),
+    }
   }
 
   get #label(): string {

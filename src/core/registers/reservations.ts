@@ -87,7 +87,7 @@ export class Reservations {
       recoveryEpochs,
       releaseAtMs: nowMs + RESERVATION_MS,
     }
-    if (!this.hasRoom(key, state)) return release(reservation, step)
+    if (!this.hasRoom(key, state)) return release(reservation, list.replicas, step)
     this.#table.set(nameOf(register), reservation)
     this.#sizeBytes += sizeOf(key, state)
     this.#dueAtMs = Math.min(this.#dueAtMs, reservation.releaseAtMs)
@@ -114,14 +114,24 @@ export class Reservations {
     return isSameBallot(reservation.ballot, promised) && isSameBallot(reservation.accepted, accepted)
   }
 
-  /** Releases the reservations that are due by this time. */
-  releaseDue(nowMs: number, step: Step): void {
+  /** Forgets the reservations that a replica has promised. They are not released, since that would write their state. */
+  discardWith(replica: number): void {
+    for (const reservation of this.#table.values())
+      if (reservation.list.replicas.includes(replica)) this.take(reservation)
+  }
+
+  /**
+   * Releases the reservations that are due by this time.
+   *
+   * @param isUsable false for a replica that has not answered a ping on its link, and so may be another incarnation
+   */
+  releaseDue(nowMs: number, isUsable: (replica: number) => boolean, step: Step): void {
     if (nowMs < this.#dueAtMs) return
     for (const reservation of this.#table.values()) {
       this.#dueAtMs = reservation.releaseAtMs
       if (nowMs < this.#dueAtMs) return
       this.take(reservation)
-      release(reservation, step)
+      release(reservation, reservation.list.replicas.filter(isUsable), step)
     }
     this.#dueAtMs = Infinity
   }
@@ -131,7 +141,11 @@ export class Reservations {
  * Completes the round with the unchanged state, and awaits no answer. If the requests are lost, or the layout has
  * changed, the round of the next read or write replaces the promise.
  */
-function release({ keyspace, key, list, recoveryEpochs, ballot, state }: Reservation, step: Step): void {
+function release(
+  { keyspace, key, list, recoveryEpochs, ballot, state }: Reservation,
+  replicas: readonly number[],
+  step: Step,
+): void {
   if (keyspace.listOf(key) !== list) return
   const request = {
     kind: 'accept',
@@ -143,7 +157,7 @@ function release({ keyspace, key, list, recoveryEpochs, ballot, state }: Reserva
     ballot,
     state,
   } as const
-  for (const replica of list.replicas) step.send(replica, request)
+  for (const replica of replicas) step.send(replica, request)
 }
 
 function nameOf({ keyspace, key }: RegisterName): string {

@@ -11,7 +11,7 @@ import { ScanCursor, type RecordPage } from '../model/records/scan-cursor.ts'
 import type { Address, Now, Step } from '../protocol/step.ts'
 
 export interface RecordEraserConfig {
-  readonly erase: (write: RecordWrite, step: Step) => void
+  readonly erase: (records: readonly RecordWrite[], step: Step) => void
   /** Removes a record that cannot be read. */
   readonly eraseDamaged: (name: Pick<RecordWrite, 'keyspace' | 'key'>, step: Step) => void
   /** Called when no record of the keyspace is left. */
@@ -87,7 +87,7 @@ export class RecordEraser {
     this.#scanAtMs = now.monoMs + (page === undefined ? RETRY_MS : PAUSE_MS)
     step.wakeAt = Math.min(step.wakeAt, this.#scanAtMs)
     if (page === undefined) return scan.retry()
-    for (const write of page.entries) this.#config.erase(write, step)
+    this.#config.erase(page.entries, step)
     for (const key of page.damaged ?? []) this.#config.eraseDamaged({ keyspace, key }, step)
     scan.advance(page)
     if (scan.keyspace !== undefined) return

@@ -14,11 +14,7 @@ import {
   type KeyspaceDefinition,
 } from '../model/options/keyspace-definition.ts'
 import { stepOf, type QuorumPair, type Revision } from '../model/options/revision.ts'
-import type { ClusterLayout } from '../model/membership/layout.ts'
-import { inEffect } from '../model/membership/placement.ts'
 import { isCount, withCopies } from '../model/options/copies.ts'
-import { defaultCopies, USUAL_COPIES } from '../model/options/quorum-options.ts'
-import { isLevel } from '../model/quorum/quorum-text.ts'
 
 /** With `former`, programs that name the options of that fingerprint keep working, as after a change from those. */
 export type WantedOptions = KeyspaceDefinition & { readonly former?: number }
@@ -26,21 +22,6 @@ export type WantedOptions = KeyspaceDefinition & { readonly former?: number }
 /** Whether two definitions have the same options, ignoring drops and revisions. */
 function hasSameOptions(one: KeyspaceDefinition, other: KeyspaceDefinition): boolean {
   return definitionText(afterDrops(one, 0)) === definitionText(afterDrops(other, 0))
-}
-
-/**
- * Whether a program that names `wanted` can use the registered keyspace: it names the same options, those from before
- * the last change, or those now in effect. The default `n` follows the members, so after a membership change it matches
- * any `n`.
- */
-export function fits(wanted: KeyspaceDefinition, registered: KeyspaceDefinition, layout: ClusterLayout): boolean {
-  const kind =
-    wanted.leader === true ? 'leader' : isLevel(wanted.read) && isLevel(wanted.write) ? 'counts' : 'expressions'
-  const isAnyN = layout.former !== '' && wanted.n === defaultCopies({ members: layout.members, layout }, kind)
-  const meant = isAnyN ? [wanted, ...[registered.n, 1, 2, USUAL_COPIES].map((n) => withCopies(wanted, n))] : [wanted]
-  const names = (one: KeyspaceDefinition): boolean =>
-    hasSameOptions(one, registered) || registered.revised?.former === optionsFingerprint(one)
-  return meant.some(names) || hasSameOptions(wanted, inEffect(registered, layout))
 }
 
 /**

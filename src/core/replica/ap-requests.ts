@@ -9,6 +9,9 @@ import type { Mint, Read, Write } from '../protocol/message.ts'
 import type { Records } from '../model/records/storage-view.ts'
 import { RecordMerger, type Beside, wrongKind } from '../ap/record-merger.ts'
 import { DotAssigner } from '../ap/dot-assigner.ts'
+import { ordererOf } from '../ap/coordinating-replica.ts'
+import { partitionOf, type Placements } from '../model/membership/placement.ts'
+import type { ErasedDots } from '../tombstones/erased-dots.ts'
 import { MessageAge } from '../tombstones/message-age.ts'
 import type { Address, Now, Step } from '../protocol/step.ts'
 import { HANDOFF_IDS, isBatchId } from '../protocol/request-ids.ts'
@@ -22,8 +25,8 @@ export interface ApRequestsParts {
   readonly merger: RecordMerger
   readonly dotAssigner: DotAssigner
   readonly messageAge: MessageAge
-  /** Whether the replica may have assigned dots for the key that it no longer knows. */
-  readonly hasForgotten: (keyspace: number, key: string) => boolean
+  readonly dots: Pick<ErasedDots, 'away'>
+  readonly placements: Placements
 }
 
 export class ApRequests {
@@ -102,15 +105,15 @@ export class ApRequests {
     if (definition.conflicts !== 'siblings' || isChange !== (definition.type !== undefined)) {
       return refuse(request, wrongKind(definition), from, step)
     }
-    if (this.#parts.hasForgotten(request.keyspace, request.key)) {
-      this.#parts.dotAssigner.pass(request, from)
-      return refuse(request, { code: 'catching-up', detail: 'the key was on other replicas meanwhile' }, from, step)
-    }
-    const isLocalBatch = from === this.#parts.index && isBatchId(request.id)
+    const { index, dots, placements } = this.#parts
+    const { keyspace, key, replaces } = request
+    const isLocalBatch = from === index && isBatchId(request.id)
     const state = {
       isServing: this.#parts.gate.isServing(definition),
       type: definition.type,
       drops: definition.drops,
+      mayLackDots: dots.away.get(keyspace)?.has(partitionOf(key)) === true,
+      isOrderer: replaces === 'ordered' && ordererOf(placements.of(definition).listOf(key)) === index,
       isLocalBatch,
     }
     const reason = this.#parts.dotAssigner.mint(request, state, from, now, step)

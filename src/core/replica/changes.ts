@@ -2,7 +2,8 @@
  * Every change of a record passes through here, so that the hash trees, tombstone garbage collection, recovery and watchers
  * learn of it.
  */
-import { digestLww, type Stamp } from '../model/records/lww-record.ts'
+import { invariant } from '../base/invariant.ts'
+import { digestLww, isNewer, type Stamp } from '../model/records/lww-record.ts'
 import { digestOf } from '../model/records/merge.ts'
 import { ChangeLog } from '../base/change-log.ts'
 import { isJournalKey } from '../model/records/journal-key.ts'
@@ -54,6 +55,9 @@ export class Changes {
   }
 
   apply(change: RecordChange, before: StoredRecord | Stamp | undefined, step: Step): void {
+    if (change.record?.kind === 'lww' && before !== undefined) {
+      invariant(isNewer(change.record, before as Stamp), 'only a newer write replaces a value')
+    }
     step.writes.push(change)
     this.#parts.replica.antiEntropy?.maintenance.note(change, before)
     this.#parts.replica.reaper?.changed(change)

@@ -3,6 +3,7 @@ import type { CausalContext } from '../model/records/causal-context.ts'
 import type { Change } from '../model/paxos/change.ts'
 import type { ComputedValues } from '../model/paxos/computed-values.ts'
 import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
+import type { NamedOptions } from '../model/options/named-options.ts'
 import type { Replaces } from '../protocol/message.ts'
 import type { Keyspace } from './keyspace.ts'
 import type { OperationId } from './operation-name.ts'
@@ -41,6 +42,8 @@ export interface PutCall extends KeyCall {
   readonly context?: CausalContext | undefined
   /** The siblings that it replaces in addition to `context`; none by default. */
   readonly replaces?: Replaces | undefined
+  /** With `current`: `Coordinator.ordererOf` the key before it was read. The condition fails if that has changed. */
+  readonly orderer?: number | undefined
   /** Its rank among siblings. By default it ranks by its timestamp. */
   readonly placement?: Placement | undefined
   /** When the value expires, in Unix milliseconds, in place of `ttlMs`. */
@@ -115,7 +118,10 @@ export interface ChangeCall extends CallBase {
 export interface OpenCall extends CallBase {
   readonly kind: 'open'
   readonly name: string
+  /** The definition to register if the name has none. */
   readonly definition: KeyspaceDefinition | undefined
+  /** The options that the registered keyspace must have. All of `definition` by default. */
+  readonly named?: NamedOptions
 }
 
 export interface DropCall extends CallBase {

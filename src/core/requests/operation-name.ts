@@ -1,6 +1,6 @@
 /**
- * The printed identity of a write: its timestamp, its number, and its coordinating replica if it has one
- * (`k3x1…-9f2…-4m0…`).
+ * The printed identity of a write: its timestamp, its number, its coordinating replica if it has one
+ * (`k3x1…-9f2…-4m0…`), and the drop count of its keyspace if that is not 0.
  *
  * A retry that carries it is the same write with the same timestamp: it creates no second sibling, and with `lww` it does
  * not replace what was written in between.
@@ -12,6 +12,8 @@ export interface OperationId {
   readonly at: number
   /** The incarnation of the coordinating replica, which assigns its dot; 0 for a write that needs none. */
   readonly coordinatingIncarnation: number
+  /** How many keyspaces of the name were dropped before that of the write; none if omitted. */
+  readonly drops?: number | undefined
 }
 
 /**
@@ -20,10 +22,11 @@ export interface OperationId {
  */
 export const UNFLUSHED: number = 2 ** 52
 
-const NAME = /^([0-9a-z]{1,11})-([0-9a-z]{1,11})(?:-([0-9a-z]{1,11}))?$/
+const NAME = /^([0-9a-z]{1,11})-([0-9a-z]{1,11})(?:-([0-9a-z]{1,11})(?:-([0-9a-z]{1,6}))?)?$/
 
-export function operationName({ at, op, coordinatingIncarnation }: OperationId): string {
+export function operationName({ at, op, coordinatingIncarnation, drops = 0 }: OperationId): string {
   const name = `${at.toString(36)}-${op.toString(36)}`
+  if (drops > 0) return `${name}-${coordinatingIncarnation.toString(36)}-${drops.toString(36)}`
   return coordinatingIncarnation === 0 ? name : `${name}-${coordinatingIncarnation.toString(36)}`
 }
 
@@ -42,5 +45,6 @@ export function parseOperationName(name: unknown): OperationId {
   ) {
     throw invalid(`${JSON.stringify(name)} is not an operation: pass on the one from an error, or from operation(key)`)
   }
-  return { op, at, coordinatingIncarnation }
+  const drops = parseInt(match?.[4] ?? '0', 36)
+  return { op, at, coordinatingIncarnation, ...(drops > 0 && { drops }) }
 }

@@ -1,37 +1,23 @@
 /**
- * The *erased floor*: a single summary of all records that a replica has removed.
+ * The *erased floor*: a single summary of the tombstones that a replica has collected. erased-dots.ts has their dots.
  *
  * It prevents resurrection by late retries:
  *
- * - By actor, the highest counter among removed records. The first write that this replica coordinates for an unknown
- *   key gets a counter above it, so no dot is assigned twice.
  * - The newest timestamp. A retry that is not newer is refused as `too-late`.
  * - For CP registers, the highest ballot, revision and operation time. A missing register counts as one that has
  *   promised this ballot and passed this revision.
- *
- * The floor is stored before the records are removed. If a crash splits a step, it is too high, never too low.
  */
 import { higherBallot, NO_BALLOT } from '../base/ballot.ts'
-import {
-  contextFromPairs,
-  EMPTY_CONTEXT,
-  highestSeen,
-  joinContexts,
-  sameContext,
-  seenUpTo,
-  type CausalContext,
-} from '../model/records/causal-context.ts'
 import { versionsOf } from '../model/records/merge.ts'
 import { EMPTY_REGISTER } from '../model/paxos/acceptor.ts'
 import { erasedState, newestOf } from '../model/paxos/register-state.ts'
-import type { DottedRecord, RecordWrite, RegisterRecord, StoredRecord } from '../model/records/record.ts'
+import type { RecordWrite, RegisterRecord, StoredRecord } from '../model/records/record.ts'
 import { writeOwn } from '../model/records/own-records.ts'
 import type { Step } from '../protocol/step.ts'
 
 /** Kinds of records with timestamps. */
 type ErasedKind = Exclude<StoredRecord['kind'], 'register'>
 
-const DOTS = '/erased/dots'
 const REGISTERS = '/erased/registers/'
 const ALL_REGISTERS = '/erased/registers'
 const STAMPS: Readonly<Record<ErasedKind, string>> = { dotted: '/erased/siblings', lww: '/erased/lww' }
@@ -42,7 +28,6 @@ export interface Erased {
 }
 
 export class ErasedFloor {
-  #dots: CausalContext = EMPTY_CONTEXT
   /** By kind: the newest timestamp in a removed record; 0 if there is none. */
   readonly #newest: Record<ErasedKind, number> = { dotted: 0, lww: 0 }
   /** By keyspace, since each keyspace has its own proposers and ballots. */
@@ -52,23 +37,13 @@ export class ErasedFloor {
 
   /** Loads one of the replica's own records at start. Returns false if it is about something else. */
   load({ key, record }: RecordWrite): boolean {
-    if (key === DOTS && record.kind === 'dotted') this.#dots = record.context
-    else if (key === STAMPS.dotted && record.kind === 'lww') this.#newest.dotted = record.at
+    if (key === STAMPS.dotted && record.kind === 'lww') this.#newest.dotted = record.at
     else if (key === STAMPS.lww && record.kind === 'lww') this.#newest.lww = record.at
     else if (key === ALL_REGISTERS && record.kind === 'register') this.#ofAll = asAbsent(record)
     else if (key.startsWith(REGISTERS) && record.kind === 'register') {
       this.#registers.set(Number(key.slice(REGISTERS.length)), asAbsent(record))
     } else return false
     return true
-  }
-
-  /** By actor: dots up to this counter are not assigned again. */
-  get dots(): CausalContext {
-    return this.#dots
-  }
-
-  counterOf(actor: number): number {
-    return seenUpTo(this.#dots, actor)
   }
 
   /** The state that a missing register counts as. The same object is returned until another register is removed. */
@@ -120,7 +95,6 @@ export class ErasedFloor {
 
   /** Raises the floor above records that are about to be removed. */
   raise(erased: readonly { readonly keyspace: number; readonly record: StoredRecord }[], step: Step): void {
-    let dots = this.#dots
     const newest = { ...this.#newest }
     const registers = new Map<number, RegisterRecord>()
     for (const { keyspace, record } of erased) {
@@ -129,22 +103,20 @@ export class ErasedFloor {
         continue
       }
       newest[record.kind] = Math.max(newest[record.kind], newestIn(record))
-      if (record.kind === 'dotted') dots = joinContexts(dots, highestOf(record))
     }
     for (const [keyspace, register] of registers) {
       this.#registers.set(keyspace, register)
       const { promised, state } = register
       writeOwn(REGISTERS + keyspace, { kind: 'register', promised, accepted: promised, state }, step)
     }
-    if (!sameContext(dots, this.#dots)) {
-      this.#dots = dots
-      writeOwn(DOTS, { kind: 'dotted', context: dots, siblings: [], replaced: [] }, step)
-    }
-    for (const kind of ['dotted', 'lww'] as const) {
-      if (newest[kind] === this.#newest[kind]) continue
-      this.#newest[kind] = newest[kind]
-      writeOwn(STAMPS[kind], { kind: 'lww', op: 1, at: newest[kind], value: null }, step)
-    }
+    for (const kind of ['dotted', 'lww'] as const) this.raiseNewest(kind, newest[kind], step)
+  }
+
+  /** Records of this kind with timestamps up to this one may have been removed, here or by the replicas that had their keys. */
+  raiseNewest(kind: ErasedKind, at: number, step: Step): void {
+    if (at <= this.#newest[kind]) return
+    this.#newest[kind] = at
+    writeOwn(STAMPS[kind], { kind: 'lww', op: 1, at, value: null }, step)
   }
 }
 
@@ -169,15 +141,4 @@ export function newestIn(record: StoredRecord): number {
   for (const { at } of versionsOf(record)) newest = Math.max(newest, at)
   if (record.kind === 'dotted') newest = Math.max(newest, record.replaced[0] ?? 0)
   return newest
-}
-
-function highestOf({ context }: DottedRecord): CausalContext {
-  const { vector, cloud } = context
-  const pairs: number[] = []
-  for (let i = 0; i < vector.length; i += 2) pairs.push(vector[i] as number, vector[i + 1] as number)
-  for (let i = 0; i < cloud.length; i += 2) {
-    const actor = cloud[i] as number
-    pairs.push(actor, highestSeen(context, actor))
-  }
-  return contextFromPairs({ vector: pairs, cloud: [] })
 }

@@ -8,7 +8,7 @@
  * move. It erases a leftover when it is asked.
  *
  * The first replica of a key queries the others and then requests the removal; each checks again. A replica that misses
- * the `reap` message keeps the tombstone, and the next round collects it. `erased-floor.ts` remembers what was removed,
+ * the `reap` message keeps the tombstone, and the next round collects it. `record-remover.ts` remembers what was removed,
  * and `message-age.ts` refuses old copies in messages.
  *
  * Tombstones are noted when they are written. A slow scan finds those from before the start, and those for which there
@@ -23,15 +23,16 @@ import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts
 import type { Scan } from '../protocol/message.ts'
 import type { ResolvedCore } from '../model/options/options.ts'
 import type { Membership } from '../model/membership/membership.ts'
-import { presentIn } from '../model/membership/layout.ts'
-import { placementOf, type Placement } from '../model/membership/placement.ts'
+import { hasFirstPlacement, presentIn } from '../model/membership/layout.ts'
+import type { Placements } from '../model/membership/placement.ts'
 import type { RecordChange, RecordWrite, StoredRecord } from '../model/records/record.ts'
 import { ScanCursor, type RecordPage } from '../model/records/scan-cursor.ts'
 import { ExpiredRegisters } from './expired-registers.ts'
 import { HeldKeys } from './held-keys.ts'
 import type { Agree, Agreed, HeldKey, Reap } from '../protocol/tombstone-message.ts'
 import { CollectionRound, type CollectionCandidate } from './collection-round.ts'
-import { newestIn, type ErasedFloor } from './erased-floor.ts'
+import { newestIn } from './erased-floor.ts'
+import type { Remove } from './record-remover.ts'
 import type { Address, Now, Step } from '../protocol/step.ts'
 
 /** The dependencies of tombstone garbage collection on its replica. */
@@ -43,13 +44,13 @@ export interface TombstoneGcOwner {
   readonly options: Pick<ResolvedCore, 'horizonMs' | 'heartbeatMs' | 'driftMsMax'>
   /** Registered definitions by fingerprint. */
   readonly definitions: ReadonlyMap<number, KeyspaceDefinition>
-  readonly floor: ErasedFloor
+  readonly placements: Placements
   /** Whether the failure detector considers the replica reachable. */
   readonly usable: (replica: number, nowMs: number) => boolean
   readonly read: (keyspace: number, key: string) => StoredRecord | undefined
   /** The hints that this replica has. */
   readonly hints: { has(name: { readonly keyspace: number; readonly key: string }): boolean }
-  readonly change: (change: RecordChange, before: StoredRecord, step: Step) => void
+  readonly remove: Remove
 }
 
 /** The progress of tombstone garbage collection since the process started. */
@@ -91,7 +92,6 @@ export class TombstoneGc {
   readonly #held = new HeldKeys()
   readonly #expired: ExpiredRegisters
   readonly #waiting = new Map<string, Waiting>()
-  readonly #placements = new Map<KeyspaceDefinition, Placement>()
   #round: CollectionRound | undefined
   #rounds = 0
   #scan: ScanCursor | undefined
@@ -248,7 +248,7 @@ export class TombstoneGc {
     const { layout } = membership
     // A call that began before keys moved could still read the copies on their old replicas.
     if (layout.next !== undefined) return 'later'
-    const hasOthers = definition.sloppy === true || definition.revised?.hadHints === true || layout.former !== ''
+    const hasOthers = definition.sloppy === true || definition.revised?.hadHints === true || !hasFirstPlacement(layout)
     const others = hasOthers ? presentIn(layout).filter((member) => !list.includes(member)) : []
     if (![...replicas, ...others].every((peer) => usable(peer, now.monoMs))) return 'later'
     const digest = digestOf(record)
@@ -282,24 +282,17 @@ export class TombstoneGc {
   }
 
   #erase(entries: readonly HeldKey[], now: Now, step: Step): void {
-    const eligible = new Map<string, { readonly entry: HeldKey; readonly record: StoredRecord }>()
+    const eligible = new Map<string, RecordWrite>()
     for (const entry of entries) {
       const { keyspace, key, digest } = entry
       if (this.#held.heldMs(entry, now.monoMs) < this.#owner.options.horizonMs) continue
       const record = this.#read(keyspace, key)
       if (record === undefined || digestOf(record) !== digest || !isDead(record, now.wallMs)) continue
-      eligible.set(nameOf(keyspace, key), { entry, record })
+      eligible.set(nameOf(keyspace, key), { keyspace, key, record })
     }
-    if (eligible.size === 0) return
-    this.#owner.floor.raise(
-      [...eligible.values()].map(({ entry: { keyspace }, record }) => ({ keyspace, record })),
-      step,
-    )
-    for (const [name, { entry, record }] of eligible) {
-      this.#waiting.delete(name)
-      this.#erased++
-      this.#owner.change({ keyspace: entry.keyspace, key: entry.key, record: undefined }, record, step)
-    }
+    for (const name of eligible.keys()) this.#waiting.delete(name)
+    this.#erased += eligible.size
+    this.#owner.remove([...eligible.values()], 'collected', step)
   }
 
   /**
@@ -334,11 +327,9 @@ export class TombstoneGc {
   }
 
   /** All replicas of the key hold a tombstone, so a leftover copy is not needed. */
-  #erasesLeftover({ keyspace, key, record }: RecordWrite, step: Step): boolean {
-    const { floor, hints, change } = this.#owner
-    if (hints.has({ keyspace, key })) return false
-    floor.raise([{ keyspace, record }], step)
-    change({ keyspace, key, record: undefined }, record, step)
+  #erasesLeftover(leftover: RecordWrite, step: Step): boolean {
+    if (this.#owner.hints.has(leftover)) return false
+    this.#owner.remove([leftover], 'moved', step)
     return true
   }
 
@@ -376,12 +367,7 @@ export class TombstoneGc {
   }
 
   #listOf(definition: KeyspaceDefinition, key: string): readonly number[] {
-    let placement = this.#placements.get(definition)
-    if (placement === undefined) {
-      placement = placementOf(definition, this.#owner.membership)
-      this.#placements.set(definition, placement)
-    }
-    return placement.listOf(key).replicas
+    return this.#owner.placements.of(definition).listOf(key).replicas
   }
 }
 

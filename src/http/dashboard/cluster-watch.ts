@@ -5,6 +5,7 @@
  */
 import type { ClusterEvent, ClusterMessage, ClusterState, ClusterView, PlayView, ReplicaView } from './cluster-view.ts'
 import type { Report } from '../routes/report.ts'
+import { inBackground } from '../../runtime/async-context.ts'
 
 export interface ReportSource {
   readonly id: string
@@ -92,7 +93,7 @@ export class ClusterWatch implements ClusterView {
   }
 
   #next(waitMs: number): void {
-    this.#timer = setTimeout(() => void this.#again(), waitMs)
+    this.#timer = inBackground(() => setTimeout(() => void this.#again(), waitMs))
     this.#timer.unref()
   }
 

@@ -16,6 +16,7 @@
 import type { ServerResponse } from 'node:http'
 import { QuorateError } from '../../core/base/errors.ts'
 import type { HttpLimits } from './http-limits.ts'
+import { inBackground } from '../../runtime/async-context.ts'
 
 /** The batching delay for each reader, and its minimum. A batch of `BATCH_CHARS_MAX` is sent early. */
 const BATCH_MS_PER_READER = 1.5
@@ -88,7 +89,7 @@ export class EventStreams {
     })
     response.write('retry: 1000\n: events of this coordinator and its replica\n\n')
     for (const event of before) response.write(this.#textOf(event))
-    this.#unsubscribe ??= this.#source((event) => this.#emit(event))
+    this.#unsubscribe ??= inBackground(() => this.#source((event) => this.#emit(event)))
   }
 
   #evict(): void {
@@ -133,7 +134,7 @@ export class EventStreams {
     if (count === 0) return
     this.#batch = { text: '', count: 0 }
     const delayMs = Math.max(BATCH_MS_MIN, BATCH_MS_PER_READER * this.#readers.size)
-    this.#batchTimer = setTimeout(() => this.#flush(), delayMs).unref()
+    this.#batchTimer = inBackground(() => setTimeout(() => this.#flush(), delayMs).unref())
     const bytes = Buffer.from(text)
     for (const reader of this.#readers) {
       if (this.#full(reader)) {

@@ -65,7 +65,7 @@ export class MapRoutes {
     const options = this.#setOptions(request)
     const value = await request.body()
     const map = isCp
-      ? (this.#registers.get(name) ?? (await mapOfRegisters(this.#store, name)))
+      ? (this.#registers.get(name) ?? this.#store.map(name, { mode: 'cp' }))
       : ((await this.#existing(name)) ?? this.#store.map(name))
     if (map instanceof TypedKeyspace) {
       throw invalid(
@@ -124,15 +124,6 @@ export class MapRoutes {
     const ttlMs = ttlIn(request.query)
     return { ...callOptionsOf(request, SET_QUERY, this.#limits), ...(ttlMs !== undefined && { ttlMs }) }
   }
-}
-
-/**
- * A map with mode `cp`: as it is registered, or a new one. If the name is registered with mode `ap`, calls fail with
- * `QUORATE_KEYSPACE_MISMATCH`.
- */
-export async function mapOfRegisters(store: Store, name: string): Promise<ReplicatedMap> {
-  const definition = await store.registered(name)
-  return store.map(name, definition?.mode === 'cp' ? undefined : { mode: 'cp' })
 }
 
 function changeIn(body: unknown): Omit<TypedChange, 'key'> {

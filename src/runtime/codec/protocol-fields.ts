@@ -54,7 +54,7 @@ export const replicas: Field<number> = only(
 /** The top bit of a word says that another follows. */
 const MORE = 2 ** 31
 
-/** In words of 31 members, the lowest first. So a set of the first 31 is the one word that 0.2.0 knows. */
+/** In words of 31 members, the lowest first. */
 export const memberSet: Field<MemberSet> = {
   write: (writer, members) => {
     let rest = BigInt.asUintN(MEMBERS_MAX, members)

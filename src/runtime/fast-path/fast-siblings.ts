@@ -6,7 +6,8 @@
  * with a type.
  */
 import { ABSENT } from '../../core/model/records/merge.ts'
-import { ordinalIn, REPLACED_MAX, storedCounter } from '../../core/model/records/dotted-record.ts'
+import { lastPartition } from '../../core/model/hash-tree/hash-tree.ts'
+import { checkCounter, REPLACED_MAX, storedCounter } from '../../core/model/records/dotted-record.ts'
 import type { Now } from '../../core/protocol/step.ts'
 import type { Replica } from '../../core/replica/replica.ts'
 import { ByteReader, ByteWriter } from '../codec/bytes.ts'
@@ -53,7 +54,7 @@ export class FastSiblings {
   readonly #built = new ByteWriter()
   /** The record that was built, for a key that has none. */
   readonly #added = new FrameRequest()
-  /** The counter above which the first dot of this replica for a key lies. */
+  /** The counter above which the dots of this replica lie. */
   #floor = 0
 
   constructor(replica: Replica, records: EncodedRecords, limits: MessageLimits) {
@@ -128,7 +129,7 @@ export class FastSiblings {
     const { bytes, view, keyEnd, id, keyspace } = request
     const context = this.#context
     const end = this.#readMint(request)
-    if (end < 0) return -1
+    if (end < 0 || !this.#replica.fastPath.mintsIn(keyspace, lastPartition(), replaces)) return -1
     const op = view.getFloat64(keyEnd + MINT.opAt, true)
     const at = view.getFloat64(keyEnd + MINT.atAt, true)
     if (!isWholeNumber(op) || op >= UNFLUSHED || !isWholeNumber(at) || at === 0) return -1
@@ -141,12 +142,13 @@ export class FastSiblings {
     const hasSeen = isNew || coversVector(context, held)
     const isUnseen = !hasSeen && seenIn(view, context.vectorAt, context.vectorEnd, held.actor) < held.counter
     if (!hasSeen && !(replaces === 'held' && isUnseen && coversVector(held, context))) return -1
-    if (!this.#replica.isNewMint({ id, op, at }, asker.from)) return -1
 
     const vector = hasSeen ? context : held
     const { actor } = this.#replica.reservation
-    const floor = !isNew && this.#hasMinted() ? 0 : this.#floor
+    const floor = !isNew && held.seenUpTo(actor) >= this.#floor ? 0 : this.#floor
     const counter = Math.max(floor, seenIn(vector.view, vector.vectorAt, vector.vectorEnd, actor)) + 1
+    if (!Number.isSafeInteger(counter) || !this.#replica.isNewMint({ id, op, at }, asker.from)) return -1
+    checkCounter(counter, isNew ? floor : Math.max(floor, held.seenUpTo(actor)))
     const before = isNew ? ABSENT : held.digest()
     const built = request.beginRecord(this.#built)
     const recordAt = built.length
@@ -199,16 +201,6 @@ export class FastSiblings {
       if (view.getFloat64(at + NUMBER_BYTES, true) === op) return true
     }
     return this.#held.op === op
-  }
-
-  /** As in core/ap/dot-assigner.ts. */
-  #hasMinted(): boolean {
-    const { end, view, actor } = this.#held
-    const { reservation } = this.#replica
-    for (let at = end + COUNT_BYTES, last = this.#endOfReplaced(); at < last; at += REPLACED_BYTES) {
-      if (ordinalIn(view.getFloat64(at + 2 * NUMBER_BYTES, true)) === reservation.ordinal) return true
-    }
-    return actor === reservation.actor
   }
 
   #endOfReplaced(): number {

@@ -1,4 +1,6 @@
 /** Reports exceptions that belong to no call, without interrupting the work in progress. */
+import { QuorateError } from '../../core/base/errors.ts'
+import type { Violation } from '../../core/base/invariant.ts'
 import { errorFrom } from '../../core/base/shape.ts'
 
 /**
@@ -9,6 +11,11 @@ export function reportUncaught(thrown: unknown): void {
   setImmediate(() => {
     throw errorFrom(thrown)
   })
+}
+
+/** The error with which a store stops. */
+export function violated(cause: Violation): QuorateError {
+  return new QuorateError('QUORATE_INVARIANT', `this store stops: ${cause.message}`, { outcome: 'unknown', cause })
 }
 
 const WARN_EVERY_MS = 1_000

@@ -3,8 +3,7 @@
  *
  * It catches faulty proxies, network cards and memory, which TCP's 16-bit checksum often misses. It does not protect
  * against deliberate changes: that takes encryption (encryption.ts), and encrypted links have no checksums. CRC-32
- * costs 4 bytes and, including the copy, about 0.3 µs for a frame of 200 bytes; an HMAC would cost 5 µs. It is used
- * only if the peer supports it (features.ts).
+ * costs 4 bytes and, including the copy, about 0.3 µs for a frame of 200 bytes; an HMAC would cost 5 µs.
  */
 import { crc32 } from 'node:zlib'
 

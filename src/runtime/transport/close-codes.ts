@@ -5,6 +5,7 @@
  * from an unauthenticated peer.
  */
 import type { ErrorCode } from '../../core/base/errors.ts'
+import { PREVIOUS_RELEASE } from '../../core/protocol/features.ts'
 
 export const CLOSE = {
   normal: 1000,
@@ -31,6 +32,11 @@ export const CLOSE = {
   notEncrypted: 4009,
   /** Another process has replaced this one. */
   succeeded: 4010,
+  /**
+   * One side runs a release before the previous one. Those show the text of a close frame only if they do not know its
+   * code, so this is not `otherVersion`, and its reason has to fit into the frame's 123 bytes.
+   */
+  tooOld: 4011,
 } as const
 
 /** The close codes of handshake refusals. */
@@ -42,7 +48,8 @@ type RefusalCode = (typeof CLOSE)[
   | 'otherReplica'
   | 'secretMissing'
   | 'secretWrong'
-  | 'notEncrypted']
+  | 'notEncrypted'
+  | 'tooOld']
 
 /** A handshake refusal: its close code, its error code, and a reason without a full stop. */
 export interface HandshakeRefusal {
@@ -82,6 +89,10 @@ const REFUSALS: Readonly<Record<RefusalCode, Omit<HandshakeRefusal, 'closeCode'>
     errorCode: 'QUORATE_UNAUTHORIZED',
     reason:
       'one side takes only encrypted links, and the other does not encrypt; compare `encrypt`, and the versions of quorate',
+  },
+  [CLOSE.tooOld]: {
+    errorCode: 'QUORATE_PROTOCOL',
+    reason: `one side runs a quorate before ${PREVIOUS_RELEASE}; upgrade all replicas and clients to ${PREVIOUS_RELEASE} first, and then to later releases`,
   },
 }
 

@@ -14,7 +14,7 @@ import { certificateProblem } from './certificates.ts'
 import { CLOSE, refusalFor, type HandshakeRefusal } from './close-codes.ts'
 import { Connection, type ConnectionHandlers } from './connection.ts'
 import { CannotEncrypt, channelOf, encryptedConnection, NoSharedKeys, OtherKey } from './encryption.ts'
-import { DialerHandshake } from './handshake.ts'
+import { asksForLayout, DialerHandshake } from './handshake.ts'
 import { checkDial, isLoopback, isMissing, resolveLimits } from './limits.ts'
 import { StepDeadline } from './step-deadline.ts'
 import type { Dialer, DialFailure, DialOptions, Link, LinkEnd, TransportLimits } from './transport.ts'
@@ -201,7 +201,7 @@ class WebSocketDialer implements Dialer {
   }
 
   #connectionHandlers(): ConnectionHandlers {
-    const { handlers } = this.#options
+    const { handlers, local } = this.#options
     return {
       advanced: () => this.#deadline?.advance(),
       admit: () => true,
@@ -213,7 +213,10 @@ class WebSocketDialer implements Dialer {
         handlers.up(link)
       },
       frame: (link, bytes) => handlers.frame(link, bytes),
-      ended: (connection, end, refusal) => this.#ended(connection, end, refusal),
+      ended: (connection, end, refusal) => {
+        const isTooOld = refusal?.closeCode === CLOSE.otherEpoch && asksForLayout(local)
+        this.#ended(connection, end, isTooOld ? refusalFor(CLOSE.tooOld) : refusal)
+      },
     }
   }
 

@@ -7,8 +7,8 @@
  *     TLS                                                    <->
  *     the WebSocket, as on a plain link                      <->
  *
- * It begins as a WebSocket, so it passes through proxies and application servers. A listener that cannot encrypt, such
- * as 0.1.0, answers without the header, and the dialer retries with a plain link. An attacker can strip the header too.
+ * It begins as a WebSocket, so it passes through proxies and application servers. A listener that cannot encrypt
+ * answers without the header, and the dialer retries with a plain link. An attacker can strip the header too.
  * So both sides also state in their introductions, which the proofs cover, whether they want encryption, and neither
  * accepts a plain link if both do (handshake.ts).
  *

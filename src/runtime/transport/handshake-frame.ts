@@ -22,8 +22,7 @@ const NONCE_BYTES_MIN = 16
 const NONCE_BYTES_MAX = 64
 /**
  * The random part of a nonce. It is followed by the first 16 feature bits, the replacement number, the bootstrap
- * number, the dialer's key id, and the remaining feature bits. Absent fields are zero. The first release treats the
- * whole nonce as random.
+ * number, the dialer's key id, and the remaining feature bits. Absent fields are zero.
  */
 const RANDOM_BYTES = 32
 const FEATURE_BYTES = 2
@@ -46,7 +45,7 @@ export interface Introduction {
 export interface Proof {
   readonly kind: 'proof' | 'welcome'
   readonly mac: Uint8Array
-  /** Only in a `welcome`, for a client with `FEATURES.settings`. */
+  /** Only in a `welcome`, for a client. */
   readonly settings?: ReplicaSettings | undefined
 }
 
@@ -60,7 +59,7 @@ const packr = new Packr({ useRecords: false })
 const unpackr = new Unpackr({ useRecords: false, mapsAsObjects: false })
 
 /**
- * A nonce for an introduction, with the features that this side understands (core/features.ts).
+ * A nonce for an introduction, with the features that this side understands (core/protocol/features.ts).
  *
  * @param keyId The key id of the dialer's secret (key-id.ts)
  */
@@ -79,7 +78,7 @@ export function drawNonce(
   return nonce
 }
 
-/** The key id in an introduction; empty for members of earlier releases. */
+/** The key id in an introduction; empty without a secret. */
 export function keyIdIn({ nonce }: Introduction): string {
   const keyId = Buffer.from(nonce.subarray(KEY_ID_AT, MORE_FEATURES_AT)).toString('hex')
   return keyId === NO_KEY_ID ? '' : keyId
@@ -90,7 +89,7 @@ function numberAt(offset: number, nonce: Uint8Array): number {
   return nonce.length < offset + 8 ? 0 : new DataView(nonce.buffer, nonce.byteOffset).getFloat64(offset, true)
 }
 
-/** The features that an introduction announces. The first release announces none. */
+/** The features that an introduction announces. 0.1.0, whose nonce is only random, announces none. */
 export function featuresOf({ nonce }: Introduction): number {
   const offsets = [RANDOM_BYTES, RANDOM_BYTES + 1, MORE_FEATURES_AT, MORE_FEATURES_AT + 1]
   return offsets.reduce((features, offset, at) => features | ((nonce[offset] ?? 0) << (8 * at)), 0)

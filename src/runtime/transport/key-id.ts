@@ -1,7 +1,7 @@
 /**
  * Key ids: a number derived from a secret, which identifies it without revealing it.
  *
- * A listener that accepts several secrets uses it to find the right one. It proves nothing. Earlier releases omit it.
+ * A listener that accepts several secrets uses it to find the right one. It proves nothing.
  */
 import { hkdfSync } from 'node:crypto'
 

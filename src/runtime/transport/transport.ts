@@ -62,7 +62,7 @@ export interface LinkEnd {
 export interface Link {
   /** The peer, as authenticated by the handshake. */
   readonly remote: LinkIdentity
-  /** The peer's features (core/features.ts). The first release has none. */
+  /** The features that the peer has announced (core/protocol/features.ts). */
   readonly features: number
   /** The client whose secret the other side has proved. Omitted for the secret of the cluster. */
   readonly client?: string | undefined

@@ -1,6 +1,6 @@
 /**
- * The member list of 0.2.0: the members that were added or are leaving, each with its stage. Processes of 0.2.0 gossip
- * this list, and its replicas store it.
+ * The member list of 0.2.0: the members that were added or are leaving, each with its stage. Its replicas stored
+ * this list, each as far as it had learned it.
  *
  * Layout 0 is computed from it, so no key moves in an upgrade. A change that was under way continues as a move.
  */
@@ -54,7 +54,7 @@ export interface MemberTransition extends Pick<Member, 'id' | 'zone'> {
   readonly heir?: number
 }
 
-/** The member list for processes of 0.2.0; `undefined` if they cannot follow this layout. */
+/** The member list from which the placement of keys follows; `undefined` once layouts plan it. */
 export function transitionsIn({ former }: ClusterLayout): readonly MemberTransition[] | undefined {
   return former === undefined ? undefined : (JSON.parse(former || '[]') as readonly MemberTransition[])
 }

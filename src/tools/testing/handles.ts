@@ -11,6 +11,7 @@ import { currentProcess } from '../virtual/process.ts'
 import type { SkippingClock } from './clock.ts'
 import type { Host, SimulatedNode } from './host.ts'
 import type { Ending, Timeline } from './timeline.ts'
+import { bound } from '../../runtime/async-context.ts'
 
 export interface CallObserver {
   readonly clock: SkippingClock
@@ -138,7 +139,8 @@ export class Handles {
     const held = (lock: { readonly token: number }): Promise<unknown> => {
       this.#observer.timeline?.note(`${host.id}: holds lock ${String(name)} with token ${lock.token}`)
       end()
-      return new Promise((resolve) => process.dispatch('io', () => resolve((async () => (work as Method)(lock))())))
+      const run = bound(async () => (work as Method)(lock))
+      return new Promise((resolve) => process.dispatch('io', () => resolve(run())))
     }
     const end = this.#begin()
     const result = process.run(() => call([name, held, ...rest])) as Promise<unknown>

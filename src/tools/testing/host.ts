@@ -6,6 +6,7 @@ import { prepareNode } from '../../api/node/open-node.ts'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
 import type { Machine, VirtualWorld } from '../virtual/world.ts'
+import { bound, inBackground } from '../../runtime/async-context.ts'
 
 /**
  * A node in a simulated test. It and its maps and keyspaces stay usable after a restart. While it is killed, and when it is killed
@@ -58,7 +59,7 @@ export class Host {
     const { id, urls, fail } = this.#config
     const { [id]: url = '', ...peers } = urls
     const options = { id, peers, listen: { port: Number(new URL(url).port) }, dataDir: 'data', onFatal: fail }
-    this.node = await this.machines.node.run(() => prepareNode(options))
+    this.node = await this.machines.node.run(() => inBackground(() => prepareNode(options)))
     this.state = 'running'
   }
 
@@ -93,14 +94,15 @@ export class Host {
   /** Runs `work` in the service's process, as soon as that is not paused. Never ends if it is killed. */
   run<Result>(work: () => Result | PromiseLike<Result>): Promise<Result> {
     if (typeof work !== 'function') throw invalid(`the code to run on ${this.id} is ${shown(work)}: give a function`)
+    const run = bound(async () => work())
     return new Promise((resolve) => {
-      if (this.state !== 'killed') this.machines.service.process.dispatch('io', () => resolve((async () => work())()))
+      if (this.state !== 'killed') this.machines.service.process.dispatch('io', () => resolve(run()))
     })
   }
 
   async onStart(start: () => unknown): Promise<void> {
     const started = this.run(start)
-    this.#starts.push(start)
+    this.#starts.push(bound(start))
     // If the process is killed first, the restart runs it.
     if (this.state !== 'killed')
       await Promise.race([started, new Promise<void>((resolve) => this.killListeners.add(resolve))])

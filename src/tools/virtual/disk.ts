@@ -19,6 +19,8 @@ export class VirtualDisk implements Disk {
   flushMs = 1
   /** Whether so little space is left that replicas refuse writes. */
   isFull = false
+  /** Whether each change is checked against the invariants of a replica (sim/world/audit.ts). */
+  isAudited = true
   readonly #random: Random
   readonly #directories = new Map<string, Directory>()
 
@@ -67,6 +69,7 @@ export class VirtualDisk implements Disk {
       identity: directory.identity,
       disk: directory.records,
       isFull: () => this.isFull,
+      isAudited: this.isAudited,
       flushed: () =>
         new Promise((done) =>
           scheduler.at(scheduler.nowUs + Math.ceil(this.flushMs * 1_000), () => owner.dispatch('io', done)),

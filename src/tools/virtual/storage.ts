@@ -40,6 +40,7 @@ export interface VirtualStorageParts {
   /** Resolves when the flush that begins now has ended. */
   readonly flushed: () => Promise<void>
   readonly isFull: () => boolean
+  readonly isAudited: boolean
   readonly onClosed: () => void
 }
 
@@ -160,7 +161,10 @@ export class VirtualStorage implements Storage {
   #put({ among, key, record, packed }: Known): void {
     if (this.#isAbandoned) return
     const kept = record !== undefined && packed >= 0 ? this.#copier.copy(record) : record
-    this.#parts.disk.stage({ keyspace: among.keyspace, key, record: kept })
+    const { disk, isAudited } = this.#parts
+    const change = { keyspace: among.keyspace, key, record: kept }
+    if (isAudited) disk.stageAudited(change)
+    else disk.stage(change)
   }
 
   async #flush(): Promise<void> {

@@ -1,6 +1,7 @@
-/** Timeouts, intervals and immediates of a virtual process, with the methods that those of Node.js have. */
+/** Timeouts, intervals and immediates of a virtual process, with the methods and the async context of those of Node.js. */
 import type { Alarm } from './clock.ts'
 import type { VirtualProcess } from './process.ts'
+import { bound } from '../../runtime/async-context.ts'
 
 /** A turn of the event loop takes time, or a loop of immediates would keep every timer from becoming due. */
 const TURN_US = 10
@@ -51,7 +52,7 @@ export class VirtualTimeout extends Handle {
     super()
     const delayMs = Number(how.delayMs)
     this.#owner = owner
-    this.#callback = callback
+    this.#callback = bound(callback)
     this.#delayMs = delayMs >= 1 && delayMs <= DELAY_MS_MAX ? Math.trunc(delayMs) : 1
     this.#repeats = how.repeats
     this.refresh()
@@ -85,7 +86,8 @@ export class VirtualImmediate extends Handle {
   constructor(owner: VirtualProcess, callback: () => void) {
     super()
     const { scheduler } = owner.hardware
-    scheduler.at(scheduler.nowUs + TURN_US, () => owner.dispatch('timer', () => this.#isClosed || callback()))
+    const run = bound(callback)
+    scheduler.at(scheduler.nowUs + TURN_US, () => owner.dispatch('timer', () => this.#isClosed || run()))
   }
 
   close(): void {

@@ -181,7 +181,7 @@ test('registers of another cluster: the later change stays, whichever has the hi
   await runCommand(backupCommand, old, [both, '--keyspace', 'both'])
   const { stdout } = await restore(next, both)
   expect(stdout).toBe(
-    'restored 2 entries; 1 of them gave way to a newer write or delete, such as "newer here" in both\n',
+    'restored 2 entries; 1 of them met a newer write or delete, which stays, such as "newer here" in both\n',
   )
   expect([await here.get('newer here'), await here.get('newer there')]).toEqual(['later', 'later'])
 })

@@ -7,7 +7,8 @@ import path from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { recoverCommand } from '../../../src/cli/operate/recover.ts'
 import { restoreCommand } from '../../../src/cli/transfer/restore.ts'
-import { startLocalCluster, type LocalCluster, type Store } from '../../../src/index.ts'
+import { openNode, startLocalCluster, type LocalCluster, type Store } from '../../../src/index.ts'
+import { freePorts } from '../../process/ports.ts'
 import { fileOf } from './files.ts'
 import { runCommand, type Ran } from './run-command.ts'
 
@@ -67,6 +68,28 @@ test('two of three directories: have everything that was acknowledged, and a new
   expect(await likes.get('post')).toBe(10)
   expect([await stock.get('milk'), (await stock.details('milk')).revision]).toEqual([3, 3])
   expect([await orders.get('a'), await orders.get('b')]).toEqual([7, 13])
+})
+
+test('directories of a cluster that began with one member: a default n is three again, and a chosen one stays', async () => {
+  const ports = await freePorts(3)
+  const join = `ws://127.0.0.1:${ports[0]}`
+  const start = (id: string, at: number) =>
+    openNode({ id, listen: { port: ports[at] as number }, dataDir: path.join(dataDir, id), ...(at > 0 && { join }) })
+  const first = await start('x', 0)
+  await first.map('usual', { mode: 'cp' }).set('tea', 1)
+  await first.map('named', { n: 1 }).set('tea', 1)
+  await first.map('altered').set('tea', 1)
+  const nodes = [first, await start('y', 1), await start('z', 2)]
+  await first.setMembers(['x', 'y', 'z'])
+  await first.alterKeyspace('altered', { n: 2 })
+  await Promise.all(nodes.map((node) => node.close()))
+  const file = fileOf('', '.gz')
+  expect((await recover(file, 'x', 'y', 'z')).code).toBe(0)
+  await using cluster = await startLocalCluster({ replicas: 3 })
+  expect((await runCommand(restoreCommand, cluster, [file])).code).toBe(0)
+  const copies = (await cluster.store.listKeyspaces()).map(({ name, n }) => `${name} ${n}`)
+  expect(copies).toEqual(['altered 2', 'named 1', 'usual 3'])
+  expect(await cluster.store.map('usual', { mode: 'cp' }).get('tea')).toBe(1)
 })
 
 test('a directory without data, or none at all: is refused, and nothing is made there', async () => {

@@ -4,6 +4,7 @@ import type { PutResult } from '../../../src/core/ap/put.ts'
 import { Replacement } from '../../../src/core/ap/replacement.ts'
 import { ReplacingChange } from '../../../src/core/ap/replacing-change.ts'
 import { EMPTY_CONTEXT, withDot } from '../../../src/core/model/records/causal-context.ts'
+import { EMPTY_RECORD, mint } from '../../../src/core/model/records/dotted-record.ts'
 import type { Receipt } from '../../../src/core/requests/receipt.ts'
 
 const PLAN = { write: { strict: true, containsReadQuorum: true }, seen: undefined, isUnderstood: true }
@@ -27,6 +28,48 @@ test.each<[string, PutResult[], string[]]>([
   const replacement = new Replacement(PLAN)
   const steps = results.map((result) => replacement.put(result))
   expect(steps.map((step) => (step.kind === 'put' ? step.replaces : step.kind))).toEqual(expected)
+})
+
+const dots = (...actors: number[]): PutResult['context'] => ({ vector: actors.flatMap((one) => [one, 1]), cloud: [] })
+
+test.each([
+  [true, true, 'put'],
+  [true, false, 'get'],
+  [false, false, 'put'],
+])('replacement: strict %s, containing a read quorum %s, begins with a %s', (strict, containsReadQuorum, kind) => {
+  expect(new Replacement({ ...PLAN, write: { strict, containsReadQuorum } }).begin().kind).toBe(kind)
+})
+
+test('replacement: a write after a read replaces what was seen and read, and ranks above it', () => {
+  const record = mint(EMPTY_RECORD, 2, { op: 1, at: 50, value: null, context: EMPTY_CONTEXT })
+  expect(new Replacement({ ...PLAN, seen: dots(1) }).got({ record })).toEqual({
+    kind: 'put',
+    context: dots(1, 2),
+    replaces: 'seen',
+    placement: { kind: 'above', rank: { at: 50, actor: 2, step: 0 } },
+  })
+})
+
+const [OWN, HIGHER] = [
+  { at: 5, actor: 1, step: 0 },
+  { at: 6, actor: 2, step: 0 },
+]
+
+test.each<[string, Partial<PutResult>, unknown]>([
+  ['has ranked highest keeps its rank', { rank: OWN }, { kind: 'same', rank: OWN }],
+  ['was outranked ranks above its rival', { rank: OWN, outrankedBy: HIGHER }, { kind: 'above', rank: HIGHER }],
+  ['has no rank gets none', {}, undefined],
+])('replacement: the second copy of a write that %s', (_, ranks, placement) => {
+  const step = new Replacement(PLAN).put({ ...stored(false, 2), context: dots(1), ...ranks })
+  expect(step).toEqual({ kind: 'put', context: dots(1, 2), replaces: 'seen', placement })
+})
+
+test.each<[string, boolean, PutResult, string]>([
+  ['that recovering replicas could not report on reads the key', true, { ...stored(false), isReported: false }, 'get'],
+  ['that lost to a fast clock is repeated', true, { ...stored(false), receipt: { superseded: true } as never }, 'put'],
+  ['at a level that guarantees nothing is the only one', false, stored(false, 1), 'done'],
+])('replacement: a write %s', (_, strict, result, kind) => {
+  expect(new Replacement({ ...PLAN, write: { strict, containsReadQuorum: true } }).put(result).kind).toBe(kind)
 })
 
 test('replacing change: one that has read the key after a sloppy quorum needs no third write', () => {

@@ -3,31 +3,19 @@ import { expect, test } from 'vitest'
 import { Random } from '../../../src/core/base/random.ts'
 import { membershipOf } from '../../../src/core/model/membership/membership.ts'
 import { Coordinator } from '../../../src/core/coordinator/coordinator.ts'
-import { ALL_FEATURES } from '../../../src/core/protocol/features.ts'
 import { resolveCore, resolveKeyspace } from '../../../src/core/model/options/options.ts'
 import { Step } from '../../../src/core/protocol/step.ts'
 
 const membership = membershipOf(['a', 'b', 'c'].map((id) => ({ id, zone: '' })))
 const at = (monoMs: number): { monoMs: number; wallMs: number } => ({ monoMs, wallMs: Date.UTC(2026, 0, 1) + monoMs })
 
-function stopped(
-  features: number,
-  replaces: 'held' | undefined,
-): { readonly step: Step; readonly restart: () => Step } {
+function stopped(replaces: 'held' | undefined): Step {
   const place = { name: 'client', membership, local: -1, life: undefined, zone: '' }
   const coordinator = new Coordinator({ ...place, options: resolveCore({}), random: new Random(1) })
-  const link = (replica: number, run: number, nowMs: number): void => {
-    coordinator.linked(replica, true, at(nowMs), new Step())
-    coordinator.receive(
-      { kind: 'pong', sentAt: nowMs, clock: 0, incarnation: 100 + replica, run },
-      replica,
-      at(nowMs),
-      new Step(),
-    )
-  }
   for (const replica of [0, 1, 2]) {
-    coordinator.peers.announced(replica, features)
-    link(replica, 1, 100)
+    coordinator.linked(replica, true, at(100), new Step())
+    const pong = { kind: 'pong', sentAt: 100, clock: 0, incarnation: 100 + replica, run: 1 } as const
+    coordinator.receive(pong, replica, at(100), new Step())
   }
   const keyspace = coordinator.keyspace(resolveKeyspace('carts', { mode: 'ap' }, membership))
   const step = new Step()
@@ -36,24 +24,12 @@ function stopped(
   const [coordinating = -1] = step.to
   coordinator.linked(coordinating, false, at(101), step)
   coordinator.absent(coordinating, { reason: 'refused', isRefusal: false }, at(102), step)
-  const restart = (): Step => {
-    const later = new Step()
-    link(coordinating, 2, 200)
-    coordinator.tick(at(1_000), later)
-    return later
-  }
-  return { step, restart }
+  return step
 }
 
 test.for([
-  { who: 'a put to this release', features: ALL_FEATURES, replaces: undefined },
-  { who: "a map's write to the first release", features: 0, replaces: 'held' },
-] as const)('$who: ends at once, in doubt', ({ features, replaces }) => {
-  expect(stopped(features, replaces).step.replies).toMatchObject([{ result: { outcome: 'unknown' } }])
-})
-
-test('a put to the first release: waits, and asks the replica again after its restart', () => {
-  const { step, restart } = stopped(0, undefined)
-  expect(step.replies).toEqual([])
-  expect(restart().messages.filter(({ kind }) => kind === 'mint')).toMatchObject([{ run: 2, again: true }])
+  { who: 'a put', replaces: undefined },
+  { who: "a map's write", replaces: 'held' },
+] as const)('$who: ends at once, in doubt', ({ replaces }) => {
+  expect(stopped(replaces).replies).toMatchObject([{ result: { outcome: 'unknown' } }])
 })

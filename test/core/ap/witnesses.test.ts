@@ -7,7 +7,6 @@ import { membershipOf } from '../../../src/core/model/membership/membership.ts'
 import { resolveCore, resolveKeyspace } from '../../../src/core/model/options/options.ts'
 import { EMPTY_CONTEXT, hasDot } from '../../../src/core/model/records/causal-context.ts'
 import { deltaOf } from '../../../src/core/model/records/dotted-record.ts'
-import { ALL_FEATURES } from '../../../src/core/protocol/features.ts'
 import type { Answer } from '../../../src/core/protocol/message.ts'
 import { Step } from '../../../src/core/protocol/step.ts'
 
@@ -25,7 +24,6 @@ function write(replies: readonly Reply[]): PutResult | undefined {
   const coordinator = new Coordinator({ ...place, options: resolveCore({}), random: new Random(1) })
   const step = new Step()
   for (const replica of membership.members.keys()) {
-    coordinator.peers.announced(replica, ALL_FEATURES)
     coordinator.linked(replica, true, NOW, new Step())
     const pong = { kind: 'pong', sentAt: NOW.monoMs, clock: 0, incarnation: 100 + replica, run: 1 } as const
     coordinator.receive(pong, replica, NOW, new Step())

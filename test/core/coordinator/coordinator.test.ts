@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { Random } from '../../../src/core/base/random.ts'
 import { Coordinator } from '../../../src/core/coordinator/coordinator.ts'
 import type { Call } from '../../../src/core/requests/coordinator-calls.ts'
-import type { Answer, LocalMessage, WatchRequest } from '../../../src/core/protocol/message.ts'
+import type { Answer, LocalMessage, Mint, WatchRequest } from '../../../src/core/protocol/message.ts'
 import type { Keyspace } from '../../../src/core/requests/keyspace.ts'
 import type { OperationId } from '../../../src/core/requests/operation-name.ts'
 import {
@@ -12,7 +12,9 @@ import {
   type CoreOptions,
   type KeyspaceOptions,
 } from '../../../src/core/model/options/options.ts'
+import { requestFingerprint } from '../../../src/core/model/options/keyspace-definition.ts'
 import { membershipOf } from '../../../src/core/model/membership/membership.ts'
+import { deltaOf } from '../../../src/core/model/records/dotted-record.ts'
 import { Step } from '../../../src/core/protocol/step.ts'
 
 const WALL = Date.UTC(2026, 0, 1)
@@ -375,6 +377,43 @@ test('opening a keyspace: answers count for two seconds, since a replica could l
   expect(opened(1, 1).replies).toMatchObject([{ tag: 'open', result: { definition } }])
 })
 
+test('a later keyspace of the same name: shows that this one was dropped, and ends its calls', () => {
+  const bench = new Bench()
+  bench.get()
+  const definition = { ...bench.keyspace.definition, drops: 1 }
+  const { replies } = bench.answer(0, { kind: 'opened', id: 0, round: 0, definition, confirmed: true })
+  expect(replies).toMatchObject([{ tag: 'get', result: { code: 'QUORATE_KEYSPACE_DROPPED' } }])
+})
+
+test('a watcher that begins after a change of the quorums: names the present options', () => {
+  const bench = new Bench()
+  const { keyspace, coordinator } = bench
+  const revised = { number: 2, origin: keyspace.fingerprint, after: 0, former: 0 }
+  const definition = { ...keyspace.definition, read: '1', write: '3', revised }
+  bench.answer(0, { kind: 'opened', id: 0, round: 0, definition, confirmed: true })
+  const { messages } = bench.step((now, step) =>
+    coordinator.listeners.open('watch', { keyspace, prefix: '', isKey: false }, now, step),
+  )
+  const named = messages.flatMap((message) => (message.kind === 'watch' ? [message.keyspace] : []))
+  expect(new Set(named)).toEqual(new Set([requestFingerprint(definition)]))
+})
+
+test('a call that finds no leader: asks the replicas for its keyspace, and ends if that was dropped', () => {
+  const bench = new Bench()
+  const { coordinator } = bench
+  const options = { mode: 'cp', leader: true } as const
+  const keyspace = coordinator.keyspace(
+    resolveKeyspace('jobs', options, membershipOf(['a', 'b', 'c'].map((id) => ({ id, zone: '' })))),
+  )
+  bench.step((now, step) =>
+    coordinator.call({ kind: 'look', tag: 'look', keyspace, key: 'k', stale: false }, now, step),
+  )
+  bench.monoMs += HEARTBEAT
+  expect(bench.tick().messages).toContainEqual(expect.objectContaining({ kind: 'open', name: 'jobs' }))
+  const { replies } = bench.answer(0, { kind: 'dropped', id: 0, round: 0, name: 'jobs', drops: 1 })
+  expect(replies).toMatchObject([{ tag: 'look', result: { code: 'QUORATE_KEYSPACE_DROPPED' } }])
+})
+
 describe('a keyspace with a leader that the replica of the process has registered', () => {
   const definition = {
     name: 'jobs',
@@ -400,6 +439,16 @@ describe('a keyspace with a leader that the replica of the process has registere
     })
     expect(messages.some((message) => 'group' in message)).toBe(isLookedFor)
   })
+})
+
+test('a removal whose request for a dot finds it merged into a later change: reports what that change has seen', () => {
+  const bench = new Bench({ w: 1 })
+  const { step } = bench.call({ kind: 'put', tag: 'put', key: 'k', value: null, replaces: 'merges' })
+  const [{ id }, to] = [step.messages[0] as Mint, step.to[0] as number]
+  const context = { vector: [7, 1, 100 + to, 1], cloud: [] }
+  const record = deltaOf({ op: 2, at: 2, value: null, context }, { actor: 100 + to, counter: 2 })
+  const { replies } = bench.answer(to, { kind: 'minted', id, round: 0, actor: 100 + to, counter: 1, floor: 0, record })
+  expect(replies).toMatchObject([{ result: { beside: record.context } }])
 })
 
 describe('a write that is refused', () => {

@@ -171,7 +171,8 @@ class Bench {
     const about = { tag, keyspace, key: `k${tag}`, timeoutMs, level }
     this.#act((step) => {
       const value = Uint8Array.of(tag)
-      const put = { ...about, kind: 'put', value, replaces } as const
+      const orderer = replaces === 'current' ? this.coordinator.ordererOf(keyspace, about.key) : undefined
+      const put = { ...about, kind: 'put', value, replaces, orderer } as const
       const looked = { ...about, kind: 'look', stale: false } as const
       const asked = kind === 'get' ? { ...about, kind } : kind === 'look' ? looked : put
       this.#ids.push(this.coordinator.call(asked, this.#now, step))

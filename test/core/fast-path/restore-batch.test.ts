@@ -28,6 +28,7 @@ class Cluster {
   isRefused: (message: LocalMessage) => boolean = () => false
   readonly #coordinator: Coordinator
   readonly #keyspace
+  #lastId = 0
   readonly #now = { monoMs: 100, wallMs: Date.UTC(2026, 0, 1) }
 
   constructor(met = [0, 1, 2]) {
@@ -52,8 +53,18 @@ class Cluster {
   restore(keys: readonly string[], record: DottedRecord): void {
     const step = new Step()
     for (const key of keys) {
-      this.#coordinator.call({ kind: 'restore', tag: key, keyspace: this.#keyspace, key, record }, this.#now, step)
+      this.#lastId = this.#coordinator.call(
+        { kind: 'restore', tag: key, keyspace: this.#keyspace, key, record },
+        this.#now,
+        step,
+      )
     }
+    this.#deliver(step)
+  }
+
+  cancel(): void {
+    const step = new Step()
+    this.#coordinator.cancel(this.#lastId, this.#now, step)
     this.#deliver(step)
   }
 
@@ -148,6 +159,17 @@ test('the writes stay lost: the outcome is unknown', () => {
   cluster.restore(['k'], SAVED)
   cluster.wait(6_000)
   expect(cluster.results.get('k')).toMatchObject({ code: 'QUORATE_TIMEOUT', outcome: 'unknown' })
+})
+
+test('a restore that is cancelled while it writes: the error says that every replica was asked', () => {
+  const cluster = new Cluster()
+  cluster.isLost = (message) => message.kind === 'write'
+  cluster.restore(['k'], SAVED)
+  cluster.cancel()
+  expect(cluster.results.get('k')).toMatchObject({
+    outcome: 'unknown',
+    replicas: { a: 'silent', b: 'silent', c: 'silent' },
+  })
 })
 
 test('replicas that take the record only as a repair: get it as one, without a wait', () => {

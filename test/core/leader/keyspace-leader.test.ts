@@ -236,6 +236,19 @@ test('two attempts in one round, and a change between them that meets their cond
   expect(bench.records.get('a')?.state.revision).toBe(3)
 })
 
+test('an attempt that arrives while its retry fails, after a change that meets its condition: is cancelled', () => {
+  const bench = knowing('a')
+  const attempt = { op: 2, change: { ...SET, ifRevision: 3 } }
+  // The round of the first is under way, so the other two share the next.
+  const results = [{ op: 1 }, { ...attempt, isRetry: true }, { op: 3 }].map((asked) => bench.call(asked))
+  bench.answer(() => bench.asked.length === 0)
+  results.push(bench.call(attempt))
+  expect(results.map(({ kind }) => kind)).toEqual(['applied', undefined, undefined, undefined])
+  bench.answer()
+  expect(results.map(({ kind }) => kind)).toEqual(['applied', 'condition-failed', 'applied', 'cancelled'])
+  expect(bench.records.get('a')?.state.revision).toBe(3)
+})
+
 test('a journal that cannot be decoded: the leader resigns, and tells the calls that wait', () => {
   const bench = new Bench()
   const state = { ...EMPTY_REGISTER.state, value: packValues([VALUE]), revision: 1 }

@@ -136,18 +136,27 @@ describe('targets', () => {
     expect([cluster.ids(), cluster.ids(presentIn(cluster.layout))]).toEqual(['ace', 'ace'])
   })
 
-  test.for([1, 2])(
-    'another one after %i steps: takes the move back, and the member that was leaving stays',
-    (steps) => {
-      const cluster = new Cluster('abc').started('d')
-      cluster.aim('bcd')
-      cluster.go(steps)
-      cluster.aim('abc')
-      cluster.go(1)
-      expect([cluster.layout.next, cluster.layout.jointSince, cluster.go()]).toEqual([undefined, undefined, 'settled'])
-      expect([cluster.ids(), cluster.ids(presentIn(cluster.layout))]).toEqual(['abc', 'abc'])
-    },
-  )
+  test('another one before the seal: takes the move back, and the member that was leaving stays', () => {
+    const cluster = new Cluster('abc').started('d')
+    cluster.aim('bcd')
+    cluster.go(1)
+    cluster.aim('abc')
+    cluster.go(1)
+    expect([cluster.layout.next, cluster.go()]).toEqual([undefined, 'settled'])
+    expect([cluster.ids(), cluster.ids(presentIn(cluster.layout))]).toEqual(['abc', 'abc'])
+  })
+
+  test('another one after the seal: completes the move, and a second one brings the keys back', () => {
+    const cluster = new Cluster('abc').started('d')
+    cluster.aim('bcd')
+    cluster.go(2)
+    cluster.aim('abc')
+    cluster.go(1)
+    expect([cluster.ids(), cluster.layout.next]).toEqual(['bcd', undefined])
+    cluster.wish({ kind: 'record', id: 'a', incarnation: 7, succession: 0, isFirst: true })
+    expect(cluster.go()).toBe('settled')
+    expect([cluster.ids(), cluster.ids(presentIn(cluster.layout))]).toEqual(['abc', 'abc'])
+  })
 
   test('the present one, in any order: needs no layout', () => {
     const cluster = new Cluster('abc')
@@ -207,6 +216,60 @@ describe('what a move waits for', () => {
     expect(cluster.go(1)).toBe(why)
     cluster.situation = {}
     expect(cluster.go()).toBe('settled')
+  })
+
+  /** d takes the place of a, and so many steps are done. */
+  function exchanging(steps: number): ClusterLayout {
+    const cluster = new Cluster('abc').started('d')
+    cluster.aim('bcd')
+    cluster.go(steps)
+    return cluster.layout
+  }
+
+  test.for([
+    [0, 'd has not reported its state'],
+    [1, 'd has not reported its state'],
+    [2, 'd is catching up'],
+  ] as const)('a member that is reached and silent after %i steps: %s', ([steps, why]) => {
+    const layout = exchanging(steps)
+    const facts = factsOf(layout)
+    expect(plan(layout, { ...facts, reports: new Map([...facts.reports].slice(0, 3)) })).toBe(why)
+  })
+
+  test.for([1, 2])('not for a new member that has lost its data after %i steps: it is taken back', (steps) => {
+    const layout = exchanging(steps)
+    const next = plan(layout, factsOf(layout, { reports: { 3: { incarnation: 8 } } }))
+    expect(next).toMatchObject({ now: layout.now })
+    expect(next).not.toHaveProperty('next')
+  })
+
+  test('not for members that stay and fail, so that the next quorum is out of reach: it is taken back', () => {
+    const layout = exchanging(2)
+    const next = plan(layout, factsOf(layout, { down: [1, 2] }))
+    expect(next).toMatchObject({ now: layout.now })
+    expect(next).not.toHaveProperty('next')
+  })
+
+  test('not for the old replicas, once they are gone and a new one is still catching up: it is taken back', () => {
+    const cluster = new Cluster('abc').started('de')
+    cluster.aim('cde')
+    cluster.go(2)
+    const { layout } = cluster
+    expect(plan(layout, factsOf(layout, { down: [0, 1], busy: [3] }))).not.toHaveProperty('next')
+    expect(plan(layout, factsOf(layout, { down: [0, 1], busy: [3] }))).toMatchObject({ now: layout.now })
+    expect(plan(layout, factsOf(layout, { down: [0, 1] }))).toMatchObject({ now: layout.next })
+    const forced = { ...layout, isForced: true } as const
+    expect(plan(forced, factsOf(layout, { down: [0, 1], busy: [3] }))).toBe('d is catching up')
+  })
+
+  test('not for a quorum of the next members, nor for the target, if the move is forced', () => {
+    const layout = { ...exchanging(2), isForced: true } as const
+    expect(plan(layout, factsOf(layout, { down: [2, 3] }))).toMatchObject({ now: layout.next })
+  })
+
+  test('calls from before the move: keep the member that has left', () => {
+    const layout = exchanging(3)
+    expect(plan(layout, { ...factsOf(layout), isCalm: false })).toBe('calls that began before keys moved may still end')
   })
 
   test('not for a member that stays and is down', () => {

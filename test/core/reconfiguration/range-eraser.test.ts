@@ -2,12 +2,15 @@
 import { expect, test } from 'vitest'
 import type { ClusterLayout } from '../../../src/core/model/membership/layout.ts'
 import { adopt, membershipFor } from '../../../src/core/model/membership/membership.ts'
-import { placementOf } from '../../../src/core/model/membership/placement.ts'
+import { partitionOf, placementOf, Placements } from '../../../src/core/model/membership/placement.ts'
 import { definitionFingerprint } from '../../../src/core/model/options/keyspace-definition.ts'
 import { OWN_KEYSPACE } from '../../../src/core/model/records/own-records.ts'
 import type { RecordWrite, StoredRecord } from '../../../src/core/model/records/record.ts'
 import { Step, type ScanEffect } from '../../../src/core/protocol/step.ts'
 import { RangeEraser } from '../../../src/core/reconfiguration/range-eraser.ts'
+import { ErasedDots } from '../../../src/core/tombstones/erased-dots.ts'
+import { ErasedFloor } from '../../../src/core/tombstones/erased-floor.ts'
+import { removerOf } from '../../../src/core/tombstones/record-remover.ts'
 import { added, copying, founded, joint, moved, switched } from '../layouts.ts'
 import { CARTS } from './planning.ts'
 
@@ -33,34 +36,50 @@ class Bench {
   readonly sessions = new Map<number, { sequence: number; outcome: string }>()
   hasCaughtUp = false
   isReadable = true
+  rounds = 0
+  /** Of the last input. */
+  step = new Step()
+  readonly definitions = new Map([[KEYSPACE, CARTS]])
   readonly #own = new Map<string, RecordWrite>()
   readonly #membership = membershipFor(KNOWN)
   #monoMs = 0
+  dots!: ErasedDots
   eraser = this.#start()
 
   #start(): RangeEraser {
+    const dots = (this.dots = new ErasedDots({ incarnation: INCARNATION, actor: INCARNATION }))
+    for (const write of this.#own.values()) dots.load(write)
+    const apply = ({ key }: { readonly key: string }): void => void this.records.delete(key)
     return new RangeEraser({
       index: 0,
-      incarnation: INCARNATION,
+      dots,
+      placements: new Placements(this.#membership),
       membership: this.#membership,
       options: { heartbeatMs: HEARTBEAT_MS },
       own: [...this.#own.values()],
-      definitions: new Map([[KEYSPACE, CARTS]]),
+      definitions: this.definitions,
       antiEntropy: {
-        requestSessions: () => ({ peers: [1, 2], from: 1 }),
+        requestSessions: () => {
+          this.rounds++
+          return { peers: [1, 2], from: 1 }
+        },
         lastSessions: this.sessions,
         definitionsHash: () => 0,
         hasSessionsWith: () => true,
       },
       hints: { has: ({ key }) => this.hinted.has(key) },
       read: (_, key) => this.records.get(key),
-      erase: ({ key }) => this.records.delete(key),
+      remove: removerOf({ floor: new ErasedFloor(), dots, isErasing: () => false, apply }),
       hasCaughtUp: () => this.hasCaughtUp,
     })
   }
 
   get keys(): readonly string[] {
     return [...this.records.keys()]
+  }
+
+  isAway(key: string): boolean {
+    return this.dots.away.get(KEYSPACE)?.has(partitionOf(key)) === true
   }
 
   restart(): this {
@@ -93,7 +112,7 @@ class Bench {
   }
 
   #act(act: (step: Step) => void): readonly ScanEffect[] {
-    const step = new Step()
+    const step = (this.step = new Step())
     act(step)
     for (const { key, record } of step.writes) {
       if (record === undefined) this.#own.delete(key)
@@ -150,21 +169,26 @@ function forgetful(): Bench {
 }
 
 test('a record with dots of this replica: its partition is noted, also for the time after a restart', () => {
-  const { eraser } = forgetful().restart()
-  expect([LEAVING, OTHER].map((key) => eraser.hasForgotten(KEYSPACE, key))).toEqual([true, false])
-  expect(eraser.holdsForgotten(KEYSPACE)).toBe(false)
+  const bench = forgetful().restart()
+  expect([LEAVING, OTHER].map((key) => bench.isAway(key))).toEqual([true, false])
+  expect(bench.dots.counterOf(KEYSPACE)).toBe(1)
 })
 
 test('such a partition that comes back: is noted until the replica has gathered', () => {
   const bench = forgetful().learn(joint(copying(GROWN, { holders: [0, 1, 2] })))
   bench.wait()
-  expect([bench.eraser.holdsForgotten(KEYSPACE), bench.eraser.hasForgotten(KEYSPACE, LEAVING)]).toEqual([true, true])
+  expect(bench.isAway(LEAVING)).toBe(true)
   bench.hasCaughtUp = true
   bench.wait()
-  expect([bench.eraser.holdsForgotten(KEYSPACE), bench.restart().eraser.hasForgotten(KEYSPACE, LEAVING)]).toEqual([
-    false,
-    false,
-  ])
+  expect([bench.isAway(LEAVING), bench.restart().isAway(LEAVING)]).toEqual([false, false])
+})
+
+test('such a partition that came back while the replica was away: stays noted through a move of other keys', () => {
+  const back = switched(joint(copying(GROWN, { holders: [0, 1, 2] })))
+  const bench = forgetful().learn(joint(copying(back, { holders: [0, 1, 2], copies: { 1: 1 } })))
+  bench.hasCaughtUp = true
+  bench.wait()
+  expect(bench.isAway(LEAVING)).toBe(true)
 })
 
 test('such a partition that came back while the replica was away: is noted until it has exchanged with each of the others', () => {
@@ -172,7 +196,39 @@ test('such a partition that came back while the replica was away: is noted until
   const isNotedAfter = (outcome: string): boolean => {
     bench.sessions.set(1, { sequence: 1, outcome: 'done' }).set(2, { sequence: 2, outcome })
     bench.wait()
-    return bench.eraser.hasForgotten(KEYSPACE, LEAVING)
+    return bench.isAway(LEAVING)
   }
   expect(['unreachable', 'done'].map(isNotedAfter)).toEqual([true, false])
+})
+
+test('such a partition that is on its way back: needs no sessions of its own', () => {
+  const bench = forgetful().learn(joint(copying(GROWN, { holders: [0, 1, 2] })))
+  bench.wait()
+  expect([bench.rounds, bench.isAway(LEAVING)]).toEqual([0, true])
+})
+
+test('such a partition that stays away, or of a keyspace that is unknown: needs no sessions, and stays noted', () => {
+  const [away, unknown] = [forgetful().restart(), forgetful().restart()]
+  unknown.definitions.clear()
+  for (const bench of [away, unknown]) {
+    bench.wait()
+    expect([bench.rounds, bench.isAway(LEAVING)]).toEqual([0, true])
+  }
+})
+
+test('a keyspace that becomes unknown while its page is read: keeps its records', () => {
+  const bench = new Bench().learn(GROWN)
+  expect(() => bench.wait(undefined, () => bench.definitions.clear())).not.toThrow()
+  expect(bench.keys).toEqual(KEYS)
+})
+
+test('the eraser: asks to be woken while it has work, has one page under way, and then rests', () => {
+  const bench = new Bench().learn(GROWN)
+  bench.wait(10)
+  expect(bench.step.wakeAt).toBe(HEARTBEAT_MS)
+  const early = new Step()
+  bench.wait(HEARTBEAT_MS, () => bench.eraser.tick({ monoMs: HEARTBEAT_MS, wallMs: 0 }, early))
+  expect([early.scans, early.writes, bench.step.wakeAt]).toEqual([[], [], HEARTBEAT_MS + 5])
+  bench.wait()
+  expect([bench.step.wakeAt, bench.step.writes]).toEqual([Infinity, []])
 })

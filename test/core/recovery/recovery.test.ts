@@ -13,12 +13,12 @@ import {
   type SelfRecord,
 } from '../../../src/core/recovery/boot-counter.ts'
 import type { Ballot } from '../../../src/core/base/ballot.ts'
-import type { CausalContext } from '../../../src/core/model/records/causal-context.ts'
+import { EMPTY_CONTEXT, type CausalContext } from '../../../src/core/model/records/causal-context.ts'
 import { NO_RECOVERY_EPOCHS } from '../../../src/core/model/membership/recovery-epochs.ts'
 import type { AcceptorReport, Acquainted, Announce, LocalMessage } from '../../../src/core/protocol/message.ts'
 import type { Notice } from '../../../src/core/protocol/notice.ts'
 import { resolveCore } from '../../../src/core/model/options/options.ts'
-import { membershipOf } from '../../../src/core/model/membership/membership.ts'
+import { adopt, membershipOf } from '../../../src/core/model/membership/membership.ts'
 import type { RecordChange, RecordWrite, Sibling, StoredRecord } from '../../../src/core/model/records/record.ts'
 import { numbersRecord, writeOwn, OWN_KEYSPACE } from '../../../src/core/model/records/own-records.ts'
 import { Replica } from '../../../src/core/replica/replica.ts'
@@ -44,6 +44,7 @@ const OPEN = { kind: 'open', id: 1, round: 0, name: 'carts', definition: CARTS }
 
 /** Replica a of three, at work on these records of its own. */
 class Bench {
+  readonly membership = membershipOf(['a', 'b', 'c'].map((id) => ({ id, zone: '' })))
   readonly replica: Replica
   readonly sent: LocalMessage[] = []
   readonly notices: Notice[] = []
@@ -55,7 +56,7 @@ class Bench {
     this.replica = new Replica({
       index: 0,
       life: LIFE,
-      membership: membershipOf(['a', 'b', 'c'].map((id) => ({ id, zone: '' }))),
+      membership: this.membership,
       records: { read: (keyspace, key) => this.records.get(`${keyspace} ${key}`) },
       own,
       options: resolveCore({ heartbeatMs: 100, timeoutMs: 1_000 }),
@@ -219,6 +220,43 @@ describe('a replica without data', () => {
     bench.told(1, NONE)
     expect(bench.refusal('read')).toBeUndefined()
     expect(bench.standing.stateOf(CARTS)).toBe('serving')
+  })
+
+  test('one other replica knows no earlier incarnation, and may be empty as well: that is not enough with w = 3', () => {
+    const bench = new Bench()
+    const definition = { ...CARTS, read: '1', write: '3' }
+    bench.act((now, step) => bench.replica.receive({ ...OPEN, definition, confirmed: true }, 1_000, now, step))
+    bench.told(1, NONE)
+    expect(bench.standing.stateOf(definition)).toBe('catching-up')
+    bench.told(2, NONE)
+    expect(bench.standing.stateOf(definition)).toBe('serving')
+  })
+
+  test('and without keyspaces: calls itself in sync only once all others have answered', () => {
+    const bench = new Bench()
+    bench.told(1, NONE)
+    expect(bench.standing.isInSync).toBe(false)
+    bench.told(2, NONE)
+    expect(bench.standing.isInSync).toBe(true)
+  })
+
+  test("a map's write: is stored with the report that older values may be missing, and gets no dot here", () => {
+    const bench = new Bench()
+    bench.told(1, { incarnation: 5, run: 1, bootCounter: 40 })
+    bench.open(true)
+    const on = { id: 1, round: 0, keyspace: ID, key: 'k' }
+    const context = { vector: [9, 1], cloud: [] }
+    const record: StoredRecord = { kind: 'dotted', context, siblings: [siblingOf(1, 9)], replaced: [] }
+    const answers = bench.act((now, step) => {
+      const asOf = bench.replica.messageAge.clockAt(now)
+      bench.replica.receive({ kind: 'write', ...on, record, asOf, repairs: false, asksBeside: true }, 1_000, now, step)
+      const mint = { ...LIFE, op: 2, at: 2, context: EMPTY_CONTEXT, value: null, again: false }
+      bench.replica.receive({ kind: 'mint', ...on, ...mint, replaces: 'held' }, 1_000, now, step)
+    })
+    expect(answers).toMatchObject([
+      { kind: 'written', beside: EMPTY_CONTEXT },
+      { kind: 'refused', code: 'catching-up' },
+    ])
   })
 
   test('that had data once: registers new options when no earlier answer counts any more', () => {
@@ -433,6 +471,28 @@ describe('an acceptor', () => {
     expect(answers(restarted)).toEqual(YES)
   })
 
+  test('that has promised more than a copy from another acceptor has accepted: has its coordinator repair the key', () => {
+    const bench = openTo(new Bench(), true)
+    for (const peer of [1, 2]) bench.told(peer, NONE)
+    const promised = { ...ballot, counter: 7 }
+    const on = { id: 1, round: 0, keyspace, key: 'k' }
+    bench.act((now, step) => {
+      bench.replica.receive(
+        { kind: 'prepare', ...on, recoveryEpochs: NO_RECOVERY_EPOCHS, ballot: promised },
+        1_000,
+        now,
+        step,
+      )
+    })
+    const record = { kind: 'register', accepted: ballot, promised: ballot, state: UNWRITTEN } as const
+    const sent = bench.act((now, step) => {
+      const asOf = bench.replica.messageAge.clockAt(now)
+      const offer = { copies: 3, offered: [{ keyspace, key: 'k', record }], wanted: [], skip: 0, asOf }
+      bench.replica.receive({ kind: 'trade', id: 2, ...offer }, 1, now, step, 1)
+    })
+    expect(sent).toContainEqual(expect.objectContaining({ kind: 'stuck', key: 'k', promised }))
+  })
+
   /** Both others answer, are exchanged with, and answer again. */
   function exchangeWithBoth(bench: Bench, answer: Partial<Acquainted>): void {
     bench.tick(100)
@@ -563,6 +623,17 @@ describe('a replica that starts over data', () => {
     bench.tick(100)
     expect(bench.self?.bootCounter).toBe(before + 1)
     expect(bench.sent.findLast((message) => message.kind === 'announce')).toMatchObject({ bootCounter: before + 1 })
+  })
+
+  test('and learns of a layout that names a later process of its member: refuses everything', () => {
+    const bench = serving()
+    bench.tick(1_000)
+    expect(bench.refusal('read')).toBeUndefined()
+    const { layout } = bench.membership
+    const members = layout.members.map((member) => (member.id === 'a' ? { ...member, succession: 1 } : member))
+    const change = adopt(bench.membership, { ...layout, number: layout.number + 1, members })
+    bench.act((_, step) => bench.replica.reconfigured(change, step))
+    for (const kind of ['read', 'write', 'mint'] as const) expect(bench.refusal(kind), kind).toBe('catching-up')
   })
 
   test('late, doubled and made-up answers change nothing', () => {

@@ -9,19 +9,21 @@ import { membershipOf } from '../../../src/core/model/membership/membership.ts'
 import { erasedState, proposedBy, UNWRITTEN, withChange } from '../../../src/core/model/paxos/register-state.ts'
 import type { RegisterState } from '../../../src/core/model/records/record.ts'
 import { Step } from '../../../src/core/protocol/step.ts'
+import { Proposal } from '../../../src/core/registers/proposal.ts'
+import type { Turn } from '../../../src/core/requests/turn.ts'
 import type { Change } from '../../../src/core/model/paxos/change.ts'
 
 /** A coordinator of three reachable replicas, with answers written by hand. */
 class Bench {
   readonly coordinator: Coordinator
-  readonly #keyspace: ReturnType<Coordinator['keyspace']>
+  readonly keyspace: ReturnType<Coordinator['keyspace']>
   #nowMs = 100
 
   constructor() {
     const membership = membershipOf(['a', 'b', 'c'].map((id) => ({ id, zone: '' })))
     const place = { name: 'client', membership, local: -1, life: undefined, zone: '' }
     this.coordinator = new Coordinator({ ...place, options: resolveCore({}), random: new Random(1) })
-    this.#keyspace = this.coordinator.keyspace(resolveKeyspace('accounts', { mode: 'cp' }, membership))
+    this.keyspace = this.coordinator.keyspace(resolveKeyspace('accounts', { mode: 'cp' }, membership))
     for (let replica = 0; replica < 3; replica++) {
       this.#act((step) => this.coordinator.linked(replica, true, this.#now, step))
       this.receive({ kind: 'pong', sentAt: 99, clock: 0, incarnation: replica + 1, run: 1 }, replica)
@@ -40,14 +42,18 @@ class Bench {
   }
 
   put(change: Change = { kind: 'set', value: new Uint8Array(1), ifRevision: undefined }): Step {
-    const call = { kind: 'change', tag: 1, keyspace: this.#keyspace, key: 'k', change } as const
+    const call = { kind: 'change', tag: 1, keyspace: this.keyspace, key: 'k', change } as const
     return this.#act((step) => this.coordinator.call(call, this.#now, step))
   }
 
   /** The replica of the process has promised this for the key, and cannot take over what others have accepted. */
   stuck(promised: Ballot): Step {
-    const stuck = { kind: 'stuck', id: 0, round: 0, definition: this.#keyspace.definition, key: 'k', promised } as const
+    const stuck = { kind: 'stuck', id: 0, round: 0, definition: this.keyspace.definition, key: 'k', promised } as const
     return this.#act((step) => this.coordinator.receive(stuck, 0, this.#now, step))
+  }
+
+  close(): Step {
+    return this.#act((step) => this.coordinator.close(this.#now, step))
   }
 
   receive(answer: Answer, replica: number): Step {
@@ -170,6 +176,23 @@ test.for([
   },
 )
 
+test('a change that was proposed, and whose condition fails in a later round that is lost: stays in doubt', () => {
+  const bench = new Bench()
+  bench.play(bench.put({ kind: 'set', value: new Uint8Array(1), ifRevision: 0 }), UNWRITTEN, 'preempted')
+  const other = withChange(UNWRITTEN, new Uint8Array(9), { op: 5, at: 5 })
+  expect(bench.play(bench.nextRound().step, other, 'preempted').proposed.value).toEqual(other.value)
+  expect(bench.close().replies).toMatchObject([{ result: { outcome: 'unknown' } }])
+})
+
+test('a change that was proposed twice, in a state that builds on the first proposal and lists nothing: is not applied again', () => {
+  const bench = new Bench()
+  const first = bench.play(bench.put(), UNWRITTEN, 'preempted')
+  bench.play(bench.nextRound().step, UNWRITTEN, 'preempted')
+  const later = { ...first.proposed, revision: 200, operations: [] }
+  const { proposed, replies } = bench.play(bench.nextRound().step, later, 'accepted')
+  expect([proposed.revision, replies]).toMatchObject([200, [{ result: { revision: 1 } }]])
+})
+
 test('an update that was computed twice, in a state that names neither proposal: does not guess the value', () => {
   const bench = new Bench()
   let calls = 0
@@ -179,4 +202,28 @@ test('an update that was computed twice, in a state that names neither proposal:
   const found = bench.play(bench.nextRound().step, { ...proposed, proposers }, 'preempted')
   const { replies } = bench.play(bench.nextRound().step, found.proposed, 'accepted')
   expect(replies).toMatchObject([{ result: { code: 'QUORATE_UNAVAILABLE', outcome: 'unknown' } }])
+})
+
+test.for([
+  ['a leader that knows the state', {}, 1, 'won'],
+  ['a leader whose register may lack a transaction', { rebuild: (found: RegisterState) => found }, 1, 'accept'],
+  ['a proposer with a reservation', undefined, 1, 'accept'],
+  ['a proposer for which nothing waits any more', undefined, 0, 'won'],
+] as const)('a round of %s that changes nothing: has a phase 2 only if it needs one', ([, led, reads, first]) => {
+  const { coordinator, keyspace } = new Bench()
+  const read = { change: { kind: 'read' }, op: 1, at: 1, isRetry: false, proposed: undefined } as const
+  const waiting = () => Array.from({ length: reads }, () => ({ attempt: read, proposed: () => {} }))
+  const [list, times] = [keyspace.listOf('k'), { nowMs: 100, timeoutMs: 1_000 }]
+  const round = { ballot: { counter: 5, proposer: 1, step: 0 }, prepared: { accepted: NO_BALLOT, state: UNWRITTEN } }
+  const done: string[] = []
+  const turn: Partial<Turn> = {
+    view: coordinator.peers.view(list, 100),
+    send: (_, { kind }) => void done.push(kind),
+    end: (result) => void done.push((result as { readonly end: string }).end),
+    restartHedgeTimer: () => {},
+  }
+  new Proposal({ keyspace, key: 'k', list, times, ...round, waiting, led, runner: { ended: () => {} } }).begin(
+    turn as Turn,
+  )
+  expect(done).toEqual([first])
 })

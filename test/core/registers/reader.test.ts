@@ -5,7 +5,6 @@ import { QuorateError } from '../../../src/core/base/errors.ts'
 import { Random } from '../../../src/core/base/random.ts'
 import { membershipOf } from '../../../src/core/model/membership/membership.ts'
 import { Coordinator } from '../../../src/core/coordinator/coordinator.ts'
-import { ALL_FEATURES, FEATURES } from '../../../src/core/protocol/features.ts'
 import type { LocalMessage, ToCoordinator } from '../../../src/core/protocol/message.ts'
 import { resolveCore, resolveKeyspace, type AnyKeyspaceOptions } from '../../../src/core/model/options/options.ts'
 import { Step } from '../../../src/core/protocol/step.ts'
@@ -193,14 +192,6 @@ test('an acceptor has the state only by recovery: a later answer does not end th
   const again = tell(client, look(client), { accepted: 5, promised: 6 })
   const promises = [ballot(6), floorAt(9)]
   client.answer(again, () => ({ kind: 'told', accepted: ballot(6), promised: promises.shift(), state: STATE }))
-  expect(client.results).toEqual([])
-})
-
-test('a replica of 0.2.0 does not say whether it has a state only by recovery: the read waits for later rounds too', () => {
-  const client = new Client({ mode: 'cp' })
-  client.coordinator.peers.announced(0, ALL_FEATURES & ~FEATURES.reservations)
-  client.later(5)
-  tell(client, tell(client, look(client), { accepted: 5, promised: 6 }), { accepted: 6, promised: 7 })
   expect(client.results).toEqual([])
 })
 

@@ -1,6 +1,6 @@
 /** Reserved ballots, with real coordinators and replicas whose messages are delivered one round trip at a time. */
 import { describe, expect, test } from 'vitest'
-import { BALLOT_COUNTER_MAX, isSameBallot } from '../../../src/core/base/ballot.ts'
+import { BALLOT_COUNTER_MAX, isSameBallot, NO_BALLOT } from '../../../src/core/base/ballot.ts'
 import { Random } from '../../../src/core/base/random.ts'
 import { Coordinator } from '../../../src/core/coordinator/coordinator.ts'
 import { membershipOf } from '../../../src/core/model/membership/membership.ts'
@@ -9,10 +9,10 @@ import { resolveCore, resolveKeyspace } from '../../../src/core/model/options/op
 import { takeOver } from '../../../src/core/model/paxos/acceptor.ts'
 import { BallotSource } from '../../../src/core/model/paxos/ballot-source.ts'
 import type { Change } from '../../../src/core/model/paxos/change.ts'
+import { UNWRITTEN } from '../../../src/core/model/paxos/register-state.ts'
 import { stampOf } from '../../../src/core/model/records/hybrid-time.ts'
 import type { RegisterRecord, StoredRecord } from '../../../src/core/model/records/record.ts'
 import { isDead } from '../../../src/core/model/records/tombstone.ts'
-import { ALL_FEATURES, FEATURES } from '../../../src/core/protocol/features.ts'
 import type { Answer, Request } from '../../../src/core/protocol/message.ts'
 import { Step, type Now } from '../../../src/core/protocol/step.ts'
 import { RESERVATION_MS, RESERVED_BYTES_MAX } from '../../../src/core/registers/reservations.ts'
@@ -62,8 +62,8 @@ class Cluster {
     for (const acceptor of this.acceptors) acceptor.receive(open, { monoMs: 0, wallMs: 0 })
   }
 
-  client(aheadMs = 0): Client {
-    const client = new Client(this, aheadMs)
+  client(aheadMs = 0, reservesEagerly = false): Client {
+    const client = new Client(this, aheadMs, reservesEagerly)
     this.clients.push(client)
     return client
   }
@@ -113,10 +113,10 @@ class Client {
   readonly #aheadMs: number
   #id = 0
 
-  constructor(cluster: Cluster, aheadMs: number) {
+  constructor(cluster: Cluster, aheadMs: number, reservesEagerly: boolean) {
     this.#cluster = cluster
     this.#aheadMs = aheadMs
-    const place = { name: 'client', membership: MEMBERSHIP, local: -1, life: undefined, zone: '' }
+    const place = { name: 'client', membership: MEMBERSHIP, local: -1, life: undefined, zone: '', reservesEagerly }
     this.coordinator = new Coordinator({ ...place, options: OPTIONS, random: new Random(cluster.clients.length + 1) })
     this.#keyspace = this.coordinator.keyspace(cluster.keyspace)
     this.link(ALL, true)
@@ -247,13 +247,48 @@ describe('round trips', () => {
     const writer = new Cluster(quorums).client()
     expect([1, 2, 3].map((value) => writer.run(set(value)).trips)).toEqual([2, 2, trips])
   })
+})
 
-  test('one replica of 0.2.0: nothing is reserved', () => {
+describe('which rounds reserve', () => {
+  test('an eager proposer, as in simulations: with its first write, but with no round of a read', () => {
     const cluster = new Cluster()
-    const writer = cluster.client()
-    writer.coordinator.peers.announced(C, ALL_FEATURES & ~FEATURES.reservations)
-    expect([1, 2, 3].map((value) => writer.run(set(value)).trips)).toEqual([2, 2, 2])
+    cluster.client(0, true).run(set(1))
+    expect(cluster.reservedAt()).toEqual(ALL)
+    cluster.client(0, true).run('read')
     expect(cluster.reservedAt()).toEqual([])
+  })
+
+  test('one after a lost round: does not, even for an eager proposer', () => {
+    const cluster = new Cluster()
+    const writer = cluster.client(0, true)
+    writer.run(set(1))
+    cluster.client(1_000).run(set(2))
+    expect([writer.run(INCREMENT).value, cluster.reservedAt()]).toEqual([3, []])
+  })
+})
+
+describe('late answers', () => {
+  test('a promise that arrives again in phase 2 of a round without a reservation: is no refusal', () => {
+    const client = new Cluster().client()
+    client.begin(set(1))
+    const prepares = [...client.outbox]
+    client.trip()
+    const { id, round } = (client.outbox[0] as Client['outbox'][number]).request as { id: number; round: number }
+    const promised = { kind: 'promised', id, round, accepted: NO_BALLOT, state: UNWRITTEN } as const
+    for (const { to } of prepares) client.act((machine, now, step) => machine.receive(promised, to, now, step))
+    expect(client.finish()).toEqual({ trips: 1, value: 1 })
+  })
+
+  test('an acceptance and a refusal with a promise: the next round builds on the accepted state, and adds once', () => {
+    const cluster = new Cluster()
+    const [writer, other] = [cluster.writer(), cluster.client(1)]
+    other.link([A], false)
+    other.begin(set(7))
+    other.trip([B])
+    other.abort()
+    writer.begin(INCREMENT)
+    expect(writer.finish([A, B]).value).toBe(3)
+    expect(cluster.client().run('read').value).toBe(3)
   })
 })
 

@@ -8,12 +8,14 @@ import {
   requestFingerprint,
   type KeyspaceDefinition,
 } from '../../../src/core/model/options/keyspace-definition.ts'
+import { allNamed } from '../../../src/core/model/options/named-options.ts'
 import type { Message, Open, Read, Revise, Revised } from '../../../src/core/protocol/message.ts'
 import type { RecordWrite } from '../../../src/core/model/records/record.ts'
 import { Step } from '../../../src/core/protocol/step.ts'
 import { AlterKeyspace } from '../../../src/core/registry/alter.ts'
+import { findMismatch } from '../../../src/core/registry/mismatch.ts'
 import { Keyspaces, type KeyspacesConfig } from '../../../src/core/registry/registered-keyspaces.ts'
-import { fits, stepAfter } from '../../../src/core/registry/revision-steps.ts'
+import { stepAfter } from '../../../src/core/registry/revision-steps.ts'
 import { Keyspace } from '../../../src/core/requests/keyspace.ts'
 import type { Turn } from '../../../src/core/requests/turn.ts'
 
@@ -80,17 +82,12 @@ describe('steps', () => {
 
   test('programs can name the present options, and those from before the last change', () => {
     const [last] = stepsOf(DONE, { ...CARTS, read: '3' }).slice(-1) as [KeyspaceDefinition]
-    const { layout } = MEMBERSHIP
-    expect([
-      fits(CARTS, DONE, layout),
-      fits(WANTED, DONE, layout),
-      fits({ ...CARTS, read: '3' }, DONE, layout),
-    ]).toEqual([true, true, false])
-    expect([
-      fits(CARTS, last, layout),
-      fits(WANTED, last, layout),
-      fits({ ...CARTS, read: '3' }, last, layout),
-    ]).toEqual([false, true, true])
+    const fitting = (registered: KeyspaceDefinition): readonly boolean[] =>
+      [CARTS, WANTED, { ...CARTS, read: '3' }].map((options) => {
+        return findMismatch(allNamed(options), registered, MEMBERSHIP.layout) === undefined
+      })
+    expect(fitting(DONE)).toEqual([true, true, false])
+    expect(fitting(last)).toEqual([false, true, true])
   })
 
   test('texts that are none are refused', () => {
@@ -171,15 +168,12 @@ describe('registry', () => {
     expect(keyspaces.revise(revise(2, CLOSED), step)).toMatchObject({ kind: 'dropped', drops: 1 })
   })
 
-  test('the records of another keyspace are out of reach, and older processes are named', () => {
-    const { keyspaces, step } = registry({ processLacking: () => 'old' })
+  test('the records of another keyspace are out of reach', () => {
+    const { keyspaces, step } = registry()
     keyspaces.open(open(CARTS), step)
     const thief = { ...BOTH, name: 'thief' }
     const answer = keyspaces.revise({ ...revise(1, thief), name: 'thief' }, step)
     expect(answer).toEqual({ code: 'bad-definition', detail: 'its records belong to carts' })
-    expect(keyspaces.revise(revise(1), step)).toMatchObject({
-      detail: expect.stringMatching(/^old is connected/) as string,
-    })
   })
 
   test('requests: those of the present step and the one before are served, and older ones refused', () => {
@@ -220,7 +214,7 @@ describe('registry', () => {
 
 describe('the call that changes them', () => {
   /** With three replicas. What it has sent is in `asked`, and its end in `ended`. */
-  function begun({ able = 7, usable = 7 } = {}): {
+  function begun({ usable = 7 } = {}): {
     call: AlterKeyspace
     turn: Turn
     asked: string[]
@@ -231,7 +225,6 @@ describe('the call that changes them', () => {
     const turn = {
       view: { order: [0, 1, 2].filter((position) => usable & (1 << position)), names: ['a', 'b', 'c'], nowMs: 0 },
       result: undefined,
-      knows: (position: number) => (able & (1 << position)) !== 0,
       expects: () => false,
       restartHedgeTimer: () => {},
       hedgeAt: () => asked.push('pause'),
@@ -279,16 +272,11 @@ describe('the call that changes them', () => {
     expect(asked.at(-1)).toBe('7 ask')
   })
 
-  test('an older replica, one that cannot be reached, and one that is lost: it fails at once', () => {
+  test('a replica that cannot be reached, and one that is lost: it fails at once', () => {
     const lost = begun()
     lost.call.lost(1, lost.turn)
-    const ends = [begun({ able: 5 }), begun({ usable: 3 }), lost].map(({ ended }) => ended[0])
+    const ends = [begun({ usable: 3 }), lost].map(({ ended }) => ended[0])
     expect(ends).toMatchObject([
-      {
-        code: 'QUORATE_UNAVAILABLE',
-        outcome: 'none',
-        message: expect.stringContaining('nothing was sent: b') as string,
-      },
       { code: 'QUORATE_UNAVAILABLE', outcome: 'none' },
       { code: 'QUORATE_UNAVAILABLE', outcome: 'none' },
     ])

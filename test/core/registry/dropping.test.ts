@@ -109,13 +109,12 @@ describe('registry', () => {
 
 describe('the call that drops', () => {
   /** With three replicas, of which these know drops. What it has sent is in `asked`, and its end in `ended`. */
-  function begun({ able = 7, usable = 7 } = {}): { call: DropKeyspace; turn: Turn; asked: string[]; ended: unknown[] } {
+  function begun({ usable = 7 } = {}): { call: DropKeyspace; turn: Turn; asked: string[]; ended: unknown[] } {
     const list = { partition: -1, replicas: [0, 1, 2], zones: ['', '', ''], fallbacks: [] }
     const [asked, ended]: [string[], unknown[]] = [[], []]
     const turn = {
       view: { order: [0, 1, 2].filter((position) => usable & (1 << position)), names: ['a', 'b', 'c'] },
       result: undefined,
-      knows: (position: number) => (able & (1 << position)) !== 0,
       expects: () => false,
       sendToMembers: (members: bigint, message: Message) => {
         asked.push(`${members} ${message.kind} ${'drops' in message ? message.drops : ''}`.trim())
@@ -154,16 +153,11 @@ describe('the call that drops', () => {
     expect(ended).toEqual([{ kind: 'drop', isDropped: true, waiting: [2] }])
   })
 
-  test('an older replica, too few of them, and a name that was dropped too often: nothing is dropped', () => {
+  test('too few replicas, and a name that was dropped too often: nothing is dropped', () => {
     const limit = begun()
     for (const position of [0, 1]) limit.call.receive(position, opened(65_535), limit.turn)
-    const ends = [begun({ able: 5 }), begun({ usable: 1 }), limit].map(({ ended }) => ended[0])
+    const ends = [begun({ usable: 1 }), limit].map(({ ended }) => ended[0])
     expect(ends).toMatchObject([
-      {
-        code: 'QUORATE_UNAVAILABLE',
-        outcome: 'none',
-        message: expect.stringContaining('nothing was sent: b') as string,
-      },
       { code: 'QUORATE_UNAVAILABLE', outcome: 'none' },
       { code: 'QUORATE_LIMIT', outcome: 'none' },
     ])
@@ -178,7 +172,7 @@ describe('record eraser', () => {
   function eraser(): { subject: RecordEraser; step: Step; done: number[]; erased: string[] } {
     const [done, erased]: [number[], string[]] = [[], []]
     const subject = new RecordEraser({
-      erase: ({ key }) => erased.push(key),
+      erase: (records) => void erased.push(...records.map(({ key }) => key)),
       eraseDamaged: ({ key }) => erased.push(`${key}, damaged`),
       erased: (keyspace) => done.push(keyspace),
     })

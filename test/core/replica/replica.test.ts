@@ -439,6 +439,14 @@ describe('minting', () => {
     })
   })
 
+  test('a first request that arrives after its retry was overwritten and forgotten: mints nothing', () => {
+    const bench = Bench.ready()
+    bench.ask(mintOf(1, { again: true }))
+    for (let n = 0; n <= REPLACED_MAX + 1; n++) bench.ask(mintOf(100 + n, { at: 100 + n, context: seen(n + 1) }))
+    const first = mintOf(1)
+    expect(bench.ask(first, CLIENT + 1)).toMatchObject(refusedFor('too-late', first))
+  })
+
   test('a copy of a request, after its write was overwritten and forgotten: mints nothing', () => {
     const bench = Bench.ready()
     const copied = mintOf(1)
@@ -693,7 +701,7 @@ describe('hints', () => {
     expect(bench.read(LOOSE, own)).toBeDefined()
   })
 
-  test('dropped where the record names a dot of this replica: it stays, so that no dot is given twice', () => {
+  test('dropped where the record names a dot of this replica: it goes too, and leaves a floor for later dots', () => {
     const bench = Bench.ready()
     const dotted: KeyspaceDefinition = { ...loose, name: 'dotted', conflicts: 'siblings' }
     const keyspace = definitionFingerprint(dotted)
@@ -705,7 +713,8 @@ describe('hints', () => {
     keep(mint(EMPTY_RECORD, 5, { op: 1, at: stamp, value: null, context: EMPTY_CONTEXT }))
     expect(bench.read(keyspace, one)).toBeUndefined()
     keep(mint(EMPTY_RECORD, INCARNATION, { op: 2, at: stamp, value: null, context: EMPTY_CONTEXT }))
-    expect(bench.read(keyspace, one)).toBeDefined()
+    expect(bench.read(keyspace, one)).toBeUndefined()
+    expect(bench.read(OWN_KEYSPACE, `/erased/dots/${keyspace}`)).toBeDefined()
   })
 
   test.for([

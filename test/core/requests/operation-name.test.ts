@@ -26,12 +26,15 @@ test('name: looks the same in every version, because applications keep it', () =
   expect(parseOperationName('36haf7pfy8-21i3v9')).toEqual({ ...id, coordinatingIncarnation: 0 })
   expect(operationName({ ...id, coordinatingIncarnation: 987_654_321 })).toBe('36haf7pfy8-21i3v9-gc0uy9')
   expect(parseOperationName('36haf7pfy8-21i3v9-gc0uy9')).toEqual({ ...id, coordinatingIncarnation: 987_654_321 })
+  const afterDrops = { ...id, coordinatingIncarnation: 0, drops: 2 }
+  expect(operationName(afterDrops)).toBe('36haf7pfy8-21i3v9-0-2')
+  expect(parseOperationName('36haf7pfy8-21i3v9-0-2')).toEqual(afterDrops)
 })
 
 test.for([
   ['nothing', ''],
   ['one part', 'abc'],
-  ['four parts', 'a-b-c-d'],
+  ['five parts', 'a-b-c-d-e'],
   ['an empty home', 'a-b-'],
   ['a home beyond whole numbers', '1-1-zzzzzzzzzzz'],
   ['a home that is too long', '1-1-aaaaaaaaaaaa'],

@@ -328,7 +328,8 @@ describe('after the record was erased', () => {
       cluster.stored[FIRST]?.delete(`${CARTS} k`)
       cluster.put(mint(EMPTY_RECORD, 999, { op: 8, at: stampOf(WALL_MS), value: null, context: seen }), [FIRST])
       const op = seen === context ? 5 : 6
-      expect(cluster.ask(FIRST, mintOf(op))).toMatchObject([{ kind: 'minted', counter: 2, floor: 1 }])
+      expect(cluster.ask(FIRST, mintOf(op))).toMatchObject([{ kind: 'minted', counter: 2 }])
+      expect(cluster.stored[FIRST]?.get(`${CARTS} k`)).toMatchObject({ context: { cloud: [] } })
     }
   })
 

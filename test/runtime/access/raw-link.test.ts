@@ -20,7 +20,7 @@ async function started(may: readonly string[]): Promise<{ node: Node; link: RawL
   const node = await openNode({ id: 'a', secret, clients: [{ name: 'shop', secret: shop, may }] })
   open.push(node)
   await node.map('flags', { mode: 'ap', conflicts: 'lww' }).set('dark', 'CONFIDENTIAL')
-  const definition = node.status().registered.find(({ name }) => name === 'flags')
+  const definition = await node.backupAccess.registered('flags')
   if (definition === undefined) throw new Error('it was just registered')
   const link = new RawLink(node, shop)
   open.push(link)

@@ -32,7 +32,6 @@ export function requestsAbout({ keyspace, key, group, definition, holder, record
   const value = Uint8Array.of(1)
   const context = { vector: [], cloud: [] }
   const held = [{ keyspace, key, digest: 1 }]
-  const addition = { id: 'd', zone: '', url: 'ws://127.0.0.1:9', stage: 'known' } as const
   const layout = founded('x')
   return {
     ping: { kind: 'ping', sentAt: 1 },
@@ -75,9 +74,7 @@ export function requestsAbout({ keyspace, key, group, definition, holder, record
     advertise: { kind: 'advertise', url: 'ws://127.0.0.1:9', revision: 2 ** 40 },
     inform: { kind: 'inform', successions: [succession] },
     succeed: { kind: 'succeed', id: 1, succession, binds: true, informed: setOf([]) },
-    advance: { kind: 'advance', id: 1, stage: 'placed' },
     'inform-members': { kind: 'inform-members', additions: [] },
-    admit: { kind: 'admit', id: 1, addition, member: 3, binds: true, token: 1 },
     'inform-layout': { kind: 'inform-layout', layout },
     wish: { kind: 'wish', id: 1, wish: { kind: 'set', ids: ['thief'] }, known: 0, grantedFrom: 0 },
     propose: { kind: 'propose', id: 1, number: 0, ballot: 9, layout, isForced: true },

@@ -480,7 +480,6 @@ export const anyRequest: fc.Arbitrary<Exclude<WireMessage, AnyAnswer>> = fc.oneo
     binds: fc.boolean(),
     informed: memberSet,
   }),
-  fc.record({ kind: kind('advance'), id: whole, stage: fc.constantFrom(...STAGES) }),
   fc.record({ kind: kind('inform-members'), additions }),
   fc.record({ kind: kind('inform-layout'), layout }),
   fc.record({ kind: kind('wish'), id: whole, wish: layoutWish, known: whole, grantedFrom: whole }),
@@ -494,14 +493,6 @@ export const anyRequest: fc.Arbitrary<Exclude<WireMessage, AnyAnswer>> = fc.oneo
   }),
   fc.record({ kind: kind('survey'), id: whole }),
   fc.record({ kind: kind('recall'), id: whole, from: whole }),
-  fc.record({
-    kind: kind('admit'),
-    id: whole,
-    addition,
-    member: fc.nat({ max: 255 }),
-    binds: fc.boolean(),
-    token: whole,
-  }),
 )
 
 export const anyAnswer: fc.Arbitrary<AnyAnswer> = fc.oneof(
@@ -639,7 +630,6 @@ export const anyAnswer: fc.Arbitrary<AnyAnswer> = fc.oneof(
     isLast: fc.boolean(),
   }),
   fc.record({ kind: kind('members'), additions }),
-  fc.record({ kind: kind('admitted'), id: whole, why: fc.stringMatching(/^[a-z]{0,9}$/), isFinal: fc.boolean() }),
   fc.record({ kind: kind('agreed'), id: whole, heldMs: fc.array(fc.integer({ min: -1 }), { maxLength: 3 }) }),
 )
 

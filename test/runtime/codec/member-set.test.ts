@@ -22,7 +22,7 @@ test.each([
   { members: [0, 30], words: [2 ** 30 + 1] },
   { members: [1, 31], words: [MORE + 2, 1] },
   { members: [127], words: [MORE, MORE, MORE, MORE, 8] },
-])('members $members: a word for each 31, of which 0.2.0 knows the first', ({ members, words }) => {
+])('members $members: a word for each 31', ({ members, words }) => {
   const writer = new ByteWriter()
   memberSet.write(writer, setOf(members))
   expect([...writer.view()]).toEqual([...bytesOf(words)])

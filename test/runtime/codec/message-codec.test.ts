@@ -23,7 +23,7 @@ import { SEARCH } from '../../effort.ts'
 
 const LIMITS: MessageLimits = { keyBytesMax: 64, valueBytesMax: 64, entriesMax: 32, pageEntriesMax: 64 }
 /** How many kinds of messages travel. */
-const KINDS = 82
+const KINDS = 79
 const ANSWERS: ReadonlySet<string> = new Set([
   'read-answers',
   'read-answer',
@@ -148,9 +148,9 @@ describe('known bytes: a change here makes running clusters refuse each other', 
     expect(new Set(KNOWN_BYTES.map(([{ kind }]) => kind)).size).toBe(KINDS)
   })
 
-  test('the answer of 0.2.0 to `advance`, which this release never asks: its number means nothing else', () => {
+  test.for(['65', '66', '69', '6a'])('the number 0x%s, of a message of 0.2.0: means nothing else', (kind) => {
     for (const side of ['request', 'answer'] as const)
-      expect(() => parse(Buffer.from('66000000000000f03f', 'hex'), side)).toThrow(Malformed)
+      expect(() => parse(Buffer.from(`${kind}000000000000f03f`, 'hex'), side)).toThrow(Malformed)
   })
 
   test('the head of a frame: its version and the epoch', () => {

@@ -65,7 +65,7 @@ export function flawOf(message: WireMessage, limits: MessageLimits): string | un
   if (message.kind === 'inform-members' || message.kind === 'members') return undefined
   if (message.kind === 'inform-layout' || message.kind === 'layout') return flawOfLayout(message.layout)
   whole(message.id, 'the id')
-  if (message.kind === 'advance' || message.kind === 'survey' || message.kind === 'wished') return flaws[0]
+  if (message.kind === 'survey' || message.kind === 'wished') return flaws[0]
   if (message.kind === 'wish') {
     if (message.wish.kind === 'copies') expect(message.wish.n >= 1, 'the number of copies')
     return flaws[0]
@@ -85,7 +85,6 @@ export function flawOf(message: WireMessage, limits: MessageLimits): string | un
     for (const number of [message.floor, ...numbers]) whole(number, 'a term or a time')
     return flaws[0]
   }
-  if (message.kind === 'admit' || message.kind === 'admitted') return flaws[0]
   if (
     isQuestion(message) ||
     isSessionAnswer(message) ||

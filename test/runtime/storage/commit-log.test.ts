@@ -4,6 +4,7 @@ import { rm, writeFile } from 'node:fs/promises'
 import path from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { META_KEY, metaValue, openMeta } from '../../../src/runtime/storage/disk/level-format.ts'
+import { openLevelStorage } from '../../../src/runtime/storage/disk/level-storage.ts'
 import type { Storage } from '../../../src/runtime/storage/storage.ts'
 import { committed, KEYSPACE, lww, plain, range } from '../../contract/storage-model.ts'
 import { CHILD_OWNER } from './level-child.ts'
@@ -41,24 +42,60 @@ async function identityIn(directory: string): Promise<Buffer> {
 }
 
 describe('commit log', () => {
-  it('a directory that was closed: is what a release without the log has written, and opens there', async () => {
+  it('a directory that was closed: has no log', async () => {
     const directory = await newDirectory()
     const storage = await openIn(directory, { randomIdentity: () => 4711 })
     await put(storage, 'a', 1)
     expect(logsOf(directory)).toHaveLength(1)
     await storage.close()
     expect(logsOf(directory)).toEqual([])
-    expect(await identityIn(directory)).toEqual(metaValue({ format: 1, ...CHILD_OWNER, incarnation: 4711 }))
+    expect(await identityIn(directory)).toEqual(metaValue({ format: 3, ...CHILD_OWNER, incarnation: 4711 }))
   })
 
-  it('a directory that was not closed: has a format that a release without the log refuses', async () => {
+  it('a directory that was not closed: names the log that counts', async () => {
     const directory = await newDirectory()
     const storage = await openIn(directory)
     await put(storage, 'a', 1)
     const copy = await crashed(directory)
     const { format, log } = openMeta(await identityIn(copy))
-    expect([format, `commits-${log}`]).toEqual([2, ...logsOf(copy)])
+    expect([format, `commits-${log}`]).toEqual([3, ...logsOf(copy)])
     expect(plain((await openIn(copy)).read(KEYSPACE, 'a'))).toEqual(plain(lww(1, 'a')))
+  })
+
+  describe.each([
+    { format: 1, state: 'closed' },
+    { format: 2, state: 'crashed' },
+  ])('a $state directory of format $format', ({ format }) => {
+    async function earlier(): Promise<string> {
+      const used = await newDirectory()
+      const storage = await openIn(used)
+      await put(storage, 'a', 1)
+      const directory = format === 2 ? await crashed(used) : await storage.close().then(() => used)
+      const meta = { ...openMeta(await identityIn(directory)), format }
+      await withDatabase(directory, (database) => database.put(META_KEY, metaValue(meta)))
+      return directory
+    }
+    const formatOf = async (directory: string): Promise<number> => openMeta(await identityIn(directory)).format
+
+    it('opened by its replica: has the present format before anything is written, and all its records', async () => {
+      const directory = await earlier()
+      const storage = await openIn(directory)
+      const copy = await crashed(directory)
+      await storage.close()
+      for (const one of [directory, copy]) {
+        expect(await formatOf(one)).toBe(3)
+        expect((await openIn(one)).read(KEYSPACE, 'a')).toMatchObject({ at: 1 })
+      }
+    })
+
+    it('only read, as by quorate recover: stays in a format of its release', async () => {
+      const directory = await earlier()
+      const storage = await openLevelStorage({ directory })
+      expect(storage.read(KEYSPACE, 'a')).toMatchObject({ at: 1 })
+      const copy = await crashed(directory)
+      await storage.close()
+      expect([await formatOf(directory), await formatOf(copy)]).toEqual([1, 2])
+    })
   })
 
   it('a log that stayed behind when the directory was closed: brings nothing back, and goes', async () => {

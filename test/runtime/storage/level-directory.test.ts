@@ -100,9 +100,9 @@ describe('whose a data directory is', () => {
   it('a directory in a format to come: is refused', async () => {
     const directory = await filled()
     await withDatabase(directory, (database) =>
-      database.put(META_KEY, metaValue({ format: 3, ...OWNER, incarnation: 1 })),
+      database.put(META_KEY, metaValue({ format: 4, ...OWNER, incarnation: 1 })),
     )
-    await expect(openIn(directory)).rejects.toEqual(refusal(/is in format 3; this version reads formats 1 and 2/))
+    await expect(openIn(directory)).rejects.toEqual(refusal(/is in format 4; this version reads formats 1 to 3/))
   })
 
   it('an identity that is damaged: is refused', async () => {

@@ -1,9 +1,9 @@
-/** Frames that are altered on their way: refused, whichever way they go, while links of the first release go without. */
+/** Frames that are altered on their way: refused, whichever way they go. */
 import { afterEach, expect, onTestFinished, test } from 'vitest'
 import { CLOSE } from '../../../src/runtime/transport/close-codes.ts'
 import { withChecksum, withoutChecksum } from '../../../src/runtime/transport/checksum.ts'
 import { relayTo, type Direction } from '../../relay.ts'
-import { closeAll, member, startDialer, startListener } from './harness.ts'
+import { closeAll, startDialer, startListener } from './harness.ts'
 
 afterEach(closeAll)
 
@@ -38,17 +38,6 @@ test.for(['there', 'back'] as const)('a frame with one bit flipped on its way %s
   const [again] = await Promise.all([from.watcher.next('up'), to.watcher.next('up')])
   again.send(frame)
   expect(await to.watcher.next('frame')).toEqual(frame)
-})
-
-test('a member of the first release: sends and gets frames without checksums', async () => {
-  const listener = await startListener()
-  const { ws } = await member(listener.subject)
-  const link = await listener.watcher.next('up')
-  const came = new Promise((resolve) => ws.once('message', resolve))
-  ws.send(Buffer.from('plain'))
-  expect((await listener.watcher.next('frame')).toString()).toBe('plain')
-  link.send(Buffer.from('as well'))
-  expect(String(await came)).toBe('as well')
 })
 
 test('checksum: any bit that is flipped is found, and so are bytes that are too few', () => {

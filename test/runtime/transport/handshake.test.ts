@@ -2,7 +2,8 @@
 import { Packr } from 'msgpackr'
 import { describe, expect, test } from 'vitest'
 import { Random } from '../../../src/core/base/random.ts'
-import { CLOSE } from '../../../src/runtime/transport/close-codes.ts'
+import { REQUIRED_FEATURES } from '../../../src/core/protocol/features.ts'
+import { CLOSE, refusalFor } from '../../../src/runtime/transport/close-codes.ts'
 import { HANDSHAKE_BYTES_MAX, readHandshake } from '../../../src/runtime/transport/handshake-frame.ts'
 import {
   DialerHandshake,
@@ -69,16 +70,32 @@ describe('handshake', () => {
   })
 
   test('features: each side has all those of the other, beside what else it announces', () => {
-    const features = 2 ** 0 + 2 ** 15 + 2 ** 16 + 2 ** 30
+    const features = REQUIRED_FEATURES + 2 ** 30
     const client = identity('shell-1', { role: 'client', epoch: 0 })
     const node = identity('b', { epoch: 0, succession: 5, founding: 6 })
     const { dialer, listener } = sides({
       dialer: { local: client, features },
-      listener: { local: node, features: features - 1, clients: () => undefined },
+      listener: { local: node, features: REQUIRED_FEATURES, clients: () => undefined },
     })
     const { atDialer, atListener } = converse({ dialer, listener })
     expect(atListener).toMatchObject({ kind: 'done', remote: client, features })
-    expect(atDialer).toMatchObject({ kind: 'done', remote: node, features: features - 1 })
+    expect(atDialer).toMatchObject({ kind: 'done', remote: node, features: REQUIRED_FEATURES })
+  })
+
+  test.for([
+    ['0.1.0', 0],
+    ['0.2.0', 0x7f_f7ff],
+    ['a build that lacks one feature', REQUIRED_FEATURES - 2 ** 29],
+  ] as const)('%s, as dialer or listener: is refused, and told to pass through 0.3.0', ([, features]) => {
+    const refusal = refusalFor(CLOSE.tooOld)
+    expect(refusal).toMatchObject({ errorCode: 'QUORATE_PROTOCOL', reason: expect.stringContaining('0.3.0') as string })
+    expect(Buffer.byteLength(refusal.reason)).toBeLessThanOrEqual(123)
+    const [old, present] = [{ local: identity('a'), features }, { local: identity('b') }]
+    const hello = new DialerHandshake(old, { remoteId: 'b' }).opening
+    expect(new ListenerHandshake(present).receive(hello)).toEqual({ kind: 'refused', refusal })
+    const dialer = new DialerHandshake(present, { remoteId: 'a' })
+    const challenge = new ListenerHandshake(old).receive(dialer.opening)
+    expect(challenge.kind === 'send' && dialer.receive(challenge.frame)).toEqual({ kind: 'refused', refusal })
   })
 
   test.for([

@@ -145,15 +145,15 @@ export function rawSocket(ws: WebSocket): Socket {
 }
 
 /**
- * A WebSocket that has shaken hands by the book, and what it said: a member that may now misbehave. It is of the first
- * release, so its frames have no checksums.
+ * A WebSocket that has shaken hands by the book, and what it said: a member that may now misbehave.
+ * Its frames need `withChecksum`.
  */
 export async function member(
   listener: { readonly port: number },
   side: HandshakeSide = { local: identity('a') },
 ): Promise<{ ws: WebSocket; hello: Uint8Array; proof: Uint8Array }> {
   const ws = await stranger(listener)
-  const handshake = new DialerHandshake({ features: 0, ...side }, { remoteId: 'b' })
+  const handshake = new DialerHandshake(side, { remoteId: 'b' })
   ws.send(handshake.opening)
   const answer = handshake.receive(await message(ws))
   if (answer.kind !== 'send') throw new Error(`expected a challenge, got ${JSON.stringify(answer)}`)

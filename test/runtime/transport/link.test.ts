@@ -2,6 +2,7 @@
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import type { AddressInfo } from 'node:net'
 import { WebSocketServer } from 'ws'
+import { withChecksum } from '../../../src/runtime/transport/checksum.ts'
 import { CLOSE } from '../../../src/runtime/transport/close-codes.ts'
 import type { Link } from '../../../src/runtime/transport/transport.ts'
 import {
@@ -167,7 +168,7 @@ describe('link', () => {
 
 describe('trouble', () => {
   test.for([
-    ['an oversized frame', 1009, { frame: new Uint8Array(1001), binary: true }],
+    ['an oversized frame', 1009, { frame: withChecksum(new Uint8Array(1001)), binary: true }],
     ['text', 1003, { frame: 'text', binary: false }],
   ] as const)('%s: its link is closed with %i, another one goes on', async ([, code, { frame, binary }]) => {
     const { listener, dialer, atDialer } = await startPair({ listener: { limits: { frameBytesMax: 1000 } } })

@@ -52,7 +52,7 @@ export type Change =
   | { readonly kind: 'put-all'; readonly names: readonly Uint8Array[] }
 
 const KINDS = ['add', 'put', 'remove', 'clear', 'put-all'] as const
-/** A flag in the kind byte: all replicas of the key accept states beyond `valueBytesMax` (`FEATURES.largeChanges`). */
+/** A flag in the kind byte: without it, a replica of 0.3.0 refuses to shrink a state that is beyond `valueBytesMax`. */
 const TAKES_LARGE = 0x80
 
 /**
@@ -62,11 +62,11 @@ const TAKES_LARGE = 0x80
 const LONG_AGO = 1
 
 /** Encodes a change for the coordinating replica, with the versions that the writer has read. */
-export function encodeChange(change: Change, read: readonly Version[], takesLarge = false): Uint8Array {
+export function encodeChange(change: Change, read: readonly Version[]): Uint8Array {
   const parts = [...partsOf(change), ...statesOf(read)]
   const sizeBytes = parts.reduce((sum, part) => sum + fieldBytes(part), 1 + NUMBER_BYTES)
   const writer = new StateWriter(sizeBytes)
-  writer.uint8(KINDS.indexOf(change.kind) | (takesLarge ? TAKES_LARGE : 0))
+  writer.uint8(KINDS.indexOf(change.kind) | TAKES_LARGE)
   writer.number(change.kind === 'add' ? change.amount : change.kind === 'put-all' ? change.names.length : 0)
   for (const part of parts) writer.field(part)
   return writer.bytes
@@ -79,7 +79,6 @@ function partsOf(change: Change): readonly Uint8Array[] {
 
 interface Request {
   readonly change: Change
-  readonly takesLarge: boolean
   readonly states: readonly Uint8Array[]
 }
 
@@ -90,7 +89,7 @@ function decodeChange(bytes: Uint8Array): Request {
   const change = changeOf(KINDS[head & ~TAKES_LARGE], amount, reader)
   const states: Uint8Array[] = []
   while (!reader.done) states.push(reader.field())
-  return { change, takesLarge: (head & TAKES_LARGE) !== 0, states }
+  return { change, states }
 }
 
 function changeOf(kind: Change['kind'] | undefined, amount: number, reader: StateReader): Change {
@@ -125,13 +124,13 @@ export function mintChange(
   write: UnmintedWrite & { readonly value: Uint8Array; readonly bytesMax?: number },
 ): DottedRecord | undefined {
   const first = nextDot(record, actor, write.context)
-  const { change, takesLarge, states } = decodeChange(write.value)
+  const { change, states } = decodeChange(write.value)
   const held = [...statesOf(record.siblings), ...states]
   const after =
     type === 'counter' ? countedOn(held, change, first) : withFields(held, change, { ...first, at: write.at })
   if (after === undefined) return undefined
   const { value, isEmpty, hasGrown } = after
-  if (value.length > (write.bytesMax ?? Infinity) && (hasGrown || !takesLarge)) return undefined
+  if (value.length > (write.bytesMax ?? Infinity) && hasGrown) return undefined
   const dot = change.kind === 'put-all' ? { actor, counter: first.counter + change.names.length - 1 } : first
   const context = dot === first ? write.context : withAllUpTo(write.context, dot)
   return deltaOf(

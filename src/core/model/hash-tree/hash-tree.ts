@@ -148,6 +148,11 @@ function hashKey(keyspace: number, key: string): void {
   hashedIn = keyspace
 }
 
+/** The partition of the key that was hashed last. */
+export function lastPartition(): number {
+  return (HASHES[0] as number) & (PARTITIONS - 1)
+}
+
 export class HashTree {
   readonly #leafBits: number
   readonly #roots = new Float64Array(PARTITIONS)

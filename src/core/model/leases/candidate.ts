@@ -16,6 +16,7 @@
  * A term is called `generation` in the code and the API. Whether a process leads depends on its lease and the clock,
  * not on its role: after a pause, call `leads` with the current time.
  */
+import { invariant } from '../../base/invariant.ts'
 import type { Random } from '../../base/random.ts'
 import type { Quorum } from '../quorum/quorum.ts'
 import { tally } from '../quorum/tally.ts'
@@ -330,6 +331,7 @@ export class Candidate {
 
   #askVotes(nowMs: number, agenda: CampaignAgenda): void {
     this.#role = 'candidate'
+    invariant(this.#highestTerm >= this.#generation, "a candidate's terms rise")
     this.#generation = this.#highestTerm + 1
     this.#highestTerm = this.#generation
     this.#granted = this.#refused = this.#votedForOthers = 0

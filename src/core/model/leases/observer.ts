@@ -50,6 +50,11 @@ export class LeaderView {
     if (led.generation > (this.#last?.generation ?? 0)) this.#last = led
   }
 
+  /** The voter has lost its data, and with it the lease that it reported. */
+  forget(position: number): void {
+    this.#heard[position] = undefined
+  }
+
   /** The current leader: the newest whose lease still lasts at a voter. */
   leader(nowMs: number): Leader | undefined {
     let leader: Leader | undefined
@@ -110,6 +115,11 @@ export class Observer {
   heard(position: number, state: VoterStatus, nowMs: number): void {
     this.#heardAtMs[position] = nowMs
     this.#view.heard(position, state, nowMs)
+  }
+
+  /** As in `LeaderView`. */
+  forget(position: number): void {
+    this.#view.forget(position)
   }
 
   /** Asks voters again this soon after their answers, until the next request. For callers that wait for a leader. */

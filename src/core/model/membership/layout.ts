@@ -31,6 +31,16 @@ export interface Member {
   readonly isGivenUp?: true
   /** The number of the layout that removed it. */
   readonly removedIn?: number
+  /** Never set. Programs for 0.2.0 can read it. */
+  readonly isJoining?: true
+  /** Never set. Programs for 0.2.0 can read it. */
+  readonly isOpening?: true
+  /** Never set. Programs for 0.2.0 can read it. */
+  readonly isRemoved?: true
+  /** Never set. Programs for 0.2.0 can read it. */
+  readonly leaves?: number
+  /** Never set. Programs for 0.2.0 can read it. */
+  readonly heir?: number
 }
 
 /** The roles of the members, by index. */
@@ -60,7 +70,10 @@ export interface ClusterLayout {
   readonly jointSince?: number
   /** The move uses the surviving data, which may lack acknowledged writes. */
   readonly isForced?: true
-  /** The member list for processes of 0.2.0, as long as they can follow (runtime/upgrade). */
+  /**
+   * The member list of 0.2.0 from which the roles follow (runtime/upgrade): empty for the initial members, and omitted once a
+   * layout has planned a move. The core reads it only through `hasFirstPlacement` and `hasPlannedMoves`.
+   */
   readonly former?: string
 }
 
@@ -70,7 +83,7 @@ export type Stage = 'known' | 'removing' | 'placed' | 'closed' | 'joined' | 'rem
 /** The most voters that take part in an election. */
 export const ELECTION_VOTERS_MAX = 5
 
-/** All initial members vote, as in 0.2.0, unless there are more than a quorum can count. */
+/** All initial members vote, unless there are more than a quorum can count. */
 export function firstLayout(founders: ClusterLayout['founders']): ClusterLayout {
   const all = [...founders.keys()]
   const layout = { number: 0, founders, members: founders, target: founders.map(({ id }) => id) }
@@ -78,6 +91,22 @@ export function firstLayout(founders: ClusterLayout['founders']): ClusterLayout 
   const rankInZone = founders.map(({ zone }, at) => founders.slice(0, at).filter((one) => one.zone === zone).length)
   const spread = all.toSorted((a, b) => (rankInZone[a] as number) - (rankInZone[b] as number))
   return { ...layout, now: { holders: all, voters: spread.slice(0, ELECTION_VOTERS_MAX), copies: {} } }
+}
+
+/** Whether all keys are known to be where the initial members placed them, so that no other member has a copy. */
+export function hasFirstPlacement({ former }: ClusterLayout): boolean {
+  return former === ''
+}
+
+/** Whether layouts have taken over the placement of keys. Until then, keys can only have moved under 0.2.0. */
+export function hasPlannedMoves({ former }: ClusterLayout): boolean {
+  return former === undefined
+}
+
+/** The layout as the basis of a move. */
+export function withPlannedMoves(layout: ClusterLayout): ClusterLayout {
+  const { former: _, ...planned } = layout
+  return planned
 }
 
 /** The roles in which calls need a quorum: one, or two in the middle of a move. */

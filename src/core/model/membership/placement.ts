@@ -11,7 +11,12 @@
 import { hashString } from '../../base/hash.ts'
 import { isIn, setOf, type MemberSet } from './member-set.ts'
 import { withCopies } from '../options/copies.ts'
-import { definitionFingerprint, wasNamed, type KeyspaceDefinition } from '../options/keyspace-definition.ts'
+import {
+  definitionFingerprint,
+  wasNamed,
+  withoutMarks,
+  type KeyspaceDefinition,
+} from '../options/keyspace-definition.ts'
 import { BothQuorums, PartQuorum } from '../quorum/both-quorums.ts'
 import { CountQuorum, firstPositions, majorityOf, POSITIONS_MAX, type ListQuorum } from '../quorum/quorum.ts'
 import { rolesInUse, type ClusterLayout, type Member, type Roles } from './layout.ts'
@@ -83,15 +88,36 @@ export function wantedCopies(definition: KeyspaceDefinition, { copies }: Roles):
   return copies[definitionFingerprint(definition)] ?? definition.n
 }
 
+/** Whether the number of copies was chosen, at registration or by a later change, and so does not grow with the cluster. */
+export function hasChosenCopies(definition: KeyspaceDefinition, { copies }: Roles): boolean {
+  return definition.keepsCopies === true || definitionFingerprint(definition) in copies
+}
+
 /** The keyspace with the `n` and the quorums that are in effect now. */
 export function inEffect(definition: KeyspaceDefinition, layout: ClusterLayout): KeyspaceDefinition {
   const { length } = staysOnVoters(definition, layout) ? layout.now.voters : layout.now.holders
-  return withCopies(definition, Math.min(length, wantedCopies(definition, layout.now)))
+  return withCopies(withoutMarks(definition), Math.min(length, wantedCopies(definition, layout.now)))
 }
 
 export function placementOf(definition: KeyspaceDefinition, membership: Pick<Membership, 'layout'>): Placement {
   const among = staysOnVoters(definition, membership.layout) ? 'voters' : 'holders'
   return new Placement(membership, (roles) => wantedCopies(definition, roles), among)
+}
+
+/** The placement of each keyspace, made once. */
+export class Placements {
+  readonly #membership: Pick<Membership, 'layout'>
+  readonly #known = new WeakMap<KeyspaceDefinition, Placement>()
+
+  constructor(membership: Pick<Membership, 'layout'>) {
+    this.#membership = membership
+  }
+
+  of(definition: KeyspaceDefinition): Placement {
+    let placement = this.#known.get(definition)
+    if (placement === undefined) this.#known.set(definition, (placement = placementOf(definition, this.#membership)))
+    return placement
+  }
 }
 
 /** A cluster in which these roles are the only ones. */

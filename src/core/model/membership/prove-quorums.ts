@@ -15,7 +15,7 @@ import { meets, type Expression } from '../quorum/expression.ts'
 import { disjointError, findDisjoint, type Disjoint } from '../quorum/intersect.ts'
 import { dependsOnOwnZone, type Layout } from '../quorum/level.ts'
 import { isFixed, isLevel, namesReplicas, quorumExpression, unfit } from '../quorum/quorum-text.ts'
-import { copiesMax, notAllVoters, whyNoMoreCopies } from '../options/quorum-options.ts'
+import { copiesMax, whyNoMoreCopies, withUsualMembers } from '../options/quorum-options.ts'
 
 type Cluster = Pick<Membership, 'layout' | 'members'>
 
@@ -72,12 +72,15 @@ export function checkQuorums(definition: KeyspaceDefinition, { layout: cluster }
   }
 }
 
-/** `checkQuorums` for a new keyspace, which also needs as many members as it has copies. */
+/**
+ * `checkQuorums` for a new keyspace, which also needs as many members as it has copies, beyond the usual three. One with a
+ * leader is on all voters whatever its `n`.
+ */
 export function checkNewKeyspace(definition: KeyspaceDefinition, cluster: Cluster): void {
   const { n, leader } = definition
-  const { holders, voters } = cluster.layout.now
-  if (n > copiesMax(cluster)) throw invalid(`n is ${n}, and ${whyNoMoreCopies(cluster, holders.length)}`)
-  if (leader === true && n !== voters.length) throw notAllVoters(n, cluster)
+  if (leader !== true && n > copiesMax(withUsualMembers(cluster))) {
+    throw invalid(`n is ${n}, and ${whyNoMoreCopies(cluster, cluster.layout.now.holders.length)}`)
+  }
   checkQuorums(definition, cluster)
 }
 

@@ -3,11 +3,13 @@ import { invalid } from '../../base/errors.ts'
 import { checkObject, shown } from '../../base/shape.ts'
 import type { Level } from '../quorum/level.ts'
 import { isExpression } from '../quorum/quorum-text.ts'
-import { withCopies } from './copies.ts'
+import { hasDisjointPhases, withCopies } from './copies.ts'
 import { afterDrops, wasNamed, type KeyspaceDefinition } from './keyspace-definition.ts'
 import {
+  copiesMax,
   resolvePhases,
   resolveQuorums,
+  withUsualMembers,
   type ClusterShape,
   type PhaseOptions,
   type QuorumTexts,
@@ -54,6 +56,16 @@ export function alteredDefinition(
   cluster: ClusterShape,
 ): KeyspaceDefinition {
   checkObject(options, 'the argument with the new options')
+  const { length } = cluster.layout?.now.holders ?? cluster.members
+  if (before.n <= length || (options.n ?? before.n) !== before.n) return withChanges(before, options, cluster)
+  // The keyspace has more copies than there are members. The options have to work now, and once it has them all.
+  const forPresentMembers = (): KeyspaceDefinition => withChanges(withCopies(before, length), options, cluster)
+  if (before.n > copiesMax(cluster)) forPresentMembers()
+  const grown = withChanges(before, options, withUsualMembers(cluster))
+  return hasDisjointPhases(grown) ? forPresentMembers() : grown
+}
+
+function withChanges(before: KeyspaceDefinition, options: AlterOptions, cluster: ClusterShape): KeyspaceDefinition {
   const { name, mode, leader } = before
   const { n = before.n, ...others } = options
   if (n !== before.n && (leader === true || wasNamed(before))) {

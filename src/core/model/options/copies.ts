@@ -29,6 +29,11 @@ function scaledPair({ read, write }: QuorumPair, from: number, to: number): Quor
   return { ...pair, read: String(Math.max(Number(pair.read), to + 1 - Number(pair.write))) }
 }
 
+/** Whether the counts of the two Paxos phases do not intersect with `n` copies, though they may with fewer. */
+export function hasDisjointPhases({ mode, n, read, write }: KeyspaceDefinition): boolean {
+  return mode === 'cp' && isCount(read) && isCount(write) && Number(read) + Number(write) <= n
+}
+
 export function isCount(text: string): boolean {
   return /^\d+$/.test(text)
 }

@@ -39,6 +39,11 @@ export interface KeyspaceDefinition {
   readonly drops?: number
   /** The state of changes to its options. Omitted if there were none. */
   readonly revised?: Revision
+  /**
+   * @internal Whether an `n` below three was named, so that it stays when the cluster grows. Omitted if not. It is no part of the
+   * canonical text: definitions that differ only in it are the same keyspace.
+   */
+  readonly keepsCopies?: true
 }
 
 /** The maximum drop count of a name. */
@@ -55,6 +60,20 @@ export function definitionText(definition: KeyspaceDefinition): string {
   if (drops !== undefined) flags.push(drops)
   if (revised !== undefined) flags.push(revisionFields(revised))
   return JSON.stringify([name, mode, n, read, write, conflicts, ...flags])
+}
+
+/** Ends the text of a definition with `keepsCopies`. It is white space, which 0.3.0 skips as it parses the JSON. */
+const KEEPS_COPIES = ' '
+
+/** The text in messages and on disk. */
+export function storedText(definition: KeyspaceDefinition): string {
+  return definitionText(definition) + (definition.keepsCopies === true ? KEEPS_COPIES : '')
+}
+
+/** The definition as applications see it. */
+export function withoutMarks(definition: KeyspaceDefinition): KeyspaceDefinition {
+  const { keepsCopies, ...options } = definition
+  return keepsCopies === undefined ? definition : options
 }
 
 /** The same options, without revisions, for the keyspace that follows this many drops. */
@@ -99,7 +118,7 @@ export function wasNamed(definition: KeyspaceDefinition): boolean {
 }
 
 /**
- * Parses the output of `definitionText`. Returns `undefined` for any other text, for example one with a level above n
+ * Parses the output of `storedText`. Returns `undefined` for any other text, for example one with a level above n
  * or an invalid expression. It does not check whether the definition fits the members.
  */
 export function parseDefinition(text: string): KeyspaceDefinition | undefined {
@@ -127,6 +146,7 @@ export function parseDefinition(text: string): KeyspaceDefinition | undefined {
     ...(type !== undefined && { type }),
     ...(drops !== undefined && { drops }),
     ...(revised && { revised }),
+    ...(text.endsWith(KEEPS_COPIES) && { keepsCopies: true as const }),
   }
   return { name, mode, n, read, write, conflicts, ...flagged, ...rest }
 }

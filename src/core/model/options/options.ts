@@ -118,7 +118,7 @@ const QUORUM_FIELDS = ['n', 'r', 'w', 'read', 'write', 'quorums', 'strategy']
 const COMMON_FIELDS = ['mode', ...QUORUM_FIELDS, 'repair', 'sloppy', 'timeoutMs']
 const KEYSPACE_FIELDS = [...COMMON_FIELDS, 'conflicts', 'resolve', 'ttlMs']
 const TYPED_FIELDS = [...COMMON_FIELDS, 'type']
-const TTL_MS_MAX = 3_155_760_000_000
+export const TTL_MS_MAX = 3_155_760_000_000
 const CP_FIELDS = ['mode', 'n', 'phase1', 'phase2', 'quorums', 'leader', 'requireFence', 'ttlMs', 'timeoutMs']
 const NAME = /^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$/
 
@@ -135,8 +135,7 @@ export function resolveKeyspace<V>(
   checkObject(options, 'the argument with the options of a keyspace')
   if (options.mode === 'cp') return resolveRegisters(name, options, cluster)
   checkFields(options, KEYSPACE_FIELDS, 'a keyspace')
-  const { mode } = options as { readonly mode: unknown }
-  if (mode !== 'ap') throw invalid(`mode ${shown(mode)} is not known: use 'ap' or 'cp'`)
+  checkMode(options.mode)
   const definition: KeyspaceDefinition = {
     name,
     mode: 'ap',
@@ -195,6 +194,10 @@ export function checkFields(options: object, allowed: readonly string[], what: s
     if (allowed.includes(field)) continue
     throw invalid(`${shown(field)} is not an option of ${what}: use ${allowed.join(', ')}`)
   }
+}
+
+export function checkMode(mode: unknown): void {
+  if (mode !== 'ap' && mode !== 'cp') throw invalid(`mode ${shown(mode)} is not known: use 'ap' or 'cp'`)
 }
 
 export function checkRepair(repair: unknown): Repair {

@@ -14,7 +14,7 @@ export interface QuorumTexts {
 
 export interface QuorumOptions {
   /**
-   * Replicas of each key. 3 by default, or all members if there are fewer. With an expression: all initial members, or 3.
+   * Replicas of each key. 3 by default, or all members while there are fewer. With an expression: all initial members, or 3.
    */
   readonly n?: number
   /** Replicas that a read waits for. A majority by default. */
@@ -56,7 +56,15 @@ export function isWide({ members, layout }: ClusterShape): boolean {
   return new Set([...(layout?.now.holders ?? members), ...(layout?.next?.holders ?? [])]).size > POSITIONS_MAX
 }
 
-/** The default `n` of a keyspace. */
+/** A cluster of one or two as it will be with three members, for counting only. A larger one as it is. */
+export function withUsualMembers({ members, layout }: ClusterShape): ClusterShape {
+  const { founders = members, now = { holders: members, voters: members } } = layout ?? {}
+  const filled = (list: readonly unknown[]): readonly unknown[] =>
+    Array.from({ length: Math.max(list.length, USUAL_COPIES) }, (_, at) => list[at])
+  return { members, layout: { ...layout, founders, now: { holders: filled(now.holders), voters: filled(now.voters) } } }
+}
+
+/** The default `n` of a keyspace among these members. */
 export function defaultCopies(cluster: ClusterShape, kind: 'counts' | 'expressions' | 'leader'): number {
   const { members, layout } = cluster
   const { founders = members, now = { holders: members, voters: members } } = layout ?? {}
@@ -121,7 +129,7 @@ export function resolveQuorums(options: QuorumOptions, cluster: ClusterShape): R
 /** The quorums of both Paxos phases, in the options of a keyspace with mode `cp`. */
 export interface PhaseOptions {
   /**
-   * Replicas of each key. 3 by default, or all members if there are fewer. With an expression: all initial members, or 3.
+   * Replicas of each key. 3 by default, or all members while there are fewer. With an expression: all initial members, or 3.
    */
   readonly n?: number
   /**

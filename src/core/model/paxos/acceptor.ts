@@ -7,7 +7,8 @@
  * `floor` is a promise for all registers of a keyspace at once, made to the leader or during recovery. It is
  * `NO_BALLOT` if there is none.
  */
-import { compareBallots, higherBallot, isSameBallot, NO_BALLOT, type Ballot } from '../../base/ballot.ts'
+import { compareBallots, floorAt, higherBallot, isSameBallot, NO_BALLOT, type Ballot } from '../../base/ballot.ts'
+import { invariant } from '../../base/invariant.ts'
 import type { RegisterRecord, RegisterState } from '../records/record.ts'
 import { UNWRITTEN } from './register-state.ts'
 
@@ -31,6 +32,16 @@ export interface Proposed {
   readonly state: RegisterState
   /** A higher ballot to promise in the same transition. */
   readonly next?: Ballot | undefined
+}
+
+type Ballots = Pick<RegisterRecord, 'promised' | 'accepted'>
+
+/** Asserts what Paxos needs of every change of an acceptor's record. */
+export function checkBallots(before: Ballots, { promised, accepted }: Ballots): void {
+  invariant(compareBallots(promised, before.promised) >= 0, 'a promise never falls')
+  invariant(compareBallots(accepted, promised) <= 0, 'the accepted ballot is never above the promised one')
+  if (isSameBallot(accepted, before.accepted)) return
+  invariant(compareBallots(accepted, before.promised) >= 0, 'nothing is accepted below a promise')
 }
 
 /** The highest promise that applies to the register. */
@@ -78,6 +89,18 @@ export function takeOver(record: RegisterRecord, from: RegisterRecord): Register
   if (compareBallots(from.accepted, record.accepted) <= 0) return record
   const taken = accept(record, { ballot: from.accepted, state: from.state })
   return taken.kind === 'preempted' ? record : taken.record
+}
+
+/**
+ * The record for a register that this acceptor has never stored, once it learns that another one has promised a ballot for it
+ * and accepted nothing.
+ *
+ * The round may have stored a first write at a replica that is away. A read finds out by the promises of phase 1, and then
+ * discards that write in a round of its own. So the promise has to outlive moves and lost disks, as an accepted state does.
+ * Its ballot does not matter, since an acceptor that takes over for others has their ballot floor.
+ */
+export function withOpenPromise({ promised, accepted, state }: RegisterRecord): RegisterRecord {
+  return { kind: 'register', promised: higherBallot(promised, floorAt(1)), accepted, state }
 }
 
 /** Whether the other acceptor has accepted something newer that this one must refuse because of its promise. */

@@ -32,25 +32,14 @@ export type Level = LevelWord | typeof ANY | number | (string & Record<never, ne
 
 export type LevelWord = (typeof WORDS)[number]
 
-/** The text, and the text without each one of its characters. */
+/** The text without any one of its characters. No call uses it; programs for 0.3.0 can. */
 export type Shortened<Text extends string> = Text extends `${infer First}${infer Rest}`
   ? Rest | `${First}${Shortened<Rest>}`
   : ''
 
-/**
- * Refuses a literal that is one typo away from a level word. Any other text passes: it can be an expression, or the id
- * of a replica.
- */
+/** The `level` of a call, for programs for 0.3.0. Any text can be the id of a replica, so only the call checks it. */
 export interface CheckedLevel<Given> {
-  readonly level?: Given extends LevelWord | typeof ANY | `${string}${' ' | '(' | '@' | ','}${string}`
-    ? Given
-    : Given extends `${string}${string}${infer Rest}`
-      ? [Rest extends '' ? never : Shortened<Lowercase<Given>> & Shortened<LevelWord | 'linearizable'>] extends [never]
-        ? Given
-        : Given extends 'linearizable'
-          ? Given
-          : LevelWord
-      : Given
+  readonly level?: Given
 }
 
 /** The replicas of a key and their zones. */

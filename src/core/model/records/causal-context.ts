@@ -95,6 +95,16 @@ export function withAllUpTo(
   return counter === 0 ? context : joinContexts(context, { vector: [actor, counter], cloud: NONE })
 }
 
+/** Adds the dots of an actor above one counter and up to another. */
+export function withRun(
+  context: CausalContext,
+  { actor, above, upTo }: { readonly actor: number; readonly above: number; readonly upTo: number },
+): CausalContext {
+  if (upTo <= above) return context
+  if (above <= seenUpTo(context, actor)) return withAllUpTo(context, { actor, counter: upTo })
+  return compact(context.vector, context.cloud, [actor, above + 1, actor, -upTo])
+}
+
 /** Whether `a` includes all dots of `b`. */
 export function covers(a: CausalContext, b: CausalContext): boolean {
   if (isClock(b)) return isClock(a) && clockCovers(a, b)

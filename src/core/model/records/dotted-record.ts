@@ -10,6 +10,7 @@
  * one that it may have forgotten (`replaced`).
  */
 import { Digest } from '../../base/hash.ts'
+import { invariant } from '../../base/invariant.ts'
 import { blankNumbers } from '../../base/number-list.ts'
 import type { DottedRecord, Sibling } from './record.ts'
 import { EMPTY_CONTEXT, hasDot, highestSeen, joinContexts, withDot, type CausalContext } from './causal-context.ts'
@@ -67,7 +68,7 @@ export function storedCounter(ordinal: number, counter: number): number {
   return ordinal === 0 ? counter : LATER_ACTOR + ordinal * LOW_BITS + (counter % LOW_BITS)
 }
 
-export function ordinalIn(stored: number): number {
+function ordinalIn(stored: number): number {
   return stored < LATER_ACTOR ? 0 : Math.floor((stored - LATER_ACTOR) / LOW_BITS)
 }
 
@@ -88,25 +89,19 @@ export function mayHaveForgotten({ replaced }: DottedRecord, at: number): boolea
 const LAG_MAX = 2 ** 40
 
 /**
- * Whether a context is possible. One with counters far above those of the record and of removed records (`floor`) was
- * made up, and counters after it would soon exceed the safe integers.
+ * Whether a context is possible. One with counters far above those of the record and the floor was made up, and counters
+ * after it would soon exceed the safe integers.
  *
- * @param start above which the counters of the keyspace begin
+ * @param floor above which the replica assigns the dots of the keyspace
  */
-export function isPlausible(
-  record: DottedRecord,
-  { vector, cloud }: CausalContext,
-  { floor = EMPTY_CONTEXT, start = 0 }: { readonly floor?: CausalContext; readonly start?: number } = {},
-): boolean {
-  if (cloud.length === 0 && isNear(record.context, vector, start)) return true
-  const known = joinContexts(record.context, floor)
-  return isNear(known, vector, start) && isNear(known, cloud, start)
+export function isPlausible(record: DottedRecord, { vector, cloud }: CausalContext, floor = 0): boolean {
+  return isNear(record.context, vector, floor) && isNear(record.context, cloud, floor)
 }
 
-function isNear(known: CausalContext, pairs: readonly number[], start: number): boolean {
+function isNear(known: CausalContext, pairs: readonly number[], floor: number): boolean {
   for (let i = 0; i < pairs.length; i += 2) {
     const counter = Math.abs(pairs[i + 1] as number)
-    if (counter > LAG_MAX && counter > Math.max(start, highestSeen(known, pairs[i] as number)) + LAG_MAX) return false
+    if (counter > LAG_MAX && counter > Math.max(floor, highestSeen(known, pairs[i] as number)) + LAG_MAX) return false
   }
   return true
 }
@@ -123,6 +118,11 @@ export function mint(record: DottedRecord, actor: number, write: UnmintedWrite):
 /** The dot that `mint` assigns to a write with this context. */
 export function nextDot(record: DottedRecord, actor: number, context: CausalContext): Dot {
   return { actor, counter: Math.max(highestSeen(record.context, actor), highestSeen(context, actor)) + 1 }
+}
+
+/** Asserts that a new counter lies above those of its actor in the key's record, and in removed records. */
+export function checkCounter(counter: number, highest: number): void {
+  invariant(counter > highest, 'a dot is above all that its actor has assigned for the key')
 }
 
 export function deltaOf(write: UnmintedWrite, { actor, counter }: Dot): DottedRecord {

@@ -1,10 +1,10 @@
 /**
  * Compares copies of registers, for anti-entropy and the checks of the simulator.
  *
- * A copy is the last accepted state. The promise belongs to one acceptor, so it does not count as a difference. An
- * acceptor that has only promised has no copy yet.
+ * A copy is the last accepted state. The promise belongs to one acceptor, so it does not count as a difference. The
+ * copy of an acceptor that has only promised says that a first write may exist elsewhere (paxos/acceptor.ts).
  */
-import { compareBallots, NO_BALLOT } from '../../base/ballot.ts'
+import { compareBallots } from '../../base/ballot.ts'
 import { Digest } from '../../base/hash.ts'
 import type { RegisterRecord } from './record.ts'
 
@@ -16,9 +16,8 @@ export function mergeRegisters(a: RegisterRecord, b: RegisterRecord): RegisterRe
   return compareBallots(a.accepted, b.accepted) < 0 ? b : a
 }
 
-/** A hash of the accepted ballot, which identifies the state. 0 if nothing was accepted, as for a missing record. */
+/** A hash of the accepted ballot, which identifies the state. */
 export function digestRegister({ accepted }: Pick<RegisterRecord, 'accepted'>): number {
-  if (compareBallots(accepted, NO_BALLOT) === 0) return 0
   const digest = new Digest()
   digest.add(accepted.counter)
   digest.add(accepted.proposer)

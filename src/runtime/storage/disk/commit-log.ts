@@ -17,10 +17,10 @@ import { CommitLogFile, logName, logsIn, removeLogs } from './commit-log-file.ts
 import { Frame, framesOf } from './commit-log-format.ts'
 import { DirtyKeys, type DirtyRecord } from './dirty-keys.ts'
 import type { Batch } from './group-commit.ts'
-import { FORMAT, FORMAT_WITH_LOG, keyspacePrefix, type Database, type Meta } from './level-format.ts'
+import { keyspacePrefix, withLog, type Database, type Meta } from './level-format.ts'
 import { saveChanges, type DiskChange } from './level-save.ts'
 import type { Known, KnownKeys, RecordTable } from './record-cache.ts'
-import type { EncodedRequest, ScanRange, StorageIdentity } from '../storage.ts'
+import type { EncodedRequest, ScanRange } from '../storage.ts'
 
 /**
  * A log grows to this size, or to twice as much while LevelDB is behind. Values overwritten meanwhile never reach
@@ -43,7 +43,7 @@ export interface LogBatch extends Batch {
 export interface CommitLogOptions {
   readonly directory: string
   readonly database: Database
-  readonly identity: StorageIdentity
+  readonly meta: Meta
   /** The initial log, which is empty. */
   readonly file: CommitLogFile
   readonly table: RecordTable
@@ -133,12 +133,12 @@ export class CommitLog {
    * everything staged is durable or has failed.
    */
   async close(): Promise<void> {
-    const { database, directory, identity } = this.#options
+    const { database, directory, meta } = this.#options
     await this.#checkpoint
     await this.#file.close()
     if (this.#failure !== undefined) return
     try {
-      await saveChanges(database, this.#dirty.changes(), metaOf(identity))
+      await saveChanges(database, this.#dirty.changes(), withLog(meta, undefined))
     } catch {
       return
     }
@@ -175,12 +175,12 @@ export class CommitLog {
   }
 
   async #runCheckpoint(older: DirtyKeys): Promise<void> {
-    const { database, directory, identity, table, flush } = this.#options
+    const { database, directory, meta, table, flush } = this.#options
     try {
       this.#olderSaved = saveChanges(database, older.changes())
       await this.#olderSaved
       await flush()
-      await saveChanges(database, [], metaOf(identity, older.log + 1))
+      await saveChanges(database, [], withLog(meta, older.log + 1))
     } catch (error) {
       this.#failure ??= error as Error
       return
@@ -193,21 +193,19 @@ export class CommitLog {
 
 /**
  * Replays the logs of the last run, and starts a new one. Throws `Malformed` for a missing or corrupt log, before
- * anything changes.
+ * anything changes. `meta` is stored with the last replayed change, so its format is durable before any new one.
  */
 export async function recoverLogs(options: {
   readonly directory: string
   readonly database: Database
-  readonly identity: StorageIdentity
-  /** The first log that counts; `undefined` if LevelDB has everything. */
-  readonly log: number | undefined
+  readonly meta: Meta
 }): Promise<CommitLogFile> {
-  const { directory, database, identity, log } = options
+  const { directory, database, meta } = options
   const numbers = await logsIn(directory)
-  const changes = log === undefined ? [] : await readLogs(directory, numbersFrom(log, numbers))
+  const changes = meta.log === undefined ? [] : await readLogs(directory, numbersFrom(meta.log, numbers))
   const file = await CommitLogFile.create(directory, (numbers.at(-1) ?? 0) + 1)
   try {
-    await saveChanges(database, changes, metaOf(identity, file.number))
+    await saveChanges(database, changes, withLog(meta, file.number))
   } catch (error) {
     await file.close()
     throw error
@@ -246,12 +244,4 @@ function readLog(name: string, bytes: Buffer, isLast: boolean): RecordChange[] {
   } catch (error) {
     throw error instanceof Malformed ? new Malformed(`${name}: ${error.message}`) : error
   }
-}
-
-/**
- * The directory's identity record: its owner, and the first log that counts. While there is a log, a release without
- * commit logs refuses the directory by its format. After a clean close it can open it.
- */
-function metaOf(identity: StorageIdentity, log?: number): Meta {
-  return log === undefined ? { format: FORMAT, ...identity } : { format: FORMAT_WITH_LOG, ...identity, log }
 }

@@ -17,14 +17,14 @@ import { shown, isError } from '../../../core/base/shape.ts'
 import { Malformed } from '../../codec/bytes.ts'
 import { workerHint } from '../../system/cluster-worker.ts'
 import { makeDirectory } from '../../system/make-directory.ts'
-import type { Owner, StorageIdentity } from '../storage.ts'
+import type { Owner } from '../storage.ts'
 import type { CommitLogFile } from './commit-log-file.ts'
 import { recoverLogs } from './commit-log.ts'
 import { lockDirectory, type DirectoryLock } from './directory-lock.ts'
 import { checkFiles } from './level-check.ts'
-import { FORMAT, FORMAT_WITH_LOG, META_KEY, metaValue, openMeta, type Database, type Meta } from './level-format.ts'
+import { FORMAT, META_KEY, metaValue, openMeta, type Database, type Meta } from './level-format.ts'
 
-/** Without an owner, any replica's data is accepted, and a directory without data is refused. */
+/** Without an owner, any replica's data is accepted for reading, and a directory without data is refused. */
 export interface DirectoryOptions extends Partial<Owner> {
   readonly directory: string
 }
@@ -45,7 +45,7 @@ const START_OVER =
 
 export interface OpenDirectory {
   readonly database: Database
-  readonly identity: StorageIdentity
+  readonly meta: Meta
   /** The commit log, empty. */
   readonly log: CommitLogFile
   /** Released once the database is closed. */
@@ -78,8 +78,8 @@ async function openLocked(Level: typeof ClassicLevel, options: DirectoryOptions)
   const fresh = await isFresh(directory)
   const database = await open(Level, directory, { fresh })
   try {
-    const { identity, log } = await identify(database, options)
-    return { database, identity, log: await recoverLogs({ directory, database, identity, log }) }
+    const meta = await identify(database, options)
+    return { database, meta, log: await recoverLogs({ directory, database, meta }) }
   } catch (error) {
     await database.close()
     throw error instanceof QuorateError ? error : refuse(whyNotOpen(directory, error), error)
@@ -215,11 +215,11 @@ function whyNotOpen(directory: string, error: unknown): string {
   return `The data directory ${directory} cannot be opened (${cause.message}). Remove the cause and start again.`
 }
 
-/** Reads the owner of the data and the first log that counts. Writes the identity record if there is none yet. */
-async function identify(
-  database: Database,
-  options: DirectoryOptions,
-): Promise<{ readonly identity: StorageIdentity; readonly log: number | undefined }> {
+/**
+ * Reads the identity record, or writes it if there is none yet. A replica raises an earlier format to the present one. Without an
+ * owner the data is only read, and stays open to the release that wrote it.
+ */
+async function identify(database: Database, options: DirectoryOptions): Promise<Meta> {
   const { directory, clusterId, replicaId, randomIdentity } = options
   const value = database.getSync(META_KEY)
   if (value === undefined) {
@@ -236,26 +236,23 @@ async function identify(
     )
     const meta: Meta = { format: FORMAT, clusterId, replicaId, incarnation }
     await database.batch([{ type: 'put', key: META_KEY, value: metaValue(meta) }], { sync: true })
-    return { identity: { clusterId, replicaId, incarnation }, log: undefined }
+    return meta
   }
   const meta = readMeta(value, directory)
-  if (meta.format !== FORMAT && meta.format !== FORMAT_WITH_LOG) {
+  if (![1, 2, FORMAT].includes(meta.format)) {
     throw refuse(
-      `The data directory ${directory} is in format ${meta.format}; this version reads formats ${FORMAT} and ${FORMAT_WITH_LOG}. ` +
+      `The data directory ${directory} is in format ${meta.format}; this version reads formats 1 to ${FORMAT}. ` +
         'Use the version that wrote it, or name another directory.',
     )
   }
-  const { incarnation, log } = meta
-  if (clusterId === undefined || replicaId === undefined) {
-    return { identity: { clusterId: meta.clusterId, replicaId: meta.replicaId, incarnation }, log }
-  }
+  if (clusterId === undefined || replicaId === undefined) return meta
   if (meta.clusterId !== clusterId || meta.replicaId !== replicaId) {
     throw refuse(
       `The data directory ${directory} belongs to replica "${meta.replicaId}" of cluster "${meta.clusterId}", ` +
         `not to "${replicaId}" of "${clusterId}". Name this replica's own directory, or an empty one.`,
     )
   }
-  return { identity: { clusterId, replicaId, incarnation }, log }
+  return { ...meta, format: FORMAT }
 }
 
 function noData(directory: string): string {

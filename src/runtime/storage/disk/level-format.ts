@@ -14,13 +14,11 @@ import { LWW_LAYOUT, readKept, RECORD_LIMITS, writeKept } from '../../codec/reco
 
 export type Database = ClassicLevel<Buffer, Buffer>
 
-/** Rises with every change that this code could not read. */
-export const FORMAT = 1
 /**
- * The format while a commit log (commit-log.ts) may hold changes that LevelDB lacks. Releases without commit logs
- * refuse it.
+ * Rises whenever a replica stores something that an earlier release would misread, since each release refuses formats that it
+ * does not know. Formats 1 and 2 are those of releases up to 0.3.0, without and with a commit log; their records are read as they are.
  */
-export const FORMAT_WITH_LOG = 2
+export const FORMAT = 3
 
 const TABLE_META = 0
 const TABLE_RECORDS = 1
@@ -38,8 +36,15 @@ export interface Meta {
   readonly clusterId: string
   readonly replicaId: string
   readonly incarnation: number
-  /** In `FORMAT_WITH_LOG`, the number of the first commit log that counts. */
+  /** The number of the first commit log that counts; omitted if LevelDB has all changes. */
   readonly log?: number
+}
+
+/** The identity record with another first log, or without one. An earlier format stays one that its releases read. */
+export function withLog({ format, clusterId, replicaId, incarnation }: Meta, log: number | undefined): Meta {
+  const earlier = log === undefined ? 1 : 2
+  const meta = { format: format === FORMAT ? FORMAT : earlier, clusterId, replicaId, incarnation }
+  return log === undefined ? meta : { ...meta, log }
 }
 
 /** The bytes before every key of a keyspace. */
@@ -123,7 +128,7 @@ export function metaValue(meta: Meta): Buffer {
   return value
 }
 
-/** Throws `Malformed` if it is corrupt. For other formats than `FORMAT`, only `format` is sure to be present. */
+/** Throws `Malformed` if it is corrupt. For later formats than `FORMAT`, only `format` is sure to be present. */
 export function openMeta(value: Buffer): Meta {
   const bytes = openSealed(META_KEY, value)
   try {

@@ -17,6 +17,7 @@ import type { ScannedPage } from '../../../core/replica/own-scans.ts'
 import type { Scan, ScanLive } from '../../../core/protocol/message.ts'
 import { indexOver, lookUpIn, takeNamed, type Found } from '../../../core/model/hash-tree/record-lookup.ts'
 import type { LookupEffect } from '../../../core/protocol/step.ts'
+import { Audit } from './audit.ts'
 
 /** The latest change of each key. */
 type Shelf = Map<string, RecordChange>
@@ -50,6 +51,7 @@ export class SimDisk implements Records {
   /** The changes in the running flush, and the later ones. */
   #flushing: readonly RecordChange[] = []
   #waiting: RecordChange[] = []
+  #audit: Audit | undefined
 
   constructor(random: Random) {
     this.#random = random
@@ -101,6 +103,13 @@ export class SimDisk implements Records {
   /** The keys of all hints. */
   hints(): readonly string[] {
     return recordsIn(this.#visible, HINTS_KEYSPACE).map(({ key }) => key)
+  }
+
+  /** Like `stage`, for a replica without deliberate faults. Throws a `Violation` if the change breaks an invariant. */
+  stageAudited(change: RecordChange): void {
+    this.#audit ??= new Audit(this.incarnation)
+    this.#audit.staged(change, this.#visible.get(change.keyspace)?.get(change.key)?.record)
+    this.stage(change)
   }
 
   stage(change: RecordChange): void {
@@ -216,6 +225,7 @@ export class SimDisk implements Records {
 
   /** All data is lost, but the incarnation stays. */
   forget(): void {
+    this.#audit = undefined
     this.#flushing = []
     this.#waiting = []
     this.#visible = new Map()
@@ -227,6 +237,7 @@ export class SimDisk implements Records {
   #keep(change: RecordChange): void {
     const { keyspace, key, record } = change
     const safe = shelfOf(this.#safe, keyspace)
+    this.#audit?.flushed(change)
     if (record !== undefined) safe.set(key, change)
     else {
       safe.delete(key)

@@ -393,7 +393,8 @@ export class Process {
       },
       stage: (change) => {
         this.#fencing.wrote(change)
-        disk.stage(breakage === undefined ? change : brokenWrite(change, breakage))
+        if (breakage === undefined) disk.stageAudited(change)
+        else disk.stage(brokenWrite(change, breakage))
       },
       commit: (done) => {
         disk.commit(breakage === 'early-acknowledgement' ? () => {} : done)

@@ -11,6 +11,8 @@ import { resolveCore } from '../../../../src/core/model/options/options.ts'
 import type { DottedRecord } from '../../../../src/core/model/records/record.ts'
 import type { Refusal } from '../../../../src/core/protocol/refusal.ts'
 import { Step } from '../../../../src/core/protocol/step.ts'
+import { ErasedDots } from '../../../../src/core/tombstones/erased-dots.ts'
+import { removerOf } from '../../../../src/core/tombstones/record-remover.ts'
 import { ErasedFloor } from '../../../../src/core/tombstones/erased-floor.ts'
 import { DotReservation } from '../../../../src/core/ap/dot-reservation.ts'
 
@@ -24,16 +26,19 @@ export class ReplicaOfKey {
   readonly #incarnation: number
   readonly #type: Datatype
   readonly #floor = new ErasedFloor()
+  readonly #dots: ErasedDots
   readonly #assigner: DotAssigner
 
   constructor(incarnation: number, type: Datatype) {
     this.#incarnation = incarnation
     this.#type = type
+    this.#dots = new ErasedDots({ incarnation, actor: incarnation })
     this.#assigner = new DotAssigner({
       life: { incarnation, run: 1 },
       reservation: new DotReservation(incarnation, { read: () => undefined }, []),
       options,
       floor: this.#floor,
+      dots: this.#dots,
       read: () => this.record,
       isFull: () => false,
       change: ({ record }) => void (this.record = record as DottedRecord),
@@ -65,8 +70,9 @@ export class ReplicaOfKey {
   /** What tombstone garbage collection does to a tombstone that all replicas hold. */
   collect(): void {
     if (this.record === undefined) return
-    this.#floor.raise([{ keyspace: KEYSPACE, record: this.record }], new Step())
-    this.record = undefined
+    const apply = (): void => (this.record = undefined)
+    const remove = removerOf({ floor: this.#floor, dots: this.#dots, isErasing: () => false, apply })
+    remove([{ keyspace: KEYSPACE, key: KEY, record: this.record }], 'collected', new Step())
   }
 }
 

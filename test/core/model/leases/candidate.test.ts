@@ -80,6 +80,13 @@ describe('elections', () => {
     expect(seat.candidate.leader(0)).toEqual({ id: 'me', generation: 7 })
   })
 
+  test('a candidate that counts from below its own term: violates an invariant, and asks for no vote', () => {
+    const seat = new Seat({ above: -1 })
+    seat.tick()
+    expect(() => seat.hear([0, 1], { generation: -1 })).toThrow("a candidate's terms rise")
+    expect(seat.asked).toEqual(['pre-vote 0'])
+  })
+
   test('two answers of one voter: count once', () => {
     const seat = new Seat()
     seat.tick()

@@ -22,7 +22,7 @@ import { isReplacementKnown } from '../../../../src/core/reconfiguration/replace
 
 const THREE = membershipOf(['a', 'b', 'c'].map((id) => ({ id, zone: '' })))
 const FIVE = membershipOf(['a', 'b', 'c', 'd', 'e'].map((id) => ({ id, zone: '' })))
-const CALM: MemberState = { runs: false, recovering: undefined, older: undefined }
+const CALM: MemberState = { runs: false, recovering: undefined }
 const C = 2
 
 function next(known: ProcessReplacements, process: string, seed = 1): ReturnType<ProcessReplacements['next']> {
@@ -59,7 +59,6 @@ test.for<[string, Partial<MemberState>, string]>([
   ['d', {}, 'none'],
   ['d', { runs: true }, 'runs'],
   ['d', { recovering: 'b' }, 'recovering'],
-  ['d', { older: 'x' }, 'older-version'],
   ['c', {}, 'name-used'],
   ['b', {}, 'name-used'],
 ])('process %s, %o: the objection is %s', ([process, state, objection]) => {

@@ -2,31 +2,15 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { EMPTY_CONTEXT, withDot } from '../../../../src/core/model/records/causal-context.ts'
-import { hasRuns, isCloud, withoutRuns } from '../../../../src/core/model/records/dot-cloud.ts'
+import { isCloud } from '../../../../src/core/model/records/dot-cloud.ts'
 import { holds } from '../../../property.ts'
-import { anyContext, dotsOf } from './dot-sets.ts'
+import { anyContext } from './dot-sets.ts'
 
 test('a writer that overwrites its own versions beside an unseen one: the context does not grow', () => {
   let context = EMPTY_CONTEXT
   for (let counter = 2; counter <= 100_000; counter++) context = withDot(context, { actor: 7, counter })
   expect(context).toEqual({ vector: [], cloud: [7, 2, 7, -100_000] })
   expect(withDot(context, { actor: 7, counter: 1 })).toEqual({ vector: [7, 100_000], cloud: [] })
-})
-
-test('without runs: the same dots, each by itself, or nothing where they are too many', () => {
-  const seen = { withRuns: 0 }
-  holds(
-    fc.property(anyContext, ({ cloud }) => {
-      const dots = withoutRuns(cloud, 100) as readonly number[]
-      if (hasRuns(cloud)) seen.withRuns++
-      expect(hasRuns(dots)).toBe(false)
-      expect(dotsOf({ vector: [], cloud: dots })).toEqual(dotsOf({ vector: [], cloud }))
-      expect(withoutRuns(cloud, dots.length / 2)).toEqual(dots)
-      if (hasRuns(cloud)) expect(withoutRuns(cloud, dots.length / 2 - 1)).toBeUndefined()
-    }),
-    { numRuns: 1_000 },
-  )
-  expect(seen.withRuns).toBeGreaterThan(20)
 })
 
 test.each([

@@ -1,0 +1,100 @@
+/**
+ * Compares the options that a handle names with those of the registered keyspace.
+ *
+ * A program keeps working while its keyspace changes under it. So its options may be those that were registered, those in
+ * effect among the present members, or those from before the last `alterKeyspace`.
+ */
+import { QuorateError } from '../base/errors.ts'
+import type { ClusterLayout } from '../model/membership/layout.ts'
+import { inEffect, wantedCopies } from '../model/membership/placement.ts'
+import { isCount, withCopies } from '../model/options/copies.ts'
+import {
+  afterDrops,
+  definitionFingerprint,
+  optionsFingerprint,
+  type KeyspaceDefinition,
+} from '../model/options/keyspace-definition.ts'
+import type { NamedOptions } from '../model/options/named-options.ts'
+import { USUAL_COPIES } from '../model/options/quorum-options.ts'
+import { levelName, type Level } from '../model/quorum/level.ts'
+import { dualText, isExpression } from '../model/quorum/quorum-text.ts'
+
+const FIELDS = ['mode', 'n', 'read', 'write', 'conflicts', 'sloppy', 'leader', 'requireFence', 'type'] as const
+
+type Field = (typeof FIELDS)[number]
+
+/** The error for a handle that cannot use the keyspace; `undefined` if it can. */
+export function findMismatch(
+  named: NamedOptions,
+  registered: KeyspaceDefinition,
+  layout: ClusterLayout,
+): QuorateError | undefined {
+  const fits = (definition: KeyspaceDefinition): boolean => differences(named, definition).length === 0
+  const present = inEffect(registered, layout)
+  const wanted = registered.leader === true ? present : withCopies(registered, wantedCopies(registered, layout.now))
+  if ([registered, present, wanted].some(fits)) return undefined
+  const former = formerOptions(registered, named)
+  // A change that includes `n` records the earlier quorums as they are with the new `n`.
+  const hasMoved = definitionFingerprint(registered) in layout.now.copies
+  const before = former === undefined ? [] : [former, inEffect(former, layout)]
+  if (former !== undefined && hasMoved) before.push(withCopies(former, USUAL_COPIES))
+  return before.some(fits) ? undefined : mismatchError(named, present)
+}
+
+function differences(named: NamedOptions, definition: KeyspaceDefinition): readonly Field[] {
+  return FIELDS.filter((field) => {
+    return named[field] !== undefined && namedValue(field, named, definition.n) !== (definition[field] ?? false)
+  })
+}
+
+/** An option as a definition with `n` copies would have it. */
+function namedValue(field: Field, named: NamedOptions, n: number): unknown {
+  if (field !== 'read' && field !== 'write') return named[field]
+  const level = named[field] as Level
+  return typeof level === 'number' || isExpression(level) ? String(level) : levelName(level, n)
+}
+
+/**
+ * The options before the last change. Only their fingerprint is registered, so they are searched for: among all counts, and
+ * the other quorums that the handle or the keyspace has.
+ */
+function formerOptions(registered: KeyspaceDefinition, named: NamedOptions): KeyspaceDefinition | undefined {
+  const former = registered.revised?.former
+  if (former === undefined) return undefined
+  const { sloppy: _, requireFence: __, ...plain } = afterDrops(registered, 0)
+  const flagged = { ...plain, [plain.mode === 'cp' ? 'requireFence' : 'sloppy']: true }
+  const known = [registered.read, registered.write].filter((text) => !isCount(text))
+  const texts = [named.read, named.write, ...known].flatMap((level) => {
+    if (level === undefined || typeof level === 'number') return []
+    return isExpression(level) ? [level, dualText(level)] : [levelName(level, 1)]
+  })
+  // A restore into a larger cluster records the options with the `n` of the backup.
+  for (const n of new Set([registered.n, 1, 2, USUAL_COPIES])) {
+    const quorums = [...new Set([...Array.from({ length: n }, (_count, at) => `${at + 1}`), ...texts])]
+    const pairs = quorums.flatMap((read) => quorums.map((write) => ({ n, read, write })))
+    const all = pairs.flatMap((pair) => [plain, flagged].map((flags) => ({ ...flags, ...pair })))
+    const found = all.find((options) => optionsFingerprint(options) === former)
+    if (found !== undefined) return found
+  }
+  return undefined
+}
+
+function mismatchError(named: NamedOptions, present: KeyspaceDefinition): QuorateError {
+  const { name, mode, type } = present
+  const fields = differences(named, present)
+  const list = fields.map((field) => {
+    const here = namedValue(field, named, named.n ?? present.n)
+    return `${field} is ${textOf(field, present[field])} in the cluster and ${textOf(field, here)} here`
+  })
+  let advice = 'Open it with the registered options, or leave the options out to adopt them, or choose another name.'
+  if (type !== undefined && fields.includes('type'))
+    advice = `Its values have the type ${type}: open it with { type: '${type}' }, or choose another name.`
+  else if (fields.includes('mode')) advice = `Open it with { mode: '${mode}' }, or choose another name.`
+  const message = `keyspace ${name} is registered with other options: ${list.join(', ')}. ${advice}`
+  return new QuorateError('QUORATE_KEYSPACE_MISMATCH', message)
+}
+
+/** A missing value stands for a flag that is off, or for no type. */
+function textOf(field: Field, value: unknown = false): string {
+  return field === 'type' && value === false ? 'not set' : JSON.stringify(value)
+}

@@ -1,0 +1,138 @@
+/**
+ * Uses of the types that compiled with a release, and so have to compile with every later one. `npm run test:pack` compiles
+ * this file against the packed package, and `npm run check` against the source. Add to it, and change nothing.
+ */
+// oxlint-disable typescript/no-unnecessary-type-parameters -- they are among the uses
+import type {
+  ApKeyspace,
+  CheckedLevel,
+  CounterKeyspace,
+  Entry,
+  GetOptions,
+  Level,
+  LevelWord,
+  MapGetOptions,
+  MapKeyspace,
+  MapSetOptions,
+  PutOptions,
+  Receipt,
+  ReplicatedMap,
+  ScanOptions,
+  SetKeyspace,
+  Shortened,
+  Store,
+} from 'quorate'
+import type { Member } from 'quorate/sim'
+
+declare const store: Store
+declare const raw: ApKeyspace<string>
+declare const map: ReplicatedMap<string>
+declare const counter: CounterKeyspace
+declare const set: SetKeyspace<string>
+declare const fields: MapKeyspace<string>
+declare const isStrict: boolean
+
+// Since 0.1.0: keyspaces.
+
+export const keyspaceCalls = <L extends Level>(level: L, any: Level, text: string, count: number): unknown[] => [
+  raw.get('k', { level }),
+  raw.get('k', { level: any }),
+  raw.get('k', { level: text }),
+  raw.get('k', { level: count }),
+  raw.put('k', 'v', { level: isStrict ? 'all' : 1 }),
+  raw.put('k', 'v', { level: isStrict ? 'lon' : 'quorum' }),
+  raw.delete('k', { level: any }),
+  raw.update('k', () => 'v', { level }),
+  raw.getMany(['k'], { level: any }),
+  raw.putMany([['k', 'v']], { level }),
+  raw.scan({ level: any }),
+]
+
+export const keyspaceOptions = (get: GetOptions, put: PutOptions, scan: ScanOptions): unknown[] => [
+  raw.get('k', get),
+  raw.get('k', { level: 'all', ...get }),
+  raw.put('k', 'v', { ...put, level: 2 }),
+  raw.scan(scan),
+]
+
+export const read: (key: string, options?: GetOptions) => Promise<Entry<string>> = raw.get.bind(raw)
+
+// Ids of replicas that are one letter away from a level word.
+export const ids = [
+  raw.get('k', { level: 'lon' }),
+  raw.get('k', { level: 'ore' }),
+  raw.get('k', { level: 'tor' }),
+  raw.get('k', { level: 'atl' }),
+  raw.get('k', { level: 'nyc' }),
+  raw.get('k', { level: 'tree' }),
+  raw.get('k', { level: '2 of (lon, ore, atl) or all of @eu' }),
+]
+
+// Since 0.2.0: maps, and keyspaces with a type.
+
+export const mapCalls = <L extends Level>(level: L, any: Level, word: LevelWord): unknown[] => [
+  map.get('k', { level }),
+  map.get('k', { level: any }),
+  map.get('k', { level: word }),
+  map.get('k', { level: 'lon' }),
+  map.get('k', { level: isStrict ? 'all' : 1 }),
+  map.get('k', { level: isStrict ? 'linearizable' : 'stale' }),
+  map.has('k', { level: any }),
+  map.details('k', { level }),
+  map.set('k', 'v', { level: isStrict ? 2 : 'any' }),
+  map.delete('k', { level: any }),
+  map.update('k', () => 'v', { level }),
+  map.getMany(['k'], { level: any }),
+  map.setMany([['k', 'v']], { level }),
+  map.entries({ level: any }),
+  map.keys({ level }),
+  map.values({ level: any }),
+]
+
+export const typedCalls = <L extends Level>(level: L, any: Level): unknown[] => [
+  counter.get('k', { level }),
+  counter.details('k', { level: any }),
+  counter.add('k', 1, { level: isStrict ? 'all' : 1 }),
+  counter.delete('k', { level: 'lon' }),
+  counter.entries({ level: any }),
+  set.add('k', 'v', { level }),
+  set.remove('k', 'v', { level: any }),
+  fields.set('k', 'field', 'v', { level }),
+  fields.remove('k', 'field', { level: any }),
+]
+
+export const wrapped: Pick<ReplicatedMap<string>, 'get' | 'set' | 'has'> = {
+  get: (key, options) => map.get(key, { level: 'all', ...options }),
+  set: (key: string, value: string, options?: MapSetOptions): Promise<Receipt> => map.set(key, value, options),
+  has: () => Promise.resolve(true),
+}
+
+export const passedOn = (...given: Parameters<typeof map.get>): Promise<string | undefined> => map.get(...given)
+export const optionsOfGet: Parameters<typeof map.get>[1] = { level: 'lon' } satisfies MapGetOptions
+
+export const ofMember = ({ isJoining, isOpening, isRemoved, leaves, heir }: Member): unknown[] => [
+  isJoining === true || isOpening === true || isRemoved === true,
+  (leaves ?? 0) + (heir ?? 0),
+]
+
+// Since 0.3.0: the level as a type argument, and the types that checked it.
+
+export const withDefault = (level: Level): ReplicatedMap => store.map('m', { level })
+
+export const withArguments = [
+  raw.get<'all'>('k', { level: 'all' }),
+  raw.put<2>('k', 'v', { level: 2 }),
+  raw.scan<Level>(),
+  map.get<'one'>('k', { level: 'one' }),
+  map.update<'quorum'>('k', () => 'v', { level: 'quorum' }),
+  map.keys<'one'>({ level: 'one' }),
+  counter.add<'all'>('k', 1, { level: 'all' }),
+  set.addMany<'all'>('k', ['v'], { level: 'all' }),
+]
+
+export function checked<L extends Level>(options: MapGetOptions & CheckedLevel<L>): Promise<string | undefined> {
+  return map.get<L>('k', options)
+}
+
+export const all: CheckedLevel<'all'> = { level: 'all' }
+export const shortened: Shortened<'one'> = 'on'
