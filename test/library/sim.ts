@@ -1,6 +1,6 @@
 /**
- * `npm run sim`: `quorate sim` from the sources, with one more profile. `library` runs the model of the public API, which is
- * not in the package.
+ * `npm run sim`: `quorate sim` from the sources, with two more profiles that are not in the package. `library` runs the model of
+ * the public API, and `platform` deploys fleets (test/platform).
  */
 import { randomInt } from 'node:crypto'
 import { availableParallelism } from 'node:os'
@@ -29,11 +29,30 @@ const library: Command = {
   run: search,
 }
 
+const platform: Command = {
+  ...library,
+  call: 'npm run sim -- --profile platform',
+  summary: 'Draw platforms that deploy, scale and break a fleet in virtual time, and check its laws.',
+  options: {
+    ...library.options,
+    profile: { value: 'NAME', help: 'platform; npm run sim -- --help describes the others' },
+  },
+  notes: 'The command exits with 1 if a law is broken, and prints the shrunk run as a timeline of pods.',
+  examples: ['npm run sim -- --profile platform --runs 100'],
+}
+
 async function search(input: Input, output: Output): Promise<void> {
+  const profile = input.text('profile')
+  const what = profile === 'platform' ? 'platforms' : 'programs'
   const first = input.number('seed', WHOLE) ?? randomInt(1, 2 ** 31)
   const runs = input.number('runs', WHOLE) ?? 1
   const size = Math.min(runs, input.number('workers', WHOLE) ?? availableParallelism())
-  const pool = { module: 'sim-process', beside: import.meta.url, name: 'worker', size }
+  const pool = {
+    module: 'sim-process',
+    beside: new URL(`../${profile}/sim.ts`, import.meta.url).href,
+    name: 'worker',
+    size,
+  }
   const findings: { readonly seed: number; readonly found: string }[] = []
   const startedAtMs = performance.now()
   let ended = 0
@@ -43,11 +62,11 @@ async function search(input: Input, output: Output): Promise<void> {
     const found = (await worker.ask(question).catch((error: Error) => error.message)) as string | undefined
     if (found !== undefined) findings.push({ seed, found })
     if (found !== undefined && !output.json) output.print(undefined, `seed ${seed}: ${found}`)
-    output.progress(`${++ended} of ${runs} programs, ${findings.length} with findings`)
+    output.progress(`${++ended} of ${runs} ${what}, ${findings.length} with findings`)
   })
   const seconds = Math.round((performance.now() - startedAtMs) / 1_000)
-  const summary = `${ended} programs from seed ${first} in ${seconds} s: ${findings.length} with findings`
-  output.print({ profile: 'library', seed: first, runs: ended, seconds, findings }, summary)
+  const summary = `${ended} ${what} from seed ${first} in ${seconds} s: ${findings.length} with findings`
+  output.print({ profile, seed: first, runs: ended, seconds, findings }, summary)
   if (findings.length > 0) process.exitCode = 1
 }
 
@@ -56,6 +75,7 @@ function* seedsFrom(first: number, runs: number): Generator<number> {
 }
 
 if (/ --profile[ =]library( |$)/.test(process.argv.join(' '))) await runScript(library)
+else if (/ --profile[ =]platform( |$)/.test(process.argv.join(' '))) await runScript(platform)
 else {
   if (process.argv[2] !== 'sim') process.argv.splice(2, 0, 'sim')
   await import('../../src/cli/main.ts')

@@ -216,10 +216,12 @@ function replaceSockets(replacements: Replacements): void {
 }
 
 function replaceResolver(replacements: Replacements): void {
-  replacements.route(dns, 'lookup', async (_, host: string, options?: { readonly all?: boolean }) => {
-    if (!isLocalHost(host)) throw systemError('getaddrinfo', 'ENOTFOUND', host)
-    const found = { address: host === 'localhost' ? LOOPBACK : host, family: net.isIP(host) || 4 }
-    return options?.all === true ? [found] : found
+  replacements.route(dns, 'lookup', async ({ owner }, host: string, options?: { readonly all?: boolean }) => {
+    const own = host === 'localhost' ? LOOPBACK : host
+    const addresses = isLocalHost(host) ? [own] : portsOf(owner).resolve(host, owner.hardware.name)
+    if (addresses.length === 0) throw systemError('getaddrinfo', 'ENOTFOUND', host)
+    const found = addresses.map((address) => ({ address, family: net.isIP(address) }))
+    return options?.all === true ? found : found[0]
   })
   replacements.route(dns, 'resolveSrv', (_, name: string) => Promise.reject(systemError('querySrv', 'ENOTFOUND', name)))
 }

@@ -40,6 +40,10 @@ const HTTP_HEAD = /^(GET |HTTP)/
 export class VirtualNetwork {
   /** Whether `traceHash` is kept, which takes time. */
   isTraced = true
+  /** @internal The rate of each direction of a connection. */
+  bytesPerMs = Infinity
+  /** @internal The bytes of all connections so far. */
+  sentBytes = 0
   readonly #scheduler: Scheduler
   readonly #random: Random
   readonly #isMachine: (name: string) => boolean
@@ -103,7 +107,10 @@ export class VirtualNetwork {
   send(pipe: Pipe, bytes: Buffer | undefined, deliver: () => void): void {
     if (this.isTraced) this.#trace.update(`${this.#scheduler.nowUs} ${keyOf(pipe.direction)} `)
     if (this.isTraced && bytes !== undefined) this.#trace.update(withoutNonce(bytes))
-    if (pipe.segments.push({ dueUs: this.#dueUs(pipe), deliver }) === 1) this.#scheduleOldest(pipe, 0)
+    const sendsUs = Math.floor((1_000 * (bytes?.length ?? 0)) / this.bytesPerMs)
+    const dueUs = Math.max(this.#dueUs(pipe), pipe.segments.at(-1)?.dueUs ?? 0) + sendsUs
+    this.sentBytes += bytes?.length ?? 0
+    if (pipe.segments.push({ dueUs, deliver }) === 1) this.#scheduleOldest(pipe, 0)
   }
 
   #dueUs({ direction }: Pipe): number {

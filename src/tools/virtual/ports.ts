@@ -2,7 +2,8 @@
  * The TCP ports of a virtual world: servers that listen, and the handshakes that connect to them.
  *
  * All machines share one range of ports on the loopback address. A program therefore runs with the addresses that it has
- * on a laptop, while the network knows the machines at the two ends of each connection.
+ * on a laptop, while the network knows the machines at the two ends of each connection. A machine can also be given an address
+ * of its own, as a pod has.
  */
 import type { AddressInfo, Server } from 'node:net'
 import { Pipe, type VirtualNetwork } from './network.ts'
@@ -53,10 +54,17 @@ export function portsOf({ hardware }: VirtualProcess): Ports {
 export class Ports {
   /** Called for each attempt to connect to an address at which nothing in this world has ever listened. */
   onUnknown: ((address: string) => void) | undefined
+  /** @internal The addresses of a name, as a machine resolves it. None by default. */
+  resolve: (name: string, machine: string) => readonly string[] = () => []
+  /** @internal Machines whose connections to others are refused, as before a sidecar has started. */
+  readonly refused: Set<string> = new Set()
   readonly #network: VirtualNetwork
-  readonly #byPort = new Map<number, Listening>()
+  /** By `#keyOf`. */
+  readonly #byPort = new Map<string, Listening>()
   /** The machine that had a port last: a refusal travels from there, and meets the cuts on its way. */
-  readonly #machines = new Map<number, string>()
+  readonly #machines = new Map<string, string>()
+  /** By address: the machine that has it for itself; `undefined` once it is given up. */
+  readonly #owners = new Map<string, string | undefined>()
   #nextEphemeral = FIRST_EPHEMERAL
 
   constructor(network: VirtualNetwork, scheduler: Scheduler) {
@@ -64,18 +72,29 @@ export class Ports {
     this.#network = network
   }
 
+  /** @internal Gives a machine a loopback address with ports of its own. Without a machine, nothing answers there any more. */
+  assign(address: string, machine: { readonly name: string } | undefined): void {
+    this.#owners.set(address, machine?.name)
+  }
+
+  #keyOf(host: string, port: number): string {
+    return this.#owners.has(host) ? `${host}:${port}` : `${port}`
+  }
+
   listen(owner: VirtualProcess, server: Server, { host, port: asked }: Endpoint): void {
     const port = Number(asked ?? 0) || this.#ephemeral()
     const at = host === 'localhost' ? LOOPBACK : (host ?? '0.0.0.0')
-    const code = isLocalHost(at) ? this.#byPort.has(port) && 'EADDRINUSE' : 'EADDRNOTAVAIL'
+    const key = this.#keyOf(at, port)
+    const isOwn = this.#owners.has(at) ? this.#owners.get(at) === owner.hardware.name : isLocalHost(at)
+    const code = isOwn ? this.#byPort.has(key) && 'EADDRINUSE' : 'EADDRNOTAVAIL'
     if (owner.isDead) return
     if (code !== false)
       return process.nextTick(() => server.emit('error', systemError('listen', code, `${at}:${port}`)))
-    const release = (): void => void this.#byPort.delete(port)
+    const release = (): void => void this.#byPort.delete(key)
     const address = { address: at, family: at.includes(':') ? 'IPv6' : 'IPv4', port }
     const listening = { server, owner, address, connections: new Set<VirtualSocket>(), release }
-    this.#byPort.set(port, listening)
-    this.#machines.set(port, owner.hardware.name)
+    this.#byPort.set(key, listening)
+    this.#machines.set(key, owner.hardware.name)
     owner.releases.add(release)
     Object.defineProperties(server, {
       listening: { configurable: true, value: true },
@@ -109,16 +128,17 @@ export class Ports {
     const socket = new VirtualSocket({ owner, network, localPort: this.#ephemeral(), allowHalfOpen })
     const port = Number(asked)
     const from = owner.hardware.name
-    const to = this.#byPort.get(port)?.owner.hardware.name ?? this.#machines.get(port) ?? from
+    const name = host ?? LOOPBACK
+    const key = this.#keyOf(name, port)
+    const to = this.#owners.get(name) ?? this.#machines.get(key) ?? from
     const [there, back] = [new Pipe({ from, to }), new Pipe({ from: to, to: from })]
     const answer = (work: () => void): void => network.send(back, undefined, () => owner.dispatch('io', work))
-    const name = host ?? LOOPBACK
-    if (owner.isDead) return socket
-    if (!isLocalHost(name) || !this.#machines.has(port)) this.onUnknown?.(`${name}:${port}`)
+    if (owner.isDead || (this.#owners.has(name) && this.#owners.get(name) === undefined)) return socket
+    if (!isLocalHost(name) || !this.#machines.has(key)) this.onUnknown?.(`${name}:${port}`)
     network.send(there, undefined, () => {
-      const listening = this.#byPort.get(port)
+      const listening = this.#byPort.get(key)
       if (!isLocalHost(name)) return answer(() => socket.destroy(systemError('getaddrinfo', 'ENOTFOUND', name)))
-      if (listening?.owner.hardware.name !== to) {
+      if (listening?.owner.hardware.name !== to || (from !== to && this.refused.has(from))) {
         return answer(() => socket.destroy(systemError('connect', 'ECONNREFUSED', `${LOOPBACK}:${port}`)))
       }
       answer(() => {
@@ -150,7 +170,7 @@ export class Ports {
   #ephemeral(): number {
     do {
       if (++this.#nextEphemeral > LAST_EPHEMERAL) this.#nextEphemeral = FIRST_EPHEMERAL
-    } while (this.#byPort.has(this.#nextEphemeral))
+    } while (this.#byPort.has(`${this.#nextEphemeral}`))
     return this.#nextEphemeral
   }
 }

@@ -1,0 +1,220 @@
+/**
+ * Pods in a virtual world, as a kubelet runs them: each has an address and a disk, is listed in DNS, restarts after a crash, and
+ * is probed. Its program opens a store with the two settings of the README, and closes it at SIGTERM as `open()` does.
+ */
+import path from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { openNode, type FleetOptions, type Node } from '../../src/index.ts'
+import type { Machine, VirtualWorld } from '../../src/tools/virtual/world.ts'
+import type { Setting } from './plan.ts'
+
+export const SECRET = 'the secret of this platform'
+export const ZONES = ['east', 'west', 'north']
+const PORT = 7_101
+const PROBE_MS = 500
+
+/** What the pods of one rollout run. */
+export interface Release {
+  readonly number: number
+  readonly crashes?: boolean
+  readonly options?: Partial<FleetOptions>
+}
+
+export class Pod {
+  node: Node | undefined
+  /** The name of the first pod that wrote to its cluster. */
+  cluster: string | undefined
+  readySinceMs = Infinity
+  /** Resolves once it has gone. Set when it is deleted. */
+  deleted: Promise<void> | undefined
+  isGone = false
+  isPaused = false
+  goneAtMs = Infinity
+  restarts = 0
+  /** Counts its processes, so that the callbacks of an earlier one can be told apart. */
+  run = 0
+  readonly name: string
+  readonly address: string
+  readonly machine: Machine
+  readonly release: Release
+  /** Its ordinal in a StatefulSet, from which its zone follows as well. */
+  readonly slot: number
+  readonly createdAtMs: number
+
+  constructor(about: Pick<Pod, 'name' | 'address' | 'machine' | 'release' | 'slot' | 'createdAtMs'>) {
+    this.name = about.name
+    this.address = about.address
+    this.machine = about.machine
+    this.release = about.release
+    this.slot = about.slot
+    this.createdAtMs = about.createdAtMs
+  }
+}
+
+export class Pods {
+  readonly all: Pod[] = []
+  readonly timeline: string[] = []
+  /** The lines that stores have logged as warnings or errors. */
+  readonly warnings: string[] = []
+  /** Called when a process ends whose store had opened, unless the platform has ended it. */
+  onEnded: (pod: Pod, why: string) => void = () => {}
+  /** The pod that DNS hides from the others, and the others from it. */
+  hidden: Pod | undefined
+  readonly #world: VirtualWorld
+  readonly #setting: Setting
+  readonly #folder: string
+
+  constructor(world: VirtualWorld, setting: Setting, folder: string) {
+    this.#world = world
+    this.#setting = setting
+    this.#folder = folder
+    world.ports.resolve = (name, machine) => (name.startsWith('shop') ? this.#listedFor(machine) : [])
+    setInterval(() => this.#probe(), PROBE_MS)
+  }
+
+  get nowMs(): number {
+    return this.#world.elapsedMs
+  }
+
+  /** The pods that have not been deleted. */
+  get live(): readonly Pod[] {
+    return this.all.filter(({ deleted }) => deleted === undefined)
+  }
+
+  get graceMs(): number {
+    return this.#setting.isLarge === true ? 3_000 : 30_000
+  }
+
+  note(pod: Pod | undefined, what: string): void {
+    this.timeline.push(`${(this.nowMs / 1_000).toFixed(1).padStart(7)} s  ${(pod?.name ?? '').padEnd(7)} ${what}`)
+  }
+
+  dataOf({ machine }: Pod): string {
+    return path.join(this.#folder, machine.name)
+  }
+
+  create(release: Release, slot: number): Pod {
+    const count = this.all.length + 1
+    const name = `pod-${count}`
+    const machine = this.#world.machine(this.#setting.storage === 'volume' ? `volume-${slot}` : name)
+    const address = `127.7.${count >> 8}.${count & 255}`
+    const pod = new Pod({ name, address, machine, release, slot, createdAtMs: this.nowMs })
+    machine.disk.isAudited = false
+    this.#world.ports.assign(address, machine)
+    this.all.push(pod)
+    this.note(
+      pod,
+      `is created, with release ${release.number}${this.#setting.storage === 'volume' ? ` on ${machine.name}` : ''}`,
+    )
+    void this.#start(pod, 200 + 600 * Math.random())
+    return pod
+  }
+
+  /** SIGTERM after the `preStop` delay, and SIGKILL after the grace period. */
+  delete(pod: Pod): Promise<void> {
+    pod.deleted ??= (async (): Promise<void> => {
+      this.note(pod, 'is deleted')
+      await sleep(this.#setting.preStopMs ?? 0)
+      const { node } = pod
+      const othersWithinMs = this.graceMs - Math.min(5_000, this.graceMs / 3)
+      const closed = node && pod.machine.run(() => node.drain({ othersWithinMs }))
+      const how = await Promise.race([closed?.then(() => 'has closed'), sleep(this.graceMs, 'is killed')])
+      this.#end(pod, how ?? 'is stopped before it has opened')
+    })()
+    return pod.deleted
+  }
+
+  /** Its machine fails without a word, and its disk is lost. */
+  lose(pod: Pod): void {
+    this.#world.network.partition([pod.machine.name], this.othersThan([pod]))
+    pod.deleted = Promise.resolve()
+    this.#end(pod, 'is lost')
+  }
+
+  othersThan(pods: readonly Pod[]): readonly string[] {
+    return this.all
+      .map(({ machine }) => machine.name)
+      .filter((name) => pods.every(({ machine }) => machine.name !== name))
+  }
+
+  /** Kills the process, and starts the next one after a backoff. */
+  crash(pod: Pod, why: string): void {
+    this.note(pod, why)
+    this.#kill(pod)
+    // The caller may run on the machine that has just crashed.
+    this.#world.machine().run(() => void this.#start(pod, 1_000 * 2 ** Math.min(3, pod.restarts++)))
+  }
+
+  #end(pod: Pod, how: string): void {
+    this.note(pod, how)
+    this.#kill(pod)
+    pod.isGone = true
+    pod.goneAtMs = this.nowMs
+    this.#world.ports.assign(pod.address, undefined)
+  }
+
+  #kill(pod: Pod): void {
+    pod.run++
+    pod.node = pod.cluster = undefined
+    pod.readySinceMs = Infinity
+    pod.machine.crash()
+  }
+
+  async #start(pod: Pod, afterMs: number): Promise<void> {
+    const { run } = pod
+    await sleep(afterMs)
+    if (pod.run !== run || pod.deleted !== undefined) return
+    const opened = await pod.machine.run(() => openNode(this.#optionsOf(pod))).catch((error: Error) => error)
+    if (pod.run !== run) return
+    if (opened instanceof Error) return this.crash(pod, `fails to open: ${opened.message}`)
+    pod.node = opened
+    this.note(pod, `has opened as ${opened.id}`)
+    if (pod.release.crashes !== true) return
+    await sleep(1_000 + 4_000 * Math.random())
+    if (pod.run === run) this.crash(pod, 'crashes')
+  }
+
+  #optionsOf(pod: Pod): FleetOptions {
+    const { storage, size, hasZones } = this.#setting
+    const { run } = pod
+    const noted = (line: string): void => void (pod.run === run && this.note(pod, `  ${line}`))
+    const warn = (line: string): void => {
+      this.warnings.push(line)
+      noted(line)
+    }
+    const onFatal = ({ message }: Error): void => {
+      if (pod.run !== run) return
+      this.onEnded(pod, message)
+      this.crash(pod, 'ends')
+    }
+    return {
+      discover: `shop:${PORT}`,
+      secret: SECRET,
+      logger: { info: (line) => void (/member|replaced/.test(line) && noted(line)), warn, error: warn },
+      onFatal,
+      ...(storage !== 'memory' && { dataDir: this.dataOf(pod) }),
+      ...(size !== undefined && { size }),
+      ...(hasZones === true && { zone: ZONES[pod.slot % ZONES.length] }),
+      ...pod.release.options,
+    }
+  }
+
+  #listedFor(machine: string): readonly string[] {
+    const sinceMs = this.nowMs - (this.#setting.dnsLagMs ?? 0)
+    const isApart = (name: string): boolean => name === this.hidden?.machine.name
+    const listed = this.all.filter((pod) => pod.createdAtMs <= sinceMs && pod.goneAtMs > sinceMs)
+    return listed.filter((pod) => isApart(pod.machine.name) === isApart(machine)).map(({ address }) => address)
+  }
+
+  #probe(): void {
+    for (const pod of this.all) {
+      const { node, machine, isPaused } = pod
+      const isReady =
+        node !== undefined && !isPaused && (this.#setting.isUnprobed === true || machine.run(() => node.health().ready))
+      if (isReady === pod.readySinceMs < Infinity) continue
+      pod.readySinceMs = isReady ? this.nowMs : Infinity
+      const why = node === undefined || isPaused ? '' : `: ${machine.run(() => node.health().obstacles[0]?.message)}`
+      if (pod.deleted === undefined) this.note(pod, isReady ? 'is ready' : `is not ready${why}`)
+    }
+  }
+}
