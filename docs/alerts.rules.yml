@@ -135,3 +135,11 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} could not read records from its disk'
           runbook: docs/operate/runbook.md#damaged-records
+      - alert: QuorateTwoClusters
+        # Until the process starts again: the writes of the other cluster are not merged.
+        expr: quorate_rival_clusters_total > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.instance }} has met another cluster of its name'
+          runbook: docs/operate/runbook.md#two-clusters

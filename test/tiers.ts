@@ -23,10 +23,11 @@ export const TIERS = {
   fakeTimers: files('api/tickets', 'http/{events,pacing}', 'testing/explore'),
   /** Real processes, HTTP and the command line, once each. */
   smoke: files('smoke'),
-  /** About real sockets, disks, clocks, memory or programs, in folders that otherwise run in virtual time. */
+  /** About real sockets, disks, clocks, memory or programs, in folders that otherwise run in virtual time; and whole fleets. */
   real: files(
     'api/{real-disk,memory,released-contexts}',
     'virtual/memory',
+    'platform/fleet',
     'runtime/{steady-clock,fast-requests}',
     'runtime/transport/{dialer,listener,certificates,encryption}',
     'http/{server,alerts}',
@@ -41,9 +42,9 @@ export const TIERS = {
     'cli/transfer/{csv,json,law}',
     'cli/output',
     'virtual/{world,cluster}',
-    'api/{fleet,unflushed-dots,batches}',
+    'api/{unflushed-dots,batches}',
     'bench/counts',
-    'library/*',
+    '{library,platform}/*',
     'testing/*',
     '{source,errors}',
   ),

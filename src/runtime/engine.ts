@@ -86,7 +86,7 @@ const NOTHING_DEMANDED: RequestedSessions = { peers: [], from: 0 }
 export class Engine {
   readonly system: System
   readonly #config: EngineConfig
-  readonly #localIndex: number
+  #localIndex: number
   #replica: Replica | undefined
   #host: ReplicaHost | undefined
   readonly #now = { monoMs: 0, wallMs: 0 }
@@ -124,7 +124,6 @@ export class Engine {
     this.refusals = new ReplicaRefusals({ localIndex: this.#localIndex, heartbeatMs: config.heartbeatMs })
     this.#links = new LinkTable(config.membership.epoch, (error) => this.#unexpectedErrors.warn(error))
     this.members = new MemberLinks(config, {
-      localIndex: this.#localIndex,
       links: this.#links,
       refusals: this.refusals,
       now: () => this.#frameNow,
@@ -151,6 +150,26 @@ export class Engine {
   /** Replaces it by one over other data. */
   replaceReplica(local: LocalReplica): void {
     this.#serve(local)
+    this.#tick()
+  }
+
+  /** Runs another member's replica from now on, or none. Calls, watchers and campaigns continue. */
+  rehost(local: EngineConfig['local']): void {
+    this.stopReplica()
+    this.#host = this.#replica = this.refusals.local = undefined
+    this.#localRequests.length = 0
+    this.#config.coordinator.readLocal = () => null
+    if (local !== undefined) this.members.dialed(local.index, undefined)
+    this.#localIndex = this.refusals.localIndex = local?.index ?? -1
+    if (local !== undefined) this.#serve(local)
+    const replica = local && { index: local.index, life: local.replica.life }
+    this.#feed((coordinator, now, step) => coordinator.rehost(replica, now, step))
+    if (local !== undefined) this.tickNow()
+  }
+
+  /** Something that the state machines poll has changed. */
+  tickNow(): void {
+    clearTimeout(this.#timer)
     this.#tick()
   }
 
@@ -436,17 +455,11 @@ export class Engine {
     const { members } = this
     const from = this.#links.accepted.get(link)
     const outbox = this.#links.of(link)
-    if (
-      from === undefined ||
-      outbox === undefined ||
-      this.#stopped ||
-      this.#isDeaf ||
-      !members.duplicates.accepts(link)
-    )
-      return
+    if (from === undefined || outbox === undefined || this.#stopped || this.#isDeaf) return
     const { coordinator, membership, limits } = this.#config
     const reader = new ByteReader(bytes)
     readFrameHead(reader, membership.epoch)
+    if (!members.duplicates.accepts(link)) return this.#overhear(link, reader)
     const now = this.#frameNow
     let member = members.layouts.memberOf(link)
     if (member >= 0) coordinator.peers.heard(member, now.monoMs)
@@ -479,6 +492,15 @@ export class Engine {
     } finally {
       this.#pump()
     }
+  }
+
+  /** The requests of a held link are dropped. But it may be accepted later, and does not send its layout and replacements again. */
+  #overhear(link: Link, reader: ByteReader): void {
+    while (!reader.done && !this.#stopped) {
+      const request = readRequest(reader, this.#config.limits)
+      if (request.kind === 'inform-layout' || request.kind === 'inform') this.members.requested(request, link, () => {})
+    }
+    this.#pump()
   }
 
   /**

@@ -73,8 +73,11 @@ test('three processes without names: are the three replicas, and a fourth serves
   ).toEqual(['d'])
   expect(await fourth.map('accounts', { mode: 'cp' }).get('k')).toBe(1)
   expect(fourth.copy('accounts', 'k')?.values ?? []).toEqual([])
+  const { id: place } = first
   await stop(first)
-  await until(() => fourth.members().every(({ id, spare, joins }) => id !== first.id && !spare && !joins))
+  await until(() => fourth.members().every(({ spare, joins }) => !spare && !joins))
+  expect([fourth.id, ...idsOf([fourth, ...nodes.slice(1)])]).toEqual([place, 'a', 'b', 'c'])
+  expect(await fourth.map('carts').get('k', { level: 'a and (b or c)' })).toBeUndefined()
   open.delete(second)
   await second.drain({ othersWithinMs: 60_000 })
   expect(fourth.status().refuses).toEqual([])
@@ -115,12 +118,11 @@ test('too few processes, strangers, or a name that leads nowhere: are told when 
   expect(named.message).toMatch(/no-such-name\.invalid:7101 does not resolve: E/)
   const other = await join({ cluster: 'other', size: 1 })
   const strange = { discover: [other.url], listen: {} }
-  const [foreign, larger] = await Promise.all([errorOf(join(strange)), errorOf(join({ ...strange, cluster: 'other' }))])
+  const foreign = await errorOf(join(strange))
   expect(foreign).toMatchObject({
     code: 'QUORATE_UNAUTHORIZED',
     message: expect.stringMatching(/ws:\S+: it belongs to another cluster/) as string,
   })
-  expect(larger.message).toMatch(/ws:\S+: another `size`/)
 })
 
 test('two clusters of one name, founded by processes that could not find each other: are told to who finds both', async () => {
@@ -143,7 +145,7 @@ test('a replica over its data: returns to its place under the same name, at anot
   expect(again.map(({ id }) => id)).toEqual(ids)
   await ready(...again)
   expect(await (again[1] as Node).map('accounts', { mode: 'cp' }).get('k')).toBe(7)
-  const other = await errorOf(join({ dataDir: dirs[0] as string, size: 5 }))
+  const other = await errorOf(join({ dataDir: dirs[0] as string, cluster: 'other' }))
   expect(other).toMatchObject({ code: 'QUORATE_INVALID_OPTION' })
   // While it is away another process takes its place, so it begins without data, as a spare one.
   await stop(again[0])

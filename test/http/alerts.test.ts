@@ -158,6 +158,10 @@ const STORIES: Readonly<Record<string, Story>> = {
     },
     fires: [[4], [12, 'QuorateClockDrift'], [30, 'QuorateClockDrift']],
   },
+  'a second cluster of the name: said from then on': {
+    series: { ...CALM, 'quorate_rival_clusters_total{instance="a"}': '0x40 1x400' },
+    fires: [[1], [30, 'QuorateTwoClusters']],
+  },
   'damage that was found at the start, and damage that a read found: said for as long as it is there': {
     series: {
       ...CALM,

@@ -1,6 +1,7 @@
 /** The table of all mutants. */
 import { CAUSALITY_MUTANTS } from './causality-mutants.ts'
 import { CONSENSUS_MUTANTS } from './consensus-mutants.ts'
+import { FLEET_MUTANTS } from './fleet-mutants.ts'
 import { FOUNDING_MUTANTS } from './founding-mutants.ts'
 import { LAYOUT_MUTANTS } from './layout-mutants.ts'
 import type { Mutant } from './mutant.ts'
@@ -14,6 +15,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...CAUSALITY_MUTANTS,
   ...RECOVERY_MUTANTS,
   ...FOUNDING_MUTANTS,
+  ...FLEET_MUTANTS,
   ...LAYOUT_MUTANTS,
   ...REGRESSION_MUTANTS,
 ]

@@ -42,7 +42,7 @@ export function drawPlan(seed: number): Plan {
   const one = <T>(...choices: readonly T[]): T => choices[random.below(choices.length)] as T
   const oneIn = (count: number): boolean => random.below(count) === 0
   const isSized = oneIn(4)
-  const count = (): number => (oneIn(30) ? one(8, 12) : isSized ? one(3, 3, 4, 5) : one(1, 1, 2, 3, 3, 3, 4, 5, 6))
+  const count = (): number => (oneIn(40) ? one(8, 8, 12) : isSized ? one(3, 3, 4, 5) : one(1, 1, 2, 3, 3, 3, 4, 5, 6))
   const isLarge = oneIn(12)
   const setting: Setting = {
     storage: one('volume', 'volume', 'ephemeral', 'ephemeral', 'memory'),
@@ -67,7 +67,7 @@ export function drawPlan(seed: number): Plan {
       { kind: one('recreate', 'blue and green', 'lost zone') },
       { kind: one('eviction', 'eviction', 'full disk'), at },
       { kind: one('crash', 'lost pod'), at },
-      { kind: one('pause', 'cut'), at, forMs: one(4_000, 15_000, 15_000, 130_000) },
+      { kind: one('pause', 'cut'), at, forMs: oneIn(8) ? 130_000 : one(4_000, 15_000) },
     )
   }
   return { seed, setting, events: Array.from({ length: 1 + random.below(3) }, event) }

@@ -60,6 +60,11 @@ export class Platform {
     this.#break({ law, what, timeline: [...this.pods.timeline] })
   }
 
+  /** The platform is about to hide pods from each other. */
+  excuseSplit(forMs: number): void {
+    this.#splitUntilMs = this.pods.nowMs + forMs
+  }
+
   /** Runs a call in a pod. It never settles if the pod is killed meanwhile. */
   call<T>(pod: Pod, work: (node: Node) => T): T {
     return pod.machine.run(() => work(pod.node as Node))
@@ -135,11 +140,10 @@ export class Platform {
     const { isHidden = false, isLarge = false } = this.#setting
     if (isHidden) {
       this.controller.onCreated = (pod) => (this.pods.hidden = pod)
-      this.#splitUntilMs = Infinity
+      this.excuseSplit(30_000)
       await sleep(15_000)
       this.pods.note(undefined, 'DNS lists all pods for all')
       this.pods.hidden = undefined
-      this.#splitUntilMs = this.pods.nowMs + 15_000
       await sleep(15_000)
     }
     await this.#rolledOut()
@@ -214,8 +218,9 @@ export class Platform {
   async #rollBack(kind: 'bad release' | 'wrong secret'): Promise<void> {
     const { controller, pods } = this
     const { release, minReadyMs } = controller
-    // The first half minute of a cluster counts as its start, in which newcomers are trusted at once.
-    if (controller.limits.surge > 1) await sleep(Math.max(0, 45_000 - pods.nowMs))
+    // Several newcomers at once are trusted for half a minute after the start of a cluster or a rollout, as the manual says.
+    const { surge, unavailable } = controller.limits
+    if (surge + unavailable > 1) await sleep(35_000)
     const fault = kind === 'bad release' ? { crashes: true } : { options: { secret: 'a secret that was mistyped' } }
     controller.minReadyMs = 10_000
     controller.release = { number: release.number + 1, ...fault }
@@ -292,6 +297,8 @@ export class Platform {
       (error: Error) => error,
     )
     if (values instanceof Error) return this.#report('kept', `${pod.name} cannot read: ${values.message}`)
+    const [failed] = values.errors.values()
+    if (failed !== undefined) return this.#report('kept', `${pod.name} cannot read: ${failed.message}`)
     const lost = keys.filter((key) => !values.has(key))
     if (lost.length > 0)
       this.#report('kept', `${lost.length} of ${keys.length} acknowledged writes are lost, first ${lost[0]}`)
@@ -300,6 +307,8 @@ export class Platform {
   async finish(): Promise<void> {
     await this.atRest()
     this.#isWriting = false
+    // The slow links only stand for a large store. Reading all of it at once over them would starve the heartbeats.
+    this.world.network.bytesPerMs = Infinity
     const { live } = this.pods
     await this.#checkKept(live[0] as Pod)
     const copies = Math.min(3, live.length)

@@ -17,6 +17,8 @@ const PROBE_MS = 500
 export interface Release {
   readonly number: number
   readonly crashes?: boolean
+  /** In place of that of the setting. */
+  readonly size?: number | undefined
   readonly options?: Partial<FleetOptions>
 }
 
@@ -60,6 +62,8 @@ export class Pods {
   onEnded: (pod: Pod, why: string) => void = () => {}
   /** The pod that DNS hides from the others, and the others from it. */
   hidden: Pod | undefined
+  /** A pod that DNS lists for no one. */
+  unlisted: Pod | undefined
   readonly #world: VirtualWorld
   readonly #setting: Setting
   readonly #folder: string
@@ -175,7 +179,7 @@ export class Pods {
   }
 
   #optionsOf(pod: Pod): FleetOptions {
-    const { storage, size, hasZones } = this.#setting
+    const { storage, size, hasZones } = { ...this.#setting, ...pod.release }
     const { run } = pod
     const noted = (line: string): void => void (pod.run === run && this.note(pod, `  ${line}`))
     const warn = (line: string): void => {
@@ -190,7 +194,11 @@ export class Pods {
     return {
       discover: `shop:${PORT}`,
       secret: SECRET,
-      logger: { info: (line) => void (/member|replaced/.test(line) && noted(line)), warn, error: warn },
+      logger: {
+        info: (line) => void (/leaving|removed|joined|replaced/.test(line) && pod === this.live[0] && noted(line)),
+        warn,
+        error: warn,
+      },
       onFatal,
       ...(storage !== 'memory' && { dataDir: this.dataOf(pod) }),
       ...(size !== undefined && { size }),
@@ -202,7 +210,9 @@ export class Pods {
   #listedFor(machine: string): readonly string[] {
     const sinceMs = this.nowMs - (this.#setting.dnsLagMs ?? 0)
     const isApart = (name: string): boolean => name === this.hidden?.machine.name
-    const listed = this.all.filter((pod) => pod.createdAtMs <= sinceMs && pod.goneAtMs > sinceMs)
+    const listed = this.all.filter(
+      (pod) => pod !== this.unlisted && pod.createdAtMs <= sinceMs && pod.goneAtMs > sinceMs,
+    )
     return listed.filter((pod) => isApart(pod.machine.name) === isApart(machine)).map(({ address }) => address)
   }
 

@@ -297,6 +297,8 @@ export class Words {
         return `${notice.count} siblings of ${this.key(notice.key)}`
       case 'keyspace':
         return `keyspace ${notice.name} registered${notice.confirmed ? ', confirmed' : ''}`
+      case 'rival':
+        return `rival ${notice.state}`
       case 'altered':
         return `keyspace ${notice.keyspace} altered: ${notice.read}, ${notice.write}`
       case 'dropped':

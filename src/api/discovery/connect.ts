@@ -1,13 +1,13 @@
 /** Connects a client by discovery: finds the replicas first, and again whenever it has lost all of them. */
 import { setTimeout as delay } from 'node:timers/promises'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
-import { membershipOf } from '../../core/model/membership/membership.ts'
 import { resolveCore } from '../../core/model/options/options.ts'
-import type { ReportedLayout } from '../../runtime/membership/layout-query.ts'
-import { randomId, linkOptionsOf } from '../../runtime/membership/temporary-link.ts'
+import { largestFirst, reasonsOf, refusalOfAll } from '../../core/reconfiguration/sighting.ts'
+import { holderIds } from '../../core/reconfiguration/slot-choice.ts'
+import { linkOptionsOf } from '../../runtime/membership/temporary-link.ts'
 import { POLL_MS } from '../../runtime/system/until.ts'
 import { askingFor, checkCertificates } from '../../runtime/transport/certificates.ts'
-import { connect, type Client, type ClientOptions } from '../node/client.ts'
+import { connect, type Client, type ClientOptions, type Discovered } from '../node/client.ts'
 import { CLUSTER_ID, pickCore } from '../node/node-options.ts'
 import { nameIn, type Discover } from './finder.ts'
 import { checkDiscovery, randomName } from './fleet-options.ts'
@@ -19,7 +19,7 @@ export interface FleetClientOptions extends Omit<ClientOptions, 'replicas' | 'zo
   readonly discover: Discover
   /** The name of the cluster. `quorate` by default. */
   readonly cluster?: string
-  /** The `size` of the cluster, if its processes have one. */
+  /** The `size` of the cluster. A client does not need it. */
   readonly size?: number
 }
 
@@ -38,7 +38,7 @@ export async function discoverAndConnect(
   { awaitsReturn = false }: { readonly awaitsReturn?: boolean } = {},
 ): Promise<Client> {
   const { cluster = CLUSTER_ID, discover, size: _size, ...rest } = options
-  const ids = checkDiscovery(options)
+  checkDiscovery(options)
   const beside = ['replicas', 'zone', 'clusterId'].find((name) => name in rest)
   if (beside !== undefined) throw invalid(`${beside} and discover exclude each other: leave one of them out`)
   const limits = resolveCore(pickCore(options))
@@ -48,18 +48,14 @@ export async function discoverAndConnect(
   const config = {
     name: rest.id ?? randomName(),
     clusterId: cluster,
-    membership: membershipOf(ids.map((id) => ({ id, zone: '' }))),
     links: linkOptionsOf({ ...rest, tls }, limits),
     silentMs: 10 * heartbeatMs,
-    seed: randomId(),
-    holds: undefined,
     discover,
     heartbeatMs,
   }
-  const find = async (signal?: AbortSignal): Promise<ReportedLayout> => {
+  const find = async (signal?: AbortSignal): Promise<Discovered> => {
     const search = new PeerSearch(config)
     try {
-      await search.start()
       return await found(search, { heartbeatMs, timeoutMs, signal })
     } finally {
       await search.close()
@@ -69,7 +65,7 @@ export async function discoverAndConnect(
   const client = await connect(
     { ...rest, ...(tls && { tls }), clusterId: cluster, replicas: reported.urls },
     reported,
-    { awaitsReturn },
+    { awaitsReturn, founding: reported.founding },
   )
   // A failed search is ignored: calls report unreachable replicas anyway.
   void client.rediscoverWith((signal) => find(signal).catch(() => undefined), heartbeatMs)
@@ -78,30 +74,35 @@ export async function discoverAndConnect(
 
 async function found(
   search: PeerSearch,
-  about: {
-    readonly heartbeatMs: number
-    readonly timeoutMs: number
-    readonly signal: AbortSignal | undefined
-  },
-): Promise<ReportedLayout> {
+  about: { readonly heartbeatMs: number; readonly timeoutMs: number; readonly signal: AbortSignal | undefined },
+): Promise<Discovered> {
   const { heartbeatMs, timeoutMs, signal } = about
   const startedAtMs = performance.now()
   let enoughAtMs = Infinity
   for (;;) {
-    const result = search.poll()
-    const peers = 'peers' in result ? result.peers : {}
+    const sighting = search.sighting()
     const nowMs = performance.now()
-    const { layout } = search
-    const ids = layout.now.holders.map((holder) => layout.members[holder]?.id ?? '')
+    const [cluster] = largestFirst(sighting.clusters.filter(({ layout }) => layout.fleet?.hasYielded !== true))
+    const peers = { ...cluster?.reported, ...cluster?.answering }
+    const ids = cluster === undefined ? [] : holderIds(cluster.layout)
     const count = ids.filter((id) => id in peers).length
     if (2 * count > ids.length) enoughAtMs = Math.min(enoughAtMs, nowMs)
-    if (count === ids.length || nowMs - enoughAtMs >= GRACE_BEATS * heartbeatMs) {
+    // The first answer may come from a stray cluster at a reused address.
+    const isEarly = nowMs - startedAtMs < heartbeatMs / 2 && sighting.probes.some(({ answer }) => answer === 'silence')
+    if (
+      cluster !== undefined &&
+      !isEarly &&
+      (count === ids.length || nowMs - enoughAtMs >= GRACE_BEATS * heartbeatMs)
+    ) {
+      const { layout, founding } = cluster
       const [anywhere = ''] = Object.values(peers)
       // A replica that was not found gets any address. The others will report the right one.
-      return { layout, urls: { ...Object.fromEntries(ids.map((id) => [id, anywhere])), ...peers } }
+      return { layout, founding, urls: { ...Object.fromEntries(ids.map((id) => [id, anywhere])), ...peers } }
     }
-    const why = 'why' in result ? result.why : `${count} of ${ids.length} replicas were found`
-    if (result.kind === 'refused') throw new QuorateError(result.code, `all replicas refuse this client: ${why}`)
+    const there = cluster === undefined ? 'no replica answers' : `${count} of ${ids.length} replicas were found`
+    const why = [there, sighting.problem, reasonsOf(sighting.probes)].filter(Boolean).join('; ')
+    const code = refusalOfAll(sighting, { heartbeatMs, nowMs })
+    if (code !== undefined) throw new QuorateError(code, `all replicas refuse this client: ${why}`)
     if (nowMs - startedAtMs >= timeoutMs) {
       throw new QuorateError('QUORATE_UNAVAILABLE', `no majority was found within ${timeoutMs} ms: ${why}`, {
         retry: 'safe',

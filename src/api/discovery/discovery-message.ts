@@ -17,6 +17,8 @@ export interface Holding {
 export interface DiscoveryMessage {
   readonly said: BootstrapState
   readonly holds: Holding | undefined
+  /** Whether it takes part in no bootstrap. */
+  readonly abstains?: boolean
 }
 
 const BYTES_MAX = 65_536
@@ -31,9 +33,9 @@ export function writeDiscoveryMessage(message: DiscoveryMessage): Uint8Array {
 export function readDiscoveryMessage(bytes: Uint8Array): DiscoveryMessage | undefined {
   if (bytes.length > BYTES_MAX) return undefined
   try {
-    const { said, holds } = JSON.parse(Buffer.from(bytes).toString()) as Partial<DiscoveryMessage>
+    const { said, holds, abstains } = JSON.parse(Buffer.from(bytes).toString()) as Partial<DiscoveryMessage>
     return said !== undefined && isBootstrapState(said) && (holds === undefined || isHolding(holds))
-      ? { said, holds }
+      ? { said, holds, abstains: abstains === true }
       : undefined
   } catch {
     return undefined
@@ -50,8 +52,8 @@ function isPlan({ number, fellows }: Plan): boolean {
   return isNumber(number) && isList(fellows, isBootstrapPeer)
 }
 
-function isBootstrapPeer({ name, url }: BootstrapPeer): boolean {
-  return isName(name) && addressProblem(url) === undefined
+function isBootstrapPeer({ name, url, zone }: BootstrapPeer): boolean {
+  return isName(name) && (zone === undefined || isName(zone)) && addressProblem(url) === undefined
 }
 
 function isHolding({ id, founding }: Holding): boolean {

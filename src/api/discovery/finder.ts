@@ -1,9 +1,11 @@
 /** Resolves the option `discover` to addresses that can be dialed. */
 import { lookup } from 'node:dns/promises'
-import { isIPv6 } from 'node:net'
+import { isIP, isIPv6 } from 'node:net'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { errorFrom, shown } from '../../core/base/shape.ts'
 import { addressProblem } from '../../runtime/transport/address.ts'
+import { isLoopback } from '../../runtime/transport/limits.ts'
+import { canListenAt, hostOf, onInterfaces } from './own-addresses.ts'
 import { searchSrv } from './search-list.ts'
 
 /**
@@ -48,12 +50,18 @@ export function nameIn(discover: unknown): string | undefined {
   )
 }
 
-/** A failed lookup may succeed later, so this throws only if a `discover` function returns an invalid result. */
+/** A failed lookup may succeed later, so this throws only for what will not: a `discover` that gives unusable addresses. */
 export async function find(discover: Discover, seeker: LocalEndpoint): Promise<Found> {
-  const found = await findAsGiven(discover, seeker)
+  const found = await findAsGiven(discover, seeker).catch((error: unknown): Found => {
+    if (error instanceof QuorateError) throw error
+    const { code, message } = errorFrom(error) as NodeJS.ErrnoException
+    const what = typeof discover === 'function' ? '`discover` failed' : `${String(discover)} does not resolve`
+    return { urls: [], expected: [], problem: `${what}: ${code ?? message}` }
+  })
   const { path = '' } = seeker
-  const withPath = (url: string): string => (new URL(url).pathname === '/' ? url.replace(/\/?$/, path) : url)
-  return path === '' ? found : { ...found, urls: found.urls.map((url) => withPath(url)) }
+  const withPath = (url: string): string =>
+    path !== '' && new URL(url).pathname === '/' ? url.replace(/\/?$/, path) : url
+  return { ...found, urls: found.urls.slice(0, URLS_MAX).map(withPath), expected: found.expected.map(withPath) }
 }
 
 interface LocalEndpoint {
@@ -64,31 +72,53 @@ interface LocalEndpoint {
   readonly path?: string | undefined
 }
 
-interface Found {
+export interface Found {
   readonly urls: readonly string[]
+  /** Those that DNS gives for other machines. */
+  readonly expected: readonly string[]
   readonly problem?: string
 }
 
 async function findAsGiven(discover: Discover, { self, isSecure }: LocalEndpoint): Promise<Found> {
-  const scheme = isSecure ? 'wss' : 'ws'
-  try {
-    if (typeof discover === 'function') {
-      const urls = checkUrls(await discover(self), 'what `discover` returned')
-      return { urls: urls.slice(0, URLS_MAX), ...(urls.length === 0 && { problem: '`discover` returned no address' }) }
-    }
-    if (typeof discover !== 'string') return { urls: discover }
-    if (SERVICE.test(discover)) {
-      const records = await searchSrv(discover)
-      return { urls: records.map(({ name, port }) => `${scheme}://${name}:${port}`).slice(0, URLS_MAX) }
-    }
-    const [, name = '', port = '', path = ''] = NAME.exec(discover) ?? []
-    const found = await lookup(name, { all: true })
-    const hosts = [...new Set(found.map(({ address }) => (isIPv6(address) ? `[${address}]` : address)))]
-    return { urls: hosts.map((host) => `${scheme}://${host}:${port}${path}`).slice(0, URLS_MAX) }
-  } catch (error) {
-    if (error instanceof QuorateError) throw error
-    const { code, message } = errorFrom(error) as NodeJS.ErrnoException
-    const what = typeof discover === 'string' ? `${discover} does not resolve` : '`discover` failed'
-    return { urls: [], problem: `${what}: ${code ?? message}` }
+  if (typeof discover === 'function') {
+    const urls = checkUrls(await discover(self), 'what `discover` returned')
+    return { urls, expected: [], ...(urls.length === 0 && { problem: '`discover` returned no address' }) }
   }
+  if (typeof discover !== 'string') {
+    const parts = await Promise.all(discover.map((url) => expanded(url, discover.length === 1)))
+    return { urls: parts.flatMap(({ urls }) => urls), expected: parts.flatMap(({ expected }) => expected) }
+  }
+  const scheme = isSecure ? 'wss' : 'ws'
+  const [, name = '', port = '', path = ''] = NAME.exec(discover) ?? []
+  const urls = SERVICE.test(discover)
+    ? (await searchSrv(discover)).map((record) => `${scheme}://${record.name}:${record.port}`)
+    : (await hostsOf(name)).map((host) => `${scheme}://${host}:${port}${path}`)
+  const own = onInterfaces(urls.map(hostOf))
+  return { urls, expected: urls.filter((url) => !own.includes(hostOf(url))) }
+}
+
+/** As they are written in a URL. */
+async function hostsOf(name: string): Promise<readonly string[]> {
+  const found = await lookup(name, { all: true })
+  return [...new Set(found.map(({ address }) => (isIPv6(address) ? `[${address}]` : address)))]
+}
+
+/**
+ * A host name in an address stands for all its machines. It is kept if it names one machine among other addresses, since that
+ * machine may get another address.
+ */
+async function expanded(url: string, isOnly: boolean): Promise<Found> {
+  const name = hostOf(url)
+  if (isIP(name) !== 0 || isLoopback(name)) return { urls: [url], expected: [] }
+  const hosts = await (isOnly ? hostsOf(name) : hostsOf(name).catch(() => []))
+  const isShared = [true, false].some((isSix) => hosts.filter((host) => host.startsWith('[') === isSix).length > 1)
+  if (url.startsWith('wss:') && isShared) {
+    throw invalid(
+      `${url} stands for several machines, whose certificates need the name: give discover as ${new URL(url).host}`,
+    )
+  }
+  if (url.startsWith('wss:') || !(isShared || isOnly)) return { urls: [url], expected: [] }
+  const urls = hosts.map((hostname) => Object.assign(new URL(url), { hostname }).href.replace(/\/$/, ''))
+  const areOwn = await Promise.all(urls.map((one) => canListenAt(hostOf(one))))
+  return { urls, expected: urls.filter((_, at) => areOwn[at] !== true) }
 }

@@ -5,14 +5,17 @@ import { randomBytes } from 'node:crypto'
 import { hostname } from 'node:os'
 import { invalid } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
-import { membershipOf, type Membership } from '../../core/model/membership/membership.ts'
+import { checkId } from '../../core/model/membership/membership.ts'
+import { SIZE_MAX } from '../../core/model/membership/places.ts'
 import { checkFields, resolveCore, type ResolvedCore } from '../../core/model/options/options.ts'
+import type { Policy } from '../../core/reconfiguration/participation.ts'
 import { checkSignal } from '../../runtime/system/abort-signals.ts'
 import { CLUSTER_ID, NODE_FIELDS, checkNode, pickCore, type NodeOptions } from '../node/node-options.ts'
 import { checkDiscover, type Discover } from './finder.ts'
+import { isWildcard } from './own-addresses.ts'
 
 /** The options of a process that discovers the others and chooses its own id. */
-export interface FleetOptions extends Omit<NodeOptions, 'id' | 'process' | 'peers' | 'join' | 'zone' | 'clusterId'> {
+export interface FleetOptions extends Omit<NodeOptions, 'id' | 'process' | 'peers' | 'join' | 'clusterId'> {
   /** The name of the cluster, the same for all its processes. `quorate` by default. Clients pass it as `clusterId`. */
   readonly cluster?: string
   /**
@@ -23,19 +26,22 @@ export interface FleetOptions extends Omit<NodeOptions, 'id' | 'process' | 'peer
    */
   readonly discover: Discover
   /**
-   * The number of processes that hold keys, the same for all: 1 to 26. By default as many as are running, up to three. Further
-   * processes are spares: they serve calls, and take over from one that leaves.
+   * The number of processes that hold keys: 1 to 26. By default all of them do. Further processes are spares: they serve calls,
+   * and take over the keys and the name of one that leaves.
    *
-   * With `size` the cluster starts only when that many processes see each other, and never has fewer replicas.
+   * With `size` the cluster starts only when that many processes see each other, and never has fewer replicas. The `size` of the
+   * process that has started last counts.
    */
   readonly size?: number
+  /** Whether the process never creates a cluster, and waits for one instead. False by default. */
+  readonly joinOnly?: boolean
   /** Whether to wait if the cluster is full, or no address is free. False by default: the call then fails at once. */
   readonly wait?: boolean
   /** The time limit for finding the others and agreeing with them, in milliseconds. 120,000 by default, 1 to 3,600,000. */
   readonly joinMs?: number
   /** The time after which another process may replace a silent one, in milliseconds. Ten heartbeats by default. */
   readonly silentMs?: number
-  /** Called with the reason for waiting, once it has lasted for two heartbeats. */
+  /** Called with the reason for waiting, once it has lasted for four heartbeats. */
   readonly onWaiting?: (why: string) => void
   /** Aborts the attempt to join. */
   readonly signal?: AbortSignal
@@ -51,6 +57,7 @@ export const FLEET_FIELDS: readonly string[] = [
   'cluster',
   'discover',
   'size',
+  'joinOnly',
   'wait',
   'joinMs',
   'silentMs',
@@ -58,8 +65,8 @@ export const FLEET_FIELDS: readonly string[] = [
   'signal',
 ]
 /** Options that discovery determines or excludes. */
-const FOUND_FIELDS = new Set(['id', 'process', 'peers', 'join', 'zone', 'clusterId'])
-const SIZE_MAX = 26
+const FOUND_FIELDS = new Set(['id', 'process', 'peers', 'join', 'clusterId'])
+export const JOIN_MS = 120_000
 const SPAN_MS_MAX = 3_600_000
 
 type DiscoveryOptions = Pick<FleetOptions, 'cluster' | 'discover' | 'size'>
@@ -71,32 +78,35 @@ export function usesDiscovery(options: object): options is DiscoveryOptions {
 
 /** The validated options, with their defaults. */
 export interface JoinPlan {
-  /** Without a `size`, a single process bootstraps the cluster. */
-  readonly options: JoinOptions
-  readonly isElastic: boolean
+  readonly options: FleetOptions
+  readonly cluster: string
+  readonly policy: Policy
   readonly node: Omit<NodeOptions, 'id'>
-  readonly membership: Membership
   readonly limits: ResolvedCore
-  readonly silentMs: number
+  /** For a host without a logger: receives the warnings that are neither notices nor reasons for waiting. */
+  readonly onWarning?: ((line: string) => void) | undefined
 }
 
-/** Checks `cluster`, `size` and `discover`, and returns the ids of the replicas. Throws `QUORATE_INVALID_OPTION`. */
-export function checkDiscovery(meant: DiscoveryOptions): readonly string[] {
+/** Checks `cluster`, `size` and `discover`. Throws `QUORATE_INVALID_OPTION`. */
+export function checkDiscovery(meant: DiscoveryOptions): void {
   // An explicit `undefined` is refused: it usually comes from an unset variable.
   const { cluster, discover, size } = { cluster: CLUSTER_ID, size: 1, ...meant }
-  const ids = checkSize(size)
+  checkSize(size)
   if (typeof cluster !== 'string') throw invalid(`cluster is ${shown(cluster)}: name the cluster`)
   checkDiscover(discover)
-  return ids
 }
 
 /** Throws `QUORATE_INVALID_OPTION`. */
 export function planOf(options: FleetOptions): JoinPlan {
   const others = NODE_FIELDS.filter((name) => !FOUND_FIELDS.has(name))
   checkFields(options, [...FLEET_FIELDS, ...others], 'a node with `discover`')
-  const { cluster = CLUSTER_ID, size, wait, joinMs, silentMs, onWaiting, signal } = options
-  const ids = checkDiscovery(options)
-  if (wait !== undefined && typeof wait !== 'boolean') throw invalid(`wait is ${shown(wait)}: use true or false`)
+  const { cluster = CLUSTER_ID, size, wait = false, joinOnly = false, joinMs, silentMs, onWaiting, signal } = options
+  const { discover, zone = '', listen, advertise, dataDir = 'its memory' } = options
+  checkDiscovery(options)
+  for (const [name, value] of Object.entries({ wait, joinOnly })) {
+    if (typeof value !== 'boolean') throw invalid(`${name} is ${shown(value)}: use true or false`)
+  }
+  if (zone !== '') checkId(zone, 'a zone')
   checkSpan('joinMs', joinMs)
   checkSpan('silentMs', silentMs)
   if (onWaiting !== undefined && typeof onWaiting !== 'function') {
@@ -107,16 +117,25 @@ export function planOf(options: FleetOptions): JoinPlan {
   const node = { ...(Object.fromEntries(given) as Omit<NodeOptions, 'id'>), clusterId: cluster }
   checkNode({ ...node, id: 'a' })
   const limits = resolveCore(pickCore(options))
-  const membership = membershipOf(ids.map((id) => ({ id, zone: '' })))
-  const meant = { options: { ...options, cluster, size: size ?? 1 }, isElastic: size === undefined }
-  return { ...meant, node, membership, limits, silentMs: silentMs ?? 10 * limits.heartbeatMs }
+  const { heartbeatMs } = limits
+  const policy = {
+    heartbeatMs,
+    size,
+    silentMs: silentMs ?? 10 * heartbeatMs,
+    joinMs: joinMs ?? JOIN_MS,
+    waits: wait,
+    isJoinOnly: joinOnly,
+    service: typeof discover === 'string' ? discover.toLowerCase() : undefined,
+    hasOwnAddress: advertise !== undefined || (listen !== undefined && !isWildcard(listen.host)),
+    folder: dataDir,
+  }
+  return { options, cluster, policy, node, limits }
 }
 
-function checkSize(size: unknown): readonly string[] {
+function checkSize(size: unknown): void {
   if (typeof size !== 'number' || !Number.isInteger(size) || size < 1 || size > SIZE_MAX) {
-    throw invalid(`size is ${shown(size)}: give the number of replicas, 1 to ${SIZE_MAX}, the same to all processes`)
+    throw invalid(`size is ${shown(size)}: give the number of replicas, 1 to ${SIZE_MAX}`)
   }
-  return Array.from({ length: size }, (_, index) => String.fromCharCode(97 + index))
 }
 
 function checkSpan(name: string, ms: unknown): void {

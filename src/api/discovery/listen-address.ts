@@ -3,50 +3,55 @@
  * machine and is free. So containers need no individual settings, and several processes on one machine can share theirs.
  */
 import { once } from 'node:events'
-import { networkInterfaces, type NetworkInterfaceInfo } from 'node:os'
-import { Server as TlsServer } from 'node:tls'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import type { LinkOptions } from '../../runtime/membership/temporary-link.ts'
-import type { Listener, ListenOptions, SharedServer, LinkIdentity } from '../../runtime/transport/transport.ts'
-import { find, type Discover } from './finder.ts'
-import type { ListenAddress } from './peer-search.ts'
+import type { Listener, ListenOptions, SharedServer } from '../../runtime/transport/transport.ts'
+import type { Found } from './finder.ts'
+import { hostOf, isWildcard, nearestAddress } from './own-addresses.ts'
 
-export interface BindPlan {
+export interface BindPlan extends Pick<ListenOptions, 'local' | 'handlers'> {
   readonly links: LinkOptions
-  readonly local: LinkIdentity
-  readonly discover: Discover
   readonly listen: { readonly host?: string; readonly port?: number } | undefined
   readonly advertise: string | undefined
   readonly shared: SharedServer | undefined
 }
 
-export interface BoundAddress {
-  readonly listener: Listener
-  readonly site: ListenAddress
+/** The listen address of this process, and the URL that it advertises. */
+export interface ListenAddress {
+  readonly host: string
+  readonly port: number
+  readonly url: string
 }
 
-const NO_HANDLERS = { up: () => {}, down: () => {}, frame: () => {} }
+/** `isFull` if all addresses belong to this machine and are in use. */
+type Binding =
+  | { readonly listener: Listener; readonly site: ListenAddress }
+  | { readonly why: string; readonly isFull: boolean }
+
 const LOOPBACK = '127.0.0.1'
 /** Without a limit, an application that listens only after opening its node would deadlock. */
 const LISTEN_MS = 2_000
 
-/** Returns the reason if no address is available now. `isFull` if all belong to this machine and are in use. */
-export async function bindAddress(
-  plan: BindPlan,
-): Promise<BoundAddress | { readonly why: string; readonly isFull: boolean }> {
-  const { discover, listen, advertise } = plan
-  if (plan.shared !== undefined) return atServer(plan, plan.shared)
-  if (listen !== undefined || typeof discover === 'function') {
-    const { host = LOOPBACK, port = 0 } = listen ?? {}
-    return listenAt({ host, port }, advertise, plan)
-  }
-  const { urls, problem } = await find(discover, { self: '', isSecure: plan.links.tls?.()?.cert !== undefined })
+/** `found` is omitted for a `discover` function, which is asked afterwards. */
+export async function bindAddress(plan: BindPlan, found: Found | undefined): Promise<Binding> {
+  const { listen, advertise, shared } = plan
+  const { urls = [], problem } = found ?? {}
+  if (shared === undefined && listen === undefined && found !== undefined) return atListedAddress(plan, found)
+  const { host = LOOPBACK, port = 0 } = shared === undefined ? (listen ?? {}) : await addressOf(shared)
+  // Which of its addresses the others use shows only in the list.
+  if (problem !== undefined && advertise === undefined && isWildcard(host)) return { why: problem, isFull: false }
+  return listenAt({ host, port, shared }, plan, (url) => advertise ?? discoveredAs(url, urls))
+}
+
+async function atListedAddress(plan: BindPlan, { urls, problem }: Found): Promise<Binding> {
   let inUse = 0
   for (const url of urls) {
-    const { hostname, port } = new URL(url)
-    const at = { host: hostname.replaceAll(/[[\]]/g, ''), port: Number(port) || 80 }
     try {
-      return await listenAt(at, advertise ?? url, plan)
+      return await listenAt(
+        { host: hostOf(url), port: Number(new URL(url).port) || 80 },
+        plan,
+        () => plan.advertise ?? url,
+      )
     } catch (error) {
       const code = codeOf(error)
       if (code === undefined) throw error
@@ -56,32 +61,16 @@ export async function bindAddress(
   if (problem !== undefined) return { why: problem, isFull: false }
   const isFull = inUse > 0 && inUse === urls.length
   const what = isFull ? 'all addresses are in use' : 'none of the addresses belongs to this machine, or is free'
-  return { why: `${what}: ${urls.join(', ')}. Give \`listen\` for another one`, isFull }
+  return { why: `${what}: ${urls.join(', ')}. Give \`listen\` for another one, or connect as a client`, isFull }
 }
 
-/** Advertises the address of this machine that `discover` lists, or else its first one. */
-async function atServer(plan: BindPlan, shared: SharedServer): Promise<BoundAddress | { why: string; isFull: false }> {
-  const { server, path } = shared
-  const { discover, advertise } = plan
+async function addressOf({ server }: SharedServer): Promise<Pick<ListenAddress, 'host' | 'port'>> {
   if (!server.listening) await once(server, 'listening', { signal: AbortSignal.timeout(LISTEN_MS) }).catch(() => {})
   const address = server.address()
   if (address === null || typeof address === 'string') {
     throw invalid('the others cannot reach this process, since `server` listens at no port: call its listen first')
   }
-  const at = { host: address.address, port: address.port, shared }
-  if (advertise !== undefined || typeof discover === 'function') return listenAt(at, advertise, plan)
-  const { urls, problem } = await find(discover, { self: '', isSecure: server instanceof TlsServer, path })
-  if (problem !== undefined) return { why: problem, isFull: false }
-  const own = new Set(['localhost', ...interfaces().map((one) => one.address)])
-  const url = urls.find((one) => {
-    const { hostname, port } = new URL(one)
-    return own.has(hostname.replaceAll(/[[\]]/g, '')) && Number(port) === address.port
-  })
-  return listenAt(at, url, plan)
-}
-
-function interfaces(): readonly NetworkInterfaceInfo[] {
-  return Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? [])
+  return { host: address.address, port: address.port }
 }
 
 /** The system's error code if an address is unavailable; `undefined` for any other error. */
@@ -93,18 +82,18 @@ function codeOf(error: unknown): string | undefined {
 
 async function listenAt(
   at: Pick<ListenOptions, 'host' | 'port' | 'shared'>,
-  advertise: string | undefined,
-  { links, local }: BindPlan,
-): Promise<BoundAddress> {
-  const listener = await links.network.listen({ ...links, ...at, local, handlers: NO_HANDLERS })
-  const { port, url } = listener
-  return { listener, site: { host: at.host, port, url: advertise ?? reachable(url) } }
+  { links, local, handlers }: BindPlan,
+  advertised: (url: string) => string,
+): Promise<Binding> {
+  const listener = await links.network.listen({ ...links, ...at, local, handlers })
+  return { listener, site: { host: at.host, port: listener.port, url: advertised(listener.url) } }
 }
 
-/** A process that listens on all interfaces advertises its first external IPv4 address. */
-function reachable(url: string): string {
+/** A process that listens on all interfaces advertises the address that is listed for it, or else the nearest to those that are. */
+function discoveredAs(url: string, listed: readonly string[]): string {
   const at = new URL(url)
-  if (at.hostname !== '0.0.0.0' && at.hostname !== '[::]') return url
-  const outside = interfaces().find(({ internal, family }) => !internal && family === 'IPv4')
-  return `${at.protocol}//${outside?.address ?? LOOPBACK}:${at.port}${at.pathname === '/' ? '' : at.pathname}`
+  if (!isWildcard(hostOf(url))) return url
+  const samePort = listed.filter((other) => new URL(other).port === at.port)
+  const host = nearestAddress({ own: samePort.map(hostOf), all: listed.map(hostOf), hasIPv6: hostOf(url) === '::' })
+  return `${at.protocol}//${host.includes(':') ? `[${host}]` : host}:${at.port}${at.pathname === '/' ? '' : at.pathname}`
 }

@@ -1,29 +1,34 @@
 /**
- * The replica slot of a data directory, for processes without ids: `place.json` beside the replica's own directory.
+ * The data directory of a process without an id: `place.json`, which names its slot, beside the directory of the replica.
  *
- * It is written before the replica first opens, and becomes binding once the replica has reached a majority. Until then no call
- * relies on the data.
+ * The file is written before the replica first opens, and becomes binding once the replica has reached a majority. Until then no
+ * call relies on the data.
  */
 import { existsSync } from 'node:fs'
 import { readFile, rename, rm, writeFile } from 'node:fs/promises'
 import path from 'node:path'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { errorFrom } from '../../core/base/shape.ts'
+import type { ClusterLayout } from '../../core/model/membership/layout.ts'
+import { isSuperseded, type Slot } from '../../core/reconfiguration/slot-choice.ts'
+import { currentSystem } from '../../runtime/host-system.ts'
+import { randomId } from '../../runtime/membership/temporary-link.ts'
+import { fileSystem } from '../../runtime/storage/disk/file-system.ts'
+import type { Disk } from '../../runtime/storage/storage.ts'
 import { makeDirectory } from '../../runtime/system/make-directory.ts'
 import { keepName } from '../../runtime/system/sync-name.ts'
-import { currentSystem } from '../../runtime/host-system.ts'
-import { fileSystem } from '../../runtime/storage/disk/file-system.ts'
-import type { Holding } from './discovery-message.ts'
 
-export interface HeldSlot extends Holding {
+interface StoredSlot extends Omit<Slot, 'processName'> {
   readonly cluster: string
-  readonly size: number
-  /** The name of the process. */
   readonly process: string
-  /** The last known addresses of the other replicas. */
-  readonly peers: Readonly<Record<string, string>>
-  /** Whether a majority was reached. */
-  readonly isSettled: boolean
+  /** The directories that were set aside, and are deleted once this process is ready. */
+  readonly obsolete?: readonly Obsolete[]
+  /** Whether the replica's directory was there before this slot was chosen. */
+  readonly hasOtherData?: boolean
+}
+
+interface Obsolete extends Pick<Slot, 'founding' | 'chosenIn'> {
+  readonly name: string
 }
 
 /** The directory of the records. */
@@ -31,43 +36,113 @@ export function replicaDirectory(dataDir: string): string {
   return path.join(dataDir, 'replica')
 }
 
-function fileIn(dataDir: string): string {
-  return path.join(dataDir, 'place.json')
-}
+export class SlotFolder {
+  readonly #dataDir: string
+  readonly #cluster: string
+  readonly #file: string
+  readonly #replica: string
+  readonly #disk: Disk
+  #obsolete: readonly Obsolete[] = []
+  #hasOtherData = false
 
-/** Throws `QUORATE_STORAGE` if the file is unreadable. */
-export async function readSlot(dataDir: string): Promise<HeldSlot | undefined> {
-  try {
-    return JSON.parse(await readFile(fileIn(dataDir), 'utf8')) as HeldSlot
-  } catch (thrown) {
-    const cause = errorFrom(thrown) as NodeJS.ErrnoException
-    if (cause.code === 'ENOENT' && !existsSync(path.join(dataDir, 'CURRENT'))) return undefined
-    if (cause.code === 'ENOENT')
-      throw invalid(`${dataDir} has the data of a replica with an id: give that \`id\`, or name another directory`)
-    const message = `${fileIn(dataDir)} cannot be read (${cause.message}). Move ${dataDir} away: the replica then begins without data, and recovers from the others.`
-    throw new QuorateError('QUORATE_STORAGE', message, { cause })
+  constructor({ dataDir, cluster }: Readonly<Record<'dataDir' | 'cluster', string>>) {
+    this.#dataDir = dataDir
+    this.#cluster = cluster
+    this.#file = path.join(dataDir, 'place.json')
+    this.#replica = replicaDirectory(dataDir)
+    this.#disk = currentSystem().disk ?? fileSystem
   }
-}
 
-/** Throws `QUORATE_STORAGE`. */
-export async function writeSlot(dataDir: string, taken: HeldSlot): Promise<void> {
-  try {
-    const file = fileIn(dataDir)
-    await makeDirectory(path.resolve(dataDir))
-    await writeFile(`${file}.new`, `${JSON.stringify(taken, undefined, 2)}\n`, { flush: true })
-    await rename(`${file}.new`, file)
-    keepName(file)
-  } catch (thrown) {
-    const cause = errorFrom(thrown)
-    throw new QuorateError('QUORATE_STORAGE', `The data directory ${dataDir} cannot be used (${cause.message}).`, {
-      cause,
-    })
+  /** Throws `QUORATE_STORAGE` if the file is unreadable, and `QUORATE_INVALID_OPTION` if it is of another cluster. */
+  async read(): Promise<Slot | undefined> {
+    const dataDir = this.#dataDir
+    let stored: StoredSlot
+    try {
+      stored = JSON.parse(await readFile(this.#file, 'utf8')) as StoredSlot
+    } catch (thrown) {
+      const cause = errorFrom(thrown) as NodeJS.ErrnoException
+      this.#hasOtherData = this.#disk.has(this.#replica)
+      if (cause.code === 'ENOENT' && !existsSync(path.join(dataDir, 'CURRENT'))) return undefined
+      if (cause.code === 'ENOENT')
+        throw invalid(`${dataDir} has the data of a replica with an id: give that \`id\`, or name another directory`)
+      const message = `${this.#file} cannot be read (${cause.message}). Move ${dataDir} away: the replica then begins without data, and recovers from the others.`
+      throw new QuorateError('QUORATE_STORAGE', message, { cause })
+    }
+    const { cluster, obsolete = [], hasOtherData = false, process: processName, ...slot } = stored
+    if (cluster !== this.#cluster)
+      throw invalid(`${dataDir} belongs to cluster ${cluster}, not to ${this.#cluster}: name another directory`)
+    this.#obsolete = obsolete
+    this.#hasOtherData = hasOtherData
+    return { ...slot, processName }
   }
-}
 
-/** Gives up the slot, which another process has taken. The data is set aside and never used again. */
-export async function leaveSlot(dataDir: string): Promise<void> {
-  const { disk = fileSystem } = currentSystem()
-  if (disk.has(replicaDirectory(dataDir))) await disk.setAside(replicaDirectory(dataDir))
-  await rm(fileIn(dataDir), { force: true })
+  /** Throws `QUORATE_STORAGE`. */
+  async write({ processName, ...slot }: Slot): Promise<void> {
+    const file = this.#file
+    const stored: StoredSlot = {
+      cluster: this.#cluster,
+      process: processName,
+      ...slot,
+      ...(this.#obsolete.length > 0 && { obsolete: this.#obsolete }),
+      ...(this.#hasOtherData && !slot.isSettled && { hasOtherData: true }),
+    }
+    try {
+      await makeDirectory(path.resolve(this.#dataDir))
+      await writeFile(`${file}.new`, `${JSON.stringify(stored, undefined, 2)}\n`, { flush: true })
+      await rename(`${file}.new`, file)
+      keepName(file)
+    } catch (thrown) {
+      const cause = errorFrom(thrown)
+      const message = `The data directory ${this.#dataDir} cannot be used (${cause.message}).`
+      throw new QuorateError('QUORATE_STORAGE', message, { cause })
+    }
+  }
+
+  /** Throws if another process uses the data. Containers that share a volume notice each other only through LevelDB's lock. */
+  async checkUnused({ id }: Slot): Promise<void> {
+    if (!this.#disk.has(this.#replica)) return
+    const owner = { clusterId: this.#cluster, replicaId: id, randomIdentity: randomId }
+    await (await this.#disk.open({ directory: this.#replica, ...owner })).close()
+  }
+
+  /** Gives the slot up, and moves its data out of the way. Returns where that is now. */
+  async discard(obsolete?: Slot): Promise<string | undefined> {
+    const aside = this.#disk.has(this.#replica) ? await this.#disk.setAside(this.#replica) : undefined
+    if (aside !== undefined && obsolete !== undefined) {
+      const { founding, chosenIn = 0 } = obsolete
+      this.#obsolete = [...this.#obsolete, { name: path.basename(aside), founding, chosenIn }]
+    }
+    this.#hasOtherData = false
+    await rm(this.#file, { force: true })
+    return aside
+  }
+
+  /** Gives up a slot whose replica has never served, and deletes what it has stored. */
+  async abandon(): Promise<void> {
+    const isOwn = !this.#hasOtherData
+    const aside = await this.discard()
+    if (aside !== undefined && isOwn) await this.#disk.erase(aside)
+  }
+
+  /** The members have taken all keys. Only the note stays that this folder must not start a cluster. */
+  async vacate(slot: Slot, layout: ClusterLayout): Promise<void> {
+    await this.write({ ...slot, isOut: true })
+    await this.#disk.erase(this.#replica)
+    await this.eraseObsolete({ ...slot, isOut: true }, layout)
+  }
+
+  /** Directories of another cluster stay, and so do those from before a forced recovery. */
+  async eraseObsolete(slot: Slot, layout: ClusterLayout): Promise<void> {
+    if (this.#obsolete.length === 0) return
+    for (const one of this.#obsolete) {
+      if (one.founding !== slot.founding || !isSuperseded(one, layout)) continue
+      await this.#disk.erase(path.join(this.#dataDir, path.basename(one.name)))
+    }
+    this.#obsolete = []
+    await this.write(slot)
+  }
+
+  async sizeBytes(): Promise<number> {
+    return (await this.#disk.sizeOf?.(this.#replica)) ?? 0
+  }
 }

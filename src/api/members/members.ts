@@ -1,6 +1,7 @@
 /** The members of a cluster, as `members()` lists them. */
 import { isSpare, stageOf } from '../../core/model/membership/layout.ts'
 import { indexOf, type Membership } from '../../core/model/membership/membership.ts'
+import { idBehind } from '../../core/model/membership/places.ts'
 import type { Reachability } from '../../core/protocol/notice.ts'
 import type { Duty } from '../../runtime/links/replica-refusals.ts'
 import type { CallOptions } from '../calls/call-options.ts'
@@ -40,9 +41,10 @@ const JOINS = {
 
 export function membersOf({ replicas }: StoreStatus, { layout }: Membership): readonly ClusterMember[] {
   return Object.entries(replicas).map(([id, { process, url, zone, state, refuses }]) => {
-    const stage = stageOf(layout, indexOf(layout, id))
+    const member = indexOf(layout, idBehind(layout, id))
+    const stage = stageOf(layout, member)
     const about = { id, process, url, zone, state, refuses }
-    if (isSpare(layout, indexOf(layout, id))) return { ...about, spare: true }
+    if (isSpare(layout, member)) return { ...about, spare: true }
     return stage === 'joined' ? about : { ...about, joins: JOINS[stage] }
   })
 }

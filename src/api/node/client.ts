@@ -7,7 +7,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { checkId, indexOf, membershipFor, membershipOf } from '../../core/model/membership/membership.ts'
 import { checkFields, CORE_FIELDS, resolveCore, type CoreOptions } from '../../core/model/options/options.ts'
-import { askForLayout, isMemberListMismatch, type ReportedLayout } from '../../runtime/membership/layout-query.ts'
+import { askForLayout, type ReportedLayout } from '../../runtime/membership/layout-query.ts'
 import { randomId, isRefusal, linkOptionsOf } from '../../runtime/membership/temporary-link.ts'
 import { checkLogger, type Logger } from '../../runtime/telemetry/log.ts'
 import { checkAddresses, checkClusterId } from '../../runtime/transport/address.ts'
@@ -45,6 +45,11 @@ export interface ClientOptions extends CoreOptions {
   readonly transport?: Partial<TransportLimits>
   /** Receives a line for events such as a lost majority, a full disk, or a replica that goes down or returns. None by default. */
   readonly logger?: Logger
+}
+
+/** A cluster as discovery has found it, with its bootstrap number. */
+export interface Discovered extends ReportedLayout {
+  readonly founding: number
 }
 
 const FIELDS: readonly string[] = [
@@ -95,17 +100,20 @@ export class Client extends Store {
   }
 
   /** @internal While no replica is reachable, calls `find` for their current addresses. It returns `undefined` if it finds none. */
-  async rediscoverWith(
-    find: (signal: AbortSignal) => Promise<ReportedLayout | undefined>,
-    everyMs: number,
-  ): Promise<void> {
+  async rediscoverWith(find: (signal: AbortSignal) => Promise<Discovered | undefined>, everyMs: number): Promise<void> {
     const { signal } = this.#closed
     while (await delay(everyMs, true, { signal, ref: false }).catch(() => false)) {
       if (Object.values(this.status().replicas).some(({ state }) => state === 'reachable')) continue
       const found = await find(signal)
       if (found === undefined || signal.aborted) continue
-      this.#wiring.engine.members.learnLayout(found.layout)
-      this.#wiring.mesh.redirect(found.urls)
+      const { engine, mesh, membership } = this.#wiring
+      const { layout, founding, urls } = found
+      if (founding === (mesh.identity.founding ?? 0)) engine.members.learnLayout(layout)
+      else if (membershipFor(layout).epoch === membership.epoch) {
+        void mesh.become({ ...mesh.identity, founding })
+        engine.members.startOver(layout)
+      } else continue
+      mesh.redirect(urls)
     }
   }
 
@@ -128,7 +136,7 @@ export class Client extends Store {
 export async function connect(
   options: ClientOptions,
   reported?: ReportedLayout,
-  discovery?: { readonly awaitsReturn: boolean },
+  discovery?: { readonly awaitsReturn: boolean; readonly founding: number },
 ): Promise<Client> {
   checkFields(options, FIELDS, 'a client')
   checkLogger(options.logger)
@@ -143,7 +151,16 @@ export async function connect(
   checkId(id, 'a client id')
   const named = membershipOf(replicas.map(([name, peer]) => memberOf(name, peer)))
   const membership = reported === undefined ? named : membershipFor(reported.layout)
-  const identity = { clusterId, id, role: 'client', incarnation: randomId(), epoch: membership.epoch } as const
+  // A cluster that was created anew must not learn the layout of its predecessor from this client.
+  const founded = discovery?.founding ? { founding: discovery.founding } : {}
+  const identity = {
+    clusterId,
+    id,
+    role: 'client',
+    incarnation: randomId(),
+    epoch: membership.epoch,
+    ...founded,
+  } as const
   const links = linkOptionsOf(options, limits)
   const config = {
     identity,
@@ -215,7 +232,7 @@ async function reachable(
     const waitedMs = performance.now() - startedAt
     if (up === states.length || (up > states.length / 2 && waitedMs > GRACE_MS)) return undefined
     const { problems } = wiring.mesh
-    if (asks !== undefined && up === 0 && problems.some(isMemberListMismatch)) {
+    if (asks !== undefined && up === 0 && wiring.mesh.hasOtherMembers) {
       const other = await asks()
       if (other !== undefined) return other
       asks = undefined

@@ -1,5 +1,6 @@
 /** Finishes the work in flight before a node closes. */
 import { setTimeout as delay } from 'node:timers/promises'
+import type { QuorateError } from '../../core/base/errors.ts'
 import { POLL_MS } from '../../runtime/system/until.ts'
 import type { Wiring } from './wiring.ts'
 
@@ -13,6 +14,8 @@ export interface DrainLeft {
   readonly held: number
   /** Bytes of hints for reachable replicas. */
   readonly hintBytes: number
+  /** With `discover`: set if the time ran out while the processes that stay still needed the keys of this one. */
+  readonly error?: QuorateError
 }
 
 /**

@@ -33,7 +33,7 @@ export interface MemberOptions {
   readonly dataDir?: string | undefined
 }
 
-export type QueryIdentity = Pick<LayoutQueryPlan, 'identity' | 'links'>
+export type QueryIdentity = Pick<LayoutQueryPlan, 'identity' | 'links' | 'checkOpen'>
 
 export interface FirstLayoutPlan {
   /** The replica's own records. */

@@ -6,17 +6,22 @@ import type { StopOptions } from '../../runtime/engine.ts'
 import type { Storage } from '../../runtime/storage/storage.ts'
 import { until } from '../../runtime/system/until.ts'
 import { log, type Logger } from '../../runtime/telemetry/log.ts'
+import { rejected, type Rejection } from '../../runtime/membership/layout-query.ts'
+import { MemoryStorage } from '../../runtime/storage/memory/memory-storage.ts'
 import type { ReplicaSlot } from './node-options.ts'
 import type { Wiring } from './wiring.ts'
 import { inBackground } from '../../runtime/async-context.ts'
 
 export interface NodeParts {
   readonly wiring: Wiring
-  readonly storage: Storage
+  /** `undefined` for a process that starts without a replica. */
+  readonly storage: Storage | undefined
   /** Addresses of members by id, from the options and from other members. */
   readonly urls: Readonly<Record<string, string>>
   /** Sets the data aside, and opens an empty storage instead. */
   readonly reopen: (before: Storage) => Promise<Reopened>
+  /** Reports the error that stops the store. */
+  readonly onFatal: (error: QuorateError) => void
   readonly slot: ReplicaSlot | undefined
   readonly logger?: Logger | undefined
 }
@@ -38,15 +43,19 @@ export class Lifecycle {
   isDraining = false
   readonly onClosed: (() => void)[] = []
   readonly #parts: NodeParts
-  readonly #onClosing: () => void
+  readonly #onClosing: () => () => Promise<void>
+  #reopen: NodeParts['reopen']
+  #detaching: Promise<unknown> | undefined
   #closing: Promise<void> | undefined
   #restarting: Promise<void> | undefined
   #isMeeting = false
 
-  constructor(parts: NodeParts, onClosing: () => void) {
+  /** @param onClosing returns what has to be done once the storage is closed */
+  constructor(parts: NodeParts, onClosing: () => () => Promise<void>) {
     this.#parts = parts
     this.#onClosing = onClosing
-    this.storage = parts.storage
+    this.#reopen = parts.reopen
+    this.storage = parts.storage ?? noStorage(parts.wiring)
   }
 
   get isClosing(): boolean {
@@ -78,20 +87,47 @@ export class Lifecycle {
   }
 
   async #restartEmpty(): Promise<void> {
-    const { wiring, reopen } = this.#parts
+    const { wiring } = this.#parts
     wiring.engine.stopReplica()
-    const { storage, directory } = await reopen(this.storage)
+    const { storage, directory } = await this.#reopen(this.storage)
     this.storage = storage
-    if (this.isClosing) return
+    if (this.isClosing || wiring.replica === undefined) return
     wiring.startReplica(storage)
     wiring.notices.report({ kind: 'set-aside', replica: wiring.id, directory })
   }
 
-  /** Stops for good because the members refuse this process. Returns the error, unless `meet` throws it or the node is closing. */
-  stopRefused(why: 'replaced' | 'in-use', message: string): QuorateError | undefined {
+  /** Stops the replica, and frees its port and its storage. The store goes on as a client. */
+  async detach(): Promise<void> {
+    const { wiring } = this.#parts
+    if (wiring.replica !== undefined && !this.isClosing) {
+      const stopped = wiring.detach()
+      const release = async (): Promise<void> => {
+        await this.#restarting
+        const { storage } = this
+        this.storage = noStorage(wiring)
+        await storage.close()
+      }
+      this.#detaching = Promise.all([stopped, release()])
+    }
+    await this.#detaching
+  }
+
+  /** A replica runs over this storage from now on. */
+  attached(storage: Storage, reopen: NodeParts['reopen']): void {
+    this.storage = storage
+    this.#reopen = reopen
+  }
+
+  /**
+   * The members refuse the replica. Returns the error if the store stops for good, unless `meet` throws it or the node is closing.
+   */
+  stopRefused(why: Rejection, message: string): QuorateError | undefined {
     if (this.isClosing) return undefined
-    this.#parts.slot?.onRefused(why)
-    this.refusal = new QuorateError('QUORATE_INVALID_OPTION', message)
+    const error = rejected(why, new QuorateError('QUORATE_INVALID_OPTION', message))
+    const { onRefused } = this.#parts.slot ?? {}
+    onRefused?.(error)
+    if (onRefused !== undefined && !this.#isMeeting) return void this.detach().catch(() => {})
+    this.refusal = error
     this.close({ isCrash: false, why: message }).catch(() => {})
     return this.#isMeeting ? undefined : this.refusal
   }
@@ -102,12 +138,21 @@ export class Lifecycle {
   }
 
   async #close(how: StopOptions | undefined): Promise<void> {
-    this.#onClosing()
-    await this.#parts.wiring.close(how)
-    await this.#restarting
-    await this.storage.close()
+    const finish = this.#onClosing()
+    try {
+      await this.#parts.wiring.close(how)
+      await Promise.all([this.#restarting, this.#detaching])
+      await this.storage.close()
+    } finally {
+      await finish()
+    }
     for (const listener of this.onClosed) listener()
   }
+}
+
+/** Stands in while the process has no replica, and stays empty. */
+function noStorage({ clusterId, id }: Wiring): Storage {
+  return new MemoryStorage({ identity: { clusterId, replicaId: id, incarnation: 1 } })
 }
 
 /** Reports an error without ending the process, which may have other work. */

@@ -6,6 +6,7 @@ import { invalid, type QuorateError } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
 import { checkId } from '../../core/model/membership/membership.ts'
 import { CORE_FIELDS, checkFields, type CoreOptions } from '../../core/model/options/options.ts'
+import type { FleetInputs } from '../../core/reconfiguration/fleet-steward.ts'
 import type { ClientAccess } from '../../runtime/access/client-table.ts'
 import { checkDataDir } from '../../runtime/storage/disk/level-directory.ts'
 import { checkLogger, type Logger } from '../../runtime/telemetry/log.ts'
@@ -117,7 +118,8 @@ export interface NodeOptions extends CoreOptions {
    * calls in flight is unknown. Without this function the error is thrown as an uncaught exception, so the process ends.
    *
    * Also called if the other replicas refuse this process because it was replaced, or because another one runs under its id.
-   * Without this function that only emits a process warning.
+   * Without this function that only emits a process warning. With `discover` such a process joins again instead, and the function
+   * is called if its cluster gives way to another one of its name.
    */
   readonly onFatal?: (error: QuorateError) => void
 }
@@ -147,23 +149,10 @@ export const NODE_FIELDS: readonly string[] = [
 
 export const CLUSTER_ID = 'quorate'
 
-/** The replica slot of a process that has found its id by discovery. */
-export interface ReplicaSlot {
-  /** The number under which the cluster was bootstrapped. */
-  readonly founding: number
-  /** The number of processes that hold keys. */
-  readonly size: number
-  /** Whether `size` is only an upper bound. */
-  readonly isElastic?: boolean
-  /** True until the application has the node. A refusal then ends only this attempt to join. */
-  readonly isJoining?: () => boolean
-  /** The time for which the slot of a silent replica stays reserved for its process. */
-  readonly reservedMs: number
-  /**
-   * The members refuse this process. `replaced`: another process has the slot for good. `in-use`: they still have a link to a process
-   * of this replica, possibly the predecessor of this one.
-   */
-  readonly onRefused: (why: 'replaced' | 'in-use') => void
+/** The replica slot of a process that has not been given its id. */
+export interface ReplicaSlot extends Pick<FleetInputs, 'founding' | 'silentMs' | 'presence'> {
+  /** Called if the members refuse its replica, which has then stopped. Without it the whole store stops. */
+  readonly onRefused?: (error: QuorateError) => void
 }
 
 /** Throws `QUORATE_INVALID_OPTION` for invalid options. */

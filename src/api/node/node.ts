@@ -8,8 +8,8 @@ import { indexOf, type Membership } from '../../core/model/membership/membership
 import type { KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
 import { checkTimeout } from '../../core/model/options/options.ts'
 import { ClientTable, type ClientAccess } from '../../runtime/access/client-table.ts'
-import { isMemberListMismatch } from '../../runtime/membership/layout-query.ts'
 import type { Mesh } from '../../runtime/mesh.ts'
+import { log } from '../../runtime/telemetry/log.ts'
 import { checkCertificates, type Certificates } from '../../runtime/transport/certificates.ts'
 import { checked } from '../calls/call-options.ts'
 import { checkText } from '../calls/key-text.ts'
@@ -17,12 +17,12 @@ import type { Health, KeyspaceHealth } from '../status/health.ts'
 import { NO_VOTES, obstaclesAt, STORAGE_FULL, type Obstacle } from '../status/readiness.ts'
 import { drain, DRAIN_MS, remainingWork, type DrainLeft } from './drain.ts'
 import { isBound } from './first-layout.ts'
-import { dataLossWarning, handOver, awaitOthersServing, leaveFleet } from './leaving.ts'
 import { Lifecycle, warn, type NodeParts } from './lifecycle.ts'
 import { copyOf, type Copy } from './local-copy.ts'
 import { nodeStatusOf, type NodeStatus } from './node-status.ts'
 import { repair, repairOptions, type RepairOptions, type RepairResult } from './repair.ts'
 import { Store } from './store.ts'
+import { dataLossWarning, handoverError, namedSupervisor, type Supervisor } from './supervisor.ts'
 import { UnfinishedChanges } from './unfinished-alters.ts'
 import { Wiring } from './wiring.ts'
 
@@ -32,6 +32,7 @@ export class Node extends Store {
   readonly #wiring: Wiring
   readonly #parts: NodeParts
   readonly #lifecycle: Lifecycle
+  #supervisor: Supervisor
 
   constructor(parts: NodeParts) {
     const { wiring } = parts
@@ -41,10 +42,14 @@ export class Node extends Store {
     const unfinished = new UnfinishedChanges({
       registered: () => this.definitions(),
       finish: (name) => this.alterKeyspace(name, {}),
-      index: indexOf(wiring.membership, wiring.id),
+      index: Math.max(0, indexOf(wiring.membership, wiring.id)),
       heartbeatMs: wiring.limits.heartbeatMs,
     })
-    this.#lifecycle = new Lifecycle(parts, () => unfinished.stop())
+    this.#supervisor = namedSupervisor(wiring)
+    this.#lifecycle = new Lifecycle(parts, () => {
+      unfinished.stop()
+      return this.#supervisor.stop()
+    })
   }
 
   /** The address on which this node listens. Only the path until the application's `server` listens. */
@@ -86,13 +91,14 @@ export class Node extends Store {
   }
 
   override health(): Health {
-    const { members } = this.membership
+    const { names } = this.#wiring.coordinator.peers
     const bytes = this.#wiring.replica?.hintBytes ?? []
     const hintBytes = Object.fromEntries(
-      members.flatMap(({ id }, index) => (isPresent(this.membership, index) ? [[id, bytes[index] ?? 0]] : [])),
+      names.flatMap((id, index) => (isPresent(this.membership, index) ? [[id, bytes[index] ?? 0]] : [])),
     )
     delete hintBytes[this.id]
-    return { ...super.health(), hintBytes }
+    const health = super.health()
+    return { ...health, warnings: [...health.warnings, ...this.#supervisor.warnings], hintBytes }
   }
 
   protected override obstacles(keyspaces: readonly KeyspaceHealth[], nowMs: number): readonly Obstacle[] {
@@ -101,7 +107,8 @@ export class Node extends Store {
     // Not ready until it votes again: a rolling deploy would otherwise stop the last replica that knows the votes.
     if (replica?.votes === false && (this.#parts.slot !== undefined || replica.recovery?.hadEarlierData === true))
       here.push(NO_VOTES)
-    return [...super.obstacles(keyspaces, nowMs), ...here, ...(replica === undefined ? [] : obstaclesAt(replica))]
+    const own = [...here, ...(replica === undefined ? [] : obstaclesAt(replica)), ...this.#supervisor.obstacles]
+    return [...super.obstacles(keyspaces, nowMs), ...own]
   }
 
   protected override definitions(): readonly KeyspaceDefinition[] {
@@ -146,8 +153,9 @@ export class Node extends Store {
    * With `othersWithinMs` it first waits up to that long for all other replicas to serve, and works as usual meanwhile: a
    * recovering replica may need data that only this one still has.
    *
-   * A process without an id hands its keys to a spare process, if one exists or appears in that time. A node in memory emits a
-   * process warning if it has to close while other replicas do not serve.
+   * A process with `discover` hands its keys to those that stay, unless they can do without it for a while. If they still need it
+   * when the time is over, the result has an `error`. A node in memory emits a process warning if it has to close while other
+   * replicas do not serve.
    */
   async drain(options: { readonly withinMs?: number; readonly othersWithinMs?: number } = {}): Promise<DrainLeft> {
     const { withinMs, othersWithinMs } = checked(() => {
@@ -156,18 +164,23 @@ export class Node extends Store {
       return { withinMs: checkTimeout(within), othersWithinMs: others === undefined ? 0 : checkTimeout(others) }
     })
     const lifecycle = this.#lifecycle
-    const { wiring, slot, logger } = this.#parts
+    const { wiring, logger } = this.#parts
     lifecycle.isDraining = true
-    const plan = { wiring, logger, withinMs, othersWithinMs, isDurable: lifecycle.storage.durable }
-    if (!lifecycle.isClosing) {
-      if (slot !== undefined) await (slot.isElastic === true ? leaveFleet(this, plan) : handOver(this, plan))
-      else if (othersWithinMs > 0) await awaitOthersServing(this, plan)
+    const plan = {
+      heartbeatMs: wiring.limits.heartbeatMs,
+      withinMs: othersWithinMs || withinMs,
+      awaitsOthers: othersWithinMs > 0,
     }
-    const danger = !lifecycle.isClosing && !plan.isDurable && dataLossWarning(this, wiring.membership)
+    const waits = !lifecycle.isClosing && (plan.awaitsOthers || this.#parts.slot?.onRefused !== undefined)
+    const { problem, isLoss = false } = (waits ? await this.#supervisor.leave(plan) : undefined) ?? {}
+    const error = isLoss ? handoverError(wiring, problem ?? '') : undefined
+    const danger = error ?? (lifecycle.isClosing ? undefined : dataLossWarning(wiring))
     if (danger) warn(danger, { id: this.id, logger })
+    else if (problem !== undefined)
+      log(logger, 'warn', `quorate ${this.id}: closes before others have taken its keys: ${problem}`)
     const left = lifecycle.isClosing ? remainingWork(wiring) : await drain(wiring, withinMs)
     await lifecycle.close()
-    return left
+    return { ...left, ...(error && { error }) }
   }
 
   /** Stops like a crash, without resigning any leadership. For fault injection. @hidden */
@@ -196,7 +209,7 @@ export class Node extends Store {
   /** Stops because the members have removed this replica. @hidden */
   removed(): QuorateError | undefined {
     if (this.#lifecycle.isDraining) return undefined
-    return this.#lifecycle.stopRefused('replaced', `replica ${this.id} was removed from the cluster, and has stopped`)
+    return this.#lifecycle.stopRefused('removed', `replica ${this.id} was removed from the cluster, and has stopped`)
   }
 
   /** Waits up to two heartbeats for the other replicas. Rejects if one of them refuses this process. @hidden */
@@ -209,6 +222,38 @@ export class Node extends Store {
     return this.#lifecycle.restartEmpty()
   }
 
+  /** @internal With discovery, from the moment at which the application gets the node. */
+  superviseBy(supervisor: Supervisor): void {
+    this.#supervisor = supervisor
+  }
+
+  /** @internal */
+  isSupervisedBy(supervisor: Supervisor): boolean {
+    return this.#supervisor === supervisor
+  }
+
+  /** @internal Stops the replica, and goes on as a client. */
+  detach(): Promise<void> {
+    return this.#lifecycle.detach()
+  }
+
+  /** @internal Stops the store for good, and tells the application. */
+  fail(error: Error): void {
+    const fatal =
+      error instanceof QuorateError ? error : new QuorateError('QUORATE_STORAGE', error.message, { cause: error })
+    if (!this.#lifecycle.isClosing) this.#parts.onFatal(fatal)
+  }
+
+  /** @internal */
+  get wiring(): Wiring {
+    return this.#wiring
+  }
+
+  /** @internal */
+  get lifecycle(): Lifecycle {
+    return this.#lifecycle
+  }
+
   /** @internal Called once the node has closed, for any reason. */
   get onClosed(): (() => void)[] {
     return this.#lifecycle.onClosed
@@ -216,7 +261,7 @@ export class Node extends Store {
 
   /** @internal Whether members refuse this process or its member list, so that its options may be out of date. */
   get isRefused(): boolean {
-    return this.#lifecycle.refusal !== undefined || this.#wiring.mesh.problems.some(isMemberListMismatch)
+    return this.#lifecycle.refusal !== undefined || this.#wiring.mesh.hasOtherMembers
   }
 
   /** @internal */

@@ -11,16 +11,17 @@ type Observer = (notice: Notice) => void
 
 export class Notices {
   readonly telemetry: Telemetry
-  readonly #id: string
+  readonly #name: () => string
   readonly #logger: Logger | undefined
   /** Replaced on each change, so that an observer can be added or removed during a delivery. */
   #observers: readonly Observer[] = []
   /** Notices that are held back while the store opens. */
   #early: Notice[] | undefined
 
-  constructor(id: string, logger: Logger | undefined) {
+  /** @param name the present name of the store, for log lines */
+  constructor(id: string, logger: Logger | undefined, name: () => string = () => id) {
     this.telemetry = new Telemetry(id)
-    this.#id = id
+    this.#name = name
     this.#logger = logger
   }
 
@@ -57,7 +58,7 @@ export class Notices {
     this.telemetry.noted(notice)
     // Every store reports its first majority, which is not worth a log line.
     const isFirst = notice.kind === 'quorum' && this.telemetry.tallies.quorumLosses === 0
-    if (this.#logger !== undefined && !isFirst) logNotice(this.#logger, this.#id, notice)
+    if (this.#logger !== undefined && !isFirst) logNotice(this.#logger, this.#name(), notice)
     if (this.#early === undefined) this.#deliver(notice)
     else this.#early.push(notice)
   }

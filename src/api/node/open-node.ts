@@ -9,19 +9,14 @@ import { resolveCore, type ResolvedCore } from '../../core/model/options/options
 import { ClientTable } from '../../runtime/access/client-table.ts'
 import { warnOfShortSecret } from '../../runtime/access/short-secret.ts'
 import { currentSystem } from '../../runtime/host-system.ts'
-import {
-  askForLayout,
-  hasChanged,
-  isMemberListMismatch,
-  type ReportedLayout,
-} from '../../runtime/membership/layout-query.ts'
+import { askForLayout, hasChanged, rejectionOf, type ReportedLayout } from '../../runtime/membership/layout-query.ts'
 import { FIRST_START_BEATS } from '../../runtime/membership/removed-founders.ts'
 import { replacementsFor } from '../../runtime/membership/take-over.ts'
 import { randomId, linkOptionsOf, type LinkOptions } from '../../runtime/membership/temporary-link.ts'
 import type { Mesh } from '../../runtime/mesh.ts'
 import { fileSystem } from '../../runtime/storage/disk/file-system.ts'
 import { MemoryStorage } from '../../runtime/storage/memory/memory-storage.ts'
-import type { Disk, Storage } from '../../runtime/storage/storage.ts'
+import type { Storage } from '../../runtime/storage/storage.ts'
 import { reportUncaught } from '../../runtime/system/uncaught-errors.ts'
 import { log } from '../../runtime/telemetry/log.ts'
 import { PATH } from '../../runtime/transport/address.ts'
@@ -132,58 +127,130 @@ export async function prepareNode(
   { slot, reported }: Omit<HostSettings, 'network'> = {},
 ): Promise<Node> {
   const limits = resolveCore(pickCore(options))
-  const { zone = '', advertise, logger } = options
   assumedLayout(options)
-  const clients = options.clients === undefined ? undefined : new ClientTable(options.clients, options.secret)
-  warnOfShortSecret(options.secret)
-  const { disk = fileSystem } = currentSystem()
-  const storage = await openStorage(options, disk)
-  let wiring: Wiring | undefined
+  const clients = clientsOf(options)
+  const storage = await openStorage(options)
   let node: Node | undefined
-  const onFatal = (error: QuorateError): void => {
-    // Close at once: `open()` overrides `close` to hand over first.
-    if (node !== undefined) Node.prototype.close.call(node).catch(() => {})
-    reportFatal(options, error)
-  }
-  const onRefused = (error: QuorateError | undefined): void => {
-    if (error === undefined || slot?.isJoining?.() === true) return
-    if (options.onFatal === undefined) warn(error, options)
-    else onFatal(error)
-  }
-  const reopen = async (before: Storage): Promise<Reopened> => {
-    await before.close()
-    const directory = options.dataDir === undefined ? undefined : await disk.setAside(options.dataDir)
-    return { storage: await openStorage(options, disk), directory }
-  }
-  const onOlderCopy = (): void => void node?.beginAnew().catch((error: unknown) => onFatal(cannotSetAside(error)))
   try {
     const links = linkOptionsOf({ ...options, network, faults }, limits)
-    const asking = queryIdentityOf(options, links)
-    const { urls, ...known } = await identityOf(options, { storage, limits, asking, slot, reported })
-    wiring = new Wiring({
-      ...known,
-      links,
-      advertise,
-      logger,
-      zone,
-      limits,
+    const known = await identityOf(options, {
       storage,
-      clients,
-      onFatal,
-      onOlderCopy,
-      onIdInUse: (member) => onRefused(node?.refusedBy(member)),
-      onReplaced: (successor) => onRefused(node?.replacedBy(successor)),
-      onRemoved: () => onRefused(node?.removed()),
+      limits,
+      asking: queryIdentityOf(options, links),
       slot,
+      reported,
     })
-    await wiring.mesh.listen(listenAddressOf(options))
-    node = new Node({ urls, wiring, storage, reopen, slot, logger })
+    node = assemble(options, { ...known, links, limits, storage, clients, slot })
+    await node.wiring.mesh.listen(listenAddressOf(options))
     return node
   } catch (error) {
-    await wiring?.close()
+    await (node ?? storage).close()
+    throw error
+  }
+}
+
+/** Opens a node that serves calls as a client, until `attachReplica` gives it a replica. */
+export function openWithoutReplica(
+  options: NodeOptions,
+  hosting: { slot: ReplicaSlot; reported: ReportedLayout },
+): Node {
+  const { slot, reported } = hosting
+  const { id, clusterId = CLUSTER_ID } = options
+  const limits = resolveCore(pickCore(options))
+  const membership = membershipFor(reported.layout)
+  const founded = slot.founding === 0 ? {} : { founding: slot.founding }
+  const identity = {
+    clusterId,
+    id,
+    role: 'client',
+    incarnation: randomId(),
+    epoch: membership.epoch,
+    ...founded,
+  } as const
+  const parts = {
+    identity,
+    membership,
+    limits,
+    slot,
+    links: linkOptionsOf(options, limits),
+    clients: clientsOf(options),
+  }
+  const node = assemble(options, { ...parts, urls: reported.urls, storage: undefined })
+  node.dialPeers({})
+  return node
+}
+
+/** Gives a node without a replica the one that these options describe. Throws as `openNamed` does. */
+export async function attachReplica(
+  node: Node,
+  options: NodeOptions,
+  { slot, reported, network }: HostSettings,
+): Promise<void> {
+  const { wiring, lifecycle } = node
+  const checkOpen = (): void => {
+    if (lifecycle.isClosing || lifecycle.isDraining)
+      throw new QuorateError('QUORATE_CLOSED', 'the store is closing', { retry: 'safe' })
+  }
+  const storage = await openStorage(options)
+  try {
+    const asking = { ...queryIdentityOf(options, wiring.mesh.links), checkOpen }
+    const { urls, ...known } = await identityOf(options, { storage, limits: wiring.limits, asking, slot, reported })
+    checkOpen()
+    wiring.attach({ ...known, advertise: options.advertise }, storage)
+    lifecycle.attached(storage, (before) => reopen(options, before))
+    wiring.mesh.dialAll(urls)
+  } catch (error) {
     await storage.close()
     throw error
   }
+  await wiring.mesh.listen(listenAddressOf(options), network)
+}
+
+function clientsOf({ clients, secret }: NodeOptions): ClientTable | undefined {
+  const table = clients === undefined ? undefined : new ClientTable(clients, secret)
+  warnOfShortSecret(secret)
+  return table
+}
+
+function assemble(
+  options: NodeOptions,
+  { urls, ...parts }: Identified & Pick<WiringConfig, 'links' | 'limits' | 'storage' | 'clients' | 'slot'>,
+): Node {
+  const { zone = '', advertise, logger } = options
+  // The first tick runs inside the wiring's constructor.
+  const made: { node?: Node } = {}
+  const onFatal = (error: QuorateError): void => {
+    const { node } = made
+    // Close at once: `open()` overrides `close` to hand over first.
+    if (node !== undefined) Node.prototype.close.call(node).catch(() => {})
+    reportFatal({ ...options, id: node?.id ?? options.id }, error)
+  }
+  const onRefused = (error: QuorateError | undefined): void => {
+    if (error === undefined) return
+    if (options.onFatal === undefined) warn(error, options)
+    else onFatal(error)
+  }
+  const wiring = new Wiring({
+    ...parts,
+    advertise,
+    logger,
+    zone,
+    onFatal,
+    onOlderCopy: () => void made.node?.beginAnew().catch((error: unknown) => onFatal(cannotSetAside(error))),
+    onIdInUse: (member) => onRefused(made.node?.refusedBy(member)),
+    onReplaced: (successor) => onRefused(made.node?.replacedBy(successor)),
+    onRemoved: () => onRefused(made.node?.removed()),
+  })
+  const { storage, slot } = parts
+  made.node = new Node({ urls, wiring, storage, reopen: (before) => reopen(options, before), slot, logger, onFatal })
+  return made.node
+}
+
+async function reopen(options: NodeOptions, before: Storage): Promise<Reopened> {
+  const { disk = fileSystem } = currentSystem()
+  await before.close()
+  const directory = options.dataDir === undefined ? undefined : await disk.setAside(options.dataDir)
+  return { storage: await openStorage(options), directory }
 }
 
 function reportFatal({ id, onFatal = reportUncaught, logger }: NodeOptions, error: QuorateError): void {
@@ -234,6 +301,7 @@ async function identityOf(options: NodeOptions, around: IdentityParts): Promise<
   const { [id]: _own, ...peers } = urls
   const plan = {
     links: asking.links,
+    checkOpen: asking.checkOpen,
     identity: first,
     membership,
     process,
@@ -242,7 +310,7 @@ async function identityOf(options: NodeOptions, around: IdentityParts): Promise<
     heartbeatMs: limits.heartbeatMs,
   }
   const successions = await replacementsFor(storage, plan).catch(async (error: unknown) => {
-    const isOutdated = reported === undefined && error instanceof QuorateError && isMemberListMismatch(error)
+    const isOutdated = reported === undefined && rejectionOf(error) === 'other-members'
     const later = isOutdated ? await askForLayout({ ...asking, urls: Object.values(peers) }) : undefined
     if (later === undefined || !hasChanged(later)) throw error
     return later
@@ -253,7 +321,8 @@ async function identityOf(options: NodeOptions, around: IdentityParts): Promise<
   return { identity: succession === 0 ? first : { ...first, succession }, successions, membership, urls }
 }
 
-async function openStorage(options: NodeOptions, disk: Disk): Promise<Storage> {
+async function openStorage(options: NodeOptions): Promise<Storage> {
+  const { disk = fileSystem } = currentSystem()
   const { id: replicaId, clusterId = CLUSTER_ID, dataDir } = options
   if (dataDir === undefined) return new MemoryStorage({ identity: { clusterId, replicaId, incarnation: randomId() } })
   return disk.open({ directory: dataDir, clusterId, replicaId, randomIdentity: randomId })

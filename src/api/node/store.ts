@@ -3,7 +3,7 @@ import { invalid } from '../../core/base/errors.ts'
 import type { LatencySamples } from '../../core/base/latency-samples.ts'
 import { shown } from '../../core/base/shape.ts'
 import { groupName, Voters } from '../../core/model/leases/group.ts'
-import { nameIn, type Membership } from '../../core/model/membership/membership.ts'
+import type { Membership } from '../../core/model/membership/membership.ts'
 import { inEffect, settledIn, wantedCopies } from '../../core/model/membership/placement.ts'
 import { proveQuorums } from '../../core/model/membership/prove-quorums.ts'
 import { alteredDefinition, type AlterOptions } from '../../core/model/options/alter-options.ts'
@@ -69,17 +69,20 @@ export interface BackupAccess {
 }
 
 export abstract class Store {
-  readonly id: string
   readonly #parts: Wiring
   readonly #handles: KeyspaceHandles
   readonly #monitor: StoreMonitor
   #voters: Voters | undefined
 
   constructor(parts: Wiring) {
-    this.id = parts.id
     this.#parts = parts
     this.#handles = new KeyspaceHandles(parts)
     this.#monitor = new StoreMonitor(parts)
+  }
+
+  /** The id of this replica or client. With `discover` it changes if the process joins again, or takes over a place. */
+  get id(): string {
+    return this.#parts.name
   }
 
   /** Closes the store. */
@@ -190,10 +193,10 @@ export abstract class Store {
       checkName(name)
       return optionsOf(given, CALL_FIELDS, 'a drop')
     })
-    const { engine, membership } = this.#parts
+    const { engine, coordinator } = this.#parts
     const call = { kind: 'drop', tag: new PassThrough<DropResult>(), name, timeoutMs } as const
     const { isDropped, waiting } = await start(engine, call, signal)
-    return { dropped: isDropped, waiting: waiting.map((index) => nameIn(membership, index)) }
+    return { dropped: isDropped, waiting: waiting.map((index) => coordinator.peers.names[index] as string) }
   }
 
   /**
@@ -316,8 +319,8 @@ export abstract class Store {
   }
 
   get #seatSetting(): SeatSetting {
-    const { engine, limits, id } = this.#parts
-    return { engine, limits, id }
+    const { engine, limits } = this.#parts
+    return { engine, limits, id: this.id }
   }
 
   /** Returns the state of the replicas as seen from this process, and the keyspaces in use. */
@@ -348,7 +351,7 @@ export abstract class Store {
 
   /**
    * Adds a member at a known address, and resolves before it has keys. Start its process afterwards, with `join` or `joins`.
-   * `members()` and notices of the kind `member` report its progress.
+   * `members()` and notices of the kind `member` report its progress. For a member that is being removed, it cancels the removal.
    *
    * Throws as `setMembers` does, and `QUORATE_INVALID_OPTION` for an id or address that is in use.
    */

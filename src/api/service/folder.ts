@@ -15,8 +15,9 @@ import { unusable } from '../../runtime/storage/disk/level-directory.ts'
 import { makeDirectory } from '../../runtime/system/make-directory.ts'
 import { log } from '../../runtime/telemetry/log.ts'
 import { discoverAndConnect, type FleetClientOptions } from '../discovery/connect.ts'
-import type { FleetOptions } from '../discovery/fleet-options.ts'
-import { JOIN_MS, joinCluster, openAlone } from '../discovery/join.ts'
+import { JOIN_MS, type FleetOptions } from '../discovery/fleet-options.ts'
+import { openAlone } from '../discovery/alone.ts'
+import { joinCluster } from '../discovery/join.ts'
 import type { Client } from '../node/client.ts'
 import { pickCore } from '../node/node-options.ts'
 import type { Node } from '../node/node.ts'
@@ -130,7 +131,7 @@ async function host(
 /** Reuses the last port, so that clients only have to redial. */
 async function openAtLastPort(options: FolderOptions): Promise<Node> {
   const last = options.listen === undefined ? await readAddress(options.dataDir) : undefined
-  if (last === undefined) return openAlone(options)
+  if (last === undefined || last.url === '') return openAlone(options)
   return openAlone({ ...options, listen: { port: Number(new URL(last.url).port) } }).catch((error: unknown) => {
     const { syscall } = (errorFrom(error).cause ?? {}) as NodeJS.ErrnoException
     if (syscall !== 'listen') throw error
@@ -151,8 +152,8 @@ async function follow(options: FolderOptions): Promise<Client | QuorateError> {
     ...meant,
     ...pickCore(options),
     ...withoutUndefined({ secret, encrypt, logger, tls: tls?.ca === undefined ? undefined : { ca: tls.ca } }),
-    // Certificates are issued for the name in `discover`.
-    discover: address.url.startsWith('wss:') ? (discover ?? atAddress) : atAddress,
+    // Certificates are issued for the name in `discover`. A process that it does not list has no address.
+    discover: !address.url.startsWith('ws:') ? (discover ?? atAddress) : atAddress,
     transport: { backoffMsMin: POLL_MS / 4, backoffMsMax: POLL_MS, ...transport },
   }
   return discoverAndConnect(client, { awaitsReturn: true }).catch((error: unknown) => {
@@ -201,7 +202,9 @@ async function identityOf(folder: string): Promise<string> {
 async function readAddress(folder: string): Promise<Address | undefined> {
   try {
     const address = JSON.parse(await readFile(fileIn(folder), 'utf8')) as Address & { readonly folder: string }
-    return URL.canParse(address.url) && address.folder === (await identityOf(folder)) ? address : undefined
+    return (address.url === '' || URL.canParse(address.url)) && address.folder === (await identityOf(folder))
+      ? address
+      : undefined
   } catch {
     return undefined
   }

@@ -22,6 +22,7 @@ import { checkFolder, openFolder, prepareFolder, type OpenStore } from './folder
 import {
   FLEET_SETTINGS,
   HTTP_SETTINGS,
+  LEAVE_MS,
   NAMED_SETTINGS,
   othersMsOf,
   REPLICA_SETTINGS,
@@ -60,11 +61,9 @@ interface Plan {
 }
 
 const FOLDER = '.quorate'
-/** Within the 30 seconds that Kubernetes and ECS leave before SIGKILL. */
-const LEAVE_MS = 25_000
 const FIELDS = [...NODE_FIELDS, ...FLEET_FIELDS, 'replicas']
 /** Options that need an `id`. */
-const NAMED = ['process', 'peers', 'join', 'joins', 'zone', 'clusterId'] as const
+const NAMED = ['process', 'peers', 'join', 'joins', 'clusterId'] as const
 /** The settings that a client has no use for. */
 const OF_REPLICAS = [
   ...FLEET_SETTINGS,
@@ -91,7 +90,8 @@ const TO_STDERR: Logger = { info: () => {}, warn: toStderr, error: toStderr }
  * `openNode`, and with `replicas` like `connect`.
  *
  * A second call in this process, as after a hot reload, returns the running store. Processes with the same folder share its
- * replica. `close()` hands keys and leases over first; so do SIGTERM and SIGINT, unless the application listens for them.
+ * replica. `close()` hands keys and leases over first; so do SIGTERM and SIGINT, unless the application listens for them. It
+ * rejects with `QUORATE_UNAVAILABLE` if the processes that stay still needed this one when the time to leave was over.
  *
  * Throws what `openNode` and `connect` throw, and `QUORATE_INVALID_OPTION` for a misspelt variable, for settings that contradict
  * each other, and if the folder is already open with other options.
@@ -213,9 +213,12 @@ async function openFromPlan(plan: Plan, dataDir: string, onFatal: (error: Quorat
     return { store, end: store.close.bind(store) }
   }
   const { othersWithinMs = discover === undefined ? undefined : LEAVE_MS } = plan
-  const leave = async (node: Node): Promise<void> => void (await node.drain(withoutUndefined({ othersWithinMs })))
+  const leave = async (node: Node): Promise<void> => {
+    const { error } = await node.drain(withoutUndefined({ othersWithinMs }))
+    if (error !== undefined) throw error
+  }
   if (id === undefined && NAMED.some((name) => options[name] !== undefined)) {
-    throw invalid('id is missing: a replica with peers, join, a zone or a cluster id needs `id`, or QUORATE_ID')
+    throw invalid('id is missing: a replica with peers, join or a cluster id needs `id`, or QUORATE_ID')
   }
   if (options.dataDir === undefined) await checkFolder(path.resolve(FOLDER), id)
   if (id === undefined) return openFolder({ ...options, dataDir, onFatal }, leave)

@@ -21,7 +21,7 @@ export const FIND_SETTINGS: SettingTable = {
     help: 'name and port whose addresses are those of the replicas, shop:7101; or one address, ws://host:port',
   },
   cluster: { value: 'NAME', help: 'name of the cluster that is found there; quorate by default' },
-  size: { value: 'N', help: 'fixed number of replicas with keys in it; without it, as many as run, up to three' },
+  size: { value: 'N', help: 'fixed number of replicas with keys in it; without it, all that run' },
 }
 
 export const LINK_SETTINGS: SettingTable = {
@@ -66,6 +66,7 @@ export const REPLICA_SETTINGS: SettingTable = {
   peer: { value: 'ID=URL', multiple: true, help: 'another replica, b=ws://host:port, or b@zone=ws://host:port' },
   ...FIND_SETTINGS,
   wait: { help: 'wait instead of failing when that cluster takes no further process, or no address is free' },
+  'join-only': { help: 'never create a cluster: wait until one is discovered' },
   data: { value: 'DIR', help: 'data directory; in memory if left out' },
   'cluster-id': CLUSTER_ID_SETTING,
   ...LINK_SETTINGS,
@@ -90,7 +91,7 @@ export const REPLICA_SETTINGS: SettingTable = {
   'timeout-ms': { value: 'N', help: 'how long a call can take; 5000 by default' },
   'others-ms': {
     value: 'N',
-    help: 'on shutdown, wait this long for a spare to take the keys, or for all others to serve; 0 by default',
+    help: 'on shutdown, wait this long for others to take the keys, or to serve; 0 by default, and 25000 with --discover and no --size',
   },
   'lease-ms-max': {
     value: 'N',
@@ -99,8 +100,8 @@ export const REPLICA_SETTINGS: SettingTable = {
 }
 
 /** The settings of a replica with a fixed id, and those of one that discovers the others. They exclude each other. */
-export const NAMED_SETTINGS: readonly string[] = ['id', 'process', 'peer', 'join', 'joins', 'zone', 'cluster-id']
-export const FLEET_SETTINGS: readonly string[] = ['discover', 'cluster', 'size', 'wait']
+export const NAMED_SETTINGS: readonly string[] = ['id', 'process', 'peer', 'join', 'joins', 'cluster-id']
+export const FLEET_SETTINGS: readonly string[] = ['discover', 'cluster', 'size', 'wait', 'join-only']
 
 /** The core's durations. The node checks that they fit together. */
 const SPANS = {
@@ -128,6 +129,7 @@ export async function replicaOptions(
     dataDir: settings.text('data'),
     joins: settings.flag('joins') || undefined,
     wait: settings.flag('wait') || undefined,
+    joinOnly: settings.flag('join-only') || undefined,
     listen: listen === undefined ? undefined : parseListen(listen, settings.nameOf('listen')),
     peers: settings.has('peer') ? parseReplicas(settings.texts('peer'), settings.nameOf('peer')) : undefined,
     join: settings.has('join')
@@ -146,6 +148,9 @@ export async function replicaOptions(
 export function withoutUndefined<T extends object>(options: T): { [Name in keyof T]?: Exclude<T[Name], undefined> } {
   return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined)) as never
 }
+
+/** Within the 30 seconds that Kubernetes and ECS leave before SIGKILL. */
+export const LEAVE_MS = 25_000
 
 /** The time that a stopping process waits for others to take over. */
 export function othersMsOf(settings: Settings): number | undefined {

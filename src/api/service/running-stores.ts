@@ -69,7 +69,10 @@ async function stopOnSignal(signal: (typeof SIGNALS)[number]): Promise<void> {
   // A second signal ends the process at once.
   if (state.isStopping !== true) {
     state.isStopping = true
-    await Promise.allSettled([...state.stores.values()].map(async ({ store }) => (await store).close()))
+    const opened = await Promise.all([...state.stores.values()].map(({ store }) => store.catch(() => undefined)))
+    const closed = await Promise.allSettled(opened.map(async (store) => store?.close()))
+    // The store has logged why.
+    if (closed.some(({ status }) => status === 'rejected')) process.exit(1)
   }
   state.unlisten?.()
   process.kill(process.pid, signal)

@@ -17,3 +17,17 @@ export function fewCopies(definitions: readonly KeyspaceDefinition[], { now }: C
   })
   return [...new Set(warnings)]
 }
+
+/** The warnings that every process of a fleet can read from its layout. */
+export function fleetWarnings({ fleet, now, next }: ClusterLayout): readonly string[] {
+  const isGrowing = fleet !== undefined && now.holders.length === 1 && next !== undefined
+  return [
+    ...(isGrowing
+      ? ['the fleet has one copy of each key, until its new processes have copied them and run for a while']
+      : []),
+    ...(fleet?.claim === undefined ? [] : [RIVAL_WARNING]),
+  ]
+}
+
+export const RIVAL_WARNING =
+  'this cluster has just met another one of its name: writes that the other accepted are not merged'

@@ -35,7 +35,7 @@ export interface Health {
   readonly ready: boolean
   /** The reasons why it is not ready; empty while it is. */
   readonly obstacles: readonly Obstacle[]
-  /** Readable warnings about settings that work but should be changed: keyspaces with `n` below three in a larger cluster. */
+  /** Readable warnings about states that work but are at risk, such as too few copies of a key, or another cluster of this name. */
   readonly warnings: readonly string[]
   /** Known keyspaces with their quorum margins. */
   readonly keyspaces: readonly KeyspaceHealth[]
@@ -69,6 +69,8 @@ export interface Health {
   readonly fenced: number
   /** Records that could not be read from the disk. */
   readonly damaged: number
+  /** The other clusters of this name that this process has met. */
+  readonly rivals?: number
   /** Links that seem to be broken. */
   readonly broken: readonly BrokenLink[]
   /** The total adjustment of the wall clock since the process started. */

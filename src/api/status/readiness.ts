@@ -12,9 +12,10 @@ export interface Obstacle {
   /**
    * `closing`: the process accepts no more calls. `no-quorum`: too few replicas are reachable. `no-leader`: a keyspace that needs
    * a leader has none. `catching-up`: the local replica may lack writes, and takes no part in reads. `recovering-votes`: it may
-   * have forgotten promises, and takes no part in registers. `storage-full`: it refuses writes.
+   * have forgotten promises, and takes no part in registers. `storage-full`: it refuses writes. `joining`: with discovery, it does
+   * not have its share of the keys yet, or an earlier process is still handing some over.
    */
-  readonly code: 'closing' | 'no-quorum' | 'no-leader' | 'catching-up' | 'recovering-votes' | 'storage-full'
+  readonly code: 'closing' | 'no-quorum' | 'no-leader' | 'catching-up' | 'recovering-votes' | 'storage-full' | 'joining'
   /** A readable description. */
   readonly message: string
 }

@@ -4,17 +4,19 @@
 import type { Coordinator } from '../../core/coordinator/coordinator.ts'
 import { isPresent } from '../../core/model/membership/layout.ts'
 import type { Membership } from '../../core/model/membership/membership.ts'
+import { publicName } from '../../core/model/membership/places.ts'
 import { inEffect } from '../../core/model/membership/placement.ts'
 import {
   definitionFingerprint,
   definitionText,
   type KeyspaceDefinition,
 } from '../../core/model/options/keyspace-definition.ts'
+import { USUAL_COPIES } from '../../core/model/options/quorum-options.ts'
 import { majorityOf } from '../../core/model/quorum/quorum.ts'
 import type { Reachability } from '../../core/protocol/notice.ts'
 import type { Engine } from '../../runtime/engine.ts'
 import type { Duty } from '../../runtime/links/replica-refusals.ts'
-import { fewCopies } from './few-copies.ts'
+import { fewCopies, fleetWarnings } from './few-copies.ts'
 import type { GroupHealth, Health, KeyspaceHealth } from './health.ts'
 import { MarginGauge } from './margins.ts'
 import { obstaclesOf, type Obstacle } from './readiness.ts'
@@ -55,7 +57,9 @@ export interface StoreStatus {
   readonly keyspaces: readonly KeyspaceDefinition[]
 }
 
-export interface MonitorParts extends Pick<StoreStatus, 'id' | 'role' | 'clusterId' | 'zone'> {
+export interface MonitorParts extends Pick<StoreStatus, 'role' | 'clusterId' | 'zone'> {
+  readonly name: string
+  readonly isFleet: boolean
   readonly membership: Membership
   readonly coordinator: Coordinator
   readonly engine: Engine
@@ -71,12 +75,12 @@ export class StoreMonitor {
   }
 
   status(opened: readonly KeyspaceDefinition[]): StoreStatus {
-    const { id, role, clusterId, zone, membership, coordinator, engine } = this.#parts
+    const { name: id, role, clusterId, zone, membership, coordinator, engine } = this.#parts
     const { monoMs } = engine.now
     const replicas: Record<string, ReplicaStatus> = {}
     membership.members.forEach((member, index) => {
       if (!isPresent(membership, index)) return
-      replicas[member.id] = {
+      replicas[publicName(member)] = {
         state: coordinator.peers.state(index, monoMs),
         reason: coordinator.peers.reason(index, monoMs),
         url: engine.members.addressOf(member.id),
@@ -102,15 +106,22 @@ export class StoreMonitor {
     const keyspaces = [...definitions.values()].map((definition) => {
       return { definition, margins: this.#margins.of(definition, monoMs) }
     })
-    const obstacles = obstaclesFor(keyspaces, monoMs)
+    const all = obstaclesFor(keyspaces, monoMs)
+    // Were the survivors not ready, no request would reach the keys that they still serve.
+    const lacking = this.#servesSomeKeys(monoMs) ? all.filter(({ code }) => code === 'no-quorum') : []
+    const obstacles = all.filter((obstacle) => !lacking.includes(obstacle))
     const counted = keyspaces.map(({ definition, margins }) => ({ definition: inEffect(definition, layout), margins }))
     return {
       ready: obstacles.length === 0,
       obstacles,
-      warnings: fewCopies(
-        counted.map(({ definition }) => definition),
-        layout,
-      ),
+      warnings: [
+        ...fewCopies(
+          counted.map(({ definition }) => definition),
+          layout,
+        ),
+        ...fleetWarnings(layout),
+        ...lacking.map(({ message }) => message),
+      ],
       keyspaces: counted,
       groups: this.#groups(monoMs),
       calls: times.series,
@@ -127,10 +138,19 @@ export class StoreMonitor {
       partitions: tallies.partitions,
       fenced: fenced + (tallies.failed.get('QUORATE_FENCED') ?? 0),
       damaged: tallies.damaged,
+      rivals: tallies.rivals,
       broken: tallies.broken,
       clockStepMs,
       events: [...tallies.events],
     }
+  }
+
+  /** Whether this is a fleet with more members than copies, and a majority of its voters can be reached. */
+  #servesSomeKeys(nowMs: number): boolean {
+    const { isFleet, membership, coordinator } = this.#parts
+    const { holders, voters } = membership.layout.now
+    const reached = voters.filter((voter) => coordinator.peers.usable(voter, nowMs)).length
+    return isFleet && holders.length > USUAL_COPIES && reached >= majorityOf(voters.length)
   }
 
   obstacles(keyspaces: readonly KeyspaceHealth[], nowMs: number): readonly Obstacle[] {
@@ -146,7 +166,7 @@ export class StoreMonitor {
       return [{ code: 'no-quorum', message: `${reached} of ${members} replicas can be reached: no majority` }]
     }
     const refusing = Object.fromEntries(
-      membership.members.flatMap(({ id }, index) => {
+      coordinator.peers.names.flatMap((id, index) => {
         const duties = coordinator.peers.usable(index, nowMs) ? engine.refusals.refusedBy(index, nowMs) : []
         return duties.length === 0 ? [] : [[id, duties] as const]
       }),

@@ -3,6 +3,7 @@
  */
 import type { ClusterMember } from '../../api/members/members.ts'
 import type { Client } from '../../api/node/client.ts'
+import { nameFor } from '../../core/model/membership/places.ts'
 import { CLIENT_NOTES, CLIENT_OPTIONS, withClient, timeoutOf } from '../connection/cluster-client.ts'
 import { usage, type Command, type Input } from '../terminal/command.ts'
 import { columns, type Output } from '../terminal/output.ts'
@@ -70,8 +71,9 @@ interface Listing {
 }
 
 function listingOf(client: Client): Listing {
-  const { members, now, target } = client.memberChanges.layout
-  const voters = new Set(now.voters.map((voter) => members[voter]?.id))
+  const { layout } = client.memberChanges
+  const target = layout.target.map((id) => nameFor(layout, id))
+  const voters = new Set(layout.now.voters.map((voter) => nameFor(layout, layout.members[voter]?.id ?? '')))
   return { members: client.members().map((member) => ({ ...member, votes: voters.has(member.id) })), target }
 }
 

@@ -1,10 +1,11 @@
 /** `quorate serve`: runs one replica in this process, until a signal stops it or its storage fails. */
-import type { FleetOptions } from '../../api/discovery/fleet-options.ts'
+import type { FleetOptions, JoinPlan } from '../../api/discovery/fleet-options.ts'
 import type { NodeOptions } from '../../api/node/node-options.ts'
 import type { Node } from '../../api/node/node.ts'
 import { parseListen, parseWatched } from '../../api/service/address-words.ts'
 import {
   FLEET_SETTINGS,
+  LEAVE_MS,
   linkOptions,
   NAMED_SETTINGS,
   othersMsOf,
@@ -49,8 +50,8 @@ Files for --clients and --tls-… are read again when they change, and with SIGH
 SIGTERM and Ctrl-C stop the replica: it resigns as leader, delivers its hints, and finishes calls in flight. Acknowledged
 writes are on disk before that.
 Use the same heartbeat, horizon and longest lease for all replicas; with a horizon of 0, tombstones are never removed.
-With --discover replicas need no --id and no --peer: they find each other, and a new process replaces one that has
-gone. Those beyond --size, or three, are spare: they serve calls, and one that is stopped hands its keys to them.
+With --discover replicas need no --id and no --peer: they find each other, and each holds a share of the keys. Those
+beyond --size are spare. One that is stopped hands its keys over, and exits with 1 if the others still needed it.
 They listen on the address that is found and belongs to their machine, unless --listen is given.
 Each option overrides a variable: QUORATE_HEARTBEAT_MS for --heartbeat-ms. Put commas between repeated values.`,
   examples: [
@@ -87,7 +88,7 @@ function checkSpelling(output: Output): void {
 }
 
 async function serve(input: Input, output: Output): Promise<void> {
-  const othersWithinMs = othersMsOf(input)
+  const othersWithinMs = othersMsOf(input) ?? (input.has('discover') && !input.has('size') ? LEAVE_MS : undefined)
   const supervised = isSupervised()
   if (!supervised) checkSpelling(output)
   const reloads = filesIn(input, ['clients', ...CERTIFICATE_FILES]).length > 0
@@ -100,7 +101,13 @@ async function serve(input: Input, output: Output): Promise<void> {
     const stopped = new AbortController()
     void signals.first.then(() => stopped.abort())
     const onWaiting = (reason: string): void => output.print({ event: 'waiting', reason }, `waiting: ${reason}`)
-    const hooks = { onFatal: (error: QuorateError) => signals.stop(error), onWaiting, signal: stopped.signal }
+    const onWarning = (reason: string): void => output.print({ event: 'warning', reason }, `warning: ${reason}`)
+    const hooks = {
+      onFatal: (error: QuorateError) => signals.stop(error),
+      onWaiting,
+      onWarning,
+      signal: stopped.signal,
+    }
     const replica = await openReplica(input, hooks, (notice) => reportNotice(notice, supervised, output))
     if (supervised) {
       obeySupervisor(replica.node)
@@ -182,11 +189,15 @@ interface OpenReplica {
 
 async function openReplica(
   input: Input,
-  hooks: Required<Pick<FleetOptions, 'onFatal' | 'onWaiting' | 'signal'>>,
+  {
+    onWarning,
+    ...hooks
+  }: Required<Pick<FleetOptions, 'onFatal' | 'onWaiting' | 'signal'>> & Pick<JoinPlan, 'onWarning'>,
   observer: (notice: Notice) => void,
 ): Promise<OpenReplica> {
   const isFound = usesDiscovery(input, NAMED_SETTINGS)
-  if (!isFound && input.flag('wait')) throw usage(serveCommand, '--wait is for a replica with --discover')
+  const stray = isFound ? undefined : ['wait', 'join-only'].find((name) => input.flag(name))
+  if (stray !== undefined) throw usage(serveCommand, `--${stray} is for a replica with --discover`)
   const address = httpOf(input, secretOf(process.env))
   const given = await replicaOptions(input, process.env)
   if (!isFound) checkNamed(input)
@@ -194,7 +205,8 @@ async function openReplica(
   // Imported lazily, so that help and usage errors are fast.
   const { openNode } = await import('../../api/open.ts')
   const { startHttp } = await import('../../http/http-server.ts')
-  const node = await openNode(options)
+  const { joinCluster } = await import('../../api/discovery/join.ts')
+  const node = await (isFound ? joinCluster(options as FleetOptions, onWarning) : openNode(options))
   node.observe(observer)
   try {
     if (address === undefined) return { node, http: undefined }
@@ -263,7 +275,8 @@ async function closeReplica(
 ): Promise<boolean> {
   const closing = (async (): Promise<true> => {
     await http?.close()
-    await node.drain(waits)
+    const { error } = await node.drain(waits)
+    if (error !== undefined) throw error
     return true
   })()
   const late = new Promise<false>((resolve) => setTimeout(() => resolve(false), withinMs + (waits.othersWithinMs ?? 0)))

@@ -1,7 +1,7 @@
 /** `quorate status`: the reachability and latency of the replicas, from this process. */
 import type { Client } from '../../api/node/client.ts'
 import { variableIn } from '../../api/service/settings.ts'
-import { fewCopies } from '../../api/status/few-copies.ts'
+import { fewCopies, fleetWarnings, RIVAL_WARNING } from '../../api/status/few-copies.ts'
 import type { ReplicaStatus } from '../../api/status/store-monitor.ts'
 import { secretWarning } from '../../runtime/access/short-secret.ts'
 import { until } from '../../runtime/system/until.ts'
@@ -21,7 +21,8 @@ export const statusCommand: Command = {
   summary: 'Show which replicas can be reached from this process.',
   positionals: [],
   options: CLIENT_OPTIONS,
-  notes: `The command fails only if no replica can be reached. It warns of keyspaces with n below three in a cluster of more members.
+  notes: `The command fails if no replica can be reached, and for a minute after the cluster has met another one of its name.
+It warns of keyspaces with n below three in a cluster of more members.
 ${CLIENT_NOTES}`,
   examples: ['quorate status', 'quorate status --json'],
   run: (input, output) =>
@@ -33,9 +34,14 @@ ${CLIENT_NOTES}`,
       const up = replicas.filter(([, { state }]) => state === 'reachable').length
       const head = `cluster ${status.clusterId}: ${up} of ${replicas.length} replicas reachable`
       const rows = replicas.map(([id, replica]) => rowOf(id, replica, output))
-      const warnings = [...warningsOf(client), ...(await copiesWarnings(client))]
+      const warnings = [
+        ...warningsOf(client),
+        ...fleetWarnings(client.memberChanges.layout),
+        ...(await copiesWarnings(client)),
+      ]
       const lines = warnings.map((warning) => `${output.style('yellow', 'warning:')} ${warning}`)
       output.print({ ...status, urls, warnings }, [output.style('bold', head), ...rows, ...lines].join('\n'))
+      if (warnings.includes(RIVAL_WARNING)) process.exitCode = 1
     }),
 }
 

@@ -470,7 +470,10 @@ export class AntiEntropy {
   }
 
   #pace(sizeBytes: number, nowMs: number): number {
-    return this.#isServing(nowMs) ? nowMs + Math.max(sizeBytes / BYTES_PER_MS, this.#lagMs) : nowMs
+    if (!this.#isServing(nowMs)) return nowMs
+    // A platform waits for the moves of a fleet, and ends a leaver that takes too long.
+    const { fleet, next } = this.#owner.membership.layout
+    return nowMs + Math.max(fleet !== undefined && next !== undefined ? 0 : sizeBytes / BYTES_PER_MS, this.#lagMs)
   }
 
   /** Each run of a process uses other ids, so a collision of short hashes does not repeat. */

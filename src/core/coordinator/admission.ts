@@ -15,7 +15,6 @@ import { CallWindow } from './call-window.ts'
 
 export interface AdmissionConfig {
   readonly membership: Membership
-  readonly local: number
   readonly options: ResolvedCore
   readonly peers: Peers
   /** All calls, queued ones included. */
@@ -38,9 +37,9 @@ export class Admission {
   #waitedMs = 0
 
   constructor(config: AdmissionConfig) {
-    const { options, local, membership } = config
+    const { options, peers, membership } = config
     this.#config = config
-    this.#window = new CallWindow({ ...options, local, replicas: membership.members.length })
+    this.#window = new CallWindow({ ...options, peers, replicas: membership.members.length })
   }
 
   /** Whether any call can begin at once. */
@@ -156,9 +155,9 @@ export class Admission {
   }
 
   #pingAll(now: Now, step: Step, skipsResting: boolean): void {
-    const { membership, local, peers } = this.#config
+    const { membership, peers } = this.#config
     for (let replica = 0; replica < membership.members.length; replica++) {
-      if (replica === local || !isPresent(membership, replica)) continue
+      if (replica === peers.local || !isPresent(membership, replica)) continue
       if (!skipsResting || !peers.isResting(replica, now.monoMs)) this.#ping(replica, now, step)
     }
   }

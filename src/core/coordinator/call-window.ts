@@ -18,7 +18,7 @@ import { majorityOf } from '../model/quorum/quorum.ts'
 export interface CallWindowOptions {
   readonly replicas: number
   /** The index of the replica in this process, or -1. It is never behind: its answers come in the same turn. */
-  readonly local: number
+  readonly peers: { readonly local: number }
   readonly heartbeatMs: number
   /** The limit is never higher. */
   readonly inFlightMax: number
@@ -65,7 +65,7 @@ export class CallWindow {
 
   constructor(options: CallWindowOptions) {
     this.#options = options
-    const isAlone = options.replicas === 1 && options.local >= 0
+    const isAlone = options.replicas === 1 && options.peers.local >= 0
     this.limit = Math.min(isAlone ? Infinity : LIMIT_AT_FIRST, options.inFlightMax)
     this.#delaysMs = Array.from({ length: options.replicas }, () => Infinity)
     this.#forget()
@@ -166,7 +166,8 @@ export class CallWindow {
   /** Pings will show what the new limit leads to. */
   #forget(): void {
     this.#delaysMs.fill(Infinity)
-    if (this.#options.local >= 0) this.#delaysMs[this.#options.local] = 0
+    const { local } = this.#options.peers
+    if (local >= 0) this.#delaysMs[local] = 0
   }
 
   #least(replica: number, tookMs: number, nowMs: number): number {

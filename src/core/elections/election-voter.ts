@@ -104,6 +104,7 @@ export class ElectionVoter {
     // A sole member has voted on its own, and after a restart no other member knows these votes.
     if (this.#isAlone) writeFloor(this.#floor, step)
     this.#isAlone = false
+    this.#raiseFloor(this.#config.membership.layout.fleet?.termFloor ?? 0, step)
   }
 
   /** Loads one of the replica's own records. Returns false if it is not about votes. */
@@ -204,8 +205,12 @@ export class ElectionVoter {
       )
       if (JSON.stringify({ ...own, ...record }) !== JSON.stringify(own)) this.#store(group, record, step)
     }
-    if (answer.floor <= this.#floor) return
-    this.#floor = answer.floor
+    this.#raiseFloor(answer.floor, step)
+  }
+
+  #raiseFloor(floor: number, step: Step): void {
+    if (floor <= this.#floor) return
+    this.#floor = floor
     this.#floors.clear()
     // A stored floor also says that no votes are missing.
     if (this.#recovery === undefined) writeFloor(this.#floor, step)

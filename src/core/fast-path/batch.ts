@@ -32,8 +32,6 @@ export interface BatchHost {
   readonly peers: Peers
   readonly clock: WriteClock
   readonly random: Random
-  /** The index of the replica in this process, or -1. */
-  readonly local: number
   readonly readLocal: LocalRead
   /** Gives a write its identity and timestamp. */
   readonly planOf: (call: PutCall, now: Now) => PutPlan

@@ -46,14 +46,14 @@ export class GetBatch extends Batch<PendingGet> {
   #asksLocal = false
 
   override add(call: GetCall, route: Route, held: Operation | undefined, now: Now, step: Step): void {
-    const { local, readLocal } = this.host
+    const { peers, readLocal } = this.host
     const pending = new PendingGet(call, route, held, now)
     this.push(pending)
     const position = route.view.local
     if (position < 0 || !(route.asked & (1 << position))) return
     // Requests that the replica has yet to get are of earlier calls, and come first.
     const record = step.messages.length > 0 ? null : readLocal(route.keyspace.fingerprint, call.key, now)
-    if (record !== null) this.answering(local, now.monoMs)
+    if (record !== null) this.answering(peers.local, now.monoMs)
     if (record === null || !this.#read(pending, position, LOCAL, record, now, step)) this.#asksLocal = true
   }
 
@@ -61,7 +61,7 @@ export class GetBatch extends Batch<PendingGet> {
     const { id, calls: entries, route } = this
     const keyspace = route.keyspace.fingerprint
     route.replicas.forEach((to, index) => {
-      if (to === this.host.local && !this.#asksLocal) return
+      if (to === this.host.peers.local && !this.#asksLocal) return
       step.send(to, { kind: 'read-many', id, round: 0, keyspace, digest: index > 0, entries })
     })
     this.asked(entries, 0, now, step)

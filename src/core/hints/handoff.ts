@@ -39,6 +39,7 @@ export interface HandoffConfig {
   /** Definitions opened by this process. An owner that does not know a keyspace is sent its definition. */
   readonly opened: Pick<ReadonlyMap<number, KeyspaceDefinition>, 'get'>
   readonly isRemoved: (owner: number) => boolean
+  readonly idOf: (owner: number) => string
   /** The current replicas of a key; empty if its keyspace is unknown here. */
   readonly holdersOf: (hint: HintedKey) => readonly number[]
 }
@@ -189,7 +190,7 @@ export class Handoff {
   #ask(pass: Pass, step: Step): void {
     pass.pageId = this.#nextId++
     const { after, pageId: id } = pass
-    const prefix = hintPrefix(this.#nameOf(pass))
+    const prefix = hintPrefix(this.#config.idOf(pass.owner))
     step.send(this.#config.local, { kind: 'scan', id, round: 0, keyspace: HINTS_KEYSPACE, prefix, after, limit: PAGE })
   }
 

@@ -11,6 +11,7 @@ import { groupName, type Leader } from '../model/leases/group.ts'
 import type { Submit, SubmitResult, LeaderVerdict } from '../protocol/submit-message.ts'
 import { KeyspaceLeader, type KeyspaceLeaderHost } from './keyspace-leader.ts'
 import type { LeaderCall } from './leader-entry.ts'
+import { indexOf, nameIn, type Membership } from '../model/membership/membership.ts'
 import type { Seat, Campaigns, Watch } from '../elections/campaigns.ts'
 import { definitionFingerprint, type KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import type { Stuck } from '../protocol/message.ts'
@@ -30,10 +31,7 @@ import { ReplayGuard } from '../requests/replay-guard.ts'
 import type { Address, Now, Step } from '../protocol/step.ts'
 
 export interface LeadersHost {
-  /** The id of this process. */
-  readonly name: string
-  /** The index of the replica in this process, or -1. */
-  readonly local: number
+  readonly membership: Membership
   /** Whether that replica is a voter, and so holds the keys of these keyspaces. */
   readonly campaigns: () => boolean
   readonly options: Pick<ResolvedCore, 'heartbeatMs' | 'leaseMsMax' | 'inFlightMax' | 'valueBytesMax'>
@@ -72,7 +70,7 @@ interface LeaderRoute {
 export class Leaders implements LeaderSearch {
   readonly #host: LeadersHost
   readonly #localCallHost: LocalCallHost
-  readonly #leaderHost: Pick<KeyspaceLeaderHost, 'run' | 'drop' | 'resign' | 'local' | 'valueBytesMax'>
+  readonly #leaderHost: Pick<KeyspaceLeaderHost, 'run' | 'drop' | 'resign' | 'valueBytesMax'>
   readonly #led = new Map<number, LeaderRoute>()
   /** Keyspaces for which this process does not campaign yet. */
   readonly #wanted = new Map<number, Keyspace>()
@@ -88,7 +86,6 @@ export class Leaders implements LeaderSearch {
     this.#host = host
     this.#leaderHost = {
       valueBytesMax: host.options.valueBytesMax,
-      local: host.local,
       run: (round, now, step) => host.run(round, now, step),
       drop: (round) => host.drop(round),
       resign: (seat, now, step) => host.seats.resign(seat, now, step),
@@ -297,25 +294,26 @@ export class Leaders implements LeaderSearch {
   }
 
   #campaignFor(keyspace: Keyspace, now: Now, step: Step): Pick<LeaderRoute, 'seat' | 'lead'> {
-    const { seats, campaigns, name: holder, options } = this.#host
+    const { seats, campaigns, membership, peers, options } = this.#host
     if (!campaigns()) return { seat: undefined, lead: undefined }
     const group = groupName('keyspace', keyspace.name)
+    const holder = nameIn(membership, peers.local)
     const leaseMs = Math.min(LEASE_HEARTBEATS * options.heartbeatMs, options.leaseMsMax)
     const seat = seats.open(
       { tag: undefined, group, holder, leaseMs, fences: false, quorums: () => quorumsOf(keyspace) },
       now,
       step,
     )
-    return { seat, lead: new KeyspaceLeader({ keyspace, seat, ...this.#leaderHost }) }
+    return { seat, lead: new KeyspaceLeader({ keyspace, seat, local: peers.local, ...this.#leaderHost }) }
   }
 
   /** Sends the operation immediately in the usual case: a leader is known and reachable. */
   #sendsAtOnce(led: LeaderRoute, operation: ForwardedOperation, now: Now, step: Step): boolean {
     const leader = leaderOf(led, now.monoMs)
     if (leader === undefined || now.monoMs < operation.notBeforeMs) return false
-    const { peers, local } = this.#host
+    const { peers } = this.#host
     const to = this.#indexOf(leader, operation.list)
-    if (to < 0 || to === local || !peers.usable(to, now.monoMs)) return false
+    if (to < 0 || to === peers.local || !peers.usable(to, now.monoMs)) return false
     operation.leader = leader
     this.#send(led, operation, { leader, to }, now, step)
     return true
@@ -323,20 +321,20 @@ export class Leaders implements LeaderSearch {
 
   /** The index of the leader's replica; -1 if it is no voter any more. */
   #indexOf({ id }: Leader, { replicas }: PreferenceList): number {
-    const index = this.#host.peers.names.indexOf(id)
+    const index = indexOf(this.#host.membership, id)
     return replicas.includes(index) ? index : -1
   }
 
   /** Sends all waiting operations to the leader, if it is known and reachable. */
   #dispatch(led: LeaderRoute, now: Now, step: Step): void {
     if (led.waiting.size === 0) return
-    const { peers, local } = this.#host
+    const { peers } = this.#host
     const { lead, keyspace, waiting, watch } = led
     const isHere = lead?.leads(now.monoMs) === true
     const leader = leaderOf(led, now.monoMs)
     const list = keyspace.listOf('')
     const to = leader === undefined ? -1 : this.#indexOf(leader, list)
-    const isThere = to >= 0 && to !== local && peers.usable(to, now.monoMs)
+    const isThere = to >= 0 && to !== peers.local && peers.usable(to, now.monoMs)
     const { phase1, phase2 } = phasesOf(keyspace, list)
     const { usable, expected } = peers.view(list, now.monoMs)
     const reaches = phase1.met(usable) && phase2.met(usable)

@@ -79,6 +79,11 @@ export type Notice =
   | { readonly kind: 'older-copy'; readonly replica: string; readonly why: string }
   /** The older copy was renamed, and the replica has started again without data. */
   | { readonly kind: 'set-aside'; readonly replica: string; readonly directory: string | undefined }
+  /**
+   * This process has met another cluster of its name. `met`: it is not decided which one goes on. `won`, `lost`: this one does, or
+   * stops.
+   */
+  | { readonly kind: 'rival'; readonly state: 'met' | 'won' | 'lost'; readonly urls: readonly string[] }
   /** A keyspace was registered at a replica. */
   | { readonly kind: 'keyspace'; readonly name: string; readonly confirmed: boolean }
   /** The options of a keyspace were changed. In mode `cp`, `read` and `write` are the quorums of the two phases. */

@@ -22,6 +22,8 @@ export interface BootstrapPeer {
   /** Random, and so unique. */
   readonly name: string
   readonly url: string
+  /** Omitted if it has none, and by the previous release. */
+  readonly zone?: string
 }
 
 export interface Plan {
@@ -48,7 +50,7 @@ export interface BootstrapState extends BootstrapPeer {
 
 export interface BootstrapConfig {
   readonly self: BootstrapPeer
-  /** The number of replicas in the cluster. */
+  /** The number of replicas in a cluster that this process proposes. */
   readonly size: number
   readonly heartbeatMs: number
   readonly random: Random
@@ -172,7 +174,7 @@ export class Bootstrap {
       if (hearsAll && chosen.length < size - 1) chosen.push(said)
     }
     if (chosen.length < size - 1) return
-    const fellows = [self, ...chosen.map(({ name, url }) => ({ name, url }))]
+    const fellows = [self, ...chosen.map(({ name, url, zone }) => ({ name, url, ...(zone !== undefined && { zone }) }))]
     this.#bind({ number: random.identity(), fellows }, nowMs)
     this.#decide(nowMs)
   }
@@ -201,6 +203,6 @@ export class Bootstrap {
   }
 
   #isMajority(count: number): boolean {
-    return 2 * count > this.#config.size
+    return 2 * count > (this.#plan as Plan).fellows.length
   }
 }

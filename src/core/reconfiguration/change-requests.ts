@@ -14,7 +14,7 @@ import { isIn, MEMBERS_MAX, setOf, type MemberSet } from '../model/membership/me
 import { indexOf } from '../model/membership/membership.ts'
 import type { ChangeRequest, ChangeResponse } from '../protocol/layout-message.ts'
 import { MovingKeys } from '../recovery/moving-keys.ts'
-import { hasReachedTarget, withRemoved } from './plan.ts'
+import { withRemoved } from './plan.ts'
 import { rolesFor, findRoleProblem, type RoleFacts } from './roles.ts'
 
 export interface RequestFacts extends RoleFacts {
@@ -28,7 +28,7 @@ export type Outcome = ClusterLayout | Pick<ChangeResponse, 'verdict' | 'why'>
 type RequestOf<Kind> = Extract<ChangeRequest, { readonly kind: Kind }>
 
 /** Puts a forced layout above any that a lost majority may have chosen without the others knowing. */
-const FORCED_GAP = 2 ** 16
+export const FORCED_GAP: number = 2 ** 16
 
 /** Returns the layout to propose, or why the request is refused or has to be repeated later. */
 export function applyRequest(layout: ClusterLayout, request: ChangeRequest, facts: RequestFacts): Outcome {
@@ -57,7 +57,7 @@ export function applyRequest(layout: ClusterLayout, request: ChangeRequest, fact
   }
 }
 
-/** Requires a free index, and a zone if the cluster has zones. An existing member must keep its address and not be leaving. */
+/** Requires a free index, and a zone if the initial members had zones. An existing member must keep its address and not be leaving. */
 function addMember(layout: ClusterLayout, request: RequestOf<'add'>, facts: RequestFacts): Outcome {
   const { id, url, isSpare: waits } = request
   const isZoned = layout.founders[0]?.zone !== ''
@@ -65,7 +65,7 @@ function addMember(layout: ClusterLayout, request: RequestOf<'add'>, facts: Requ
   const known = layout.members[indexOf(layout, id)]
   if (isZoned && zone === '') return refused('zone is missing: all members have one')
   if (known?.isLeaving === true) return { verdict: 'later', why: `${id} is being removed` }
-  if (known !== undefined && (known.url !== url || known.zone !== zone)) {
+  if (known !== undefined && (known.url !== url || (isZoned && known.zone !== zone))) {
     return refused(
       known.since === undefined ? `${id} is a member already` : `${id} was added with the address ${known.url}`,
     )
@@ -97,14 +97,15 @@ interface TargetChange {
 }
 
 /** Sets the target and marks the members in `out` as leaving. The target must not be empty or list a member that was given up. */
-function setTarget(layout: ClusterLayout, { target, out }: TargetChange, facts: RequestFacts): Outcome {
+export function setTarget(layout: ClusterLayout, { target, out }: TargetChange, facts: RequestFacts): Outcome {
   if (target.length === 0) return refused('a cluster needs at least one member')
   const present = presentIn(layout)
   const members = layout.members.map((member, index): Member => {
     const { isLeaving = false, ...staying } = member
     if (!present.includes(index)) return member
     if (target.includes(member.id)) return isLeaving && member.isGivenUp !== true ? staying : member
-    if (isLeaving || !out.includes(member.id)) return member
+    const isUnseen = isLeaving && member.isGivenUp !== true && isIn(facts.unseen, index)
+    if (isLeaving ? !isUnseen : !out.includes(member.id)) return member
     return { ...member, isLeaving: true, ...(isIn(facts.unseen, index) && { isGivenUp: true }) }
   })
   const givenUp = present.find((index) => members[index]?.isGivenUp === true && target.includes(members[index].id))
@@ -118,46 +119,6 @@ function setTarget(layout: ClusterLayout, { target, out }: TargetChange, facts: 
   const later = withRemoved({ ...layout, members, target }, unused)
   const hasHolder = (index: number): boolean => members[index]?.isLeaving === true && hasRole(layout, index)
   return checkTarget(present.some(hasHolder) ? withPlannedMoves(later) : later, facts)
-}
-
-/** With discovery: lets a spare replace a member that is gone, or fill a free one of the `size` replica slots. */
-export function requestForSpares(
-  layout: ClusterLayout,
-  size: number,
-  hasGone: (member: number) => boolean,
-): ChangeRequest | undefined {
-  const { members, target } = layout
-  const spares = presentIn(layout).filter((member) => isSpare(layout, member))
-  if (spares.length === 0) return undefined
-  const gone =
-    spares.find(hasGone) ?? presentIn(layout).find((member) => members[member]?.isLeaving !== true && hasGone(member))
-  if (gone !== undefined) return { kind: 'hand-over', id: (members[gone] as Member).id }
-  const coming = spares.slice(0, Math.max(0, size - target.length)).map((spare) => (members[spare] as Member).id)
-  return coming.length === 0 ? undefined : { kind: 'set', ids: [...target, ...coming] }
-}
-
-/**
- * The next step for a member that leaves a fleet of any size, given the running members that stay.
- *
- * It keeps its replica slot where it can, so that a restart copies nothing: if the others are a majority without it, or
- * if no member stays.
- */
-export function nextLeaveStep(
-  layout: ClusterLayout,
-  { id, staying }: { readonly id: string; readonly staying: readonly string[] },
-): ChangeRequest | 'wait' | 'close' {
-  const { members, target } = layout
-  const remaining = staying.map((other) => indexOf(layout, other)).filter((one) => one >= 0 && !members[one]?.isLeaving)
-  const isLeaving = members[indexOf(layout, id)]?.isLeaving === true
-  if (!isLeaving && !target.includes(id)) return { kind: 'hand-over', id }
-  if (remaining.length === 0) return isLeaving && target.length > 0 && layout.next !== undefined ? 'wait' : 'close'
-  if (isLeaving) return 'wait'
-  if (remaining.some((member) => isSpare(layout, member))) return { kind: 'hand-over', id }
-  const holding = target.filter((other) => staying.includes(other))
-  if (holding.length === 0) return 'wait'
-  if (2 * holding.length > target.length) return hasReachedTarget(layout) ? 'close' : 'wait'
-  // Remove the other leaving members first: any of them may close at any time, and must not be needed then.
-  return { kind: 'remove', id: target.find((other) => other !== id && !holding.includes(other)) ?? id }
 }
 
 /** Removes a member. If it is in the target, a reachable spare is required, which takes its place there. */
@@ -213,8 +174,18 @@ function forceRecovery(layout: ClusterLayout, lost: readonly string[], facts: Re
   })
   const number = layout.number + FORCED_GAP
   const next = rolesFor({ ...layout, copies: {} }, holders, facts)
-  const { founders, now } = layout
-  return { number, founders, members: staying, target, now, next, jointSince: number + 1, isForced: true }
+  const { founders, now, fleet } = layout
+  const forced = {
+    number,
+    founders,
+    members: staying,
+    target,
+    now,
+    next,
+    jointSince: number + 1,
+    isForced: true,
+  } as const
+  return { ...forced, ...(fleet && { fleet }) }
 }
 
 /** Returns the layout, or a refusal if the cluster clearly cannot reach its target. */

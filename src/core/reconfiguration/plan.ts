@@ -60,7 +60,13 @@ export function plan(layout: ClusterLayout, facts: PlanFacts): PlanStep {
     // From the seal on the new replicas order updates. Only a further move hands that back without losing one.
     const isCommitted = layout.jointSince !== undefined && next.holders.every(ready)
     const stays = layout.isForced === true || (fits && (isWantedStill || isCommitted))
-    return stays ? advance(layout, next, facts) : withoutMove(layout)
+    if (stays) return advance(layout, next, facts)
+    // Before the seal no call uses `next`, so other roles can take its place. A fleet then keeps what it has copied.
+    const isRetargeted = layout.fleet !== undefined && layout.jointSince === undefined && missing === undefined
+    const roles = isRetargeted && setOf(holders) !== setOf(now.holders) ? rolesFor(layout, holders, facts) : undefined
+    return roles && findRoleProblem(layout, roles, facts) === undefined
+      ? { ...layout, next: roles }
+      : withoutMove(layout)
   }
   if (setOf(holders) === setOf(now.holders) && layout.copies === undefined) {
     return planRemoval(layout, facts) ?? missing ?? 'a member that leaves has hints to deliver'
@@ -137,9 +143,16 @@ function planRemoval(layout: ClusterLayout, { reports, isCalm }: PlanFacts): Pla
 
 export function withRemoved(layout: ClusterLayout, out: readonly number[]): ClusterLayout {
   const members = layout.members.map((member, index) => {
-    const { id, zone, url, since } = member
+    const { id, zone, url, since, place } = member
     return out.includes(index)
-      ? { id, zone, ...(url && { url }), ...(since && { since }), removedIn: layout.number + 1 }
+      ? {
+          id,
+          zone,
+          ...(url && { url }),
+          ...(since && { since }),
+          ...(place && { place }),
+          removedIn: layout.number + 1,
+        }
       : member
   })
   return { ...layout, members }

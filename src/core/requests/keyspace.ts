@@ -5,7 +5,8 @@ import type { Random } from '../base/random.ts'
 import { quorumPairs, requestFingerprint, type KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import type { Repair, ResolvedKeyspace } from '../model/options/options.ts'
 import { withCopies } from '../model/options/copies.ts'
-import type { ClusterLayout } from '../model/membership/layout.ts'
+import type { ClusterLayout, Member } from '../model/membership/layout.ts'
+import { publicName } from '../model/membership/places.ts'
 import type { Membership } from '../model/membership/membership.ts'
 import {
   inEachPart,
@@ -218,7 +219,7 @@ export class Keyspace {
       if (left >= 0) continue
       let mask = 0
       list.replicas.forEach((replica, position) => {
-        if (quorum.includes(members[replica]?.id as string)) mask |= 1 << position
+        if (quorum.includes(publicName(members[replica] as Member))) mask |= 1 << position
       })
       return mask
     }

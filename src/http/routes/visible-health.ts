@@ -14,9 +14,10 @@ const REASONS: Readonly<Record<Obstacle['code'], string>> = {
   'catching-up': 'this replica is catching up',
   'recovering-votes': 'this replica may have forgotten votes, and does not vote yet',
   'storage-full': 'the disk of this replica is nearly full',
+  joining: 'this process has not joined its fleet yet',
 }
 
-const FEW_COPIES = 'a keyspace has n below three in a cluster of more members: see quorate status'
+const AT_RISK = 'some keys are at risk, for example with n below three in a cluster of more members: see quorate status'
 
 /** Prevents guessing the name behind a pseudonym. */
 let salt: Buffer | undefined
@@ -37,7 +38,7 @@ export function visibleHealth(health: Health, sender: Sender): Health {
   return {
     ...health,
     obstacles: [...new Set(health.obstacles.map(({ code }) => code))].map((code) => ({ code, message: REASONS[code] })),
-    warnings: health.warnings.length === 0 ? [] : [FEW_COPIES],
+    warnings: health.warnings.length === 0 ? [] : [AT_RISK],
     keyspaces: health.keyspaces.map((one) => ({
       ...one,
       definition: { ...one.definition, name: keyspace(one.definition.name) },

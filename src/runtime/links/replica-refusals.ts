@@ -47,7 +47,8 @@ const POLL_MS = 100
 
 export class ReplicaRefusals {
   local: LocalReplica | undefined = undefined
-  readonly #localIndex: number
+  /** The index of that replica; -1 if there is none. */
+  localIndex: number
   readonly #heartbeatMs: number
   readonly #reports = new Map<number, { readonly duties: number; readonly atMs: number }>()
   /** Links over which a refusal of the local replica was reported. */
@@ -60,7 +61,7 @@ export class ReplicaRefusals {
   #votes = true
 
   constructor({ localIndex, heartbeatMs }: { readonly localIndex: number; readonly heartbeatMs: number }) {
-    this.#localIndex = localIndex
+    this.localIndex = localIndex
     this.#heartbeatMs = heartbeatMs
   }
 
@@ -92,7 +93,7 @@ export class ReplicaRefusals {
   }
 
   #of(replica: number, nowMs: number): number {
-    if (replica === this.#localIndex) return this.local === undefined ? 0 : refusedBy(this.local)
+    if (replica === this.localIndex) return this.local === undefined ? 0 : refusedBy(this.local)
     const report = this.#reports.get(replica)
     return report === undefined || nowMs - report.atMs > HEARTBEATS * this.#heartbeatMs ? 0 : report.duties
   }

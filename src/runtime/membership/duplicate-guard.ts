@@ -2,7 +2,7 @@
  * Admits one process for each member: links of a second process under the same id are held, and then closed.
  *
  * `core/reconfiguration/duplicate-ids.ts` decides; this class pings the replica's address for proof, and closes links. Frames of
- * a held link are dropped, as if the network had lost them.
+ * a held link are dropped, as if the network had lost them, except those about the members.
  */
 import type { Pong } from '../../core/protocol/message.ts'
 import { DuplicateIds } from '../../core/reconfiguration/duplicate-ids.ts'

@@ -37,6 +37,10 @@ export class Vacancies {
     this.#heardAtMs[replica] = -Infinity
   }
 
+  hasSaidGoodbye(replica: number): boolean {
+    return this.#heardAtMs[replica] === -Infinity
+  }
+
   isFree(replica: number, nowMs: number): boolean {
     return nowMs - (this.#heardAtMs[replica] as number) >= this.#freeAfterMs
   }

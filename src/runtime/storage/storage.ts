@@ -188,4 +188,8 @@ export interface Disk {
   has(directory: string): boolean
   /** Renames a directory that is not in use, and returns the new name. */
   setAside(directory: string): Promise<string>
+  /** Deletes a directory that is not in use. */
+  erase(directory: string): Promise<void>
+  /** The size of a directory's files, where that is known. */
+  sizeOf?(directory: string): Promise<number>
 }

@@ -46,6 +46,7 @@ function levelOf(notice: Notice): LogLevel {
     case 'storage':
       return notice.state === 'full' ? 'error' : 'warn'
     case 'damaged':
+    case 'rival':
     case 'older-copy':
       return 'error'
     case 'partition':
@@ -57,6 +58,12 @@ function levelOf(notice: Notice): LogLevel {
       return 'info'
   }
 }
+
+const RIVALRY = {
+  met: 'both may have accepted writes and granted locks. One gives way by itself. If both still run in a minute, stop one',
+  won: 'it gives way to this one. Its writes are not merged, and stay in the folders of its processes',
+  lost: 'this one gives way, and stops. Its processes set their data aside at their next start, and join the other',
+} as const
 
 /** `undefined` for a notice that occurs with every call, which metrics count. */
 export function textOf(notice: Notice): string | undefined {
@@ -95,6 +102,8 @@ export function textOf(notice: Notice): string | undefined {
       return notice.state === 'full'
         ? 'the disk is nearly full, so this replica refuses writes and votes: free some space'
         : 'the disk has room again: this replica accepts writes and votes'
+    case 'rival':
+      return `another cluster of this name runs at ${notice.urls.join(', ') || 'other addresses'}: ${RIVALRY[notice.state]}`
     case 'older-copy':
       return `the data is an older copy: ${notice.why}`
     case 'set-aside':

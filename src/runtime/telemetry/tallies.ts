@@ -32,6 +32,8 @@ export class Tallies {
   /** The number of suspected partitions. */
   partitions = 0
   damaged = 0
+  /** Meetings with another cluster of this name. */
+  rivals = 0
   /** Links that seem to be broken now. */
   broken: readonly BrokenLink[] = []
   /** The last known leader of each group. */
@@ -73,6 +75,9 @@ export class Tallies {
       case 'partition':
         if (this.broken.length === 0 && notice.links.length > 0) this.partitions++
         this.broken = notice.links
+        return
+      case 'rival':
+        if (notice.state === 'met') this.rivals++
         return
       case 'damaged':
         this.damaged++

@@ -61,6 +61,7 @@ function refusalOf(cause: NodeJS.ErrnoException): Pick<HandshakeRefusal, 'errorC
 class WebSocketDialer implements Dialer {
   readonly remoteId: string
   url: string
+  refusal: number | undefined
   readonly #options: DialOptions
   readonly #limits: TransportLimits
   #ws: WebSocket | undefined
@@ -208,7 +209,7 @@ class WebSocketDialer implements Dialer {
       up: (link) => {
         this.#deadline?.clear()
         this.#link = link
-        this.#problem = undefined
+        this.#problem = this.refusal = undefined
         this.#upAt = performance.now()
         handlers.up(link)
       },
@@ -224,6 +225,7 @@ class WebSocketDialer implements Dialer {
   #unreached(cause: NodeJS.ErrnoException | undefined): void {
     if (cause instanceof CannotEncrypt && this.#redialToggled()) return
     const refusal = cause && refusalOf(cause)
+    this.refusal = undefined
     if (refusal !== undefined) {
       this.#refused(refusal)
       return
@@ -266,6 +268,7 @@ class WebSocketDialer implements Dialer {
         ? this.#error('QUORATE_UNAVAILABLE', `is not connected: ${end.reason}`, end.cause)
         : this.#error(refusal.errorCode, `cannot be connected: ${refusal.reason}`, undefined)
     this.#problem = problem
+    this.refusal = isRefusal ? refusal.closeCode : undefined
     const { handlers } = this.#options
     if (!connection.wasUp) {
       const reason = refusal?.reason ?? `the connection ended in the handshake: ${end.reason}`

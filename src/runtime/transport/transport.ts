@@ -158,6 +158,8 @@ export interface Dialer {
   readonly link: Link | undefined
   /** The reason why there is no link, once the first attempt has failed. */
   readonly problem: QuorateError | undefined
+  /** The close code with which either side has refused the last handshake. */
+  readonly refusal?: number | undefined
   /**
    * Skips the backoff if there is no link, because the replica has shown that it is up. With `anew`, an attempt in
    * progress is restarted, since its frames may have been lost.

@@ -56,6 +56,10 @@ export class VirtualDisk implements Disk {
     return to
   }
 
+  async erase(directory: string): Promise<void> {
+    this.remove(directory)
+  }
+
   async open(options: Owner & { readonly directory: string }): Promise<Storage> {
     const owner = currentProcess() as VirtualProcess
     const directory = this.#claim(options)

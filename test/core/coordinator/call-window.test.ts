@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { CallWindow } from '../../../src/core/coordinator/call-window.ts'
 
 class Bench {
-  readonly window = new CallWindow({ replicas: 3, local: -1, heartbeatMs: 1_000, inFlightMax: 8_192 })
+  readonly window = new CallWindow({ replicas: 3, peers: { local: -1 }, heartbeatMs: 1_000, inFlightMax: 8_192 })
   #nowMs = 0
 
   constructor() {

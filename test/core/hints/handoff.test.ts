@@ -34,7 +34,14 @@ function deliver(count: number, valueBytes: number, holders?: readonly number[])
   const peers = { names: ['a', 'b', 'c'], usable, asOf: () => 0 } as unknown as Peers
   const options = { heartbeatMs: 500, timeoutMs: 5_000, hintAgeMsMax: 3_600_000 }
   const members = { isRemoved: () => isRemoved, holdersOf: () => holders ?? [] }
-  const handoff = new Handoff({ local: LOCAL, peers, options, opened: new Map(), ...members })
+  const handoff = new Handoff({
+    local: LOCAL,
+    peers,
+    options,
+    opened: new Map(),
+    idOf: (owner) => peers.names[owner] as string,
+    ...members,
+  })
   const at = WALL * 4_096
   const record = { kind: 'lww', op: 1, at, value: new Uint8Array(valueBytes) } as const
   const hints = new Set(Array.from({ length: count }, (_, i) => `key-${String(i).padStart(6, '0')}`))

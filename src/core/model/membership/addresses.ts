@@ -44,6 +44,7 @@ interface Route {
 /** `Link` stands for a connection of the host, and is only compared. */
 export class Addresses<Link extends object> {
   readonly #config: AddressesConfig
+  #self: string | undefined
   readonly #known = new Map<string, AdvertisedAddress>()
   readonly #routes = new Map<string, Route>()
   /** Increases with every change. */
@@ -57,7 +58,14 @@ export class Addresses<Link extends object> {
     this.#config = config
     const { self, advertised, stored } = config
     for (const address of stored) if (this.#isMember(address.id)) this.#store(address)
+    this.become(self, advertised)
+  }
+
+  /** This process runs the replica with this id from now on, or none. */
+  become(self: string | undefined, advertised: string): void {
+    this.#self = self
     if (self === undefined) return
+    this.#routes.delete(self)
     const { url, revision } = this.#of(self)
     if (url !== advertised) this.#store({ id: self, url: advertised, revision: revision + 1 })
   }
@@ -74,7 +82,7 @@ export class Addresses<Link extends object> {
     const isNewer = revision > known.revision || (revision === known.revision && url > known.url)
     if (!isNewer || !this.#isMember(id)) return undefined
     // The replica itself is the authority on its address.
-    const isWrong = id === this.#config.self && url !== known.url
+    const isWrong = id === this.#self && url !== known.url
     return this.#store(isWrong ? { ...known, revision: revision + 1 } : reported)
   }
 
@@ -92,7 +100,7 @@ export class Addresses<Link extends object> {
 
   /** This replica's address for a member that has accepted its connection; `undefined` if the member has it. */
   ownUpdateFor(link: Link): AdvertisedAddress | undefined {
-    const own = this.#known.get(this.#config.self ?? '')
+    const own = this.#known.get(this.#self ?? '')
     if (own === undefined || this.#advertised.get(link) === own.revision) return undefined
     this.#advertised.set(link, own.revision)
     return own

@@ -6,6 +6,7 @@
  * than the receiver's.
  */
 import { writeOwn, type Writes } from '../records/own-records.ts'
+import { isFleetState, type FleetState } from './fleet-state.ts'
 import { MEMBERS_MAX, setOf, type MemberSet } from './member-set.ts'
 import type { RecordWrite } from '../records/record.ts'
 import { POSITIONS_MAX } from '../quorum/quorum.ts'
@@ -27,6 +28,12 @@ export interface Member {
   readonly succession?: number
   /** It is removed once it holds no keys. */
   readonly isLeaving?: true
+  /** With discovery. `stops`: its process is shutting down. `rests`: it may close with its keys, and is expected back. */
+  readonly intent?: 'stops' | 'rests'
+  /** With discovery: it holds keys only if too few others can, since its disk is full or its zone has changed. */
+  readonly isUnfit?: true
+  /** The name under which programs know it, if that is not its id (places.ts). */
+  readonly place?: string
   /** Declared lost: no member waits for data that only this one had. */
   readonly isGivenUp?: true
   /** The number of the layout that removed it. */
@@ -70,6 +77,8 @@ export interface ClusterLayout {
   readonly jointSince?: number
   /** The move uses the surviving data, which may lack acknowledged writes. */
   readonly isForced?: true
+  /** Omitted in a cluster without discovery. */
+  readonly fleet?: FleetState
   /**
    * The member list of 0.2.0 from which the roles follow (runtime/upgrade): empty for the initial members, and omitted once a
    * layout has planned a move. The core reads it only through `hasFirstPlacement` and `hasPlannedMoves`.
@@ -187,13 +196,15 @@ function isLayout(layout: ClusterLayout): boolean {
     [former, ...target].every((id) => typeof id === 'string') &&
     Array.isArray(target) &&
     [now, next].every(areRoles) &&
-    areCopies(copies)
+    areCopies(copies) &&
+    (layout.fleet === undefined || isFleetState(layout.fleet))
   )
 }
 
-function isMember({ id, zone, url = '', since = 0, incarnation = 0, succession = 0, removedIn = 0 }: Member): boolean {
+function isMember(member: Member): boolean {
+  const { id, zone, url = '', place = '', since = 0, incarnation = 0, succession = 0, removedIn = 0 } = member
   return (
-    [id, zone, url].every((text) => typeof text === 'string') &&
+    [id, zone, url, place].every((text) => typeof text === 'string') &&
     [since, incarnation, succession, removedIn].every(isNonNegativeInteger)
   )
 }

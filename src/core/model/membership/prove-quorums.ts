@@ -12,6 +12,7 @@ import type { Member } from './layout.ts'
 import type { Membership } from './membership.ts'
 import { inEffect, placementOf, settledIn, type PreferenceList } from './placement.ts'
 import { meets, type Expression } from '../quorum/expression.ts'
+import { publicName } from './places.ts'
 import { disjointError, findDisjoint, type Disjoint } from '../quorum/intersect.ts'
 import { dependsOnOwnZone, type Layout } from '../quorum/level.ts'
 import { isFixed, isLevel, namesReplicas, quorumExpression, unfit } from '../quorum/quorum-text.ts'
@@ -105,7 +106,7 @@ export function applicableExpressions(text: string, layout: Layout): readonly Ex
 
 /** The ids and zones of a list, as the coordinator in `zone` sees it. */
 export function layoutOf(list: PreferenceList, membership: Pick<Membership, 'members'>, zone: string): Layout {
-  const replicas = list.replicas.map((replica) => (membership.members[replica] as Member).id)
+  const replicas = list.replicas.map((replica) => publicName(membership.members[replica] as Member))
   return { replicas, zones: list.zones, zone }
 }
 

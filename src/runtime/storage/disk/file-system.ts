@@ -1,7 +1,22 @@
 /** Data directories in the file system, which is where they are outside a virtual world. */
 import { existsSync } from 'node:fs'
+import { readdir, rm, stat } from 'node:fs/promises'
+import path from 'node:path'
 import type { Disk } from '../storage.ts'
 import { openLevelStorage } from './level-storage.ts'
 import { setAside } from './set-aside.ts'
 
-export const fileSystem: Disk = { open: openLevelStorage, has: existsSync, setAside }
+export const fileSystem: Disk = {
+  open: openLevelStorage,
+  has: existsSync,
+  setAside,
+  erase: (directory) => rm(directory, { recursive: true, force: true }),
+  sizeOf,
+}
+
+/** Files that vanish meanwhile count as empty. */
+async function sizeOf(directory: string): Promise<number> {
+  const names = await readdir(directory, { recursive: true }).catch((): string[] => [])
+  const files = await Promise.all(names.map((name) => stat(path.join(directory, name)).catch(() => ({ size: 0 }))))
+  return files.reduce((sum, { size }) => sum + size, 0)
+}

@@ -27,6 +27,16 @@ const PAGE_KEYS = 512
 /** Records that are held at once beside those that the answer takes. */
 const LOAD_RECORDS = 64
 
+/** How many records to read next: about as many as still fit, going by those so far. Large ones would be read again in each round. */
+function nextCount(
+  { sizeBytesMax }: { readonly sizeBytesMax: number },
+  read: Readonly<Record<'count' | 'sizeBytes', number>>,
+): number {
+  if (read.count === 0) return 2
+  const fitting = ((sizeBytesMax - read.sizeBytes) * read.count) / Math.max(1, read.sizeBytes)
+  return Math.min(LOAD_RECORDS, Math.max(0, Math.floor(fitting)) + 1)
+}
+
 export async function lookUpInLevel({ look, keyspaces }: LookupRequest, sources: LookupSources): Promise<Found> {
   if (look.kind === 'named') return lookUpNames(look, sources)
   const range = { look, keyspaces }
@@ -38,7 +48,10 @@ async function lookUpNames(look: NamedLookup, { load }: LookupSources): Promise<
   const records: (StoredRecord | undefined)[] = []
   let sizeBytes = 0
   while (records.length < look.names.length && sizeBytes <= look.sizeBytesMax) {
-    const some = look.names.slice(records.length, records.length + LOAD_RECORDS)
+    const some = look.names.slice(
+      records.length,
+      records.length + nextCount(look, { count: records.length, sizeBytes }),
+    )
     for (const [i, record] of (await load(some, false)).entries()) {
       records.push(record)
       if (record !== undefined) sizeBytes += recordSizeBytes({ ...(some[i] as KeyName), record })
@@ -86,8 +99,12 @@ async function loadAll(
   const records: RecordWrite[] = []
   let skip = look.kind === 'records' ? look.skip : 0
   let sizeBytes = 0
-  for (let at = 0; at < names.length; at += LOAD_RECORDS) {
-    const some = names.slice(at, at + LOAD_RECORDS)
+  for (let at = 0; at < names.length;) {
+    const some = names.slice(
+      at,
+      at + (look.kind === 'records' ? nextCount(look, { count: at, sizeBytes }) : LOAD_RECORDS),
+    )
+    at += some.length
     const loaded = await load(some, look.kind === 'digests')
     for (const [i, record] of loaded.entries()) {
       if (record === undefined) continue
@@ -95,7 +112,8 @@ async function loadAll(
       records.push({ keyspace, key, record: look.kind === 'digests' ? withoutValues(record) : record })
       if (skip-- <= 0 && look.kind === 'records') sizeBytes += recordSizeBytes({ keyspace, key, record })
     }
-    if (look.kind === 'records' && sizeBytes > look.sizeBytesMax) break
+    // The first record is always sent, so only a second one shows where the answer ends.
+    if (look.kind === 'records' && sizeBytes > look.sizeBytesMax && records.length > look.skip + 1) break
   }
   return records
 }

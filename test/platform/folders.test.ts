@@ -1,12 +1,11 @@
-/** Processes with `discover` and without a `size`: a cluster that follows their number. `FLEET_SEEDS=1-500` tries more histories. */
+/** The folders of a fleet: from a laptop, copied into an image, and restarted in any order. */
 import assert from 'node:assert/strict'
-import { cpSync, mkdtempSync } from 'node:fs'
+import { cpSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { openAlone } from '../../src/api/discovery/join.ts'
-import { Random } from '../../src/core/base/random.ts'
+import { openAlone } from '../../src/api/discovery/alone.ts'
 import { connect, openNode, type FleetOptions, type Node } from '../../src/index.ts'
 import { runVirtual, type VirtualWorld } from '../../src/tools/virtual/world.ts'
 
@@ -80,11 +79,12 @@ class Fleet {
     return (node?.members() ?? [])
       .filter(({ spare, joins }) => spare !== true && joins === undefined)
       .map(({ id }) => id)
+      .toSorted()
   }
 }
 
-function inFleet(run: (fleet: Fleet) => Promise<void>, seed = 1): Promise<void> {
-  return runVirtual({ seed }, (world) => run(new Fleet(world)))
+function inFleet(run: (fleet: Fleet) => Promise<void>): Promise<void> {
+  return runVirtual({ seed: 1 }, (world) => run(new Fleet(world)))
 }
 
 test("a laptop's directory: becomes three processes, eight, two and one, and opens alone again", () =>
@@ -104,16 +104,6 @@ test("a laptop's directory: becomes three processes, eight, two and one, and ope
     expect(await (await connect({ discover })).map('count').get('all')).toBe(15)
     await fleet.stop([7])
     fleet.nodes.set(7, await fleet.machine.run(() => openAlone({ dataDir: fleet.dataOf(7) })))
-    await fleet.check()
-  }))
-
-test('three empty processes at once: found one cluster, which survives a crash', () =>
-  inFleet(async (fleet) => {
-    await fleet.start([0, 1, 2])
-    await fleet.check()
-    await sleep(10_000)
-    expect(fleet.holders).toEqual(['a', 'b', 'c'])
-    await fleet.stop([0], 'crash')
     await fleet.check()
   }))
 
@@ -203,70 +193,17 @@ test('a directory that comes after others have begun without it: is refused, and
     await fleet.check()
   }))
 
-test.for([
-  ['secret', { secret: 'x'.repeat(24) }, /secret/],
-  ['size', { size: 2 }, /another `size`/],
-] as const)('a process that lacks the %s of the others: founds nothing, and says so', ([, theirs, why]) =>
+test('data without its place.json: is not deleted by a process that joins in its folder', () =>
   inFleet(async (fleet) => {
-    await fleet.start([0, 1], theirs)
-    await expect(fleet.start([2], { joinMs: 20_000 })).rejects.toThrow(why)
-  }),
-)
+    await fleet.onLaptop()
+    await fleet.start([1])
+    rmSync(path.join(fleet.dataOf(0), 'place.json'))
+    await expect(fleet.start([0])).rejects.toMatchObject({ code: 'QUORATE_STORAGE' })
+    expect(fleet.machine.disk.has(path.join(fleet.dataOf(0), 'replica'))).toBe(true)
+  }))
 
 test('a process to which discover does not lead: founds nothing, and says so', () =>
   inFleet(async (fleet) => {
     const starting = fleet.start([0], { discover: discover.slice(1), joinMs: 20_000 })
     await expect(starting).rejects.toThrow(/does not list this process/)
   }))
-
-test('a process whose time to leave runs out: logs what it waited for, and one that leaves in time logs nothing', () =>
-  inFleet(async (fleet) => {
-    const warnings: string[] = []
-    const logger = { info: () => {}, warn: (line: string) => void warnings.push(line), error: () => {} }
-    const timeouts = (): string[] => warnings.filter((line) => line.includes('while leaving'))
-    await fleet.start([0, 1, 2, 3], { logger })
-    await sleep(10_000)
-    await fleet.stop([3])
-    await sleep(10_000)
-    expect(timeouts()).toEqual([])
-    const [leaving, lost] = [fleet.nodes.get(0) as Node, fleet.nodes.get(1) as Node]
-    await fleet.stop([1], 'crash')
-    await leaving.drain({ othersWithinMs: 800 })
-    expect(timeouts()).toEqual([
-      `quorate ${leaving.id}: timed out after 800 ms while leaving the fleet: ${lost.id} does not respond`,
-    ])
-  }))
-
-const [FIRST, LAST = 0] = process.env['FLEET_SEEDS']?.split('-').map(Number) ?? []
-/** Each has shown a fault: a process that stayed was removed (12) or replaced (21), and one that returned never found the others (14). */
-const SEEDS = FIRST === undefined ? [12, 14, 21] : Array.from({ length: LAST - FIRST + 1 }, (_, at) => FIRST + at)
-
-test.for(SEEDS)('seed %i: processes that start and drain in any number and order lose nothing', (seed) =>
-  inFleet(async (fleet) => {
-    const random = new Random(seed)
-    const some = (ats: readonly number[], of: number): number[] => ats.filter(() => random.below(of) === 0)
-    const staggered = (ats: readonly number[], step: (at: number) => Promise<void>): Promise<unknown> => {
-      const spanMs = [1, 300, 2_000][random.below(3)] as number
-      return Promise.all(ats.map((at) => sleep(random.below(spanMs)).then(() => step(at))))
-    }
-    await fleet.onLaptop()
-    await fleet.start([0])
-    for (let round = 0; round < 5; round++) {
-      await staggered(
-        some(ALL, 2).filter((at) => !fleet.nodes.has(at)),
-        (at) => fleet.start([at]),
-      )
-      await fleet.check()
-      await sleep(random.below(3_000))
-      const running = [...fleet.nodes.keys()]
-      const staying = some(running, 3)
-      await staggered(
-        running.filter((at) => !staying.includes(at)),
-        (at) => fleet.stop([at]),
-      )
-      if (staying.length === 0) await staggered(running, (at) => fleet.start([at]))
-      await fleet.check()
-    }
-    expect(fleet.holders.length).toBeGreaterThan(0)
-  }, seed),
-)

@@ -1,0 +1,43 @@
+/** The store of a folder without discovery. */
+import { invalid } from '../../core/base/errors.ts'
+import { initialLayout, type Slot } from '../../core/reconfiguration/slot-choice.ts'
+import { randomId } from '../../runtime/membership/temporary-link.ts'
+import type { Node } from '../node/node.ts'
+import { openNamed } from '../node/open-node.ts'
+import { planOf, type FleetOptions } from './fleet-options.ts'
+import { replicaDirectory, SlotFolder } from './slot-file.ts'
+
+/**
+ * Opens the replica in a directory. In an empty directory it bootstraps a cluster that others can join later. A `server` is not
+ * used, since no other process has to reach it.
+ */
+export async function openAlone(given: Partial<FleetOptions> & { readonly dataDir: string }): Promise<Node> {
+  const { server: _server, path: _path, dataDir, ...rest } = given
+  const stray = rest.size === undefined ? rest.joinOnly === true && 'joinOnly' : 'size'
+  if (stray)
+    throw invalid(`${stray} needs \`discover\`, or QUORATE_DISCOVER: give the addresses of the other processes`)
+  const { node, policy, cluster } = planOf({ ...rest, discover: () => [] })
+  const folder = new SlotFolder({ dataDir, cluster })
+  const { id, processName: process, founding, peers, size, isOut } = (await folder.read()) ?? (await newSlotIn(folder))
+  if (isOut === true)
+    throw invalid(
+      `${dataDir} has handed its keys to other processes: set QUORATE_DISCOVER, or delete it to begin without them`,
+    )
+  const presence = { zone: '', settings: undefined, isStopping: false, rivals: [] }
+  const slot = { founding, silentMs: policy.silentMs, presence: () => presence }
+  const named = { ...node, id, process, peers, dataDir: replicaDirectory(dataDir) }
+  const opened = await openNamed(named, { slot, reported: { layout: initialLayout(size), urls: {} } })
+  const holders = opened.members().filter(({ spare, joins }) => spare !== true && joins !== 'copying')
+  const serving = holders.filter(({ state, refuses }) => state === 'reachable' && refuses.length === 0)
+  if (holders.length === 1 || 2 * serving.length > holders.length) return opened
+  await opened.close()
+  throw invalid(
+    `${dataDir} is one of the ${holders.length} replicas of a fleet: set QUORATE_DISCOVER, and start the others too`,
+  )
+}
+
+async function newSlotIn(folder: SlotFolder): Promise<Slot> {
+  const slot = { size: 1, id: 'a', processName: 'a', founding: randomId(), peers: {}, isSettled: true, isLocal: true }
+  await folder.write(slot)
+  return slot
+}

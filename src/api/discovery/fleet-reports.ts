@@ -1,0 +1,109 @@
+/** What a process with discovery tells its operator: log lines, notices, and the warnings of `health()`. */
+import { QuorateError } from '../../core/base/errors.ts'
+import { OPEN_BEATS, type Participation } from '../../core/reconfiguration/participation.ts'
+import type { Sighting } from '../../core/reconfiguration/sighting.ts'
+import type { Slot } from '../../core/reconfiguration/slot-choice.ts'
+import { log, textOf } from '../../runtime/telemetry/log.ts'
+import type { Wiring } from '../node/wiring.ts'
+import type { JoinPlan } from './fleet-options.ts'
+import type { SlotFolder } from './slot-file.ts'
+
+/** A reason for waiting is reported once it has lasted for this long, which is longer than an ordinary start. */
+const WAITING_BEATS = 4
+const MEASURE_BEATS = 60
+/** About what a newcomer copies in the 20 seconds for which `open()` waits, where values are large. */
+const COPIED_BYTES = 500_000_000
+const OUTGROWN =
+  'A deploy that stops several processes at once, or does not wait for health().ready, can lose keys. Use volumes, or raise ' +
+  'QUORATE_OTHERS_MS and the grace period'
+
+export class FleetReports {
+  readonly #plan: JoinPlan
+  readonly #machine: Participation
+  readonly #folder: SlotFolder | undefined
+  #waiting = { why: '', sinceMs: 0, isReported: false }
+  /** The last state that was reported for each other cluster, by its bootstrap number. */
+  readonly #rivals = new Map<number, 'met' | 'won'>()
+  #measuredAtMs = -Infinity
+  #outgrown: string | undefined
+
+  constructor(plan: JoinPlan, machine: Participation, folder: SlotFolder | undefined) {
+    this.#plan = plan
+    this.#machine = machine
+    this.#folder = folder
+  }
+
+  get warnings(): readonly string[] {
+    const urls = this.#rivalUrls
+    return [urls.length > 0 ? textOf({ kind: 'rival', state: 'met', urls }) : undefined, this.#outgrown].flatMap(
+      (one) => one ?? [],
+    )
+  }
+
+  get #rivalUrls(): readonly string[] {
+    return this.#machine.rivals.flatMap(({ answering }) => Object.values(answering))
+  }
+
+  warn(line: string): void {
+    log(this.#plan.options.logger, 'warn', `quorate: ${line}`)
+    this.#plan.onWarning?.(line)
+  }
+
+  waiting(why: string): void {
+    const nowMs = performance.now()
+    if (why !== this.#waiting.why) this.#waiting = { why, sinceMs: nowMs, isReported: false }
+    const { sinceMs, isReported } = this.#waiting
+    if (isReported || nowMs - sinceMs < WAITING_BEATS * this.#plan.policy.heartbeatMs) return
+    this.#waiting.isReported = true
+    const { logger, onWaiting } = this.#plan.options
+    const line = `waiting for its cluster: ${why}`
+    if (this.#machine.isOpen) return this.warn(line)
+    log(logger, 'warn', `quorate: ${line}`)
+    onWaiting?.(why)
+  }
+
+  /** After a deploy that has lost all disks, this line is the only sign of it. */
+  created({ size }: Slot, { probes }: Sighting): void {
+    const closed = probes.filter(({ isExpected, answer }) => isExpected && answer === 'closed').map(({ url }) => url)
+    const despite = closed.length === 0 ? '' : `, although nothing listens at ${closed.join(', ')}`
+    const line = `no cluster ${this.#plan.cluster} was found, so ${size === 1 ? 'this process starts' : `${size} processes start`} a new cluster without data${despite}`
+    this.warn(line)
+  }
+
+  ready(copiedMs: number): void {
+    if (copiedMs > OPEN_BEATS * this.#plan.policy.heartbeatMs)
+      this.#outgrow(`copying its keys took ${Math.round(copiedMs / 1_000)} s`)
+  }
+
+  #outgrow(how: string): void {
+    const isNews = this.#outgrown === undefined
+    this.#outgrown = `the data has outgrown a quick handover: ${how}. ${OUTGROWN}`
+    if (isNews) this.warn(this.#outgrown)
+  }
+
+  /** Call on every turn. */
+  update({ membership, notices }: Wiring): void {
+    const { beaten = [] } = membership.layout.fleet ?? {}
+    for (const { founding, answering } of this.#machine.rivals) {
+      if (this.#rivals.has(founding)) continue
+      this.#rivals.set(founding, 'met')
+      notices.report({ kind: 'rival', state: 'met', urls: Object.values(answering) })
+    }
+    for (const founding of beaten.filter((one) => this.#rivals.get(one) === 'met')) {
+      this.#rivals.set(founding, 'won')
+      notices.report({ kind: 'rival', state: 'won', urls: this.#rivalUrls })
+    }
+    if (performance.now() - this.#measuredAtMs < MEASURE_BEATS * this.#plan.policy.heartbeatMs) return
+    this.#measuredAtMs = performance.now()
+    void this.#folder?.sizeBytes().then((sizeBytes) => {
+      return sizeBytes > COPIED_BYTES && this.#outgrow(`this process has ${Math.round(sizeBytes / 1e6)} MB`)
+    })
+  }
+
+  /** Returns the error with which the store stops. */
+  lost({ notices }: Wiring): QuorateError {
+    const notice = { kind: 'rival', state: 'lost', urls: this.#rivalUrls } as const
+    notices.report(notice)
+    return new QuorateError('QUORATE_UNAVAILABLE', textOf(notice) ?? '')
+  }
+}

@@ -1,0 +1,42 @@
+/** The part of a layout that only clusters with discovery have. The previous release passes it on without reading it. */
+
+export interface FleetState {
+  /** The wall clock of the first member that recorded anything here. */
+  readonly createdAt: number
+  /** The most members that hold keys. Omitted if all do. */
+  readonly size?: number
+  /** The DNS name by which the members discover each other. Omitted for a list. */
+  readonly service?: string
+  /** Set while the cluster meets another one of its name (reconfiguration/rivals.ts). */
+  readonly claim?: Claim
+  /** The bootstrap numbers of the clusters that have to give way to this one. */
+  readonly beaten?: readonly number[]
+  /** Voters vote only in higher terms. */
+  readonly termFloor?: number
+  /** It has given way to another cluster, and never serves again. */
+  readonly hasYielded?: true
+}
+
+/** What a cluster was when it met another one. */
+export interface Claim {
+  /** Whether it has a keyspace, or has granted a lock. */
+  readonly isWritten: boolean
+  /** Whether it had run for longer than a split start lasts. */
+  readonly isEstablished: boolean
+  readonly members: number
+  /** Above the terms of all its leaders and locks. */
+  readonly term: number
+}
+
+/** May throw for a field of another type, which the caller treats as false. */
+export function isFleetState({
+  createdAt,
+  size = 1,
+  service = '',
+  claim,
+  beaten = [],
+  termFloor = 0,
+}: FleetState): boolean {
+  const numbers = [createdAt, size - 1, termFloor, claim?.members ?? 0, claim?.term ?? 0, ...beaten]
+  return typeof service === 'string' && numbers.every((number) => Number.isSafeInteger(number) && number >= 0)
+}

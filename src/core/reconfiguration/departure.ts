@@ -1,0 +1,108 @@
+/**
+ * The state `leaving` of a process (participation.ts): when its replica may close.
+ *
+ * In a fleet the process only records its intent. The voters order concurrent leavers, and either take its keys or let it rest
+ * (fleet-target.ts). A replica with an id keeps its keys, and at most waits for the others to serve.
+ */
+import { hasRole, presentIn, type Member } from '../model/membership/layout.ts'
+import { isIn } from '../model/membership/member-set.ts'
+import { hasMajority, namesOf, notServing, type ReplicaView } from './replica-view.ts'
+
+export interface DeparturePlan {
+  readonly isFleet: boolean
+  readonly heartbeatMs: number
+  /** The time limit. */
+  readonly withinMs: number
+  /** Whether it also waits for processes that have yet to start or recover. */
+  readonly awaitsOthers: boolean
+}
+
+export interface Departed {
+  readonly kind: 'close'
+  /** Whether the members have its keys, and no longer need its data. */
+  readonly isOut: boolean
+  /** What it has waited for in vain. */
+  readonly problem?: string
+  /** Whether the processes that stay lack keys or a quorum without this one. */
+  readonly isLoss?: boolean
+}
+
+/** A replica reports its refusals only with a heartbeat, so a state counts once it has lasted for two. */
+const STEADY_BEATS = 2
+
+export class Departure {
+  readonly #plan: DeparturePlan
+  readonly #beganAtMs: number
+  #servingSinceMs: number
+  #majorityAtMs: number
+  /** Whether another process was about to take its keys, and since when that one has been silent. */
+  #hadSuccessor = false
+  #stalled: { readonly names: string; readonly sinceMs: number; readonly isSure: boolean } | undefined
+
+  constructor(plan: DeparturePlan, nowMs: number) {
+    this.#plan = plan
+    this.#beganAtMs = this.#servingSinceMs = this.#majorityAtMs = nowMs
+  }
+
+  next(view: ReplicaView, nowMs: number): Departed | undefined {
+    const { isFleet, awaitsOthers, heartbeatMs, withinMs } = this.#plan
+    const { layout, index } = view
+    const steadyMs = STEADY_BEATS * heartbeatMs
+    const isLate = nowMs - this.#beganAtMs >= withinMs
+    if (notServing(view).some((member) => member !== index)) this.#servingSinceMs = nowMs
+    const areServing = nowMs - this.#servingSinceMs >= steadyMs
+    if (!isFleet) return !awaitsOthers || areServing || isLate ? { kind: 'close', isOut: false } : undefined
+    const own = layout.members[index]
+    if (own === undefined || (own.isLeaving === true && !hasRole(layout, index))) return { kind: 'close', isOut: true }
+    if (hasMajority(view)) this.#majorityAtMs = nowMs
+    const staying = this.#watchSuccessors(view, nowMs)
+    const isAlone = presentIn(layout).length === 1 && layout.fleet?.size === undefined
+    if (isAlone || this.#mayRest(view, { staying, areServing })) {
+      const problem =
+        this.#stalled?.isSure === true && layout.now.holders.length === 1 && `${this.#stalled.names} does not respond`
+      return { kind: 'close', isOut: false, ...(problem && { problem, isLoss: true }) }
+    }
+    if (!isLate && nowMs - this.#majorityAtMs < steadyMs) return undefined
+    const others = layout.now.holders.filter((holder) => holder !== index)
+    const isNeeded = others.length < 2 || others.some((other) => !isIn(view.reached, other) || !staying.includes(other))
+    const isLoss = this.#hadSuccessor && layout.now.holders.includes(index) && isNeeded
+    return { kind: 'close', isOut: false, problem: obstacleTo(view), isLoss }
+  }
+
+  /** Returns the members that stay. */
+  #watchSuccessors({ layout, index, reached }: ReplicaView, nowMs: number): readonly number[] {
+    const staying = presentIn(layout).filter((member) => {
+      const { intent, isLeaving } = layout.members[member] as Member
+      return member !== index && intent === undefined && isLeaving !== true
+    })
+    const coming = staying.filter((member) => !layout.now.holders.includes(member))
+    this.#hadSuccessor ||= coming.length > 0 || (staying.length > 0 && layout.members[index]?.isLeaving === true)
+    if (coming.some((member) => isIn(reached, member))) this.#stalled = undefined
+    else if (coming.length > 0) {
+      const { sinceMs = nowMs } = this.#stalled ?? {}
+      this.#stalled = { names: namesOf(layout, coming), sinceMs, isSure: nowMs - sinceMs >= this.#plan.heartbeatMs }
+    }
+    return staying
+  }
+
+  /** With a size, a successor may be about to start. In memory it is the only way to keep the keys if none stays. */
+  #mayRest(view: ReplicaView, { staying, areServing }: { staying: readonly number[]; areServing: boolean }): boolean {
+    const { layout, index, isDurable } = view
+    const { intent, isLeaving = false } = layout.members[index] as Member
+    if (isLeaving && staying.length > 0) return false
+    if (layout.fleet?.size === undefined) return intent === 'rests'
+    const hasSpare = staying.some((member) => !layout.now.holders.includes(member))
+    if (!this.#plan.awaitsOthers) return intent === 'rests' || (intent === 'stops' && !hasSpare)
+    return intent === 'rests' && (staying.length > 0 ? areServing : isDurable)
+  }
+}
+
+function obstacleTo(view: ReplicaView): string {
+  const { layout, reached, impasse } = view
+  const away = presentIn(layout).filter((member) => !isIn(reached, member))
+  if (impasse !== '') return impasse
+  if (away.length > 0) return `${namesOf(layout, away)} does not respond`
+  return layout.next === undefined
+    ? 'no other process is there to take its keys'
+    : 'the others are still copying its keys'
+}

@@ -1,0 +1,224 @@
+/**
+ * A replica's part in running a fleet: it records the state of its own process in the layout, keeps track of how long the other
+ * members have been away, and derives the target from that (fleet-target.ts).
+ *
+ * All of it goes through layouts that the replica proposes itself, so members of the previous release need no new message.
+ */
+import { FLOOR_GAP } from '../elections/vote-recovery.ts'
+import type { FleetState } from '../model/membership/fleet-state.ts'
+import { hasRole, presentIn, type ClusterLayout, type Member } from '../model/membership/layout.ts'
+import { setOf } from '../model/membership/member-set.ts'
+import type { Now } from '../protocol/step.ts'
+import type { Outcome, RequestFacts } from './change-requests.ts'
+import { withFleetTarget, type Attendance } from './fleet-target.ts'
+import type { MoveConfig } from './move.ts'
+import { afterMeeting, type Rival } from './rivals.ts'
+
+/** The state of this process that the other members have to know. */
+export interface Presence {
+  readonly zone: string
+  /** Omitted by a process without discovery, which leaves them as they are. */
+  readonly settings: Pick<FleetState, 'size' | 'service'> | undefined
+  readonly isStopping: boolean
+  /** The other clusters of this name that it sees. */
+  readonly rivals: readonly Rival[]
+}
+
+export interface FleetInputs {
+  /** The bootstrap number of the cluster. */
+  readonly founding: number
+  /** The time after which a successor may replace a silent member. */
+  readonly silentMs: number
+  readonly presence: () => Presence
+  readonly isFull: () => boolean
+  readonly hasSaidGoodbye: (member: number) => boolean
+  readonly isRefusing: (member: number, nowMs: number) => boolean
+}
+
+interface StewardConfig extends Omit<MoveConfig, 'antiEntropy'> {
+  readonly usable: (member: number, nowMs: number) => boolean
+}
+
+/** A member that is away for this long is left out even without a successor. */
+const GONE_BEATS = 120
+const LATE_BEATS = 2
+/** Newcomers that could take a quorum with them count in none until they have run for this long. */
+const TRIAL_BEATS = 20
+/** Members that join a cluster of this age are not part of its start. */
+const STARTED_BEATS = 30
+const ESTABLISHED_BEATS = 300
+/** By default Kubernetes stops this share of the processes before any new one is ready. The stops within one trial count together. */
+const UNAVAILABLE_SHARE = 0.25
+/** The time for which a claim outlasts the sight of a rival. */
+const CLAIM_BEATS = 60
+/** A disk has room again once its keys have left, so they return only after this time. */
+const FULL_BEATS = 600
+
+export class FleetSteward {
+  readonly #config: StewardConfig
+  readonly #inputs: FleetInputs
+  /** By member: for how long it has been away, or else up. */
+  readonly #spans: { awayMs: number; upMs: number }[] = []
+  /** Members that were added up to this layout are not newcomers to this replica. It is one itself if it began without keys. */
+  readonly #firstNumber: number
+  /** By `since` and id: when members that had run for a while began to stop. */
+  readonly #stoppedAtMs = new Map<string, number>()
+  #now: Now = { monoMs: Infinity, wallMs: 0 }
+  #hasSettings = false
+  #fullAtMs = -Infinity
+  #unrivalledMs = 0
+
+  constructor(config: StewardConfig, inputs: FleetInputs) {
+    this.#config = config
+    this.#inputs = inputs
+    const { number, members, now } = config.membership.layout
+    const { since = 0 } = members[config.index] ?? {}
+    this.#firstNumber = now.holders.includes(config.index) ? number : since - 1
+  }
+
+  get #layout(): ClusterLayout {
+    return this.#config.membership.layout
+  }
+
+  /** The state about these members is void. */
+  forget(members: readonly number[]): void {
+    for (const member of members) this.#spans[member] = { awayMs: 0, upMs: 0 }
+  }
+
+  /** Time counts against a member only while this replica runs and reaches a majority. Else the fault may be here. */
+  tick({ monoMs, wallMs }: Now): void {
+    const { usable, options } = this.#config
+    const passedMs = Math.max(0, Math.min(options.heartbeatMs, monoMs - this.#now.monoMs))
+    this.#now = { monoMs, wallMs }
+    const { now, fleet } = this.#layout
+    const hasMajority = 2 * now.voters.filter((voter) => usable(voter, monoMs)).length > now.voters.length
+    for (const member of presentIn(this.#layout)) {
+      const { awayMs, upMs } = this.#spans[member] ?? { awayMs: 0, upMs: 0 }
+      this.#spans[member] = usable(member, monoMs)
+        ? { awayMs: 0, upMs: upMs + passedMs }
+        : { awayMs: hasMajority ? awayMs + passedMs : 0, upMs: 0 }
+    }
+    this.#noteStops(monoMs)
+    if (this.#inputs.isFull()) this.#fullAtMs = monoMs
+    const isRivalled = fleet?.claim === undefined || this.#inputs.presence().rivals.length > 0
+    this.#unrivalledMs = isRivalled ? 0 : this.#unrivalledMs + passedMs
+  }
+
+  #noteStops(nowMs: number): void {
+    for (const [name, atMs] of this.#stoppedAtMs) {
+      if (nowMs - atMs > TRIAL_BEATS * this.#config.options.heartbeatMs) this.#stoppedAtMs.delete(name)
+    }
+    for (const [member, { id, since, intent }] of this.#layout.members.entries()) {
+      if (intent === 'stops' && !this.#isYoung(member)) this.#stoppedAtMs.set(`${since} ${id}`, nowMs)
+    }
+  }
+
+  /** The layout with the state of this process. The same object if it has that already. */
+  withPresence(): ClusterLayout {
+    const layout = this.#layout
+    const { index } = this.#config
+    const before = layout.members[index] as Member
+    const [own, fleet] = [this.#own(before), this.#fleet()]
+    if (sameFields(own, before) && fleet === layout.fleet) return layout
+    const isBack = before.isLeaving === true && own.isLeaving !== true
+    const target = isBack ? [...layout.target, own.id] : layout.target
+    return { ...layout, members: layout.members.with(index, own), target, ...(fleet && { fleet }) }
+  }
+
+  #own(before: Member): Member {
+    const { intent, isUnfit: _, isLeaving, ...member } = before
+    const { index, recovery, options } = this.#config
+    const layout = this.#layout
+    const { zone, isStopping } = this.#inputs.presence()
+    // The zone of a holder decides where keys are, so it has to give them away first.
+    const mayMove = !hasRole(layout, index) || (layout.next === undefined && layout.now.holders.length === 1)
+    const isMisplaced = zone !== '' && zone !== member.zone
+    const wasFull = this.#now.monoMs - this.#fullAtMs < FULL_BEATS * options.heartbeatMs
+    const isBack = intent !== undefined && !isStopping && recovery.isWhole
+    const stays = isBack && layout.now.holders.includes(index) && member.isGivenUp !== true
+    return {
+      ...member,
+      ...(isMisplaced && mayMove && { zone }),
+      ...((wasFull || (isMisplaced && !mayMove)) && { isUnfit: true }),
+      ...(isLeaving === true && !stays && { isLeaving }),
+      ...(!isBack && (isStopping || intent !== undefined) && { intent: intent ?? 'stops' }),
+    }
+  }
+
+  /** The settings of the process that has started last count. */
+  #fleet(): FleetState | undefined {
+    const { settings, rivals } = this.#inputs.presence()
+    const { fleet, now } = this.#layout
+    const { definitions, voter, options } = this.#config
+    if (settings === undefined) return fleet
+    if (fleet === undefined) return { createdAt: Math.floor(this.#now.wallMs), ...settings }
+    const { size, service, ...rest } = fleet
+    this.#hasSettings ||= size === settings.size && service === settings.service
+    if (!this.#hasSettings) return { ...rest, ...settings }
+    if (fleet.claim !== undefined && this.#unrivalledMs >= CLAIM_BEATS * options.heartbeatMs) {
+      const { claim: _, ...unclaimed } = fleet
+      return unclaimed
+    }
+    return afterMeeting({ founding: this.#inputs.founding, fleet }, rivals, {
+      isWritten: definitions.size > 0 || voter.voted > 0,
+      isEstablished: this.#isOlderThan(ESTABLISHED_BEATS),
+      members: now.holders.length,
+      term: voter.voted + FLOOR_GAP,
+    })
+  }
+
+  #isOlderThan(beats: number): boolean {
+    const { createdAt = Infinity } = this.#layout.fleet ?? {}
+    return this.#now.wallMs - createdAt >= beats * this.#config.options.heartbeatMs
+  }
+
+  /** The layout with the target that the members should have now, or the reason why they cannot have it. */
+  withTarget(facts: RequestFacts & { readonly isCalm: boolean }): Outcome {
+    const layout = this.#layout
+    const attendance = layout.members.map((_, member) => this.#attendanceOf(member))
+    const refusing = setOf(presentIn(layout).filter((member) => this.#inputs.isRefusing(member, this.#now.monoMs)))
+    const young = this.#isOlderThan(STARTED_BEATS) ? presentIn(layout).filter((member) => this.#isYoung(member)) : []
+    const stopped = this.#stoppedAtMs.size
+    const staying = layout.now.holders.filter(
+      (holder) => !young.includes(holder) && layout.members[holder]?.intent === undefined,
+    )
+    const isRollout = stopped > UNAVAILABLE_SHARE * (stopped + staying.length)
+    return withFleetTarget(layout, { ...facts, attendance, refusing, young: setOf(young), isRollout })
+  }
+
+  #isYoung(member: number): boolean {
+    const { members, now } = this.#layout
+    const isNewcomer = (members[member]?.since ?? 0) > this.#firstNumber || !now.holders.includes(member)
+    return isNewcomer && (this.#spans[member]?.upMs ?? 0) < TRIAL_BEATS * this.#config.options.heartbeatMs
+  }
+
+  #attendanceOf(member: number): Attendance {
+    const { usable, options } = this.#config
+    const { awayMs = 0 } = this.#spans[member] ?? {}
+    if (usable(member, this.#now.monoMs)) return 'up'
+    if (awayMs >= Math.max(this.#inputs.silentMs, GONE_BEATS * options.heartbeatMs)) return 'gone'
+    if (this.#inputs.hasSaidGoodbye(member)) return 'closed'
+    if (awayMs >= this.#inputs.silentMs) return 'silent'
+    return awayMs >= LATE_BEATS * options.heartbeatMs ? 'late' : 'missed'
+  }
+
+  /**
+   * Why a move that only adds members must not be sealed yet. A release that crashes soon after its start would take a quorum
+   * with it if it is the second process, or if it has two in a running cluster.
+   */
+  get trial(): string | undefined {
+    const { members, now, next, fleet } = this.#layout
+    if (next === undefined || !now.holders.every((holder) => next.holders.includes(holder))) return undefined
+    const young = next.holders.filter((member) => this.#isYoung(member))
+    const coming = young.filter((member) => !now.holders.includes(member))
+    const isSecond = next.holders.length === 2 && fleet?.size === undefined
+    const isHeld = coming.length > 0 && (isSecond || (young.length > 1 && this.#isOlderThan(STARTED_BEATS)))
+    return isHeld
+      ? `${coming.map((member) => members[member]?.id).join(', ')} must run for a while before calls count on it`
+      : undefined
+  }
+}
+
+function sameFields(one: Member, other: Member): boolean {
+  return (['zone', 'intent', 'isUnfit', 'isLeaving'] as const).every((field) => one[field] === other[field])
+}

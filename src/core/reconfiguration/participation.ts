@@ -1,0 +1,374 @@
+/**
+ * The life of a process in its cluster, as a sans-I/O state machine. The host calls `next` with what it observes, carries out the
+ * action, and reports how a start has ended. README.md has the diagram, and docs/internals/discovery.md the reasons.
+ *
+ * The store outlives its replica: once it has opened, a process that loses its slot searches again, and serves calls meanwhile.
+ */
+import { hasRole, isSpare, presentIn } from '../model/membership/layout.ts'
+import { isIn } from '../model/membership/member-set.ts'
+import { Departure, type Departed, type DeparturePlan } from './departure.ts'
+import { hasCopyOnTrial, hasMajority, notServing, whyNotReady, type ReplicaView } from './replica-view.ts'
+import type { Rival } from './rivals.ts'
+import {
+  isOfOtherService,
+  largestFirst,
+  reasonsOf,
+  refusalOfAll,
+  STABLE_BEATS,
+  whyNotCreate,
+  type CreationRules,
+  type FoundCluster,
+  type Sighting,
+} from './sighting.ts'
+import { slotInCluster, slotInPlan, slotOfData, type Choice, type ChoiceFacts, type Slot } from './slot-choice.ts'
+
+/** How a process with discovery takes part. A replica with an id needs none of it: it begins in the state `serving`. */
+export interface Policy extends CreationRules {
+  /** Whether it waits if the cluster is full, or no address is free. */
+  readonly waits: boolean
+  readonly joinMs: number
+  /** Names its data in messages. */
+  readonly folder: string
+}
+
+export interface Observation {
+  /** Omitted without discovery. */
+  readonly sighting?: Sighting | undefined
+  /** Omitted while the process runs no replica. */
+  readonly replica?: ReplicaView | undefined
+  /** A name that no process has had. */
+  readonly name?: string
+  /** Set once if the members have refused the replica. */
+  readonly setback?: Setback | undefined
+}
+
+export type Action =
+  | Exclude<Choice, Discard>
+  | (Discard & { readonly slot: Slot })
+  | Departed
+  /** Opens the store without a replica. */
+  | { readonly kind: 'connect'; readonly cluster: FoundCluster }
+  /** Stores that calls may rely on the data. */
+  | { readonly kind: 'settle'; readonly slot: Slot }
+  /** The application gets the store. */
+  | { readonly kind: 'open'; readonly slot: Slot }
+  /** The process has become ready, so the cluster has the keys of any data that it has set aside. */
+  | { readonly kind: 'ready'; readonly slot: Slot; readonly copiedMs: number }
+  /**
+   * Stops the replica if there is one, and searches under a new name, which voids the promises of a bootstrap. `isAbandoned`: its
+   * cluster never had a majority, so its data is set aside.
+   */
+  | { readonly kind: 'restart'; readonly isAbandoned: boolean }
+  /** The cluster has given way to another one. */
+  | { readonly kind: 'yield' }
+
+/** Why a replica has not started, or has stopped. */
+export interface Setback {
+  readonly why: string
+  /** Whether the members have removed or replaced it. */
+  readonly isOut: boolean
+}
+
+type State =
+  | { readonly kind: 'searching'; readonly sinceMs: number }
+  | {
+      readonly kind: 'joining'
+      readonly sinceMs: number
+      readonly how: Start['how']
+      isNewcomer?: boolean
+      copiedMs: number
+    }
+  | { readonly kind: 'serving'; readySinceMs: number }
+  | { readonly kind: 'leaving'; readonly departure: Departure }
+
+type Discard = Extract<Choice, { kind: 'discard' }>
+type Start = Extract<Choice, { kind: 'start' }>
+
+/** `open()` waits no longer for readiness, or a liveness probe would kill the copy. A new cluster gets as long for a majority. */
+export const OPEN_BEATS = 20
+/** A new cluster with a majority waits this long for its last process, so that all calls work right away. */
+const GRACE_BEATS = 5
+/** DNS may take this long to list a new process, and the members of a cluster to notice it. */
+const LISTING_BEATS = 10
+/** A store without a replica gives its cluster up once it has seen only another one for this long. */
+const ORPHAN_BEATS = 60
+/** Longer than a `preStop` delay. */
+const NEW_SPARE_BEATS = 30
+
+export class Participation {
+  /** Why a platform must not count on this process yet; `undefined` once it may. */
+  obstacle: string | undefined
+  /** Whether the evidence allows a bootstrap. */
+  mayCreate = false
+  /** The other clusters of this name and service. */
+  rivals: readonly (Rival & FoundCluster)[] = []
+  readonly #policy: Policy
+  #state: State
+  #held: Slot | undefined
+  /** The bootstrap number of the cluster that the application uses. Set once it has the store. */
+  #opened: number | undefined
+  #deadlineMs: number
+  #pausedUntilMs = -Infinity
+  #lastSetback = 'looking for the others'
+  /** When the replica last had no complete copy on trial, and when it last had no impasse. */
+  #copyingAtMs = 0
+  #unstuckAtMs = 0
+
+  constructor(policy: Policy, start: { readonly held: Slot | undefined; readonly nowMs: number }) {
+    this.#policy = policy
+    this.#held = start.held
+    this.#state = { kind: 'searching', sinceMs: start.nowMs }
+    this.#deadlineMs = start.nowMs + policy.joinMs
+  }
+
+  /** The machine of a replica with an id, which has opened. */
+  static named(heartbeatMs: number): Participation {
+    const times = { heartbeatMs, silentMs: Infinity, joinMs: Infinity }
+    const rules = {
+      size: undefined,
+      service: undefined,
+      isJoinOnly: true,
+      hasOwnAddress: true,
+      waits: false,
+      folder: '',
+    }
+    const machine = new Participation({ ...times, ...rules }, { held: undefined, nowMs: 0 })
+    machine.#state = { kind: 'serving', readySinceMs: 0 }
+    machine.#opened = 0
+    return machine
+  }
+
+  /** Whether the application has the store. */
+  get isOpen(): boolean {
+    return this.#opened !== undefined
+  }
+
+  get state(): State['kind'] {
+    return this.#state.kind
+  }
+
+  /** The slot that the data of this process belongs to. */
+  get held(): Slot | undefined {
+    return this.#held
+  }
+
+  /** The replica of a `start` runs. */
+  started({ how, slot }: Start, nowMs: number): void {
+    this.#held = slot
+    if (this.#state.kind !== 'leaving') this.#state = { kind: 'joining', sinceMs: nowMs, how, copiedMs: 0 }
+    this.#copyingAtMs = this.#unstuckAtMs = nowMs
+  }
+
+  /** A `start` has failed. */
+  setBack({ why, isOut }: Setback, nowMs: number): void {
+    if (this.#state.kind === 'leaving') return
+    if (isOut && this.#held !== undefined) this.#held = { ...this.#held, isOut }
+    this.#lastSetback = this.obstacle = why
+    // An operator who has removed it sees that happen, and a process that keeps failing holds up no move.
+    this.#pausedUntilMs = nowMs + (this.#opened === undefined ? 0.05 : STABLE_BEATS) * this.#policy.heartbeatMs
+    this.#state = { kind: 'searching', sinceMs: nowMs }
+  }
+
+  /** The process is to stop. */
+  leave(plan: DeparturePlan, nowMs: number): void {
+    if (this.#state.kind !== 'leaving') this.#state = { kind: 'leaving', departure: new Departure(plan, nowMs) }
+  }
+
+  next({ sighting, replica, name = '', setback }: Observation, nowMs: number): Action | undefined {
+    const state = this.#state
+    if (state.kind === 'leaving')
+      return replica === undefined ? { kind: 'close', isOut: false } : state.departure.next(replica, nowMs)
+    if (sighting === undefined) return undefined
+    if (setback !== undefined) return this.#restart(setback, nowMs)
+    if (state.kind === 'searching')
+      return this.#limited(this.#search(sighting, { name, searchedMs: nowMs - state.sinceMs, nowMs }), nowMs)
+    if (replica === undefined) return undefined
+    if (replica.layout.fleet?.hasYielded === true) return this.#yield(nowMs)
+    this.rivals = this.#opened === undefined ? [] : this.#rivalsIn(sighting)
+    if (this.#mustReplace(replica, nowMs)) return this.#restart({ why: replica.impasse, isOut: true }, nowMs)
+    if (state.kind === 'joining') return this.#limited(this.#join(state, replica, nowMs), nowMs)
+    // A spare is ready at once, possibly before the last leaver has got its signal. It then takes that back, for `minReadySeconds`.
+    const isNewSpare =
+      isSpare(replica.layout, replica.index) && nowMs - state.readySinceMs < NEW_SPARE_BEATS * this.#policy.heartbeatMs
+    this.obstacle = isNewSpare ? whyNotReady(replica, { isNewcomer: true, isOnTrial: false }) : undefined
+    if (this.obstacle !== undefined) state.readySinceMs = nowMs
+    return undefined
+  }
+
+  /** Until the store is open, a wait has a time limit. */
+  #limited(action: Action | undefined, nowMs: number): Action | undefined {
+    const { waits, joinMs } = this.#policy
+    if (action?.kind !== 'wait') return action
+    this.obstacle = action.why
+    if (this.#opened !== undefined) return action
+    if (action.isFull === true && !waits) return unavailable(action.why)
+    if (action.isFull === true) this.#deadlineMs = nowMs + joinMs
+    return nowMs < this.#deadlineMs ? action : unavailable(`${action.why}. Gave up after ${joinMs} ms`)
+  }
+
+  #search(sighting: Sighting, at: Pick<ChoiceFacts, 'name' | 'searchedMs' | 'nowMs'>): Action {
+    const facts = { ...this.#policy, ...at, sighting }
+    const { site, bootstrap } = sighting
+    this.mayCreate = false
+    if (at.nowMs < this.#pausedUntilMs) return { kind: 'wait', why: this.#lastSetback }
+    if (bootstrap === 'stranded') return this.#restart({ why: 'the others have gone', isOut: false }, at.nowMs)
+    if (bootstrap !== undefined) return slotInPlan(bootstrap.plan, bootstrap.position)
+    const clusters = this.#clustersIn(sighting)
+    const orphaned = this.#orphaned(sighting, clusters, facts)
+    if (orphaned !== undefined) return orphaned
+    if (this.#held === undefined) return this.#searchWithoutData(clusters, facts)
+    if (typeof site !== 'string') return { kind: 'wait', ...site }
+    const choice = slotOfData(
+      this.#held,
+      clusters.filter((cluster) => !this.#isForeign(cluster)),
+      facts,
+    )
+    if (choice.kind !== 'discard') return choice
+    const slot = this.#held
+    this.#held = undefined
+    return { ...choice, slot }
+  }
+
+  /** The clusters that it could take part in, that with the most replicas first. */
+  #clustersIn({ clusters }: Sighting): readonly FoundCluster[] {
+    const usable = clusters.filter(({ founding, layout }) => {
+      return this.#opened === undefined ? layout.fleet?.hasYielded !== true : founding === this.#opened
+    })
+    return largestFirst(usable)
+  }
+
+  /** An open store cannot change to another cluster, whose layouts and revisions do not continue those that it knows. */
+  #orphaned(sighting: Sighting, own: readonly FoundCluster[], { nowMs, heartbeatMs }: ChoiceFacts): Action | undefined {
+    if (this.#opened === undefined) return undefined
+    if (own.some(({ layout }) => layout.fleet?.hasYielded === true)) return { kind: 'yield' }
+    const other = own.length > 0 ? undefined : sighting.clusters.find((cluster) => !this.#isForeign(cluster))
+    if (other === undefined || nowMs - other.sinceMs < ORPHAN_BEATS * heartbeatMs) return undefined
+    return unavailable('its cluster has gone, and another one of its name runs. Start this process again to join that')
+  }
+
+  #searchWithoutData(clusters: readonly FoundCluster[], facts: ChoiceFacts): Action {
+    const { sighting, nowMs, searchedMs, heartbeatMs } = facts
+    const { site, isListed, probes } = sighting
+    const isFull = typeof site !== 'string' && site.isFull
+    const isUnlisted =
+      typeof site !== 'string' || (!isListed && this.#policy.service !== undefined && !this.#policy.hasOwnAddress)
+    const [cluster, second] = isUnlisted ? clusters : clusters.filter((one) => !this.#isForeign(one))
+    if (isFull) return { kind: 'wait', ...site }
+    if (cluster === undefined) return this.#awaitCluster(clusters, facts)
+    if (second !== undefined && Object.keys(second.answering).length === Object.keys(cluster.answering).length)
+      return { kind: 'wait', why: 'the addresses lead to two clusters of this name: stop one of them' }
+    if (!isUnlisted) return slotInCluster(cluster, facts)
+    if (this.#opened === undefined && searchedMs >= LISTING_BEATS * heartbeatMs) {
+      this.#opened = cluster.founding
+      return { kind: 'connect', cluster }
+    }
+    const listed = probes.filter((probe) => probe.isListed).length
+    const why = `\`discover\` lists ${listed} other processes and not this one, which holds no keys until it is listed`
+    return { kind: 'wait', why: nowMs < sighting.listedAtMs && typeof site !== 'string' ? site.why : why }
+  }
+
+  /** `foreign`: clusters of another service. */
+  #awaitCluster(foreign: readonly FoundCluster[], { sighting, nowMs, heartbeatMs, size = 1 }: ChoiceFacts): Action {
+    const { probes, searchers, returning } = sighting
+    if (this.#opened !== undefined) return { kind: 'wait', why: 'no replica of its cluster answers' }
+    // A stale address leads to some of them. A service that was renamed lists all.
+    const doubtful = foreign.find(({ layout, answering, sinceMs }) => {
+      const isListed = (url: string): boolean => probes.some((probe) => probe.url === url && probe.isListed)
+      const listed = Object.values(answering).filter(isListed).length
+      return listed >= layout.now.holders.length || nowMs - sinceMs < LISTING_BEATS * heartbeatMs
+    })
+    if (doubtful !== undefined) {
+      const why = `the cluster at ${Object.values(doubtful.answering).join(', ')} discovers by ${doubtful.layout.fleet?.service}`
+      return {
+        kind: 'wait',
+        why: `${why}, which does not list this process. To join it, have both names list all processes`,
+      }
+    }
+    const code = refusalOfAll(sighting, { heartbeatMs, nowMs })
+    if (code !== undefined) return { kind: 'fail', code, why: reasonsOf(probes) }
+    const why = returning.length > 0 ? 'processes with data are starting' : whyNotCreate(sighting, this.#policy, nowMs)
+    this.mayCreate = why === undefined
+    const there = `${searchers.count + 1} of ${Math.max(size, searchers.count + 1)} processes are there`
+    return { kind: 'wait', why: why ?? [there, reasonsOf(probes)].filter((part) => part !== '').join('; ') }
+  }
+
+  #isForeign(cluster: FoundCluster): boolean {
+    const isOwn = cluster.founding === this.#held?.founding || cluster.founding === this.#opened
+    return !isOwn && isOfOtherService(cluster, this.#policy.service)
+  }
+
+  #rivalsIn({ clusters }: Sighting): Participation['rivals'] {
+    const { service } = this.#policy
+    const others = clusters.filter(({ founding, layout }) => {
+      return founding !== this.#opened && (service === undefined || (layout.fleet?.service ?? service) === service)
+    })
+    return others.map((cluster) => ({ ...cluster, fleet: cluster.layout.fleet }))
+  }
+
+  #join(state: Extract<State, { kind: 'joining' }>, replica: ReplicaView, nowMs: number): Action | undefined {
+    const { heartbeatMs, size } = this.#policy
+    const { layout, index } = replica
+    const held = this.#held as Slot
+    const beats = (nowMs - state.sinceMs) / heartbeatMs
+    if (!held.isSettled) return this.#settle(held, replica, { beats, nowMs })
+    state.isNewcomer ??= state.how === 'join' || state.how === 'replace' || !layout.now.holders.includes(index)
+    const isCopying = layout.next?.holders.includes(index) === true && !replica.hasCopied
+    if (isCopying && hasMajority(replica)) state.copiedMs += Math.min(heartbeatMs, nowMs - this.#copyingAtMs)
+    if (!hasCopyOnTrial(replica)) this.#copyingAtMs = nowMs
+    const isOnTrial = nowMs - this.#copyingAtMs >= heartbeatMs / 2
+    const why = whyNotReady(replica, { isNewcomer: state.isNewcomer, isOnTrial })
+    // It may have been removed while it was down, and only a majority can confirm that it was not.
+    const isMember = size !== undefined || (hasMajority(replica) && layout.members[index]?.isLeaving !== true)
+    const isDue = beats >= OPEN_BEATS || nowMs >= this.#deadlineMs
+    this.obstacle = why
+    if (this.#opened === undefined && (why === undefined || (isDue && isMember))) {
+      this.#opened = held.founding
+      return { kind: 'open', slot: held }
+    }
+    if (why !== undefined) return { kind: 'wait', why }
+    this.#state = { kind: 'serving', readySinceMs: nowMs }
+    return { kind: 'ready', slot: held, copiedMs: state.copiedMs }
+  }
+
+  /** No call relies on a cluster that has never had a majority, so its founders can abandon it. */
+  #settle(held: Slot, replica: ReplicaView, { beats, nowMs }: Readonly<Record<'beats' | 'nowMs', number>>): Action {
+    const { layout, index } = replica
+    const [all, missing] = [layout.now.holders.length, notServing(replica).length]
+    const isFounder = held.processName === held.id && layout.members[index]?.since === undefined
+    if (!isFounder || missing === 0 || (2 * missing < all && beats >= GRACE_BEATS)) {
+      this.#held = { ...held, isSettled: true }
+      return { kind: 'settle', slot: this.#held }
+    }
+    if (beats < OPEN_BEATS) return { kind: 'wait', why: 'the cluster is starting' }
+    this.#held = undefined
+    return this.#restart({ why: 'the others stopped while the cluster was starting', isOut: false }, nowMs)
+  }
+
+  /**
+   * Some keyspaces allow no move from a member that is away, such as those whose quorums name it. A spare then gives up its own
+   * slot, to take that member's.
+   */
+  #mustReplace({ layout, index, impasse, reached }: ReplicaView, nowMs: number): boolean {
+    const isAway = presentIn(layout).some((member) => hasRole(layout, member) && !isIn(reached, member))
+    const isStuck = this.#policy.size !== undefined && impasse !== '' && !hasRole(layout, index) && isAway
+    if (!isStuck) this.#unstuckAtMs = nowMs
+    return nowMs - this.#unstuckAtMs >= STABLE_BEATS * this.#policy.heartbeatMs
+  }
+
+  #yield(nowMs: number): Action {
+    if (this.#opened !== undefined) return { kind: 'yield' }
+    return this.#restart(
+      { why: 'its cluster has given way to another one, which does not answer', isOut: false },
+      nowMs,
+    )
+  }
+
+  #restart(setback: Setback, nowMs: number): Action {
+    this.setBack(setback, nowMs)
+    return { kind: 'restart', isAbandoned: this.#held === undefined }
+  }
+}
+
+function unavailable(why: string): Action {
+  return { kind: 'fail', code: 'QUORATE_UNAVAILABLE', why }
+}

@@ -1,0 +1,83 @@
+/** What a process knows of the members through its replica, and what follows from that for readiness and for leaving. */
+import { hasRole, presentIn, type ClusterLayout, type Member } from '../model/membership/layout.ts'
+import { countIn, isIn, type MemberSet } from '../model/membership/member-set.ts'
+import { publicName } from '../model/membership/places.ts'
+
+export interface ReplicaView {
+  readonly layout: ClusterLayout
+  /** Its index; -1 once it was removed. */
+  readonly index: number
+  /** The members that it reaches, itself included. */
+  readonly reached: MemberSet
+  /** The members that refuse some requests. */
+  readonly refusing: MemberSet
+  /** The members that have a link to it. */
+  readonly dialing: MemberSet
+  /** Whether it has done its part of the current step of a move. */
+  readonly hasCopied: boolean
+  /** Why the members cannot be changed; empty if there is no known reason. */
+  readonly impasse: string
+  readonly isDurable: boolean
+}
+
+export function namesOf({ members }: ClusterLayout, indexes: readonly number[]): string {
+  return indexes
+    .map((member) => publicName(members[member] as Member))
+    .toSorted()
+    .join(', ')
+}
+
+export function hasMajority({ layout, reached }: ReplicaView): boolean {
+  return 2 * countIn(reached, layout.now.voters) > layout.now.voters.length
+}
+
+/** The holders that cannot be reached, or refuse requests. */
+export function notServing({ layout, reached, refusing }: ReplicaView): readonly number[] {
+  return layout.now.holders.filter((holder) => !isIn(reached & ~refusing, holder))
+}
+
+/** Whether the replica has its copy of a move that takes no keys from anyone, and so can take over at once. */
+export function hasCopyOnTrial({ layout: { now, next, jointSince }, index, hasCopied }: ReplicaView): boolean {
+  const isGrowth =
+    next?.holders.includes(index) === true && now.holders.every((holder) => next.holders.includes(holder))
+  return isGrowth && jointSince === undefined && hasCopied
+}
+
+/**
+ * Why a platform must not stop an older process on account of this one; `undefined` if it may. Readiness is the only brake that
+ * a platform has.
+ *
+ * A replica that has returned with its keys adds no risk, so it only has to be reached.
+ */
+export function whyNotReady(
+  view: ReplicaView,
+  { isNewcomer, isOnTrial }: Readonly<Record<'isNewcomer' | 'isOnTrial', boolean>>,
+): string | undefined {
+  const { layout, index, reached, refusing, dialing, impasse } = view
+  const { members, now, target, fleet } = layout
+  const own = members[index]
+  const away = now.holders.filter((holder) => !isIn(reached, holder))
+  if (!hasMajority(view)) return noMajority(layout, away)
+  if (own === undefined || own.isLeaving === true) return 'it hands its keys over, and then joins again'
+  if (own.intent !== undefined || isIn(refusing, index)) return 'it is catching up with the members'
+  const deaf = now.holders.filter((holder) => holder !== index && isIn(reached & ~dialing, holder))
+  if (deaf.length > 0) return `${namesOf(layout, deaf)} cannot reach this process. Check its address and port`
+  if (!isNewcomer) return undefined
+  if (impasse !== '') return `it cannot get its keys: ${impasse}`
+  const leaving = presentIn(layout).filter((member) => {
+    const { isLeaving = false, intent } = members[member] as Member
+    return hasRole(layout, member) && (isLeaving || intent !== undefined)
+  })
+  if (leaving.length > 0) return `the keys of ${namesOf(layout, leaving)} are being handed over`
+  const short = notServing(view).filter((holder) => members[holder]?.isUnfit !== true)
+  if (short.length > 0) return `the keys of ${namesOf(layout, short)} lack a copy`
+  const isSpare = !target.includes(own.id) && target.length >= (fleet?.size ?? Infinity)
+  if (isSpare) return layout.next === undefined ? undefined : 'other members are moving keys'
+  return now.holders.includes(index) || isOnTrial ? undefined : 'it is copying its share of the keys'
+}
+
+function noMajority(layout: ClusterLayout, away: readonly number[]): string {
+  const remedy =
+    'Start them on their data, without waiting for this one (podManagementPolicy: Parallel), or give them up with quorate recover'
+  return `${namesOf(layout, away)} cannot be reached. ${remedy}`
+}

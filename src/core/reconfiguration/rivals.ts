@@ -1,0 +1,54 @@
+/**
+ * Two clusters of one name that meet, after the platform had hidden them from each other.
+ *
+ * 1. Each freezes a claim in its layout. That takes a majority, so only live clusters compete, and both compare the same claims.
+ * 2. The stronger one records that it has beaten the other, and raises its terms above the other's.
+ * 3. The weaker one sees that, and records that it has yielded. Its processes stop, and keep their data.
+ *
+ * Nothing is merged: a stale address can lead from staging to production.
+ */
+import type { Claim, FleetState } from '../model/membership/fleet-state.ts'
+
+export interface Rival {
+  /** Its bootstrap number. */
+  readonly founding: number
+  /** Omitted for a cluster of the previous release, which does not compete. */
+  readonly fleet: FleetState | undefined
+}
+
+const BEATEN_MAX = 8
+
+/** The next state of a cluster that sees these others. The same object if it has nothing to do. */
+export function afterMeeting(
+  own: Rival & { readonly fleet: FleetState },
+  rivals: readonly Rival[],
+  claim: Claim,
+): FleetState {
+  const { founding, fleet } = own
+  const { beaten = [], termFloor = 0 } = fleet
+  const live = rivals.filter((rival) => rival.fleet !== undefined && rival.fleet.hasYielded !== true)
+  if (live.length === 0 || fleet.hasYielded === true) return fleet
+  // Claims expire, so a later meeting of the same two could end the other way round.
+  const isBeaten = (rival: Rival): boolean => rival.fleet?.beaten?.includes(founding) === true
+  if (live.some((rival) => isBeaten(rival) && (!beaten.includes(rival.founding) || rival.founding < founding)))
+    return { ...fleet, hasYielded: true }
+  if (fleet.claim === undefined) return { ...fleet, claim }
+  const weaker = live.find((rival) => !beaten.includes(rival.founding) && isStronger(own, rival))
+  if (weaker === undefined) return fleet
+  return {
+    ...fleet,
+    beaten: [...beaten, weaker.founding].slice(-BEATEN_MAX),
+    termFloor: Math.max(termFloor, weaker.fleet?.claim?.term ?? 0),
+  }
+}
+
+/** False unless both have a claim. */
+function isStronger(one: Rival, other: Rival): boolean {
+  const [own, theirs] = [one, other].map(({ founding, fleet }) => {
+    if (fleet?.claim === undefined) return undefined
+    const { isWritten, isEstablished, members } = fleet.claim
+    return [Number(isWritten), Number(isEstablished), members, -fleet.createdAt, -founding]
+  })
+  if (own === undefined || theirs === undefined) return false
+  return (own.map((rank, at) => rank - (theirs[at] as number)).find((difference) => difference !== 0) ?? 0) > 0
+}

@@ -1,0 +1,211 @@
+/** The state `searching` of a process (participation.ts): which replica it becomes, given its data and what it has found. */
+import type { ErrorCode } from '../base/errors.ts'
+import { firstLayout, presentIn, type ClusterLayout } from '../model/membership/layout.ts'
+import { MEMBERS_MAX } from '../model/membership/member-set.ts'
+import { indexOf } from '../model/membership/membership.ts'
+import { freeIds, placesOf } from '../model/membership/places.ts'
+import { majorityOf } from '../model/quorum/quorum.ts'
+import type { Plan } from './bootstrap.ts'
+import { FORCED_GAP } from './change-requests.ts'
+import { STABLE_BEATS, type FoundCluster, type Sighting, type Urls } from './sighting.ts'
+
+/** The replica that a process is, as it is stored beside the data. */
+export interface Slot {
+  readonly id: string
+  /** The bootstrap number of its cluster. */
+  readonly founding: number
+  /** The number of initial members. */
+  readonly size: number
+  /** The name of the process. */
+  readonly processName: string
+  /** The last known addresses of the other replicas. */
+  readonly peers: Urls
+  /** Whether calls may have relied on the data. */
+  readonly isSettled: boolean
+  /** Whether the data has so far only been used without discovery. */
+  readonly isLocal?: boolean
+  /** The number of the layout in which it was chosen. Omitted by the previous release. */
+  readonly chosenIn?: number
+  /** Whether the members have taken its keys. It then creates no cluster, which would lack them. */
+  readonly isOut?: boolean
+}
+
+export type Choice =
+  | {
+      readonly kind: 'start'
+      readonly how: 'create' | 'join' | 'replace' | 'return'
+      readonly slot: Slot
+      readonly layout: ClusterLayout
+    }
+  /** Gives up the slot. Its data is `obsolete` if the members have all of it, and is otherwise kept under another name. */
+  | { readonly kind: 'discard'; readonly isObsolete: boolean; readonly warning?: string }
+  | { readonly kind: 'wait'; readonly why: string; readonly isFull?: boolean }
+  | { readonly kind: 'fail'; readonly code: ErrorCode; readonly why: string }
+
+/** A process without data has nothing to discard. */
+type Claimed = Exclude<Choice, { kind: 'discard' }>
+
+export interface ChoiceFacts {
+  readonly sighting: Sighting
+  readonly size: number | undefined
+  readonly heartbeatMs: number
+  readonly silentMs: number
+  readonly nowMs: number
+  /** For how long the search has run. */
+  readonly searchedMs: number
+  /** A name that no process has had. */
+  readonly name: string
+  /** Names the data in messages. */
+  readonly folder: string
+}
+
+/** The founders have no zones, so that the identity of the cluster follows from its size alone. */
+export function slotInPlan({ number, fellows }: Plan, position: number): Claimed {
+  const ids = placesOf(fellows.length)
+  const id = ids[position] as string
+  const first = initialLayout(fellows.length)
+  const members = first.members.map((member, at) => ({ ...member, zone: fellows[at]?.zone ?? '' }))
+  const layout = members.some(({ zone }) => zone !== '') ? { ...first, number: 1, members } : first
+  const peers = Object.fromEntries(
+    fellows.flatMap(({ url }, at) => (at === position ? [] : [[ids[at] as string, url]])),
+  )
+  const slot = { id, founding: number, size: ids.length, processName: id, peers, isSettled: false, chosenIn: 0 }
+  return { kind: 'start', how: 'create', slot, layout }
+}
+
+export function initialLayout(size: number): ClusterLayout {
+  return firstLayout(placesOf(size).map((id) => ({ id, zone: '' })))
+}
+
+/** A process without data joins under a new id, unless a slot is vacant and no spare could take it over. */
+export function slotInCluster(cluster: FoundCluster, facts: ChoiceFacts): Claimed {
+  const { layout, answering } = cluster
+  // One of two holders is no majority, so it can add no member.
+  const isStuck = layout.now.holders.length <= 2 && holderIds(layout).some((id) => !(id in answering))
+  const members = isStuck ? holderIds(layout) : layout.target.filter((id) => indexOf(layout, id) >= 0)
+  const vacant = members.filter((id) => !(id in answering))
+  const isSized = facts.size !== undefined && layout.fleet?.size === facts.size
+  const replaces = vacant.length > 0 && (isStuck || isSized || (facts.size !== undefined && layout.fleet === undefined))
+  return replaces ? replacing(cluster, { members, vacant }, facts) : joining(cluster, facts)
+}
+
+function joining({ layout, founding, answering, reported }: FoundCluster, { sighting }: ChoiceFacts): Claimed {
+  // Processes that start together try different ids.
+  const taken = new Set([
+    ...Object.values(answering),
+    ...presentIn(layout).map((member) => layout.members[member]?.url),
+  ])
+  const id = freeIds(layout)[sighting.searchers.ahead.filter((url) => !taken.has(url)).length]
+  if (id === undefined || presentIn(layout).length >= MEMBERS_MAX)
+    return { kind: 'wait', why: `the cluster has ${MEMBERS_MAX} members, which is the most`, isFull: true }
+  // A removed process may still claim this id.
+  const { [id]: _former, ...peers } = { ...reported, ...answering }
+  const slot = { id, founding, size: layout.founders.length, processName: id, peers, isSettled: false }
+  return { kind: 'start', how: 'join', slot: { ...slot, chosenIn: layout.number }, layout }
+}
+
+function replacing(
+  { layout, founding, answering, reported }: FoundCluster,
+  { members, vacant }: Readonly<Record<'members' | 'vacant', readonly string[]>>,
+  { sighting, nowMs, silentMs, name, searchedMs, heartbeatMs }: ChoiceFacts,
+): Claimed {
+  const isUnsure = sighting.probes.some(({ answer, sinceMs, hasAnswered }) => {
+    return (answer === 'silence' || (answer === 'closed' && hasAnswered)) && nowMs - sinceMs < silentMs
+  })
+  if (isUnsure) return { kind: 'wait', why: `checking whether the process of ${vacant.join(' or ')} is gone` }
+  // With fewer, the earlier process and those that are away could be a majority (replacement-quorum.ts).
+  const needed = members.length - majorityOf(members.length) + 1
+  const witnesses = Object.keys(answering).filter((id) => members.includes(id) || holderIds(layout).includes(id))
+  if (witnesses.length < needed) {
+    const taken = members.filter((id) => id in answering)
+    const there = `${taken.length === 0 ? 'none' : `only ${taken.join(', ')}`} of ${members.length} replicas can be reached`
+    const remedy =
+      'Start the others with their data, give them up with quorate recover, or stop all to start without it'
+    return { kind: 'wait', why: `${there}, and ${needed} are needed to replace one. ${remedy}` }
+  }
+  const id = vacant[sighting.searchers.ahead.length % vacant.length] as string
+  const known = { ...reported, ...answering }
+  const others = holderIds(layout).filter((other) => other !== id)
+  const unknown = others.filter((other) => known[other] === undefined)
+  if (unknown.length > 0 && searchedMs < STABLE_BEATS * heartbeatMs)
+    return { kind: 'wait', why: `looking for ${unknown.join(', ')}` }
+  // An unknown address is filled in with that of any replica. This is harmless, and members report the right one later.
+  const [anywhere = ''] = Object.values(answering)
+  const { [id]: _own, ...peers } = { ...Object.fromEntries(others.map((other) => [other, anywhere])), ...known }
+  const slot = { id, founding, size: layout.founders.length, processName: name, peers, isSettled: false }
+  return { kind: 'start', how: 'replace', slot: { ...slot, chosenIn: layout.number }, layout }
+}
+
+/**
+ * A process with data returns to its slot. Where one process is enough for a cluster, its folder must not start a second one:
+ * neither a copy of the founder's, such as in an image, nor that of a removed replica.
+ */
+export function slotOfData(held: Slot, clusters: readonly FoundCluster[], facts: ChoiceFacts): Choice {
+  const { sighting, folder, size } = facts
+  const own = clusters.find(({ founding }) => founding === held.founding)
+  const other = clusters.find(({ layout }) => layout.fleet?.hasYielded !== true)
+  if (other?.layout.fleet?.beaten?.includes(held.founding) === true && other !== own) {
+    const warning = `the cluster of the data in ${folder} has given way to another one of its name`
+    return { kind: 'discard', isObsolete: false, warning }
+  }
+  if (held.isOut === true) {
+    if (other !== undefined) return { kind: 'discard', isObsolete: other === own && isSuperseded(held, own.layout) }
+    const remedy = `Start them, or delete ${folder} to begin without their keys`
+    return { kind: 'wait', why: `${held.id} has handed its keys to others, and none of them runs. ${remedy}` }
+  }
+  if (own?.wasReplaced(held) === true) return { kind: 'discard', isObsolete: isSuperseded(held, own.layout) }
+  if (own === undefined && other !== undefined && (size === undefined || held.size === 1)) {
+    const why =
+      `the processes at ${Object.values(other.answering).join(', ')} have started a cluster without the data in ${folder}. ` +
+      'To keep that data, stop them, delete theirs, and start this process first. Otherwise delete it'
+    return { kind: 'fail', code: 'QUORATE_INVALID_OPTION', why }
+  }
+  if (own !== undefined && held.id in own.answering && (size === undefined || held.size === 1))
+    return besideTwin(held, own, folder)
+  if (sighting.hasTwin) return { kind: 'wait', why: `another process starts on a copy of ${folder}` }
+  return returning(held, own, facts)
+}
+
+/** Whether the members have all that this data had. They may not after a forced recovery. */
+export function isSuperseded({ chosenIn = 0 }: Pick<Slot, 'chosenIn'>, { number }: ClusterLayout): boolean {
+  return number - chosenIn < FORCED_GAP
+}
+
+function besideTwin(held: Slot, { layout }: FoundCluster, folder: string): Choice {
+  const member = layout.members[indexOf(layout, held.id)]
+  // A later process has taken the id of this one, which was removed.
+  if (member === undefined || member.since !== undefined)
+    return { kind: 'discard', isObsolete: isSuperseded(held, layout) }
+  const copy = `another process runs as replica ${held.id}, on a copy of ${folder}`
+  if (held.isLocal === true) return { kind: 'discard', isObsolete: false, warning: copy }
+  const why = `${copy}, which may lack writes. Stop the processes that began with that copy, and delete their data`
+  return { kind: 'fail', code: 'QUORATE_INVALID_OPTION', why }
+}
+
+/** Waits for other restarting replicas, which may have new addresses, and for a cluster that this folder would rival. */
+function returning(held: Slot, own: FoundCluster | undefined, facts: ChoiceFacts): Choice {
+  const { sighting, searchedMs, heartbeatMs, silentMs } = facts
+  const restarting = sighting.returning.filter(({ founding }) => founding === held.founding)
+  const found = {
+    ...own?.reported,
+    ...Object.fromEntries(restarting.map(({ id, url }) => [id, url])),
+    ...own?.answering,
+  }
+  const layout = own?.layout ?? initialLayout(held.size)
+  const missing = holderIds(layout).filter((id) => id !== held.id && found[id] === undefined)
+  const isUnseen = own === undefined && held.size === 1
+  if ((missing.length > 0 || isUnseen) && searchedMs < STABLE_BEATS * heartbeatMs)
+    return { kind: 'wait', why: `looking for ${missing.join(', ') || 'the others'}` }
+  const awaited = sighting.probes.filter(
+    ({ isExpected, answer }) => isExpected && answer !== 'searcher' && answer !== 'replica',
+  )
+  if (isUnseen && restarting.length === 0 && awaited.length > 0 && searchedMs < silentMs)
+    return { kind: 'wait', why: `no answer from ${awaited.map(({ url }) => url).join(', ')}` }
+  const { [held.id]: _own, ...peers } = { ...held.peers, ...found }
+  const { isLocal: _, ...slot } = held
+  return { kind: 'start', how: 'return', slot: { ...slot, peers }, layout }
+}
+
+export function holderIds({ members, now }: ClusterLayout): readonly string[] {
+  return now.holders.map((holder) => members[holder]?.id ?? '')
+}

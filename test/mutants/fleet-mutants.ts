@@ -1,0 +1,55 @@
+/** The six rules of a fleet (docs/internals/discovery.md). */
+import type { Mutant } from './mutant.ts'
+
+const PLATFORM = ['platform/fleet.test.ts']
+
+export const FLEET_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'store-ends-with-its-replica',
+    file: 'api/node/lifecycle.ts',
+    before: 'onRefused !== undefined && !this.#isMeeting',
+    after: 'onRefused === null',
+    breaks: 'a process that was removed joins again',
+    tests: PLATFORM,
+  },
+  {
+    name: 'refused-connection-is-an-answer',
+    file: 'core/reconfiguration/sighting.ts',
+    before: "return answer === 'silence' || nowMs - sinceMs < EXPECTED_BEATS * heartbeatMs",
+    after: "return answer === 'silence'",
+    breaks: 'a process whose network comes late creates no cluster',
+    tests: PLATFORM,
+  },
+  {
+    name: 'rivals-are-ignored',
+    file: 'core/reconfiguration/rivals.ts',
+    before: 'if (live.length === 0 ||',
+    after: 'if (live.length >= 0 ||',
+    breaks: 'of two clusters that meet, one stops',
+    tests: PLATFORM,
+  },
+  {
+    name: 'newcomer-without-a-trial',
+    file: 'core/reconfiguration/fleet-steward.ts',
+    before: 'const isHeld = coming.length > 0 &&',
+    after: 'const isHeld = coming.length < 0 &&',
+    breaks: 'a release that crashes takes no quorum with it',
+    tests: PLATFORM,
+  },
+  {
+    name: 'ready-before-the-copy',
+    file: 'core/reconfiguration/replica-view.ts',
+    before: 'if (!isNewcomer) return undefined',
+    after: 'if (index >= 0) return undefined',
+    breaks: 'a rollout does not outrun the copy of the keys',
+    tests: PLATFORM,
+  },
+  {
+    name: 'leaver-rests-unconditionally',
+    file: 'core/reconfiguration/departure.ts',
+    before: "if (layout.fleet?.size === undefined) return intent === 'rests'",
+    after: 'if (layout.fleet?.size === undefined) return true',
+    breaks: 'the voters decide whether a stopping process may close with its keys',
+    tests: PLATFORM,
+  },
+]

@@ -1,0 +1,245 @@
+/** What the manual promises of a fleet, each on a platform in virtual time. `npm run sim -- --profile platform` draws more. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { expect, test } from 'vitest'
+import { connect, openNode, type Node, type Notice } from '../../src/index.ts'
+import type { Event, Setting } from './plan.ts'
+import { onPlatform, runPlan, storyOf, type Platform } from './platform.ts'
+import { SECRET, type Pod } from './pods.ts'
+
+async function holds(setting: Setting, program: (platform: Platform) => Promise<void>): Promise<void> {
+  const finding = await onPlatform({ seed: 1, setting }, program)
+  expect(finding && storyOf({ seed: 1, setting, events: [] }, finding)).toBeUndefined()
+}
+
+const first = ({ pods }: Platform): Pod => pods.live[0] as Pod
+const tokenAt = (platform: Platform, pod: Pod): Promise<number> =>
+  platform.call(pod, (node) => node.withLock('nightly', ({ token }) => token))
+
+test.for<[string, Setting, ...Event[]]>([
+  ['a late network', { storage: 'memory', pods: 3 }, { kind: 'rollout', lateMs: 6_000 }],
+  ['a wrong secret', { storage: 'ephemeral', pods: 3, size: 3 }, { kind: 'wrong secret' }],
+  ['a split start', { storage: 'volume', pods: 3, isHidden: true }],
+  ['a rolling restart', { storage: 'volume', pods: 3, dnsLagMs: 500 }, { kind: 'rollout' }],
+  ['a copy that outlasts the grace period', { storage: 'ephemeral', pods: 1, isLarge: true }, { kind: 'rollout' }],
+  ['the same with three', { storage: 'ephemeral', pods: 3, isLarge: true }, { kind: 'rollout' }],
+  [
+    'the same with a size and a preStop delay',
+    { storage: 'ephemeral', pods: 3, size: 3, isLarge: true, preStopMs: 3_000 },
+    { kind: 'rollout' },
+  ],
+  ['a second process that crashes', { storage: 'ephemeral', pods: 1 }, { kind: 'bad release' }],
+  ['three new processes that crash', { storage: 'memory', pods: 4, preStopMs: 3_000 }, { kind: 'bad release' }],
+  [
+    'the same twice, so that a newcomer drives the move',
+    { storage: 'memory', pods: 5, isOrdered: true },
+    { kind: 'bad release' },
+    { kind: 'bad release' },
+  ],
+  ['blue and green', { storage: 'memory', pods: 3 }, { kind: 'blue and green' }],
+  ['a restart of all', { storage: 'volume', pods: 4 }, { kind: 'recreate' }, { kind: 'scale', pods: 1 }],
+  ['a pause beside a spare', { storage: 'volume', pods: 4, size: 3 }, { kind: 'pause', at: 0, forMs: 15_000 }],
+  [
+    'a lost pod whose place was passed on before',
+    { storage: 'ephemeral', pods: 3, size: 3 },
+    { kind: 'rollout' },
+    { kind: 'lost pod', at: 1 },
+  ],
+  ['a lost zone', { storage: 'ephemeral', pods: 6, hasZones: true }, { kind: 'lost zone' }],
+  ['a full disk', { storage: 'volume', pods: 4 }, { kind: 'full disk', at: 0 }],
+])('%s: breaks no law', async ([, setting, ...events]) => {
+  const plan = { seed: 1, setting, events }
+  const finding = await runPlan(plan)
+  expect(finding && storyOf(plan, finding)).toBeUndefined()
+})
+
+test.for([
+  ['a rolling restart with volumes copies only what was missed', { storage: 'volume', pods: 3 }, 0.1],
+  ['a surge deploy of three copies at most twice the stored bytes', { storage: 'ephemeral', pods: 3 }, 2],
+  ['a surge deploy of five does too', { storage: 'ephemeral', pods: 5 }, 2],
+] as const)('%s', ([, setting, most]) =>
+  holds(setting, async (platform) => {
+    const { network } = platform.world
+    await platform.atRest()
+    await platform.fill(200, 100_000)
+    await sleep(40_000)
+    const before = network.sentBytes
+    await platform.play({ kind: 'rollout' })
+    await platform.atRest()
+    expect((network.sentBytes - before) / (3 * 200 * 100_000)).toBeLessThan(most)
+  }),
+)
+
+test('twelve processes in even zones: the busiest has at most 1.3 times an even share', () =>
+  holds({ storage: 'memory', pods: 12, hasZones: true }, async (platform) => {
+    await platform.atRest()
+    await platform.fill(2_000, 1)
+    await sleep(500)
+    const keys = Array.from({ length: 2_000 }, (_, at) => `file-${at}`)
+    const counts = platform.pods.live.map(
+      ({ node }) => keys.filter((key) => node?.copy('carts', key)?.values.length).length,
+    )
+    expect(counts.reduce((sum, count) => sum + count)).toBe(3 * keys.length)
+    expect(Math.max(...counts)).toBeLessThan((1.3 * 3 * keys.length) / 12)
+  }))
+
+test('two failures in five: the survivors stay ready, grant locks, and warn of the keys that they cannot serve', () =>
+  holds({ storage: 'ephemeral', pods: 5 }, async (platform) => {
+    await platform.atRest()
+    platform.controller.isHeld = true
+    for (const pod of platform.pods.live.slice(0, 2)) platform.pods.lose(pod)
+    await sleep(15_000)
+    expect(await tokenAt(platform, first(platform))).toBeGreaterThan(0)
+    for (const pod of platform.pods.live) {
+      const { ready, warnings } = platform.call(pod, (node) => node.health())
+      expect([ready, warnings.join()]).toEqual([true, expect.stringContaining('keyspace carts: too few replicas')])
+    }
+  }))
+
+test('a size: keeps the names of its places through a deploy, and can be raised and left out by later ones', () =>
+  holds({ storage: 'memory', pods: 3, size: 3 }, async (platform) => {
+    const { controller, pods } = platform
+    await platform.play({ kind: 'rollout' })
+    await platform.atRest()
+    expect(pods.live.map(({ node }) => node?.id ?? '').toSorted()).toEqual(['a', 'b', 'c'])
+    expect(
+      await platform.call(first(platform), (node) => node.map('carts').get('key-0', { level: 'a and (b or c)' })),
+    ).toBe(1)
+    const holders = (): number | undefined =>
+      first(platform)
+        .node?.members()
+        .filter(({ spare, joins }) => !spare && !joins).length
+    controller.count = 5
+    for (const [size, held] of [
+      [4, 4],
+      [undefined, 5],
+    ] as const) {
+      controller.release = { number: controller.release.number + 1, size }
+      await platform.until(() => (controller.isDone && holders() === held ? undefined : `${holders()} hold keys`))
+    }
+  }))
+
+test('a member that is removed: joins again with the same store, handles and watchers', () =>
+  holds({ storage: 'ephemeral', pods: 4 }, async (platform) => {
+    await platform.atRest()
+    const [pod, other] = platform.pods.live as [Pod, Pod]
+    const node = pod.node as Node
+    const counts = platform.call(pod, () => node.map<number>('counts', { mode: 'cp', leader: true }))
+    const seen: unknown[] = []
+    await platform.call(pod, () => counts.set('k', 1))
+    void platform.call(pod, async () => {
+      for await (const change of counts.watch()) seen.push(change.value)
+    })
+    await platform.call(other, (store) => store.removeMember(node.id))
+    await sleep(500)
+    expect([node.status().role, platform.call(pod, () => node.health().ready)]).toEqual(['client', false])
+    expect(await platform.call(pod, () => counts.update('k', (count = 0) => count + 1))).toBe(2)
+    await platform.atRest()
+    expect(await platform.call(pod, () => counts.update('k', (count = 0) => count + 1))).toBe(3)
+    await platform.finish()
+    expect([pod.node === node, node.status().role, seen.at(-1)]).toEqual([true, 'node', 3])
+  }))
+
+test('a process that DNS does not list: serves as a client, is not ready, and joins once it is listed', () =>
+  holds({ storage: 'ephemeral', pods: 3 }, async (platform) => {
+    const { controller, pods } = platform
+    await platform.atRest()
+    controller.onCreated = (pod) => (pods.unlisted = pod)
+    controller.count = 4
+    await platform.until(() => (pods.unlisted?.node === undefined ? 'it does not open' : undefined))
+    const pod = pods.unlisted as Pod
+    expect(await platform.call(pod, (node) => node.map('carts').get('key-0'))).toBe(1)
+    expect(platform.call(pod, (node) => [node.health().obstacles[0]?.code, node.members().length])).toEqual([
+      'joining',
+      3,
+    ])
+    pods.unlisted = undefined
+    for (let count = 0; count < 200; count++) {
+      await platform.call(pod, (node) => node.map('visits').set('k', count))
+      await sleep(5)
+    }
+    await platform.finish()
+  }))
+
+test('two clusters that meet: the weaker stops and keeps its data, and the other warns and raises its tokens', () =>
+  holds({ storage: 'volume', pods: 3 }, async (platform) => {
+    const { controller, pods } = platform
+    await platform.atRest()
+    platform.excuseSplit(60_000)
+    controller.onCreated = (pod) => (pods.hidden = pod)
+    controller.count = 4
+    await platform.until(() => (pods.hidden?.node === undefined ? 'it does not open' : undefined))
+    const [winner, loser] = [first(platform), pods.hidden as Pod]
+    const notices: Notice[] = []
+    for (const { node } of [winner, loser]) node?.observe((notice) => notice.kind === 'rival' && notices.push(notice))
+    let token = 0
+    for (let count = 0; count < 5; count++) token = await tokenAt(platform, loser)
+    pods.hidden = undefined
+    await platform.until(() => (loser.restarts > 0 ? undefined : 'both go on'))
+    await sleep(1_000)
+    expect(notices.map((notice) => ('state' in notice ? notice.state : '')).toSorted()).toEqual([
+      'lost',
+      'met',
+      'met',
+      'won',
+    ])
+    expect(platform.call(winner, (node) => node.health())).toMatchObject({
+      rivals: 1,
+      warnings: expect.arrayContaining([expect.stringContaining('another one of its name')]) as unknown,
+    })
+    expect(await tokenAt(platform, winner)).toBeGreaterThan(token)
+    await platform.atRest()
+    expect(loser.machine.disk.has(`${pods.dataOf(loser)}/replica.older-copy-1`)).toBe(true)
+  }))
+
+test('another service with the same secret, whose name gives one stale address: is not joined', () =>
+  holds({ storage: 'memory', pods: 3 }, async (platform) => {
+    const { ports } = platform.world
+    const { resolve } = ports
+    const machine = platform.world.machine('blog')
+    ports.assign('127.8.0.1', machine)
+    ports.resolve = (name, by) => (name === 'blog' ? [first(platform).address, '127.8.0.1'] : resolve(name, by))
+    const blog = await machine.run(() => openNode({ discover: 'blog:7101', secret: SECRET }))
+    await sleep(10_000)
+    expect(await machine.run(() => blog.map('carts').get('key-0'))).toBeUndefined()
+    expect([blog.members().length, first(platform).node?.members().length]).toEqual([1, 3])
+  }))
+
+test('joinOnly: joins a cluster, and never creates one', () =>
+  holds({ storage: 'memory', pods: 1 }, async (platform) => {
+    const { controller, pods } = platform
+    controller.release = { number: 2, options: { joinOnly: true } }
+    await platform.finish()
+    await pods.delete(first(platform))
+    await sleep(100_000)
+    expect([first(platform).node, pods.warnings.at(-1)]).toEqual([undefined, expect.stringContaining('only joins')])
+  }))
+
+test('the only process, whose successor stalls: reports that it has not handed its keys over', () =>
+  holds({ storage: 'ephemeral', pods: 1 }, async (platform) => {
+    const { controller, pods } = platform
+    controller.count = 2
+    await platform.until(() => (pods.live[1]?.node === undefined ? 'it does not open' : undefined))
+    controller.isHeld = true
+    pods.live[1]?.machine.pause()
+    const { error } = await platform.call(first(platform), (node) => node.drain({ othersWithinMs: 25_000 }))
+    expect(error?.message).toMatch(/without handing its keys over: b does not respond/)
+  }))
+
+test('a client that stays while all pods are created anew: uses the new cluster, and leaves its members alone', () =>
+  holds({ storage: 'memory', pods: 4 }, async (platform) => {
+    const client = await connect({ discover: 'shop:7101', secret: SECRET })
+    const counts = client.map<number>('counts', { mode: 'cp' })
+    for (let count = 0; count < 3; count++) await counts.update('k', (value = 0) => value + 1)
+    await platform.play({ kind: 'rollout' })
+    platform.controller.count = 3
+    await platform.play({ kind: 'recreate' })
+    await platform.finish()
+    await sleep(5_000)
+    expect(await counts.update('k', (value = 0) => value + 1)).toBe(1)
+    expect(
+      client
+        .members()
+        .map(({ id }) => id)
+        .toSorted(),
+    ).toEqual(['a', 'b', 'c'])
+  }))
