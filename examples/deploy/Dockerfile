@@ -1,4 +1,4 @@
-# An image of `quorate serve`. In a clone: docker build --file examples/deploy/Dockerfile --tag quorate .
+# An image of `quorate serve`. In a clone: docker build --file examples/deploy/Dockerfile --tag quorate:local .
 FROM node:22-slim AS package
 WORKDIR /source
 COPY . .

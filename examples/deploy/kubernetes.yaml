@@ -1,4 +1,4 @@
-# Three replicas in memory. A rolling update starts a spare one first, and the one that is stopped hands its keys to it.
+# Three replicas without volumes. An update starts a new pod first, and the one that is stopped hands its keys over.
 # First: kubectl create secret generic quorate --from-literal=secret=$(openssl rand -base64 24)
 apiVersion: v1
 kind: Service
@@ -17,6 +17,8 @@ metadata:
   name: quorate
 spec:
   replicas: 3
+  # Longer than any preStop delay, and than a bad release takes to crash.
+  minReadySeconds: 10
   selector: { matchLabels: { app: quorate } }
   strategy:
     rollingUpdate: { maxUnavailable: 0, maxSurge: 1 }
@@ -24,27 +26,40 @@ spec:
     metadata:
       labels: { app: quorate }
     spec:
+      # For the handover of --others-ms, and 10 s for closing.
       terminationGracePeriodSeconds: 60
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 1000
+        fsGroup: 1000
+        seccompProfile: { type: RuntimeDefault }
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector: { matchLabels: { app: quorate } }
       containers:
         - name: quorate
-          image: quorate:latest
+          image: quorate:local
+          imagePullPolicy: IfNotPresent
           args:
             - --cluster=shop
-            - --size=3
             - --discover=quorate:7101
-            - --listen=0.0.0.0:7101
+            - --data=/data
             - --http=0.0.0.0:7201
             - --http-auth
-            - --lease-ms-max=10000
-            - --wait
-            # For the hand-over. With 5 s for closing, it has to fit terminationGracePeriodSeconds.
             - --others-ms=50000
           env:
             - name: QUORATE_SECRET
               valueFrom: { secretKeyRef: { name: quorate, key: secret } }
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: { drop: [ALL] }
           readinessProbe:
             httpGet: { path: /ready, port: 7201 }
             periodSeconds: 2
+          volumeMounts: [{ name: data, mountPath: /data }]
+      volumes: [{ name: data, emptyDir: {} }]
 ---
 # Nodes are drained one replica at a time as well.
 apiVersion: policy/v1

@@ -60,7 +60,10 @@ const wordsIn = (text: string | undefined): readonly string[] => (text ?? '').tr
 
 /** What follows `quorate serve` in each file. */
 const COMMANDS = {
-  pod: [...textOf('kubernetes.yaml').matchAll(/^ +- (--\S+)$/gm)].map(([, word = '']) => word),
+  // A pod joins the others here, which have a size, and would find every loopback address its own.
+  pod: [...textOf('kubernetes.yaml').matchAll(/^ +- (--\S+)$/gm)]
+    .map(([, word = '']) => word)
+    .concat('--size=3', '--listen=0.0.0.0:7101'),
   container: wordsIn(/command: >-\n(.*)\n/.exec(textOf('compose.yaml'))?.[1]),
   machine: wordsIn(/^ExecStart=\S+ serve (.*)$/m.exec(textOf('quorate.service'))?.[1]),
 }
@@ -86,6 +89,7 @@ class Site {
         .replace(/^(--http=)?(?:0\.0\.0\.0:)?7201$/, `$1${host}:${this.#http}`)
         .replaceAll('0.0.0.0', host)
         .replaceAll('10.0.0.', '127.7.1.')
+        .replace(/^--data=\/data$/, `--data=${path.join(folder, host)}`)
         .replace(/^\/(?:data|var\/lib\/quorate)$/, path.join(folder, kind))
     })
     const env = { ...process.env, QUORATE_SECRET: SECRET, NAMES: namesFile() }

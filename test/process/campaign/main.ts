@@ -13,6 +13,7 @@ import { runCampaign, type CampaignResult } from './campaign.ts'
 import { deployAll } from './deploys.ts'
 import { FAULTS } from './faults.ts'
 import { grow } from './growth.ts'
+import { onKubernetes } from './kubernetes.ts'
 import { CAMPAIGN, optionsOf, type CommandLine } from './options.ts'
 
 const SHOWN_MAX = 10
@@ -20,6 +21,7 @@ const SHOWN_MAX = 10
 async function main(options: CommandLine, output: Output): Promise<void> {
   const { target, replicas, seed, history } = options
   if (target === 'deploys') return deployAll(options.deploys, output)
+  if (target === 'kubernetes') return onKubernetes(options.keys, output)
   if (target === 'growth') return grow({ keys: options.keys, kills: options.faults.kill > 0 }, output)
   if (target === 'addition') return addOne(options.keys, output)
   if (target === 'all' || target === 'members') return weather(options, output)

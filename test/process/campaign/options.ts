@@ -21,7 +21,7 @@ export interface CampaignOptions {
 
 export interface CommandLine extends Omit<CampaignOptions, 'target'> {
   /** `all` and `members` are storms. */
-  readonly target: TargetName | 'all' | 'members' | 'deploys' | 'growth' | 'addition'
+  readonly target: TargetName | 'all' | 'members' | 'deploys' | 'kubernetes' | 'growth' | 'addition'
   readonly deploys: number
   readonly keys: number
   /** How long a storm lasts. */
@@ -56,7 +56,10 @@ export const CAMPAIGN: Syntax = {
       ]),
     ),
     deploys: { value: 'N', help: 'for deploys: how often all processes are replaced; 200 by default' },
-    keys: { value: 'N', help: 'for growth and addition: how many keys there are before; 100000 by default' },
+    keys: {
+      value: 'N',
+      help: 'for kubernetes, growth and addition: how many keys there are before; 100000 by default',
+    },
     minutes: { value: 'N', help: 'for all: how long new schedules are drawn; 60 by default' },
     schedule: { value: 'TEXT', help: 'for all: play this one, such as "kill a 900, wipe b 2000" with milliseconds' },
     replicas: { value: 'N', help: '3, the default, or 5' },
@@ -75,6 +78,8 @@ export const CAMPAIGN: Syntax = {
   members     the same with replicas that are replaced: killed, stopped, or still running behind a partition
   deploys     deploys of processes without names and disks, in turn by surge, one by one and all at once, while a
               client counts and a job is due
+  kubernetes  the manifests of examples/deploy under the real controllers of Kubernetes: rollouts, 3, 8 and 3 pods,
+              and an eviction. Needs etcd, kube-apiserver, kube-controller-manager and kubectl on the PATH
   growth      1, 3, 5 and then 3 replicas with disks, by the command line and under load; one is killed in each
               change, unless --kills is 0
   addition    no faults: a fourth replica is added under load, and what that takes is measured
@@ -86,8 +91,8 @@ The command exits with 1 if a promise was broken or nobody went on after a fault
 
 export function optionsOf(input: Input): CommandLine {
   const target = input.optional(0) ?? 'seat'
-  if (![...TARGETS, 'all', 'members', 'deploys', 'growth', 'addition'].includes(target)) {
-    const known = `${TARGETS.join(', ')}, all, members, deploys, growth or addition`
+  if (![...TARGETS, 'all', 'members', 'deploys', 'kubernetes', 'growth', 'addition'].includes(target)) {
+    const known = `${TARGETS.join(', ')}, all, members, deploys, kubernetes, growth or addition`
     throw usage(CAMPAIGN, `there is no target ${JSON.stringify(target)}: use ${known}`)
   }
   const replicas = input.number('replicas', { min: 3, max: 5 }) ?? 3

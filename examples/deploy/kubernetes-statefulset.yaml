@@ -1,0 +1,73 @@
+# Three replicas with a volume each: the recommended way.
+# First: kubectl create secret generic quorate --from-literal=secret=$(openssl rand -base64 24)
+apiVersion: v1
+kind: Service
+metadata:
+  name: quorate
+spec:
+  clusterIP: None
+  # Replicas are not ready before they have found each other.
+  publishNotReadyAddresses: true
+  selector: { app: quorate }
+  ports: [{ name: replicas, port: 7101 }]
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: quorate
+spec:
+  serviceName: quorate
+  replicas: 3
+  # After all have stopped, no pod is ready without the others.
+  podManagementPolicy: Parallel
+  minReadySeconds: 10
+  selector: { matchLabels: { app: quorate } }
+  template:
+    metadata:
+      labels: { app: quorate }
+    spec:
+      # For the handover of --others-ms, and 10 s for closing.
+      terminationGracePeriodSeconds: 60
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 1000
+        fsGroup: 1000
+        seccompProfile: { type: RuntimeDefault }
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector: { matchLabels: { app: quorate } }
+      containers:
+        - name: quorate
+          image: quorate:local
+          imagePullPolicy: IfNotPresent
+          args:
+            - --cluster=shop
+            - --discover=quorate:7101
+            - --data=/data
+            - --http=0.0.0.0:7201
+            - --http-auth
+            - --others-ms=50000
+          env:
+            - name: QUORATE_SECRET
+              valueFrom: { secretKeyRef: { name: quorate, key: secret } }
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: { drop: [ALL] }
+          readinessProbe:
+            httpGet: { path: /ready, port: 7201 }
+            periodSeconds: 2
+          volumeMounts: [{ name: data, mountPath: /data }]
+  volumeClaimTemplates:
+    - metadata: { name: data }
+      spec: { accessModes: [ReadWriteOnce], resources: { requests: { storage: 10Gi } } }
+---
+# Nodes are drained one replica at a time as well.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: quorate
+spec:
+  maxUnavailable: 1
+  selector: { matchLabels: { app: quorate } }

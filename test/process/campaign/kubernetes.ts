@@ -1,0 +1,188 @@
+/**
+ * `npm run campaign -- kubernetes`: applies the manifests of examples/deploy, unchanged, to the real API server and controllers,
+ * in a namespace that enforces the `restricted` level of pod security. A client writes throughout.
+ */
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import path from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { buildSync } from 'esbuild'
+import type { Output } from '../../../src/cli/terminal/output.ts'
+import { connect, type Client } from '../../../src/index.ts'
+import { buildCli } from '../built-cli.ts'
+import { inParts } from './addition.ts'
+import { ControlPlane, whyNoControlPlane } from './control-plane.ts'
+import { Kubelet, NODES, type KubeletPlan } from './kubelet.ts'
+import { sleep, within } from './time.ts'
+
+const MANIFESTS = { deployment: 'kubernetes.yaml', statefulset: 'kubernetes-statefulset.yaml' } as const
+const IMAGE = 'quorate:local'
+const SECRET = 'the secret of this campaign'
+const STEP_MS = 600_000
+const WRITE_MS = 50
+
+interface StepResult {
+  readonly workload: string
+  readonly step: string
+  readonly seconds: number
+  readonly calls: number
+  readonly failed: readonly string[]
+  readonly keys: number
+  readonly lost: number
+}
+
+class Workload {
+  readonly kubelet: Kubelet
+  readonly #api: ControlPlane
+  readonly #kind: keyof typeof MANIFESTS
+  readonly #keys: string[] = []
+  #client: Client | undefined
+
+  constructor(kind: keyof typeof MANIFESTS, plan: Omit<KubeletPlan, 'namespace'>) {
+    this.#kind = kind
+    this.#api = plan.api
+    this.kubelet = new Kubelet({ ...plan, namespace: kind, folder: path.join(plan.folder, kind) })
+  }
+
+  #kubectl(...words: readonly string[]): Promise<string> {
+    return this.#api.kubectl(`--namespace=${this.#kind}`, ...words)
+  }
+
+  async apply(keys: number): Promise<void> {
+    const labels = {
+      'pod-security.kubernetes.io/enforce': 'restricted',
+      'pod-security.kubernetes.io/warn': 'restricted',
+    }
+    await this.#api.call('POST', '/api/v1/namespaces', { metadata: { name: this.#kind, labels } })
+    await this.#kubectl('create', 'secret', 'generic', 'quorate', `--from-literal=secret=${SECRET}`)
+    await this.#kubectl(
+      'apply',
+      '-f',
+      fileURLToPath(new URL(`../../../examples/deploy/${MANIFESTS[this.#kind]}`, import.meta.url)),
+    )
+    this.kubelet.run().catch(({ message }: Error) => this.kubelet.problems.push(message))
+    await within(STEP_MS, 'the first start', this.#settled())
+    const discover = (): string[] => (this.kubelet.names.get('quorate') ?? []).map((address) => `ws://${address}:7101`)
+    this.#client = await connect({ cluster: 'shop', discover, secret: SECRET })
+    const carts = this.#client.map('carts')
+    await inParts(keys, (key) => carts.set(`old-${key}`, 'x'.repeat(200), { timeoutMs: 60_000 }))
+    for (let key = 0; key < keys; key++) this.#keys.push(`old-${key}`)
+  }
+
+  /** Waits until the controller is content, and the old pods have gone. */
+  async #settled(): Promise<void> {
+    type Counts = Partial<Record<'observedGeneration' | 'replicas' | 'updatedReplicas' | 'availableReplicas', number>>
+    type State = { metadata: { generation: number }; spec: { replicas: number }; status: Counts }
+    for (; ; await sleep(500)) {
+      const { metadata, spec, status } = await this.#api.call<State>(
+        'GET',
+        `/apis/apps/v1/namespaces/${this.#kind}/${this.#kind}s/quorate`,
+      )
+      const { pods, problems } = this.kubelet
+      if (problems.length > 0) throw new Error(problems.join('\n'))
+      const counts = [status.replicas, status.updatedReplicas, status.availableReplicas, pods.length]
+      const isDeleting = pods.some((pod) => pod.metadata.deletionTimestamp !== undefined)
+      if (
+        status.observedGeneration === metadata.generation &&
+        !isDeleting &&
+        counts.every((count) => count === spec.replicas)
+      )
+        return
+    }
+  }
+
+  get steps(): readonly (readonly [name: string, () => Promise<unknown>])[] {
+    const name = `${this.#kind}/quorate`
+    const evict = async (): Promise<void> => {
+      const { metadata } = this.kubelet.pods[0] ?? {}
+      const eviction = { apiVersion: 'policy/v1', kind: 'Eviction', metadata: { name: metadata?.name } }
+      const { started } = this.kubelet
+      await this.#api.call('POST', `/api/v1/namespaces/${this.#kind}/pods/${metadata?.name}/eviction`, eviction)
+      while (this.kubelet.started === started) await sleep(100)
+    }
+    return [
+      ['rollout', () => this.#kubectl('rollout', 'restart', name)],
+      ['3 → 8', () => this.#kubectl('scale', name, '--replicas=8')],
+      ['8 → 3', () => this.#kubectl('scale', name, '--replicas=3')],
+      ['eviction', evict],
+      ['rollout', () => this.#kubectl('rollout', 'restart', name)],
+    ]
+  }
+
+  async play(step: string, begin: () => Promise<unknown>): Promise<StepResult> {
+    const carts = (this.#client as Client).map('carts')
+    const startedAtMs = performance.now()
+    const state = { isOver: false, calls: 0, failed: [] as string[] }
+    const writing = (async (): Promise<void> => {
+      for (; !state.isOver; await sleep(WRITE_MS)) {
+        const key = `new-${this.#keys.length}-${state.calls++}`
+        await carts.set(key, 1).then(
+          () => this.#keys.push(key),
+          ({ message }: Error) => state.failed.push(message),
+        )
+      }
+    })()
+    await within(
+      STEP_MS,
+      step,
+      begin().then(() => this.#settled()),
+    ).finally(() => (state.isOver = true))
+    await writing
+    const seconds = Math.round((performance.now() - startedAtMs) / 1_000)
+    const { size } = await carts.getMany(this.#keys, { timeoutMs: 120_000 })
+    const keys = this.#keys.length
+    return { workload: this.#kind, step, seconds, calls: state.calls, failed: state.failed, keys, lost: keys - size }
+  }
+
+  async stop(): Promise<void> {
+    await this.#client?.close()
+    this.kubelet.stop()
+  }
+}
+
+function print(result: StepResult, output: Output): void {
+  const { workload, step, seconds, calls, failed, keys, lost } = result
+  const text = `${workload.padEnd(12)}${step.padEnd(9)}${String(seconds).padStart(4)} s  ${lost} of ${keys} keys lost, ${failed.length} of ${calls} calls failed`
+  output.print({ target: 'kubernetes', ...result }, text)
+  for (const message of failed.slice(0, 3)) output.fail(message)
+  if (lost + failed.length > 0) process.exitCode = 1
+}
+
+export async function onKubernetes(keys: number, output: Output): Promise<void> {
+  const missing = whyNoControlPlane()
+  if (missing !== undefined) {
+    process.exitCode = 1
+    return output.fail(missing)
+  }
+  const folder = mkdtempSync(path.join(tmpdir(), 'quorate-kubernetes-'))
+  const [built, api] = [buildCli(), new ControlPlane(folder)]
+  try {
+    const network = path.join(folder, 'pod-network.mjs')
+    buildSync({
+      entryPoints: [fileURLToPath(new URL('pod-network.ts', import.meta.url))],
+      outfile: network,
+      format: 'esm',
+    })
+    output.progress('starting the control plane')
+    await api.start()
+    for (const name of NODES) await api.call('POST', '/api/v1/nodes', { metadata: { name } })
+    const images = { [IMAGE]: ['--import', network, built.main, 'serve'] }
+    for (const kind of ['deployment', 'statefulset'] as const) {
+      const workload = new Workload(kind, { api, folder, images })
+      try {
+        output.progress(`${kind}: applying ${MANIFESTS[kind]}, and writing ${keys} keys`)
+        await workload.apply(keys)
+        for (const [step, begin] of workload.steps) {
+          output.progress(`${kind}: ${step}`)
+          print(await workload.play(step, begin), output)
+        }
+      } finally {
+        await workload.stop()
+      }
+    }
+  } finally {
+    api.stop()
+    built.remove()
+    rmSync(folder, { recursive: true, force: true, maxRetries: 5 })
+  }
+}
