@@ -134,7 +134,7 @@ export const SURROUNDINGS: Readonly<Record<string, readonly Surroundings[]>> = {
 export function podsWith(variables: Readonly<Record<string, string>>): string {
   return `
     Object.assign(process.env, ${JSON.stringify(variables)})
-    names['shop-replicas'] = Object.values(MACHINES)
+    names.quorate = Object.values(MACHINES)
     const pods = await Promise.all([0, 1, 2].map((pod) => open({ dataDir: 'pod-' + pod + process.env.QUORATE_DATA })))
     while (!pods.every((pod) => pod.health().ready)) await setTimeout(50)
     assert.deepEqual(pods.map(({ id }) => id).toSorted(), ['a', 'b', 'c'])

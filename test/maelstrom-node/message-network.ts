@@ -85,7 +85,8 @@ export class MessageNetwork implements Network {
       close: (code, reason) => log(`a frame from ${peer} was refused (${code}): ${reason}`),
     }
     this.#links.set(nameOf(hears, peer), { link, handlers })
-    handlers.up(link)
+    // As with sockets, a link comes up after `dial` has returned.
+    queueMicrotask(() => handlers.up(link))
     return link
   }
 }
