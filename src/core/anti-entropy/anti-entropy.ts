@@ -2,8 +2,8 @@
  * Anti-entropy, the replica's part: answers the sessions of other replicas and runs its own, one at a time.
  *
  * The hash trees are kept up to date by `tree-maintenance.ts`. After a start all stored records have to be added
- * first; until then the replica declines sessions and begins none. Received records pass the same checks as writes. A
- * peer that lacks confirmed keyspace definitions is sent them.
+ * first; until then the replica declines sessions and begins none. A replica that is alone defers that until it has a
+ * peer. Received records pass the same checks as writes. A peer that lacks confirmed keyspace definitions is sent them.
  *
  * `Replica` calls `tick` after that of recovery, which can hasten sessions. The host carries out `lookups` like `scans`,
  * after the writes of the same step are visible. No message leaves before all writes so far are durable, since the
@@ -31,7 +31,7 @@ import type { Scan } from '../protocol/message.ts'
 import type { Recovery } from '../recovery/recovery.ts'
 import type { ExchangeSummary } from '../protocol/notice.ts'
 import type { ResolvedCore } from '../model/options/options.ts'
-import { isPresent, rolesInUse } from '../model/membership/layout.ts'
+import { isPresent, presentIn, rolesInUse } from '../model/membership/layout.ts'
 import type { LayoutChange, Membership } from '../model/membership/membership.ts'
 import type { RecordWrite } from '../model/records/record.ts'
 import type { MessageAge } from '../tombstones/message-age.ts'
@@ -173,7 +173,7 @@ export class AntiEntropy {
       return definition && treeNumberOf(definition, membership)
     })
     this.#maintenance = new TreeMaintenance(this.#hashTrees)
-    this.#maintenance.begin([...definitions.keys()])
+    this.#rebuildTrees()
     this.#sharing = new SharedPartitions(membership, index)
     const definitionsHash = (): number => this.definitionsHash()
     this.#responder = new SessionResponder({
@@ -237,7 +237,19 @@ export class AntiEntropy {
   redefined(): void {
     this.#running = undefined
     this.#leaving.clear()
-    this.#maintenance.begin([...this.#owner.definitions.keys()])
+    this.#rebuildTrees()
+  }
+
+  /** Without a keyspace there is nothing to scan, so the trees are complete at no cost. */
+  #rebuildTrees(): void {
+    const keyspaces = [...this.#owner.definitions.keys()]
+    if (keyspaces.length > 0 && this.#isAlone) this.#maintenance.defer()
+    else this.#maintenance.begin(keyspaces)
+  }
+
+  get #isAlone(): boolean {
+    const { membership, index } = this.#owner
+    return presentIn(membership).every((member) => member === index)
   }
 
   /**
@@ -389,7 +401,8 @@ export class AntiEntropy {
 
   tick(now: Now, step: Step): void {
     const nowMs = now.monoMs
-    if (!this.#maintenance.complete) this.#continueScan(nowMs, step)
+    if (this.#maintenance.isDeferred && !this.#isAlone) this.#rebuildTrees()
+    if (this.#maintenance.isScanning) this.#continueScan(nowMs, step)
     const [transfer] = this.#incoming.values()
     if (transfer !== undefined) this.#mergeIncoming(transfer, now, step)
     if (this.#incoming.size > 0) step.wakeAt = nowMs

@@ -8,6 +8,8 @@
  * - a key after the current page is left to a later page
  * - a key that the current page may contain is remembered, and replaces what the page says
  *
+ * The scan can be deferred. Until it begins the trees stay empty, and writes are left to it.
+ *
  * The caller reports each write with `note`, and requests a page only after earlier writes are visible to it.
  */
 import { digestLww, type Stamp } from '../model/records/lww-record.ts'
@@ -18,8 +20,9 @@ import type { HashTrees } from '../model/hash-tree/hash-tree.ts'
 
 export class TreeMaintenance {
   readonly #hashTrees: HashTrees
-  /** The scan of stored records; `undefined` when it is complete. */
+  /** The scan of stored records; `undefined` when it is complete or deferred. */
   #scan: ScanCursor | undefined
+  #isDeferred = false
   #pages = 0
   /** Digests of keys that were written since the current page was requested. */
   readonly #written = new Map<string, number>()
@@ -30,18 +33,34 @@ export class TreeMaintenance {
 
   /** Whether the trees cover every stored record. Before that they must not be compared. */
   get complete(): boolean {
-    return this.#scan === undefined
+    return this.#scan === undefined && !this.#isDeferred
+  }
+
+  get isScanning(): boolean {
+    return this.#scan !== undefined
+  }
+
+  get isDeferred(): boolean {
+    return this.#isDeferred
+  }
+
+  /** Clears the trees, and leaves them empty until `begin`. */
+  defer(): void {
+    this.begin([])
+    this.#isDeferred = true
   }
 
   /** Clears the trees and begins a scan of these keyspaces. */
   begin(keyspaces: readonly number[]): void {
     this.#hashTrees.clear()
     this.#written.clear()
+    this.#isDeferred = false
     this.#scan = keyspaces.length > 0 ? new ScanCursor(keyspaces) : undefined
   }
 
   /** A record was written. `before` is the record or the stamp that it replaced. */
   note({ keyspace, key, record }: RecordChange, before: StoredRecord | Stamp | undefined): void {
+    if (this.#isDeferred) return
     const after = digestOf(record)
     const scan = this.#scan
     if (scan !== undefined && !scan.hasPassed(keyspace, key)) {
@@ -51,9 +70,9 @@ export class TreeMaintenance {
     this.#hashTrees.update({ keyspace, key, before: digestBefore(before), after })
   }
 
-  /** `note` for the key that was hashed last, given both digests. Call it only when the trees are complete. */
+  /** `note` for the key that was hashed last, given both digests. Do not call it during a scan. */
   noteLast(keyspace: number, before: number, after: number): void {
-    this.#hashTrees.updateLast(keyspace, before, after)
+    if (!this.#isDeferred) this.#hashTrees.updateLast(keyspace, before, after)
   }
 
   /** Prefetches the tree memory that writes to these hash positions will need (`hashPositionIn`). */

@@ -5,9 +5,11 @@ import { Random } from '../../../src/core/base/random.ts'
 import { definitionFingerprint, type KeyspaceDefinition } from '../../../src/core/model/options/keyspace-definition.ts'
 import type { LocalMessage } from '../../../src/core/protocol/message.ts'
 import { resolveCore } from '../../../src/core/model/options/options.ts'
-import { membershipOf } from '../../../src/core/model/membership/membership.ts'
+import { adopt, membershipOf, type Membership } from '../../../src/core/model/membership/membership.ts'
 import type { RecordWrite } from '../../../src/core/model/records/record.ts'
 import type { SessionAnswer, SessionRequest } from '../../../src/core/model/hash-tree/session-message.ts'
+import { digestOf } from '../../../src/core/model/records/merge.ts'
+import { HashTrees } from '../../../src/core/model/hash-tree/hash-tree.ts'
 import { MessageAge } from '../../../src/core/tombstones/message-age.ts'
 import { AntiEntropy, TREE_SCAN } from '../../../src/core/anti-entropy/anti-entropy.ts'
 import { Step } from '../../../src/core/protocol/step.ts'
@@ -22,16 +24,19 @@ class Bench {
   readonly exchange: AntiEntropy
   readonly merged: RecordWrite[] = []
   readonly usable = new Set([1, 2])
+  readonly membership: Membership
+  readonly trees = new HashTrees(() => 3)
   nowMs = 0
 
-  constructor(options: { readonly exchangeMs?: number; readonly isKnown?: boolean } = {}) {
-    const { exchangeMs = 10_000, isKnown = true } = options
+  constructor(options: { readonly exchangeMs?: number; readonly isKnown?: boolean; readonly ids?: string[] } = {}) {
+    const { exchangeMs = 10_000, isKnown = true, ids = ['a', 'b', 'c'] } = options
+    this.membership = membershipOf(ids.map((id) => ({ id, zone: '' })))
     const usable = (peer: number): boolean => this.usable.has(peer)
     this.exchange = new AntiEntropy(
-      { random: new Random(3), usable, asOf: () => 0 },
+      { random: new Random(3), usable, asOf: () => 0, hashTrees: () => this.trees },
       {
         index: 0,
-        membership: membershipOf(['a', 'b', 'c'].map((id) => ({ id, zone: '' }))),
+        membership: this.membership,
         options: resolveCore({ exchangeMs, heartbeatMs: 1_000 }),
         definitions: new Map(isKnown ? [[KEYSPACE, CARTS]] : []),
         isConfirmed: () => true,
@@ -83,6 +88,34 @@ class Bench {
 }
 
 const compare = (known: number): SessionRequest => ({ kind: 'compare', id: 7, known, roots: [] })
+
+describe('a replica that is alone', () => {
+  test('after a start and after a new definition: it reads no records', () => {
+    const bench = new Bench({ ids: ['a'] })
+    expect(bench.step((of) => bench.exchange.tick(bench.now, of)).scans).toEqual([])
+    bench.exchange.redefined()
+    expect(bench.step((of) => bench.exchange.tick(bench.now, of)).scans).toEqual([])
+    expect(bench.exchange.maintenance.isScanning).toBe(false)
+  })
+
+  test('with its first peer: it declines sessions until its trees count each record once', () => {
+    const bench = new Bench({ ids: ['a'] })
+    const { exchange, membership } = bench
+    const entries = ['stored', 'written'].map((key) => ({ keyspace: KEYSPACE, key, record: RECORD }))
+    exchange.maintenance.note({ keyspace: KEYSPACE, key: 'written', record: RECORD }, undefined)
+    const members = [...membership.members, { id: 'b', zone: '', since: 1 }]
+    exchange.reconfigured(adopt(membership, { ...membership.layout, number: 1, members }))
+    expect(bench.asked(compare(0), 1).messages).toEqual([{ kind: 'declined', id: 7 }])
+    const [scan] = bench.step((of) => exchange.tick(bench.now, of)).scans
+    expect(bench.asked(compare(0), 1).messages).toEqual([{ kind: 'declined', id: 7 }])
+    exchange.paged(scan?.request as never, { entries, done: true }, bench.now)
+    expect(bench.asked(compare(0), 1).messages.at(-1)).toMatchObject({ kind: 'compared' })
+    const expected = new HashTrees(() => 3)
+    for (const { keyspace, key } of entries) expected.update({ keyspace, key, before: 0, after: digestOf(RECORD) })
+    const partitions = Array.from({ length: 256 }, (_, i) => i)
+    expect(bench.trees.treeOf(3).total(partitions)).toEqual(expected.treeOf(3).total(partitions))
+  })
+})
 
 describe('questions of others', () => {
   test('during the initial scan: it declines sessions, and begins none', () => {
