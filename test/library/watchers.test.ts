@@ -28,6 +28,22 @@ async function restart(fleet: Fleet, ids: readonly ReplicaId[]): Promise<void> {
   await Promise.all(ids.map((id) => fleet.open(id)))
 }
 
+test('1,000 new watchers of one key: all see a change within three round trips', () =>
+  inFleet(async (fleet) => {
+    const map = fleet.store('client').map<string>('flags')
+    const until = async (wanted: string): Promise<void> => {
+      for await (const { value } of map.watch({ key: 'mode' })) if (value === wanted) return
+    }
+    await map.set('mode', 'light', { level: 'all' })
+    const first = until('dark')
+    await sleep(500)
+    const others = Array.from({ length: 1_000 }, () => until('dark'))
+    await map.set('mode', 'dark')
+    const setAtMs = performance.now()
+    await Promise.all([first, ...others])
+    expect(performance.now() - setAtMs).toBeLessThanOrEqual(3 * 10)
+  }))
+
 describe('two watchers of the same keys in one process', () => {
   test('after a gap: both get what was written in it', () =>
     inFleet(async (fleet) => {

@@ -3,7 +3,7 @@
  *
  * A read serves every watcher that was notified of the change before it began, and each of them once: one that asks again
  * looks for what no replica reports, such as expiry. Reads of one key are sequential, so a watcher never gets an older
- * state after a newer one.
+ * state after a newer one. At most one read waits behind the one in flight, and all who ask meanwhile share it.
  */
 import { digestOf } from '../../core/model/records/merge.ts'
 import type { GetResult } from '../../core/ap/get.ts'
@@ -30,6 +30,8 @@ interface Read {
   readonly served: WeakSet<Sink>
   /** Whether the key may have changed since. */
   isOld: boolean
+  /** Whether it has yet to begin, and so will show everything that has happened until now. */
+  isWaiting: boolean
 }
 
 /** The most reads that are cached for other watchers. */
@@ -87,17 +89,22 @@ export class Feed implements Ticket {
     for (const sink of this.#sinks) sink.heard(news)
   }
 
-  /** The state of a key, from a read with a number above `after` that began after the key's last reported change. */
+  /** The state of a key, from a read that began after `join` returned `after`, and after the key's last reported change. */
   read(key: string, sink: Sink, after: number): Promise<Found> {
     const known = this.#reads.get(key)
-    if (known !== undefined && !known.isOld && known.number > after && !known.served.has(sink)) {
+    if (known !== undefined && serves(known, sink, after)) {
       known.served.add(sink)
       return known.found
     }
     const number = ++this.#number
-    const ask = (): Promise<Found> => this.#ask(key)
-    const found = inBackground(() => (known === undefined ? ask() : known.found.then(ask, ask)))
-    const read: Read = { number, found, version: undefined, served: new WeakSet([sink]), isOld: false }
+    const askNext = (): Promise<Found> => {
+      read.isWaiting = false
+      read.isOld = false
+      return this.#ask(key)
+    }
+    const found = inBackground(() => (known === undefined ? this.#ask(key) : known.found.then(askNext, askNext)))
+    const isWaiting = known !== undefined
+    const read: Read = { number, found, version: undefined, served: new WeakSet([sink]), isOld: false, isWaiting }
     this.#reads.delete(key)
     this.#reads.set(key, read)
     void this.#settle(key, read)
@@ -133,6 +140,10 @@ export class Feed implements Ticket {
     const tag = new PassThrough<GetResult>()
     return start(this.#engine, { kind: 'get', tag, keyspace, key, repair: 'blocking' }, undefined)
   }
+}
+
+function serves(read: Read, sink: Sink, after: number): boolean {
+  return read.isWaiting || (!read.isOld && read.number > after && !read.served.has(sink))
 }
 
 /** The version that replicas report for a key in this state. */
