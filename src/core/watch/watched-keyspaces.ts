@@ -3,14 +3,15 @@
  *
  * A request names a position in the log, and the answer lists each key that has changed since, once. So a replica keeps
  * no queue per watcher, and a slow watcher sees fewer, later states. Answers are sent in batches (`PACE_MS`), except
- * that the first change after an idle period is sent at once.
+ * that the first change after an idle period is sent at once. A round looks only at the requests that a change may concern.
  *
  * Logging starts with the first request for a keyspace, and stops an hour after the last one. Without watchers, a write
  * costs one check of `isActive`.
  */
-import { hashOfKey, type ChangeLog, type KeyRange } from '../base/change-log.ts'
+import type { ChangeLog, KeyRange } from '../base/change-log.ts'
 import type { KeyChange, WatchRequest } from '../protocol/message.ts'
 import type { Address, Now, Step } from '../protocol/step.ts'
+import { RangeIndex } from './range-index.ts'
 
 /** The shortest time between two rounds of answers. */
 const PACE_MS = 10
@@ -19,12 +20,16 @@ const PACE_MS_PER_KEY = 0.04
 const PACE_MS_PER_ENTRY = 0.0002
 /** A watcher repeats its request much more often than this, so an older request is abandoned. */
 const HELD_MS = 120_000
+/** The shortest time between two searches for abandoned requests. */
+const SWEEP_MS = 1_000
 /** Logging continues for this long, for watchers that may return. */
 const KEPT_MS = 3_600_000
 /** Keys in one answer. */
 const KEYS_MAX = 1_024
 /** After other keys have filled this share of the log, a watcher is sent a new position, before its own is evicted. */
 const LAG_SHARE = 1 / 8
+/** Requests are searched for such watchers at most this often while the log advances by that share. */
+const LAG_SEARCHES = 8
 
 export interface WatchedKeyspacesConfig {
   /** The number of this run of the process, by which positions of an earlier one are recognised. */
@@ -37,14 +42,12 @@ export interface WatchedKeyspacesConfig {
 }
 
 interface Held {
+  /** The address and the id of the request. */
+  readonly name: string
   readonly request: WatchRequest
   readonly range: KeyRange
   readonly from: Address
-  readonly atMs: number
-  /** No watched key has changed up to this position. */
-  upTo: number
-  /** Whether changes after `upTo` were noted before the request was held. */
-  isBehind: boolean
+  atMs: number
 }
 
 interface WatchedKeyspace {
@@ -58,8 +61,6 @@ interface Found {
   readonly position: number
 }
 
-/** Hash buckets for held single-key requests. A power of two. */
-const BUCKETS = 4_096
 const encoder = new TextEncoder()
 
 export class WatchedKeyspaces {
@@ -69,16 +70,17 @@ export class WatchedKeyspaces {
   wakeAtMs: number = Infinity
   readonly #config: WatchedKeyspacesConfig
   readonly #keyspaces = new Map<number, WatchedKeyspace>()
-  /** By address and id of the request. */
+  /** By name. */
   readonly #held = new Map<string, Held>()
   /** Up to here the log was compared with the requests that were held then. */
   #checkedUpTo = 0
   #nextAtMs = 0
-  /** The number of held single-key requests in each bucket. */
-  readonly #keysHeld = new Uint32Array(BUCKETS)
-  #prefixesHeld = 0
-  /** Buckets with held requests in which a key has changed since the last round. */
-  readonly #touched = new Set<number>()
+  readonly #index = new RangeIndex<Held>()
+  /** Requests from a position that the log had passed when they arrived, until the next round. */
+  readonly #behind = new Set<Held>()
+  /** The position at which to search for requests that lag, and the time at which to search for abandoned ones. */
+  #lagsAt = Infinity
+  #sweepAtMs = -Infinity
 
   constructor(config: WatchedKeyspacesConfig) {
     this.#config = config
@@ -91,10 +93,7 @@ export class WatchedKeyspaces {
 
   /** Called with the hash of a key that was just logged in a watched keyspace. */
   keyChanged(hash: number): void {
-    const bucket = hash & (BUCKETS - 1)
-    const isHeld = this.#keysHeld[bucket] !== 0
-    if (isHeld) this.#touched.add(bucket)
-    if (isHeld || this.#prefixesHeld > 0 || this.#config.log.last - this.#checkedUpTo > this.#lagMax)
+    if (this.#index.touch(hash) || this.#config.log.last - this.#checkedUpTo > this.#lagMax)
       this.wakeAtMs = this.#nextAtMs
   }
 
@@ -102,22 +101,29 @@ export class WatchedKeyspaces {
     return LAG_SHARE * this.#config.log.entriesMax
   }
 
-  #hold(name: string, held: Held): void {
+  #hold(held: Held): void {
+    const { name, request } = held
+    const known = this.#held.get(name)
+    // What is known about a request also holds for its repetition, so the log is not read again.
+    if (known !== undefined && isRepeated(known.request, request)) {
+      known.atMs = held.atMs
+      return
+    }
     this.#drop(name)
     this.#held.set(name, held)
-    this.#count(held, 1)
+    this.#index.add(held)
+    this.#lagsAt = Math.min(this.#lagsAt, request.since + this.#lagMax)
+    if (request.since === this.#config.log.last) return
+    this.#behind.add(held)
+    this.wakeAtMs = Math.min(this.wakeAtMs, Math.max(held.atMs, this.#nextAtMs))
   }
 
   #drop(name: string): void {
     const held = this.#held.get(name)
     if (held === undefined) return
     this.#held.delete(name)
-    this.#count(held, -1)
-  }
-
-  #count({ range }: Held, change: 1 | -1): void {
-    if (range.isKey) (this.#keysHeld[bucketOf(range)] as number) += change
-    else this.#prefixesHeld += change
+    this.#index.delete(held)
+    this.#behind.delete(held)
   }
 
   asked(request: WatchRequest, from: Address, now: Now, step: Step): void {
@@ -131,8 +137,7 @@ export class WatchedKeyspaces {
       return this.#answer({ request, from }, { changes: [], position: this.#config.log.last, isGap: true }, step)
     }
     if (!waits) return this.#answer({ request, from }, this.#changesIn(range, since), step)
-    this.#hold(name, { request, range, from, atMs: now.monoMs, upTo: since, isBehind: since < this.#config.log.last })
-    if (since < this.#config.log.last) this.wakeAtMs = Math.min(this.wakeAtMs, Math.max(now.monoMs, this.#nextAtMs))
+    this.#hold({ name, request, range, from, atMs: now.monoMs })
     step.wakeAt = Math.min(step.wakeAt, this.wakeAtMs)
   }
 
@@ -157,45 +162,51 @@ export class WatchedKeyspaces {
   tick(now: Now, step: Step): void {
     if (!this.isActive) return
     if (now.monoMs >= this.wakeAtMs) this.#answerHeld(now, step)
-    else this.#dropAbandoned(now)
+    else if (now.monoMs >= this.#sweepAtMs) this.#dropAbandoned(now)
     step.wakeAt = Math.min(step.wakeAt, this.wakeAtMs)
   }
 
   #answerHeld(now: Now, step: Step): void {
-    const { last } = this.#config.log
+    const { log } = this.#config
+    const checkedUpTo = this.#checkedUpTo
     this.wakeAtMs = Infinity
-    this.#checkedUpTo = last
-    let workMs = 0
+    this.#checkedUpTo = log.last
+    let workMs = this.#index.hasPrefixes ? Math.min(log.last - checkedUpTo, this.#lagMax) * PACE_MS_PER_ENTRY : 0
     /** Many watchers ask for the same range. */
     const known = new Map<string, Found>()
-    for (const [name, held] of this.#held) {
-      const { request, range, upTo } = held
-      if (this.#mayHaveChanged(held)) {
-        const wanted = `${upTo} ${request.keyspace} ${request.isKey} ${request.prefix}`
-        let found = known.get(wanted)
-        if (found === undefined) {
-          known.set(wanted, (found = this.#changesIn(range, upTo)))
-          workMs += (found.position - upTo) * PACE_MS_PER_ENTRY
-        }
-        if (found.changes.length > 0) {
-          workMs += (1 + found.changes.length) * PACE_MS_PER_KEY
-          this.#drop(name)
-          this.#answer(held, found, step)
-          continue
-        }
+    for (const held of new Set([...this.#index.takeChanged(log, checkedUpTo), ...this.#behind])) {
+      const { request, range } = held
+      const upTo = this.#behind.has(held) ? request.since : Math.max(request.since, checkedUpTo)
+      const wanted = `${upTo} ${request.keyspace} ${request.isKey} ${request.prefix}`
+      let found = known.get(wanted)
+      if (found === undefined) {
+        known.set(wanted, (found = this.#changesIn(range, upTo)))
+        workMs += (found.position - upTo) * PACE_MS_PER_ENTRY
       }
-      held.upTo = last
-      held.isBehind = false
-      if (last - request.since < this.#lagMax) continue
-      this.#drop(name)
-      this.#answer(held, { changes: [], position: last }, step)
+      if (found.changes.length === 0) continue
+      workMs += (1 + found.changes.length) * PACE_MS_PER_KEY
+      this.#drop(held.name)
+      this.#answer(held, found, step)
     }
-    this.#touched.clear()
+    this.#behind.clear()
+    if (log.last >= this.#lagsAt) this.#answerLagging(step)
     this.#nextAtMs = now.monoMs + Math.max(PACE_MS, workMs)
   }
 
-  #mayHaveChanged({ upTo, isBehind, range }: Held): boolean {
-    return upTo < this.#config.log.last && (isBehind || !range.isKey || this.#touched.has(bucketOf(range)))
+  /** Sends the present position to watchers that are far behind it. None of the held requests has changes. */
+  #answerLagging(step: Step): void {
+    const { last } = this.#config.log
+    let lagsAt = Infinity
+    for (const held of this.#held.values()) {
+      const at = held.request.since + this.#lagMax
+      if (last < at) {
+        lagsAt = Math.min(lagsAt, at)
+        continue
+      }
+      this.#drop(held.name)
+      this.#answer(held, { changes: [], position: last }, step)
+    }
+    this.#lagsAt = Math.max(lagsAt, last + this.#lagMax / LAG_SEARCHES)
   }
 
   #changesIn(range: KeyRange, since: number): Found {
@@ -225,6 +236,7 @@ export class WatchedKeyspaces {
 
   /** Drops abandoned requests and keyspaces. */
   #dropAbandoned({ monoMs }: Now): void {
+    this.#sweepAtMs = monoMs + SWEEP_MS
     for (const [name, { atMs }] of this.#held) if (monoMs - atMs > HELD_MS) this.#drop(name)
     for (const [keyspace, { askedAtMs }] of this.#keyspaces) {
       if (monoMs - askedAtMs > KEPT_MS) this.#keyspaces.delete(keyspace)
@@ -233,6 +245,7 @@ export class WatchedKeyspaces {
   }
 }
 
-function bucketOf({ bytes }: KeyRange): number {
-  return hashOfKey(bytes, 0, bytes.length) & (BUCKETS - 1)
+function isRepeated(a: WatchRequest, b: WatchRequest): boolean {
+  const isSameRange = a.keyspace === b.keyspace && a.prefix === b.prefix && a.isKey === b.isKey
+  return isSameRange && a.since === b.since && a.round === b.round
 }

@@ -1,5 +1,5 @@
 /** The replica's half of watching: who is told which keys, when, and what happens when the log forgets. */
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import type { Watched, WatchRequest } from '../../../src/core/protocol/message.ts'
 import { Step } from '../../../src/core/protocol/step.ts'
 import { ChangeLog } from '../../../src/core/base/change-log.ts'
@@ -80,6 +80,37 @@ test('long keys: the log forgets the oldest before they take more than 128 bytes
   expect(left.at(-1)).toBe(199)
   expect(left.length).toBeLessThanOrEqual((64 * 128) / 500)
   expect(log.floor).toBe(200 - left.length)
+})
+
+describe.for([true, false])('1,000 watchers with isKey %s', (isKey) => {
+  function watchedBench(): { bench: Bench; askAll: () => void } {
+    const bench = new Bench(1_024)
+    const askAll = (): void => {
+      for (let id = 0; id < 1_000; id++) bench.ask({ id, prefix: `${id}/`, isKey })
+    }
+    askAll()
+    return { bench, askAll }
+  }
+
+  test('a change for one of them: the log is read twice at most', () => {
+    const { bench } = watchedBench()
+    const reads = vi.spyOn(bench.log, 'each')
+    bench.change('7/', 'other')
+    expect(bench.tick().map((answer) => [answer.id, keysOf(answer)])).toEqual([[7, ['7/']]])
+    expect(reads.mock.calls.length).toBeLessThanOrEqual(2)
+  })
+
+  test('repeated requests: do not have the log read again, and are still answered', () => {
+    const { bench, askAll } = watchedBench()
+    bench.change('other')
+    bench.tick()
+    const reads = vi.spyOn(bench.log, 'each')
+    bench.change('7/')
+    askAll()
+    bench.nowMs += 100
+    expect(bench.tick().map(({ id }) => id)).toEqual([7])
+    expect(reads.mock.calls.length).toBeLessThanOrEqual(2)
+  })
 })
 
 describe('a replica that is watched', () => {
