@@ -4,7 +4,7 @@ import { cp, mkdtemp, open, readdir, readFile, rm, stat } from 'node:fs/promises
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { openNode, startLocalCluster, type Node, type Notice } from '../../src/index.ts'
+import { open as openStore, openNode, startLocalCluster, type Node, type Notice } from '../../src/index.ts'
 import { until } from '../patience.ts'
 import { withDatabase } from '../runtime/storage/level-directories.ts'
 import { freshKeyspace, ownClusters, REACHABLE, seen } from './clusters.ts'
@@ -156,3 +156,38 @@ test.concurrent.for(['drop', 'clear', 'drop and a restart'])(
     expect(await node.map('other').get('stays')).toBe(1)
   },
 )
+
+const MEBIBYTE = 1024 * 1024
+
+test.for([0, -1, MEBIBYTE - 1, MEBIBYTE + 0.5, Infinity, Number.NaN, '64 MiB', null])(
+  'cacheBytesMax: %s is refused',
+  async (cacheBytesMax) => {
+    await expect(openNode({ id: 'a', cacheBytesMax: cacheBytesMax as number })).rejects.toMatchObject({
+      code: 'QUORATE_INVALID_OPTION',
+      message: expect.stringContaining('give a whole number of bytes') as unknown,
+    })
+  },
+)
+
+test('cacheBytesMax: given to open(), a quarter of it in writes starts the next commit log', async () => {
+  const dataDir = await mkdtemp(join(tmpdir(), 'quorate-cache-'))
+  onTestFinished(() => rm(dataDir, { recursive: true }))
+  await using store = await openStore({ dataDir, cacheBytesMax: MEBIBYTE, timeoutMs: 30_000 })
+  const map = store.map<string>('pages')
+  const value = 'x'.repeat(MEBIBYTE / 8)
+  for (let i = 0; i < 12; i++) await map.set(`k${i}`, value)
+  await until(async () => !(await readdir(join(dataDir, 'replica'))).includes('commits-1'))
+  expect(await readdir(join(dataDir, 'replica'))).toContainEqual(expect.stringMatching(/^commits-\d+$/))
+  expect(await map.get('k0')).toBe(value)
+})
+
+test('cacheBytesMax: 350 small values of a map fit into a quarter of a mebibyte', async () => {
+  const dataDir = await mkdtemp(join(tmpdir(), 'quorate-cache-'))
+  onTestFinished(() => rm(dataDir, { recursive: true }))
+  await using store = await openStore({ dataDir, cacheBytesMax: MEBIBYTE, timeoutMs: 30_000 })
+  const map = store.map<string>('pages')
+  await map.setMany(Array.from({ length: 350 }, (_, i) => [`k${i}`, 'x'.repeat(128)] as const))
+  await map.set('last', 'x')
+  const logs = (await readdir(join(dataDir, 'replica'))).filter((name) => name.startsWith('commits-'))
+  expect(logs).toEqual(['commits-1'])
+})

@@ -76,6 +76,13 @@ export interface NodeOptions extends CoreOptions {
   /** The directory for records. In memory by default: they are lost when the process ends. */
   readonly dataDir?: string
   /**
+   * The memory for records of `dataDir` that were used lately, in bytes. 32 MiB by default, and at least 1 MiB.
+   *
+   * Reading any other record blocks the process until the disk answers. Under many writes the process grows by a multiple of
+   * this size, since the garbage collector frees evicted records late. Without a data directory it has no effect.
+   */
+  readonly cacheBytesMax?: number
+  /**
    * The zone of this replica, for placement and for levels such as `local-quorum`. None by default. Zones have an
    * effect once every member has one.
    */
@@ -135,6 +142,7 @@ export const NODE_FIELDS: readonly string[] = [
   'join',
   'joins',
   'dataDir',
+  'cacheBytesMax',
   'zone',
   'secret',
   'clients',
@@ -174,10 +182,19 @@ export function checkNode(options: NodeOptions): void {
   if (options.join !== undefined) checkJoin(options.join)
   if (options.clusterId !== undefined) checkClusterId(options.clusterId)
   checkDataDir(options.dataDir)
+  checkCacheBytes(options.cacheBytesMax)
   const { onFatal } = options
   if (onFatal !== undefined && typeof onFatal !== 'function') {
     throw invalid(`onFatal is ${shown(onFatal)}: give a function`)
   }
+}
+
+/** A smaller cache would start a checkpoint after every few writes. */
+const CACHE_BYTES_MIN = 1024 * 1024
+
+function checkCacheBytes(bytes: unknown): void {
+  if (bytes === undefined || (Number.isSafeInteger(bytes) && (bytes as number) >= CACHE_BYTES_MIN)) return
+  throw invalid(`cacheBytesMax is ${shown(bytes)}: give a whole number of bytes, at least ${CACHE_BYTES_MIN}`)
 }
 
 function checkJoin(join: unknown): void {

@@ -323,9 +323,9 @@ async function identityOf(options: NodeOptions, around: IdentityParts): Promise<
 
 async function openStorage(options: NodeOptions): Promise<Storage> {
   const { disk = fileSystem } = currentSystem()
-  const { id: replicaId, clusterId = CLUSTER_ID, dataDir } = options
+  const { id: replicaId, clusterId = CLUSTER_ID, dataDir, cacheBytesMax } = options
   if (dataDir === undefined) return new MemoryStorage({ identity: { clusterId, replicaId, incarnation: randomId() } })
-  return disk.open({ directory: dataDir, clusterId, replicaId, randomIdentity: randomId })
+  return disk.open({ directory: dataDir, clusterId, replicaId, randomIdentity: randomId, cacheBytesMax })
 }
 
 function cannotSetAside(cause: unknown): QuorateError {

@@ -184,7 +184,7 @@ export interface Owner {
 /** The data directories of a machine. */
 export interface Disk {
   /** Opens a directory, or makes a new one. Throws `QUORATE_STORAGE` if it is in use, or another replica's. */
-  open(options: Owner & { readonly directory: string }): Promise<Storage>
+  open(options: Owner & { readonly directory: string; readonly cacheBytesMax?: number | undefined }): Promise<Storage>
   has(directory: string): boolean
   /** Renames a directory that is not in use, and returns the new name. */
   setAside(directory: string): Promise<string>
