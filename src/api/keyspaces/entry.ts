@@ -119,7 +119,7 @@ export class Entry<V> {
 
   /** @internal Whether `newest` is a value, without decoding it. */
   get hasNewest(): boolean {
-    return this.#newestVersion() !== undefined
+    return this.#sole !== undefined || this.#newestVersion() !== undefined
   }
 
   /** @internal When the value of `newest` expires, in Unix milliseconds; `Infinity` if it does not. */

@@ -85,7 +85,7 @@ export class CpMap<V> implements MapBackend<V> {
     }
   }
 
-  async *entries(options: RangeOptions | undefined): AsyncGenerator<MapEntry<V>> {
-    for await (const { key, entry } of this.#keyspace.scan(options)) yield { key, read: () => entry.value as V }
+  async *pages(options: RangeOptions | undefined): AsyncGenerator<Iterable<MapEntry<V>>> {
+    for await (const { key, entry } of this.#keyspace.scan(options)) yield [{ key, read: () => entry.value as V }]
   }
 }

@@ -96,7 +96,8 @@ export interface MapBackend<V> {
   ): Promise<(V | undefined)[]>
   getMany(keys: readonly string[], options: MapGetOptions | undefined): Promise<MapValues<V>>
   setMany(entries: Iterable<readonly [string, V]>, options: MapSetOptions | undefined): Promise<Many<Receipt>>
-  entries(options: MapRangeOptions | undefined): AsyncGenerator<MapEntry<V>>
+  /** A page has to be read to its end before the next is asked for. */
+  pages(options: MapRangeOptions | undefined): AsyncGenerator<Iterable<MapEntry<V>>>
   with(session: Session): MapBackend<V>
   readonly source: FollowSource<MapFound<V>>
 }
@@ -251,16 +252,18 @@ export class ReplicatedMap<V = unknown> {
    */
   async *entries<_L extends Level>(options?: MapRangeOptions): AsyncGenerator<[key: string, value: V]> {
     let failure: QuorateError | undefined
-    for await (const { key, read } of this.walk(options)) {
-      let value: V
-      try {
-        value = read()
-      } catch (error) {
-        if (!(error instanceof QuorateError)) throw error
-        failure ??= error
-        continue
+    for await (const page of this.#pages(options)) {
+      for (const { key, read } of page) {
+        let value: V
+        try {
+          value = read()
+        } catch (error) {
+          if (!(error instanceof QuorateError)) throw error
+          failure ??= error
+          continue
+        }
+        yield [key, value]
       }
-      yield [key, value]
     }
     if (failure !== undefined) throw failure
   }
@@ -291,13 +294,17 @@ export class ReplicatedMap<V = unknown> {
 
   /** Keys in order. */
   async *keys<_L extends Level>(options?: MapRangeOptions): AsyncGenerator<string> {
-    for await (const { key } of this.walk(options)) yield key
+    for await (const page of this.#pages(options)) for (const { key } of page) yield key
   }
 
   /** @internal Entries whose values are read one by one. */
   async *walk(options?: MapRangeOptions): AsyncGenerator<MapEntry<V>> {
+    for await (const page of this.#pages(options)) yield* page
+  }
+
+  async *#pages(options?: MapRangeOptions): AsyncGenerator<Iterable<MapEntry<V>>> {
     const backend = await this.#backend()
-    yield* backend.entries(this.#leveled(options, 'scan'))
+    yield* backend.pages(this.#leveled(options, 'scan'))
   }
 
   /** Values in the order of their keys. */

@@ -19,6 +19,12 @@ export interface ScanPlan {
   readonly times: { readonly nowMs: number; readonly timeoutMs: number }
 }
 
+/** A page of this many keys is answered about as soon as a read. */
+const SHORT_PAGE = 128
+/** The time that a busy replica may take for each further key, and the most of the timeout to wait for it. */
+const PAGE_MS_PER_KEY = 0.5
+const PAGE_TIMEOUTS = 0.25
+
 export abstract class CoveringScan extends WideOperation {
   readonly kind = 'scan'
   readonly plan: ScanPlan
@@ -31,6 +37,12 @@ export abstract class CoveringScan extends WideOperation {
   }
 
   protected abstract ask(members: MemberSet, turn: Turn): void
+
+  /** A long page takes longer than the reads that measure round trips, and a repeated request reads it again. */
+  override get hedgeMsMin(): number {
+    const further = Math.max(0, this.plan.limit - SHORT_PAGE)
+    return Math.min(further * PAGE_MS_PER_KEY, this.timeoutMs * PAGE_TIMEOUTS)
+  }
 
   override get keyspaceName(): string {
     return this.plan.keyspace.name

@@ -77,7 +77,7 @@ export interface ScanCall extends CallBase {
   readonly prefix: string
   readonly after: string
   readonly limit: number
-  /** Whether replicas can skip deleted keys. Not for registers. */
+  /** Whether replicas can skip deleted keys. Then `limit` holds for each replica's list. Not for registers. */
   readonly isLive?: boolean | undefined
 }
 

@@ -98,10 +98,13 @@ class Rows {
   #rows: readonly [Buffer, Buffer][] = []
   #at = 0
   #ended = false
+  /** The rows that the page still takes, unless pending changes have erased some. */
+  #wanted: number
 
   constructor(range: ScanRange, { database, prefix }: ScanSources) {
     // One more than asked for, to know whether anything follows.
-    this.#rowsMax = Math.min(range.limit + 1, ROWS_MAX)
+    this.#wanted = range.limit + 1
+    this.#rowsMax = Math.min(this.#wanted, ROWS_MAX)
     this.#iterator = database.iterator({
       gte: diskKey(prefix, startOf(range)),
       lt: upperBound(prefix, range.prefix),
@@ -115,7 +118,9 @@ class Rows {
 
   async more(): Promise<readonly [Buffer, Buffer] | undefined> {
     if (this.#ended) return undefined
-    this.#rows = await this.#iterator.nextv(this.#rowsMax)
+    const count = this.#wanted > 0 ? Math.min(this.#wanted, this.#rowsMax) : this.#rowsMax
+    this.#rows = await this.#iterator.nextv(count)
+    this.#wanted -= this.#rows.length
     this.#at = 0
     this.#ended = this.#rows.length === 0
     return this.#rows[0]
