@@ -66,7 +66,7 @@ export class Departure {
     const others = layout.now.holders.filter((holder) => holder !== index)
     const isNeeded = others.length < 2 || others.some((other) => !isIn(view.reached, other) || !staying.includes(other))
     const isLoss = this.#hadSuccessor && layout.now.holders.includes(index) && isNeeded
-    return { kind: 'close', isOut: false, problem: obstacleTo(view), isLoss }
+    return { kind: 'close', isOut: false, problem: obstacleTo(view, staying), isLoss }
   }
 
   /** Returns the members that stay. */
@@ -97,12 +97,14 @@ export class Departure {
   }
 }
 
-function obstacleTo(view: ReplicaView): string {
+function obstacleTo(view: ReplicaView, staying: readonly number[]): string {
   const { layout, reached, impasse } = view
   const away = presentIn(layout).filter((member) => !isIn(reached, member))
   if (impasse !== '') return impasse
   if (away.length > 0) return `${namesOf(layout, away)} does not respond`
-  return layout.next === undefined
-    ? 'no other process is there to take its keys'
-    : 'the others are still copying its keys'
+  if (layout.next !== undefined) return 'the others are still copying its keys'
+  const canTakeOver = layout.fleet?.size === undefined && staying.length > 0
+  return canTakeOver
+    ? `the time was too short for ${namesOf(layout, staying)} to take over`
+    : 'no other process is there to take its keys'
 }

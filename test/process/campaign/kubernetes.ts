@@ -129,9 +129,18 @@ class Workload {
     ).finally(() => (state.isOver = true))
     await writing
     const seconds = Math.round((performance.now() - startedAtMs) / 1_000)
-    const { size } = await carts.getMany(this.#keys, { timeoutMs: 120_000 })
+    const { size, errors } = await carts.getMany(this.#keys, { timeoutMs: 120_000 })
     const keys = this.#keys.length
-    return { workload: this.#kind, step, seconds, calls: state.calls, failed: state.failed, keys, lost: keys - size }
+    const failed = [...state.failed, ...[...errors.values()].map(({ message }) => message)]
+    return {
+      workload: this.#kind,
+      step,
+      seconds,
+      calls: state.calls + keys,
+      failed,
+      keys,
+      lost: keys - size - errors.size,
+    }
   }
 
   async stop(): Promise<void> {
