@@ -27,7 +27,7 @@ export interface KeyRange {
 }
 
 const encoder = new TextEncoder()
-const decoder = new TextDecoder()
+const decoder = new TextDecoder('utf-8', { ignoreBOM: true })
 
 export class ChangeLog {
   readonly entriesMax: number

@@ -39,3 +39,11 @@ test('a log that forgets, read at any time: tells each key that changed since th
     { numRuns: 60 },
   )
 })
+
+test('a key that begins with a byte-order mark: is told under its own name', () => {
+  const log = new ChangeLog()
+  log.note(1, '\u{FEFF}id')
+  const told: string[] = []
+  log.eachKey(0, (_, key) => told.push(key) > 0)
+  expect(told).toEqual(['\u{FEFF}id'])
+})
