@@ -123,17 +123,17 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
   {
     name: 'removed-before-grace-period',
     file: 'core/tombstones/tombstone-gc.ts',
-    before: 'if (this.#held.heldMs(entry, now.monoMs) < this.#owner.options.horizonMs) continue\n',
-    after: '',
-    breaks: 'a replica removes a tombstone only after it has held it for the grace period',
+    before: 'this.#tombstoneHeldMs(entry, record) < this.#grace.holdMs) continue',
+    after: 'digestOf(record) !== entry.digest) continue',
+    breaks: 'a replica removes a tombstone only after its grace period',
     tests: REAPER,
   },
   {
     name: 'changed-record-still-held',
     file: 'core/tombstones/tombstone-gc.ts',
-    before: 'this.#held.changed(keyspace, key)\n',
+    before: 'if (!this.#isCollecting) this.#grace.changed(keyspace, key, dueAtMs)\n',
     after: '',
-    breaks: 'the grace period begins anew when a record changes',
+    breaks: 'a tombstone that arrives late is held until older copies are no longer under way',
     tests: REAPER,
   },
   {
@@ -147,8 +147,8 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
   {
     name: 'living-record-removed',
     file: 'core/tombstones/tombstone-gc.ts',
-    before: 'digestOf(record) !== digest || !isDead(record, now.wallMs)) continue',
-    after: 'digest === 0) continue',
+    before: 'digestOf(record) === digest && isDead(record, this.#grace.steadyMs)',
+    after: 'digest !== 0',
     breaks: 'only the tombstone that all have agreed on is removed',
     tests: REAPER,
   },

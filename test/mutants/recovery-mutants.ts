@@ -40,8 +40,8 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
   {
     name: 'change-raises-no-counter',
     file: 'core/replica/changes.ts',
-    before: 'reaper?.changed(change)\n    this.#parts.replica.recovery?.recordsChanged()',
-    after: 'reaper?.changed(change)',
+    before: 'reaper?.changed(change, before)\n    this.#parts.replica.recovery?.recordsChanged()',
+    after: 'reaper?.changed(change, before)',
     breaks: 'the boot counter rises while a replica takes writes, so that an older copy is noticed',
     tests: RECOVERY,
   },

@@ -854,13 +854,29 @@ test.for<readonly [string, Plain, object]>([
   ['a mint for another run', 'mint', { run: LIFE.run + 1 }],
   ['a mint for another incarnation', 'mint', { incarnation: LIFE.incarnation + 1 }],
   ['a mint that deletes', 'mint', { value: null }],
-  ['a mint that expires', 'mint', { expires: START_MS + 50 }],
+  ['a mint that has expired', 'mint', { expires: START_MS }],
   ['a mint of a value beyond the limit', 'mint', { value: Buffer.alloc(201) }],
   ['a sibling that repairs', 'sibling', { repairs: true }],
 ])('%s, of a key that has a value: takes the general path', async ([, kind, more]) => {
   const sent = [nthWrite(kind, 1), nthWrite(kind, 2, more)].map((message) => ({ bytes: frameOf([message]), atMs: 1 }))
   expect(await compare(sent)).toBe(await compare(sent.slice(0, 1)))
 })
+
+test.for(['value', 'sibling', 'mint'] as const)(
+  'a %s that expires: takes the fast path, also over another',
+  async (kind) => {
+    const expiring = (n: number): ReturnType<typeof nthWrite> => {
+      const [message, expires] = [nthWrite(kind, n), START_MS + 50]
+      if (message.kind !== 'write') return { ...message, expires } as typeof message
+      const given = message.record
+      const lasting =
+        given.kind === 'dotted' ? { siblings: given.siblings.map((one) => ({ ...one, expires })) } : { expires }
+      return { ...message, record: { ...given, ...lasting } }
+    }
+    const sent = [expiring(1), expiring(2)].map((message) => ({ bytes: frameOf([message]), atMs: 1 }))
+    expect(await compare(sent)).toBe(BEFORE + 2)
+  },
+)
 
 test.for([1, 2, 9, 20])('a mint that lacks its last %i bytes: takes the general path', async (cut) => {
   const [first, second] = [1, 2].map((n) => frameOf([nthWrite('mint', n)])) as [Buffer, Buffer]

@@ -493,6 +493,7 @@ export class Stage {
     for (const scan of step.scans) {
       const page = replica.scan(scan.request)
       this.#background(replica, (machine, at, next) => machine.ownScanned(scan, page, at, next))
+      this.#background(replica, ({ reaper }, at, next) => reaper?.tick(at, next))
     }
   }
 

@@ -42,6 +42,8 @@ export interface AntiEntropySetting {
   readonly random: Random
   /** Whether the failure detector considers the replica reachable. */
   readonly usable: (replica: number, nowMs: number) => boolean
+  /** Whether the replica runs the previous release. */
+  readonly isOlder?: (replica: number) => boolean
   /** The number of times that the link to the replica has broken. */
   readonly breaksOf?: (replica: number) => number
   /** A lower bound of the other replica's clock at `sinceMs`; 0 if unknown. */

@@ -4,7 +4,11 @@
  * The rules are in `leases/voter.ts`, and those for a voter that may have lost its votes in `vote-recovery.ts`. Until
  * it has recovered them, it neither votes nor renews leases. The stored vote is read with each request, so the host can
  * hold back an answer whose record is not on disk yet.
+ *
+ * A lock that is not in use is forgotten, and only the highest term of all such locks stays. Every later election for a lock
+ * lies above that, so the tokens of a name still rise. It is stored like a vote, and so moves to other voters with the votes.
  */
+import { QuorateError } from '../base/errors.ts'
 import { invariant } from '../base/invariant.ts'
 import type { Ballot } from '../base/ballot.ts'
 import type { ElectionRequest, PreVote, Recollection, Ruled } from '../protocol/election-message.ts'
@@ -13,10 +17,13 @@ import {
   atLeast,
   ballotFloor,
   Voters,
+  FORGOTTEN_LOCKS,
+  GENERATION_MAX,
   groupKey,
   groupName,
   groupOfKey,
   groupToRecord,
+  isLock,
   readFloor,
   recordToGroup,
   writeFloor,
@@ -48,6 +55,8 @@ export interface ElectionVoterConfig {
   readonly read: (key: string) => StoredRecord | undefined
   /** Whether it asks other members for lost votes. A replica without others cannot. */
   readonly asksOthers: boolean
+  /** Whether a member runs the previous release, which would not heed the term of forgotten locks. */
+  readonly hasOlderPeer: () => boolean
   /** Whether the storage is full. */
   readonly isFull: () => boolean
 }
@@ -58,6 +67,8 @@ interface Group {
   readonly key: string
   readonly voter: Voter
   readonly line: CandidateQueue
+  /** The time of the last request. */
+  usedAtMs: number
   /** The record that was read last, and its content. */
   stored: StoredRecord | undefined
   record: GroupRecord | undefined
@@ -65,6 +76,11 @@ interface Group {
 
 /** Groups in one answer. */
 const VOTES_MAX = 1_024
+/** A lock is forgotten after this many heartbeats without a request, or sooner if there is no room for another name. */
+const IDLE_HEARTBEATS = 60
+const FORGOTTEN_AT_ONCE_MAX = 256
+/** No lock is forgotten for this many heartbeats after another voter has asked for a page of votes. */
+const RECALL_HEARTBEATS = 2
 const NO_VOTE: Vote = { generation: 0, proposer: 0, holder: '', leaseMs: 0, led: undefined, leftMs: 0 }
 
 export class ElectionVoter {
@@ -85,6 +101,10 @@ export class ElectionVoter {
   #transfer: VoteTransfer | undefined
   #lastId = 0
   #voted = 0
+  /** How often locks were forgotten, which changes the pages of `recall`. */
+  #forgettings = 0
+  #forgetsAtMs = -Infinity
+  #recalledAtMs = -Infinity
   /** Results of `floorOf`, which every change in a keyspace with a leader needs. */
   readonly #floors = new Map<string, Ballot>()
 
@@ -186,9 +206,11 @@ export class ElectionVoter {
   /** Another voter asks for the votes of this one. */
   recall({ id, from }: Recall, recalls: boolean, nowMs: number): Recalled {
     this.start(nowMs)
+    this.#recalledAtMs = nowMs
     const groups = [...this.#recorded].slice(from, from + VOTES_MAX)
     const votes = groups.map((group): GroupVote => ({ group, ...this.#voteIn(group, nowMs) }))
-    const about = { run: this.#config.run, recalls: recalls && this.hasRecoveredVotes, floor: this.#floor }
+    const run = (this.#config.run + this.#forgettings) % GENERATION_MAX
+    const about = { run, recalls: recalls && this.hasRecoveredVotes, floor: this.#floor }
     return { kind: 'recalled', id, ...about, votes, isLast: from + groups.length >= this.#recorded.size }
   }
 
@@ -279,9 +301,12 @@ export class ElectionVoter {
     this.start(nowMs)
     const { group } = request
     const isVoter = this.#groups.has(group) || this.#voters.has(group, this.#config.index)
-    if (!isVoter) return { code: 'no-elector', detail: group }
+    if (!isVoter || group === FORGOTTEN_LOCKS) return { code: 'no-elector', detail: group }
+    if (request.kind === 'pre-vote' && !this.#hasRoomFor(group)) this.#forgetLocks(0, nowMs, step)
     // Always read, so that a damaged record is reported and not taken for a missing one.
-    const record = atLeast(this.#recordOf(group), this.#floor)
+    const record = this.#recordFor(request, nowMs)
+    const known = this.#groups.get(group)
+    if (known !== undefined) known.usedAtMs = nowMs
     const binds = request.kind !== 'look' && request.kind !== 'resign'
     if (binds && !this.hasRecoveredVotes)
       return { code: 'catching-up', detail: 'recovering its votes from the other members' }
@@ -294,6 +319,74 @@ export class ElectionVoter {
         return this.#resign(request, record, nowMs, step)
       default:
         return this.#decide(request, record, { from, nowMs, step })
+    }
+  }
+
+  /** The vote that a request is judged by. The term of forgotten locks binds new elections, and deposes no holder. */
+  #recordFor(request: ElectionRequest, nowMs: number): GroupRecord | undefined {
+    const { group, kind } = request
+    const stored = this.#recordOf(group)
+    const record = atLeast(stored, this.#floor)
+    if (!isLock(group)) return record
+    const isElection = kind === 'vote' || kind === 'pre-vote'
+    const mayWin =
+      stored === undefined || (isElection && this.#groupOf(group, stored).voter.would(request, stored, nowMs))
+    if (!mayWin || !this.#recorded.has(FORGOTTEN_LOCKS)) return record
+    // Voters forget at different times. A term above all that are in use is also above what another one has just forgotten.
+    return atLeast(record, kind === 'pre-vote' ? this.#voted : (this.#recordOf(FORGOTTEN_LOCKS)?.generation ?? 0))
+  }
+
+  #hasRoomFor(group: string): boolean {
+    const recorded = this.#recorded
+    return recorded.has(group) || recorded.size - Number(recorded.has(FORGOTTEN_LOCKS)) < this.#config.options.groupsMax
+  }
+
+  /** Forgets locks that are no longer used. */
+  tick(nowMs: number, step: Step): void {
+    if (nowMs < this.#forgetsAtMs || this.#recorded.size + this.#groups.size === 0) return
+    this.start(nowMs)
+    const idleMs = IDLE_HEARTBEATS * this.#config.options.heartbeatMs
+    for (const [name, { usedAtMs }] of this.#groups) {
+      if (nowMs - usedAtMs >= idleMs && isLock(name) && !this.#recorded.has(name)) this.#groups.delete(name)
+    }
+    if (this.#forgetLocks(idleMs, nowMs, step) < FORGOTTEN_AT_ONCE_MAX) this.#forgetsAtMs = nowMs + idleMs / 4
+    else step.wakeAt = Math.min(step.wakeAt, nowMs + 1)
+  }
+
+  /** Forgets locks without a lease that have had no request for this long. Returns their number. */
+  #forgetLocks(idleMs: number, nowMs: number, step: Step): number {
+    const { options, hasOlderPeer, isFull } = this.#config
+    const isRecalled = nowMs - this.#recalledAtMs < RECALL_HEARTBEATS * options.heartbeatMs
+    const before = this.#soundRecordOf(FORGOTTEN_LOCKS)
+    const isDamaged = before === undefined && this.#recorded.has(FORGOTTEN_LOCKS)
+    if (isRecalled || isDamaged || !this.hasRecoveredVotes || isFull() || hasOlderPeer()) return 0
+    const unused: string[] = []
+    let generation = before?.generation ?? 0
+    for (const name of this.#recorded) {
+      if (!isLock(name) || nowMs - (this.#groups.get(name)?.usedAtMs ?? this.#startedAtMs ?? nowMs) < idleMs) continue
+      const record = this.#soundRecordOf(name)
+      if (record === undefined || this.#groupOf(name, record).voter.leftMs(nowMs) > 0) continue
+      generation = Math.max(generation, record.generation)
+      if (unused.push(name) === FORGOTTEN_AT_ONCE_MAX) break
+    }
+    if (unused.length === 0) return 0
+    this.#store(FORGOTTEN_LOCKS, { generation, proposer: 0, holder: '', leaseMs: 0, led: undefined }, step)
+    this.#forgettings++
+    for (const name of unused) {
+      this.#recorded.delete(name)
+      this.#groups.delete(name)
+      writeOwn(groupKey(name), undefined, step)
+    }
+    return unused.length
+  }
+
+  /** `undefined` also for a damaged record, which stays so that requests go on reporting it. */
+  #soundRecordOf(group: string): GroupRecord | undefined {
+    try {
+      return this.#recordOf(group)
+    } catch (error) {
+      if (!(error instanceof QuorateError)) throw error
+      return undefined
     }
   }
 
@@ -315,11 +408,12 @@ export class ElectionVoter {
 
   #preVote(request: PreVote, record: GroupRecord | undefined, at: Received): undefined {
     // Groups without a vote do not use up memory.
-    const isKnown = record !== undefined || this.#groups.has(request.group)
+    const isKnown = this.#recorded.has(request.group) || this.#groups.has(request.group)
     if (!isKnown && this.#groups.size >= this.#config.options.groupsMax) {
       return this.#answer(request, record, { granted: true }, at)
     }
     const group = this.#groupOf(request.group, record)
+    group.usedAtMs = at.nowMs
     // Remembers the candidate even if it would vote for it: another one can win, and resign later.
     const turnInMs = group.line.asked({ from: at.from, id: request.id, proposer: request.proposer }, at.nowMs)
     const would = group.voter.would(request, record, at.nowMs)
@@ -334,11 +428,13 @@ export class ElectionVoter {
       const detail = `term ${generation} is too far above the last one, ${record?.generation ?? 0}`
       return { code: 'bad-generation', detail }
     }
-    if (!this.#recorded.has(group) && this.#recorded.size >= groupsMax) {
+    if (!this.#hasRoomFor(group)) {
       const detail = `the limit of ${groupsMax} groups is reached: reuse one, or raise groupsMax`
       return { code: 'too-many-groups', detail }
     }
-    const { voter, line } = this.#groupOf(group, record)
+    const known = this.#groupOf(group, record)
+    const { voter, line } = known
+    known.usedAtMs = at.nowMs
     const isLeased = voter.leftMs(at.nowMs) > 0
     const ruling =
       request.kind === 'vote' ? voter.vote(request, record, at.nowMs) : voter.renew(request, record, at.nowMs)
@@ -370,7 +466,7 @@ export class ElectionVoter {
     nowMs: number,
     step: Step,
   ): undefined {
-    if (record === undefined) return
+    if (record === undefined || !this.#recorded.has(request.group)) return
     const group = this.#groupOf(request.group, record)
     if (!group.voter.resign(request, record, nowMs)) return
     const { generation, led } = record
@@ -387,7 +483,9 @@ export class ElectionVoter {
     { from, nowMs, step }: Received,
   ): undefined {
     const { generation = 0, led } = record ?? {}
-    const leftMs = record === undefined ? 0 : Math.max(turnInMs, this.#groupOf(group, record).voter.leftMs(nowMs))
+    const isKnown = this.#recorded.has(group) || this.#groups.has(group)
+    const leftMs =
+      record === undefined || !isKnown ? 0 : Math.max(turnInMs, this.#groupOf(group, record).voter.leftMs(nowMs))
     const ruled: Ruled = { kind: 'ruled', id, round, granted, generation, led, leftMs }
     step.send(from, ruled)
   }
@@ -402,6 +500,7 @@ export class ElectionVoter {
       key: groupKey(name),
       voter: new Voter({ drift, nowMs: this.#startedAtMs ?? 0, waitMs }),
       line: new CandidateQueue(),
+      usedAtMs: this.#startedAtMs ?? 0,
       stored: undefined,
       record: undefined,
     }

@@ -26,7 +26,7 @@ export interface Agree extends Numbered {
 
 /**
  * For each key the time in ms that it has been held unchanged, by the clock of the answering replica; negative if it
- * holds something else. The records are durable.
+ * holds something else, or the grace period is not over. The records are durable.
  */
 export interface Agreed extends Numbered {
   readonly kind: 'agreed'
@@ -34,7 +34,7 @@ export interface Agreed extends Numbered {
 }
 
 /**
- * All replicas have held these tombstones for the grace period: remove them. There is no answer. A replica that
+ * All replicas have held these tombstones for long enough: remove them. There is no answer. A replica that
  * misses the message keeps them, and the next round collects them.
  */
 export interface Reap extends Numbered {

@@ -4,7 +4,8 @@
  */
 import { invariant } from '../base/invariant.ts'
 import { digestLww, isNewer, type Stamp } from '../model/records/lww-record.ts'
-import { digestOf } from '../model/records/merge.ts'
+import { lastPartition } from '../model/hash-tree/hash-tree.ts'
+import { ABSENT, digestOf } from '../model/records/merge.ts'
 import { ChangeLog } from '../base/change-log.ts'
 import { isJournalKey } from '../model/records/journal-key.ts'
 import type { RecordChange, StoredRecord } from '../model/records/record.ts'
@@ -60,7 +61,7 @@ export class Changes {
     }
     step.writes.push(change)
     this.#parts.replica.antiEntropy?.maintenance.note(change, before)
-    this.#parts.replica.reaper?.changed(change)
+    this.#parts.replica.reaper?.changed(change, before)
     this.#parts.replica.recovery?.recordsChanged()
     if (change.record !== undefined) this.noteChange(change.keyspace, change.key, step)
   }
@@ -88,8 +89,10 @@ export class Changes {
     if (this.watched.has(keyspace)) this.watched.keyChanged(hash)
   }
 
-  /** The fast path has written the key whose hash position was computed last. Takes the digests of both records. */
-  wroteInPlace(keyspace: number, before: number, after: number): void {
+  /** The fast path has written the key whose hash position was computed last. Takes the digests of both records, and the value's expiry. */
+  wroteInPlace(keyspace: number, before: number, after: number, expires: number = Infinity): void {
+    if (expires !== Infinity)
+      this.#parts.replica.reaper?.wroteExpiring(keyspace, expires, before === ABSENT ? lastPartition() : undefined)
     this.#parts.replica.antiEntropy?.maintenance.noteLast(keyspace, before, after)
     this.#parts.replica.recovery?.recordsChanged()
   }

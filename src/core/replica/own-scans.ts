@@ -4,7 +4,7 @@
 import { TREE_SCAN } from '../anti-entropy/anti-entropy.ts'
 import type { RecordWrite } from '../model/records/record.ts'
 import type { ScanEffect } from '../protocol/step.ts'
-import { TOMBSTONE_SCAN } from '../tombstones/tombstone-gc.ts'
+import { TOMBSTONE_SCAN } from '../tombstones/sweep.ts'
 import { ERASER_SCAN } from '../registry/record-eraser.ts'
 import { RANGE_SCAN } from '../reconfiguration/range-eraser.ts'
 

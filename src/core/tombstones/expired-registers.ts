@@ -19,8 +19,8 @@ export interface ExpiredRegistersConfig {
 interface Expired {
   readonly keyspace: number
   readonly key: string
-  /** Whether the coordinator was asked before. */
-  wasAsked: boolean
+  /** How often the coordinator was asked. */
+  asks: number
 }
 
 /** As many as the coordinator repairs at a time (registers/register-repairs.ts). */
@@ -28,6 +28,8 @@ const ASKED_MAX = 16
 const PAUSE_MS = 20
 /** The pause before a retry: too few replicas answer, or there is no leader. */
 const RETRY_MS = 1_000
+/** The next walk over the records finds those that are left. */
+const ASKS_MAX = 2
 
 export class ExpiredRegisters {
   readonly #config: ExpiredRegistersConfig
@@ -48,7 +50,7 @@ export class ExpiredRegisters {
   }
 
   add(keyspace: number, key: string): void {
-    this.#expired.set(`${keyspace}/${key}`, { keyspace, key, wasAsked: false })
+    this.#expired.set(`${keyspace}/${key}`, { keyspace, key, asks: 0 })
   }
 
   /** Requests reads of the next registers. Those that are still expired on their next turn are retried. */
@@ -64,9 +66,8 @@ export class ExpiredRegisters {
       const register = this.#registerOf(expired)
       if (definition === undefined || register === undefined || !isExpired(register.state, wallMs)) continue
       step.send(this.#config.index, { kind: 'stuck', id: 0, round: 0, definition, key, promised: register.promised })
-      isRetry ||= expired.wasAsked
-      expired.wasAsked = true
-      this.#expired.set(name, expired)
+      isRetry ||= expired.asks > 0
+      if (++expired.asks < ASKS_MAX) this.#expired.set(name, expired)
       asked++
     }
     this.#dueAtMs = monoMs + (isRetry ? RETRY_MS : PAUSE_MS)

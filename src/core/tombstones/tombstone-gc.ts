@@ -1,22 +1,19 @@
 /**
  * Tombstone garbage collection: removes deleted and expired records.
  *
- * A tombstone is removed once every replica of its key has held it unchanged for the grace period (`horizonMs`). Time
- * alone never removes one: while a replica is unreachable or holds something else, all others keep the tombstone, so a
- * deleted key cannot come back with that replica. In sloppy keyspaces, and once members have changed, every other
- * member also has to confirm that it stores nothing for the key: it could have a hint, or a leftover copy from before a
- * move. It erases a leftover when it is asked.
+ * A tombstone is removed once its grace period (`horizonMs`) is over on every replica of its key, and each has held it unchanged
+ * for longer than a message may be under way. Time alone never removes one: while a replica is unreachable or holds something
+ * else, all others keep the tombstone, so a deleted key cannot come back with that replica. In sloppy keyspaces, and once members
+ * have changed, every other member also has to confirm that it stores nothing for the key: it could have a hint, or a leftover
+ * copy from before a move. It erases a leftover when it is asked.
  *
- * The first replica of a key queries the others and then requests the removal; each checks again. A replica that misses
- * the `reap` message keeps the tombstone, and the next round collects it. `record-remover.ts` remembers what was removed,
- * and `message-age.ts` refuses old copies in messages.
- *
- * Tombstones are noted when they are written. A slow scan finds those from before the start, and those for which there
- * was no room. The host has the same duties as for anti-entropy.
+ * The first replica of a key finds it (sweep.ts), queries the others and then requests the removal; each checks again. A replica
+ * that misses the `reap` message keeps the tombstone, and a later round collects it. `record-remover.ts` remembers what was
+ * removed, and `message-age.ts` refuses old copies in messages. The host has the same duties as for anti-entropy.
  */
 import { append } from '../base/append.ts'
 import { QuorateError } from '../base/errors.ts'
-import { stampOf } from '../model/records/hybrid-time.ts'
+import { wallOf } from '../model/records/hybrid-time.ts'
 import { diesAt, isDead } from '../model/records/tombstone.ts'
 import { digestOf } from '../model/records/merge.ts'
 import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
@@ -24,15 +21,17 @@ import type { Scan } from '../protocol/message.ts'
 import type { ResolvedCore } from '../model/options/options.ts'
 import type { Membership } from '../model/membership/membership.ts'
 import { hasFirstPlacement, presentIn } from '../model/membership/layout.ts'
-import type { Placements } from '../model/membership/placement.ts'
+import { partitionOf, type Placements } from '../model/membership/placement.ts'
+import type { Stamp } from '../model/records/lww-record.ts'
 import type { RecordChange, RecordWrite, StoredRecord } from '../model/records/record.ts'
-import { ScanCursor, type RecordPage } from '../model/records/scan-cursor.ts'
+import type { RecordPage } from '../model/records/scan-cursor.ts'
 import { ExpiredRegisters } from './expired-registers.ts'
-import { HeldKeys } from './held-keys.ts'
 import type { Agree, Agreed, HeldKey, Reap } from '../protocol/tombstone-message.ts'
 import { CollectionRound, type CollectionCandidate } from './collection-round.ts'
-import { newestIn } from './erased-floor.ts'
+import type { ErasedFloor } from './erased-floor.ts'
+import { GracePeriod, LATE_BUCKETS } from './grace-period.ts'
 import type { Remove } from './record-remover.ts'
+import { Sweep } from './sweep.ts'
 import type { Address, Now, Step } from '../protocol/step.ts'
 
 /** The dependencies of tombstone garbage collection on its replica. */
@@ -41,110 +40,126 @@ export interface TombstoneGcOwner {
   /** Differs between runs of the process, so that request ids are not reused. */
   readonly run: number
   readonly membership: Membership
-  readonly options: Pick<ResolvedCore, 'horizonMs' | 'heartbeatMs' | 'driftMsMax'>
+  readonly options: Pick<ResolvedCore, 'horizonMs' | 'heartbeatMs'>
   /** Registered definitions by fingerprint. */
   readonly definitions: ReadonlyMap<number, KeyspaceDefinition>
   readonly placements: Placements
   /** Whether the failure detector considers the replica reachable. */
   readonly usable: (replica: number, nowMs: number) => boolean
+  /** Whether the replica runs the previous release. */
+  readonly isOlder: (replica: number) => boolean
   readonly read: (keyspace: number, key: string) => StoredRecord | undefined
+  readonly isFull: () => boolean
   /** The hints that this replica has. */
   readonly hints: { has(name: { readonly keyspace: number; readonly key: string }): boolean }
+  readonly floor: Pick<ErasedFloor, 'raiseNewest'>
   readonly remove: Remove
 }
 
 /** The progress of tombstone garbage collection since the process started. */
 export interface ReaperProgress {
-  /** Tombstones for which this replica is responsible and that are still stored. */
+  /** Tombstones and values that expire, for which this replica is responsible. Each walk over the records corrects the count. */
   readonly waiting: number
   /** Tombstones that were removed from this replica. */
   readonly erased: number
 }
 
-/** The address to which pages of the scan are returned. */
-export const TOMBSTONE_SCAN: Address = -3
-
-interface Waiting {
-  readonly keyspace: number
-  readonly key: string
-  dueAtMs: number
-}
-
-/** The number of tombstones in the queue. A later scan finds the others. */
-const WAITING_MAX = 16_384
-const SCAN_RECORDS = 256
-/** The pause between two pages, and the delay before a page that could not be read is requested again. */
-const SCAN_PAUSE_MS = 50
-const SCAN_RETRY_MS = 5_000
-/** A tombstone that could not be removed is tried again after this part of the grace period. */
-const RETRY_SHARE = 1 / 8
-/** The maximum duration of a round, as a part of the grace period and in heartbeats. */
+/** The part of the grace period that lies between two walks. */
+const INTERVAL = 1 / 8
+/** The maximum duration of a round, as a part of the time for which tombstones are held, and in heartbeats. */
 const ROUND = 1 / 4
 const ROUND_HEARTBEATS = 2
 /** A round's id has 23 bits of its own and 29 bits of the run. */
 const RUNS = 2 ** 29
 const ROUNDS = 2 ** 23
-/** Held keys are forgotten after this many grace periods. */
-const FORGET = 4
+/** The walk rests while this many records that it has found are being dealt with. */
+const FOUND_MAX = 128
 
 export class TombstoneGc {
   readonly #owner: TombstoneGcOwner
-  readonly #held = new HeldKeys()
+  readonly #grace: GracePeriod
+  readonly #sweep: Sweep
   readonly #expired: ExpiredRegisters
-  readonly #waiting = new Map<string, Waiting>()
+  #found: CollectionCandidate[] = []
   #round: CollectionRound | undefined
   #rounds = 0
-  #scan: ScanCursor | undefined
-  #scanAtMs = -Infinity
-  #pages = 0
-  /** Whether a tombstone found no room since the last scan began. */
-  #isMissed = true
-  #nextDueMs = Infinity
-  #nowMs = 0
-  #wallMs = 0
+  /** The registers that this walk has expired; `undefined` if it leaves them to the next one. */
+  #expiries: number | undefined
+  #isCollecting = false
   #erased = 0
 
   constructor(owner: TombstoneGcOwner) {
     this.#owner = owner
-    const { index, definitions } = owner
+    const { index, definitions, options } = owner
+    this.#grace = new GracePeriod(options)
+    this.#sweep = new Sweep(definitions, INTERVAL * options.horizonMs)
     this.#expired = new ExpiredRegisters({ index, definitions, read: (keyspace, key) => this.#read(keyspace, key) })
   }
 
   get progress(): ReaperProgress {
-    return { waiting: this.#waiting.size, erased: this.#erased }
+    return { waiting: this.#sweep.waiting, erased: this.#erased }
+  }
+
+  get #isOff(): boolean {
+    return this.#owner.options.horizonMs === 0
   }
 
   /** Keys have moved. Answers so far came from the old replicas, and this replica may now be first for other keys. */
   reconfigured(): void {
     this.#round = undefined
-    this.#nextDueMs = -Infinity
-    this.#isMissed = true
+    this.#found = []
+    this.#sweep.forget()
   }
 
   /** A record was written or removed. */
-  changed({ keyspace, key, record }: RecordChange): void {
-    this.#held.changed(keyspace, key)
-    if (record !== undefined) this.#enqueue(keyspace, key, record)
+  changed({ keyspace, key, record }: RecordChange, before: StoredRecord | Stamp | undefined): void {
+    if (this.#isOff) return
+    const dueAtMs = record === undefined ? -Infinity : this.#grace.dueAtMs(record)
+    if (!this.#isCollecting) this.#grace.changed(keyspace, key, dueAtMs)
+    const waits = Number.isFinite(dueAtMs)
+    if (record !== undefined) this.#sweep.expect(keyspace, Math.min(this.#visitAtMs(record), this.#trimAtMs(record)))
+    if (waits) this.#sweep.hurry()
+    const hasWaited = before !== undefined && 'kind' in before && diesAt(before) < Infinity
+    if (waits !== hasWaited && this.#isFirst(keyspace, partitionOf(key)))
+      this.#sweep.count(keyspace, waits ? 1 : -1, key)
+  }
+
+  /** The fast path has written a value that expires at this time, which is still ahead. */
+  wroteExpiring(keyspace: number, expiresMs: number, newIn: number | undefined): void {
+    if (this.#isOff) return
+    this.#sweep.expect(keyspace, expiresMs + this.#owner.options.horizonMs)
+    this.#sweep.hurry()
+    if (newIn !== undefined && this.#isFirst(keyspace, newIn)) this.#sweep.count(keyspace, 1)
+  }
+
+  /** The fast path has noted a replaced write with this timestamp in a record. */
+  wroteReplaced(keyspace: number, at: number): void {
+    if (!this.#isOff) this.#sweep.expect(keyspace, wallOf(at) + this.#owner.options.horizonMs)
   }
 
   tick(now: Now, step: Step): void {
-    const nowMs = (this.#nowMs = now.monoMs)
-    this.#wallMs = now.wallMs
-    if (this.#owner.options.horizonMs === 0) return
-    if (this.#round !== undefined && nowMs >= this.#round.endsAtMs) this.#close(this.#round, now, step)
-    if (this.#round === undefined && nowMs >= this.#nextDueMs) this.#begin(now, step)
-    this.#continueScan(nowMs, step)
+    if (this.#isOff) return
+    const nowMs = now.monoMs
+    const { steadyMs, holdMs } = this.#observe(now)
+    if (this.#round !== undefined && nowMs >= this.#round.endsAtMs) this.#close(this.#round, step)
+    if (this.#sweep.begins({ nowMs, steadyMs, firstMs: holdMs })) {
+      // The deletion of an expired register is a late change, and too many of them would make all keys wait.
+      this.#expiries = (this.#expiries ?? 0) > LATE_BUCKETS / 4 ? undefined : 0
+    }
+    const foundMin = this.#sweep.isWalking ? FOUND_MAX : 1
+    while (this.#round === undefined && this.#found.length >= foundMin) this.#begin(nowMs, step)
     this.#expired.tick(now, step)
-    step.wakeAt = Math.min(step.wakeAt, this.#round?.endsAtMs ?? this.#nextDueMs, this.#expired.wakeAtMs)
+    if (this.#found.length < FOUND_MAX && this.#expired.size < FOUND_MAX) this.#sweep.tick(nowMs, step)
+    step.wakeAt = Math.min(step.wakeAt, this.#round?.endsAtMs ?? Infinity, this.#expired.wakeAtMs)
   }
 
   /** Handles a request of the replica with this index; -1 for other senders, which are ignored. */
   asked(question: Agree | Reap, asker: { readonly from: Address; readonly peer: number }, now: Now, step: Step): void {
     const { from, peer } = asker
-    if (peer < 0 || peer === this.#owner.index || this.#owner.options.horizonMs === 0) return
-    if (question.kind === 'reap') return this.#erase(question.entries, now, step)
-    this.#held.forget(now.monoMs - FORGET * this.#owner.options.horizonMs)
-    const heldMs = question.entries.map((entry) => Math.floor(this.#heldMs(entry, now, step)))
+    if (peer < 0 || peer === this.#owner.index || this.#isOff) return
+    this.#observe(now)
+    if (question.kind === 'reap') return void this.#erase(question.entries, step)
+    const heldMs = question.entries.map((entry) => Math.floor(this.#heldMs(entry, step)))
     step.send(from, { kind: 'agreed', id: question.id, heldMs })
   }
 
@@ -153,165 +168,156 @@ export class TombstoneGc {
     const round = this.#round
     if (round === undefined || id !== round.id || now.monoMs >= round.endsAtMs) return
     round.answered(peer, heldMs)
-    if (round.isOver) this.#close(round, now, step)
+    if (!round.isOver) return
+    this.#observe(now)
+    this.#close(round, step)
+    step.wakeAt = now.monoMs
   }
 
   /** The host has read a page of the scan; `undefined` if it could not be read. */
-  paged({ id }: Pick<Scan, 'id'>, page: RecordPage | undefined, now: Now): void {
-    const scan = this.#scan
-    if (scan?.expects(id) !== true) return
-    this.#scanAtMs = now.monoMs + (page === undefined ? SCAN_RETRY_MS : SCAN_PAUSE_MS)
-    if (page === undefined) return scan.retry()
-    for (const { keyspace, key, record } of page.entries) this.#enqueue(keyspace, key, record)
-    scan.advance(page)
+  paged({ id }: Pick<Scan, 'id'>, page: RecordPage | undefined, now: Now, step: Step): void {
+    this.#observe(now)
+    this.#sweep.paged(id, page, now.monoMs, (entry) => this.#visit(entry, now.monoMs, step))
+    step.wakeAt = now.monoMs
   }
 
-  get #queued(): number {
-    return this.#waiting.size + this.#expired.size
+  #observe(now: Now): GracePeriod {
+    this.#grace.observe(now)
+    return this.#grace
   }
 
-  /** Queues a record if it is a tombstone or will expire. */
-  #enqueue(keyspace: number, key: string, record: StoredRecord): void {
-    const endMs = diesAt(record)
-    if (endMs === Infinity || this.#owner.options.horizonMs === 0) return
-    const definition = this.#owner.definitions.get(keyspace)
-    if (definition === undefined || this.#listOf(definition, key)[0] !== this.#owner.index) return
-    const name = nameOf(keyspace, key)
-    if (this.#waiting.has(name)) return
-    if (this.#queued >= WAITING_MAX) {
-      this.#isMissed = true
-      return
+  /** When the first replica has to look at a record. A register's value is deleted as soon as it has expired. */
+  #visitAtMs(record: StoredRecord): number {
+    const isValue = record.kind === 'register' && record.state.value !== null
+    return isValue ? diesAt(record) : this.#grace.dueAtMs(record)
+  }
+
+  /** When no write that the record remembers as replaced can be retried any more. */
+  #trimAtMs(record: StoredRecord): number {
+    const newest = record.kind === 'dotted' ? record.replaced[0] : undefined
+    return newest === undefined ? Infinity : wallOf(newest) + this.#owner.options.horizonMs
+  }
+
+  /** Returns whether the record waits for this replica. */
+  #visit(entry: RecordWrite, nowMs: number, step: Step): boolean {
+    const { keyspace, key, record } = entry
+    const { steadyMs } = this.#grace
+    const visitAtMs = this.#visitAtMs(record)
+    if (visitAtMs > steadyMs) this.#trim(entry, step)
+    if (visitAtMs === Infinity || !this.#isFirst(keyspace, partitionOf(key))) return false
+    const isDue = visitAtMs <= steadyMs
+    const candidate = isDue && isDead(record, steadyMs) ? this.#candidate(entry, nowMs) : undefined
+    if (candidate === undefined) this.#sweep.expect(keyspace, visitAtMs)
+    else {
+      this.#found.push(candidate)
+      this.#sweep.hurry()
     }
-    this.#waiting.set(name, { keyspace, key, dueAtMs: Infinity })
-    this.#postpone(name, this.#untilMs(endMs))
-  }
-
-  /** The delay until a record that ends at this Unix time is due. It is limited, so a wrong wall clock does no harm. */
-  #untilMs(endMs: number): number {
-    return Math.min(this.#owner.options.horizonMs, Math.max(0, endMs - this.#wallMs)) + this.#retryMs
-  }
-
-  get #retryMs(): number {
-    return RETRY_SHARE * this.#owner.options.horizonMs
-  }
-
-  #postpone(name: string, ms: number): void {
-    const waiting = this.#waiting.get(name)
-    if (waiting === undefined) return
-    waiting.dueAtMs = this.#nowMs + ms
-    this.#nextDueMs = Math.min(this.#nextDueMs, waiting.dueAtMs)
-  }
-
-  /** Begins a round with as many due tombstones as fit. */
-  #begin(now: Now, step: Step): void {
-    const { options, run } = this.#owner
-    const lastsMs = Math.min(ROUND * options.horizonMs, ROUND_HEARTBEATS * options.heartbeatMs)
-    const id = (run % RUNS) * ROUNDS + (++this.#rounds % ROUNDS)
-    const round = new CollectionRound(id, now.monoMs + lastsMs)
-    this.#nextDueMs = Infinity
-    for (const [name, { keyspace, key, dueAtMs }] of this.#waiting) {
-      if (dueAtMs > now.monoMs || round.isFull) {
-        this.#nextDueMs = Math.min(this.#nextDueMs, dueAtMs)
-        continue
-      }
-      const candidate = this.#candidate(keyspace, key, now)
-      if (candidate === 'gone') this.#waiting.delete(name)
-      else if (candidate === 'later') this.#postpone(name, this.#retryMs)
-      else if (typeof candidate === 'number') this.#postpone(name, this.#untilMs(candidate))
-      else round.add(candidate)
-    }
-    if (round.size === 0) return
-    this.#round = round
-    for (const { peer, entries } of round.questions()) step.send(peer, { kind: 'agree', id: round.id, entries })
-    if (round.isOver) this.#close(round, now, step)
-  }
-
-  /**
-   * The candidate for a key. Otherwise `later` if a member is unreachable, `gone` if there is nothing to remove, or the
-   * Unix time at which the record expires.
-   */
-  #candidate(keyspace: number, key: string, now: Now): CollectionCandidate | 'gone' | 'later' | number {
-    const { definitions, index, membership, usable } = this.#owner
-    const definition = definitions.get(keyspace)
-    const record = this.#read(keyspace, key)
-    const endMs = record === undefined ? Infinity : diesAt(record)
-    if (definition === undefined || record === undefined || endMs === Infinity) return 'gone'
-    if (endMs > now.wallMs) return endMs
-    if (!isDead(record, now.wallMs)) {
-      // The deletion is noted when it is written.
+    if (isDue && !isDead(record, steadyMs) && this.#expiries !== undefined) {
+      this.#expiries++
       this.#expired.add(keyspace, key)
-      return 'gone'
+      this.#sweep.hurry()
     }
-    const list = this.#listOf(definition, key)
-    if (list[0] !== index) return 'gone'
-    const replicas = list.filter((replica) => replica !== index)
+    return true
+  }
+
+  /** Drops the replaced writes of a record once their retries have run out. The floor refuses those that come nevertheless. */
+  #trim({ keyspace, key, record: scanned }: RecordWrite, step: Step): void {
+    const { steadyMs } = this.#grace
+    const record = this.#trimAtMs(scanned) <= steadyMs ? this.#read(keyspace, key) : scanned
+    if (record?.kind !== 'dotted' || record.replaced.length === 0) return
+    const trimAtMs = this.#trimAtMs(record)
+    if (trimAtMs > steadyMs || this.#owner.isFull()) return this.#sweep.expect(keyspace, trimAtMs)
+    if (!this.#owner.definitions.has(keyspace) || diesAt(record) <= steadyMs) return
+    this.#owner.floor.raiseNewest('dotted', record.replaced[0] as number, step)
+    // The list belongs to this replica alone, so nothing changes for hash trees and watchers.
+    const trimmed = { ...record, replaced: [] }
+    step.writes.push({ keyspace, key, record: trimmed })
+    this.#grace.changed(keyspace, key, this.#grace.dueAtMs(trimmed))
+  }
+
+  /** `undefined` if the tombstone cannot be removed now. */
+  #candidate(entry: RecordWrite, nowMs: number): CollectionCandidate | undefined {
+    const { definitions, index, membership, placements, usable } = this.#owner
+    const { keyspace, key, record } = entry
+    const definition = definitions.get(keyspace) as KeyspaceDefinition
     const { layout } = membership
+    const heldMs = this.#grace.heldMs(entry)
     // A call that began before keys moved could still read the copies on their old replicas.
-    if (layout.next !== undefined) return 'later'
+    if (layout.next !== undefined || heldMs < this.#grace.holdMs) return undefined
+    const list = placements.of(definition).listOf(key).replicas
+    const replicas = list.filter((replica) => replica !== index)
     const hasOthers = definition.sloppy === true || definition.revised?.hadHints === true || !hasFirstPlacement(layout)
     const others = hasOthers ? presentIn(layout).filter((member) => !list.includes(member)) : []
-    if (![...replicas, ...others].every((peer) => usable(peer, now.monoMs))) return 'later'
-    const digest = digestOf(record)
-    return { keyspace, key, digest, replicas, others, heldMs: this.#held.ask({ keyspace, key, digest }, now.monoMs) }
+    if (![...replicas, ...others].every((peer) => usable(peer, nowMs))) return undefined
+    return { keyspace, key, digest: digestOf(record), replicas, others, heldMs }
   }
 
-  /** Ends a round: removes tombstones that all have held for long enough, and postpones the others. */
-  #close(round: CollectionRound, now: Now, step: Step): void {
-    const { horizonMs } = this.#owner.options
-    this.#nowMs = now.monoMs
+  /** Begins a round with as many of the tombstones found as fit. */
+  #begin(nowMs: number, step: Step): void {
+    const { options, run } = this.#owner
+    const lastsMs = Math.min(ROUND * this.#grace.holdMs, ROUND_HEARTBEATS * options.heartbeatMs)
+    const round = new CollectionRound((run % RUNS) * ROUNDS + (++this.#rounds % ROUNDS), nowMs + lastsMs)
+    while (this.#found.length > 0 && !round.isFull) round.add(this.#found.pop() as CollectionCandidate)
+    this.#round = round
+    for (const { peer, entries } of round.questions()) step.send(peer, { kind: 'agree', id: round.id, entries })
+    if (round.isOver) this.#close(round, step)
+  }
+
+  /** Ends a round: removes the tombstones that all have held for long enough. The next walk finds the others again. */
+  #close(round: CollectionRound, step: Step): void {
+    const { options, isOlder } = this.#owner
     this.#round = undefined
-    const eligible: CollectionCandidate[] = []
-    for (const { candidate, heldMs } of round.results()) {
-      const name = nameOf(candidate.keyspace, candidate.key)
-      const record = heldMs >= horizonMs ? this.#read(candidate.keyspace, candidate.key) : undefined
-      if (record !== undefined && this.#isInPast(record, now)) {
-        eligible.push(candidate)
-        // If it is not removed here, it is checked again.
-        this.#postpone(name, this.#retryMs)
-      } else {
-        this.#postpone(name, heldMs < 0 ? this.#retryMs : Math.max(this.#retryMs, horizonMs - heldMs))
-      }
-    }
+    const results = round.results()
+    const agreed = results.filter(({ candidate: { replicas, others }, heldMs }) => {
+      // The previous release takes messages that are up to a quarter of the grace period old.
+      return heldMs >= (replicas.some(isOlder) || others.some(isOlder) ? options.horizonMs : this.#grace.holdMs)
+    })
+    const erased = this.#erase(
+      agreed.map(({ candidate }) => candidate),
+      step,
+    )
     const byPeer = new Map<number, HeldKey[]>()
-    for (const { keyspace, key, digest, replicas } of eligible) {
-      for (const peer of replicas) append(byPeer, peer, { keyspace, key, digest })
+    for (const { candidate } of results) {
+      const { keyspace, key, digest, replicas } = candidate
+      if (!erased.has(candidate)) this.#sweep.expect(keyspace, -Infinity)
+      else for (const peer of replicas) append(byPeer, peer, { keyspace, key, digest })
     }
     for (const [peer, entries] of byPeer) step.send(peer, { kind: 'reap', id: round.id, entries })
-    this.#erase(eligible, now, step)
-    step.wakeAt = Math.min(step.wakeAt, this.#nextDueMs)
   }
 
-  #erase(entries: readonly HeldKey[], now: Now, step: Step): void {
-    const eligible = new Map<string, RecordWrite>()
+  /** Returns the entries whose tombstones it has removed. */
+  #erase(entries: readonly HeldKey[], step: Step): ReadonlySet<HeldKey> {
+    const erased = new Set<HeldKey>()
+    const records = new Map<string, RecordWrite>()
     for (const entry of entries) {
-      const { keyspace, key, digest } = entry
-      if (this.#held.heldMs(entry, now.monoMs) < this.#owner.options.horizonMs) continue
+      const { keyspace, key } = entry
       const record = this.#read(keyspace, key)
-      if (record === undefined || digestOf(record) !== digest || !isDead(record, now.wallMs)) continue
-      eligible.set(nameOf(keyspace, key), { keyspace, key, record })
+      if (record === undefined || this.#tombstoneHeldMs(entry, record) < this.#grace.holdMs) continue
+      erased.add(entry)
+      records.set(`${keyspace}/${key}`, { keyspace, key, record })
     }
-    for (const name of eligible.keys()) this.#waiting.delete(name)
-    this.#erased += eligible.size
-    this.#owner.remove([...eligible.values()], 'collected', step)
+    this.#erased += records.size
+    this.#isCollecting = true
+    this.#owner.remove([...records.values()], 'collected', step)
+    this.#isCollecting = false
+    return erased
   }
 
-  /**
-   * Whether the timestamps of a record are in the past. A tombstone from a clock that was ahead is kept until then:
-   * otherwise the floor would refuse new writes.
-   */
-  #isInPast(record: StoredRecord, { wallMs }: Now): boolean {
-    const { driftMsMax, horizonMs } = this.#owner.options
-    return newestIn(record) <= stampOf(wallMs - Math.min(driftMsMax, horizonMs / 2))
+  /** -1 if the record is not that tombstone, or is not due. */
+  #tombstoneHeldMs({ keyspace, key, digest }: HeldKey, record: StoredRecord): number {
+    const isSame = digestOf(record) === digest && isDead(record, this.#grace.steadyMs)
+    return isSame ? this.#grace.heldMs({ keyspace, key, record }) : -1
   }
 
   /**
    * The time for which this member has held the tombstone (or nothing, if it is not a replica of the key); -1 if it
    * holds something else.
    */
-  #heldMs(entry: HeldKey, now: Now, step: Step): number {
+  #heldMs(entry: HeldKey, step: Step): number {
     const { keyspace, key, digest } = entry
-    const definition = this.#owner.definitions.get(keyspace)
-    if (definition === undefined || this.#owner.membership.layout.next !== undefined) return -1
+    const { definitions, membership, placements, index, hints, remove } = this.#owner
+    const definition = definitions.get(keyspace)
+    if (definition === undefined || membership.layout.next !== undefined) return -1
     let record: StoredRecord | undefined
     try {
       record = this.#owner.read(keyspace, key)
@@ -319,18 +325,13 @@ export class TombstoneGc {
       if (!(error instanceof QuorateError)) throw error
       return -1
     }
-    const isOwn = this.#listOf(definition, key).includes(this.#owner.index)
-    const holds = isOwn
-      ? record !== undefined && digestOf(record) === digest && isDead(record, now.wallMs)
-      : digest === 0 && (record === undefined || this.#erasesLeftover({ keyspace, key, record }, step))
-    return holds ? this.#held.ask(entry, now.monoMs) : -1
-  }
-
-  /** All replicas of the key hold a tombstone, so a leftover copy is not needed. */
-  #erasesLeftover(leftover: RecordWrite, step: Step): boolean {
-    if (this.#owner.hints.has(leftover)) return false
-    this.#owner.remove([leftover], 'moved', step)
-    return true
+    if (placements.of(definition).listOf(key).replicas.includes(index))
+      return record === undefined ? -1 : this.#tombstoneHeldMs(entry, record)
+    if (digest !== 0) return -1
+    if (record === undefined) return this.#grace.quietMs(keyspace, key)
+    // All replicas of the key hold a tombstone, so a leftover copy is not needed.
+    if (!hints.has(entry)) remove([{ keyspace, key, record }], 'moved', step)
+    return -1
   }
 
   /** A damaged record counts as missing, so that it does not block the others. */
@@ -343,34 +344,9 @@ export class TombstoneGc {
     }
   }
 
-  #continueScan(nowMs: number, step: Step): void {
-    if (this.#scan === undefined && this.#isMissed && this.#queued <= WAITING_MAX / 2) {
-      this.#isMissed = false
-      this.#scan = new ScanCursor(this.#owner.definitions.keys())
-      this.#scanAtMs = nowMs + SCAN_PAUSE_MS
-    }
-    if (this.#scan?.keyspace === undefined) {
-      this.#scan = undefined
-      return
-    }
-    if (this.#scan.isWaiting) return
-    if (nowMs < this.#scanAtMs) {
-      step.wakeAt = Math.min(step.wakeAt, this.#scanAtMs)
-      return
-    }
-    const page = this.#scan.request(++this.#pages)
-    if (page === undefined) return
-    step.scans.push({
-      to: TOMBSTONE_SCAN,
-      request: { kind: 'scan', round: 0, prefix: '', limit: SCAN_RECORDS, ...page },
-    })
+  #isFirst(keyspace: number, partition: number): boolean {
+    const { definitions, placements, index } = this.#owner
+    const definition = definitions.get(keyspace)
+    return definition !== undefined && placements.of(definition).listAt(partition).replicas[0] === index
   }
-
-  #listOf(definition: KeyspaceDefinition, key: string): readonly number[] {
-    return this.#owner.placements.of(definition).listOf(key).replicas
-  }
-}
-
-function nameOf(keyspace: number, key: string): string {
-  return `${keyspace}/${key}`
 }

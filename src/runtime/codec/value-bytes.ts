@@ -42,9 +42,13 @@ export function readMark(reader: ByteReader): number {
   return mark
 }
 
-/** Whether this is the mark of a value that does not expire. */
-export function isLastingMark(mark: number): boolean {
-  return (mark | HAS_AUTHOR) === (HAS_VALUE | HAS_AUTHOR)
+/** Whether this is the mark of a value. */
+export function isValueMark(mark: number): boolean {
+  return (mark | HAS_AUTHOR | EXPIRES) === (HAS_VALUE | HAS_AUTHOR | EXPIRES)
+}
+
+export function hasExpiry(mark: number): boolean {
+  return (mark & EXPIRES) !== 0
 }
 
 export function hasAuthor(mark: number): boolean {

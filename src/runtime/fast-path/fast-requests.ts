@@ -3,7 +3,7 @@
  *
  * The general path makes objects of a request, its record and its answer, which takes two to three times as long as the
  * work itself. Here the replica is asked once for a whole batch (core/fast-path/replica-rules.ts). An entry that needs more
- * is decoded and takes the general path: keys outside ASCII, deletes, values that expire, late writes, and bytes that no process
+ * is decoded and takes the general path: keys outside ASCII, deletes, values that have expired, late writes, and bytes that no process
  * of quorate would have written. Both paths leave the same answers, records and hash trees.
  */
 import { findPositionIn } from '../../core/model/hash-tree/hash-tree.ts'
@@ -22,7 +22,7 @@ import { FastRegisters } from './fast-registers.ts'
 import { endOfMint, FastSiblings } from './fast-siblings.ts'
 import { FrameRequest, TEXT_LENGTH_BYTES, type Asker } from './frame-request.ts'
 import { Prefetch } from './prefetch.ts'
-import { endOfValue, isContent, isWholeNumber } from './sole-sibling.ts'
+import { endOfValue, expiryIn, isContent, isWholeNumber } from './sole-sibling.ts'
 import type { BatchRequest, ReadMany } from '../../core/protocol/message.ts'
 
 /** Where a request for a register has its fields. */
@@ -57,6 +57,7 @@ export class FastRequests {
     const request = this.#request
     request.bytes = reader.buffer
     request.view = reader.view
+    request.wallMs = now.wallMs
     this.#registers.begin()
     try {
       for (let kind = reader.peek(); kind !== undefined; kind = reader.peek()) {
@@ -180,13 +181,15 @@ export class FastRequests {
     const at = view.getFloat64(recordStart + LWW_LAYOUT.atAt, true)
     const op = view.getFloat64(recordStart + LWW_LAYOUT.opAt, true)
     if (!isWholeNumber(at) || !isWholeNumber(op) || at > this.#upTo) return false
+    const expires = expiryIn(bytes, view, markAt)
+    if (expires <= request.wallMs) return false
     let before = this.#records.replaceOlder(keyspace, request)
     if (before < 0) {
       const isNew = at > this.#replica.fastPath.erasedUpTo && this.#records.addNew(keyspace, request)
       if (!isNew) return false
       before = ABSENT
     }
-    this.#replica.changes.wroteInPlace(keyspace, before, digestOfStamp(at, op))
+    this.#replica.changes.wroteInPlace(keyspace, before, digestOfStamp(at, op), expires)
     return true
   }
 

@@ -2,8 +2,7 @@
  * The fast path in keyspaces with siblings (fast-requests.ts): a write that replaces the only version of its key, or is its
  * first. The coordinating replica assigns the dot, and the others take the record as it is.
  *
- * A write that leaves more than one version takes the general path. So do deletes, values that expire, and changes in keyspaces
- * with a type.
+ * A write that leaves more than one version takes the general path. So do deletes, and changes in keyspaces with a type.
  */
 import { ABSENT } from '../../core/model/records/merge.ts'
 import { lastPartition } from '../../core/model/hash-tree/hash-tree.ts'
@@ -16,6 +15,7 @@ import { DOTTED_KINDS, readRecord } from '../codec/record-codec.ts'
 import {
   coversVector,
   endOfValue,
+  expiryIn,
   isContent,
   isVector,
   isWholeNumber,
@@ -99,13 +99,13 @@ export class FastSiblings {
     if (!given.read(bytes, view, recordStart, bytes.length) || given.isKept || !given.isSound(this.#limits))
       return false
     const { actor } = given
-    if (actor === this.#replica.reservation.actor) return false
+    if (actor === this.#replica.reservation.actor || given.expires <= request.wallMs) return false
     request.recordEnd = given.end
     const held = this.#held
     const record = this.#records.findInPlace(request.keyspace, request, held)
     let before = ABSENT
     if (record >= 0) {
-      if (!given.covers(held) || held.seenUpTo(actor) >= given.counter) return false
+      if (!given.covers(held) || held.seenUpTo(actor) >= given.counter || this.#mayBeSkipped()) return false
       before = held.digest()
       if (!held.isKept && this.#ordinalOfHeld() < 0) this.#records.replaceInPlace(record, request)
       else {
@@ -113,11 +113,11 @@ export class FastSiblings {
         const built = request.beginRecord(this.#built)
         const recordAt = built.length
         built.rawFrom(bytes, view, { start: recordStart, end: given.end })
-        this.#writeReplaced(recordAt)
+        this.#writeReplaced(keyspace, recordAt)
         this.#records.rewriteInPlace(record, built)
       }
     } else if (!this.#records.addNew(keyspace, request)) return false
-    this.#replica.changes.wroteInPlace(keyspace, before, given.digest())
+    this.#replica.changes.wroteInPlace(keyspace, before, given.digest(), given.expires)
     return true
   }
 
@@ -133,11 +133,13 @@ export class FastSiblings {
     const op = view.getFloat64(keyEnd + MINT.opAt, true)
     const at = view.getFloat64(keyEnd + MINT.atAt, true)
     if (!isWholeNumber(op) || op >= UNFLUSHED || !isWholeNumber(at) || at === 0) return -1
+    const expires = expiryIn(bytes, view, context.vectorEnd + COUNT_BYTES)
+    if (expires <= request.wallMs) return -1
 
     const held = this.#held
     const record = this.#records.findInPlace(keyspace, request, held)
     const isNew = record === NO_RECORD
-    if (!isNew && (record < 0 || this.#hasHad(op) || !this.#isNewest())) return -1
+    if (!isNew && (record < 0 || this.#hasHad(op) || !this.#isNewest() || this.#mayBeSkipped())) return -1
     if (!isNew && replaces === 'held' && !held.isBelow(at)) return -1
     const hasSeen = isNew || coversVector(context, held)
     const isUnseen = !hasSeen && seenIn(view, context.vectorAt, context.vectorEnd, held.actor) < held.counter
@@ -159,10 +161,10 @@ export class FastSiblings {
     const after = this.#given.digest()
     if (isNew) this.#add(keyspace, recordAt)
     else {
-      this.#writeReplaced(recordAt)
+      this.#writeReplaced(keyspace, recordAt)
       this.#records.rewriteInPlace(record, built)
     }
-    this.#replica.changes.wroteInPlace(keyspace, before, after)
+    this.#replica.changes.wroteInPlace(keyspace, before, after, expires)
     return end
   }
 
@@ -194,6 +196,10 @@ export class FastSiblings {
     invariant(this.#records.addNew(keyspace, added), 'a key without a record takes one')
   }
 
+  #mayBeSkipped(): boolean {
+    return this.#held.expires <= this.#records.deadRuns.judgedAtMs
+  }
+
   /** Whether the stored record knows this operation. */
   #hasHad(op: number): boolean {
     const { end, view } = this.#held
@@ -221,7 +227,7 @@ export class FastSiblings {
   }
 
   /** A replica remembers which of its own writes were replaced: it adds them, and the stored one, to the record that was built. */
-  #writeReplaced(recordAt: number): void {
+  #writeReplaced(keyspace: number, recordAt: number): void {
     const built = this.#built
     const { counter, op, at, end, isKept, view, bytes } = this.#held
     const ordinal = this.#ordinalOfHeld()
@@ -237,6 +243,7 @@ export class FastSiblings {
       built.float64(at)
       built.float64(op)
       built.float64(storedCounter(ordinal, counter))
+      this.#replica.reaper?.wroteReplaced(keyspace, at)
     }
     if (kept > 0) {
       const start = end + COUNT_BYTES

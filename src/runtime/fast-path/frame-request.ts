@@ -39,6 +39,8 @@ export class FrameRequest implements EncodedRequest {
   keyEnd = 0
   recordStart = 0
   recordEnd = 0
+  /** When the frame arrived. */
+  wallMs = 0
 
   /** As `findPositionIn` takes them. */
   get start(): number {

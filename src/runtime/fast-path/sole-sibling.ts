@@ -1,13 +1,13 @@
 /**
  * A dotted record where it stands in memory, read without an object for each part of it: the record of nearly every key in
- * a keyspace with siblings. It has one version, a value that does not expire, and its context has no single dots.
+ * a keyspace with siblings. It has one version, a value, and its context has no single dots.
  */
 import { Digest } from '../../core/base/hash.ts'
 import { AUTHOR_LENGTH_MAX } from '../../core/model/records/author.ts'
 import type { ByteWriter } from '../codec/bytes.ts'
 import { isPrintable } from '../codec/names.ts'
 import { DOTTED_KINDS } from '../codec/record-codec.ts'
-import { hasAuthor, isLastingMark, type RecordLimits } from '../codec/value-bytes.ts'
+import { hasAuthor, hasExpiry, isValueMark, type RecordLimits } from '../codec/value-bytes.ts'
 import { AHEAD_MARK } from '../../core/model/records/rank.ts'
 
 const COUNT_BYTES = 2
@@ -73,6 +73,10 @@ export class SoleSibling {
 
   get at(): number {
     return this.view.getFloat64(this.dotAt + 3 * NUMBER_BYTES, true)
+  }
+
+  get expires(): number {
+    return expiryIn(this.bytes, this.view, this.markAt)
   }
 
   /** Whether a write with this timestamp certainly ranks above the version (core/model/records/rank.ts). */
@@ -151,23 +155,36 @@ export function seenIn(view: DataView, start: number, end: number, actor: number
   return 0
 }
 
-/** Where a value that does not expire ends, if one with this mark does so by `end`; else -1. */
+/** Where a value ends, if one with this mark does so by `end`; else -1. */
 export function endOfValue(bytes: Uint8Array, view: DataView, markAt: number, end: number): number {
   const mark = bytes[markAt] as number
-  if (!isLastingMark(mark)) return -1
-  const valueAt = markAt + 1 + (hasAuthor(mark) ? 1 + (bytes[markAt + 1] ?? 0) : 0)
+  if (!isValueMark(mark)) return -1
+  const valueAt = endOfAuthor(bytes, markAt) + (hasExpiry(mark) ? NUMBER_BYTES : 0)
   if (valueAt + VALUE_LENGTH_BYTES > end) return -1
   const valueEnd = valueAt + VALUE_LENGTH_BYTES + view.getUint32(valueAt, true)
   return valueEnd <= end ? valueEnd : -1
 }
 
-/** Whether author and value are allowed. To be asked once `endOfValue` has found the end. */
+function endOfAuthor(bytes: Uint8Array, markAt: number): number {
+  return markAt + 1 + (hasAuthor(bytes[markAt] as number) ? 1 + (bytes[markAt + 1] ?? 0) : 0)
+}
+
+/** When the value expires, or `Infinity`. To be asked once `endOfValue` has found the end. */
+export function expiryIn(bytes: Uint8Array, view: DataView, markAt: number): number {
+  return hasExpiry(bytes[markAt] as number) ? view.getFloat64(endOfAuthor(bytes, markAt), true) : Infinity
+}
+
+/** Whether author, expiry and value are allowed. To be asked once `endOfValue` has found the end. */
 export function isContent(bytes: Uint8Array, view: DataView, markAt: number, { valueBytesMax }: RecordLimits): boolean {
   let valueAt = markAt + 1
   if (hasAuthor(bytes[markAt] as number)) {
     const size = bytes[valueAt] as number
     if (size < 1 || size > AUTHOR_LENGTH_MAX || !isPrintable(bytes, valueAt + 1, valueAt + 1 + size)) return false
     valueAt += 1 + size
+  }
+  if (hasExpiry(bytes[markAt] as number)) {
+    if (!isWholeNumber(view.getFloat64(valueAt, true))) return false
+    valueAt += NUMBER_BYTES
   }
   return view.getUint32(valueAt, true) <= valueBytesMax
 }

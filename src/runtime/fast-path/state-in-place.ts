@@ -8,7 +8,7 @@ import { PROPOSERS_MAX, REMEMBERED_MAX } from '../../core/model/paxos/register-s
 import type { ByteWriter } from '../codec/bytes.ts'
 import { KIND_ACCEPTOR, REGISTER_LAYOUT } from '../codec/record-codec.ts'
 import { endOfValue, isContent, isWholeNumber } from './sole-sibling.ts'
-import { hasAuthor, type RecordLimits } from '../codec/value-bytes.ts'
+import { hasAuthor, hasExpiry, type RecordLimits } from '../codec/value-bytes.ts'
 
 const COUNT_BYTES = 2
 const NUMBER_BYTES = 8
@@ -47,7 +47,7 @@ export class StateInPlace {
     const operationsEnd = start + OPERATIONS_AT + NUMBER_BYTES * view.getUint16(start + COUNT_AT, true)
     if (operationsEnd + COUNT_BYTES > end) return false
     const markAt = operationsEnd + COUNT_BYTES + NUMBER_BYTES * view.getUint16(operationsEnd, true)
-    if (markAt >= end || hasAuthor(bytes[markAt] as number)) return false
+    if (markAt >= end || hasAuthor(bytes[markAt] as number) || hasExpiry(bytes[markAt] as number)) return false
     this.#bytes = bytes
     this.#view = view
     this.#start = start

@@ -26,6 +26,8 @@ const RUNS_MAX = 1_024
 const WRITTEN_MAX = 16_384
 
 export class DeadRuns {
+  /** The latest time by which a scan has told live values from expired ones. A value that lasts longer is in no run. */
+  judgedAtMs: number = -Infinity
   readonly #keyspaces = new Map<number, KeyspaceRuns>()
 
   /** @param diesAtMs when the last value of the record expires (`diesAt`) */
@@ -33,7 +35,9 @@ export class DeadRuns {
     if (this.#keyspaces.size > 0) this.#keyspaces.get(keyspace)?.wrote(key, diesAtMs)
   }
 
-  in(keyspace: number): KeyspaceRuns {
+  /** The runs for a scan at this time. */
+  in(keyspace: number, nowMs: number): KeyspaceRuns {
+    this.judgedAtMs = Math.max(this.judgedAtMs, nowMs)
     let runs = this.#keyspaces.get(keyspace)
     if (runs === undefined) this.#keyspaces.set(keyspace, (runs = new KeyspaceRuns()))
     return runs

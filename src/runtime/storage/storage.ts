@@ -84,11 +84,13 @@ export interface EncodedRequest {
  * disk, a write waits for a commit, and an uncommitted record is not copied.
  */
 export interface EncodedRecords extends RecordsInPlace {
+  /** Scans may skip values that had expired by this time (dead-runs.ts), so those are not replaced in place. */
+  readonly deadRuns: { readonly judgedAtMs: number }
   /** Prefetches the records at these hash positions (`hashPositionIn`). */
   touch?(keyspace: number, positions: Int32Array, count: number): number
   /**
    * Replaces a value of an `lww` keyspace if it is older than this one. Returns the digest of the older one, or -1 if
-   * nothing was done: there is no value, or one that expires, or a newer one.
+   * nothing was done: there is no value, or one that scans may skip, or a newer one.
    */
   replaceOlder(keyspace: number, write: EncodedRequest): number
   /** Adds the record of a key that has none. Returns false if there is one. */

@@ -73,6 +73,7 @@ export class VirtualStorage implements Storage {
     this.encoded = new PackedRecords({
       table,
       commits: this.#commits,
+      deadRuns: this.#deadRuns,
       load: (keyspace, key) => this.read(keyspace, key),
       added: (keyspace, key) => this.#deadRuns.wrote(keyspace, key, Infinity),
     })
@@ -134,7 +135,7 @@ export class VirtualStorage implements Storage {
   }
 
   scanLive(range: LiveRange): Promise<LiveResult> {
-    return scanLive(range, { runs: this.#deadRuns.in(range.keyspace), scan: (part) => this.scan(part) })
+    return scanLive(range, { runs: this.#deadRuns.in(range.keyspace, range.nowMs), scan: (part) => this.scan(part) })
   }
 
   async lookUp(request: LookupRequest): Promise<Found> {

@@ -41,7 +41,7 @@ class Bench {
         definitions: new Map(isKnown ? [[KEYSPACE, CARTS]] : []),
         isConfirmed: () => true,
         dropped: () => [],
-        messageAge: new MessageAge({ run: 1, horizonMs: 0 }),
+        messageAge: new MessageAge(1, { horizonMs: 0, heartbeatMs: 1_000 }),
         recovery: { sessionEnded: () => {} },
         changes: new ChangeLog(),
         merge: (write) => this.merged.push(write) > 0,

@@ -38,7 +38,7 @@ class Replica {
         definitions: new Map([[KEYSPACE, CARTS]]),
         isConfirmed: () => true,
         dropped: () => [],
-        messageAge: new MessageAge({ run: 1, horizonMs: 0 }),
+        messageAge: new MessageAge(1, { horizonMs: 0, heartbeatMs: 1_000 }),
         recovery: { sessionEnded: () => {} },
         changes: new ChangeLog(),
         merge: (write) => {

@@ -53,9 +53,22 @@ class Bench {
   sent(request: Request, from = CLIENT): { to: number; message: LocalMessage }[] {
     const step = new Step()
     this.replica.receive(request, from, { monoMs: this.nowMs, wallMs: 0 }, step)
-    for (const { key, record } of step.writes) if (record !== undefined) this.stored.set(key, record)
+    this.#apply(step)
     this.notices = [...step.notices]
     return step.messages.map((message, at) => ({ to: step.to[at] as number, message }))
+  }
+
+  #apply({ writes }: Step): void {
+    for (const { key, record } of writes) {
+      if (record === undefined) this.stored.delete(key)
+      else this.stored.set(key, record)
+    }
+  }
+
+  wait(ms: number): void {
+    const step = new Step()
+    this.replica.tick({ monoMs: (this.nowMs += ms), wallMs: 0 }, step)
+    this.#apply(step)
   }
 
   ping(): void {
@@ -216,6 +229,53 @@ describe('a voter', () => {
     bench.ask(vote(1))
     for (let proposer = 2; proposer < 102; proposer++) bench.ask(preVote(proposer))
     expect(bench.sent({ kind: 'resign', ...head(), generation: 1, proposer: 1 })).toHaveLength(64)
+  })
+})
+
+describe('locks that are not in use', () => {
+  const IDLE_MS = 120_000
+  const names = (bench: Bench): string[] =>
+    [...bench.stored.keys()].filter((key) => key.startsWith('/group/')).toSorted()
+
+  test('are forgotten, and their terms are never given again, also after a restart', () => {
+    const bench = new Bench()
+    bench.ask(vote(7))
+    bench.ask(vote(3, 1, { group: 'group:x' }))
+    bench.wait(IDLE_MS)
+    expect(names(bench)).toEqual(['/group/group:x', '/group/lock:*'])
+    bench.restart()
+    expect(bench.ask(preVote(2))).toMatchObject({ granted: true, generation: 7 })
+    expect([vote(7, 2), renew(7), vote(8, 2)].map((request) => granted(bench.ask(request)))).toEqual([
+      false,
+      false,
+      true,
+    ])
+  })
+
+  test('leave room for new names at once, while one with a lease stays and is renewed in its lower term', () => {
+    const bench = new Bench({ groupsMax: 2 })
+    bench.ask(vote(1))
+    for (let order = 1; order <= 50; order++) {
+      const group = `lock:order-${order}`
+      const generation = (bench.ask(preVote(2, group)) as Ruled).generation + 1
+      expect(granted(bench.ask(vote(generation, 2, { group })))).toBe(true)
+      bench.sent({ kind: 'resign', ...head(group), generation, proposer: 2 })
+    }
+    expect(names(bench)).toEqual(['/group/lock:*', '/group/lock:order-50', '/group/lock:x'])
+    expect(granted(bench.ask(renew(1)))).toBe(true)
+  })
+
+  test('an old vote beside the term of forgotten locks, as after a move: the next election lies above both', () => {
+    const bench = new Bench()
+    bench.ask(vote(2))
+    const old = bench.stored.get('/group/lock:x') as StoredRecord
+    bench.ask(vote(9))
+    bench.wait(IDLE_MS)
+    bench.stored.set('/group/lock:x', old)
+    bench.restart()
+    bench.ping()
+    bench.nowMs += IDLE_MS
+    expect([vote(9, 2), vote(10, 2)].map((request) => granted(bench.ask(request)))).toEqual([false, true])
   })
 })
 

@@ -49,7 +49,8 @@ function erased(): Cluster {
 describe('which registers are erased', () => {
   test('a delete that all acceptors have accepted: a horizon later', () => {
     const cluster = holding(DELETED)
-    cluster.wait(HORIZON_MS)
+    // The delete has the timestamp of the start.
+    cluster.wait(HORIZON_MS - cluster.monoMs - 25)
     expect(cluster.held(LOCKS)).toEqual(THERE)
     cluster.wait(HORIZON_MS)
     expect(cluster.held(LOCKS)).toEqual(GONE)

@@ -9,7 +9,7 @@ import { Placement } from '../../../src/core/model/membership/placement.ts'
 import type { RecordWrite, StoredRecord } from '../../../src/core/model/records/record.ts'
 import { OWN_KEYSPACE } from '../../../src/core/model/records/own-records.ts'
 import { Replica } from '../../../src/core/replica/replica.ts'
-import { TOMBSTONE_SCAN } from '../../../src/core/tombstones/tombstone-gc.ts'
+import { TOMBSTONE_SCAN } from '../../../src/core/tombstones/sweep.ts'
 import { Step, type Now } from '../../../src/core/protocol/step.ts'
 
 export const HORIZON_MS = 1_000
@@ -43,6 +43,8 @@ export const OTHER = LIST.fallbacks[0] as number
 export class Cluster {
   readonly stored = MEMBERSHIP.members.map(() => new Map<string, StoredRecord>())
   readonly away = new Set<number>()
+  /** Replicas that are said to run the previous release. */
+  readonly older = new Set<number>()
   /** Kinds of messages that are lost. */
   readonly lost = new Set<string>()
   readonly said: string[] = []
@@ -71,7 +73,12 @@ export class Cluster {
       records: { read: (keyspace, key) => stored.get(`${keyspace} ${key}`) },
       own,
       options: OPTIONS,
-      antiEntropy: { random: new Random(index + 1), usable: (peer) => !this.away.has(peer), asOf: () => 0 },
+      antiEntropy: {
+        random: new Random(index + 1),
+        usable: (peer) => !this.away.has(peer),
+        isOlder: (peer) => this.older.has(peer),
+        asOf: () => 0,
+      },
     })
     return replica
   }

@@ -64,6 +64,9 @@ function erased(): Cluster {
   return cluster
 }
 
+/** Twice the time for which a message may be under way. */
+const HOLD_MS = HORIZON_MS / 2
+
 describe('who agrees', () => {
   test('a delete that all replicas hold: is erased after a horizon, not before, by the word of the first', () => {
     const cluster = new Cluster().register()
@@ -93,7 +96,6 @@ describe('who agrees', () => {
     cluster.put({ ...(lww(5, Uint8Array.of(1)) as LwwRecord), expires: WALL_MS + 3 * HORIZON_MS }, LIST.replicas, SEATS)
     cluster.wait(4 * HORIZON_MS)
     expect(cluster.held(SEATS)).toEqual(THERE)
-    expect(cluster.said.length).toBeGreaterThan(0)
     cluster.wait(HORIZON_MS / 2)
     expect(cluster.held(SEATS)).toEqual(GONE)
   })
@@ -117,8 +119,6 @@ describe('who agrees', () => {
     expect(cluster.held()).toEqual(THERE)
     cluster.away.delete(THIRD)
     cluster.wait(HORIZON_MS)
-    expect(cluster.held()).toEqual(THERE)
-    cluster.wait(HORIZON_MS / 2)
     expect(cluster.held()).toEqual(GONE)
   })
 
@@ -133,6 +133,47 @@ describe('who agrees', () => {
     expect(cluster.held()).toEqual(GONE)
   })
 
+  test.for([
+    ['at once', () => {}],
+    ['after a pause', (cluster: Cluster) => void (cluster.monoMs += 3 * HORIZON_MS)],
+  ] as const)(
+    'a replica that gets an old delete %s: keeps it everywhere while its value may be under way',
+    ([what, pause]) => {
+      const cluster = new Cluster().register()
+      cluster.put(DELETED, [FIRST, SECOND])
+      cluster.put(PUT, [THIRD])
+      cluster.wait(what === 'at once' ? 3 * HORIZON_MS : 25)
+      pause(cluster)
+      cluster.put(DELETED, [THIRD])
+      cluster.wait(HOLD_MS)
+      expect(cluster.held()).toEqual(THERE)
+      cluster.wait(HOLD_MS)
+      expect(cluster.held()).toEqual(GONE)
+    },
+  )
+
+  test('beside a replica of the previous release, which takes older messages: is held for a whole grace period', () => {
+    const cluster = new Cluster().register()
+    cluster.older.add(SECOND)
+    cluster.wait(3 * HORIZON_MS)
+    cluster.put(DELETED)
+    cluster.wait(HORIZON_MS)
+    expect(cluster.held()).toEqual(THERE)
+    cluster.wait(HOLD_MS)
+    expect(cluster.held()).toEqual(GONE)
+  })
+
+  test('a clock that is an hour behind: keeps the delete everywhere for that hour', () => {
+    const cluster = new Cluster().register()
+    cluster.put(DELETED)
+    cluster.wallAheadMs[SECOND] = -3_600_000
+    cluster.wait(5 * HORIZON_MS)
+    expect(cluster.held()).toEqual(THERE)
+    cluster.wallAheadMs[SECOND] = 0
+    cluster.wait(2 * HORIZON_MS)
+    expect(cluster.held()).toEqual(GONE)
+  })
+
   test('a record that changes meanwhile: the time begins anew', () => {
     const cluster = new Cluster().register()
     cluster.put(DELETED)
@@ -140,17 +181,17 @@ describe('who agrees', () => {
     const context = DELETED.context
     const later = mergeDotted(DELETED, mint(DELETED, 999, { op: 3, at: stampOf(WALL_MS) + 3, value: null, context }))
     cluster.put(later)
-    cluster.wait(HORIZON_MS)
+    cluster.wait(HOLD_MS)
     expect(cluster.held()).toEqual(THERE)
     cluster.wait(HORIZON_MS)
     expect(cluster.held()).toEqual(GONE)
   })
 
-  test('wall clocks that jump by an hour: change nothing', () => {
+  test('wall clocks that all jump ahead by an hour: change nothing', () => {
     const cluster = new Cluster().register()
     cluster.put(DELETED)
     cluster.wait(HORIZON_MS / 2)
-    cluster.wallAheadMs = [3_600_000, -3_600_000, 3_600_000, 0]
+    cluster.wallAheadMs = [3_600_000, 3_600_000, 3_600_000, 3_600_000]
     cluster.wait(HORIZON_MS / 2)
     expect(cluster.held()).toEqual(THERE)
     cluster.wait(HORIZON_MS)
@@ -178,7 +219,7 @@ describe('who agrees', () => {
     cluster.put(DELETED)
     cluster.wait(HORIZON_MS)
     for (const index of LIST.replicas) cluster.restart(index)
-    cluster.wait(HORIZON_MS)
+    cluster.wait(HOLD_MS)
     expect(cluster.held()).toEqual(THERE)
     cluster.wait(HORIZON_MS)
     expect(cluster.held()).toEqual(GONE)
@@ -257,10 +298,10 @@ describe('who agrees', () => {
         reaper?.asked({ kind: 'reap', id: 1, entries }, { from: CLIENT, peer }, now, step),
       )
     }
-    reap(FIRST)
-    cluster.wait(HORIZON_MS)
-    reap(FIRST)
     cluster.lost.add('agree')
+    reap(FIRST)
+    cluster.wait(HORIZON_MS - 25)
+    reap(FIRST)
     cluster.wait(HORIZON_MS / 4)
     reap(-1)
     expect(cluster.held()).toEqual(THERE)
@@ -274,9 +315,9 @@ describe('who agrees', () => {
       return cluster.act(SECOND, ({ reaper }, now, step) => reaper?.asked({ kind, id: 1, entries }, asker, now, step))
     }
     cluster.put(DELETED, [SECOND])
-    expect(ask('agree')).toMatchObject([{ heldMs: [0] }])
+    expect(ask('agree')).toMatchObject([{ heldMs: [-1] }])
     cluster.monoMs += 2 * HORIZON_MS
-    expect(ask('agree')).toMatchObject([{ heldMs: [2 * HORIZON_MS] }])
+    expect(ask('agree')).toMatchObject([{ heldMs: [HORIZON_MS + HOLD_MS] }])
     ask('reap')
     expect(cluster.held()).toEqual(GONE)
     cluster.put(DELETED, [SECOND])
@@ -298,10 +339,22 @@ describe('who agrees', () => {
     cluster.wallAheadMs[SECOND] = 0
     ask('reap')
     expect(cluster.held(SEATS)).toEqual([false, true, false])
-    cluster.wallAheadMs[SECOND] = 10 * HORIZON_MS
+    cluster.monoMs += 10 * HORIZON_MS
     ask('reap')
     expect(cluster.held(SEATS)).toEqual(GONE)
   })
+})
+
+test('replaced writes of a value: are dropped once their retries have run out, which are then too late', () => {
+  const cluster = new Cluster().register()
+  const record = { ...PUT, replaced: [stampOf(WALL_MS) + 1, 77, 1] }
+  for (const index of LIST.replicas) cluster.stored[index]?.set(`${CARTS} k`, record)
+  const stored = (): unknown => cluster.stored[FIRST]?.get(`${CARTS} k`)
+  cluster.wait(HORIZON_MS - 25)
+  expect(stored()).toEqual(record)
+  cluster.wait(HORIZON_MS / 2)
+  expect(stored()).toEqual({ ...PUT, replaced: [] })
+  expect(cluster.stored[FIRST]?.get('0 /erased/siblings')).toMatchObject({ at: record.replaced[0] })
 })
 
 describe('after the record was erased', () => {

@@ -53,6 +53,14 @@ export function groupName(kind: GroupKind, name: string): string {
   return `${kind}:${name}`
 }
 
+/** Under this name, which no lock can have, a voter stores the highest term of the locks that it has forgotten. */
+export const FORGOTTEN_LOCKS = 'lock:*'
+
+/** Whether a voter may forget the group once it is not in use. */
+export function isLock(group: string): boolean {
+  return group.startsWith('lock:') && group !== FORGOTTEN_LOCKS
+}
+
 /** Finds the voters of each group. */
 export class Voters {
   readonly #firstReplicas: Placement

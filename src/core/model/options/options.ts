@@ -257,7 +257,7 @@ export interface CoreOptions {
   readonly clockDriftMax?: number
   /** The longest lease that a replica grants: 60,000 ms by default. Must be the same in all processes. */
   readonly leaseMsMax?: number
-  /** Groups and locks for which a replica stores votes: 65,536 by default. They are never removed. */
+  /** Groups and locks for which a replica stores votes: 65,536 by default. Locks that are not in use are removed, and leave room. */
   readonly groupsMax?: number
   /** Campaigns, locks and observers that one process can have at a time: 1,024 by default. */
   readonly seatsMax?: number
@@ -291,8 +291,8 @@ export interface CoreOptions {
    */
   readonly hintAgeMsMax?: number
   /**
-   * The grace period of tombstones: a day by default. A tombstone is removed once all replicas of its key have held it
-   * for this long. Records that were under way for more than a quarter of it are refused. 0 keeps tombstones for ever.
+   * The grace period of tombstones: a day by default. A deleted or expired key is removed this long afterwards, once all of its replicas
+   * agree. 0 keeps tombstones for ever.
    */
   readonly horizonMs?: number
   /** UTF-8 bytes of a key: 1,024 by default. */
@@ -329,7 +329,7 @@ const CORE_BOUNDS: { readonly [Name in keyof ResolvedCore]: Bound } = {
   valueBytesMax: { default: 1_048_576, min: 1, max: 268_435_456 },
 }
 
-/** A message may be under way for a quarter of the grace period, and clocks are reported twice per heartbeat. */
+/** A message may be under way for at most a quarter of the grace period, and clocks are reported twice per heartbeat. */
 const HORIZON_HEARTBEATS = 8
 
 /** The names of the core's options, for callers that add their own. */

@@ -13,6 +13,7 @@ import { NO_RECORD, type EncodedRecords, type EncodedRequest, type RecordView } 
 export interface PackedRecordsParts {
   readonly table: RecordTable
   readonly commits: GroupCommit<Known, LogBatch>
+  readonly deadRuns: EncodedRecords['deadRuns']
   /** Loads a key from disk into the table. Throws for a corrupt record. */
   readonly load: (keyspace: number, key: string) => void
   /** Called when a key gets its first record. */
@@ -27,6 +28,10 @@ export class PackedRecords implements EncodedRecords {
     this.#parts = parts
   }
 
+  get deadRuns(): EncodedRecords['deadRuns'] {
+    return this.#parts.deadRuns
+  }
+
   touch(id: number, places: Int32Array, count: number): number {
     const { table } = this.#parts
     return table.touch(table.keysOf(id), places, count)
@@ -35,7 +40,7 @@ export class PackedRecords implements EncodedRecords {
   replaceOlder(id: number, write: EncodedRequest): number {
     const known = this.#packedOf(id, write)
     if (known === undefined) return -1
-    const before = replaceOlder(known.among.arena, known.packed, write)
+    const before = replaceOlder(known.among.arena, known.packed, write, this.deadRuns.judgedAtMs)
     if (before >= 0) this.#replaced(known, write)
     return before
   }

@@ -5,7 +5,7 @@
 import { digestOfStamp } from '../../../core/model/records/lww-record.ts'
 import type { ByteWriter } from '../../codec/bytes.ts'
 import { LWW_LAYOUT, REGISTER_LAYOUT } from '../../codec/record-codec.ts'
-import { isLastingMark } from '../../codec/value-bytes.ts'
+import { hasAuthor, hasExpiry, isValueMark } from '../../codec/value-bytes.ts'
 import { TEXT_LENGTH_BYTES, type RecordArena } from './record-arena.ts'
 import type { EncodedRequest } from '../storage.ts'
 
@@ -15,10 +15,15 @@ export function recordAt({ keyStart, keyEnd }: EncodedRequest): number {
 }
 
 /** `EncodedRecords.replaceOlder` for the record of this number. */
-export function replaceOlder(arena: RecordArena, record: number, write: EncodedRequest): number {
+export function replaceOlder(arena: RecordArena, record: number, write: EncodedRequest, judgedAtMs: number): number {
   const start = recordAt(write)
   const { kindAt, kind, opAt, atAt, markAt } = LWW_LAYOUT
-  if (arena.uint8At(record, start + kindAt) !== kind || !isLastingMark(arena.uint8At(record, start + markAt))) return -1
+  const mark = arena.uint8At(record, start + kindAt) === kind ? arena.uint8At(record, start + markAt) : 0
+  if (!isValueMark(mark)) return -1
+  if (hasExpiry(mark)) {
+    const authorBytes = hasAuthor(mark) ? 1 + arena.uint8At(record, start + markAt + 1) : 0
+    if (arena.float64At(record, start + markAt + 1 + authorBytes) <= judgedAtMs) return -1
+  }
   const op = arena.float64At(record, start + opAt)
   const at = arena.float64At(record, start + atAt)
   const nextAt = write.view.getFloat64(write.recordStart + atAt, true)

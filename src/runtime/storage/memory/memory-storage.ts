@@ -51,7 +51,7 @@ export class MemoryStorage implements Storage, EncodedRecords {
   readonly durable = false
   readonly touchedStaged = false
   readonly #keyspaces = new Map<number, Keyspace>()
-  readonly #deadRuns = new DeadRuns()
+  readonly deadRuns: DeadRuns = new DeadRuns()
   readonly #writer = new ByteWriter()
   readonly #decoded = new DecodedRecords()
   readonly #arena = new RecordArena((record) => this.#decoded.forget(record))
@@ -78,7 +78,7 @@ export class MemoryStorage implements Storage, EncodedRecords {
   replaceOlder(keyspace: number, write: EncodedRequest): number {
     const record = this.#known(keyspace)?.table.findEncoded(write)
     if (record === undefined) return -1
-    const before = replaceOlder(this.#arena, record, write)
+    const before = replaceOlder(this.#arena, record, write, this.deadRuns.judgedAtMs)
     if (before >= 0) this.#decoded.forget(record)
     return before
   }
@@ -90,7 +90,7 @@ export class MemoryStorage implements Storage, EncodedRecords {
     this.#writer.rawFrom(bytes, view, { start: keyStart - TEXT_LENGTH_BYTES, end: keyEnd })
     this.#writer.rawFrom(bytes, view, { start: recordStart, end: recordEnd })
     this.#add(keyspace, key)
-    this.#deadRuns.wrote(keyspace, key, Infinity)
+    this.deadRuns.wrote(keyspace, key, Infinity)
     return true
   }
 
@@ -173,7 +173,7 @@ export class MemoryStorage implements Storage, EncodedRecords {
   }
 
   scanLive(range: LiveRange): Promise<LiveResult> {
-    return scanLive(range, { runs: this.#deadRuns.in(range.keyspace), scan: (part) => this.scan(part) })
+    return scanLive(range, { runs: this.deadRuns.in(range.keyspace, range.nowMs), scan: (part) => this.scan(part) })
   }
 
   async lookUp({ look, keyspaces }: LookupRequest): Promise<Found> {
@@ -199,7 +199,7 @@ export class MemoryStorage implements Storage, EncodedRecords {
   }
 
   #put(keyspace: number, key: string, content: StoredRecord): void {
-    this.#deadRuns.wrote(keyspace, key, diesAt(content))
+    this.deadRuns.wrote(keyspace, key, diesAt(content))
     const record = this.#find(keyspace, key)
     this.#writer.reset()
     this.#writer.text(key)

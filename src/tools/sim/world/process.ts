@@ -159,6 +159,7 @@ export class Process {
     const antiEntropy = {
       random: random.fork(),
       usable: (replica: number, nowMs: number) => peers.usable(replica, nowMs),
+      isOlder: (replica: number) => peers.isOlder(replica),
       breaksOf: (replica: number) => peers.breaksOf(replica),
       asOf: (replica: number, sinceMs: number, nowMs: number) => peers.asOf(replica, sinceMs, nowMs),
       // Some replicas keep no log of changes, so their differences are found through the hash trees.

@@ -1,50 +1,9 @@
-/** Since when something is held, and what a round of agreement makes of the answers. */
+/** What a round of agreement makes of the answers. */
 import { describe, expect, test } from 'vitest'
-import { HeldKeys } from '../../../src/core/tombstones/held-keys.ts'
 import { COLLECTED_MAX } from '../../../src/core/protocol/tombstone-message.ts'
 import { CollectionRound, type CollectionCandidate } from '../../../src/core/tombstones/collection-round.ts'
 
 const K = { keyspace: 1, key: 'k', digest: 7 }
-
-describe('held keys', () => {
-  test('a key: is held since it was asked about first, and not before', () => {
-    const held = new HeldKeys()
-    expect(held.heldMs(K, 5)).toBe(-1)
-    expect(held.ask(K, 10)).toBe(0)
-    expect(held.ask(K, 25)).toBe(15)
-    expect(held.heldMs(K, 30)).toBe(20)
-  })
-
-  test('another digest, and any change: the time begins anew, also when the same comes back', () => {
-    const held = new HeldKeys()
-    held.ask(K, 0)
-    expect(held.heldMs({ ...K, digest: 8 }, 10)).toBe(-1)
-    expect(held.ask({ ...K, digest: 8 }, 10)).toBe(0)
-    expect(held.ask(K, 20)).toBe(0)
-    held.changed(1, 'k')
-    expect(held.heldMs(K, 30)).toBe(-1)
-    expect(held.ask(K, 40)).toBe(0)
-  })
-
-  test('that nothing is held: is remembered like a record', () => {
-    const held = new HeldKeys()
-    held.ask({ ...K, digest: 0 }, 0)
-    expect(held.ask({ ...K, digest: 0 }, 9)).toBe(9)
-    held.changed(1, 'k')
-    expect(held.heldMs({ ...K, digest: 0 }, 10)).toBe(-1)
-  })
-
-  test('more keys than there is room for: are not held, until older ones are forgotten', () => {
-    const held = new HeldKeys(2)
-    held.ask({ ...K, key: 'a' }, 0)
-    held.ask({ ...K, key: 'b' }, 5)
-    expect(held.ask({ ...K, key: 'c' }, 10)).toBe(-1)
-    held.forget(5)
-    expect(held.heldMs({ ...K, key: 'a' }, 10)).toBe(-1)
-    expect(held.heldMs({ ...K, key: 'b' }, 10)).toBe(5)
-    expect(held.ask({ ...K, key: 'c' }, 10)).toBe(0)
-  })
-})
 
 describe('a round of agreement', () => {
   const candidate = (key: string, more: Partial<CollectionCandidate> = {}): CollectionCandidate => {

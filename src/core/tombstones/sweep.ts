@@ -1,0 +1,127 @@
+/**
+ * Finds the records that are due, by walking over their keyspaces page by page.
+ *
+ * For each keyspace it keeps only the earliest time at which a record is due, so one without deletes or expiry is read once in
+ * a run. It reads slowly while the store is idle, and faster with every write that will leave work for it.
+ */
+import type { RecordWrite } from '../model/records/record.ts'
+import { ScanCursor, type RecordPage } from '../model/records/scan-cursor.ts'
+import type { Address, Step } from '../protocol/step.ts'
+
+/** The address to which pages of the scan are returned. */
+export const TOMBSTONE_SCAN: Address = -3
+
+const SCAN_RECORDS = 256
+/** The longest pause between two pages, and the delay before a page that could not be read is requested again. */
+const PAUSE_MS = 50
+const RETRY_MS = 5_000
+
+interface Tally {
+  /** On the steady clock (grace-period.ts). */
+  dueAtMs: number
+  /** The tombstones and expiring values for which this replica is responsible. Every walk counts them anew. */
+  waiting: number
+  counted: number
+}
+
+export class Sweep {
+  readonly #keyspaces: ReadonlyMap<number, unknown>
+  readonly #intervalMs: number
+  readonly #tallies = new Map<number, Tally>()
+  #cursor: ScanCursor | undefined
+  #pages = 0
+  /** When the next walk begins, or the next page of this one is read. */
+  #nextAtMs: number | undefined
+  #work = 0
+
+  /** `intervalMs` lies between two walks, and at most that much before the first. */
+  constructor(keyspaces: ReadonlyMap<number, unknown>, intervalMs: number) {
+    this.#keyspaces = keyspaces
+    this.#intervalMs = intervalMs
+  }
+
+  get waiting(): number {
+    let waiting = 0
+    for (const [keyspace, tally] of this.#tallies)
+      if (this.#keyspaces.has(keyspace)) waiting += Math.max(0, tally.waiting)
+    return waiting
+  }
+
+  get isWalking(): boolean {
+    return this.#cursor?.keyspace !== undefined
+  }
+
+  /** Nothing is known of the records any more, so the next walk covers all keyspaces. */
+  forget(): void {
+    for (const tally of this.#tallies.values()) tally.dueAtMs = -Infinity
+  }
+
+  /** A record of this keyspace will be due then. */
+  expect(keyspace: number, dueAtMs: number): void {
+    const tally = this.#tallyOf(keyspace)
+    if (dueAtMs < tally.dueAtMs) tally.dueAtMs = dueAtMs
+  }
+
+  /** A record was written that will be due, or was found to be. */
+  hurry(): void {
+    this.#work++
+  }
+
+  /** The number of waiting records has changed. `key` is omitted if it is not at hand. */
+  count(keyspace: number, change: number, key?: string): void {
+    const tally = this.#tallyOf(keyspace)
+    tally.waiting += change
+    if (key === undefined || this.#cursor?.hasPassed(keyspace, key) !== false) tally.counted += change
+  }
+
+  /** Begins a walk if one is due, and returns whether it has. */
+  begins({ nowMs, steadyMs, firstMs }: Readonly<Record<'nowMs' | 'steadyMs' | 'firstMs', number>>): boolean {
+    this.#nextAtMs ??= nowMs + Math.min(firstMs, this.#intervalMs)
+    if (this.isWalking || nowMs < this.#nextAtMs) return false
+    for (const keyspace of this.#tallies.keys()) if (!this.#keyspaces.has(keyspace)) this.#tallies.delete(keyspace)
+    const due = [...this.#keyspaces.keys()].filter((keyspace) => this.#tallyOf(keyspace).dueAtMs <= steadyMs)
+    for (const keyspace of due) Object.assign(this.#tallyOf(keyspace), { dueAtMs: Infinity, counted: 0 })
+    this.#cursor = new ScanCursor(due)
+    if (due.length === 0) this.#nextAtMs = nowMs + this.#intervalMs
+    return due.length > 0
+  }
+
+  /** Requests the next page when its time has come. */
+  tick(nowMs: number, step: Step): void {
+    const nextAtMs = this.#nextAtMs ?? Infinity
+    if (this.#cursor?.isWaiting === true) return
+    const page = nowMs < nextAtMs ? undefined : this.#cursor?.request(++this.#pages)
+    if (page === undefined) step.wakeAt = Math.min(step.wakeAt, nextAtMs)
+    else
+      step.scans.push({
+        to: TOMBSTONE_SCAN,
+        request: { kind: 'scan', round: 0, prefix: '', limit: SCAN_RECORDS, ...page },
+      })
+  }
+
+  /**
+   * The host has read a page; `undefined` if it could not. `visit` looks at a record and returns whether it is waiting.
+   */
+  paged(id: number, page: RecordPage | undefined, nowMs: number, visit: (entry: RecordWrite) => boolean): void {
+    const cursor = this.#cursor
+    const keyspace = cursor?.keyspace
+    if (cursor?.expects(id) !== true || keyspace === undefined) return
+    if (page === undefined) {
+      this.#nextAtMs = nowMs + RETRY_MS
+      return cursor.retry()
+    }
+    const tally = this.#tallyOf(keyspace)
+    for (const entry of page.entries) if (visit(entry)) tally.counted++
+    cursor.advance(page)
+    if (page.done) tally.waiting = tally.counted
+    const pauseMs = page.done ? 0 : Math.min(PAUSE_MS, this.#intervalMs) / (1 + this.#work)
+    this.#nextAtMs = nowMs + (this.isWalking ? pauseMs : this.#intervalMs)
+    this.#work = 0
+  }
+
+  #tallyOf(keyspace: number): Tally {
+    let tally = this.#tallies.get(keyspace)
+    if (tally === undefined) this.#tallies.set(keyspace, (tally = { dueAtMs: -Infinity, waiting: 0, counted: 0 }))
+    return tally
+  }
+}
