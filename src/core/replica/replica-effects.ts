@@ -68,10 +68,12 @@ export class ReplicaEffects {
    */
   stage(message?: ToReplica): boolean {
     const { journal } = this.#config
-    const { writes, dependsOnAll } = this.step
+    const { writes, dependsOnAll, messages } = this.step
+    // Such a request reads no record, so `touchedStaged` would be that of the request before it.
+    const isTooOld = messages[0]?.kind === 'refused' && messages[0].code === 'too-old'
     const waits =
       journal.durable &&
-      (message === undefined || writes.length > 0 || dependsOnAll || dependsOnStaged(message, journal))
+      (message === undefined || writes.length > 0 || dependsOnAll || (!isTooOld && dependsOnStaged(message, journal)))
     for (const change of writes) {
       journal.stage(change)
       // Some writes have no answer. They are flushed at the end of the turn all the same.
