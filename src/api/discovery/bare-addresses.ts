@@ -1,7 +1,8 @@
 /** Connects to addresses without ids: the first replica that answers reports the members. */
 import { QuorateError } from '../../core/base/errors.ts'
 import { resolveCore } from '../../core/model/options/options.ts'
-import { awaitLayout } from '../../runtime/membership/layout-query.ts'
+import { firstLayout } from '../../core/reconfiguration/entry.ts'
+import { askMembers } from '../../runtime/membership/layout-query.ts'
 import { randomId, linkOptionsOf } from '../../runtime/membership/temporary-link.ts'
 import { checkClusterId } from '../../runtime/transport/address.ts'
 import { checkCertificates } from '../../runtime/transport/certificates.ts'
@@ -22,7 +23,11 @@ export async function connectAt(urls: readonly string[], options: ClientOptions)
     urls: [...new Set([...urls, ...Object.values(urlsOf(replicas))])],
     links: linkOptionsOf(options, limits),
   }
-  const reported = await awaitLayout(plan, limits.timeoutMs)
+  const reported = await askMembers(
+    plan,
+    firstLayout(limits.timeoutMs),
+    () => `no member answers at ${plan.urls.join(', ')}`,
+  )
   if (!(reported instanceof QuorateError)) return connect({ ...options, replicas: reported.urls }, reported)
   const why = reported.message.replace(`Replica ${ANY_REPLICA} `, 'the process ').replace(/\.$/, '')
   const message = `no replica can be reached: ${why}. Check the addresses, and that the replicas run.`

@@ -30,7 +30,7 @@ export async function raise(
   }
 }
 
-function notRaised({ group, leader, refusal }: Seat, kind: GroupKind, timeoutMs: number): QuorateError {
+function notRaised({ group, leader, refused: refusal }: Seat, kind: GroupKind, timeoutMs: number): QuorateError {
   const by = leader === undefined ? '' : `; held by ${leader.id} (token ${leader.generation})`
   const why = refusal === undefined ? '' : `; a replica refused: ${refusalText(refusal)}`
   const message = `${kind} ${group}: its tokens could not be raised within ${timeoutMs} ms${by}${why}`

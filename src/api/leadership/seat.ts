@@ -1,4 +1,5 @@
 /** The application's handles on a group: a *seat*, which is this process's campaign for the lead, and an observer. */
+import type { Refusal } from '../../core/protocol/refusal.ts'
 import { EventEmitter } from 'node:events'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { checkObject, errorFrom, shown } from '../../core/base/shape.ts'
@@ -122,6 +123,12 @@ export class Seat extends EventEmitter<SeatEvents> {
 
   /** The latest refusal from a voter: a problem that waiting does not solve. */
   get refusal(): string | undefined {
+    const { refusal } = this.#seat
+    return refusal && `${refusal.code} ${refusal.detail}`.trim()
+  }
+
+  /** @internal */
+  get refused(): Refusal | undefined {
     return this.#seat.refusal
   }
 

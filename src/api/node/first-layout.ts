@@ -1,22 +1,15 @@
 /** The layout with which a node opens: from its data, from its options, or as reported by the members. */
-import { setTimeout as delay } from 'node:timers/promises'
-import { invalid } from '../../core/base/errors.ts'
+import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
 import { readAddresses } from '../../core/model/membership/addresses.ts'
 import { MEMBERS_MAX } from '../../core/model/membership/member-set.ts'
 import { presentIn, readLayout, type ClusterLayout, type Member } from '../../core/model/membership/layout.ts'
-import { indexOf, membershipFor, membershipOf } from '../../core/model/membership/membership.ts'
+import { indexOf, membershipOf } from '../../core/model/membership/membership.ts'
 import type { RecordWrite } from '../../core/model/records/record.ts'
+import { joining, type ReportedLayout } from '../../core/reconfiguration/entry.ts'
 import { hasMetOthers } from '../../core/recovery/boot-counter.ts'
 import { registeredIn } from '../../core/registry/registered-keyspaces.ts'
-import {
-  askForLayout,
-  askToJoin,
-  hasChanged,
-  wasRemoved,
-  type ReportedLayout,
-  type LayoutQueryPlan,
-} from '../../runtime/membership/layout-query.ts'
+import { askMembers, wasRemoved, type LayoutQueryPlan } from '../../runtime/membership/layout-query.ts'
 import { readTransitions, withTransitions } from '../../runtime/upgrade/member-transitions.ts'
 
 /** The address of a replica, optionally with its zone. */
@@ -83,10 +76,10 @@ export function isBound(own: readonly RecordWrite[]): boolean {
   return (readLayout(own)?.number ?? 0) > 0 || own.some((write) => registeredIn(write) !== undefined)
 }
 
-/** Throws `QUORATE_INVALID_OPTION` if this replica was removed, and what `askToJoin` throws. */
+/** Throws `QUORATE_INVALID_OPTION` if this replica was removed, and `QUORATE_UNAVAILABLE` if the members do not add it in time. */
 export async function firstLayoutOf(options: MemberOptions, plan: FirstLayoutPlan): Promise<ReportedLayout> {
-  const { own, reported } = plan
-  const { id, joins = false, join, peers = {} } = options
+  const { own, reported, hasDrawnId } = plan
+  const { id, zone = '', advertise: url = '', joins = false, join, peers = {} } = options
   const assumed = assumedLayout(options)
   const stored = storedLayout(options, own, assumed)
   const isOfData = isBound(own) && stored !== undefined && stored.number >= (reported?.layout.number ?? 0)
@@ -94,10 +87,12 @@ export async function firstLayoutOf(options: MemberOptions, plan: FirstLayoutPla
   const isNew = !isBound(own) && (join !== undefined || (joins && (layout === undefined || indexOf(layout, id) < 0)))
   const seeds = join === undefined ? Object.values(urlsOf(peers)) : [join].flat()
   const asking = { ...plan.asking, urls: seeds }
+  const rule = joining({ id, zone, url, addsItself: join !== undefined, hasDrawnId })
   const known =
     isNew || layout === undefined
-      ? await askToJoin(asking, (one) => nextFor(options, plan, one))
+      ? await askMembers(asking, rule, (why) => `replica ${id} cannot join the members that it names: ${why}`)
       : { layout, urls: reported?.urls ?? {} }
+  if (known instanceof QuorateError) throw known
   const sinceIn = (one: ClusterLayout): number | undefined => one.members[indexOf(one, id)]?.since
   const isEarlier = isBound(own) && stored !== undefined && sinceIn(stored) !== sinceIn(known.layout)
   if (indexOf(known.layout, id) < 0 || isEarlier) throw wasRemoved(id)
@@ -122,22 +117,6 @@ function storedLayout(
   return stored && withTransitions(stored, readTransitions(own))
 }
 
-/** With `join` the replica adds itself, and gets keys once the target lists it. With `joins` it waits until the target lists it. */
-function nextFor(
-  options: MemberOptions,
-  { hasDrawnId }: FirstLayoutPlan,
-  { layout, urls }: ReportedLayout,
-): ReturnType<Parameters<typeof askToJoin>[1]> {
-  const { id, zone = '', advertise: url = '', join } = options
-  const member = layout.members[indexOf(layout, id)]
-  if (member !== undefined && (!hasDrawnId || member.url === url)) return 'member'
-  if (join !== undefined || layout.target.includes(id)) {
-    return { kind: 'add', id, zone, url, isSpare: true, urls: layout.members.map((other) => urls[other.id] ?? '') }
-  }
-  if (layout.members.some((other) => other.id === id)) throw wasRemoved(id)
-  return undefined
-}
-
 function checkAddresses(
   { id, peers = {}, dataDir }: MemberOptions,
   layout: ClusterLayout,
@@ -155,32 +134,6 @@ function checkAddresses(
     `the data in ${dataDir} belongs to a cluster with ${members.map((member) => member.id).join(', ')}, and the options do not say where ` +
       `${unknown.map((member) => member.id).join(', ')} can be reached. Start it with the \`peers\` that it had; setMembers changes the members`,
   )
-}
-
-/** The time that a replica may take to add the `peers` that were started with it. */
-export const GROWTH_MS = 2_000
-const ASK_MS = 50
-
-/**
- * For a replica without data whose peers refuse its options: finds the cluster of which it is nevertheless a member. Keeps asking
- * while all members of that cluster are among the peers, since it may be about to add this replica.
- */
-export async function findOwnCluster(
-  { id, peers = {} }: MemberOptions,
-  assumed: ClusterLayout,
-  asking: QueryIdentity,
-): Promise<ReportedLayout | undefined> {
-  for (const endsAtMs = performance.now() + GROWTH_MS; performance.now() < endsAtMs; await delay(ASK_MS)) {
-    const reported = await askForLayout({ ...asking, urls: Object.values(urlsOf(peers)) })
-    if (reported === undefined) return undefined
-    const { layout } = reported
-    const member = layout.members[indexOf(layout, id)]
-    const isOther = membershipFor(layout).epoch !== membershipFor(assumed).epoch
-    if (member !== undefined)
-      return hasChanged(reported) && (isOther || member.since !== undefined) ? reported : undefined
-    if (!isOther || !layout.target.every((other) => Object.hasOwn(peers, other))) return undefined
-  }
-  return undefined
 }
 
 /** The `peers` that have never been members, and have to be added. */

@@ -6,10 +6,11 @@ import { errorFrom } from '../../core/base/shape.ts'
 import { indexOf, membershipFor } from '../../core/model/membership/membership.ts'
 import { ProcessReplacements, readReplacements } from '../../core/model/membership/process-replacements.ts'
 import { resolveCore, type ResolvedCore } from '../../core/model/options/options.ts'
+import { GROWTH_MS, hasChanged, ownCluster, type ReportedLayout } from '../../core/reconfiguration/entry.ts'
 import { ClientTable } from '../../runtime/access/client-table.ts'
 import { warnOfShortSecret } from '../../runtime/access/short-secret.ts'
 import { currentSystem } from '../../runtime/host-system.ts'
-import { askForLayout, hasChanged, rejectionOf, type ReportedLayout } from '../../runtime/membership/layout-query.ts'
+import { askForLayout, rejectionOf, type LayoutQueryPlan } from '../../runtime/membership/layout-query.ts'
 import { FIRST_START_BEATS } from '../../runtime/membership/removed-founders.ts'
 import { replacementsFor } from '../../runtime/membership/take-over.ts'
 import { randomId, linkOptionsOf, type LinkOptions } from '../../runtime/membership/temporary-link.ts'
@@ -22,16 +23,7 @@ import { log } from '../../runtime/telemetry/log.ts'
 import { PATH } from '../../runtime/transport/address.ts'
 import type { LinkFaults } from '../../runtime/transport/faults.ts'
 import type { LinkIdentity, Network } from '../../runtime/transport/transport.ts'
-import {
-  GROWTH_MS,
-  assumedLayout,
-  findOwnCluster,
-  firstLayoutOf,
-  memberOf,
-  newPeers,
-  urlOf,
-  type QueryIdentity,
-} from './first-layout.ts'
+import { assumedLayout, firstLayoutOf, memberOf, newPeers, urlOf, urlsOf, type QueryIdentity } from './first-layout.ts'
 import { warn, type Reopened } from './lifecycle.ts'
 import { CLUSTER_ID, checkNode, pickCore, type NodeOptions, type ReplicaSlot } from './node-options.ts'
 import { Node } from './node.ts'
@@ -59,14 +51,12 @@ export async function openNamed(given: NodeOptions, hosting: HostSettings = {}):
     node.dialPeers({})
     const waitMs = mayBootstrap ? FIRST_START_BEATS * limits.heartbeatMs : 0
     const failure = await node.meet(waitMs).catch(errorFrom)
+    const asking = (): LayoutQueryPlan => ({
+      ...queryIdentityOf(options, linkOptionsOf({ ...options, network }, limits)),
+      urls: Object.values(urlsOf(options.peers ?? {})),
+    })
     const other =
-      mayBootstrap && node.isRefused
-        ? await findOwnCluster(
-            options,
-            layout,
-            queryIdentityOf(options, linkOptionsOf({ ...options, network }, limits)),
-          )
-        : undefined
+      mayBootstrap && node.isRefused ? await askForLayout(asking(), ownCluster(options.id, layout)) : undefined
     if (other !== undefined) {
       await node.close()
       return await openNamed(options, { ...hosting, reported: other })
@@ -93,7 +83,7 @@ function withAdvertise(options: NodeOptions): NodeOptions {
 
 /**
  * Adds the `peers` that are not members yet. Waits for that only if no other member has to agree. Peers that start at the same
- * time may briefly answer as a new cluster (`findOwnCluster`).
+ * time may briefly answer as a new cluster (`ownCluster`).
  */
 async function addMissingPeers(node: Node, options: NodeOptions): Promise<void> {
   const { layout } = node.membership

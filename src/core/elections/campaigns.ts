@@ -18,6 +18,7 @@ import type { ElectionRequest, Ruled } from '../protocol/election-message.ts'
 import { Voters, type Leader } from '../model/leases/group.ts'
 import { Observer } from '../model/leases/observer.ts'
 import type { Refused } from '../protocol/message.ts'
+import type { Refusal } from '../protocol/refusal.ts'
 import type { ResolvedCore } from '../model/options/options.ts'
 import type { Membership } from '../model/membership/membership.ts'
 import { majorityIn, type PreferenceList } from '../model/membership/placement.ts'
@@ -69,7 +70,7 @@ export interface Seat extends Participant {
   readonly leaseMs: number
   readonly quorums: CampaignPlan['quorums']
   /** The latest refusal from a voter. */
-  refusal: string | undefined
+  refusal: Refusal | undefined
   isLow: boolean
 }
 
@@ -177,7 +178,7 @@ export class Campaigns {
     if (watch !== undefined) this.#answered(watch, answer.id)
     if (answer.kind === 'ruled') this.#observe(asked, { position, ruled: answer }, now, step)
     if (seat === undefined) return
-    if (answer.kind === 'refused') seat.refusal = `${answer.code} ${answer.detail}`.trim()
+    if (answer.kind === 'refused') seat.refusal = answer
     const said = answer.kind === 'ruled' ? answer : NO_ANSWER
     const { monoMs: nowMs } = now
     this.#decide(seat, (agenda) => seat.candidate.answered(position, attempt, said, { nowMs, agenda }), now, step)

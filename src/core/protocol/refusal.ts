@@ -66,14 +66,10 @@ export interface Refusal {
   readonly detail: string
 }
 
-/**
- * Formats a refusal: `storage-full`, `catching-up (it has just started)`. The input is the code, a space, and the
- * detail.
- */
-export function refusalText(text: string): string {
-  const end = text.indexOf(' ')
-  const isFormatted = end === -1 || text[end + 1] === '('
-  return isFormatted ? text : `${text.slice(0, end)} (${text.slice(end + 1)})`
+/** Formats a refusal: `storage-full`, `catching-up (it has just started)`. */
+export function refusalText({ code, detail }: Refusal): string {
+  if (detail === '') return code
+  return detail.startsWith('(') ? `${code} ${detail}` : `${code} (${detail})`
 }
 
 /**

@@ -10,7 +10,7 @@ import { errorFrom } from '../base/shape.ts'
 import type { Absence, Names, View } from '../peers/peers.ts'
 import type { PreferenceList } from '../model/membership/placement.ts'
 import type { Answer } from '../protocol/message.ts'
-import { refusalText, type RefusalCode } from '../protocol/refusal.ts'
+import { refusalText, type Refusal, type RefusalCode } from '../protocol/refusal.ts'
 import { Reply, type Now, type Step } from '../protocol/step.ts'
 import { count, type Quorum } from '../model/quorum/quorum.ts'
 import type { Call } from './coordinator-calls.ts'
@@ -87,7 +87,7 @@ export abstract class Operation {
   readonly tookMs: number[]
   list: PreferenceList
   /** Why positions refused. Created with the first refusal. */
-  refusals: Map<number, string> | undefined = undefined
+  refusals: Map<number, Refusal> | undefined = undefined
   /** By index of the replica: why there is no link to it. The coordinator updates the array in place. */
   absences: readonly (Absence | undefined)[] = ALL_PRESENT
   /** How long it waited for links before it sent anything. */
@@ -271,7 +271,7 @@ export abstract class Operation {
   /** Whether it fails because replicas refuse, and one does so because this process lacks a right. */
   #isForbidden({ code }: Failure): boolean {
     if (this.refusals === undefined || !REFUSED.has(code)) return false
-    return [...this.refusals.values()].some((why) => why.startsWith('forbidden'))
+    return [...this.refusals.values()].some((refusal) => refusal.code === 'forbidden')
   }
 
   /** The error after an unexpected exception. Earlier requests can still take effect, and the outcome says so. */

@@ -1,15 +1,23 @@
-/**
- * Polling with a deadline.
- */
+/** Waits for a condition, or for the decision of a state machine of the core. */
 import { setTimeout as delay } from 'node:timers/promises'
 
 export const POLL_MS = 10
 
+/** Gives `turn` the time since the first turn, until it returns a result. Rejects if it throws. */
+export async function decided<Result>(
+  turn: (elapsedMs: number) => Result | undefined,
+  everyMs: number = POLL_MS,
+): Promise<Result> {
+  for (const startedAtMs = performance.now(); ; await delay(everyMs)) {
+    const result = turn(performance.now() - startedAtMs)
+    if (result !== undefined) return result
+  }
+}
+
 /** Resolves once `isDone` returns true or the time is over, whichever comes first. Rejects if `isDone` throws. */
 export async function until(
   isDone: () => boolean,
-  { withinMs, everyMs = POLL_MS }: { readonly withinMs: number; readonly everyMs?: number },
+  { withinMs, everyMs }: { readonly withinMs: number; readonly everyMs?: number },
 ): Promise<void> {
-  const endsAtMs = performance.now() + withinMs
-  while (!isDone() && performance.now() < endsAtMs) await delay(everyMs)
+  await decided((elapsedMs) => isDone() || elapsedMs >= withinMs || undefined, everyMs)
 }

@@ -37,7 +37,14 @@ export const CLOSE = {
    * code, so this is not `otherVersion`, and its reason has to fit into the frame's 123 bytes.
    */
   tooOld: 4011,
+  /** As `goingAway`, from a replica that has answered every request that it read. So no request is in doubt. */
+  drained: 4012,
 } as const
+
+/** Whether the other side has closed the link in an orderly stop. */
+export function isGoodbye(code: number): boolean {
+  return code === CLOSE.goingAway || code === CLOSE.drained
+}
 
 /** The close codes of handshake refusals. */
 type RefusalCode = (typeof CLOSE)[

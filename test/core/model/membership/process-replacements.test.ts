@@ -105,6 +105,7 @@ test('a request: binds nobody before all agree, and is done once each member say
     successor: 'd',
     url: 'ws://d:1',
     random: new Random(1),
+    heartbeatMs: 1_000,
   })
   const answer = (member: number, said: Partial<ReplaceResponse> = {}): void => {
     const { id, informed } = request.ask(member)
@@ -113,18 +114,21 @@ test('a request: binds nobody before all agree, and is done once each member say
   }
   answer(0)
   answer(1, { objection: 'runs', about: 'c' })
-  request.proceed(setOf([0, 1]))
+  request.next(setOf([0, 1]), 0)
   expect(request.ask(0).binds).toBe(false)
   answer(1)
   answer(0)
-  request.proceed(setOf([0, 1]))
+  request.next(setOf([0, 1]), 0)
   expect(request.ask(0).binds).toBe(true)
-  expect(request.done).toBeUndefined()
+  expect(request.next(setOf([0, 1]), 0)).toBeUndefined()
   answer(0)
   answer(1)
-  expect(request.done).toBeUndefined()
+  expect(request.next(setOf([0, 1]), 0)).toBeUndefined()
   answer(0)
-  expect(request.done).toMatchObject([{ replica: 'c', processes: ['c', 'd'] }])
+  expect(request.next(setOf([0, 1]), 0)).toMatchObject({
+    kind: 'replaced',
+    all: [{ replica: 'c', processes: ['c', 'd'] }],
+  })
 })
 
 test('a read that the earlier process has answered: ends once another one has its place', () => {
