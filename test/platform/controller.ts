@@ -73,10 +73,7 @@ export class Controller {
       if (this.#isStarting) return
     }
     const old = pods.live.filter(({ release }) => release !== this.release).toSorted((a, b) => b.slot - a.slot)
-    const isWhole =
-      pods.all.filter(({ isGone }) => !isGone).length === this.count &&
-      pods.live.length === this.count &&
-      pods.live.every((pod) => this.#isAvailable(pod))
+    const isWhole = pods.live.length === this.count && pods.live.every((pod) => this.#isAvailable(pod))
     // A pod of a release that was rolled back has to be deleted by hand.
     const next = old.find(({ release }) => release.number > this.release.number) ?? (isWhole ? old[0] : undefined)
     if (next !== undefined) void pods.delete(next)

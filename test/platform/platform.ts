@@ -41,6 +41,7 @@ export class Platform {
   #isOrderly = false
   /** Until then DNS hides pods from each other, or they have had little time to meet. */
   #splitUntilMs = 0
+  #createdAtMs = 0
 
   constructor(world: VirtualWorld, setting: Setting, folder: string) {
     this.world = world
@@ -147,6 +148,7 @@ export class Platform {
       await sleep(15_000)
     }
     await this.#rolledOut()
+    this.#createdAtMs = this.pods.nowMs
     if (isLarge) {
       await this.fill(LARGE_VALUES, 100_000)
       this.world.network.bytesPerMs = 1_000
@@ -186,12 +188,28 @@ export class Platform {
     const isAtRest = pods.live.every((pod) => this.#unrestOf(pod, true) === undefined)
     this.#isOrderly = isAtRest && controller.count >= 3 && lateMs === undefined && this.#setting.isLarge !== true
     controller.release = { number: controller.release.number + 1 }
-    if (lateMs === undefined) return
     controller.onCreated = (pod) => {
+      if (lateMs === undefined) return
       pods.note(pod, `has no network for ${lateMs} ms`)
       world.ports.refused.add(pod.machine.name)
       setTimeout(() => world.ports.refused.delete(pod.machine.name), lateMs)
     }
+    if (this.#setting.storage === 'volume') await this.#followRemedy()
+  }
+
+  /**
+   * A StatefulSet that shrinks and restarts in one step can stop all pods, and then start no quorum. The pod has to name the
+   * remedy, and that has to work.
+   */
+  async #followRemedy(): Promise<void> {
+    const { controller, pods } = this
+    const before = Math.max(...pods.all.map(({ slot, isGone }) => (isGone ? 0 : slot + 1)))
+    if (before <= controller.count) return
+    pods.warnings.length = 0
+    await sleep(60_000)
+    if (controller.isDone || !pods.warnings.some((line) => line.includes('Start them on their data'))) return
+    pods.note(undefined, `the operator scales back to ${before}`)
+    controller.count = before
   }
 
   /** Where a copy outlasts the grace period, the manual says to scale down one pod at a time, and not below three. */
@@ -218,9 +236,9 @@ export class Platform {
   async #rollBack(kind: 'bad release' | 'wrong secret'): Promise<void> {
     const { controller, pods } = this
     const { release, minReadyMs } = controller
-    // Several newcomers at once are trusted for half a minute after the start of a cluster or a rollout, as the manual says.
+    // Processes that join in the first half minute of a cluster are part of its start, and have no trial, as README says.
     const { surge, unavailable } = controller.limits
-    if (surge + unavailable > 1) await sleep(35_000)
+    if (surge + unavailable > 1) await sleep(Math.max(0, this.#createdAtMs + 30_000 - pods.nowMs))
     const fault = kind === 'bad release' ? { crashes: true } : { options: { secret: 'a secret that was mistyped' } }
     controller.minReadyMs = 10_000
     controller.release = { number: release.number + 1, ...fault }
@@ -240,6 +258,7 @@ export class Platform {
     this.#acknowledged = []
     pods.warnings.length = 0
     await this.#rolledOut()
+    this.#createdAtMs = pods.nowMs
     if (!pods.warnings.some((line) => line.includes('new cluster'))) this.#report('kept', 'all data is lost in silence')
   }
 
@@ -307,8 +326,6 @@ export class Platform {
   async finish(): Promise<void> {
     await this.atRest()
     this.#isWriting = false
-    // The slow links only stand for a large store. Reading all of it at once over them would starve the heartbeats.
-    this.world.network.bytesPerMs = Infinity
     const { live } = this.pods
     await this.#checkKept(live[0] as Pod)
     const copies = Math.min(3, live.length)

@@ -12,6 +12,7 @@ import type { Now } from '../protocol/step.ts'
 import type { Outcome, RequestFacts } from './change-requests.ts'
 import { withFleetTarget, type Attendance } from './fleet-target.ts'
 import type { MoveConfig } from './move.ts'
+import { isSettled } from './plan.ts'
 import { afterMeeting, type Rival } from './rivals.ts'
 
 /** The state of this process that the other members have to know. */
@@ -64,6 +65,8 @@ export class FleetSteward {
   /** By `since` and id: when members that had run for a while began to stop. */
   readonly #stoppedAtMs = new Map<string, number>()
   #now: Now = { monoMs: Infinity, wallMs: 0 }
+  /** The number of holders when the fleet last had nothing to do. */
+  #holdersAtRest = 0
   #hasSettings = false
   #fullAtMs = -Infinity
   #unrivalledMs = 0
@@ -104,11 +107,19 @@ export class FleetSteward {
     this.#unrivalledMs = isRivalled ? 0 : this.#unrivalledMs + passedMs
   }
 
+  /** Stops before the fleet came to rest belong to an earlier deploy, and say nothing of the next release. */
   #noteStops(nowMs: number): void {
+    const layout = this.#layout
+    const isServing = (member: number): boolean =>
+      hasRole(layout, member) && layout.members[member]?.intent === undefined
+    if (isSettled(layout) && presentIn(layout).every(isServing)) {
+      this.#stoppedAtMs.clear()
+      this.#holdersAtRest = layout.now.holders.length
+    }
     for (const [name, atMs] of this.#stoppedAtMs) {
       if (nowMs - atMs > TRIAL_BEATS * this.#config.options.heartbeatMs) this.#stoppedAtMs.delete(name)
     }
-    for (const [member, { id, since, intent }] of this.#layout.members.entries()) {
+    for (const [member, { id, since, intent }] of layout.members.entries()) {
       if (intent === 'stops' && !this.#isYoung(member)) this.#stoppedAtMs.set(`${since} ${id}`, nowMs)
     }
   }
@@ -182,7 +193,7 @@ export class FleetSteward {
     const staying = layout.now.holders.filter(
       (holder) => !young.includes(holder) && layout.members[holder]?.intent === undefined,
     )
-    const isRollout = stopped > UNAVAILABLE_SHARE * (stopped + staying.length)
+    const isRollout = stopped > UNAVAILABLE_SHARE * Math.max(stopped + staying.length, this.#holdersAtRest)
     return withFleetTarget(layout, { ...facts, attendance, refusing, young: setOf(young), isRollout })
   }
 

@@ -35,6 +35,8 @@ export interface Supervisor {
 
 export class Scheduler {
   supervisor: Supervisor | undefined
+  /** Called once the world has ended, to free what Node.js holds for it. */
+  readonly cleanups: Set<() => void> = new Set()
   readonly #events = new Simulator()
   readonly #realImmediate: (turn: () => void) => unknown
   #underWay = 0
@@ -79,6 +81,10 @@ export class Scheduler {
   /** No further task runs. */
   stop(): void {
     this.#isStopped = true
+  }
+
+  cleanUp(): void {
+    for (const cleanup of this.cleanups) cleanup()
   }
 
   #drive(): void {

@@ -48,7 +48,10 @@ export class VirtualSocket extends Duplex {
     this.#owner = parts.owner
     this.#network = parts.network
     this.localPort = parts.localPort
+    const { cleanups } = parts.owner.hardware.scheduler
     parts.owner.releases.add(this.#close)
+    cleanups.add(this.#freeParser)
+    this.once('close', () => cleanups.delete(this.#freeParser))
   }
 
   /** Sends to `peer` from now on. */
@@ -188,6 +191,15 @@ export class VirtualSocket extends Duplex {
     const waiting = this.#waiting
     this.#waiting = undefined
     waiting?.()
+  }
+
+  /** `node:http` frees its native parser when a socket closes. Until then the parser keeps the whole world in memory. */
+  readonly #freeParser = (): void => {
+    const { parser } = this as { parser?: Record<'remove' | 'close', (() => void) | undefined> | null }
+    // No event may reach the parser afterwards.
+    this.removeAllListeners().on('error', () => {})
+    parser?.remove?.()
+    parser?.close?.()
   }
 
   readonly #close = (): void => {

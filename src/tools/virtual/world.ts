@@ -142,6 +142,7 @@ export async function withWorlds<Result>(work: (runWorld: RunWorld) => Promise<R
         world.scheduler.stop()
         // Promises of this world that have yet to settle must not find the real timers.
         await new Promise((resolve) => realImmediate(resolve))
+        world.scheduler.cleanUp()
       }
     })
   } finally {
