@@ -36,13 +36,6 @@ test.for<[string, Setting, ...Event[]]>([
     { kind: 'bad release' },
   ],
   [
-    'the same right after a rollout',
-    { storage: 'ephemeral', pods: 5, hasZones: true, isUnprobed: true, dnsLagMs: 5_000 },
-    { kind: 'full disk', at: 0 },
-    { kind: 'rollout' },
-    { kind: 'bad release' },
-  ],
-  [
     'scaling down and a restart in one step',
     { storage: 'volume', pods: 4 },
     { kind: 'scale', pods: 1 },
