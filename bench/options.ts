@@ -24,7 +24,7 @@ const OPTIONS: SettingTable = {
   json: { value: 'FILE', help: 'write every figure to a file; with --replay, the history' },
   peers: { help: 'run the part peers: the everyday calls, beside Redis and etcd where they are installed' },
   rows: { value: 'NAMES', multiple: true, help: 'with --peers: measure only these rows' },
-  rounds: { value: 'N', help: 'with --peers: paired rounds of each row, 9 for a rate by default' },
+  rounds: { value: 'N', help: 'with --peers: paired rounds of each row, for a rate 5 in each of 3 --runs by default' },
   against: {
     value: 'DIR',
     help: 'with --peers: compare rates with those of another clone, compiled by npx tsc -p bench',
@@ -64,6 +64,7 @@ export function parseOptions(args: readonly string[], parts: readonly Part[]): B
     peers: {
       rows: names(given, 'rows'),
       rounds: wholeNumber(given, 'rounds', { min: 1, max: 1_000 }),
+      runs: plan.matrix.runs,
       against: given.text('against'),
       markdown: given.text('markdown'),
     },

@@ -14,7 +14,10 @@ import { KEYS } from './records.ts'
 export type Open =
   | { readonly kind: 'node'; readonly library: string; readonly options: Quorate.NodeOptions }
   | { readonly kind: 'client'; readonly library: string; readonly options: Quorate.ClientOptions }
-  | { readonly kind: 'redis' | 'etcd'; readonly port: number }
+  | { readonly kind: 'open'; readonly library: string; readonly options: Quorate.OpenOptions }
+  | { readonly kind: 'redis' | 'etcd' | 'floor replica'; readonly port: number }
+  | { readonly kind: 'floor'; readonly ports: readonly number[] }
+  | { readonly kind: 'level'; readonly directory: string }
 
 /** A closed loop: each of `inFlight` workers begins calls until `forMs` have passed and `callsMin` have begun. */
 export interface Load {
@@ -33,18 +36,29 @@ export interface Loaded {
 /** A loop of calls that end at once would starve the heartbeats of its node. */
 const CALLS_A_TURN_MAX = 8_192
 const POLL_MS = 10
+const ERRORS_ONLY: Quorate.Logger = {
+  info: () => {},
+  warn: () => {},
+  error: (line) => void process.stderr.write(`${line}\n`),
+}
 
 let store: Quorate.Store | undefined
 let calls: Calls = {}
 const prepared = new Map<CallName, Call & { next: number }>()
 
+/** A caller loads only its own store. */
+async function openOther(question: Exclude<Open, { library: string }>): Promise<Calls> {
+  if (question.kind === 'level') return (await import('./level.ts')).levelCalls(question.directory)
+  if (question.kind === 'floor') return (await import('./floor.ts')).floorCalls(question.ports)
+  if (question.kind === 'floor replica') return (await import('./floor.ts')).floorReplica(question.port)
+  return (question.kind === 'etcd' ? etcdCalls : (await import('./redis.ts')).redisCalls)(question.port)
+}
+
 async function open(question: Open): Promise<Calls> {
-  if (!('library' in question)) {
-    // Only the caller of Redis loads its client.
-    return (question.kind === 'etcd' ? etcdCalls : (await import('./redis.ts')).redisCalls)(question.port)
-  }
-  const { connect, openNode } = (await import(question.library)) as typeof Quorate
-  store = await (question.kind === 'node' ? openNode(question.options) : connect(question.options))
+  if (!('library' in question)) return openOther(question)
+  const quorate = (await import(question.library)) as typeof Quorate
+  if (question.kind === 'open') store = await quorate.open({ ...question.options, logger: ERRORS_ONLY })
+  else store = await (question.kind === 'node' ? quorate.openNode(question.options) : quorate.connect(question.options))
   while (!Object.values(store.status().replicas).every(({ state }) => state === 'reachable')) {
     await new Promise((resolve) => setTimeout(resolve, POLL_MS))
   }

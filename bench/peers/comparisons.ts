@@ -9,6 +9,8 @@ import type { Storage, StoreName } from './stores.ts'
 export interface Contender {
   readonly store: StoreName
   readonly call: CallName
+  /** Whether it runs the build that `--against` names. */
+  readonly isOtherBuild?: true
 }
 
 export interface Comparison {
@@ -21,6 +23,8 @@ export interface Comparison {
   readonly theirs: Contender & { readonly title: string }
   /** The least ratio for each caller that has a goal. */
   readonly goals: Partial<Record<Caller, number>>
+  /** In place of `goals`: the highest ratio of processor time. */
+  readonly costMax?: number | undefined
   readonly callers: readonly Caller[]
   /** Whether it runs only when `--rows` names it. */
   readonly isOptional: boolean
@@ -28,6 +32,9 @@ export interface Comparison {
 
 const TITLES: Partial<Record<CallName, string>> = {
   'set-new': 'set of a new key',
+  'set-ttl': 'set with ttlMs',
+  fill: 'setMany of 500 new keys',
+  entries: 'entries of 20,480 keys',
   'lww-set': 'set with lww',
   add: 'add to a counter',
   'get-one': 'get at one',
@@ -42,6 +49,8 @@ const TITLES: Partial<Record<CallName, string>> = {
 
 const redis = (call: CallName, title: string) => ({ store: 'Redis', call, title: `Redis ${title}` }) as const
 const etcd = (call: CallName, title: string) => ({ store: 'etcd', call, title: `etcd ${title}` }) as const
+const level = (call: CallName, title: string) =>
+  ({ store: 'classic-level', call, title: `classic-level ${title}` }) as const
 const SET = redis('set', 'SET + WAIT')
 const SET_NEW = redis('set-new', 'SET + WAIT')
 const SET_ALONE = redis('set-unreplicated', 'SET without WAIT')
@@ -71,39 +80,59 @@ function row(
   }
 }
 
-function encrypted(call: CallName): Comparison {
-  return row(
-    [call, 512, 'memory'],
-    { store: 'quorate', call, title: 'links without encryption' },
-    {
-      id: `encrypted-${call}-512`,
-      title: `${call} over encrypted links, 512 in flight, memory`,
-      ours: { store: 'encrypted', call },
-      ...goals(0.75),
-      ...OPTIONAL,
-    },
-  )
+/** A call of `open()` with its defaults. */
+function opened(
+  [store, call, inFlight]: readonly ['fleet' | 'lone', CallName, number],
+  theirs: Comparison['theirs'],
+  costMax?: number,
+): Comparison {
+  const title = `open() ${store === 'fleet' ? 'in a fleet' : 'alone'}: ${TITLES[call] ?? call}, ${inFlight} in flight`
+  const id = `${store}-${call}-${inFlight}`
+  return row([call, inFlight, 'disk'], theirs, { id, title, ours: { store, call }, callers: ['embedded'], costMax })
 }
 
+function toFloor(call: CallName, inFlight: number, costMax: number): Comparison {
+  const floor = { store: 'floor', call, title: 'the floor' } as const
+  return row([call, inFlight, 'memory'], floor, { id: `floor-${call}-${inFlight}`, callers: ['embedded'], costMax })
+}
+
+/** Names that `--rows` took in earlier releases, and the rows that measure the same today. */
+export const FORMER_ROWS: ReadonlyMap<string, string> = new Map([
+  ['encrypted-set-512', 'fleet-set-64'],
+  ['encrypted-get-512', 'fleet-get-64'],
+  ['set-new-16', 'fleet-set-new-64'],
+])
+
 export const COMPARISONS: readonly Comparison[] = [
+  opened(['fleet', 'set', 1], SET, 1.4),
+  opened(['fleet', 'set', 64], SET, 1),
+  opened(['fleet', 'set-ttl', 64], { store: 'fleet', call: 'set', title: 'set without it' }, 1.1),
+  opened(['fleet', 'set-new', 64], SET_NEW, 1.5),
+  opened(['fleet', 'get', 1], GET, 1.8),
+  opened(['fleet', 'get', 64], GET),
+  opened(['lone', 'set', 1], level('set', 'put'), 1.5),
+  opened(['lone', 'fill', 2], level('fill', 'batch'), 1.5),
+  opened(['lone', 'entries', 1], level('entries', 'iterator'), 3),
+  toFloor('set', 1, 1.4),
+  toFloor('set', 512, 1.8),
+  toFloor('get', 512, 1.6),
+  toFloor('set-many', 1, 1.8),
+  toFloor('get-many', 1, 1.5),
   row(['set', 1, 'memory'], SET, goals(0.8, 1.3)),
-  row(['set', 1, 'memory'], SET_ALONE, { id: 'set-no-wait-1' }),
+  row(['set', 1, 'memory'], SET_ALONE, { id: 'set-no-wait-1', ...OPTIONAL }),
   row(['set', 512, 'memory'], SET, goals(1.2)),
-  row(['set', 512, 'memory'], SET_ALONE, { id: 'set-no-wait-512' }),
-  row(['set-new', 512, 'memory'], SET_NEW),
+  row(['set', 512, 'memory'], SET_ALONE, { id: 'set-no-wait-512', ...OPTIONAL }),
+  row(['set-new', 512, 'memory'], SET_NEW, OPTIONAL),
   row(['lww-set', 1, 'memory'], SET, OPTIONAL),
-  row(['lww-set', 512, 'memory'], SET),
+  row(['lww-set', 512, 'memory'], SET, OPTIONAL),
   row(['update', 512, 'memory'], redis('update', 'GET, script + WAIT'), goals(1.2)),
   row(['add', 512, 'memory'], redis('add', 'INCRBY + WAIT'), goals(1)),
-  row(['get', 1, 'memory'], GET),
+  row(['get', 1, 'memory'], GET, OPTIONAL),
   row(['get', 512, 'memory'], GET, goals(1.5)),
   row(['get-one', 1, 'memory'], GET, embedded(25)),
   row(['get-one', 512, 'memory'], GET, embedded(4)),
-  row(['get-many', 1, 'memory'], redis('get-many', 'MGET'), goals(1)),
-  row(['set-many', 1, 'memory'], redis('set-many', 'MSET + WAIT'), goals(0.8)),
-  encrypted('set'),
-  encrypted('get'),
-  row(['set-new', 16, 'disk'], SET_NEW, goals(0.8, 1.3)),
+  row(['get-many', 1, 'memory'], redis('get-many', 'MGET'), OPTIONAL),
+  row(['set-many', 1, 'memory'], redis('set-many', 'MSET + WAIT'), OPTIONAL),
   row(['cp-set', 1, 'disk'], PUT, goals(1.7)),
   row(['cp-set', 512, 'disk'], PUT, goals(5)),
   row(['cp-get', 512, 'disk'], etcd('cp-get', 'Range'), OPTIONAL),
@@ -115,8 +144,11 @@ export const COMPARISONS: readonly Comparison[] = [
 /** Each call once, against the same call of another build, without goals. */
 export function againstOtherBuild(comparisons: readonly Comparison[]): Comparison[] {
   return comparisons
-    .filter(
-      ({ ours, title }, at) => ours.store === 'quorate' && comparisons.findIndex((one) => one.title === title) === at,
-    )
-    .map((one) => ({ ...one, theirs: { store: 'other build', call: one.ours.call, title: 'other build' }, goals: {} }))
+    .filter(({ title }, at) => comparisons.findLastIndex((one) => one.title === title) === at)
+    .map((one) => ({
+      ...one,
+      theirs: { ...one.ours, isOtherBuild: true, title: 'other build' },
+      goals: {},
+      costMax: undefined,
+    }))
 }

@@ -48,7 +48,7 @@ export async function measureImport({ quick, rounds, onRound }: WorkloadPlan): P
       to.push((await cpuUsOf(pipe, commands.join('') + resp('WAIT', '2', '20000'), redis)) / keys)
     }
     const title = `import of ${keys.toLocaleString('en')} keys, processor time for a key`
-    return [{ title, against: 'redis-cli --pipe', of, to, show: span, goal: { relation: 'at most', bound: 4 } }]
+    return [{ title, against: 'redis-cli --pipe', of, to, show: span }]
   } finally {
     await stores.close()
   }

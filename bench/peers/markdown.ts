@@ -4,7 +4,7 @@
 import os from 'node:os'
 import { median } from '../harness/statistics.ts'
 import type { Count } from './counts.ts'
-import { goalText, ratioText, verdictOf, type Result } from './result.ts'
+import { ratioText, type Result } from './result.ts'
 
 export interface Figures {
   readonly counts: readonly (Count & { readonly measured: number })[]
@@ -15,14 +15,16 @@ export interface Figures {
 /** Each block replaces the text between the same pair of comments in the page that it names. */
 export function markdownOf({ counts, rates, workloads }: Figures): string {
   const cpus = os.cpus()
-  const rounds = rates[0] === undefined ? '' : ` Rates are medians of ${rates[0].of.length} rounds.`
+  const rounds =
+    rates[0] === undefined
+      ? ''
+      : ` Ranges are over ${rates[0].runs ?? 1} separate runs, with ${rates[0].of.length} rounds in all.`
   const machine = `Measured on ${cpus.length} cores (${cpus[0]?.model}) with Node.js ${process.versions.node}.${rounds}`
   const calls = groupsOf(rates, ({ title, against }) => `${title} ${against}`)
-  const withGoals = [...calls, ...workloads.map((one) => [one] as const)].filter(([{ goal }]) => goal !== undefined)
   const steps = groupsOf(counts, ({ unit, call }) => `${unit} ${call}`)
   const figures = [
     machine,
-    table(['call', 'client', 'embedded', 'against', 'its rate', 'ratio'], calls.map(figuresRow)),
+    table(['call', 'quorate', 'against', 'its rate', 'rate', 'cost'], calls.map(figuresRow)),
     table(
       ['workload', 'quorate', 'against', 'its figure', 'ratio'],
       workloads.map((one) => figuresRow([one])),
@@ -33,15 +35,12 @@ export function markdownOf({ counts, rates, workloads }: Figures): string {
     block('counts: docs/internals/performance.md', [
       table(['count', 'call', 'caller', 'today', 'goal'], steps.map(countRow)),
     ]),
-    block('goals: docs/internals/performance.md', [
-      table(['row', 'against', 'goal', 'today'], withGoals.map(goalsRow)),
-    ]),
   ].join('\n')
 }
 
 type Group<Item> = readonly [Item, ...Item[]]
 
-function groupsOf<Item>(items: readonly Item[], keyOf: (item: Item) => string): Group<Item>[] {
+export function groupsOf<Item>(items: readonly Item[], keyOf: (item: Item) => string): Group<Item>[] {
   const groups = new Map<string, Group<Item>>()
   for (const item of items) {
     const group = groups.get(keyOf(item))
@@ -50,21 +49,19 @@ function groupsOf<Item>(items: readonly Item[], keyOf: (item: Item) => string): 
   return [...groups.values()]
 }
 
-/** The client's text and the embedded node's, with a dash for a client that was not measured. */
-function both(results: Group<Result>, textOf: (result: Result) => string): string {
-  return [...(results[0].caller === 'embedded' ? ['-'] : []), ...results.map(textOf)].join(' / ')
-}
-
+/** With two results, each cell has the client's figure and the embedded node's. */
 function figuresRow(results: Group<Result>): string[] {
-  const [{ title, caller, against, to, show }] = results
-  const ours = [...(caller === 'embedded' ? ['-'] : []), ...results.map(({ of }) => show(median(of)))]
-  return [title, ...ours, against, show(median(to)), both(results, ratioText)]
-}
-
-function goalsRow(results: Group<Result>): string[] {
-  const [{ title, against }] = results
-  const goals = both(results, ({ goal }) => (goal === undefined ? '-' : goalText(goal)))
-  return [title, against, goals, both(results, (one) => (verdictOf(one)?.met === true ? 'met' : 'missed'))]
+  const [{ title, against, to, show, cpuUs, runs }] = results
+  const each = (textOf: (result: Result) => string): string => results.map(textOf).join(' / ')
+  const cost = cpuUs === undefined ? [] : [each((one) => ratioText(one.cpuUs ?? cpuUs, runs))]
+  return [
+    title,
+    each(({ of }) => show(median(of))),
+    against,
+    show(median(to)),
+    each((one) => ratioText(one, runs)),
+    ...cost,
+  ]
 }
 
 function countRow(counts: Group<Figures['counts'][number]>): string[] {

@@ -10,11 +10,11 @@ import { UsageError } from '../../src/api/service/settings.ts'
 import type { Progress } from '../../src/tools/bench/report/progress.ts'
 import { writeResult } from '../../src/tools/bench/report/results.ts'
 import type { Part, Row, Section } from '../../src/tools/bench/report/section.ts'
-import { againstOtherBuild, COMPARISONS } from './comparisons.ts'
+import { againstOtherBuild, COMPARISONS, FORMER_ROWS } from './comparisons.ts'
 import { COUNTS, measureCount } from './counts.ts'
-import { markdownOf, type Figures } from './markdown.ts'
+import { groupsOf, markdownOf, type Figures } from './markdown.ts'
 import { measureRates } from './rates.ts'
-import { resultRow, type Result } from './result.ts'
+import { joinRuns, resultRow, type Result } from './result.ts'
 import { programNamed } from './server.ts'
 import { missingProgram, Stores } from './stores.ts'
 import { WORKLOADS } from './workloads.ts'
@@ -23,13 +23,16 @@ export interface PeersOptions {
   /** The rows to measure; those that are not optional by default. */
   readonly rows?: readonly string[] | undefined
   readonly rounds?: number | undefined
+  /** How often the rates are measured, each time with new processes. */
+  readonly runs?: number | undefined
   /** Another clone, whose calls take the place of Redis' and etcd's. */
   readonly against?: string | undefined
   /** A file for the tables as Markdown. */
   readonly markdown?: string | undefined
 }
 
-const ROUNDS = { full: 9, quick: 3 } as const
+const ROUNDS = { full: 5, quick: 3 } as const
+const RUNS = { full: 3, quick: 1 } as const
 const ROWS: readonly { readonly id: string; readonly isOptional?: boolean }[] = [
   { id: 'counts' },
   ...COMPARISONS,
@@ -43,7 +46,8 @@ export function rowNames({ isOptional }: { readonly isOptional: boolean }): stri
 
 /** @throws UsageError for a row that does not exist, or a clone that is not compiled. */
 export function peers(options: PeersOptions): Part {
-  const { rows = rowNames({ isOptional: false }), against, markdown } = options
+  const { against, markdown, runs } = options
+  const rows = options.rows?.map((name) => FORMER_ROWS.get(name) ?? name) ?? rowNames({ isOptional: false })
   const unknown = rows.find((name) => name !== 'all' && !ROWS.some(({ id }) => id === name))
   if (unknown !== undefined) {
     throw new UsageError(
@@ -58,7 +62,11 @@ export function peers(options: PeersOptions): Part {
       progress.part('peers', 0)
       const isChosen = (id: string): boolean => rows.includes(id) || rows.includes('all')
       const run = new Run({ quick, progress, rounds: options.rounds, otherBuild, isChosen })
-      const figures = { counts: await run.counts(), rates: await run.rates(), workloads: await run.workloads() }
+      const figures = {
+        counts: await run.counts(),
+        rates: await run.rates(runs ?? RUNS[quick ? 'quick' : 'full']),
+        workloads: await run.workloads(),
+      }
       const unwritten = markdown === undefined ? undefined : await writeResult(markdown, markdownOf(figures))
       if (unwritten !== undefined) run.failures.push(unwritten)
       return sectionsOf(figures, run)
@@ -100,21 +108,24 @@ class Run {
     })
   }
 
-  async rates(): Promise<Result[]> {
+  async rates(runs: number): Promise<Result[]> {
     const { quick, progress, otherBuild, isChosen, rounds = ROUNDS[quick ? 'quick' : 'full'] } = this.#plan
     const chosen = COMPARISONS.filter(({ id }) => isChosen(id))
     const rows = (otherBuild === undefined ? chosen : againstOtherBuild(chosen)).filter(({ theirs }) => {
       return this.#canRun(missingProgram(theirs.store))
     })
     const results: Result[] = []
-    for (const storage of new Set(rows.map((row) => row.storage))) {
-      const stores = new Stores(storage, otherBuild)
-      const some = rows.filter((row) => row.storage === storage)
-      const measure = () => measureRates(some, { stores, rounds, quick, progress })
-      results.push(...(await this.#attempt(`the rates with storage in ${storage}`, measure)))
-      await stores.close()
+    for (let run = 1; run <= runs; run++) {
+      for (const storage of new Set(rows.map((row) => row.storage))) {
+        progress.log(`${storage}: run ${run} of ${runs}`)
+        const stores = new Stores(storage, otherBuild)
+        const some = rows.filter((row) => row.storage === storage)
+        const measure = () => measureRates(some, { stores, rounds, quick, progress })
+        results.push(...(await this.#attempt(`the rates with storage in ${storage}`, measure)))
+        await stores.close()
+      }
     }
-    return results
+    return groupsOf(results, ({ title, caller, against }) => [title, caller, against].join()).map(joinRuns)
   }
 
   async workloads(): Promise<Result[]> {
@@ -159,12 +170,12 @@ function sectionsOf({ counts, rates, workloads }: Figures, { notes, failures }: 
       notes: [],
     },
     {
-      title: 'Rates: three servers each, objects of 128 bytes',
-      columns: ['call, caller : against', 'quorate', 'other', 'µs a call', 'ratio', 'goal', ''],
+      title: 'Rates: objects of 128 bytes',
+      columns: ['call, caller : against', 'quorate', 'other', 'µs a call', 'cost', 'rate', 'goal', ''],
       rows: rates.map(resultRow),
       notes: [
-        `Medians of ${rates[0]?.of.length} paired rounds. µs a call: processor time of the caller and the servers, ours and ` +
-          "the other store's.",
+        'µs a call: processor time of all processes, ours and the other store’s. Cost and rate are ours divided by the other: the ' +
+          'median of the paired rounds, from the lowest run to the highest.',
       ],
     },
     {

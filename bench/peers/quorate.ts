@@ -3,10 +3,23 @@
  */
 import type { MapOptions, ReplicatedMap, Store } from '../../src/index.ts'
 import type { Call, CallName, Calls } from './calls.ts'
-import { KEYS, knownKey, knownKeys, MANY, present, updated, userKey, userOf, type User } from './records.ts'
+import {
+  knownKey,
+  knownKeys,
+  listedKeys,
+  MANY,
+  newKey,
+  newKeys,
+  present,
+  readAll,
+  updated,
+  userOf,
+  type User,
+} from './records.ts'
 
 const ONE = { level: 'one' } as const
 const ALL = { level: 'all' } as const
+const AN_HOUR = { ttlMs: 3_600_000 } as const
 const CP = { mode: 'cp' } as const
 
 /** Each call of each process has a map of its own, so no call meets the keys of another writer. */
@@ -20,7 +33,9 @@ export function quorateCalls(store: Store): Calls {
   })
   return {
     ...on('set', set),
-    ...on('set-new', (map) => (index) => map.set(userKey(KEYS + index), userOf(index))),
+    ...on('set-new', (map) => (index) => map.set(newKey(index), userOf(index))),
+    ...on('set-ttl', (map) => (index) => map.set(knownKey(index), userOf(index), AN_HOUR)),
+    ...on('fill', (map) => (index) => setAll(map, newKeys(index))),
     ...on('lww-set', set, { conflicts: 'lww' }),
     ...on('update', update),
     ...on('get', get),
@@ -39,12 +54,20 @@ export function quorateCalls(store: Store): Calls {
       const run = (index: number) => counter.add(knownKey(index))
       return { run, prepare: run }
     },
+    entries: () => {
+      const map = store.map<User>(`${store.id}-entries`)
+      return { prepare: (index) => setAll(map, listedKeys(index)), run: () => readAll(map.entries()) }
+    },
     lock: () => ({ run: (_, worker) => store.withLock(`${store.id}-${worker}`, () => {}) }),
   }
 }
 
 function set(map: ReplicatedMap<User>): Call['run'] {
   return (index) => map.set(knownKey(index), userOf(index))
+}
+
+function setAll(map: ReplicatedMap<User>, keys: readonly string[]): Promise<unknown> {
+  return map.setMany(keys.map((key, at) => [key, userOf(at)] as const))
 }
 
 function get(map: ReplicatedMap<User>): Call['run'] {

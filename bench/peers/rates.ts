@@ -29,8 +29,8 @@ const WARM = { calls: 12_000, gain: 1.1, runsMax: 6, inFlightMin: 8 } as const
 const DISK_FACTOR = 1.5
 /** Each worker makes at least this many calls, so that the start and the end of a cell are not most of it. */
 const TURNS_MIN = 3
-/** Time for the third copies of the last writes, whose processor time belongs to the cell. */
-const SETTLE_MS = 8
+/** Third copies, checkpoints and compactions go on after the last call. */
+const SETTLE = { pollMs: 10, busyUs: 3_000, pollsMax: 100 } as const
 const STUCK_MS = 120_000
 
 export interface RatePlan {
@@ -72,12 +72,21 @@ class Cell {
     }
   }
 
+  /** Waits for the work that the calls have left behind, so that it counts for this cell and slows no other. */
+  async #settled(): Promise<void> {
+    for (let polls = 0; polls < SETTLE.pollsMax; polls++) {
+      const beforeUs = this.#store.cpuUs()
+      await sleep(SETTLE.pollMs)
+      if (!(this.#store.cpuUs() - beforeUs > SETTLE.busyUs)) return
+    }
+  }
+
   async measure({ againMs, forMs }: { readonly againMs: number; readonly forMs: number }): Promise<void> {
     await this.#run(againMs)
-    await sleep(SETTLE_MS)
+    await this.#settled()
     const beforeUs = this.#store.cpuUs()
     const { calls, tookMs } = await this.#run(forMs, { callsMin: TURNS_MIN * this.#load.inFlight })
-    await sleep(SETTLE_MS)
+    await this.#settled()
     this.perSecond.push((1_000 * calls) / tookMs)
     this.cpuUs.push((this.#store.cpuUs() - beforeUs) / calls)
   }
@@ -112,8 +121,12 @@ export async function measureRates(comparisons: readonly Comparison[], plan: Rat
 
 async function pairsOf(comparisons: readonly Comparison[], stores: Stores): Promise<Pair[]> {
   const cells = new Map<string, Cell>()
-  const cellOf = async ({ store: name, call }: Contender, caller: Caller, inFlight: number): Promise<Cell> => {
-    const store = await stores.get(name)
+  const cellOf = async (
+    { store: name, call, isOtherBuild }: Contender,
+    caller: Caller,
+    inFlight: number,
+  ): Promise<Cell> => {
+    const store = await stores.get(name, isOtherBuild)
     const child = store.callers[caller] ?? store.callers.client
     const id = [child.pid, call, inFlight].join()
     const cell = cells.get(id) ?? new Cell(store, child, { call, inFlight })
@@ -145,6 +158,7 @@ function resultOf({ comparison, caller, ours, theirs }: Pair): Result {
     to: theirs.perSecond,
     show: perSecond,
     goal: bound === undefined ? undefined : { relation: 'at least', bound },
+    costMax: comparison.costMax,
     cpuUs: { of: ours.cpuUs, to: theirs.cpuUs },
   }
 }

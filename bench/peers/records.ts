@@ -15,6 +15,10 @@ export interface User {
   readonly note: string
 }
 
+/** The number of keys in one call that fills a store. */
+const FILLED = 500
+/** Odd, so multiplying by it permutes the numbers of 32 bits. */
+const SCATTER = 0x85eb_ca6b
 const NOTE = 'x'.repeat(54)
 const KNOWN = Array.from({ length: KEYS }, (_, index) => userKey(index))
 
@@ -28,6 +32,26 @@ export function knownKey(index: number): string {
 
 export function knownKeys(batch: number): string[] {
   return Array.from({ length: MANY }, (_, index) => knownKey(batch * MANY + index))
+}
+
+/** A key that is not among the known ones. They come in no order, as ids and tokens do. */
+export function newKey(index: number): string {
+  return `new:${String(Math.imul(index, SCATTER) >>> 0).padStart(10, '0')}`
+}
+
+export function newKeys(batch: number): string[] {
+  return Array.from({ length: FILLED }, (_, index) => newKey(batch * FILLED + index))
+}
+
+/** The keys that `entries` lists: ten for each known one. */
+export function listedKeys(index: number): string[] {
+  return Array.from({ length: 10 }, (_, at) => `listed:${at}:${index}`)
+}
+
+export async function readAll(entries: AsyncIterable<unknown>): Promise<void> {
+  let count = 0
+  for await (const _ of entries) count++
+  if (count !== 10 * KEYS) throw new Error(`a listing has ${count} of ${10 * KEYS} keys`)
 }
 
 export function userOf(index: number): User {

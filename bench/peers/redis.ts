@@ -8,7 +8,7 @@ import { mkdir } from 'node:fs/promises'
 import path from 'node:path'
 import { Redis } from 'ioredis'
 import type { Call, Calls } from './calls.ts'
-import { KEYS, knownKey, knownKeys, present, updated, userKey, userOf, type User } from './records.ts'
+import { knownKey, knownKeys, newKey, present, updated, userOf, type User } from './records.ts'
 import { freePorts, Server } from './server.ts'
 
 const SERVERS = 3
@@ -77,7 +77,7 @@ export async function redisCalls(port: number): Promise<Calls> {
   const known = (run: Call['run']) => (): Call => ({ run, prepare: set })
   return {
     set: known(set),
-    'set-new': known((index) => replicated(() => redis.set(userKey(KEYS + index), text(index)))),
+    'set-new': known((index) => replicated(() => redis.set(newKey(index), text(index)))),
     'set-unreplicated': known((index) => redis.set(knownKey(index), text(index))),
     get: known((index) => redis.get(knownKey(index)).then(parsed)),
     update: known(async (index) => {

@@ -24,31 +24,67 @@ export interface Result {
   readonly goal?: Pick<Goal, 'relation' | 'bound'> | undefined
   /** The processor time of a call in all processes, for each round. */
   readonly cpuUs?: { readonly of: readonly number[]; readonly to: readonly number[] }
+  /** In place of `goal`: the highest ratio of `cpuUs`. */
+  readonly costMax?: number | undefined
+  /** The number of separate runs, whose rounds follow each other in the lists. 1 by default. */
+  readonly runs?: number
   /** Further figures for `--json`. */
   readonly details?: unknown
 }
 
-export function verdictOf(result: Result): Goal | undefined {
-  return result.goal && goalOf({ ...result.goal, ratio: medianRatio(result) })
+type Pairs = Pick<Result, 'of' | 'to'>
+
+/** The same row of several runs as one. */
+export function joinRuns(runs: readonly Result[]): Result {
+  const joined = (all: readonly Pairs[]): Pairs => ({
+    of: all.flatMap(({ of }) => of),
+    to: all.flatMap(({ to }) => to),
+  })
+  return {
+    ...(runs[0] as Result),
+    ...joined(runs),
+    cpuUs: joined(runs.flatMap(({ cpuUs }) => cpuUs ?? [])),
+    runs: runs.length,
+  }
 }
 
-export function ratioText(result: Result): string {
-  const ratio = medianRatio(result)
-  return ratio.toFixed(ratio >= 10 ? 1 : 2)
+function verdictOf(result: Result): Goal | undefined {
+  const { goal, costMax: bound, cpuUs } = result
+  if (bound === undefined || cpuUs === undefined) return goal && goalOf({ ...goal, ratio: medianRatio(result) })
+  const ratio = medianRatio(cpuUs)
+  return Number.isNaN(ratio) ? undefined : goalOf({ relation: 'at most', bound, ratio })
 }
 
-export function goalText({ relation, bound }: Pick<Goal, 'relation' | 'bound'>): string {
+/** The lowest and the highest of the runs' ratios. */
+export function ratioText({ of, to }: Pairs, runs = 1): string {
+  const rounds = of.length / runs
+  const ratios = Array.from({ length: runs }, (_, run) => {
+    const [from, end] = [run * rounds, (run + 1) * rounds]
+    return medianRatio({ of: of.slice(from, end), to: to.slice(from, end) })
+  })
+  if (ratios.some(Number.isNaN)) return '-'
+  const ends = [Math.min(...ratios), Math.max(...ratios)].map((ratio) => ratio.toFixed(ratio >= 10 ? 1 : 2))
+  return [...new Set(ends)].join('–')
+}
+
+function goalText({ relation, bound }: Pick<Goal, 'relation' | 'bound'>): string {
   return `${relation === 'at least' ? '≥' : '≤'} ${bound}`
 }
 
 export function resultRow(result: Result): Row {
-  const { title, caller, against, of, to, show, cpuUs, details } = result
+  const { title, caller, against, of, to, show, cpuUs, costMax, runs, details } = result
   const goal = verdictOf(result)
-  const cpu = cpuUs === undefined ? [] : [[cpuUs.of, cpuUs.to].map((us) => usText(median(us))).join(' / ')]
-  const verdict = goal === undefined ? ['', ''] : [goalText(goal), goal.met ? 'met' : 'MISSED']
+  const cpu =
+    cpuUs === undefined
+      ? []
+      : [[cpuUs.of, cpuUs.to].map((us) => usText(median(us))).join(' / '), ratioText(cpuUs, runs)]
+  const verdict =
+    goal === undefined
+      ? ['', '']
+      : [`${costMax === undefined ? '' : 'cost '}${goalText(goal)}`, goal.met ? 'met' : 'MISSED']
   return {
     name: `${title}${caller === undefined ? '' : `, ${caller}`} : ${against}`,
-    cells: [show(median(of)), show(median(to)), ...cpu, ratioText(result), ...verdict],
+    cells: [show(median(of)), show(median(to)), ...cpu, ratioText(result, runs), ...verdict],
     ...(goal !== undefined && { goal }),
     figures: { measured: of, against: to, cpuUs, details },
   }
