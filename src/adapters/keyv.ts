@@ -34,31 +34,31 @@ export class KeyvQuorate {
     return this
   }
 
-  get(key: string): Promise<unknown> {
-    return this.#map.get(key)
+  async get(key: string): Promise<unknown> {
+    return this.#map.get(this.#checked(key))
   }
 
   async getMany(keys: readonly string[]): Promise<unknown[]> {
-    const values = await this.#map.getMany([...new Set(keys)])
+    const values = await this.#map.getMany([...new Set(keys.map(this.#checked))])
     return keys.map((key) => values.get(key))
   }
 
   /** @param ttl The time to live in milliseconds. No expiry by default. */
   async set(key: string, value: unknown, ttl?: number): Promise<boolean> {
-    await this.#map.set(key, value, lifeOf(ttl))
+    await this.#map.set(this.#checked(key), value, lifeOf(ttl))
     return true
   }
 
   async setMany(items: readonly KeyvItem[]): Promise<boolean[]> {
     await setItems(
       this.#map,
-      items.map(({ key, value, ttl }) => ({ key, value, ttlMs: ttl })),
+      items.map(({ key, value, ttl }) => ({ key: this.#checked(key), value, ttlMs: ttl })),
     )
     return items.map(() => true)
   }
 
   async has(key: string): Promise<boolean> {
-    return this.#map.has(key)
+    return this.#map.has(this.#checked(key))
   }
 
   async hasMany(keys: readonly string[]): Promise<boolean[]> {
@@ -67,14 +67,14 @@ export class KeyvQuorate {
 
   /** Returns whether the key existed. It is read before the delete, so two concurrent deletes can both return true. */
   async delete(key: string): Promise<boolean> {
-    const isThere = await this.#map.has(key)
+    const isThere = await this.#map.has(this.#checked(key))
     if (isThere) await this.#map.delete(key)
     return isThere
   }
 
   /** Whether any of the keys was there. */
   async deleteMany(keys: readonly string[]): Promise<boolean> {
-    const unique = [...new Set(keys)]
+    const unique = [...new Set(keys.map(this.#checked))]
     const values = await this.#map.getMany(unique)
     const there = unique.filter((key) => values.get(key) !== undefined)
     await this.#map.deleteMany(there)
@@ -91,6 +91,16 @@ export class KeyvQuorate {
   async *iterator(namespace?: string): AsyncGenerator<[key: string, value: unknown]> {
     this.#checkOneNamespace('iterate over')
     yield* this.#map.entries({ prefix: prefixOf(namespace) })
+  }
+
+  /** With `useKeyPrefix: false`, namespaces would share their keys, and `clear` would find none. */
+  readonly #checked = (key: string): string => {
+    if ([this.namespace, ...this.#earlierNamespaces].some((namespace) => key.startsWith(prefixOf(namespace))))
+      return key
+    throw invalid(
+      `a key lacks the prefix of its namespace ${this.namespace}: leave out Keyv's useKeyPrefix: false, ` +
+        'or set keyv.namespace = undefined and give that Keyv a map of its own',
+    )
   }
 
   /** Keyv does not say which of its instances is calling. */

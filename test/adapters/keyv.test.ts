@@ -75,3 +75,13 @@ test('the iterator: gives the keys of one namespace, or all, in order', async ()
   expect(await keysOf('one')).toEqual(['one:a', 'one:b'])
   expect(await keysOf()).toEqual(['one:a', 'one:b', 'two::a'])
 })
+
+test('without the key prefix: is refused, and works once there is no namespace', async () => {
+  const bare = new Keyv({ store: new KeyvQuorate(cluster.store.map('bare')), useKeyPrefix: false, throwOnErrors: true })
+  await expect(bare.set('price', 5)).rejects.toThrow('useKeyPrefix')
+  bare.namespace = undefined
+  await bare.set('price', 5)
+  expect(await bare.get('price')).toBe(5)
+  await bare.clear()
+  expect(await bare.get('price')).toBeUndefined()
+})

@@ -1,6 +1,7 @@
 /** Measured latencies as people have them: read with the right unit, or refused with the line and the cause. */
 import { describe, expect, test } from 'vitest'
 import { parseLatencies, type Latencies } from '../../src/tools/predict/index.ts'
+import { readLatencies } from '../../src/tools/predict/latency-file.ts'
 
 /** The samples of the four legs, in milliseconds. */
 function legsIn(text: string): unknown {
@@ -92,4 +93,20 @@ test.for([
 
 test('200,000 latencies: are an ordinary file', () => {
   expect(parseLatencies(`ms\n${'2\n'.repeat(200_000)}`)).toMatchObject({ w: { ms: { length: 200_000 } } })
+})
+
+test.each([
+  ['threads,throughput,latency_ms\n16,9500,2', ['latency_ms']],
+  ['reads,writes,latency\n16,9500,2', ['latency']],
+  ['writes/s,read_bytes,writeMicros,read (nanoseconds)\n9,9,2000,2000000', ['writeMicros', 'read (nanoseconds)']],
+  ['latency_usec\n2000', ['latency_usec']],
+  ['lat uSec\n2000', ['lat uSec']],
+  ['duration_secs\n0.002', ['duration_secs']],
+])('the columns of %j: are taken by whole words, in their units', (text, titles) => {
+  const taken: string[] = []
+  expect(readLatencies(text, undefined, ({ title }) => taken.push(title))).toMatchObject({
+    w: { ms: [1] },
+    r: { ms: [1] },
+  })
+  expect(taken).toEqual(titles)
 })

@@ -1,4 +1,6 @@
 /** `quorate recover`: continues with the surviving replicas when too many are lost for good, in place or through a backup. */
+import { existsSync, readdirSync, statSync } from 'node:fs'
+import path from 'node:path'
 import { Readable } from 'node:stream'
 import { Survivors, type SurvivingKeyspace } from '../../api/backup/offline-backup.ts'
 import { CLIENT_NOTES, CLIENT_OPTIONS } from '../connection/cluster-client.ts'
@@ -46,7 +48,7 @@ ${CLIENT_NOTES}`,
 }
 
 async function toFile(file: string, input: Input, output: Output): Promise<void> {
-  const directories = [...new Set(input.texts('data'))]
+  const directories = [...new Set(input.texts('data').flatMap(replicasIn))]
   if (directories.length === 0) throw usage(recoverCommand, '--data is missing: name the directories that are left')
   input.rejectConflicts('data', ['confirm', ...Object.keys(CLIENT_OPTIONS)])
   const survivors = await Survivors.open(directories)
@@ -67,6 +69,15 @@ async function toFile(file: string, input: Input, output: Output): Promise<void>
   } finally {
     await survivors.close()
   }
+}
+
+/** The folder of `open()` has its replica in a subfolder, and that of `quorate start` several. Copies that were set aside are older. */
+function replicasIn(folder: string): readonly string[] {
+  const isReplica = (directory: string): boolean => existsSync(path.join(directory, 'CURRENT'))
+  if (isReplica(folder) || !existsSync(folder) || !statSync(folder).isDirectory()) return [folder]
+  const names = readdirSync(folder).filter((name) => !name.includes('.older-copy-'))
+  const found = names.map((name) => path.join(folder, name)).filter(isReplica)
+  return found.length > 0 ? found : [folder]
 }
 
 function reportOf({ count, newestMs, damaged }: SurvivingKeyspace): object {

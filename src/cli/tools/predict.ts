@@ -13,6 +13,7 @@ import { decimalOf, usage, type Command, type Input } from '../terminal/command.
 import { Failed } from '../terminal/failure.ts'
 import type { Output } from '../terminal/output.ts'
 import { readText } from '../../runtime/system/text-file.ts'
+import type { OnColumn, TakenColumn } from '../../tools/predict/latency-table.ts'
 import { LATENCY_FILE } from '../../tools/predict/file-limits.ts'
 
 export const predictCommand: Command = {
@@ -63,8 +64,11 @@ async function runPredict(input: Input, output: Output): Promise<void> {
   // Imported lazily, so that other commands start faster.
   const predict = await import('../../tools/predict/index.ts')
   if (input.flag('published')) return printPublished({ input, output, predict })
-  const options = await optionsOf(input, predict)
+  const columns: TakenColumn[] = []
+  const options = await optionsOf(input, predict, (column) => columns.push(column))
   const name = nameOf(input)
+  const taken = columns.length === 0 ? {} : { columns }
+  if (columns.length > 0 && !output.json) output.print(taken, columnsText(columns))
   if (input.text('recommend') !== undefined) return printRecommended({ input, output, predict, options, name })
   for (const option of ['read-fraction', 'w-min']) {
     if (input.text(option) !== undefined) throw wrong(`--${option} is for --recommend`)
@@ -80,11 +84,11 @@ async function runPredict(input: Input, output: Output): Promise<void> {
   const text = await import('./predict-text.ts')
   if (r !== undefined && w !== undefined) {
     const cell = trials.cell({ r, w })
-    return output.print(cellData(cell, times), text.cellText({ name, cell, times }, output))
+    return output.print({ ...cellData(cell, times), ...taken }, text.cellText({ name, cell, times }, output))
   }
   const pairs = Array.from({ length: n * n }, (_, at) => trials.cell({ r: Math.floor(at / n) + 1, w: (at % n) + 1 }))
   const cells = pairs.map((cell) => cellData(cell, times))
-  output.print({ n, trials: trials.trials, cells }, text.tableText({ name, cells: pairs }, output))
+  output.print({ n, trials: trials.trials, cells, ...taken }, text.tableText({ name, cells: pairs }, output))
 }
 
 interface Asked {
@@ -146,11 +150,11 @@ async function finish(trials: Trials, output: Output, before: string): Promise<v
 
 type Choice<Name extends 'reads' | 'writes'> = NonNullable<TrialsOptions[Name]>
 
-async function optionsOf(input: Input, predict: Module): Promise<TrialsOptions> {
+async function optionsOf(input: Input, predict: Module, onColumn: OnColumn): Promise<TrialsOptions> {
   const [reads, writes] = [input.text('reads'), input.text('writes')]
   return {
     n: input.number('n', { min: 1, max: 31 }) ?? 3,
-    latencies: await latenciesOf(input, predict),
+    latencies: await latenciesOf(input, predict, onColumn),
     ...(reads !== undefined && { reads: reads as Choice<'reads'> }),
     ...(writes !== undefined && { writes: writes as Choice<'writes'> }),
     ...countsOf(input),
@@ -163,11 +167,16 @@ function countsOf(input: Input): { readonly trials?: number; readonly seed?: num
   return { ...(trials !== undefined && { trials }), ...(seed !== undefined && { seed }) }
 }
 
-async function latenciesOf(input: Input, predict: Module): Promise<Latencies | readonly ReplicaLatencies[]> {
+async function latenciesOf(
+  input: Input,
+  predict: Module,
+  onColumn: OnColumn,
+): Promise<Latencies | readonly ReplicaLatencies[]> {
   const [file, profile] = [input.text('file'), input.text('profile')]
   if (file !== undefined) {
     const text = await textIn(file)
-    return attempt(() => predict.parseLatencies(text, profile), `${file}: `)
+    const { readLatencies } = await import('../../tools/predict/latency-file.ts')
+    return attempt(() => readLatencies(text, profile, onColumn), `${file}: `)
   }
   if (profile !== undefined) return attempt(() => predict.profile(profile), '--profile: ')
   throw wrong(`no latencies are given: use --profile with ${predict.profileNames.join(', ')}, or --file`)
@@ -179,6 +188,14 @@ async function textIn(file: string): Promise<string> {
   } catch (error) {
     throw wrong(`--file cannot be read: ${(error as Error).message}`)
   }
+}
+
+function columnsText(columns: readonly TakenColumn[]): string {
+  const lines = columns.map(({ title, use, unitMs }) => {
+    const unit = ['ns', 'µs', 'ms', 's'][Math.round(Math.log10(unitMs) / 3) + 2]
+    return `column ${title === '' ? 'without a title' : JSON.stringify(title)}: ${use}, in ${unit} unless a cell has a unit\n`
+  })
+  return lines.join('')
 }
 
 function nameOf(input: Input): string {

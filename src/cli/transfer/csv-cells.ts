@@ -27,10 +27,10 @@ export function columnOf(title: string): Column {
 }
 
 /**
- * Spreadsheets read a cell that begins with one of these as a formula. A leading apostrophe escapes it, and is itself
- * escaped by another.
+ * Spreadsheets read a cell that begins with one of these as a formula, and some skip white space first. A leading apostrophe
+ * escapes it, and is itself escaped by another.
  */
-const FORMULA = /^'*[=+\-@\t]/
+const FORMULA = /^'*(?:\t|\s*[=+\-@])/
 
 export function guarded(text: string): string {
   return FORMULA.test(text) ? `'${text}` : text

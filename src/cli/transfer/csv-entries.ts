@@ -8,6 +8,7 @@ import { columnOf, KEY_COLUMN, REST_COLUMN, unguarded, VALUE_COLUMN, type Column
 import { entriesOf, keyFrom, type Incoming, type ReadOptions } from './incoming.ts'
 import { faultAt, newlinesIn, tooLong } from '../../runtime/system/text-file.ts'
 import { isRowOfTotals } from '../../core/base/totals.ts'
+import { checkJsonSize } from './json-size.ts'
 
 const DELIMITERS = [',', ';', '\t', '|'] as const
 /** The most rows before the header. */
@@ -235,6 +236,7 @@ class Table {
   #valueOf(cell: string, { name, kind }: Column, line: number): unknown {
     if (kind === 'text') return unguarded(cell)
     try {
+      checkJsonSize(cell)
       return kind === 'number' ? numberOf(cell, this.#options.style) : parseValue(cell)
     } catch (error) {
       const problem = error instanceof QuorateError ? error.message : `${shown(cell)} is not valid JSON`

@@ -108,8 +108,8 @@ function kindOf(values: readonly unknown[]): CellKind {
 function cellOf(value: unknown, kind: CellKind): string {
   if (kind === 'json') return valueText(value)
   if (kind === 'number') return typeof value === 'number' && Number.isFinite(value) ? String(value) : ''
-  // Spreadsheets turn other line ends into `\n`.
-  return typeof value === 'string' && !value.includes('\r') ? guarded(value) : ''
+  // Spreadsheets turn other line ends into `\n`. Those that expect semicolons begin a row at each, in spite of the quotes.
+  return typeof value === 'string' && !/\r|\n *(?:[=+@]|-\S)/.test(value) ? guarded(value) : ''
 }
 
 function rowOf(cells: readonly string[]): string {

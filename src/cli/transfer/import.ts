@@ -12,8 +12,9 @@ import type { Output } from '../terminal/output.ts'
 import { withProgress } from './batches.ts'
 import { entriesIn } from './entries-in.ts'
 import { Importer, type Writable } from './importer.ts'
-import { FORMATS, Omissions, type ReadOptions } from './incoming.ts'
+import { FORMATS, Omissions, type Incoming, type ReadOptions } from './incoming.ts'
 import { entryCount, Progress } from '../terminal/progress.ts'
+import { SeenKeys } from './seen-keys.ts'
 import { typedTarget } from './typed-entries.ts'
 import { typedIn } from '../keys/typed-commands.ts'
 import { Failed } from '../terminal/failure.ts'
@@ -54,6 +55,7 @@ type Options = Omit<ReadOptions, 'entryCharsMax'>
 /** JSON can need six characters for a byte. */
 const CHARS_PER_VALUE_BYTE = 8
 const ENTRY_CHARS = { min: 8 * 2 ** 20, max: 500 * 2 ** 20 }
+const REPEATED = 'entries have the same key as an earlier one, and replace it'
 
 function readOptionsOf(input: Input): Options {
   const decimal = input.text('decimal')
@@ -88,12 +90,14 @@ async function importInto(
     level: levelOf(input).level,
   })
   const progress = new Progress(output)
+  const seen = new SeenKeys()
   const needed = CHARS_PER_VALUE_BYTE * client.sizes.valueBytesMax
   const entryCharsMax = Math.min(Math.max(needed, ENTRY_CHARS.min), ENTRY_CHARS.max)
   try {
-    await importAll(importer, entriesIn(file, { ...options, entryCharsMax }), () =>
-      progress.show('imported', importer.written),
-    )
+    await importAll(importer, entriesIn(file, { ...options, entryCharsMax }), (batch) => {
+      for (const { key, line } of batch) if (!seen.add(key)) options.omissions.note(REPEATED, line)
+      progress.show('imported', importer.written)
+    })
   } catch (error) {
     const done = `Imported before that: ${entryCount(importer.written)}.`
     const how =
@@ -122,11 +126,15 @@ async function targetOf(client: Client, name: string, input: Input): Promise<Wri
 }
 
 /** Entries before an error in the file are written first. */
-async function importAll(importer: Importer, entries: ReturnType<typeof entriesIn>, step: () => void): Promise<void> {
+async function importAll(
+  importer: Importer,
+  entries: ReturnType<typeof entriesIn>,
+  step: (batch: readonly Incoming[]) => void,
+): Promise<void> {
   try {
     for await (const batch of entries) {
       await importer.add(batch)
-      step()
+      step(batch)
     }
   } finally {
     await importer.flush()

@@ -7,6 +7,7 @@ import { entriesOf, keyFrom, type Incoming, type IncomingVersion, type ReadOptio
 import { faultAt, linesOf, type Line } from '../../runtime/system/text-file.ts'
 import { partsOf, type JsonPart } from './json-elements.ts'
 import { isItem, itemOf } from './dynamo-item.ts'
+import { checkJsonSize, JSON_CHARS_MAX } from './json-size.ts'
 
 type Fields = Readonly<Record<string, unknown>>
 
@@ -50,7 +51,7 @@ export function jsonEntries(
       return format === 'consul' ? pairOf(part, 'consul', options) : entryOf(part)
     })
   }
-  return entriesOf(linesOf(text, SIBLINGS_ROOM * entryCharsMax), (part) => {
+  return entriesOf(linesOf(text, Math.min(SIBLINGS_ROOM * entryCharsMax, JSON_CHARS_MAX)), (part) => {
     format ??= isItem(parsed(part, JSON.parse)) ? 'dynamodb' : 'json'
     return format === 'dynamodb' ? dynamoEntry(part, options) : entryOf(part)
   })
@@ -79,6 +80,7 @@ function etcdEntry(part: JsonPart, options: ReadOptions): Incoming | undefined {
 function parsed({ line, text, isLast }: Line, parse: (text: string) => unknown): Fields {
   let value: unknown
   try {
+    checkJsonSize(text)
     value = parse(text)
   } catch (error) {
     if (error instanceof QuorateError) throw faultAt(line, error.message)
@@ -135,11 +137,23 @@ function versionOf(fields: Fields, line: number): IncomingVersion {
   const value = encoded === undefined ? fields['value'] : decoded(encoded, line)
   if (value === undefined) throw faultAt(line, '"value" is missing')
   if (expiresAt === undefined) return { value }
-  const expiresAtMs = typeof expiresAt === 'string' ? Date.parse(expiresAt) : NaN
+  const expiresAtMs = typeof expiresAt === 'string' ? timeOf(expiresAt) : NaN
   if (Number.isNaN(expiresAtMs)) {
-    throw faultAt(line, `"expiresAt" is ${shown(expiresAt)}: use a time such as 2030-01-31T12:00:00Z`)
+    throw faultAt(line, `"expiresAt" is ${shown(expiresAt)}: use a time with its zone, such as 2030-01-31T12:00:00Z`)
   }
   return { value, expiresAtMs }
+}
+
+const ISO_TIME = /^((?:\+\d\d)?\d{4}-\d\d-(\d\d))[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)? ?(?:Z|UTC|[+-]\d\d(?::?\d\d)?)$/i
+/** As in HTTP, mail, and `Date.prototype.toString`. */
+const NAMED_MONTH =
+  /^(?:\w{3},? )?((?:(\d\d?) [a-z]{3}|[a-z]{3} (\d\d?)) \d{4}) \d\d:\d\d:\d\d (?:GMT|UTC|(?:GMT)?[+-]\d{4})(?: \(.*\))?$/i
+
+/** `NaN` unless the text means one instant everywhere. `Date.parse` alone reads "3600" as a year, and 30 February as a day in March. */
+function timeOf(text: string): number {
+  const [, date, ...day] = ISO_TIME.exec(text) ?? NAMED_MONTH.exec(text) ?? []
+  const midnight = new Date(date?.includes('-') === true ? date : `${date} GMT`)
+  return midnight.getUTCDate() === Number(day.join('')) ? Date.parse(text) : NaN
 }
 
 function decoded(encoded: unknown, line: number): unknown {

@@ -1,7 +1,7 @@
 /** Latencies from the text of a file: a profile in JSON, or what was measured, in JSON or as columns. */
 import { parse } from 'csv-parse/sync'
 import { invalid } from '../../core/base/errors.ts'
-import { latenciesOfRows, type Row } from './latency-table.ts'
+import { latenciesOfRows, type OnColumn, type Row } from './latency-table.ts'
 import type { Latencies, ReplicaLatencies } from './latencies.ts'
 import { parseProfile } from './profile-file.ts'
 import { ROW_CHARS_MAX, ROWS_MAX } from './file-limits.ts'
@@ -28,11 +28,20 @@ const UNIT_BEHIND = /,\s*[nuµμm]?s(?:ec)?$/i
  * @throws QuorateError `QUORATE_INVALID_OPTION` with the line or the field, and the reason.
  */
 export function parseLatencies(text: string, name?: string): Latencies | readonly ReplicaLatencies[] {
+  return readLatencies(text, name, () => {})
+}
+
+/** @internal As `parseLatencies`, and reports the columns that it takes. */
+export function readLatencies(
+  text: string,
+  name: string | undefined,
+  onColumn: OnColumn,
+): Latencies | readonly ReplicaLatencies[] {
   const isJson = /^\s*[[{]/.test(text)
   const given = isJson ? jsonOf(text) : undefined
   if (isJson && !isMeasured(given)) return parseProfile(given, name)
   if (name !== undefined) throw invalid(`the file has no profiles by name, and ${JSON.stringify(name)} is asked for`)
-  return latenciesOfRows(isJson ? rowsOfList(given as readonly unknown[]) : rowsOfText(text))
+  return latenciesOfRows(isJson ? rowsOfList(given as readonly unknown[]) : rowsOfText(text), onColumn)
 }
 
 function jsonOf(text: string): unknown {

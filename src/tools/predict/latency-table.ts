@@ -2,7 +2,7 @@
 import { invalid } from '../../core/base/errors.ts'
 import type { Samples } from './distribution.ts'
 import type { ReplicaLatencies } from './latencies.ts'
-import { decimalMarkOf, millisecondsOf, unitIn, type DecimalMark } from './measured-latency.ts'
+import { decimalMarkOf, millisecondsOf, unitIn, wordsIn, type DecimalMark } from './measured-latency.ts'
 import { isRowOfTotals } from '../../core/base/totals.ts'
 
 /** One row of cells, and its location, such as `line 3`. */
@@ -10,6 +10,15 @@ export interface Row {
   readonly place: string
   readonly cells: readonly string[]
 }
+
+/** A column that was used, with the milliseconds in its unit. */
+export interface TakenColumn {
+  readonly title: string
+  readonly use: string
+  readonly unitMs: number
+}
+
+export type OnColumn = (column: TakenColumn) => void
 
 interface Column {
   readonly title: string
@@ -21,7 +30,12 @@ const NOTHING = /^(?:|-|nan|null|none|n\/a|undefined)$/i
 /** Their notations for a failed call, which must not be taken for a title. */
 const FAILED = /^(?:timeout|timed out|failed|inf|infinity)$/i
 const TIME = /^@?(?:time|timestamp|date|datetime|zeit|datum|epoch)$/i
-const LATENCY = /latenc|latenz|elapsed|duration|dauer|round.?trip|rtt/
+const LATENCY = /\b(?:lat|latency|latencies|latenz|elapsed|durations?|dauer|round ?trips?|rtt)\b/
+const WRITE = /\b(?:write|put|set)(?:s|latency)?\b/
+const READ = /\b(?:read|get)(?:s|latency)?\b/
+/** Columns that count something, such as `read_bytes` or `writes/s`. */
+const AMOUNT =
+  /\b(?:threads?|throughput|count|bytes?|[kmg]i?b|size|ops|iops|[qrt]ps|rate|errors?|per (?:s|sec|second))\b/
 /** Seconds since 1970 are larger than any latency. */
 const EPOCH_MIN = 1e9
 /** A column is one of numbers if half of its first cells are. */
@@ -35,13 +49,17 @@ const LEGS = ['w', 'a', 'r', 's'] as const
  * or the only column of latencies for both, are round trips, and each leg takes half. Throws `QUORATE_INVALID_OPTION`
  * with the line.
  */
-export function latenciesOfRows(rows: readonly Row[]): ReplicaLatencies {
-  const columns = columnsOf(rows)
+export function latenciesOfRows(rows: readonly Row[], onColumn: OnColumn): ReplicaLatencies {
+  const all = columnsOf(rows)
+  const columns = all.filter((column) => !isCalled(column, AMOUNT) || isCalled(column, LATENCY))
+  if (columns.length === 0 && all.length > 0)
+    throw invalid(`no column has latencies (${titlesOf(all)}): call one of them latency_ms`)
   const named = (isMeant: (title: string) => boolean): Column | undefined =>
     columns.find(({ title }) => isMeant(title.trim().toLowerCase()))
   const legs = LEGS.map((leg) => named((title) => title === leg || (leg !== 'w' && title === 'ars')))
   const mark = decimalMarkIn(columns)
   if (legs.every((column) => column !== undefined)) {
+    for (const [at, { title }] of legs.entries()) onColumn({ title, use: `leg ${LEGS[at]}`, unitMs: 1 })
     // Here the title "s" is no unit.
     const [w, a, r, s] = legs.map(({ values }) => samplesOf({ title: '', values }, mark)) as [
       Samples,
@@ -51,20 +69,39 @@ export function latenciesOfRows(rows: readonly Row[]): ReplicaLatencies {
     ]
     return { w, a, r, s }
   }
-  const write = named((title) => /write|put|\bset/.test(title))
-  const read = named((title) => /read|get/.test(title))
-  const titled = columns.filter(({ title }) => LATENCY.test(title.toLowerCase()))
-  const [only, ...others] = titled.length === 1 ? titled : columns
+  const taken = (column: Column, use: string): Samples => {
+    onColumn({ title: column.title, use, unitMs: unitIn(column.title) ?? 1 })
+    return halfOf(column, mark)
+  }
+  // Beside a column that is called a latency, `reads` and `writes` without a unit are counts.
+  const titled = columns.filter((column) => isCalled(column, LATENCY))
+  const timed = columns.filter(
+    (column) => titled.length === 0 || titled.includes(column) || unitIn(column.title) !== undefined,
+  )
+  const [write, read] = [WRITE, READ].map((words) => onlyOf(timed.filter((column) => isCalled(column, words))))
   if (write !== undefined && read !== undefined && write !== read) {
-    const [w, r] = [halfOf(write, mark), halfOf(read, mark)]
+    const [w, r] = [taken(write, 'writes'), taken(read, 'reads')]
     return { w, a: w, r, s: r }
   }
-  if (only === undefined || others.length > 0) {
-    const titles = columns.map(({ title }, at) => title || `column ${at + 1}`).join(', ')
-    throw invalid(`there are several columns of numbers (${titles}): call two of them write and read, or keep one`)
-  }
-  const leg = halfOf(only, mark)
+  const only = onlyOf(titled) ?? onlyOf(columns)
+  if (only === undefined)
+    throw invalid(
+      `there are several columns of numbers (${titlesOf(columns)}): call two of them write and read, or keep one`,
+    )
+  const leg = taken(only, 'writes and reads')
   return { w: leg, a: leg, r: leg, s: leg }
+}
+
+function isCalled({ title }: Column, words: RegExp): boolean {
+  return words.test(wordsIn(title.replace(/(?<=s)\/(?=s)/i, ' per ')).join(' '))
+}
+
+function onlyOf(columns: readonly Column[]): Column | undefined {
+  return columns.length === 1 ? columns[0] : undefined
+}
+
+function titlesOf(columns: readonly Column[]): string {
+  return columns.map(({ title }, at) => title || `column ${at + 1}`).join(', ')
 }
 
 /** One of the two legs of a round trip. */

@@ -1,19 +1,21 @@
 /** Latencies as monitoring systems and spreadsheets write them: `12.5`, `12,5 ms`, `850 µs`, `0.4s`. */
 
-/** Milliseconds in one of each unit. */
-const UNITS: Readonly<Record<string, number>> = {
-  ns: 1e-6,
-  us: 1e-3,
-  µs: 1e-3,
-  μs: 1e-3,
-  microseconds: 1e-3,
-  ms: 1,
-  msec: 1,
-  milliseconds: 1,
-  s: 1000,
-  sec: 1000,
-  seconds: 1000,
-}
+/** Milliseconds in one of each unit, with its symbol's prefix and its name's. */
+const SCALES = [
+  [1e-6, 'n', 'nano'],
+  [1e-3, 'u', 'micro'],
+  [1e-3, 'µ', 'mikro'],
+  [1e-3, 'μ', 'micro'],
+  [1, 'm', 'milli'],
+  [1_000, '', ''],
+] as const
+const UNITS: ReadonlyMap<string, number> = new Map(
+  SCALES.flatMap(([ms, ...prefixes]) =>
+    prefixes.flatMap((prefix) =>
+      ['s', 'sec', 'secs', 'second', 'seconds', 'sekunden'].map((end) => [prefix + end, ms] as const),
+    ),
+  ),
+)
 const LATENCY = /^([+-]?[\d.,' \u00a0\u202f]*\d(?:e[+-]?\d+)?)\s*([a-zµμ]*)$/i
 /** Groups of three digits in front of the decimals, or instead of them. */
 const GROUPS = /[' \u00a0\u202f]/g
@@ -39,7 +41,7 @@ export function decimalMarkOf(text: string): DecimalMark | 'ambiguous' | undefin
  */
 export function millisecondsOf(text: string, mark: DecimalMark, unitMs: number): number | undefined {
   const [, digits, unit = ''] = LATENCY.exec(text.trim()) ?? []
-  const factor = unit === '' ? unitMs : UNITS[unit.toLowerCase()]
+  const factor = unit === '' ? unitMs : UNITS.get(unit.toLowerCase())
   if (digits === undefined || factor === undefined) return undefined
   const thousands = mark === '.' ? ',' : '.'
   const number = Number(digits.replace(GROUPS, '').replaceAll(thousands, '').replace(mark, '.'))
@@ -49,10 +51,18 @@ export function millisecondsOf(text: string, mark: DecimalMark, unitMs: number):
 
 /** Milliseconds in the unit that a column's title names, such as `latency_ms`, `latencyMs` or `Dauer [s]`. */
 export function unitIn(title: string): number | undefined {
-  const words = title
-    .replaceAll(/([a-z])([A-Z])/g, '$1 $2')
-    .toLowerCase()
-    .split(/[^a-zµμ]+/)
-  const unit = words.findLast((word) => Object.hasOwn(UNITS, word))
-  return unit === undefined ? undefined : UNITS[unit]
+  return UNITS.get(wordsIn(title).findLast((word) => UNITS.has(word)) ?? '')
+}
+
+/** The words of a title, in lower case. A unit stays one word: `uSec`, `micro_seconds`. */
+export function wordsIn(title: string): readonly string[] {
+  const words =
+    title
+      .replaceAll(/([a-z])([A-Z])/g, '$1 $2')
+      .toLowerCase()
+      .match(/[a-zµμ]+/g) ?? []
+  return words
+    .join(' ')
+    .replaceAll(/\b([num]|nano|micro|milli) (?=s(?:ec|\b))/g, '$1')
+    .split(' ')
 }

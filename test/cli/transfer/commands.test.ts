@@ -1,13 +1,16 @@
 /**
  * `quorate export` and `quorate import` on a real cluster.
  */
+import { execFile } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
 import path from 'node:path'
+import { promisify } from 'node:util'
 import { gunzipSync } from 'node:zlib'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { exportCommand } from '../../../src/cli/transfer/export.ts'
 import { importCommand } from '../../../src/cli/transfer/import.ts'
 import { startLocalCluster, type LocalCluster } from '../../../src/index.ts'
+import { sharedCli } from '../../process/built-cli.ts'
 import { fileOf } from './files.ts'
 import { runCommand, type Ran } from './run-command.ts'
 
@@ -142,4 +145,46 @@ test('wrong options and names: are refused', async () => {
   expect((await run('import', 'x', `${file}.none`)).stderr).toMatch(/cannot be read: ENOENT/)
   expect((await run('export', 'nothing', '-')).stderr).toMatch(/keyspace nothing is not registered/)
   expect((await run('export', 'stock', path.join(file, 'x'))).stderr).toMatch(/cannot be written: ENOTDIR/)
+})
+
+test('rows that share a key, however far apart: are counted, with the first line', async () => {
+  const rows = Array.from({ length: 1_000 }, (_, at) => `k${at % 998},${at}\n`)
+  const ran = await run('import', 'twice', fileOf(`key,value\n${rows.join('')}`, '.csv'))
+  expect(JSON.stringify(ran)).toContain('the same key as an earlier one, and replace it (2, from line 1000)')
+})
+
+test.for([
+  ...['3600', '01/02/2090', '2090-01-31', '2090-01-31T12:00:00', '2090-02-30T12:00:00Z', 'in 5'].map(
+    (text) => [text, 1] as const,
+  ),
+  ...['2090-01-31T12:00:00.000Z', '2090-01-31 23:00:00-05', 'Tue, 31 Jan 2090 12:00:00 GMT'].map(
+    (text) => [text, 0] as const,
+  ),
+])('the expiry %s: gives exit code %i', async ([expiresAt, code]) => {
+  expect(
+    await run('import', 'times', fileOf(JSON.stringify({ key: 'k', value: 1, expiresAt }), '.jsonl')),
+  ).toMatchObject({ code })
+})
+
+test.for([
+  ['a line of objects', () => `{"key":"a","value":[${'{},'.repeat(10_000_000)}0]}\n`],
+  ['a shorter one', () => `{"key":"a","value":[${'{},'.repeat(3_000_000)}0]}\n`],
+  ['a line of text', () => `{"key":"a","value":"€${'x'.repeat(15_000_000)}"}\n`],
+  ['a cell of objects', () => `key,value:json\na,"[${'{},'.repeat(2_700_000)}0]"\n`],
+  ['a cell of line ends', () => `key,value\na,"${'\n'.repeat(8_000_000)}"\n`],
+] as const)('%s that is far too large: is refused within a heap of 160 MB', async ([, text]) => {
+  const command = [sharedCli(), 'import', 'large', fileOf(text(), '.txt'), '--replica', cluster.urls['a'] as string]
+  await expect(promisify(execFile)(process.execPath, ['--max-old-space-size=160', ...command])).rejects.toMatchObject({
+    code: 1,
+    stderr: expect.stringMatching(/line [12]/) as unknown,
+  })
+})
+
+test('a formula behind a line end: begins no line of a CSV file, and comes back', async () => {
+  const entries = { '\n=1': '\n=2', b: 'text\n@SUM(1)', c: ' =3' }
+  await cluster.store.map('formulas').setMany(entries)
+  const text = await exported('formulas', '.csv')
+  expect(text.replace(`"'\n=1"`, '')).not.toMatch(/(^|,)"? *[=@]/m)
+  await run('import', 'formulas-again', fileOf(text, '.csv'))
+  expect(Object.fromEntries(await cluster.store.map('formulas-again').getMany(Object.keys(entries)))).toEqual(entries)
 })

@@ -7,7 +7,7 @@ import path from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { recoverCommand } from '../../../src/cli/operate/recover.ts'
 import { restoreCommand } from '../../../src/cli/transfer/restore.ts'
-import { openNode, startLocalCluster, type LocalCluster, type Store } from '../../../src/index.ts'
+import { open, openNode, startLocalCluster, type LocalCluster, type Store } from '../../../src/index.ts'
 import { freePorts } from '../../process/ports.ts'
 import { fileOf } from './files.ts'
 import { runCommand, type Ran } from './run-command.ts'
@@ -128,4 +128,11 @@ test('in place: the one that is left gives up the others once they are named, an
     '',
   ])
   for (const map of maps) expect(await map.update('k', (value) => Number(value) + 1)).toBe(2)
+})
+
+test('the folder of open(): stands for the replica in it', async () => {
+  const store = await open({ dataDir: path.join(dataDir, 'service') })
+  await store.map('carts').set('alice', 1)
+  await store.close()
+  expect(JSON.parse((await recover(fileOf('', '.gz'), 'service')).stdout)).toMatchObject({ saved: 1, replicas: ['a'] })
 })
