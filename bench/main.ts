@@ -2,7 +2,7 @@
  * The benchmark in a clone: the parts that the package has, and those that need development tools or other stores.
  */
 import { readFile } from 'node:fs/promises'
-import { UsageError } from '../src/api/service/settings.ts'
+import { UsageError } from '../src/api/service/environment.ts'
 import { killChildren } from '../src/tools/processes/child.ts'
 import { replay } from '../src/tools/bench/matrix/replay.ts'
 import { Progress } from '../src/tools/bench/report/progress.ts'

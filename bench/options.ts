@@ -1,7 +1,8 @@
 /**
  * The command line of `npm run bench`: the options of `quorate bench`, and those that only a clone has.
  */
-import { UsageError, type SettingTable } from '../src/api/service/settings.ts'
+import { UsageError } from '../src/api/service/environment.ts'
+import { type SettingTable } from '../src/api/service/settings.ts'
 import { helpOf, Input, type Syntax } from '../src/cli/terminal/command.ts'
 import { BENCH_OPTIONS, names, planOf, wholeNumber, type BenchPlan } from '../src/tools/bench/report/options.ts'
 import type { Part } from '../src/tools/bench/report/section.ts'

@@ -117,11 +117,11 @@ export const SURROUNDINGS: Readonly<Record<string, readonly Surroundings[]>> = {
         const store = await open()
         const server = app.listen(8080, '127.0.0.1')
         await once(server, 'listening')
-        process.env.QUORATE_HTTP_SECRET = 'the secret of the HTTP API'`,
+        process.env.HTTP_SECRET = 'the secret of the HTTP API'`,
       after: `
         await store.map('carts').set('alice', ['milk'])
         const url = 'http://127.0.0.1:8080/quorate/map/carts/alice'
-        const headers = { authorization: 'Bearer ' + process.env.QUORATE_HTTP_SECRET }
+        const headers = { authorization: 'Bearer ' + process.env.HTTP_SECRET }
         assert.deepEqual([(await fetch(url)).status, await (await fetch(url, { headers })).json()], [401, ['milk']])`,
     },
   ],

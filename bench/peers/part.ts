@@ -6,7 +6,7 @@
 import { existsSync } from 'node:fs'
 import path from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { UsageError } from '../../src/api/service/settings.ts'
+import { UsageError } from '../../src/api/service/environment.ts'
 import type { Progress } from '../../src/tools/bench/report/progress.ts'
 import { writeResult } from '../../src/tools/bench/report/results.ts'
 import type { Part, Row, Section } from '../../src/tools/bench/report/section.ts'

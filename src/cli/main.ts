@@ -3,9 +3,12 @@
  * `quorate` on the command line: finds the command, runs it, and turns its end into an exit code.
  */
 import { readFileSync } from 'node:fs'
+import { environment } from '../api/service/environment.ts'
+import { unknownVariables } from '../api/service/replica-settings.ts'
 import { ofRetry, QuorateError } from '../core/base/errors.ts'
 import { COMMANDS, commandList } from './commands.ts'
-import { helpOf, Input, type Command } from './terminal/command.ts'
+import { isSupervised } from './operate/supervision.ts'
+import { helpOf, Input, usage, type Command } from './terminal/command.ts'
 import { failureOf, UsageError } from './terminal/failure.ts'
 import { Output } from './terminal/output.ts'
 import { suggestion } from '../api/service/suggestion.ts'
@@ -56,6 +59,10 @@ async function run(args: readonly string[], output: Output): Promise<void> {
   const command = await commandOf(name)
   const input = new Input(command, rest)
   if (input.flag('help')) return output.print({ help: helpOf(command) }, helpOf(command))
+  for (const { message, isMisspelt } of isSupervised() ? [] : unknownVariables(environment())) {
+    if (isMisspelt && command.refusesMisspelt === true) throw usage(command, message)
+    output.fail(`warning: ${message}`)
+  }
   try {
     await command.run(input, output)
   } catch (error) {

@@ -1,7 +1,7 @@
 /** The benchmark's command line and its report. */
 import { describe, expect, it } from 'vitest'
 import { helpText, parseOptions } from '../../bench/options.ts'
-import { UsageError } from '../../src/api/service/settings.ts'
+import { UsageError } from '../../src/api/service/environment.ts'
 import { renderEnd, renderSections } from '../../src/tools/bench/report/report.ts'
 import { GOAL_COLUMNS, goalRow, type Part, type Section } from '../../src/tools/bench/report/section.ts'
 

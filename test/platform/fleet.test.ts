@@ -75,6 +75,16 @@ test.for([
   }),
 )
 
+test('a rolling restart: logs no suspected partition, and a crash does', () =>
+  holds({ storage: 'volume', pods: 3 }, async (platform) => {
+    const suspicions = (): string[] => platform.pods.warnings.filter((line) => line.includes('suspected partition'))
+    await platform.atRest()
+    await platform.play({ kind: 'rollout' })
+    expect(suspicions()).toEqual([])
+    await platform.play({ kind: 'crash', at: 0 })
+    expect(suspicions()).not.toEqual([])
+  }))
+
 test('twelve processes in even zones: the busiest has at most 1.3 times an even share', () =>
   holds({ storage: 'memory', pods: 12, hasZones: true }, async (platform) => {
     await platform.atRest()

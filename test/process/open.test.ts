@@ -78,28 +78,59 @@ describe('alone', () => {
   test('SIGTERM beside a listener that only acts alone, as that of signal-exit: closes the store first', async () => {
     const bystander = `globalThis[Symbol.for('signal-exit emitter')] = { count: 1 }
       process.on('SIGTERM', () => process.listenerCount('SIGTERM') === 1 && process.exit(9))
-      process.on('exit', () => console.log(store.health().obstacles[0]?.code)); console.log('up')`
-    const { child, closed, printed } = await started(program(newFolder(), bystander), 'up')
+      process.on('exit', () => console.log(store.health().obstacles[0]?.code)); console.log('up!')`
+    const { child, closed, printed } = await started(program(newFolder(), bystander), 'up!')
     child.kill('SIGTERM')
     expect(await closed).toEqual([143, null])
-    expect(printed()).toBe('up\nclosing\n')
+    expect(printed()).toMatch(/closing\n$/)
   })
 
   test('SIGTERM for which the program listens: leaves the store open until it closes it', async () => {
     const last = `await new Promise((go) => setTimeout(go, 200)); await store.map('m').set('k', 1); await store.close()`
     const { child, closed } = await started(
-      program(newFolder(), `process.once('SIGTERM', async () => { ${last} }); console.log('up')`),
-      'up',
+      program(newFolder(), `process.once('SIGTERM', async () => { ${last} }); console.log('up!')`),
+      'up!',
     )
     child.kill('SIGTERM')
     expect(await closed).toEqual([0, null])
   })
 
+  test.for(['SIGINT', 'SIGHUP', 'SIGUSR2'] as const)(
+    '%s that is passed on as well: closes the store',
+    async (signal) => {
+      const slowly = `const { close } = store
+      store.close = async () => {
+        process.kill(process.pid, '${signal}')
+        await new Promise((go) => setTimeout(go, 100)).then(close)
+        console.log('closed')
+      }
+      console.log('up!')`
+      const { child, closed, printed } = await started(program(newFolder(), slowly), 'up!')
+      child.kill(signal)
+      expect([await closed, printed()]).toEqual([[null, signal], expect.stringContaining('closed')])
+    },
+  )
+
+  test('SIGTERM twice at once, for a listener of process.once: lets that close the store', async () => {
+    const own = `process.once('SIGTERM', () => (process.kill(process.pid), setTimeout(store.close, 200))); console.log('up!')`
+    const { child, closed } = await started(program(newFolder(), own), 'up!')
+    child.kill('SIGTERM')
+    expect(await closed).toEqual([0, null])
+  })
+
+  test('listeners that end nothing: keep the store open, and after SIGTERM the process says so', async () => {
+    const agent = `for (const name of ['SIGHUP', 'SIGTERM']) process.on(name, () => {}); console.log('up!')`
+    const { child, printed } = await started(program(newFolder(), agent), 'up!')
+    for (const signal of ['SIGHUP', 'SIGTERM'] as const) child.kill(signal)
+    await until(() => printed().includes('still open'))
+    expect(printed()).toMatch(/still open, because other code listens for SIGTERM/)
+  })
+
   test('a second process in the folder: is a client, and runs the replica when the first is killed', async () => {
     const dataDir = newFolder()
     const { child, closed } = await started(
-      program(dataDir, `await store.map('m').set('k', 1); console.log('up')`),
-      'up',
+      program(dataDir, `await store.map('m').set('k', 1); console.log('up!')`),
+      'up!',
     )
     const store = await opened({ dataDir, timeoutMs: 60_000, logger: { info() {}, warn() {}, error() {} } })
     expect(store.status().role).toBe('client')
@@ -112,7 +143,7 @@ describe('alone', () => {
 
 test('the process with the replica is told to stop: calls of the others go on, and none fails', async () => {
   const dataDir = newFolder()
-  const { child, closed } = await started(program(dataDir, `console.log('up')`), 'up')
+  const { child, closed } = await started(program(dataDir, `console.log('up!')`), 'up!')
   const map = (await opened({ dataDir, timeoutMs: 60_000 })).map<number>('m')
   let [rounds, last] = [0, Infinity]
   const calling = Array.from({ length: 8 }, async (_, key) => {
@@ -193,12 +224,12 @@ describe('with others', () => {
     expect(printed()).toContain('QUORATE_DISCOVER, QUORATE_REPLICAS are not used')
   })
 
-  test('quorate serve: takes variables, lets flags win, and warns of one that may be misspelt', async () => {
+  test('quorate serve: takes variables, lets flags win, and warns of an unknown one', async () => {
     const [port] = await freePorts(1)
-    const env = { QUORATE_ID: 'from-variable', QUORATE_LISTEN: '1', QUORAT_DATA: 'x' }
+    const env = { QUORATE_ID: 'from-variable', QUORATE_LISTEN: '1', QUORATE_FOLDER: 'x' }
     const { printed } = await started([sharedCli(), 'serve', '--listen', `${port}`], 'serves', env)
     expect(printed()).toContain(`replica from-variable serves ws://127.0.0.1:${port}`)
-    expect(printed()).toContain('did you mean QUORATE_DATA?')
+    expect(printed()).toContain('QUORATE_FOLDER is unknown')
   })
 })
 
@@ -210,7 +241,6 @@ describe('bad input', () => {
 
   test.for([
     [{ QUORATE_DISCOVERY: 'shop:7101' }, /did you mean QUORATE_DISCOVER\?/],
-    [{ QUORAT_SECRET: secret }, /did you mean QUORATE_SECRET\?/],
     [{ QUORATE_HEARTBEAT_MS: '1s' }, /QUORATE_HEARTBEAT_MS is "1s"/],
     [{ QUORATE_WAIT: 'maybe' }, /use true or false/],
     [{ QUORATE_LISTEN: '0.0.0.0:0' }, /without a secret/],
@@ -245,9 +275,16 @@ describe('bad input', () => {
     await expect(opened(options)).rejects.toMatchObject(refusal(message))
   })
 
-  test("variables of Kubernetes and the application's own: are left alone", async () => {
-    for (const name of ['QUORATE_PORT', 'QUORATE_SERVICE_HOST', 'QUORATE_MODE']) vi.stubEnv(name, '1')
-    expect((await opened({ dataDir: newFolder() })).id).toBe('a')
+  test('an unknown variable: is logged, and so is what the store has become, once', async () => {
+    for (const name of ['QUOTE_ID', 'QUORATE_SERVICE_HOST', 'QUORATE_MODE']) vi.stubEnv(name, '1')
+    const lines: string[] = []
+    const keep = (line: string): void => void (line.startsWith('quorate:') && lines.push(line))
+    const options = { dataDir: newFolder(), logger: { info: keep, warn: keep, error: keep } }
+    expect(await opened(options)).toBe(await open(options))
+    expect(lines).toEqual([
+      'quorate: the variable QUORATE_MODE is unknown, and has no effect on quorate',
+      `quorate: opened alone, with its data in ${options.dataDir}`,
+    ])
   })
 
   test('other options for an open folder: are refused by name', async () => {

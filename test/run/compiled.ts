@@ -9,7 +9,7 @@ import { buildInto, SHARED } from '../process/built-cli.ts'
 
 const SOURCE = fileURLToPath(new URL('../../src', import.meta.url))
 /** The configuration and the global set-up are separate instances of this module, in one process. */
-const VARIABLE = 'QUORATE_TEST_DIST'
+const VARIABLE = 'TEST_DIST'
 
 /** For `server.deps.external`. */
 export const COMPILED = new RegExp(`/${SHARED}/dist/`)

@@ -2,6 +2,7 @@
 import { lookup } from 'node:dns/promises'
 import { isIP, isIPv6 } from 'node:net'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
+import { redactAddress } from '../../core/base/redact.ts'
 import { errorFrom, shown } from '../../core/base/shape.ts'
 import { addressProblem } from '../../runtime/transport/address.ts'
 import { isLoopback } from '../../runtime/transport/limits.ts'
@@ -26,7 +27,7 @@ export function checkDiscover(discover: unknown): void {
   if (typeof discover === 'string') {
     const port = Number(NAME.exec(discover)?.[2] ?? 0)
     if (SERVICE.test(discover) || (port > 0 && port <= 65_535)) return
-    throw invalid(`discover is ${shown(discover)}: give ${FORMS}`)
+    throw invalid(`discover is ${shown(redactAddress(discover))}: give ${FORMS}`)
   }
   if (!Array.isArray(discover) || discover.length === 0) throw invalid(`discover is ${shown(discover)}: give ${FORMS}`)
   checkUrls(discover, 'discover')

@@ -1,5 +1,6 @@
 /** What a process with discovery tells its operator: log lines, notices, and the warnings of `health()`. */
 import { QuorateError } from '../../core/base/errors.ts'
+import { redact } from '../../core/base/redact.ts'
 import { OPEN_BEATS, type Participation } from '../../core/reconfiguration/participation.ts'
 import type { Sighting } from '../../core/reconfiguration/sighting.ts'
 import type { Slot } from '../../core/reconfiguration/slot-choice.ts'
@@ -41,7 +42,7 @@ export class FleetReports {
   }
 
   get #rivalUrls(): readonly string[] {
-    return this.#machine.rivals.flatMap(({ answering }) => Object.values(answering))
+    return this.#machine.rivals.flatMap(({ answering }) => Object.values(answering).map(redact))
   }
 
   warn(line: string): void {
@@ -64,7 +65,9 @@ export class FleetReports {
 
   /** After a deploy that has lost all disks, this line is the only sign of it. */
   created({ size }: Slot, { probes }: Sighting): void {
-    const closed = probes.filter(({ isExpected, answer }) => isExpected && answer === 'closed').map(({ url }) => url)
+    const closed = probes
+      .filter(({ isExpected, answer }) => isExpected && answer === 'closed')
+      .map(({ url }) => redact(url))
     const despite = closed.length === 0 ? '' : `, although nothing listens at ${closed.join(', ')}`
     const line = `no cluster ${this.#plan.cluster} was found, so ${size === 1 ? 'this process starts' : `${size} processes start`} a new cluster without data${despite}`
     this.warn(line)
@@ -87,7 +90,7 @@ export class FleetReports {
     for (const { founding, answering } of this.#machine.rivals) {
       if (this.#rivals.has(founding)) continue
       this.#rivals.set(founding, 'met')
-      notices.report({ kind: 'rival', state: 'met', urls: Object.values(answering) })
+      notices.report({ kind: 'rival', state: 'met', urls: Object.values(answering).map(redact) })
     }
     for (const founding of beaten.filter((one) => this.#rivals.get(one) === 'met')) {
       this.#rivals.set(founding, 'won')

@@ -2,9 +2,10 @@
  * Parses replicas and addresses from the command line and from environment variables: `b=ws://host:port`, `b@eu=ws://host:port`,
  * `host:port`.
  */
+import { redactAddress } from '../../core/base/redact.ts'
 import type { Peer } from '../node/first-layout.ts'
 import { addressProblem } from '../../runtime/transport/address.ts'
-import { UsageError } from './settings.ts'
+import { UsageError } from './environment.ts'
 
 /** Returns replicas by id. Throws `UsageError`, which names the setting `what`. */
 export function parseReplicas(texts: readonly string[], what: string): Record<string, Peer> {
@@ -12,7 +13,9 @@ export function parseReplicas(texts: readonly string[], what: string): Record<st
   for (const text of texts) {
     const match = /^([^@=]+)(?:@([^=]+))?=(wss?:\/\/.+)$/.exec(text)
     if (match === null) {
-      throw new UsageError(`${what} ${JSON.stringify(text)} must look like b=ws://host:port, or b@zone=ws://host:port.`)
+      throw new UsageError(
+        `${what} ${JSON.stringify(redactAddress(text))} must look like b=ws://host:port, or b@zone=ws://host:port.`,
+      )
     }
     const [, id = '', zone, url = ''] = match
     const problem = addressProblem(url)
@@ -36,7 +39,9 @@ export function parseSeeds(texts: readonly string[], what: string): Seeds {
   const named = texts.filter((text) => !urls.includes(text))
   const odd = named.find((text) => !text.includes('='))
   if (odd !== undefined) {
-    throw new UsageError(`${what} ${JSON.stringify(odd)} must look like ws://host:port, or b=ws://host:port.`)
+    throw new UsageError(
+      `${what} ${JSON.stringify(redactAddress(odd))} must look like ws://host:port, or b=ws://host:port.`,
+    )
   }
   return { replicas: parseReplicas(named, what), urls: urls.map((url) => parseAddress(url, what)) }
 }
@@ -53,7 +58,9 @@ export function parseListen(text: string, what: string): { readonly host: string
   const match = /^(?:(?:\[([^\]]+)\]|([^:[\]]+)):)?(\d{1,5})$/.exec(text)
   const port = Number(match?.[3] ?? NaN)
   if (!(port <= 65_535))
-    throw new UsageError(`${what} ${JSON.stringify(text)} must be a port up to 65535, or look like 127.0.0.1:7101.`)
+    throw new UsageError(
+      `${what} ${JSON.stringify(redactAddress(text))} must be a port up to 65535, or look like 127.0.0.1:7101.`,
+    )
   return { host: match?.[1] ?? match?.[2] ?? '127.0.0.1', port }
 }
 
@@ -63,8 +70,8 @@ export function parseWatched(texts: readonly string[]): Record<string, string> {
   for (const text of texts) {
     const match = /^([^@=]+)=(https?:\/\/.+)$/.exec(text)
     const [, id = '', url = ''] = match ?? []
-    if (match === null || !URL.canParse(url)) {
-      throw new UsageError(`--watch ${JSON.stringify(text)} must look like b=http://host:port.`)
+    if (match === null || !URL.canParse(url) || new URL(url).password !== '') {
+      throw new UsageError(`--watch ${JSON.stringify(redactAddress(text))} must look like b=http://host:port.`)
     }
     if (Object.hasOwn(watched, id)) throw new UsageError(`--watch names replica ${id} twice.`)
     watched[id] = url

@@ -13,11 +13,13 @@ import { checkLogger, log, type Logger } from '../../runtime/telemetry/log.ts'
 import { connectAt } from '../discovery/bare-addresses.ts'
 import { FLEET_FIELDS, type FleetOptions } from '../discovery/fleet-options.ts'
 import type { ClientOptions } from '../node/client.ts'
-import { NODE_FIELDS, type NodeOptions } from '../node/node-options.ts'
+import { urlsOf } from '../node/first-layout.ts'
+import { CLUSTER_ID, NODE_FIELDS, type NodeOptions } from '../node/node-options.ts'
 import { Node } from '../node/node.ts'
 import type { Store } from '../node/store.ts'
 import { connect, openNode } from '../open.ts'
 import { parseSeeds } from './address-words.ts'
+import { environment, listIn, UsageError, type Environment } from './environment.ts'
 import { checkFolder, openFolder, prepareFolder, type OpenStore } from './folder.ts'
 import {
   FLEET_SETTINGS,
@@ -27,18 +29,11 @@ import {
   othersMsOf,
   REPLICA_SETTINGS,
   replicaOptions,
+  unknownVariables,
   withoutUndefined,
 } from './replica-settings.ts'
 import { closeOnSignals, forget, remember, runningAt, type Running } from './running-stores.ts'
-import {
-  listIn,
-  misspeltVariable,
-  Settings,
-  unusedVariables,
-  UsageError,
-  variableOf,
-  type Environment,
-} from './settings.ts'
+import { Settings, unusedVariables, variableOf } from './settings.ts'
 import { opening } from '../node/opening.ts'
 import { inBackground } from '../../runtime/async-context.ts'
 
@@ -56,8 +51,8 @@ interface Plan {
   /** For a client: addresses of replicas without their ids. */
   readonly urls: readonly string[]
   readonly othersWithinMs: number | undefined
-  /** Names the variables that the options have put out of use. */
-  readonly warning: string | undefined
+  /** They name the variables that are unknown, or that the options have put out of use. */
+  readonly warnings: readonly string[]
 }
 
 const FOLDER = '.quorate'
@@ -90,8 +85,8 @@ const TO_STDERR: Logger = { info: () => {}, warn: toStderr, error: toStderr }
  * `openNode`, and with `replicas` like `connect`.
  *
  * A second call in this process, as after a hot reload, returns the running store. Processes with the same folder share its
- * replica. `close()` hands keys and leases over first; so do SIGTERM and SIGINT, unless the application listens for them. It
- * rejects with `QUORATE_UNAVAILABLE` if the processes that stay still needed this one when the time to leave was over.
+ * replica. `close()` hands keys and leases over first; so do SIGTERM, SIGINT, SIGHUP and SIGUSR2, unless the application listens
+ * for them. It rejects with `QUORATE_UNAVAILABLE` if the processes that stay still needed this one when the time to leave was over.
  *
  * Throws what `openNode` and `connect` throw, and `QUORATE_INVALID_OPTION` for a misspelt variable, for settings that contradict
  * each other, and if the folder is already open with other options.
@@ -101,7 +96,7 @@ export function open(options: OpenOptions = {}): Promise<Store> {
 }
 
 async function openOrReuse(given: OpenOptions): Promise<Store> {
-  const plan = await planOf(given, process.env).catch((error: unknown) => {
+  const plan = await planOf(given, environment()).catch((error: unknown) => {
     throw error instanceof UsageError ? invalid(error.message) : error
   })
   const { replicas, id, dataDir } = plan.options
@@ -115,7 +110,13 @@ async function openOrReuse(given: OpenOptions): Promise<Store> {
     await known.closed
   }
   const isInFleet = plan.options.discover !== undefined
-  const running: Running = { options, isInFleet, store: start(plan, key, (closed) => void (running.closed = closed)) }
+  const { logger = TO_STDERR } = plan.options
+  const running: Running = {
+    options,
+    isInFleet,
+    logger,
+    store: start(plan, key, (closed) => void (running.closed = closed)),
+  }
   remember(key, running)
   running.store.then(closeOnSignals, () => forget(key))
   return running.store
@@ -131,8 +132,9 @@ async function planOf(given: OpenOptions, env: Environment): Promise<Plan> {
       'open() uses a real folder, which a simulated test does not have: give your service one of its `nodes`',
     )
   }
-  const misspelt = misspeltVariable(REPLICA_SETTINGS, env)
-  if (misspelt !== undefined) throw invalid(misspelt)
+  const unknown = unknownVariables(env)
+  const misspelt = unknown.find(({ isMisspelt }) => isMisspelt)
+  if (misspelt !== undefined) throw invalid(misspelt.message)
   const all = new Settings(REPLICA_SETTINGS, { flags: {}, env })
   const forHttp = Object.keys(HTTP_SETTINGS).find((name) => all.has(name))
   if (forHttp !== undefined) {
@@ -142,8 +144,9 @@ async function planOf(given: OpenOptions, env: Environment): Promise<Plan> {
   const rest = { ...env, ...Object.fromEntries(overridden.map((name) => [variableOf(name), undefined])) }
   const settings = new Settings(REPLICA_SETTINGS, { flags: {}, env: rest })
   const options: AllOptions = { ...(await replicaOptions(settings, env)), ...withoutUndefined(given) }
-  const warning = unusedVariables(env, overridden, 'the options of open() name the cluster')
-  const plan = { options, urls: [], othersWithinMs: othersMsOf(settings), warning }
+  const unused = unusedVariables(env, overridden, 'the options of open() name the cluster')
+  const warnings = [...unknown.map(({ message }) => message), unused ?? []].flat()
+  const plan = { options, urls: [], othersWithinMs: othersMsOf(settings), warnings }
   const named = listIn(rest, 'QUORATE_REPLICAS')
   if (named.length === 0) return plan
   const variable = OF_REPLICAS.find((name) => settings.has(name))
@@ -191,8 +194,9 @@ function sameAs(known: Running, { key, options }: { key: string; options: Runnin
 /** `key` is the data folder, unless the store is a client. */
 async function start(plan: Plan, key: string, onClosing: (closed: Promise<void>) => void): Promise<Store> {
   const { onFatal = reportUncaught, logger = TO_STDERR } = plan.options
-  if (plan.warning !== undefined) log(logger, 'warn', `quorate: ${plan.warning}`)
+  for (const warning of plan.warnings) log(logger, 'warn', `quorate: ${warning}`)
   const { store, end } = await openFromPlan({ ...plan, options: { ...plan.options, logger } }, key, onFatal)
+  log(plan.options.logger ?? { ...TO_STDERR, info: toStderr }, 'info', `quorate: opened ${roleOf(store, plan, key)}`)
   let closing: Promise<void> | undefined
   const close = (): Promise<void> => {
     closing ??= inBackground(() => end().finally(() => forget(key)))
@@ -201,6 +205,18 @@ async function start(plan: Plan, key: string, onClosing: (closed: Promise<void>)
   }
   if (store instanceof Node) store.onClosed.push(() => void close().catch(() => {}))
   return Object.assign(store, { close })
+}
+
+/** A variable that has not arrived shows here: the store is alone, or has another folder. */
+function roleOf(store: Store, { options, urls }: Plan, dataDir: string): string {
+  const { replicas, discover, clusterId = CLUSTER_ID, cluster = clusterId } = options
+  if (replicas !== undefined)
+    return `as a client of cluster ${cluster} at ${[...urls, ...Object.values(urlsOf(replicas))].join(', ')}`
+  if (!(store instanceof Node)) return `as a client of the process that has opened ${dataDir}`
+  if (discover === undefined && store.members().length === 1) return `alone, with its data in ${dataDir}`
+  const where = discover === undefined || typeof discover === 'function' ? '' : ` at ${[discover].flat().join(', ')}`
+  if (store.status().role === 'client') return `as a client of cluster ${cluster}${where}, which does not list it`
+  return `as member ${store.id} of cluster ${cluster}${where}, with its data in ${dataDir}`
 }
 
 async function openFromPlan(plan: Plan, dataDir: string, onFatal: (error: QuorateError) => void): Promise<OpenStore> {

@@ -5,11 +5,11 @@ import { readFileSync } from 'node:fs'
 import type { CoreOptions } from '../../core/model/options/options.ts'
 import type { ClientAccess } from '../../runtime/access/client-table.ts'
 import type { Certificates } from '../../runtime/transport/certificates.ts'
-import type { Secret } from '../../runtime/transport/key-id.ts'
 import type { FleetOptions } from '../discovery/fleet-options.ts'
 import type { NodeOptions } from '../node/node-options.ts'
 import { parseAddress, parseListen, parseReplicas } from './address-words.ts'
-import { UsageError, variableIn, type Environment, type Setting, type Settings, type SettingTable } from './settings.ts'
+import { secretOf, unknownIn, UsageError, type Environment, type UnknownVariable } from './environment.ts'
+import { variableOf, type Setting, type Settings, type SettingTable } from './settings.ts'
 
 export const CLUSTER_ID_SETTING: Setting = { value: 'NAME', help: 'name of the cluster; quorate by default' }
 
@@ -170,11 +170,11 @@ function spansOf(settings: Settings): CoreOptions {
   return Object.fromEntries(Object.entries(SPANS).map(([name, option]) => [option, settings.number(name, bounds)]))
 }
 
-export function secretOf(env: Environment): Secret | undefined {
-  const [used, other] = [variableIn(env, 'QUORATE_SECRET'), variableIn(env, 'QUORATE_OTHER_SECRET')]
-  if (other === undefined) return used
-  if (used === undefined) throw new UsageError('The variable QUORATE_OTHER_SECRET is set, and QUORATE_SECRET is not.')
-  return [used, other]
+/** Variables of quorate that are not replica settings. */
+const OTHER_VARIABLES = ['secret', 'other-secret', 'replicas', 'http-client', 'debug', 'seed', 'supervised']
+
+export function unknownVariables(env: Environment): readonly UnknownVariable[] {
+  return unknownIn(env, [...Object.keys(REPLICA_SETTINGS), ...OTHER_VARIABLES].map(variableOf))
 }
 
 /** Throws `UsageError` for an invalid value of `encrypt`, and for an unreadable file. */

@@ -4,6 +4,7 @@
  * The list is kept on `globalThis`, because hot reload can also evaluate this package again.
  */
 import { constants } from 'node:os'
+import { log, type Logger } from '../../runtime/telemetry/log.ts'
 import type { Store } from '../node/store.ts'
 
 export interface Running {
@@ -11,6 +12,7 @@ export interface Running {
   readonly options: Readonly<Record<string, string>>
   readonly store: Promise<Store>
   readonly isInFleet: boolean
+  readonly logger: Logger
   /** Set once the store is closing. Never rejects. */
   closed?: Promise<void>
 }
@@ -20,11 +22,21 @@ interface Shared {
   readonly stores: Map<string, Running>
   /** Removes the signal listeners. Set while they are installed. */
   unlisten?: (() => void) | undefined
+  /** When the first signal to stop came. */
+  signalledAtMs?: number | undefined
   isStopping?: boolean
 }
 
 const KEY = Symbol.for('quorate.open')
-const SIGNALS = ['SIGTERM', 'SIGINT'] as const
+/** A terminal that closes sends SIGHUP, and nodemon SIGUSR2. */
+const SIGNALS = ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGUSR2'] as const
+/** Ctrl-C reaches a whole process group, and `npm` or `node --watch` pass it on as well. Signals within this time count once. */
+export const SAME_SIGNAL_MS = 1_000
+/** Within the ten seconds that Docker leaves before SIGKILL. */
+const WARN_MS = 5_000
+const RAISED_AGAIN_MS = 20_000
+
+type Signal = (typeof SIGNALS)[number]
 
 function shared(): Shared {
   return ((globalThis as { [KEY]?: Shared })[KEY] ??= { stores: new Map() })
@@ -45,37 +57,71 @@ export function forget(key: string): void {
 }
 
 /**
- * Closes the stores before SIGTERM or SIGINT ends the process. An application that listens for the signal itself decides when
+ * Closes the stores before a signal ends the process. An application that listens for the signal itself decides when
  * they close. The listener is prepended, so that it still sees `once` listeners.
  */
 export function closeOnSignals(): void {
   const state = shared()
   if (state.unlisten !== undefined) return
-  const listeners = SIGNALS.map((signal) => ({ signal, listener: () => void stopOnSignal(signal) }))
+  const listeners = SIGNALS.map((signal) => ({ signal, listener: () => onSignal(signal) }))
   for (const { signal, listener } of listeners) process.prependListener(signal, listener)
   state.unlisten = () => {
-    state.unlisten = undefined
+    state.unlisten = state.signalledAtMs = undefined
     for (const { signal, listener } of listeners) process.off(signal, listener)
   }
 }
 
-async function stopOnSignal(signal: (typeof SIGNALS)[number]): Promise<void> {
+function onSignal(signal: Signal): void {
   const state = shared()
-  if (process.listenerCount(signal) > 1 + signalExitListeners()) {
-    state.unlisten?.()
-    process.once('exit', warnOfOpenStores)
+  const isRepeat = performance.now() - (state.signalledAtMs ?? -Infinity) < SAME_SIGNAL_MS
+  const hasOthers = process.listenerCount(signal) > 1 + signalExitListeners()
+  // Applications also use these to reload their settings or rotate logs.
+  if (hasOthers && (signal === 'SIGHUP' || signal === 'SIGUSR2')) return
+  if (isRepeat) {
+    // A listener that has raised the signal again, to end the process, looks the same as a launcher.
+    if (state.isStopping !== true) setTimeout(() => void closeAndEnd(signal), RAISED_AGAIN_MS).unref()
     return
   }
-  // A second signal ends the process at once.
-  if (state.isStopping !== true) {
-    state.isStopping = true
-    const opened = await Promise.all([...state.stores.values()].map(({ store }) => store.catch(() => undefined)))
-    const closed = await Promise.allSettled(opened.map(async (store) => store?.close()))
-    // The store has logged why.
-    if (closed.some(({ status }) => status === 'rejected')) process.exit(1)
+  if (state.isStopping === true) return end(signal)
+  state.signalledAtMs = performance.now()
+  if (hasOthers) leaveToOthers(signal)
+  else void closeAndEnd(signal)
+}
+
+/**
+ * Some listeners act only if they are alone, so ours goes. But it stays beside those of `process.once`, since without any
+ * listener a signal that is passed on would end the process.
+ */
+function leaveToOthers(signal: Signal): void {
+  const lasting = process.rawListeners(signal).filter((listener) => !('listener' in listener))
+  if (lasting.length > 1 + signalExitListeners()) shared().unlisten?.()
+  process.once('exit', warnOfOpenStores)
+  const warn = (): void => {
+    const open = [...shared().stores.values()].find(({ closed }) => closed === undefined)
+    const why = `other code listens for ${signal}, such as a framework or a tracing agent`
+    log(
+      open?.logger,
+      'warn',
+      `quorate: the store is still open, because ${why}. Call store.close() in a listener of your own`,
+    )
   }
-  state.unlisten?.()
-  process.kill(process.pid, signal)
+  setTimeout(warn, WARN_MS).unref()
+}
+
+async function closeAndEnd(signal: Signal): Promise<void> {
+  const state = shared()
+  state.isStopping = true
+  const opened = await Promise.all([...state.stores.values()].map(({ store }) => store.catch(() => undefined)))
+  const closed = await Promise.allSettled(opened.map(async (store) => store?.close()))
+  // The store has logged why.
+  if (closed.some(({ status }) => status === 'rejected')) process.exit(1)
+  end(signal)
+}
+
+function end(signal: Signal): void {
+  shared().unlisten?.()
+  // Windows cannot raise SIGHUP.
+  if (process.platform !== 'win32') process.kill(process.pid, signal)
   // PID 1 of a container is not ended by the signal.
   process.exit(128 + constants.signals[signal])
 }

@@ -1,10 +1,5 @@
 /** Settings as text, from a command line or from environment variables: `--heartbeat-ms` is `QUORATE_HEARTBEAT_MS`. */
-import { suggestion } from './suggestion.ts'
-
-/** A setting is not valid. */
-export class UsageError extends Error {
-  override readonly name = 'UsageError'
-}
+import { existingPath, homeExpanded, listIn, UsageError, variableIn, type Environment } from './environment.ts'
 
 export interface Setting {
   /** The placeholder for the value in help, such as `N`. Omitted for a switch. */
@@ -15,36 +10,22 @@ export interface Setting {
 }
 
 export type SettingTable = Readonly<Record<string, Setting>>
-export type Environment = Readonly<Record<string, string | undefined>>
 
 type Value = string | boolean | readonly (string | boolean)[] | undefined
 type Values = Readonly<Record<string, Value>>
 
 const SWITCH_WORDS: ReadonlyMap<string, boolean> = new Map([
-  ['1', true],
-  ['true', true],
-  ['0', false],
-  ['false', false],
+  ...['1', 'true', 'yes', 'on'].map((word) => [word, true] as const),
+  ...['0', 'false', 'no', 'off'].map((word) => [word, false] as const),
 ])
 
 export function variableOf(name: string): string {
   return `QUORATE_${name.toUpperCase().replaceAll('-', '_')}`
 }
 
-/** The value of a variable. One that is empty or blank counts as unset: deployment files often leave them so. */
-export function variableIn(env: Environment, variable: string): string | undefined {
-  const text = env[variable]
-  return text?.trim() === '' ? undefined : text
-}
-
-/** The entries of a variable that takes a list. */
-export function listIn(env: Environment, variable: string): readonly string[] {
-  return env[variable]?.split(/[\s,]+/).filter((word) => word !== '') ?? []
-}
-
 /** The warning for variables that a flag or an option has put out of use, if any of them is set. */
 export function unusedVariables(env: Environment, names: readonly string[], because: string): string | undefined {
-  const set = names.map((name) => variableOf(name)).filter((variable) => variableIn(env, variable) !== undefined)
+  const set = names.map((name) => variableOf(name)).filter((variable) => env[variable] !== undefined)
   return set.length === 0 ? undefined : `${set.join(', ')} ${set.length === 1 ? 'is' : 'are'} not used: ${because}`
 }
 
@@ -52,19 +33,23 @@ export class Settings {
   readonly #flags: Values
   readonly #values: Record<string, Value>
 
-  /** A flag overrides its variable. Throws `UsageError` for a switch that is not true or false. */
+  /** A flag overrides its variable. Throws `UsageError` for a variable that cannot be read. */
   constructor(table: SettingTable, { flags, env }: { readonly flags: Values; readonly env: Environment }) {
     this.#flags = flags
     this.#values = { ...flags }
     for (const [name, setting] of Object.entries(table)) {
-      this.#values[name] ??= this.#valueOf(env, variableOf(name), setting)
+      const given = (this.#values[name] ??= this.#valueOf(env, variableOf(name), setting))
+      if (given === undefined || !isPath(setting)) continue
+      const expanded = (file: unknown): string => homeExpanded(String(file), this.nameOf(name))
+      this.#values[name] = Array.isArray(given) ? given.map(expanded) : expanded(given)
     }
   }
 
-  #valueOf(env: Environment, variable: string, { value, multiple }: Setting): Value {
-    const text = variableIn(env, variable)?.trim()
-    if (text === undefined) return undefined
-    if (value !== undefined) return multiple === true ? listIn(env, variable) : text
+  #valueOf(env: Environment, variable: string, setting: Setting): Value {
+    if (env[variable] === undefined) return undefined
+    if (setting.multiple === true) return listIn(env, variable)
+    const text = (isPath(setting) ? existingPath(env[variable]) : undefined) ?? variableIn(env, variable)
+    if (text === undefined || setting.value !== undefined) return text
     const isOn = SWITCH_WORDS.get(text.toLowerCase())
     if (isOn === undefined) throw new UsageError(`${variable} is ${JSON.stringify(text)}: use true or false.`)
     return isOn || undefined
@@ -123,24 +108,6 @@ export class Settings {
   }
 }
 
-/** Variables of quorate that are not replica settings. */
-const OTHER_VARIABLES = ['secret', 'other-secret', 'replicas', 'http-client', 'debug', 'seed']
-/** Kubernetes sets these for a service whose name begins with quorate. */
-const OF_KUBERNETES = /_PORT(?:_|$)|_SERVICE_/
-
-/** Returns a message if a variable looks like a misspelt setting. Other variables may belong to the application. */
-export function misspeltVariable(table: SettingTable, env: Environment): string | undefined {
-  const known = [...Object.keys(table), ...OTHER_VARIABLES].map((name) => variableOf(name))
-  const initialOf = (variable: string): string | undefined => variable[variable.indexOf('_') + 1]
-  for (const variable of Object.keys(env)) {
-    if (!/^q/i.test(variable) || known.includes(variable) || OF_KUBERNETES.test(variable)) continue
-    if (variableIn(env, variable) === undefined) continue
-    const word = variable.toUpperCase().replace(/_DATA_?DIR$/, '_DATA')
-    const meant = suggestion(
-      word,
-      known.filter((name) => initialOf(name) === initialOf(word)),
-    )
-    if (meant !== undefined) return `the variable ${variable} is unknown: did you mean ${meant}?`
-  }
-  return undefined
+function isPath({ value }: Setting): boolean {
+  return value === 'FILE' || value === 'DIR'
 }

@@ -1,6 +1,7 @@
 /**
  * Computes `status()` and `health()` of a store from its coordinator, engine and telemetry.
  */
+import { redactAddress } from '../../core/base/redact.ts'
 import type { Coordinator } from '../../core/coordinator/coordinator.ts'
 import { isPresent } from '../../core/model/membership/layout.ts'
 import type { Membership } from '../../core/model/membership/membership.ts'
@@ -83,7 +84,7 @@ export class StoreMonitor {
       replicas[publicName(member)] = {
         state: coordinator.peers.state(index, monoMs),
         reason: coordinator.peers.reason(index, monoMs),
-        url: engine.members.addressOf(member.id),
+        url: redactAddress(engine.members.addressOf(member.id) ?? '') || undefined,
         process: engine.members.processOf(index),
         latencyMs: coordinator.peers.latencyMs(index),
         dropped: engine.droppedTo(index),

@@ -4,6 +4,7 @@ import type { FleetClientOptions } from '../../api/discovery/connect.ts'
 import type { Client, ClientOptions } from '../../api/node/client.ts'
 import type { Peer } from '../../api/node/first-layout.ts'
 import { parseSeeds, type Seeds } from '../../api/service/address-words.ts'
+import { environment, secretIn, secretOf, listIn, variableIn } from '../../api/service/environment.ts'
 import {
   CLUSTER_ID_SETTING,
   FIND_SETTINGS,
@@ -12,7 +13,7 @@ import {
   linkOptions,
   withoutUndefined,
 } from '../../api/service/replica-settings.ts'
-import { listIn, Settings, variableIn } from '../../api/service/settings.ts'
+import { Settings } from '../../api/service/settings.ts'
 import { QuorateError } from '../../core/base/errors.ts'
 import type { Level } from '../../core/model/quorum/level.ts'
 import type { Input, Option } from '../terminal/command.ts'
@@ -55,10 +56,10 @@ async function targetOf(input: Input): Promise<Target> {
     input.rejectConflicts('replica', ['port'])
     return parseSeeds(named, '--replica')
   }
-  const environment = listIn(process.env, 'QUORATE_REPLICAS')
-  if (environment.length === 0) return discover(portOf(input))
+  const listed = listIn(environment(), 'QUORATE_REPLICAS')
+  if (listed.length === 0) return discover(portOf(input))
   if (input.has('port')) throw new UsageError('--port and QUORATE_REPLICAS each name a cluster: leave one of them out.')
-  return parseSeeds(environment, 'QUORATE_REPLICAS')
+  return parseSeeds(listed, 'QUORATE_REPLICAS')
 }
 
 /** Whether the command uses discovery. Throws `UsageError` if one of `others` is given as well, since it would have no effect. */
@@ -72,7 +73,7 @@ export function usesDiscovery(input: Input, others: readonly string[]): boolean 
 
 /** The discovery options: from the flags, or from the environment if no other setting names the cluster. */
 function discoveryOf(input: Input): FleetClientOptions | undefined {
-  const { env } = process
+  const env = environment()
   if (usesDiscovery(input, ['replica', 'port', 'cluster-id'])) return findOptions(input) as FleetClientOptions
   if (!input.has('replica') && listIn(env, 'QUORATE_REPLICAS').length > 0 && listIn(env, 'QUORATE_DISCOVER').length > 0)
     throw new UsageError('Both QUORATE_REPLICAS and QUORATE_DISCOVER name a cluster: leave one of them out.')
@@ -88,9 +89,11 @@ export async function withClient<T>(input: Input, run: (client: Client) => Promi
   const discovery = discoveryOf(input)
   const target = discovery === undefined ? await targetOf(input) : undefined
   const clusterId =
-    input.text('cluster-id') ?? target?.clusterId ?? (target && variableIn(process.env, 'QUORATE_CLUSTER_ID')?.trim())
-  const secret = variableIn(process.env, 'QUORATE_SECRET')
-  const options = { ...timeout, ...withoutUndefined({ secret, clusterId }), ...linkOptions(input) }
+    input.text('cluster-id') ?? target?.clusterId ?? (target && variableIn(environment(), 'QUORATE_CLUSTER_ID'))
+  const secret = secretOf(environment())
+  const flags = Object.fromEntries(Object.keys(LINK_SETTINGS).map((name) => [name, input.text(name)]))
+  const links = linkOptions(new Settings(LINK_SETTINGS, { flags, env: environment() }))
+  const options = { ...timeout, ...withoutUndefined({ secret, clusterId }), ...links }
   const connect = async (limits: Partial<ClientOptions>): Promise<Client> => {
     // Imported lazily, so that help and usage errors are fast.
     const library = await import('../../api/open.ts')
@@ -156,7 +159,7 @@ async function discover(port: number): Promise<Target> {
 
 /** The headers for the HTTP server of a node that has `clients` or `--http-auth`. */
 export function httpCredentials(otherwise?: string): Readonly<Record<string, string>> {
-  const sent = variableIn(process.env, 'QUORATE_HTTP_CLIENT') ?? otherwise
+  const sent = secretIn(environment(), 'QUORATE_HTTP_CLIENT') ?? otherwise
   return sent === undefined ? {} : { authorization: `Bearer ${sent}` }
 }
 

@@ -3,6 +3,7 @@ import type { FleetOptions, JoinPlan } from '../../api/discovery/fleet-options.t
 import type { NodeOptions } from '../../api/node/node-options.ts'
 import type { Node } from '../../api/node/node.ts'
 import { parseListen, parseWatched } from '../../api/service/address-words.ts'
+import { environment, secretOf, type Environment } from '../../api/service/environment.ts'
 import {
   FLEET_SETTINGS,
   LEAVE_MS,
@@ -12,9 +13,8 @@ import {
   readClients,
   REPLICA_SETTINGS,
   replicaOptions,
-  secretOf,
 } from '../../api/service/replica-settings.ts'
-import { misspeltVariable, unusedVariables, variableOf, type Environment } from '../../api/service/settings.ts'
+import { unusedVariables, variableOf } from '../../api/service/settings.ts'
 import { QuorateError } from '../../core/base/errors.ts'
 import type { Notice } from '../../core/protocol/notice.ts'
 import { ClusterWatch, httpSource } from '../../http/dashboard/cluster-watch.ts'
@@ -59,6 +59,7 @@ Each option overrides a variable: QUORATE_HEARTBEAT_MS for --heartbeat-ms. Put c
     'quorate serve --id d --listen 127.0.0.1:7104 --join ws://127.0.0.1:7101 --data ./d',
     'quorate serve --cluster shop --discover shop:7101 --size 3 --wait --http 7201',
   ],
+  refusesMisspelt: true,
   run: serve,
 }
 
@@ -67,7 +68,7 @@ function variablesBeside(flags: readonly string[]): Environment {
   const others = flags.includes('id') ? FLEET_SETTINGS : flags.includes('discover') ? NAMED_SETTINGS : []
   return isSupervised()
     ? {}
-    : { ...process.env, ...Object.fromEntries(others.map((name) => [variableOf(name), undefined])) }
+    : { ...environment(), ...Object.fromEntries(others.map((name) => [variableOf(name), undefined])) }
 }
 
 /** A shell may have these variables for other commands, so they are no error. */
@@ -75,22 +76,12 @@ function unusedBeside(input: Input): string | undefined {
   const isFound = input.has('discover')
   const others = (isFound ? NAMED_SETTINGS : FLEET_SETTINGS).filter((name) => !input.has(name))
   const because = `this replica gets its cluster from ${isFound ? input.nameOf('discover') : '--peer or --join, and is alone without them'}`
-  return unusedVariables(process.env, [...others, 'replicas'], because)
-}
-
-/** A variable without the prefix may belong to another program. */
-function checkSpelling(output: Output): void {
-  const own = Object.entries(process.env).filter(([name]) => name.startsWith('QUORATE_'))
-  const refused = misspeltVariable(REPLICA_SETTINGS, Object.fromEntries(own))
-  if (refused !== undefined) throw usage(serveCommand, refused)
-  const reason = misspeltVariable(REPLICA_SETTINGS, process.env)
-  if (reason !== undefined) output.print({ event: 'warning', reason }, `warning: ${reason}`)
+  return unusedVariables(environment(), [...others, 'replicas'], because)
 }
 
 async function serve(input: Input, output: Output): Promise<void> {
   const othersWithinMs = othersMsOf(input) ?? (input.has('discover') && !input.has('size') ? LEAVE_MS : undefined)
   const supervised = isSupervised()
-  if (!supervised) checkSpelling(output)
   const reloads = filesIn(input, ['clients', ...CERTIFICATE_FILES]).length > 0
   const signals = new StopSignals(supervised ? ['SIGINT', 'SIGHUP'] : reloads ? ['SIGHUP'] : [])
   if (supervised) {
@@ -198,8 +189,8 @@ async function openReplica(
   const isFound = usesDiscovery(input, NAMED_SETTINGS)
   const stray = isFound ? undefined : ['wait', 'join-only'].find((name) => input.flag(name))
   if (stray !== undefined) throw usage(serveCommand, `--${stray} is for a replica with --discover`)
-  const address = httpOf(input, secretOf(process.env))
-  const given = await replicaOptions(input, process.env)
+  const address = httpOf(input, secretOf(environment()))
+  const given = await replicaOptions(input, environment())
   if (!isFound) checkNamed(input)
   const options = { ...given, ...(isFound ? hooks : { onFatal: hooks.onFatal }) } as NodeOptions | FleetOptions
   // Imported lazily, so that help and usage errors are fast.

@@ -1,6 +1,6 @@
 /** `quorate status`: the reachability and latency of the replicas, from this process. */
 import type { Client } from '../../api/node/client.ts'
-import { variableIn } from '../../api/service/settings.ts'
+import { environment, secretIn } from '../../api/service/environment.ts'
 import { fewCopies, fleetWarnings, RIVAL_WARNING } from '../../api/status/few-copies.ts'
 import type { ReplicaStatus } from '../../api/status/store-monitor.ts'
 import { secretWarning } from '../../runtime/access/short-secret.ts'
@@ -49,7 +49,7 @@ function warningsOf(client: Client): readonly string[] {
   const open = [...client.settingsOfReplicas].flatMap(([id, { isHttpOpen }]) =>
     isHttpOpen ? [openHttpWarning(id)] : [],
   )
-  return [...open, secretWarning(variableIn(process.env, 'QUORATE_SECRET')) ?? []].flat()
+  return [...open, secretWarning(secretIn(environment(), 'QUORATE_SECRET')) ?? []].flat()
 }
 
 /** Empty if the keyspaces cannot be listed, for lack of a majority or of the right. */

@@ -100,7 +100,7 @@ export class ReplicaProcess {
     const gone = this.#gone()
     if (wasPaused) child?.kill('SIGCONT')
     child?.kill('SIGTERM')
-    const late = setTimeout(() => child?.kill('SIGKILL'), STOP_MS_MAX)
+    const late = this.#killAfter(STOP_MS_MAX, 'stopped')
     await gone
     clearTimeout(late)
   }
@@ -110,6 +110,16 @@ export class ReplicaProcess {
     const gone = this.#gone()
     this.#child?.kill('SIGKILL')
     await gone
+  }
+
+  #killAfter(limitMs: number, awaited: 'started' | 'stopped'): NodeJS.Timeout {
+    const { id } = this.#plan
+    return setTimeout(() => {
+      const line = `killed by quorate start, since it had not ${awaited} within ${limitMs / 1_000} s. The machine may be too busy`
+      this.#failure = new QuorateError('QUORATE_TIMEOUT', `replica ${id}: ${line}`)
+      if (awaited === 'stopped') this.#onEvent({ event: 'said', replica: id, line })
+      this.#child?.kill('SIGKILL')
+    }, limitMs)
   }
 
   /** Disables restarts, and resolves once no process runs. */
@@ -160,7 +170,7 @@ export class ReplicaProcess {
     this.#state = 'starting'
     this.#failure = undefined
     this.#startedAtMs = performance.now()
-    const late = setTimeout(() => child.kill('SIGKILL'), START_MS_MAX)
+    const late = this.#killAfter(START_MS_MAX, 'started')
     let spawnProblem: Error | undefined
     let said = ''
     child.on('error', (error) => (spawnProblem ??= error))

@@ -3,7 +3,7 @@
  */
 import { rm } from 'node:fs/promises'
 import type { Client } from '../../api/node/client.ts'
-import { variableIn } from '../../api/service/settings.ts'
+import { environment, secretIn } from '../../api/service/environment.ts'
 import { QuorateError } from '../../core/base/errors.ts'
 import type { AnyKeyspaceOptions } from '../../core/model/options/options.ts'
 import type { HttpSide } from '../../http/http-server.ts'
@@ -59,7 +59,7 @@ export class RunningCluster {
     const { startHttp } = await import('../../http/http-server.ts')
     const { explorerNames, Explorer } = await import('./explorer.ts')
     await keepPlan(this.#plan)
-    const secret = variableIn(process.env, 'QUORATE_SECRET')
+    const secret = secretIn(environment(), 'QUORATE_SECRET')
     const client = await connect({
       id: 'start',
       replicas: this.#members,

@@ -1,7 +1,8 @@
 /** A command: its arguments and options, declared once for parsing, validation and `--help`. */
 import { parseArgs, type ParseArgsConfig } from 'node:util'
+import { type Environment } from '../../api/service/environment.ts'
 import { UsageError } from './failure.ts'
-import { Settings, type Environment, type Setting } from '../../api/service/settings.ts'
+import { Settings, type Setting } from '../../api/service/settings.ts'
 import { suggestion } from '../../api/service/suggestion.ts'
 import type { Output } from './output.ts'
 
@@ -24,6 +25,8 @@ export interface Syntax {
 }
 
 export interface Command extends Syntax {
+  /** Whether a misspelt variable stops it. Other commands warn. */
+  readonly refusesMisspelt?: true
   readonly run: (input: Input, output: Output) => Promise<void>
 }
 

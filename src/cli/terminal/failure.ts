@@ -3,8 +3,8 @@
  *
  * The exit code is 1 for a command that failed, and 2 for an invalid command line.
  */
+import { UsageError, environment } from '../../api/service/environment.ts'
 import { QuorateError } from '../../core/base/errors.ts'
-import { UsageError, variableIn } from '../../api/service/settings.ts'
 import { errorFrom } from '../../core/base/shape.ts'
 
 export const EXIT_FAILED = 1
@@ -52,8 +52,7 @@ export function failureOf(error: unknown, { onTerminal, takesOperation }: Settin
     return { exitCode: EXIT_FAILED, line, data: { error } }
   }
   const message = oneLine(errorFrom(error).message)
-  const stack =
-    variableIn(process.env, 'QUORATE_DEBUG') !== undefined && error instanceof Error ? `\n${error.stack ?? ''}` : ''
+  const stack = environment()['QUORATE_DEBUG'] !== undefined && error instanceof Error ? `\n${error.stack ?? ''}` : ''
   const line = `unexpected: ${message} (QUORATE_DEBUG=1 shows where)${stack}`
   return { exitCode: EXIT_FAILED, line, data: { error: { code: 'QUORATE_PROTOCOL', message } } }
 }

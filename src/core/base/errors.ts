@@ -5,6 +5,7 @@
  * Aerospike's in-doubt flag combined with CouchDB's 202, since a caller must know whether a retry could apply a write
  * twice.
  */
+import { redact } from './redact.ts'
 
 /** Every code that quorate throws. Each has a heading in docs/reference/errors.md. */
 export type ErrorCode =
@@ -120,7 +121,7 @@ export class QuorateError extends Error {
   readonly write: readonly string[] | undefined
 
   constructor(code: ErrorCode, message: string, detail: ErrorDetail = {}) {
-    super(message, detail.cause === undefined ? undefined : { cause: detail.cause })
+    super(redact(message), detail.cause === undefined ? undefined : { cause: detail.cause })
     this.code = code
     this.outcome = detail.outcome ?? 'none'
     this.retry = detail.retry ?? 'no'

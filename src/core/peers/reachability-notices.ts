@@ -24,7 +24,12 @@ export class ReachabilityNotices {
   counts(replica: number, isCounted: boolean): void {
     if (isCounted) this.#removed.delete(replica)
     else this.#removed.add(replica)
-    if (!isCounted) this.#known.delete(replica)
+    if (!isCounted) this.forget(replica)
+  }
+
+  /** Its link is not reported as broken until it has been reached again. */
+  forget(replica: number): void {
+    this.#known.delete(replica)
   }
 
   /** Returns the notices for a change of a replica's state. */

@@ -4,6 +4,7 @@
  *
  * The store outlives its replica: once it has opened, a process that loses its slot searches again, and serves calls meanwhile.
  */
+import { redact } from '../base/redact.ts'
 import { hasRole, isSpare, presentIn } from '../model/membership/layout.ts'
 import { isIn } from '../model/membership/member-set.ts'
 import { Departure, type Departed, type DeparturePlan } from './departure.ts'
@@ -199,7 +200,7 @@ export class Participation {
   #limited(action: Action | undefined, nowMs: number): Action | undefined {
     const { waits, joinMs } = this.#policy
     if (action?.kind !== 'wait') return action
-    this.obstacle = action.why
+    this.obstacle = redact(action.why)
     if (this.#opened !== undefined) return action
     if (action.isFull === true && !waits) return unavailable(action.why)
     if (action.isFull === true) this.#deadlineMs = nowMs + joinMs

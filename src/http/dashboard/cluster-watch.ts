@@ -3,6 +3,7 @@
  *
  * A replica that does not report in time keeps its last report, with its age, so that it does not delay the others.
  */
+import { redactAddress } from '../../core/base/redact.ts'
 import type { ClusterEvent, ClusterMessage, ClusterState, ClusterView, PlayView, ReplicaView } from './cluster-view.ts'
 import type { Report } from '../routes/report.ts'
 import { inBackground } from '../../runtime/async-context.ts'
@@ -164,7 +165,7 @@ export function httpSource(id: string, url: string, headers: Readonly<Record<str
     id,
     report: async (signal) => {
       const response = await fetch(new URL('/report', url), { signal, headers })
-      if (!response.ok) throw new Error(`${url} responded with status ${response.status}`)
+      if (!response.ok) throw new Error(`${redactAddress(url)} responded with status ${response.status}`)
       return (await response.json()) as Report
     },
   }

@@ -1,5 +1,6 @@
 /** Notices as lines of a log: for the `logger` of a store, and for `quorate serve`. */
 import { invalid } from '../../core/base/errors.ts'
+import { redact } from '../../core/base/redact.ts'
 import { shown } from '../../core/base/shape.ts'
 import type { Notice } from '../../core/protocol/notice.ts'
 import { reportUncaught } from '../system/uncaught-errors.ts'
@@ -28,7 +29,7 @@ export function checkLogger(logger: unknown): void {
 /** An exception from the logger is reported as uncaught, like one from an observer. */
 export function log(logger: Logger | undefined, level: LogLevel, line: string): void {
   try {
-    logger?.[level](line)
+    logger?.[level](redact(line))
   } catch (error) {
     reportUncaught(error)
   }

@@ -6,6 +6,7 @@
 import { Server as HttpServer } from 'node:http'
 import { Server as HttpsServer } from 'node:https'
 import { invalid } from '../../core/base/errors.ts'
+import { redactAddress } from '../../core/base/redact.ts'
 import { checkObject, shown } from '../../core/base/shape.ts'
 import { checkFields } from '../../core/model/options/options.ts'
 
@@ -20,7 +21,7 @@ export function addressProblem(url: unknown): string | undefined {
     if (fits) return undefined
   }
   const meant = typeof url === 'string' ? suggestion(url) : undefined
-  return `is ${shown(url)}: ${meant === undefined ? 'it must look like ws://host:port' : `did you mean ${meant}?`}`
+  return `is ${shown(typeof url === 'string' ? redactAddress(url) : url)}: ${meant === undefined ? 'it must look like ws://host:port' : `did you mean ${meant}?`}`
 }
 
 /** The address with a WebSocket scheme, if only the scheme is wrong. */

@@ -10,6 +10,7 @@ import type { Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
 import type { WebSocket } from 'ws'
 import { QuorateError, type ErrorCode } from '../../core/base/errors.ts'
+import { redact } from '../../core/base/redact.ts'
 import { certificateProblem } from './certificates.ts'
 import { CLOSE, refusalFor, type HandshakeRefusal } from './close-codes.ts'
 import { Connection, type ConnectionHandlers } from './connection.ts'
@@ -19,7 +20,7 @@ import { checkDial, isLoopback, isMissing, resolveLimits } from './limits.ts'
 import { StepDeadline } from './step-deadline.ts'
 import type { Dialer, DialFailure, DialOptions, Link, LinkEnd, TransportLimits } from './transport.ts'
 import { openWebSocket } from './websocket.ts'
-import { usedOf } from './key-id.ts'
+import { untrimmedOf, usedOf } from './key-id.ts'
 
 /** Starts to dial, and never gives up. Throws `QUORATE_INVALID_OPTION` for invalid options. */
 export function dial(options: DialOptions): Dialer {
@@ -83,6 +84,8 @@ class WebSocketDialer implements Dialer {
   /** Set if the peer requires encryption, or cannot encrypt. Trusted for one immediate attempt. */
   #encryptionOverride: { readonly isEncrypted: boolean } | undefined
   readonly #closeWaiters: (() => void)[] = []
+  /** The secret of this attempt, if it is not the first. */
+  #untrimmed: string | undefined
 
   constructor(options: DialOptions) {
     this.#options = options
@@ -126,7 +129,8 @@ class WebSocketDialer implements Dialer {
   #dial(): void {
     this.url = this.#options.nextUrl?.() ?? this.url
     this.#isEncrypted = this.#encryptionOverride?.isEncrypted ?? this.#encrypts
-    const { secret, local } = this.#options
+    const { local } = this.#options
+    const secret = this.#untrimmed ?? this.#options.secret
     const under = this.#isEncrypted
       ? encryptedConnection(this.url, usedOf(secret) as string, { agreed: () => this.#deadline?.advance() })
       : undefined
@@ -173,6 +177,17 @@ class WebSocketDialer implements Dialer {
     const mayChange = encrypt === undefined && !isMissing(secret) && !this.url.startsWith('wss:')
     if (this.#closed || !mayChange || this.#encryptionOverride !== undefined) return false
     this.#encryptionOverride = { isEncrypted: !this.#isEncrypted }
+    return this.#redial()
+  }
+
+  /** Redials at once with the secret as 0.3.0 reads it, unless that was just tried. Returns whether it did. */
+  #redialUntrimmed(): boolean {
+    if (this.#closed || this.#untrimmed !== undefined) return false
+    this.#untrimmed = untrimmedOf(this.#options.secret)
+    return this.#untrimmed !== undefined && this.#redial()
+  }
+
+  #redial(): true {
     this.#deadline?.clear()
     this.#ws = undefined
     this.#connection = undefined
@@ -181,7 +196,8 @@ class WebSocketDialer implements Dialer {
   }
 
   #startHandshake(ws: WebSocket, socket: Socket): void {
-    const { local, secret, faults, remoteId } = this.#options
+    const { local, faults, remoteId } = this.#options
+    const secret = this.#untrimmed ?? this.#options.secret
     const isEncrypted = this.#isEncrypted
     const side = isEncrypted
       ? { channel: channelOf(socket as TLSSocket) }
@@ -225,6 +241,7 @@ class WebSocketDialer implements Dialer {
   #unreached(cause: NodeJS.ErrnoException | undefined): void {
     if (cause instanceof CannotEncrypt && this.#redialToggled()) return
     const refusal = cause && refusalOf(cause)
+    if (refusal?.errorCode === 'QUORATE_UNAUTHORIZED' && this.#redialUntrimmed()) return
     this.refusal = undefined
     if (refusal !== undefined) {
       this.#refused(refusal)
@@ -249,13 +266,14 @@ class WebSocketDialer implements Dialer {
   #failed(why: DialFailure): void {
     if (this.#isRedialing || this.#closed) return
     this.#isLikelyUp = false
-    this.#options.handlers.failed?.(why)
+    this.#options.handlers.failed?.({ ...why, reason: redact(why.reason) })
   }
 
   #ended(connection: Connection, end: LinkEnd, refusal: HandshakeRefusal | undefined): void {
     this.#link = undefined
     this.#connection = undefined
     if (refusal?.closeCode === CLOSE.notEncrypted && this.#redialToggled()) return
+    if (refusal?.closeCode === CLOSE.secretWrong && this.#redialUntrimmed()) return
     // A short-lived link counts as a failure, so that a flapping one is not redialed without backoff.
     if (connection.wasUp && performance.now() - this.#upAt >= this.#limits.backoffMsMax) {
       this.#failures = 0
@@ -286,7 +304,7 @@ class WebSocketDialer implements Dialer {
   #dialAgain({ refused, isThere }: { readonly refused: boolean; readonly isThere: boolean }): void {
     this.#deadline?.clear()
     this.#ws = undefined
-    this.#encryptionOverride = undefined
+    this.#encryptionOverride = this.#untrimmed = undefined
     for (const resolve of this.#closeWaiters.splice(0)) resolve()
     if (this.#closed) return
     this.#failures++

@@ -29,3 +29,9 @@ export function meantOf(secret: Secret | undefined, keyId: string): string | und
 export function allOf(secret: Secret | undefined): readonly string[] {
   return secret === undefined || secret === null ? [] : [secret].flat()
 }
+
+/** The second secret, if it is the first with the quotes or the line end of a variable. Processes of 0.3.0 know only that one. */
+export function untrimmedOf(secret: Secret | undefined): string | undefined {
+  const [first = '', second] = allOf(secret)
+  return second !== undefined && /^[\s"'`]+$/.test(second.replace(first, '')) ? second : undefined
+}

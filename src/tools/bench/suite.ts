@@ -4,7 +4,7 @@
  */
 import os from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { UsageError } from '../../api/service/settings.ts'
+import { UsageError } from '../../api/service/environment.ts'
 import { errorFrom } from '../../core/base/shape.ts'
 import { QuorateError } from '../../index.ts'
 import { childFailure, killChildren } from '../processes/child.ts'

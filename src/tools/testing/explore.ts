@@ -1,5 +1,5 @@
 /** Runs a test with many seeds, and reduces the first failure to the faults that it needs. */
-import { variableIn } from '../../api/service/settings.ts'
+import { environment, variableIn } from '../../api/service/environment.ts'
 import { invalid } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
 import { checkFields } from '../../core/model/options/options.ts'
@@ -61,7 +61,8 @@ function planOf(options: ExploreOptions, test: Plan['test']): Plan {
   checkCount('replicas', replicas, REPLICAS_MAX)
   checkCount('runs', runs, RUNS_MAX)
   if (typeof test !== 'function') throw invalid(`the test is ${shown(test)}: give a function`)
-  const [name, given] = seed === undefined ? ['QUORATE_SEED', variableIn(process.env, 'QUORATE_SEED')] : ['seed', seed]
+  const [name, given] =
+    seed === undefined ? ['QUORATE_SEED', variableIn(environment(), 'QUORATE_SEED')] : ['seed', seed]
   return { replicas, runs, test, replay: given === undefined ? undefined : parseReplay(name, given) }
 }
 

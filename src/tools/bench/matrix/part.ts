@@ -2,7 +2,7 @@
  * The matrix: what each setting costs and what it gives, in virtual time, where staleness is known exactly and thousands
  * of runs take seconds.
  */
-import { UsageError } from '../../../api/service/settings.ts'
+import { UsageError } from '../../../api/service/environment.ts'
 import type { Plot } from '../report/plot.ts'
 import { span, type MatrixOptions, type Part, type Row, type Section } from '../report/section.ts'
 import { CELL_GROUPS, CELL_LEGEND, cellColumns, cellDetails, cellRow } from './cell-row.ts'

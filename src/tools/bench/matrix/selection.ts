@@ -1,7 +1,7 @@
 /**
  * The selection of cells to measure: by default three slices through it, and the full product of what is asked for.
  */
-import { UsageError } from '../../../api/service/settings.ts'
+import { UsageError } from '../../../api/service/environment.ts'
 import { PROFILES, type Profile } from './profiles.ts'
 import { isPossible, type Cell } from './run.ts'
 import { SETTINGS, type Setting } from './settings.ts'

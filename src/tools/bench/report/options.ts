@@ -1,7 +1,8 @@
 /**
  * The plan of a run, from a command line: `quorate bench` and `npm run bench` share these options.
  */
-import { UsageError, type Settings, type SettingTable } from '../../../api/service/settings.ts'
+import { UsageError } from '../../../api/service/environment.ts'
+import { type Settings, type SettingTable } from '../../../api/service/settings.ts'
 import type { MatrixOptions, Part } from './section.ts'
 
 export interface BenchPlan {

@@ -4,7 +4,7 @@
 import { access, constants, stat, writeFile } from 'node:fs/promises'
 import os from 'node:os'
 import path from 'node:path'
-import { UsageError } from '../../../api/service/settings.ts'
+import { UsageError } from '../../../api/service/environment.ts'
 import { htmlReport } from './html.ts'
 import type { BenchPlan } from './options.ts'
 import type { Section } from './section.ts'
