@@ -554,7 +554,7 @@ export class Engine {
       this.#carryOut()
       for (let request = this.#localRequests.shift(); request; request = this.#localRequests.shift()) {
         if (!isBatchRequest(request)) this.#host?.receive(request, this.#localIndex, now)
-        else for (const one of requestsOf(request)) this.#host?.receive(one, this.#localIndex, now)
+        else this.#host?.receiveOwn(request, this.#localIndex, now)
       }
       for (let answer = this.#localAnswers.shift(); answer; answer = this.#localAnswers.shift()) {
         if (answer.kind === 'layout-chosen') this.members.layouts.learn(answer.layout)

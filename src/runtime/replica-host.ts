@@ -14,7 +14,8 @@ import { QuorateError } from '../core/base/errors.ts'
 import { Violation } from '../core/base/invariant.ts'
 import { errorFrom } from '../core/base/shape.ts'
 import { definitionFingerprint } from '../core/model/options/keyspace-definition.ts'
-import { isSessionAnswer, isQuestion, type LocalMessage, type ToReplica } from '../core/protocol/message.ts'
+import { isSessionAnswer, isQuestion, type BatchRequest, type LocalMessage, type ToReplica } from '../core/protocol/message.ts'
+import { requestsOf } from '../core/protocol/batch-message.ts'
 import type { Notice } from '../core/protocol/notice.ts'
 import { isOwnScan } from '../core/replica/own-scans.ts'
 import type { Replica } from '../core/replica/replica.ts'
@@ -23,7 +24,7 @@ import { TREE_SCAN, type RequestedSessions } from '../core/anti-entropy/anti-ent
 import type { Address, LookupEffect, Now, ScanEffect, Step } from '../core/protocol/step.ts'
 import { ReplicaEffects } from '../core/replica/replica-effects.ts'
 import { Malformed, type ByteReader } from './codec/bytes.ts'
-import type { Asker, WrittenTo } from './fast-path/frame-request.ts'
+import type { Asker, OwnAsker, WrittenTo } from './fast-path/frame-request.ts'
 import type { FastRequests } from './fast-path/fast-requests.ts'
 import type { Storage } from './storage/storage.ts'
 import { violated } from './system/uncaught-errors.ts'
@@ -71,6 +72,7 @@ export class ReplicaHost {
   #failed = false
   /** The sender of the fast-path requests in progress. */
   #asker: Address = -1
+  #own: OwnAsker | undefined
   /** When the replica wants to be ticked. */
   #wakeAtMs = Infinity
 
@@ -112,6 +114,33 @@ export class ReplicaHost {
     } finally {
       this.#wakeAtMs = Math.min(this.#wakeAtMs, this.#config.replica.changes.watched.wakeAtMs)
     }
+  }
+
+  /** A batch of the coordinator in this process. It sends reads only where `readNow` could not serve them. */
+  receiveOwn(batch: BatchRequest, from: Address, now: Now): void {
+    const { fastPath, replica } = this.#config
+    if (fastPath === undefined || this.#failed || batch.kind === 'read-many') {
+      for (const request of requestsOf(batch)) this.receive(request, from, now)
+      return
+    }
+    if (this.#own?.from !== from) this.#own = this.#ownAsker(from)
+    try {
+      fastPath.takeOwn(batch, this.#own, now)
+    } catch (error) {
+      this.#fail(error, UNFINISHED)
+    }
+    this.#wakeAtMs = Math.min(this.#wakeAtMs, replica.changes.watched.wakeAtMs)
+  }
+
+  #ownAsker(from: Address): OwnAsker {
+    const { storage, deliver, resume } = this.#config
+    const effects = this.#effects
+    const tell = (answer: LocalMessage): void => deliver(from, answer)
+    const written: Required<WrittenTo> = storage.durable
+      ? { addWritten: (id, round) => effects.holdWritten(from, id, round), hold: (answer) => effects.hold(from, answer) }
+      : { addWritten: (id, round) => tell({ kind: 'written', id, round }), hold: tell }
+    const general = (request: ToReplica): void => this.receive(request, from, resume())
+    return { from, outbox: undefined, written, general, isAccepting: this.#isAccepting, unflushed: tell }
   }
 
   readonly #isAccepting = (): boolean => !this.#failed && this.held < HELD_MAX

@@ -44,10 +44,24 @@ export class DotReservation {
     return this.#records.touchedStaged === true
   }
 
+  /** Whether `use` has yet to store the reservation, or to find it on disk. */
+  get isPending(): boolean {
+    return this.#isPossible && this.#state !== 'durable'
+  }
+
+  get #isPossible(): boolean {
+    return this.#records.durable === true && this.ordinal < ACTORS - 1
+  }
+
+  /** `use` for a reservation that is not pending, which needs no write. */
+  renew(now: Now): boolean {
+    this.#usedAtMs = now.monoMs
+    return this.#state === 'durable'
+  }
+
   /** Whether the dot of the next write may be sent before the flush. If not, it reserves dots for later writes. */
   use(now: Now, step: Step): boolean {
-    if (this.#records.durable !== true || this.ordinal >= ACTORS - 1) return false
-    this.#usedAtMs = now.monoMs
+    if (!this.#isPossible) return false
     if (this.#state === 'none') {
       this.#state = 'staged'
       writeOwn(KEY, numbersRecord(1, [this.ordinal, 1]), step)
@@ -55,7 +69,7 @@ export class DotReservation {
       this.#records.read(OWN_KEYSPACE, KEY)
       if (this.#records.touchedStaged === false) this.#state = 'durable'
     }
-    return this.#state === 'durable'
+    return this.renew(now)
   }
 
   tick(now: Now, step: Step): void {

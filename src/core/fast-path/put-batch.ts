@@ -3,7 +3,7 @@
  *
  * With siblings, the coordinating replica first assigns the dots, and then the others get the records. If it is the replica in
  * this process, it may report a dot while its disk is still flushing (ap/dot-reservation.ts). The others then flush at the
- * same time, and the call waits for its `written` as well.
+ * same time, and the call waits for its `written` as well. The write of a key with one replica ends with its dot.
  */
 import { isWrite, Put, type PutPlan, type PutResult } from '../ap/put.ts'
 import {
@@ -41,6 +41,8 @@ export class PendingPut implements Pending, PutResult {
   record: StoredRecord | undefined = undefined
   /** What the writer has seen, and the versions that its write replaces besides. */
   seen: CausalContext
+  /** The same with its dot, if a record was built for other replicas. */
+  written: CausalContext | undefined = undefined
   /** Its dot; with `lww` 0, and its timestamp and operation follow. */
   actor = 0
   counter = 0
@@ -60,6 +62,7 @@ export class PendingPut implements Pending, PutResult {
   }
 
   get context(): CausalContext {
+    if (this.written !== undefined) return this.written
     return this.route.first < 0 ? joinContexts(this.seen, clockContext(this)) : withDot(this.seen, this)
   }
 }
@@ -96,6 +99,7 @@ export class PutBatch extends WriteBatch<PendingPut> {
       incarnation,
       run,
       replaces,
+      isOnlyCopy: route.replicas.length === 1 && route.first === route.view.local ? true : undefined,
       entries,
     })
     this.asked(calls, 0, now, step)
@@ -109,7 +113,7 @@ export class PutBatch extends WriteBatch<PendingPut> {
   }
 
   override take(pending: PendingPut, answer: BatchAnswer, _: number, position: number, now: Now, step: Step): boolean {
-    if (answer.kind === 'minted') return this.#minted(pending, answer, position, now)
+    if (answer.kind === 'minted') return this.#minted(pending, answer, position, now, step)
     if (answer.kind !== 'written' || answer.beside !== undefined || pending.record === undefined) return false
     const { route } = pending
     const answered = (pending.answered |= 1 << position)
@@ -118,7 +122,7 @@ export class PutBatch extends WriteBatch<PendingPut> {
     return true
   }
 
-  #minted(pending: PendingPut, answer: Minted, position: number, now: Now): boolean {
+  #minted(pending: PendingPut, answer: Minted, position: number, now: Now, step: Step): boolean {
     const { route } = pending
     const { actor, counter, floor, record } = answer
     if (position !== route.first || pending.record !== undefined) return false
@@ -126,10 +130,16 @@ export class PutBatch extends WriteBatch<PendingPut> {
     if (this.host.peers.view(route.list, now.monoMs).usable !== route.asked) return false
     const { op, at, by, value, expires, context } = pending.plan as PutPlan
     pending.seen = record?.context ?? withAllUpTo(context, { actor, counter: floor })
-    pending.record = record ?? deltaOf({ op, at, by, value, expires, context: pending.seen }, answer)
     pending.actor = actor
     pending.counter = counter
     if (answer.isUnflushed !== true) pending.answered = 1 << position
+    if (route.replicas.length === 1) {
+      this.succeed(pending, route.settles(pending.answered), step)
+      return true
+    }
+    const delta = record ?? deltaOf({ op, at, by, value, expires, context: pending.seen }, answer)
+    pending.record = delta
+    pending.written = delta.context
     this.unsent.push(answer.id - this.id)
     return true
   }
@@ -148,7 +158,7 @@ export class PutBatch extends WriteBatch<PendingPut> {
     if (route.first >= 0)
       put.resumeMint({
         position: route.first,
-        isLocal: route.first === route.view.local,
+        isLocal: route.first === route.view.local && route.replicas.length > 1,
         life: this.#life as Life,
         dot,
         seen,

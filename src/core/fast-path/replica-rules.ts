@@ -53,9 +53,9 @@ export class FastPathRules {
    * The highest timestamp up to which a value of this `lww` keyspace that replaces an older value is stored and acknowledged.
    * -1 if writes of the keyspace need more.
    *
-   * @param asOf as in the write
+   * @param asOf as in the write; `undefined` within the process
    */
-  writesUpTo(keyspace: number, asOf: number, now: Now): number {
+  writesUpTo(keyspace: number, asOf: number | undefined, now: Now): number {
     if (!this.#stores(asOf, now) || this.reads(keyspace, now) !== 'lww') return -1
     return stampOf(now.wallMs + this.#parts.options.driftMsMax)
   }

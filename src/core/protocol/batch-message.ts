@@ -25,7 +25,7 @@ export function requestAt(batch: BatchRequest, entry: BatchEntry, index: number)
     const { record } = entry as WriteMany['entries'][number]
     return { kind: 'write', id, round, keyspace, key, record, asOf, repairs: false, asksBeside }
   }
-  const { incarnation, run, replaces } = batch
+  const { incarnation, run, replaces, isOnlyCopy } = batch
   const { op, at, by, context, value, expires } = entry as MintMany['entries'][number]
   return {
     kind: 'mint',
@@ -43,6 +43,7 @@ export function requestAt(batch: BatchRequest, entry: BatchEntry, index: number)
     expires,
     again: false,
     replaces,
+    isOnlyCopy,
   }
 }
 

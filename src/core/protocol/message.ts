@@ -124,6 +124,8 @@ export interface Mint extends Numbered, Life {
   readonly again: boolean
   /** `seen` if omitted. */
   readonly replaces?: Replaces | undefined
+  /** No other replica waits for the dot, so it is not reported before the flush. Only within a process. */
+  readonly isOnlyCopy?: true | undefined
 }
 
 /** The write is on disk with this dot. */
@@ -156,7 +158,7 @@ export interface ReadMany extends BatchHead {
 }
 
 /** First attempts only. */
-export interface MintMany extends BatchHead, Life {
+export interface MintMany extends BatchHead, Life, Pick<Mint, 'isOnlyCopy'> {
   readonly kind: 'mint-many'
   readonly replaces: Replaces | undefined
   readonly entries: readonly Pick<Mint, 'key' | 'op' | 'at' | 'by' | 'context' | 'value' | 'expires'>[]

@@ -107,7 +107,7 @@ export class ApRequests {
     }
     const { index, dots, placements } = this.#parts
     const { keyspace, key, replaces } = request
-    const isLocalBatch = from === index && isBatchId(request.id)
+    const isLocalBatch = from === index && isBatchId(request.id) && request.isOnlyCopy !== true
     const state = {
       isServing: this.#parts.gate.isServing(definition),
       type: definition.type,

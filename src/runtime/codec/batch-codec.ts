@@ -4,7 +4,7 @@
  */
 import { BATCH_KEYS_MAX } from '../../core/protocol/batch-message.ts'
 import type { StoredRecord } from '../../core/model/records/record.ts'
-import type { Replaces, BatchEntry, BatchRequest, MintMany, ReadAnswers } from '../../core/protocol/message.ts'
+import type { Replaces, BatchEntry, BatchRequest, MintMany, ReadAnswers, WriteMany } from '../../core/protocol/message.ts'
 import { Malformed, type ByteReader, type ByteWriter } from './bytes.ts'
 import type { MessageLimits } from './fields.ts'
 import { readKey } from './protocol-fields.ts'
@@ -30,27 +30,21 @@ export function writeBatch(writer: ByteWriter, batch: BatchRequest): void {
   // At the same offset as in a single write.
   if (batch.kind === 'write-many') writer.float64(batch.asOf)
   writer.float64(batch.keyspace)
-  if (batch.kind === 'read-many') {
-    writer.uint8(batch.digest ? 1 : 0)
-    writer.uint8(batch.entries.length)
-    for (const { key } of batch.entries) writer.text(key)
-  } else if (batch.kind === 'write-many') {
-    writer.uint8(batch.asksBeside ? 1 : 0)
-    writer.uint8(batch.entries.length)
-    for (const { key, record } of batch.entries) {
-      writer.text(key)
-      writeRecord(writer, record)
-    }
-  } else {
+  if (batch.kind === 'read-many') writer.uint8(batch.digest ? 1 : 0)
+  else if (batch.kind === 'write-many') writer.uint8(batch.asksBeside ? 1 : 0)
+  else {
     writer.float64(batch.incarnation)
     writer.float64(batch.run)
     writer.uint8(REPLACES.indexOf(batch.replaces ?? 'seen'))
-    writer.uint8(batch.entries.length)
-    for (const entry of batch.entries) {
-      writer.text(entry.key)
-      writeNewWrite(writer, entry)
-    }
   }
+  writer.uint8(batch.entries.length)
+  for (const entry of batch.entries) writeEntry(writer, entry, batch)
+}
+
+export function writeEntry(writer: ByteWriter, entry: BatchEntry, { kind }: BatchRequest): void {
+  writer.text(entry.key)
+  if (kind === 'mint-many') writeNewWrite(writer, entry as NewWrite)
+  else if (kind === 'write-many') writeRecord(writer, (entry as WriteMany['entries'][number]).record)
 }
 
 type NewWrite = MintMany['entries'][number]

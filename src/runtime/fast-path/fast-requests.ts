@@ -5,6 +5,8 @@
  * work itself. Here the replica is asked once for a whole batch (core/fast-path/replica-rules.ts). An entry that needs more
  * is decoded and takes the general path: keys outside ASCII, deletes, values that have expired, late writes, and bytes that no process
  * of quorate would have written. Both paths leave the same answers, records and hash trees.
+ *
+ * Writes of the coordinator in this process are encoded for it, since the storage needs their bytes anyway.
  */
 import { findPositionIn } from '../../core/model/hash-tree/hash-tree.ts'
 import { digestOfStamp } from '../../core/model/records/lww-record.ts'
@@ -12,18 +14,18 @@ import { ABSENT } from '../../core/model/records/merge.ts'
 import { requestAt } from '../../core/protocol/batch-message.ts'
 import type { Now } from '../../core/protocol/step.ts'
 import type { Replica } from '../../core/replica/replica.ts'
-import { isBatchKind, readBatchHead, readCount, readEntry } from '../codec/batch-codec.ts'
-import type { ByteReader } from '../codec/bytes.ts'
+import { isBatchKind, readBatchHead, readCount, readEntry, writeEntry } from '../codec/batch-codec.ts'
+import { ByteWriter, type ByteReader } from '../codec/bytes.ts'
 import { KIND, type MessageLimits } from '../codec/message-codec.ts'
 import { AMEND_KIND } from '../codec/message-tables.ts'
 import { DOTTED_KINDS, LWW_LAYOUT } from '../codec/record-codec.ts'
 import type { EncodedRecords } from '../storage/storage.ts'
 import { FastRegisters } from './fast-registers.ts'
 import { endOfMint, FastSiblings } from './fast-siblings.ts'
-import { FrameRequest, TEXT_LENGTH_BYTES, type Asker } from './frame-request.ts'
+import { FrameRequest, TEXT_LENGTH_BYTES, type Asker, type OwnAsker } from './frame-request.ts'
 import { Prefetch } from './prefetch.ts'
 import { endOfValue, expiryIn, isContent, isWholeNumber } from './sole-sibling.ts'
-import type { BatchRequest, ReadMany } from '../../core/protocol/message.ts'
+import type { BatchEntry, BatchRequest, MintMany, ReadMany, WriteMany } from '../../core/protocol/message.ts'
 
 /** Where a request for a register has its fields. */
 const REGISTER = { idAt: 1, roundAt: 9, keyspaceAt: 10, keyAt: 20 } as const
@@ -37,6 +39,7 @@ export class FastRequests {
   readonly #limits: MessageLimits
   readonly #request = new FrameRequest()
   readonly #ahead = new Prefetch()
+  readonly #ownEntry = new ByteWriter()
   readonly #siblings: FastSiblings
   readonly #registers: FastRegisters
   /** The highest timestamp of an `lww` write that needs no more. */
@@ -55,8 +58,7 @@ export class FastRequests {
   /** Serves the requests that come next in the frame, and leaves the reader at the first one that is not for this path. */
   take(reader: ByteReader, asker: Asker, now: Now): void {
     const request = this.#request
-    request.bytes = reader.buffer
-    request.view = reader.view
+    request.enter(reader.buffer, reader.view)
     request.wallMs = now.wallMs
     this.#registers.begin()
     try {
@@ -72,6 +74,27 @@ export class FastRequests {
       }
     } finally {
       request.leave()
+    }
+  }
+
+  /** Serves a batch of writes from the coordinator in this process. */
+  takeOwn(batch: MintMany | WriteMany, asker: OwnAsker, now: Now): void {
+    const request = this.#request
+    const writer = this.#ownEntry
+    let serving = this.#serving(batch, asker, now)
+    request.wallMs = now.wallMs
+    request.round = batch.round
+    for (let index = 0; index < batch.entries.length; index++) {
+      const entry = batch.entries[index] as BatchEntry
+      if (serving !== undefined) {
+        writer.reset()
+        writeEntry(writer, entry, batch)
+        request.enter(writer.buffer, writer.dataView)
+        request.id = batch.id + index
+        if (this.#findKey(-1, TEXT_LENGTH_BYTES) && this.#write(batch, serving, asker) >= 0) continue
+      }
+      asker.general(requestAt(batch, entry, index))
+      if (serving !== undefined) serving = this.#serving(batch, asker, now)
     }
   }
 
@@ -93,13 +116,18 @@ export class FastRequests {
         continue
       }
       asker.general(requestAt(batch, readEntry(reader, this.#limits, batch), index))
+      // A listener may have made calls meanwhile, which `takeOwn` has served.
+      request.enter(reader.buffer, reader.view)
+      request.round = batch.round
       // The request may have changed what the replica allows.
       if (serving !== undefined) serving = this.#serving(batch, asker, now)
     }
   }
 
   /** Asks the replica what it allows, and whether the sender has rights to all keys of the keyspace. */
-  #serving(batch: BatchRequest, { outbox: { filter }, isAccepting }: Asker, now: Now): Serving {
+  #serving(batch: BatchRequest, { outbox, isAccepting }: Asker | OwnAsker, now: Now): Serving {
+    const isOwn = outbox === undefined
+    const filter = outbox?.filter
     const replica = this.#replica
     const keyspace = (this.#request.keyspace = replica.recordsOf(batch.keyspace))
     const rights = filter === undefined ? ALL_RIGHTS : filter.rightsIn(keyspace)
@@ -107,10 +135,11 @@ export class FastRequests {
     if (batch.kind === 'read-many') return rights?.readsAll === true ? replica.fastPath.reads(keyspace, now) : undefined
     if (rights?.writesAll !== true) return undefined
     this.#isNoted = replica.changes.isTracked(keyspace)
-    if (batch.kind === 'mint-many') return this.#siblings.beginMints(batch, keyspace, now) ? 'siblings' : undefined
-    this.#upTo = replica.fastPath.writesUpTo(keyspace, batch.asOf, now)
+    if (batch.kind === 'mint-many') return this.#siblings.beginMints(batch, { keyspace, isOwn }, now) ? 'siblings' : undefined
+    const asOf = isOwn ? undefined : batch.asOf
+    this.#upTo = replica.fastPath.writesUpTo(keyspace, asOf, now)
     if (this.#upTo >= 0) return 'lww'
-    return replica.fastPath.takesSiblings(keyspace, batch, now) ? 'siblings' : undefined
+    return replica.fastPath.takesSiblings(keyspace, { asOf }, now) ? 'siblings' : undefined
   }
 
   /** Finds the key and computes its hash position, unless that was done ahead. Returns false if it is not ASCII. */
@@ -148,8 +177,11 @@ export class FastRequests {
 
   /** Serves the entry whose key was found last. Returns where the next one begins, or -1 if nothing was done. */
   #serve(batch: BatchRequest, serving: Serving, asker: Asker): number {
+    return batch.kind === 'read-many' ? this.#read(batch, serving, asker) : this.#write(batch, serving, asker)
+  }
+
+  #write(batch: MintMany | WriteMany, serving: Serving, asker: Asker | OwnAsker): number {
     const request = this.#request
-    if (batch.kind === 'read-many') return this.#read(batch, serving, asker)
     let end = -1
     if (batch.kind === 'mint-many') end = this.#siblings.mint(request, batch, asker)
     else {

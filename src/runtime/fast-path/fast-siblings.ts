@@ -23,7 +23,7 @@ import {
   SoleSibling,
   writeMinted,
 } from './sole-sibling.ts'
-import { FrameRequest, TEXT_LENGTH_BYTES, type Asker } from './frame-request.ts'
+import { FrameRequest, TEXT_LENGTH_BYTES, type Asker, type OwnAsker } from './frame-request.ts'
 import { NO_RECORD, type EncodedRecords } from '../storage/storage.ts'
 import { ordinalOf } from '../../core/model/records/actor.ts'
 import { invariant } from '../../core/base/invariant.ts'
@@ -56,6 +56,8 @@ export class FastSiblings {
   readonly #added = new FrameRequest()
   /** The counter above which the dots of this replica lie. */
   #floor = 0
+  /** Whether the dots of the batch may be reported before they are on disk. */
+  #isReserved = false
 
   constructor(replica: Replica, records: EncodedRecords, limits: MessageLimits) {
     this.#replica = replica
@@ -64,9 +66,12 @@ export class FastSiblings {
   }
 
   /** Whether the writes of this batch can get their dots here. */
-  beginMints({ incarnation, run, replaces }: MintMany, keyspace: number, now: Now): boolean {
-    const { life, fastPath } = this.#replica
+  beginMints({ incarnation, run, replaces, isOnlyCopy }: MintMany, { keyspace, isOwn }: { readonly keyspace: number; readonly isOwn: boolean }, now: Now): boolean {
+    const { life, fastPath, reservation } = this.#replica
     if (incarnation !== life.incarnation || run !== life.run || replaces === 'merges') return false
+    const usesReservation = isOwn && isOnlyCopy !== true
+    if (usesReservation && reservation.isPending) return false
+    this.#isReserved = usesReservation && reservation.renew(now)
     this.#floor = fastPath.mintsAbove(keyspace, now)
     return this.#floor >= 0
   }
@@ -125,7 +130,7 @@ export class FastSiblings {
    * Assigns a dot to a write, stores it and answers. Returns where the next message begins, or -1 if nothing was done. The
    * key's place was computed last.
    */
-  mint(request: FrameRequest, { replaces }: MintMany, asker: Asker): number {
+  mint(request: FrameRequest, { replaces }: MintMany, asker: Asker | OwnAsker): number {
     const { bytes, view, keyEnd, id, keyspace } = request
     const context = this.#context
     const end = this.#readMint(request)
@@ -156,7 +161,9 @@ export class FastSiblings {
     const recordAt = built.length
     const content = { bytes, view, start: context.vectorEnd + COUNT_BYTES, end }
     writeMinted(built, { vector, actor, counter, op, at, content })
-    this.#answer(request, { actor, counter, floor, recordAt: hasSeen ? -1 : recordAt }, asker)
+    // An early dot must not carry an earlier write out of the process before that one is on disk.
+    const isUnflushed = this.#isReserved && (isNew || this.#records.isStored(record))
+    this.#answer(request, { actor, counter, floor, isUnflushed, recordAt: hasSeen ? -1 : recordAt }, asker)
     this.#given.read(built.buffer, built.dataView, recordAt, built.length)
     const after = this.#given.digest()
     if (isNew) this.#add(keyspace, recordAt)
@@ -254,14 +261,18 @@ export class FastSiblings {
   /** Tells the dot, and the record if the writer does not know all of it. */
   #answer(
     request: FrameRequest,
-    minted: Pick<Minted, 'actor' | 'counter' | 'floor'> & { readonly recordAt: number },
-    { outbox, written }: Asker,
+    minted: Pick<Minted, 'actor' | 'counter' | 'floor' | 'isUnflushed'> & { readonly recordAt: number },
+    asker: Asker | OwnAsker,
   ): void {
-    if (written.hold !== undefined) {
+    const { outbox, written } = asker
+    if (outbox === undefined || written.hold !== undefined) {
       const { id, round } = request
       const { actor, counter, floor, recordAt } = minted
       const record = recordAt < 0 ? undefined : readRecord(new ByteReader(this.#built.copy(recordAt)), this.#limits)
-      written.hold({ kind: 'minted', id, round, actor, counter, floor, record })
+      if (asker.outbox === undefined && minted.isUnflushed === true) {
+        asker.unflushed({ kind: 'minted', id, round, actor, counter, floor, record, isUnflushed: true })
+        written.addWritten(id, round)
+      } else written.hold?.({ kind: 'minted', id, round, actor, counter, floor, record })
       return
     }
     const writer = outbox.begin()

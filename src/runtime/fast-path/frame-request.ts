@@ -28,6 +28,14 @@ export interface Asker {
   readonly general: (request: Read | Mint | Write) => void
 }
 
+/** The coordinator in this process, which takes its answers as objects. */
+export interface OwnAsker extends Omit<Asker, 'outbox'> {
+  readonly outbox: undefined
+  readonly written: Required<WrittenTo>
+  /** Takes a dot that is not on disk yet (core/ap/dot-reservation.ts). */
+  readonly unflushed: (answer: Minted) => void
+}
+
 /** One object for all that are looked at. */
 export class FrameRequest implements EncodedRequest {
   bytes: Buffer = NO_BYTES
@@ -66,6 +74,12 @@ export class FrameRequest implements EncodedRequest {
     writer.reset()
     writer.rawFrom(this.bytes, this.view, { start: this.keyStart - TEXT_LENGTH_BYTES, end: this.keyEnd })
     return writer
+  }
+
+  /** The next requests stand in these bytes. */
+  enter(bytes: Buffer, view: DataView): void {
+    this.bytes = bytes
+    this.view = view
   }
 
   /** Lets go of the frame. */
