@@ -10,6 +10,7 @@
  */
 import type { LocalMessage, ToReplica } from '../protocol/message.ts'
 import type { RecordChange } from '../model/records/record.ts'
+import type { RefusalCode } from '../protocol/refusal.ts'
 import { Step, type Address } from '../protocol/step.ts'
 import { isBatchId } from '../protocol/request-ids.ts'
 
@@ -70,10 +71,10 @@ export class ReplicaEffects {
     const { journal } = this.#config
     const { writes, dependsOnAll, messages } = this.step
     // Such a request reads no record, so `touchedStaged` would be that of the request before it.
-    const isTooOld = messages[0]?.kind === 'refused' && messages[0].code === 'too-old'
+    const isUnread = messages[0]?.kind === 'refused' && BEFORE_READING.has(messages[0].code)
     const waits =
       journal.durable &&
-      (message === undefined || writes.length > 0 || dependsOnAll || (!isTooOld && dependsOnStaged(message, journal)))
+      (message === undefined || writes.length > 0 || dependsOnAll || (!isUnread && dependsOnStaged(message, journal)))
     for (const change of writes) {
       journal.stage(change)
       // Some writes have no answer. They are flushed at the end of the turn all the same.
@@ -137,6 +138,9 @@ export class ReplicaEffects {
     this.#config.journal.commit((error) => this.#config.flushed(release, error))
   }
 }
+
+/** Refusals that say nothing about the record. */
+const BEFORE_READING: ReadonlySet<RefusalCode> = new Set(['too-old', 'unknown-keyspace', 'wrong-kind', 'other-life'])
 
 /** Requests that are answered from a record. */
 const READS: ReadonlySet<string> = new Set<ToReplica['kind']>([
