@@ -36,15 +36,20 @@ describe('many keys', () => {
     expect((await keyspace.get('good')).value).toBe('v')
   })
 
-  test('a key that is given twice: nothing is sent', async () => {
+  test('a key that is written twice: nothing is sent', async () => {
     const keyspace = freshKeyspace<string>(cluster().store)
     const twice: [string, string][] = [
       ['k', 'one'],
       ['k', 'two'],
     ]
     expect((await errorOf(keyspace.putMany(twice))).code).toBe('QUORATE_INVALID_OPTION')
-    expect((await errorOf(keyspace.getMany(['k', 'k']))).code).toBe('QUORATE_INVALID_OPTION')
     expect((await keyspace.get('k')).found).toBe(false)
+  })
+
+  test.for(['ap', 'cp'] as const)('a key that is read twice, %s: comes back once, at its first place', async (mode) => {
+    const map = cluster().store.map<number>(`twice-${mode}`, { mode })
+    await map.setMany({ a: 1, b: 2 })
+    expect([...(await map.getMany(['b', 'a', 'b', 'none', 'none']))].flat()).toEqual(['b', 2, 'a', 1])
   })
 
   test.for([

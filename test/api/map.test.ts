@@ -188,7 +188,7 @@ describe('bad input', () => {
     ['undefined as a value', (map) => map.set('k', undefined)],
     ['a context', (map) => map.set('k', 1, { context: 'x' } as object)],
     ['no function', (map) => map.update('k', 5 as never)],
-    ['a key that is given twice', (map) => map.getMany(['a', 'a'])],
+    ['a key that is set twice', (map) => map.setMany([1, 2].map((value) => ['a', value] as const))],
     ['entries that are none', (map) => map.setMany(5 as never)],
     ['entries of another map', (map) => map.setMany(map.entries() as never)],
     ['a promise of entries', (map) => map.setMany(Promise.resolve({ a: 1 }) as never)],

@@ -48,7 +48,7 @@ interface Place {
 }
 
 function get(map: ReplicatedMap, way: Way, key: string): Promise<unknown> {
-  if (way === 'many') return map.getMany([key, 'none']).then((values) => values.get(key))
+  if (way === 'many') return map.getMany([key, 'none', key]).then((values) => values.get(key))
   if (way === 'keyv') return new KeyvQuorate(map).getMany([key]).then(([value]) => value)
   if (way === 'map') return map.get(key)
   return quorateDriver(map)

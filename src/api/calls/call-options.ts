@@ -151,6 +151,10 @@ export class Allowance {
     this.#endsAtMs = timeoutMs === undefined ? undefined : performance.now() + timeoutMs
   }
 
+  get signal(): AbortSignal | undefined {
+    return this.#signal
+  }
+
   /** For the next of its calls. */
   get left(): CallOptions {
     if (this.#signal === undefined && this.#endsAtMs === undefined) return NOTHING

@@ -4,8 +4,10 @@
  * The calls begin in one turn, so the coordinator sends them as batches (core/fast-path/batcher.ts). Only so many run at a time
  * that the rest of the application still finds room among the calls in flight, and in the send buffers.
  */
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { invalid, QuorateError, restated } from '../../core/base/errors.ts'
 import { errorFrom, shown } from '../../core/base/shape.ts'
+import type { Ends } from './tickets.ts'
 
 /** What became of each key: those that succeeded, and why the others did not. */
 export interface Many<T> {
@@ -35,57 +37,105 @@ export interface ManyCalls<T> {
   readonly prepare: (key: string) => ReadyCall<T>
 }
 
-/** Runs a call for every key. A key that is given twice is refused, since only one of the two could be reported. */
-export async function many<T>(calls: ManyCalls<T>): Promise<Many<T>> {
-  return gathered(calls.keys, await runAll(calls))
+/** Runs a call for every key. */
+export async function many<T>({ keys, inFlightMax, prepare }: ManyCalls<T>): Promise<Many<T>> {
+  checkDistinct(keys)
+  const begin: BeginKey<T> = (index, ends) => {
+    const { bytes, run } = prepare(keys[index] as string)
+    ends.resolve(run(), index)
+    return bytes
+  }
+  return gathered(keys, await runAll({ count: keys.length, inFlightMax }, begin))
 }
 
-/** As `many`, with the result or the error of each key at its index. Any other exception than a `QuorateError` rejects. */
-export function runAll<T>({ keys, inFlightMax, prepare }: ManyCalls<T>): Promise<(T | QuorateError)[]> {
-  return new Promise((resolve, reject) => {
-    if (new Set(keys).size !== keys.length) throw invalid('a key is listed twice: name each key once')
-    const atOnce = Math.min(AT_ONCE_MAX, Math.max(1, Math.floor(inFlightMax / 2)))
-    const ends: (T | QuorateError)[] = []
-    let [running, bytesRunning] = [0, 0]
-    const fail = (index: number, error: unknown): void => {
-      if (error instanceof QuorateError) ends[index] = error
-      else reject(errorFrom(error))
+/** Refuses a key that is given twice, since only one of two writes could be reported. */
+export function checkDistinct(keys: readonly string[]): void {
+  if (new Set(keys).size !== keys.length) throw invalid('a key is listed twice: name each key once')
+}
+
+/** Begins the call of one key, and returns about what it makes a link carry. Throws a `QuorateError` for a key that cannot be. */
+export type BeginKey<T> = (index: number, ends: Ends<T>) => number
+
+/** The result or the error of each key, at its index. Any other exception than a `QuorateError` rejects. */
+export async function runAll<T>(
+  { count, inFlightMax }: { readonly count: number; readonly inFlightMax: number },
+  begin: BeginKey<T>,
+): Promise<(T | QuorateError)[]> {
+  const running = new RunningKeys<T>(Math.min(AT_ONCE_MAX, Math.max(1, Math.floor(inFlightMax / 2))))
+  for (let index = 0; index < count; index++) {
+    while (!running.hasRoom) await running.nextEnd()
+    // A replica in this process can answer without a turn of the event loop.
+    if (index > 0 && index % AT_ONCE_MAX === 0) await nextTurn()
+    running.begin(index, begin)
+  }
+  while (running.size > 0) await running.nextEnd()
+  if (running.fault !== undefined) throw running.fault
+  return running.outcomes
+}
+
+/** The keys of one call that are in flight, and the outcomes of those that have ended. */
+class RunningKeys<T> implements Ends<T> {
+  readonly outcomes: (T | QuorateError)[] = []
+  size = 0
+  /** The first exception that is no `QuorateError`. */
+  fault: Error | undefined
+  readonly #sizeMax: number
+  /** By index; -1 once the key has ended. */
+  readonly #bytesOf: number[] = []
+  #bytes = 0
+  #wake: (() => void) | undefined
+
+  constructor(sizeMax: number) {
+    this.#sizeMax = sizeMax
+  }
+
+  /** One call may overrun the bytes, since a value can be larger than all of them. */
+  get hasRoom(): boolean {
+    return this.size < this.#sizeMax && this.#bytes < BYTES_AT_ONCE
+  }
+
+  nextEnd(): Promise<void> {
+    return new Promise((resolve) => (this.#wake = resolve))
+  }
+
+  begin(index: number, begin: BeginKey<T>): void {
+    this.outcomes.push(undefined as T)
+    this.#bytesOf.push(0)
+    this.size++
+    try {
+      const bytes = Math.ceil(begin(index, this))
+      if (this.#bytesOf[index] === 0) this.#bytes += this.#bytesOf[index] = bytes
+    } catch (error) {
+      this.reject(error, index)
     }
-    const begin = (index: number): void => {
-      const { bytes, run } = prepare(keys[index] as string)
-      const ended = (): void => {
-        running--
-        bytesRunning -= bytes
-        fill()
-      }
-      run().then(
-        (result) => {
-          ends[index] = result
-          return ended()
-        },
-        (error: unknown) => {
-          fail(index, error)
-          return ended()
-        },
-      )
-      running++
-      bytesRunning += bytes
-    }
-    // One call may overrun the bytes, since a value can be larger than all of them.
-    const hasRoom = (): boolean => running < atOnce && (running === 0 || bytesRunning < BYTES_AT_ONCE)
-    const fill = (): void => {
-      while (ends.length < keys.length && hasRoom()) {
-        const index = ends.push(undefined as T) - 1
-        try {
-          begin(index)
-        } catch (error) {
-          fail(index, error)
-        }
-      }
-      if (running === 0) resolve(ends)
-    }
-    fill()
-  })
+  }
+
+  readonly resolve = (out: T | Promise<T>, index: number): void => {
+    if (out instanceof Promise) return this.#follow(out, index)
+    this.outcomes[index] = out
+    this.#ended(index)
+  }
+
+  readonly reject = (error: unknown, index: number): void => {
+    if (error instanceof QuorateError) this.outcomes[index] = error
+    else this.fault ??= errorFrom(error)
+    this.#ended(index)
+  }
+
+  #follow(steps: Promise<T>, index: number): void {
+    steps.then(
+      (out) => this.resolve(out, index),
+      (error: unknown) => this.reject(error, index),
+    )
+  }
+
+  #ended(index: number): void {
+    this.size--
+    this.#bytes -= this.#bytesOf[index] as number
+    this.#bytesOf[index] = -1
+    this.#wake?.()
+    this.#wake = undefined
+  }
 }
 
 export function gathered<T>(keys: readonly string[], ends: readonly (T | QuorateError)[]): Many<T> {
@@ -125,12 +175,17 @@ export class AnswerSizes {
   }
 }
 
-/** What `getMany` is to read. Throws `QUORATE_INVALID_OPTION` for anything but a list. */
+/** What `getMany` is to read: each key once, at its first place. Throws as `checkKeys` does. */
+export function distinctKeys(keys: unknown): readonly string[] {
+  return [...new Set(checkKeys(keys))]
+}
+
+/** The keys of a call. Throws `QUORATE_INVALID_OPTION` for anything but a list. */
 export function checkKeys(keys: unknown): readonly string[] {
   if (!Array.isArray(keys)) throw invalid('keys is not a list: give the keys as an array of strings')
   if (keys.length > KEYS_MAX) throw tooMany()
   // Read once: a list may change while calls are under way.
-  return Array.from(keys as unknown[], checkOne)
+  return [...(keys as unknown[])].map(checkOne)
 }
 
 /** What `putMany` is to write. Throws `QUORATE_INVALID_OPTION` for anything but pairs of a key and a value. */

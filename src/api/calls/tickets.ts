@@ -1,5 +1,6 @@
 /**
- * Where calls become promises: one object and one promise for each call, and nothing else on the way.
+ * Where calls become promises: one object and one promise for each call, and nothing else on the way. The keys of
+ * a call on many keys have no promises: each reports to the `Ends` of that call (many.ts).
  */
 import { QuorateError } from '../../core/base/errors.ts'
 import type { Call } from '../../core/requests/coordinator-calls.ts'
@@ -10,10 +11,17 @@ import { callTracing } from '../../runtime/telemetry/channels.ts'
 import { traced, type EndedCall, type Telemetry } from '../../runtime/telemetry/telemetry.ts'
 import { CallContext } from '../../runtime/async-context.ts'
 
+/** Takes the outcomes of several calls, each by its index. A promise stands for the further steps of a call. */
+export interface Ends<Out> {
+  readonly resolve: (out: Out | Promise<Out>, index: number) => void
+  readonly reject: (error: unknown, index: number) => void
+}
+
 /** What a call ends with: turns the core's result into what the application gets. */
 export abstract class Finisher<Out> implements Ticket {
-  #resolve: ((out: Out) => void) | undefined
-  #reject: ((error: unknown) => void) | undefined
+  #resolve: Ends<Out>['resolve'] | undefined
+  #reject: Ends<Out>['reject'] | undefined
+  #index = 0
   onEnd: (() => void) | undefined = undefined
   ended = false
   /** Gives true if it makes the call again, in place of this error. */
@@ -43,7 +51,19 @@ export abstract class Finisher<Out> implements Ticket {
     })
   }
 
-  abstract finish(result: never): Out
+  /** In place of `promise`. */
+  reportTo({ resolve, reject }: Ends<Out>, index: number): void {
+    this.#resolve = resolve
+    this.#reject = reject
+    this.#index = index
+  }
+
+  abstract finish(result: never): Out | Promise<Out>
+
+  /** Further steps that take the place of an error, if there are any. */
+  protected recover(_error: Error): Promise<Out> | undefined {
+    return undefined
+  }
 
   /** What the application gets for an error. */
   protected failure(error: Error): Error {
@@ -84,14 +104,20 @@ export abstract class Finisher<Out> implements Ticket {
       return
     }
     try {
-      if (result instanceof Error) this.#reject?.(this.failure(result))
-      else this.#resolve?.(this.finish(result as never))
+      if (result instanceof Error) this.#fail(result)
+      else this.#resolve?.(this.finish(result as never), this.#index)
     } catch (error) {
-      this.#reject?.(result instanceof Error ? result : error)
+      this.#reject?.(result instanceof Error ? result : error, this.#index)
     }
     // The core may keep its ticket for a while, and the promise holds the caller's async context.
     this.#resolve = undefined
     this.#reject = undefined
+  }
+
+  #fail(error: Error): void {
+    const recovered = this.recover(error)
+    if (recovered === undefined) this.#reject?.(this.failure(error), this.#index)
+    else this.#resolve?.(recovered, this.#index)
   }
 }
 
@@ -100,6 +126,24 @@ export function start<Out>(engine: Engine, call: Started<Out>, signal: AbortSign
   return callTracing.hasSubscribers && 'keyspace' in call
     ? beginTraced(engine, call, signal)
     : begin(engine, call, signal)
+}
+
+/** As `start`, for one key of many. */
+export function startAmong<Out>(
+  engine: Engine,
+  call: Started<Out>,
+  signal: AbortSignal | undefined,
+  ends: Ends<Out>,
+  index: number,
+): void {
+  if (callTracing.hasSubscribers) return ends.resolve(start(engine, call, signal), index)
+  call.tag.reportTo(ends, index)
+  submit(engine, call, signal)
+}
+
+/** Whether calls have subscribers, which expect each step of a call by itself and in the caller's async context. */
+export function isObserved({ telemetry }: Engine): boolean {
+  return telemetry.isAsked || callTracing.hasSubscribers
 }
 
 type Started<Out> = Call & { readonly tag: Finisher<Out> }
@@ -113,12 +157,15 @@ function beginTraced<Out>(
 }
 
 function begin<Out>(engine: Engine, call: Started<Out>, signal: AbortSignal | undefined): Promise<Out> {
-  const finisher = call.tag
-  const promise = finisher.promise()
-  if ('keyspace' in call) finisher.count(engine.telemetry, call)
+  const promise = call.tag.promise()
+  submit(engine, call, signal)
+  return promise
+}
+
+function submit<Out>(engine: Engine, call: Started<Out>, signal: AbortSignal | undefined): void {
+  if ('keyspace' in call) call.tag.count(engine.telemetry, call)
   if (engine.awaitsReturn) repeatOnReturn(engine, call, signal)
   send(engine, call, signal)
-  return promise
 }
 
 function send<Out>(engine: Engine, call: Started<Out>, signal: AbortSignal | undefined): void {

@@ -77,6 +77,11 @@ export function asEntry<V>(result: GetResult, call: ApGet<V, Entry<V>>): Entry<V
   return call.entryOf(result)
 }
 
+/** The encoded value where that says all, and otherwise the entry. */
+export function asBytesOrEntry<V>(result: GetResult, call: ApGet<V, Uint8Array | Entry<V>>): Uint8Array | Entry<V> {
+  return soleValueOf(result.record) ?? call.entryOf(result)
+}
+
 /** `Entry.newest`, usually without building an entry. Not for a keyspace with `resolve`: this runs in the engine's turn. */
 export function asNewest<V>(result: GetResult, call: ApGet<V, V | undefined>): V | undefined {
   if (result.record === undefined) return undefined

@@ -7,6 +7,7 @@ import { invalid, type QuorateError } from '../../core/base/errors.ts'
 import type { CausalContext } from '../../core/model/records/causal-context.ts'
 import { parseOperationName, type OperationId } from '../../core/requests/operation-name.ts'
 import type { GetResult } from '../../core/ap/get.ts'
+import type { Keyspace } from '../../core/requests/keyspace.ts'
 import { checkRepair } from '../../core/model/options/options.ts'
 import {
   Allowance,
@@ -34,9 +35,9 @@ import { parseContextToken } from './context-token.ts'
 import { Entry, type Put } from './entry.ts'
 import { ApGet, ApPut, asEntry, type Reading } from './ap-calls.ts'
 import { checkKey } from '../calls/key-text.ts'
-import { AnswerSizes, checkKeys, gathered, runAll, type Many, type ReadyCall } from '../calls/many.ts'
+import { AnswerSizes, distinctKeys, gathered, runAll, type Many } from '../calls/many.ts'
 import { checkSession, type Session } from './session.ts'
-import { start } from '../calls/tickets.ts'
+import { start, startAmong } from '../calls/tickets.ts'
 import { encodeValue } from '../values/value-codec.ts'
 import { newOperation, pagesOf, whenOpen, writeMany, type KeyspaceConfig } from './keyspace-calls.ts'
 import {
@@ -90,20 +91,34 @@ export class ApKeyspace<V = unknown> {
   /** @internal `get`, with another result than the entry. */
   read<Out>(key: string, given: GetOptions, reading: Reading<V, Out>): Promise<Out> {
     try {
-      const { session } = this.#config
       checkKey(key, this.#config.limits)
       const options = optionsOf(given, GET_FIELDS, 'a get')
-      session?.checkRoom(this.name, key)
-      const level = levelIn(options)
-      const repair = options.repair === undefined ? undefined : checkRepair(options.repair)
-      const { timeoutMs } = options
-      return whenOpen(this.#config, options, (keyspace) => {
-        const call = new ApGet({ keyspace, key, timeoutMs, level, repair }, this.#config, reading)
-        return start(this.#config.engine, call, options.signal)
-      })
+      const keyspace = this.#config.opened()
+      if (keyspace === undefined) return this.#readOnceOpen(key, options, reading)
+      return start(this.#config.engine, this.#getOf(keyspace, key, options, reading), options.signal)
     } catch (error) {
       return refused(error)
     }
+  }
+
+  #readOnceOpen<Out>(key: string, options: GetOptions, reading: Reading<V, Out>): Promise<Out> {
+    this.#checkRead(key, options)
+    return whenOpen(this.#config, options, (keyspace) =>
+      start(this.#config.engine, this.#getOf(keyspace, key, options, reading), options.signal),
+    )
+  }
+
+  /** Returns the level of the read. */
+  #checkRead(key: string, options: GetOptions): Level | undefined {
+    this.#config.session?.checkRoom(this.name, key)
+    if (options.repair !== undefined) checkRepair(options.repair)
+    return levelIn(options)
+  }
+
+  #getOf<Out>(keyspace: Keyspace, key: string, options: GetOptions, reading: Reading<V, Out>): ApGet<V, Out> {
+    const level = this.#checkRead(key, options)
+    const { timeoutMs, repair } = options
+    return new ApGet({ keyspace, key, timeoutMs, level, repair }, this.#config, reading)
   }
 
   /** Writes a value. It replaces what `context` has seen; other versions stay as siblings. */
@@ -162,40 +177,50 @@ export class ApKeyspace<V = unknown> {
   }
 
   /**
-   * Reads many keys with the same options. Keys that fail are in `errors`. Rejects only if a key is given twice, or
-   * more than 100,000 are.
+   * Reads many keys with the same options. Keys that fail are in `errors`. A key that is given twice is read once.
+   * Rejects only if there are more than 100,000.
    */
   async getMany<_L extends Level>(keys: readonly string[], given: GetOptions = NOTHING): Promise<Many<Entry<V>>> {
-    const checkedKeys = checked(() => checkKeys(keys))
-    return gathered(checkedKeys, await this.readMany(checkedKeys, given))
+    const checkedKeys = checked(() => distinctKeys(keys))
+    return gathered(checkedKeys, await this.readMany<Entry<V>>(checkedKeys, given, asEntry))
   }
 
-  /** @internal The entry or the error of each key. */
-  readMany(keys: readonly string[], given: GetOptions): Promise<(Entry<V> | QuorateError)[]> {
+  /** @internal The result or the error of each key. */
+  readMany<Out extends Entry<V> | Uint8Array>(
+    keys: readonly string[],
+    given: GetOptions,
+    reading: Reading<V, Out>,
+  ): Promise<(Out | QuorateError)[]> {
+    const { engine, limits, opened } = this.#config
     const options = checked(() => optionsOf(given, GET_FIELDS, 'a get'))
     const sizes = (this.#sizes = new AnswerSizes(this.#sizes))
-    const reading: Reading<V, Entry<V>> = (result, call) => {
-      const entry = call.entryOf(result)
-      sizes.add(entry.sizeBytes)
-      return entry
+    const measuring: Reading<V, Out> = (result, call) => {
+      const out = reading(result, call)
+      sizes.add(out instanceof Entry ? out.sizeBytes : out.length)
+      return out
     }
-    const prepare = (key: string): ReadyCall<Entry<V>> => ({
-      bytes: sizes.likely,
-      run: () => this.read(key, options, reading),
+    return runAll<Out>({ count: keys.length, inFlightMax: limits.inFlightMax }, (index, ends) => {
+      const key = keys[index] as string
+      const keyspace = opened()
+      checkKey(key, limits)
+      if (keyspace === undefined) ends.resolve(this.#readOnceOpen(key, options, measuring), index)
+      else startAmong(engine, this.#getOf(keyspace, key, options, measuring), options.signal, ends, index)
+      return sizes.likely
     })
-    return runAll({ keys, inFlightMax: this.#config.limits.inFlightMax, prepare })
   }
 
   /**
-   * Writes many keys with the same options, each on its own: some can succeed and others fail. Rejects only as
-   * `getMany` does.
+   * Writes many keys with the same options, each on its own: some can succeed and others fail. Rejects only if a
+   * key is given twice, or more than 100,000 are.
    */
   async putMany<_L extends Level>(
     entries: Iterable<readonly [key: string, value: V]>,
     given: PutManyOptions = NOTHING,
   ): Promise<Many<Put>> {
     const options = checked(() => optionsOf(given, PUT_FIELDS, 'a put'))
-    return writeMany(entries, this.#config.limits, (key) => (value) => this.#write(key, value, options))
+    return writeMany(entries, this.#config.limits, (key, value, ends, index) =>
+      ends.resolve(this.#write(key, value, options), index),
+    )
   }
 
   /**

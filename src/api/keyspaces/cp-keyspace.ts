@@ -38,7 +38,7 @@ import {
   type UpdateOptions,
 } from '../calls/call-options.ts'
 import { checkKey } from '../calls/key-text.ts'
-import { AnswerSizes, checkKeys, many, type Many, type ReadyCall } from '../calls/many.ts'
+import { AnswerSizes, checkKeys, distinctKeys, many, type Many, type ReadyCall } from '../calls/many.ts'
 import {
   ChangeFinisher,
   RegisterRead,
@@ -251,7 +251,7 @@ export class CpKeyspace<V = unknown> {
   /** Reads many keys with the same options. Keys that fail are in `errors`. */
   async getMany(keys: readonly string[], given: LookOptions = NOTHING): Promise<Many<Register<V>>> {
     return this.#readMany(
-      checked(() => checkKeys(keys)),
+      checked(() => distinctKeys(keys)),
       checked(() => readOptions(given)),
     )
   }

@@ -15,8 +15,8 @@ import {
 } from '../calls/call-options.ts'
 import type { Engine } from '../../runtime/engine.ts'
 import { checkKey } from '../calls/key-text.ts'
-import { checkPairs, many, type Many } from '../calls/many.ts'
-import { PassThrough, start } from '../calls/tickets.ts'
+import { checkDistinct, checkPairs, gathered, runAll, type Many } from '../calls/many.ts'
+import { PassThrough, start, type Ends } from '../calls/tickets.ts'
 import { encodeValue } from '../values/value-codec.ts'
 import type { Feeds } from './watch-feed.ts'
 
@@ -80,21 +80,22 @@ export async function* pagesOf(
   }
 }
 
-/** Writes many keys, each in a call of its own. `prepare` checks a key before its value is encoded. */
+/** Writes many keys. `check` refuses a key before its value is encoded, and `write` reports to `ends`. */
 export async function writeMany<T>(
   entries: unknown,
   { inFlightMax, valueBytesMax }: Pick<ResolvedCore, 'inFlightMax' | 'valueBytesMax'>,
-  prepare: (key: string) => (value: Uint8Array) => Promise<T>,
+  write: (key: string, value: Uint8Array, ends: Ends<T>, index: number) => void,
+  check?: (key: string) => void,
 ): Promise<Many<T>> {
   const pairs = checked(() => checkPairs(entries))
-  const values = new Map(pairs)
-  return many({
-    keys: pairs.map(([key]) => key),
-    inFlightMax,
-    prepare: (key) => {
-      const write = prepare(key)
-      const value = encodeValue(values.get(key), valueBytesMax)
-      return { bytes: value.length, run: () => write(value) }
-    },
+  const keys = pairs.map((pair) => pair[0])
+  checkDistinct(keys)
+  const outcomes = await runAll<T>({ count: keys.length, inFlightMax }, (index, ends) => {
+    const key = keys[index] as string
+    check?.(key)
+    const value = encodeValue(pairs[index]?.[1], valueBytesMax)
+    write(key, value, ends, index)
+    return value.length
   })
+  return gathered(keys, outcomes)
 }

@@ -67,8 +67,9 @@ export class CpMap<V> implements MapBackend<V> {
   }
 
   async setMany(entries: Iterable<readonly [string, V]>, options: MapSetOptions | undefined): Promise<Many<Receipt>> {
-    const written = writeMany(entries, this.#limits, (key) => async (value) => {
-      return (await this.#keyspace.write(key, value, options ?? NOTHING)).receipt
+    const written = writeMany<Receipt>(entries, this.#limits, (key, value, ends, index) => {
+      const write = async (): Promise<Receipt> => (await this.#keyspace.write(key, value, options ?? NOTHING)).receipt
+      ends.resolve(write(), index)
     })
     return allOf(await written)
   }

@@ -121,7 +121,8 @@ export class ReplicatedMap<V = unknown> {
   readonly name: string
   /** Synchronous if the options name the mode; otherwise it waits for the registered definition. */
   readonly #backend: () => MapBackend<V> | Promise<MapBackend<V>>
-
+  /** Its result, once that is no promise. */
+  #known: MapBackend<V> | undefined
   readonly #timeoutMs: number
   readonly #settings: MapSettings
 
@@ -155,6 +156,7 @@ export class ReplicatedMap<V = unknown> {
 
   /** The value, or `undefined` if the key does not exist. */
   get<_L extends Level>(key: string, options?: MapGetOptions): Promise<V | undefined> {
+    if (this.#known !== undefined) return this.#known.get(key, this.#leveled(options, 'read'))
     return this.#run(options, (backend) => backend.get(key, this.#leveled(options, 'read')))
   }
 
@@ -166,6 +168,7 @@ export class ReplicatedMap<V = unknown> {
   /** Writes a value, replacing any earlier one. The receipt says which replicas have it. */
   set<_L extends Level>(key: string, value: V, options?: MapSetOptions): Promise<Receipt> {
     if (value === undefined) return Promise.reject(invalid('a value is undefined: use null, or delete the key'))
+    if (this.#known !== undefined) return this.#known.write(key, value, this.#leveled(options, 'write'))
     const copy = this.#settings.copierUntilOpen?.()
     const given = copy === undefined ? value : copy(value)
     return this.#run(options, (backend) => backend.write(key, given, this.#leveled(options, 'write')))
@@ -335,8 +338,8 @@ export class ReplicatedMap<V = unknown> {
 
   /** Looking up the registered definition counts towards the call's timeout, and its signal aborts it. */
   #run<T>(options: CallOptions | undefined, run: (backend: MapBackend<V>) => Promise<T>): Promise<T> {
-    const backend = this.#backend()
-    if (!(backend instanceof Promise)) return run(backend)
+    const backend = this.#known ?? this.#backend()
+    if (!(backend instanceof Promise)) return run((this.#known = backend))
     const { signal, timeoutMs } = checked((): CallOptions => ({ ...(options ?? NOTHING) }))
     const isBounded = signal instanceof AbortSignal || typeof timeoutMs === 'number'
     return (isBounded ? within(backend, { signal, timeoutMs } as CallOptions) : backend).then(run)

@@ -25,6 +25,19 @@ const TEXT = 0xd9
 const writer = new ValueWriter(codec)
 let isWriting = false
 
+/** Stands for a value that was encoded before its write could begin. */
+class EncodedValue {
+  readonly #bytes: Uint8Array
+
+  constructor(bytes: Uint8Array) {
+    this.#bytes = bytes
+  }
+
+  static bytesOf(value: unknown): Uint8Array | undefined {
+    return typeof value === 'object' && value !== null && #bytes in value ? value.#bytes : undefined
+  }
+}
+
 /** Throws `QUORATE_INVALID_OPTION` for a value that cannot be stored, and `QUORATE_LIMIT` if it is too large. */
 export function encodeValue(value: unknown, sizeBytesMax: number): Uint8Array {
   if (value === undefined) throw invalid('a value is undefined: use null, or delete the key')
@@ -34,15 +47,15 @@ export function encodeValue(value: unknown, sizeBytesMax: number): Uint8Array {
   // Bytes can be large, and need no inspection.
   const isBytes = value instanceof Uint8Array && isLeaf(value, Object.getPrototypeOf(value))
   if (isBytes && value.length > sizeBytesMax) throw tooLarge(value.length, sizeBytesMax)
-  const bytes = isBytes ? codec.pack(value) : written(value, sizeBytesMax)
+  const bytes = isBytes ? codec.pack(value) : (EncodedValue.bytesOf(value) ?? written(value, sizeBytesMax))
   if (bytes.length > sizeBytesMax) throw tooLarge(bytes.length, sizeBytesMax)
   return bytes
 }
 
-/** The value as a read would return it. One that cannot be stored is returned as it is, for its write to refuse. */
+/** A snapshot of the value, for `encodeValue` only. One that cannot be stored is returned as it is, for its write to refuse. */
 export function copyOfValue<V>(value: V, sizeBytesMax: number): V {
   try {
-    return decodeValue(encodeValue(value, sizeBytesMax)) as V
+    return new EncodedValue(encodeValue(value, sizeBytesMax)) as V
   } catch {
     return value
   }

@@ -29,7 +29,7 @@ const SLAB_BYTES = 8_192
 /** Kept free before each part: enough for any number, and for the header of a string or an array. */
 const MARGIN_BYTES = 16
 /** Below this length a string is written character by character, which is faster. */
-const SHORT = 64
+const SHORT = 40
 const MARK = 0xfe_ff
 const REPLACEMENT = Buffer.from('\uFFFD')
 /** Without its native addon, msgpackr drops a leading byte order mark from longer strings. */
