@@ -42,7 +42,7 @@ export const TIERS = {
     'cli/transfer/{csv,json,law}',
     'cli/output',
     'virtual/{world,cluster}',
-    'api/{unflushed-dots,batches}',
+    'api/{unflushed-dots,batches,own-replica}',
     'bench/counts',
     '{library,platform}/*',
     'testing/*',

@@ -13,13 +13,7 @@ import { Violation } from '../core/base/invariant.ts'
 import { errorFrom } from '../core/base/shape.ts'
 import type { Coordinator } from '../core/coordinator/coordinator.ts'
 import type { Call } from '../core/requests/coordinator-calls.ts'
-import {
-  isToCoordinator,
-  type LocalMessage,
-  type ToCoordinator,
-  type ToReplica,
-  type BatchRequest,
-} from '../core/protocol/message.ts'
+import { isToCoordinator, type LocalMessage, type ToCoordinator, type ToReplica } from '../core/protocol/message.ts'
 import type { RequestedSessions } from '../core/anti-entropy/anti-entropy.ts'
 import { type LayoutChosen, type ChangeResponse } from '../core/protocol/layout-message.ts'
 import type { Seat, Campaigns, Watch } from '../core/elections/campaigns.ts'
@@ -51,6 +45,7 @@ import { CLOSE } from './transport/close-codes.ts'
 import type { Link } from './transport/transport.ts'
 import { isBatchRequest, requestsOf } from '../core/protocol/batch-message.ts'
 import { LinkTable } from './links/link-table.ts'
+import { OwnRequests, type OwnRequest } from './links/own-requests.ts'
 import { isMemberRequest, MemberLinks, type MemberLinksConfig } from './membership/member-links.ts'
 import { inBackground } from './async-context.ts'
 
@@ -100,7 +95,7 @@ export class Engine {
   readonly granted: GrantedRights = new GrantedRights()
   /** The kinds of requests that replicas report to refuse. */
   readonly refusals: ReplicaRefusals
-  readonly #localRequests: (ToReplica | BatchRequest)[] = []
+  readonly #localRequests = new OwnRequests()
   readonly #localAnswers: (ToCoordinator | ChangeResponse | LayoutChosen)[] = []
   #pumping = false
   #timer: NodeJS.Timeout | undefined
@@ -144,6 +139,7 @@ export class Engine {
 
   /** Stops the replica in this process. Requests that it has not answered stay unanswered. */
   stopReplica(): void {
+    this.#localRequests.clear()
     this.#host?.stop()
   }
 
@@ -157,7 +153,6 @@ export class Engine {
   rehost(local: EngineConfig['local']): void {
     this.stopReplica()
     this.#host = this.#replica = this.refusals.local = undefined
-    this.#localRequests.length = 0
     this.#config.coordinator.readLocal = () => null
     if (local !== undefined) this.members.dialed(local.index, undefined)
     this.#localIndex = this.refusals.localIndex = local?.index ?? -1
@@ -184,7 +179,10 @@ export class Engine {
     this.refusals.local = { replica, storage }
     const fastPath = new FastRequests(replica, storage.encoded, limits)
     this.#host = new ReplicaHost({ replica, storage, fastPath, deliver, resume, settle: this.#pump, onNotice, onFatal })
-    this.#config.coordinator.readLocal = this.#host.readNow
+    const { readNow } = this.#host
+    // A read must not overtake the writes of earlier calls.
+    this.#config.coordinator.readLocal = (keyspace, key, now) =>
+      this.#localRequests.isEmpty ? readNow(keyspace, key, now) : null
   }
 
   /** The two clocks, read once per turn, and the monotonic one again with every frame. */
@@ -514,6 +512,8 @@ export class Engine {
       return
     }
     this.#whyStopped = why
+    if (isCrash) this.#localRequests.clear()
+    else this.#localRequests.hurry()
     this.#feed((coordinator, now, step) => {
       coordinator.close(now, step)
       if (isCrash) step.clearSends()
@@ -533,18 +533,21 @@ export class Engine {
     while (coordinator.hasUnsent && !this.#stopped)
     this.#turnOpen = false
     if (this.#stopped) return
+    this.#localRequests.endTurn()
     this.#host?.endTurn()
     this.#links.flush()
+    if (!this.#localRequests.isEmpty) void this.now
   }
 
   /** Carries out the coordinator's effects, and those that follow from them within this process. */
   readonly #pump = (): void => {
     if (this.#pumping || this.#stopped) return
-    const { messages, notices } = this.#step
-    const pending = messages.length + notices.length + this.#localRequests.length + this.#localAnswers.length
+    const { messages, notices, replies } = this.#step
+    const pending = messages.length + notices.length + this.#localAnswers.length
     // Most calls only join a batch or get their reply. Anything else can start work that outlives the call.
-    if (pending === 0) this.#pumpAll()
-    else inBackground(this.#pumpAll)
+    if (pending > 0 || this.#localRequests.isReady) inBackground(this.#pumpAll)
+    else if (replies.length > 0 || !this.#turnOpen) this.#pumpAll()
+    else this.#arm()
   }
 
   readonly #pumpAll = (): void => {
@@ -552,7 +555,7 @@ export class Engine {
     const now = this.now
     do {
       this.#carryOut()
-      for (let request = this.#localRequests.shift(); request; request = this.#localRequests.shift()) {
+      for (let request = this.#localRequests.next(); request; request = this.#localRequests.next()) {
         if (!isBatchRequest(request)) this.#host?.receive(request, this.#localIndex, now)
         else this.#host?.receiveOwn(request, this.#localIndex, now)
       }
@@ -571,7 +574,7 @@ export class Engine {
     for (let i = 0; i < step.to.length; i++) {
       const to = step.to[i] as Address
       const message = step.messages[i] as LocalMessage
-      if (to === this.#localIndex) this.#localRequests.push(message as ToReplica | BatchRequest)
+      if (to === this.#localIndex) this.#localRequests.add(message as OwnRequest)
       else this.#links.send(to, message, i > 0 && step.to[i - 1] !== this.#localIndex)
     }
     step.clearSends()

@@ -14,7 +14,13 @@ import { QuorateError } from '../core/base/errors.ts'
 import { Violation } from '../core/base/invariant.ts'
 import { errorFrom } from '../core/base/shape.ts'
 import { definitionFingerprint } from '../core/model/options/keyspace-definition.ts'
-import { isSessionAnswer, isQuestion, type BatchRequest, type LocalMessage, type ToReplica } from '../core/protocol/message.ts'
+import {
+  isSessionAnswer,
+  isQuestion,
+  type BatchRequest,
+  type LocalMessage,
+  type ToReplica,
+} from '../core/protocol/message.ts'
 import { requestsOf } from '../core/protocol/batch-message.ts'
 import type { Notice } from '../core/protocol/notice.ts'
 import { isOwnScan } from '../core/replica/own-scans.ts'
@@ -137,7 +143,10 @@ export class ReplicaHost {
     const effects = this.#effects
     const tell = (answer: LocalMessage): void => deliver(from, answer)
     const written: Required<WrittenTo> = storage.durable
-      ? { addWritten: (id, round) => effects.holdWritten(from, id, round), hold: (answer) => effects.hold(from, answer) }
+      ? {
+          addWritten: (id, round) => effects.holdWritten(from, id, round),
+          hold: (answer) => effects.hold(from, answer),
+        }
       : { addWritten: (id, round) => tell({ kind: 'written', id, round }), hold: tell }
     const general = (request: ToReplica): void => this.receive(request, from, resume())
     return { from, outbox: undefined, written, general, isAccepting: this.#isAccepting, unflushed: tell }

@@ -28,6 +28,22 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     tests: UNFLUSHED,
   },
   {
+    name: 'early-dot-over-staged-write',
+    file: 'runtime/fast-path/fast-siblings.ts',
+    before: ' && (isNew || this.#records.isStored(record))',
+    after: '',
+    breaks: 'an early dot carries no earlier write that is not on disk',
+    tests: ['runtime/fast-requests.test.ts'],
+  },
+  {
+    name: 'only-copy-unflushed',
+    file: 'core/fast-path/put-batch.ts',
+    before: 'route.replicas.length === 1 && isLocal ? true : undefined',
+    after: 'undefined',
+    breaks: 'the write of a key with one replica is acknowledged only once it is on disk',
+    tests: ['api/own-replica.test.ts'],
+  },
+  {
     name: 'unflushed-write-acknowledged',
     file: 'core/fast-path/put-batch.ts',
     before: '!awaitsDot && ',

@@ -15,7 +15,7 @@ import { stampOf } from '../../src/core/model/records/hybrid-time.ts'
 import { membershipOf, type Membership } from '../../src/core/model/membership/membership.ts'
 import { groupName } from '../../src/core/model/leases/group.ts'
 import { definitionFingerprint, type KeyspaceDefinition } from '../../src/core/model/options/keyspace-definition.ts'
-import type { Amend, Message, BatchRequest } from '../../src/core/protocol/message.ts'
+import type { Amend, Message, Minted, BatchRequest } from '../../src/core/protocol/message.ts'
 import { resolveCore } from '../../src/core/model/options/options.ts'
 import type { LwwRecord } from '../../src/core/model/records/record.ts'
 import { Replica } from '../../src/core/replica/replica.ts'
@@ -40,12 +40,15 @@ import { newDirectory, openIn } from './storage/level-directories.ts'
 import { actorOf } from '../../src/core/model/records/actor.ts'
 import { numbersRecord } from '../../src/core/model/records/own-records.ts'
 import { isBatchRequest, requestAt } from '../../src/core/protocol/batch-message.ts'
+import { BATCH_IDS } from '../../src/core/protocol/request-ids.ts'
 import { isBatchKind, readBatchHead, readCount, readEntry } from '../../src/runtime/codec/batch-codec.ts'
 
 const EPOCH = 3
 /** Version and epoch. */
 const HEAD_BYTES = 9
 const CLIENT = 2000
+/** The coordinator in the replica's process. */
+const OWN = 0
 const LIFE = { incarnation: 7, run: 9 }
 const ALONE = membershipOf([{ id: 'a', zone: '' }])
 /** With others that it never meets, it cannot know whether its data is up to date. */
@@ -95,6 +98,8 @@ class Side {
   readonly storage: Storage
   /** Each answer by itself, and a line after each frame. */
   readonly sent: unknown[] = []
+  /** Answers to the coordinator in this process, and a line before each flush. */
+  readonly told: unknown[] = []
   frames = 0
   trees!: HashTrees
   /** How many requests took the fast path. */
@@ -137,6 +142,7 @@ class Side {
       fastPath: isQuick ? new FastRequests(replica, storage.encoded, LIMITS) : undefined,
       deliver: (to, message) => {
         if (to === CLIENT) this.#outbox.add(message as Message)
+        else if (to === OWN) this.told.push(message)
       },
       resume: () => this.#now,
       settle: () => {},
@@ -174,6 +180,15 @@ class Side {
       this.#host.endTurn()
       this.#outbox.flush()
     }
+  }
+
+  /** One turn with requests of the coordinator in this process. */
+  own(messages: readonly Message[], { isOnlyCopy }: { readonly isOnlyCopy: true | undefined }): void {
+    for (const batch of batched(messages).filter(isBatchRequest)) {
+      this.#host.receiveOwn(batch.kind === 'mint-many' ? { ...batch, isOnlyCopy } : batch, OWN, this.#now)
+    }
+    this.told.push('flush')
+    this.#host.endTurn()
   }
 
   /** Sends what waited for the disk. */
@@ -494,6 +509,53 @@ test.for([
     expect(quick).toBeGreaterThan(quickMin)
   },
 )
+
+/** Mostly the sets of a map, which replace what is held. */
+const ownTurns = fc.array(
+  fc.record({
+    sets: fc.array(fc.record({ key, expires: fc.constantFrom(undefined, undefined, START_MS + 50) }), { maxLength: 8 }),
+    others: fc.oneof(fc.array<Message>(ofValues, { maxLength: 6 }), fc.array<Message>(ofSiblings, { maxLength: 2 })),
+    isFlushed: fc.boolean(),
+  }),
+  { minLength: 4, maxLength: 10 },
+)
+
+test.for([
+  ['in memory', inMemory, undefined, 100],
+  ['on disk', async () => openIn(await newDirectory()), undefined, 15],
+  ['on disk, of the only copy', async () => openIn(await newDirectory()), true, 8],
+] as const)('batches of the same process, %s: both paths agree', async ([where, openStorage, isOnlyCopy, numRuns]) => {
+  let [quick, early] = [0, 0]
+  await holdsAsync(
+    fc.asyncProperty(ownTurns, async (turns) => {
+      const one = new Side(await openStorage(), ALONE, { isQuick: true })
+      const other = new Side(await openStorage(), ALONE, { isQuick: false })
+      for (const side of [one, other]) {
+        side.frame(frameOf([open(LWW), open(SIBLINGS)]), 0)
+        await side.settle()
+        for (const [turn, { sets, others, isFlushed }] of turns.entries()) {
+          const first = 20 * (turn + 1)
+          const held = { context: EMPTY_CONTEXT, replaces: 'held' }
+          const mints = sets.map((set, i) => nthWrite('mint', first + i, { ...set, ...held }))
+          // A coordinator has checked what it sends.
+          const valid = others.filter((message) => !JSON.stringify(message).includes('c'.repeat(130)))
+          side.own([...together(mints, BATCH_IDS + first), ...together(valid, BATCH_IDS + first + 10)], { isOnlyCopy })
+          if (isFlushed) await side.settle()
+        }
+        await side.settle()
+      }
+      expect(one.told).toEqual(other.told)
+      expect(await one.records()).toEqual(await other.records())
+      expect(one.trees.treeOf(1).roots(PARTITIONS)).toEqual(other.trees.treeOf(1).roots(PARTITIONS))
+      quick += one.quick
+      early += one.told.filter((answer) => (answer as Minted).isUnflushed === true).length
+      for (const { storage } of [one, other]) await storage.close()
+    }),
+    { numRuns },
+  )
+  expect(quick).toBeGreaterThan(3 * numRuns)
+  expect(early > 0).toBe(where === 'on disk')
+})
 
 test('a write and a read in which one byte is another: are taken or refused alike', async () => {
   const asked: Message = { kind: 'read', id: 2, round: 0, keyspace: KEYSPACES[0] as number, key: 'b', digest: false }

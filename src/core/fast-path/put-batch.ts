@@ -5,7 +5,7 @@
  * this process, it may report a dot while its disk is still flushing (ap/dot-reservation.ts). The others then flush at the
  * same time, and the call waits for its `written` as well. The write of a key with one replica ends with its dot.
  */
-import { isWrite, Put, type PutPlan, type PutResult } from '../ap/put.ts'
+import { isWrite, Put, RESEND_MS, type PutPlan, type PutResult } from '../ap/put.ts'
 import {
   clockContext,
   joinContexts,
@@ -91,6 +91,7 @@ export class PutBatch extends WriteBatch<PendingPut> {
     const { replaces: asked } = entries[0] as PutPlan
     const replaces = asked === 'current' && !(route.view.older & (1 << route.first)) ? 'ordered' : asked
     const keyspace = route.keyspace.fingerprint
+    const isLocal = route.first === route.view.local
     step.send(route.replicas[0] as number, {
       kind: 'mint-many',
       id,
@@ -99,10 +100,11 @@ export class PutBatch extends WriteBatch<PendingPut> {
       incarnation,
       run,
       replaces,
-      isOnlyCopy: route.replicas.length === 1 && route.first === route.view.local ? true : undefined,
+      isOnlyCopy: route.replicas.length === 1 && isLocal ? true : undefined,
       entries,
     })
-    this.asked(calls, 0, now, step)
+    // No message is lost within a process, and no other replica may be asked, so an early timer would be of no use.
+    this.asked(calls, isLocal ? RESEND_MS : 0, now, step)
   }
 
   #sendRecords(now: Now, step: Step): void {

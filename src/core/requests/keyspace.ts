@@ -81,6 +81,9 @@ export class Keyspace {
   readonly #defaultRead: (ListChoice | undefined)[] = []
   readonly #defaultWrite: (ListChoice | undefined)[] = []
   readonly #reach = new WeakMap<PreferenceList, PreferenceList>()
+  /** A write asks for the list of its key several times in a row. */
+  #lastKey: string | undefined
+  #lastPartition = 0
   #renewed: Keyspace | undefined
   /** The layout of the cached choices. An index can stand for another member in the next one. */
   #layout: ClusterLayout
@@ -114,7 +117,9 @@ export class Keyspace {
   }
 
   listOf(key: string): PreferenceList {
-    return this.#placement.listAt(this.#ledPartition ?? partitionOf(key))
+    if (this.#ledPartition !== undefined) return this.#placement.listAt(this.#ledPartition)
+    if (key !== this.#lastKey) this.#lastPartition = partitionOf((this.#lastKey = key))
+    return this.#placement.listAt(this.#lastPartition)
   }
 
   lists(): readonly PreferenceList[] {

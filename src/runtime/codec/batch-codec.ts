@@ -4,7 +4,14 @@
  */
 import { BATCH_KEYS_MAX } from '../../core/protocol/batch-message.ts'
 import type { StoredRecord } from '../../core/model/records/record.ts'
-import type { Replaces, BatchEntry, BatchRequest, MintMany, ReadAnswers, WriteMany } from '../../core/protocol/message.ts'
+import type {
+  Replaces,
+  BatchEntry,
+  BatchRequest,
+  MintMany,
+  ReadAnswers,
+  WriteMany,
+} from '../../core/protocol/message.ts'
 import { Malformed, type ByteReader, type ByteWriter } from './bytes.ts'
 import type { MessageLimits } from './fields.ts'
 import { readKey } from './protocol-fields.ts'

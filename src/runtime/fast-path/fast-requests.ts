@@ -135,7 +135,8 @@ export class FastRequests {
     if (batch.kind === 'read-many') return rights?.readsAll === true ? replica.fastPath.reads(keyspace, now) : undefined
     if (rights?.writesAll !== true) return undefined
     this.#isNoted = replica.changes.isTracked(keyspace)
-    if (batch.kind === 'mint-many') return this.#siblings.beginMints(batch, { keyspace, isOwn }, now) ? 'siblings' : undefined
+    if (batch.kind === 'mint-many')
+      return this.#siblings.beginMints(batch, { keyspace, isOwn }, now) ? 'siblings' : undefined
     const asOf = isOwn ? undefined : batch.asOf
     this.#upTo = replica.fastPath.writesUpTo(keyspace, asOf, now)
     if (this.#upTo >= 0) return 'lww'

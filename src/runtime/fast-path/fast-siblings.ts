@@ -66,7 +66,11 @@ export class FastSiblings {
   }
 
   /** Whether the writes of this batch can get their dots here. */
-  beginMints({ incarnation, run, replaces, isOnlyCopy }: MintMany, { keyspace, isOwn }: { readonly keyspace: number; readonly isOwn: boolean }, now: Now): boolean {
+  beginMints(
+    { incarnation, run, replaces, isOnlyCopy }: MintMany,
+    { keyspace, isOwn }: { readonly keyspace: number; readonly isOwn: boolean },
+    now: Now,
+  ): boolean {
     const { life, fastPath, reservation } = this.#replica
     if (incarnation !== life.incarnation || run !== life.run || replaces === 'merges') return false
     const usesReservation = isOwn && isOnlyCopy !== true

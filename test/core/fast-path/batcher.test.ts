@@ -113,12 +113,12 @@ class Bench {
   readonly #asked: Asked[][] = IDS.map(() => [])
   readonly #ids: number[] = []
 
-  constructor(batches: boolean) {
+  constructor(batches: boolean, n = IDS.length) {
     const membership = membershipOf(IDS.map((id) => ({ id, zone: '' })))
     const place = { name: 'client', membership, local: -1, life: undefined, zone: '' }
     this.coordinator = new Coordinator({ ...place, options: resolveCore({}), random: new Random(1), batches })
     const keyspaceOf = (conflicts: 'lww' | 'siblings'): Keyspace =>
-      this.coordinator.keyspace(resolveKeyspace(conflicts, { mode: 'ap', conflicts }, membership))
+      this.coordinator.keyspace(resolveKeyspace(conflicts, { mode: 'ap', conflicts, n }, membership))
     this.#values = keyspaceOf('lww')
     this.#siblings = keyspaceOf('siblings')
     this.#registers = this.coordinator.keyspace(resolveKeyspace('registers', { mode: 'cp' }, membership))
@@ -307,11 +307,11 @@ function shownResult(result: unknown): string {
   return JSON.stringify({ kind, receipt, record, context, beside, isReported, value, revision, expires })
 }
 
-test('any calls, answers, silences and lost links: the fast path ends as the general one does', () => {
+test.for([3, 1])('any calls, answers, silences and lost links, n = %i: both paths end alike', (n) => {
   let ended = 0
   holds(
     fc.property(fc.array(anyEvent, { minLength: 10, maxLength: 60 }), (events) => {
-      const [quick, general] = [new Bench(true), new Bench(false)]
+      const [quick, general] = [new Bench(true, n), new Bench(false, n)]
       for (const event of events) {
         for (const bench of [quick, general]) bench.run(event)
         if (quick.isMixed || general.isMixed) return
@@ -347,6 +347,13 @@ test('a read of a register, whatever two acceptors answer, in either order: ends
     }
   }
   expect(quick).toBeGreaterThan(8)
+})
+
+test('a write of a key with one replica: ends on the fast path with its dot', () => {
+  const bench = new Bench(true, 1)
+  bench.run({ kind: 'mint', timeoutMs: 40 })
+  bench.answerAfter(3, 'done')
+  expect(bench.quick).toBe(1)
 })
 
 test.for([
