@@ -66,7 +66,9 @@ test('namespaces in one map: do not see or clear each other', async () => {
 })
 
 test('the iterator: gives the keys of one namespace, or all, in order', async () => {
-  await adapter.setMany(['two::a', 'one:b', 'one:a'].map((key) => ({ key, value: key })))
+  await new KeyvQuorate(cluster.store.map('cache')).setMany(
+    ['two::a', 'one:b', 'one:a'].map((key) => ({ key, value: key })),
+  )
   const keysOf = async (namespace?: string): Promise<string[]> => {
     const keys: string[] = []
     for await (const [key] of adapter.iterator(namespace)) keys.push(key)

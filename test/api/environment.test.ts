@@ -98,12 +98,12 @@ test.for([
 test.for([false, true])(
   'a secret with a line end, encrypt %s: fits processes that trim it and that do not',
   async (encrypt) => {
-    const read = secretOf({ QUORATE_SECRET: `${SECRET}\n` })
+    const read = secretOf({ QUORATE_SECRET: `${SECRET}\n` }) ?? ''
     for (const [own, other] of [
       [read, SECRET],
       [read, `${SECRET}\n`],
       [`${SECRET}\n`, read],
-    ]) {
+    ] as const) {
       await using node = await openNode({ id: 'a', secret: other, encrypt })
       await using client = await connect({ replicas: { a: node.url }, secret: own, encrypt })
       expect(await client.map('m').get('k')).toBeUndefined()

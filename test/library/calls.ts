@@ -62,6 +62,12 @@ function set(map: ReplicatedMap, way: Way, [key, value]: readonly [string, strin
   return way === 'map' ? map.set(key, value) : quorateDriver(map).setItem(key, value)
 }
 
+/** The time that a value has left, by the writer's clock. Nothing if the value cannot be read, which is no failure of the write. */
+async function expiryOf(map: ReplicatedMap<string>, key: string): Promise<number | undefined> {
+  const [read] = await Promise.allSettled([map.details(key)])
+  return read.status === 'fulfilled' && read.value.found ? Number(read.value.expiresAt) - Date.now() : undefined
+}
+
 function onMap(
   map: ReplicatedMap<string>,
   call: Extract<PlainCall, { readonly map: MapName }>,
@@ -77,7 +83,11 @@ function onMap(
     case 'delete':
       return call.way === 'map' ? map.delete(key) : quorateDriver(untyped).removeItem(key)
     case 'set-brief':
-      return map.set(name, name, { ttlMs: BRIEF_MS })
+      return map.set(name, name, { ttlMs: BRIEF_MS }).then(() => expiryOf(map, name))
+    case 'take':
+      return map.getAndDelete(key)
+    case 'set-new':
+      return map.setIfAbsent(key, name)
     case 'update':
       return map.update(key, append)
     case 'slow-update':
@@ -130,7 +140,11 @@ export function carryOut({ store, maps }: Process, call: PlainCall, { name, key 
     case 'transfer':
       return accountsIn(store).transact(['from', 'to'], ([from = 0, to = 0]) => [from - 1, to + 1])
     case 'lock':
-      return store.withLock('lock', ({ token }) => sleep(5, token), { timeoutMs: 20_000 })
+    case 'try-lock':
+      return store.withLock('seat:1a ü', ({ token }) => sleep(5, token), {
+        timeoutMs: 20_000,
+        wait: call.kind === 'lock',
+      })
     case 'hit': {
       const limit = new QuorateRateLimit(store.keyspace<Hits>('hits', MAPS.registers))
       limit.init({ windowMs: 3_600_000 })

@@ -162,6 +162,7 @@ class Drawing {
     const random = this.#random
     const [map, at] = [random.pick(this.#maps), random.below(17)]
     const way = random.pick(['map', 'map', 'map', 'many', 'keyv', 'unstorage'] as const)
+    if (at < 3 && (map === 'registers' || map === 'led')) return { kind: random.pick(['take', 'set-new']), map }
     if (at < 8) return { kind: random.pick(['set', 'set', 'get', 'get', 'delete']), map, way }
     if (at < 12) return { kind: random.pick(['update', 'slow-update']), map }
     if (at < 13) return { kind: random.pick(['set-brief', 'scan', 'clear']), map }

@@ -29,6 +29,8 @@ function keyCallOf(recorded: Recorded, { areReadsFinal, sinceMs }: OrderOptions)
   const isInDoubt = outcome !== 'ok' && outcome !== 'none'
   const apply = (value: Value): Value | false => {
     if (isRead(recorded)) return value === result && value
+    if (call.kind === 'take') return (isInDoubt || value === result) && undefined
+    if (call.kind === 'set-new') return (isInDoubt || result === (value === undefined)) && (value ?? name)
     if (call.kind === 'swap') return swapped(recorded, value, sinceMs)
     if (call.kind === 'set' || call.kind === 'delete') return call.kind === 'set' ? name : undefined
     // A retry that finds its update applied has no value.
@@ -55,7 +57,8 @@ export function hasOrder(recorded: readonly Recorded[], options: OrderOptions): 
   const seen = values.filter((value) => typeof value === 'string')
   const isSeen = (value: string): boolean => seen.some((one) => `${one}+`.startsWith(`${value}+`))
   const mayNeedUnseen = recorded.some(
-    ({ call, source }) => call.kind === 'swap' && (source as Recorded).beganAtMs < options.sinceMs,
+    ({ call, source }) =>
+      call.kind === 'set-new' || (call.kind === 'swap' && (source as Recorded).beganAtMs < options.sinceMs),
   )
   const failed = new Set<string>()
   const search = (left: readonly number[], value: Value): boolean => {

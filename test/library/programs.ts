@@ -22,6 +22,7 @@ export const FEATURES = [
   'tag-many',
   'transfer',
   'lock',
+  'try-lock',
   'hit',
   'job',
   'merge',
@@ -39,6 +40,7 @@ export type PlainCall =
   | { readonly kind: 'get' | 'set' | 'delete'; readonly map: MapName; readonly way: Way }
   /** `slow-update` has a function that takes 15 ms. `set-brief` writes a value that expires, under a key of its own. */
   | { readonly kind: 'update' | 'slow-update' | 'set-brief' | 'scan' | 'clear'; readonly map: MapName }
+  | { readonly kind: 'take' | 'set-new'; readonly map: RegistersName }
   | { readonly kind: Feature }
 
 /** How a write can get an operation: from `operation(key)`, from the error of a timeout of 8 ms, or from any other error. */

@@ -1,6 +1,7 @@
 /** Which returned values the manual allows. Each rule gives what it has found, as sentences. */
 import { isDeepStrictEqual } from 'node:util'
 import { QuorateError } from '../../src/index.ts'
+import { BRIEF_MS } from './calls.ts'
 import { hasCode, withoutRetries, type Observed, type Recorded } from './history.ts'
 import { isDropped, isLate, keyspaceOf } from './late-calls.ts'
 import * as late from './late-rules.ts'
@@ -111,6 +112,12 @@ function callsEnd({ calls }: Observed): readonly string[] {
 function mayFail(one: Recorded, { calls, beganAtMs }: Observed, { steps, hasShortGrace }: Program): boolean {
   const { call, error, first, source } = one
   if (call.kind === 'note') return isDropped(error)
+  if (call.kind === 'try-lock') {
+    const holder = hasCode(error, 'QUORATE_CONDITION_FAILED') ? error.leader : undefined
+    return calls.some(
+      (other) => other.call.kind.endsWith('lock') && other.outcome === 'ok' && other.result === holder?.generation,
+    )
+  }
   if (!isLate(call)) return false
   if (call.kind === 'swap') return hasCode(error, 'QUORATE_CONDITION_FAILED')
   if ('attempt' in call && call.attempt === 'hasty' && first === undefined) return true
@@ -180,7 +187,7 @@ function changesCountOnce({ calls, count, tags, accounts: [from = 0, to = 0] }: 
 
 /** docs/guide/leadership.md: every holder has another token, and a later one a higher one. */
 function tokensRise({ calls }: Observed): readonly string[] {
-  const locks = calls.filter(({ call, outcome }) => call.kind === 'lock' && outcome === 'ok')
+  const locks = calls.filter(({ call, outcome }) => call.kind.endsWith('lock') && outcome === 'ok')
   const isWrong = (one: Recorded, other: Recorded): boolean => {
     return (
       one !== other &&
@@ -202,6 +209,13 @@ function allAgree(observed: Observed, { keys: [key] }: Program): readonly string
   })
 }
 
+/** docs/guide/maps.md: `details` has the expiry time. Only with right clocks is it within the time to live. */
+function expiriesAreShown({ calls }: Observed, { faults }: Program): readonly string[] {
+  const limitMs = faults === 'none' ? BRIEF_MS + 1 : Infinity
+  const wrong = calls.filter(({ call, result }) => call.kind === 'set-brief' && !(Number(result ?? 0) <= limitMs))
+  return wrong.map(({ name, result }) => `${name} expires in ${String(result)} ms`)
+}
+
 /** docs/guide/schedule.md. */
 function jobsRunOnce({ dues }: Observed): readonly string[] {
   return new Set(dues).size === dues.length ? [] : [`a due time has two runs: ${dues.join()}`]
@@ -216,6 +230,7 @@ const RULES: Readonly<Record<string, (observed: Observed, program: Program) => r
   tokensRise,
   allAgree,
   jobsRunOnce,
+  expiriesAreShown,
   readsAreFresh,
   weakCallsLoseNothing,
   dropsAreExact,

@@ -61,7 +61,8 @@ class Run {
     this.#lines = lines
     this.#operator = new Operator(fleet, (id) => this.#killed(id))
     for (const call of this.#planned) {
-      if ('map' in call) this.#mirrors.set(call.map, { live: new Mirror(), resumed: new Mirror() })
+      if ('map' in call)
+        this.#mirrors.set(call.map, { live: new Mirror({ initial: program.seed % 3 > 0 }), resumed: new Mirror() })
     }
   }
 

@@ -136,3 +136,10 @@ export function checked<L extends Level>(options: MapGetOptions & CheckedLevel<L
 
 export const all: CheckedLevel<'all'> = { level: 'all' }
 export const shortened: Shortened<'one'> = 'on'
+
+export const once: readonly [Promise<boolean>, Promise<string | undefined>, Promise<Date | undefined>, unknown] = [
+  map.setIfAbsent('k', 'v', { ttlMs: 1 }),
+  map.getAndDelete('k', { fence: 1 }),
+  map.details('k').then(({ expiresAt }) => expiresAt),
+  map.watch({ initial: false }),
+]

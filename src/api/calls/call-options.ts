@@ -5,6 +5,7 @@ import { invalid, ofRetry, QuorateError } from '../../core/base/errors.ts'
 import { errorFrom, isThenable, shown } from '../../core/base/shape.ts'
 import { checkFields, checkTimeout, checkTtl, type Repair } from '../../core/model/options/options.ts'
 import { ANY, type Level } from '../../core/model/quorum/level.ts'
+import { isOwnError } from './call-errors.ts'
 import { checkText, type KeyLimits } from './key-text.ts'
 import { checkSignal, onAbort } from '../../runtime/system/abort-signals.ts'
 
@@ -242,9 +243,6 @@ export function refused(thrown: unknown): Promise<never> {
   return Promise.reject(argumentError(thrown))
 }
 
-/** Errors that the function of an update has thrown. They are the caller's own, and reach it unchanged. */
-const OWN_ERRORS = new WeakSet<QuorateError>()
-
 /** All steps of a write, which is a retry if it has an `operation`. `inDoubt` gets the error if that changes it. */
 export function asAttempt<T>(
   operation: string | undefined,
@@ -253,29 +251,9 @@ export function asAttempt<T>(
 ): Promise<T> {
   if (operation === undefined) return write
   return write.catch((thrown: unknown) => {
-    const error = OWN_ERRORS.has(thrown as QuorateError) ? thrown : ofRetry(thrown, operation)
+    const error = isOwnError(thrown) ? thrown : ofRetry(thrown, operation)
     throw error === thrown ? thrown : inDoubt(error as QuorateError)
   })
-}
-
-type Changing<V> = (value: V | undefined) => V | Promise<V>
-
-/** The function of an update within `asAttempt`. */
-export function withOwnErrors<V>(operation: string | undefined, change: Changing<V>): Changing<V> {
-  if (operation === undefined) return change
-  return (value) => {
-    try {
-      const made = change(value)
-      return isThenable(made) ? Promise.resolve(made).catch(throwOwn) : made
-    } catch (error) {
-      return throwOwn(error)
-    }
-  }
-}
-
-function throwOwn(error: unknown): never {
-  if (error instanceof QuorateError) OWN_ERRORS.add(error)
-  throw error
 }
 
 /** The function of an update. */

@@ -254,5 +254,5 @@ export function allOf<T>(outcome: Many<T>): Many<T> {
   const [key, error] = first
   const message = `${errors.size} of ${errors.size + results.size} keys failed, the first of them ${JSON.stringify(key)}: ${error.message}`
   const isUniform = results.size === 0 && [...errors.values()].every((other) => other.outcome === error.outcome)
-  throw restated(error, { message, outcome: isUniform ? error.outcome : 'unknown' })
+  throw restated(error, { message, key, outcome: isUniform ? error.outcome : 'unknown' })
 }

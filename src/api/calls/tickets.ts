@@ -10,6 +10,8 @@ import { reportUncaught } from '../../runtime/system/uncaught-errors.ts'
 import { callTracing } from '../../runtime/telemetry/channels.ts'
 import { traced, type EndedCall, type Telemetry } from '../../runtime/telemetry/telemetry.ts'
 import { CallContext } from '../../runtime/async-context.ts'
+import { failureOf, withErrorOf, type CallName } from './call-errors.ts'
+import { refused } from './call-options.ts'
 
 /** Takes the outcomes of several calls, each by its index. A promise stands for the further steps of a call. */
 export interface Ends<Out> {
@@ -33,6 +35,8 @@ export abstract class Finisher<Out> implements Ticket {
   #context: CallContext | undefined
   /** While the call is being made: results are then those of the same turn. */
   isStarting = false
+  /** Set if its promise is that of the application's call. */
+  name: CallName | undefined = undefined
 
   /** Has the call counted when it ends. */
   count(telemetry: Telemetry, call: EndedCall): void {
@@ -105,9 +109,9 @@ export abstract class Finisher<Out> implements Ticket {
     }
     try {
       if (result instanceof Error) this.#fail(result)
-      else this.#resolve?.(this.finish(result as never), this.#index)
+      else this.#resolveWith(this.finish(result as never))
     } catch (error) {
-      this.#reject?.(result instanceof Error ? result : error, this.#index)
+      this.#rejectWith(result instanceof Error ? result : error)
     }
     // The core may keep its ticket for a while, and the promise holds the caller's async context.
     this.#resolve = undefined
@@ -116,16 +120,67 @@ export abstract class Finisher<Out> implements Ticket {
 
   #fail(error: Error): void {
     const recovered = this.recover(error)
-    if (recovered === undefined) this.#reject?.(this.failure(error), this.#index)
-    else this.#resolve?.(recovered, this.#index)
+    if (recovered === undefined) this.#rejectWith(this.failure(error))
+    else this.#resolveWith(recovered)
+  }
+
+  #resolveWith(out: Out | Promise<Out>): void {
+    const { name } = this
+    this.#resolve?.(name !== undefined && out instanceof Promise ? withErrorOf<Out>(name, out) : out, this.#index)
+  }
+
+  #rejectWith(error: unknown): void {
+    if (this.name === undefined || !(error instanceof QuorateError)) this.#reject?.(error, this.#index)
+    else this.#resolve?.(failureOf(this.name, error), this.#index)
+  }
+}
+
+/** While `called` runs: the step that has begun last, and its promise. */
+let isCalling = false
+let lastStep: Pick<Finisher<unknown>, 'name'> | undefined
+let lastPromise: unknown
+
+/**
+ * A call of the application: it has one span, and its errors have its name. A call of one step gets no further promise for that.
+ */
+export function called<Out>(
+  method: string,
+  handle: { readonly name: string },
+  key: unknown,
+  run: () => Promise<Out>,
+): Promise<Out> {
+  const name = { method, keyspace: handle.name, key }
+  return callTracing.hasSubscribers ? calledInSpan(name, run) : named(name, run)
+}
+
+function calledInSpan<Out>(name: CallName, run: () => Promise<Out>): Promise<Out> {
+  return traced(name, () => named(name, run))
+}
+
+function named<Out>(name: CallName, run: () => Promise<Out>): Promise<Out> {
+  isCalling = true
+  try {
+    const promise = run()
+    if (promise !== lastPromise || lastStep === undefined) return withErrorOf(name, promise)
+    lastStep.name = name
+    return promise
+  } catch (error) {
+    return withErrorOf(name, refused(error))
+  } finally {
+    isCalling = false
+    lastStep = lastPromise = undefined
   }
 }
 
 /** Starts a call, whose `tag` is its finisher. What goes wrong before it begins is a rejection as well. */
 export function start<Out>(engine: Engine, call: Started<Out>, signal: AbortSignal | undefined): Promise<Out> {
-  return callTracing.hasSubscribers && 'keyspace' in call
-    ? beginTraced(engine, call, signal)
-    : begin(engine, call, signal)
+  const promise = call.tag.promise()
+  submit(engine, call, signal)
+  if (isCalling) {
+    lastStep = call.tag
+    lastPromise = promise
+  }
+  return promise
 }
 
 /** As `start`, for one key of many. */
@@ -136,7 +191,6 @@ export function startAmong<Out>(
   ends: Ends<Out>,
   index: number,
 ): void {
-  if (callTracing.hasSubscribers) return ends.resolve(start(engine, call, signal), index)
   call.tag.reportTo(ends, index)
   submit(engine, call, signal)
 }
@@ -147,20 +201,6 @@ export function isObserved({ telemetry }: Engine): boolean {
 }
 
 type Started<Out> = Call & { readonly tag: Finisher<Out> }
-
-function beginTraced<Out>(
-  engine: Engine,
-  call: Started<Out> & EndedCall,
-  signal: AbortSignal | undefined,
-): Promise<Out> {
-  return traced(call, () => begin(engine, call, signal))
-}
-
-function begin<Out>(engine: Engine, call: Started<Out>, signal: AbortSignal | undefined): Promise<Out> {
-  const promise = call.tag.promise()
-  submit(engine, call, signal)
-  return promise
-}
 
 function submit<Out>(engine: Engine, call: Started<Out>, signal: AbortSignal | undefined): void {
   if ('keyspace' in call) call.tag.count(engine.telemetry, call)

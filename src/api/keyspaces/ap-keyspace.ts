@@ -9,10 +9,10 @@ import { parseOperationName, type OperationId } from '../../core/requests/operat
 import type { GetResult } from '../../core/ap/get.ts'
 import type { Keyspace } from '../../core/requests/keyspace.ts'
 import { checkRepair } from '../../core/model/options/options.ts'
+import { ownFunction } from '../calls/call-errors.ts'
 import {
   Allowance,
   asAttempt,
-  withOwnErrors,
   checkChange,
   checked,
   GET_FIELDS,
@@ -37,7 +37,7 @@ import { ApGet, ApPut, asEntry, type Reading } from './ap-calls.ts'
 import { checkKey } from '../calls/key-text.ts'
 import { AnswerSizes, distinctKeys, gathered, runAll, type Many } from '../calls/many.ts'
 import { checkSession, type Session } from './session.ts'
-import { start, startAmong } from '../calls/tickets.ts'
+import { called, start, startAmong } from '../calls/tickets.ts'
 import { encodeValue } from '../values/value-codec.ts'
 import { newOperation, pagesOf, whenOpen, writeMany, type KeyspaceConfig } from './keyspace-calls.ts'
 import {
@@ -85,7 +85,7 @@ export class ApKeyspace<V = unknown> {
 
   /** Reads a key. For a key that was never written or was deleted the entry has `found: false`. */
   get<_L extends Level>(key: string, given: GetOptions = NOTHING): Promise<Entry<V>> {
-    return this.read(key, given, asEntry)
+    return called('get', this, key, () => this.read(key, given, asEntry))
   }
 
   /** @internal `get`, with another result than the entry. */
@@ -123,20 +123,14 @@ export class ApKeyspace<V = unknown> {
 
   /** Writes a value. It replaces what `context` has seen; other versions stay as siblings. */
   put<_L extends Level>(key: string, value: V, options: PutOptions = NOTHING): Promise<Put> {
-    try {
-      return this.#write(key, encodeValue(value, this.#config.limits.valueBytesMax), options)
-    } catch (error) {
-      return refused(error)
-    }
+    return called('put', this, key, () =>
+      this.#write(key, encodeValue(value, this.#config.limits.valueBytesMax), options),
+    )
   }
 
   /** Deletes a key: the tombstone replaces what `context` has seen; other versions stay. */
   delete<_L extends Level>(key: string, options: PutOptions = NOTHING): Promise<Put> {
-    try {
-      return this.#write(key, null, options)
-    } catch (error) {
-      return refused(error)
-    }
+    return called('delete', this, key, () => this.#write(key, null, options))
   }
 
   /**
@@ -146,18 +140,20 @@ export class ApKeyspace<V = unknown> {
    * It is no transaction: of two concurrent updates siblings keep both results, and `lww` keeps one. `timeoutMs` covers
    * the whole update.
    */
-  async update<_L extends Level>(
+  update<_L extends Level>(
     key: string,
     change: (value: V | undefined) => V | Promise<V>,
     given: PutOptions = NOTHING,
   ): Promise<Put> {
-    const options = checked(() => {
-      checkChange(change)
-      const taken = optionsOf(given, PUT_FIELDS, 'a put')
-      this.#planOf(key, taken)
-      return taken
+    return called('update', this, key, () => {
+      const options = checked(() => {
+        checkChange(change)
+        const taken = optionsOf(given, PUT_FIELDS, 'a put')
+        this.#planOf(key, taken)
+        return taken
+      })
+      return asAttempt(options.operation, this.#update(key, ownFunction(change), options))
     })
-    return asAttempt(options.operation, this.#update(key, withOwnErrors(options.operation, change), options))
   }
 
   async #update(key: string, change: (value: V | undefined) => V | Promise<V>, options: PutOptions): Promise<Put> {
@@ -180,9 +176,11 @@ export class ApKeyspace<V = unknown> {
    * Reads many keys with the same options. Keys that fail are in `errors`. A key that is given twice is read once.
    * Rejects only if there are more than 100,000.
    */
-  async getMany<_L extends Level>(keys: readonly string[], given: GetOptions = NOTHING): Promise<Many<Entry<V>>> {
-    const checkedKeys = checked(() => distinctKeys(keys))
-    return gathered(checkedKeys, await this.readMany<Entry<V>>(checkedKeys, given, asEntry))
+  getMany<_L extends Level>(keys: readonly string[], given: GetOptions = NOTHING): Promise<Many<Entry<V>>> {
+    return called('getMany', this, undefined, async () => {
+      const checkedKeys = checked(() => distinctKeys(keys))
+      return gathered(checkedKeys, await this.readMany<Entry<V>>(checkedKeys, given, asEntry))
+    })
   }
 
   /** @internal The result or the error of each key. */
@@ -213,14 +211,16 @@ export class ApKeyspace<V = unknown> {
    * Writes many keys with the same options, each on its own: some can succeed and others fail. Rejects only if a
    * key is given twice, or more than 100,000 are.
    */
-  async putMany<_L extends Level>(
+  putMany<_L extends Level>(
     entries: Iterable<readonly [key: string, value: V]>,
     given: PutManyOptions = NOTHING,
   ): Promise<Many<Put>> {
-    const options = checked(() => optionsOf(given, PUT_FIELDS, 'a put'))
-    return writeMany(entries, this.#config.limits, (key, value, ends, index) =>
-      ends.resolve(this.#write(key, value, options), index),
-    )
+    return called('putMany', this, undefined, () => {
+      const options = checked(() => optionsOf(given, PUT_FIELDS, 'a put'))
+      return writeMany(entries, this.#config.limits, (key, value, ends, index) =>
+        ends.resolve(this.#write(key, value, options), index),
+      )
+    })
   }
 
   /**

@@ -16,10 +16,10 @@ import type { Keyspace } from '../../core/requests/keyspace.ts'
 import type { ChangeCall } from '../../core/requests/coordinator-calls.ts'
 import { parseOperationName } from '../../core/requests/operation-name.ts'
 import type { ScanResult } from '../../core/ap/scan.ts'
+import { ownFunction } from '../calls/call-errors.ts'
 import {
   Allowance,
   asAttempt,
-  withOwnErrors,
   checkChange,
   checked,
   CHANGE_FIELDS,
@@ -28,7 +28,6 @@ import {
   optionsOf,
   RANGE_FIELDS,
   rangeOf,
-  refused,
   TRANSACT_FIELDS,
   ttlIn,
   type ChangeOptions,
@@ -50,7 +49,7 @@ import {
   type Settled,
   type Updated,
 } from './register.ts'
-import { PassThrough, start } from '../calls/tickets.ts'
+import { called, PassThrough, start } from '../calls/tickets.ts'
 import { TransactionCoding, Unchanged, unchanged, type TransactionChange } from '../values/transaction-values.ts'
 import { decodeValue, encodeValue } from '../values/value-codec.ts'
 import { newOperation, pagesOf, whenOpen, type KeyspaceConfig } from './keyspace-calls.ts'
@@ -102,11 +101,7 @@ export class CpKeyspace<V = unknown> {
    * With `level: 'stale'` the nearest replica answers, and its value can be old.
    */
   get(key: string, options: LookOptions = NOTHING): Promise<Register<V>> {
-    try {
-      return this.#read(key, options)
-    } catch (error) {
-      return refused(error)
-    }
+    return called('get', this, key, () => this.#read(key, options))
   }
 
   #read(key: string, given: LookOptions, tag = new ReadFinisher<V>()): Promise<Register<V>> {
@@ -121,20 +116,14 @@ export class CpKeyspace<V = unknown> {
 
   /** Writes a value; with `ifRevision` only if the key has that revision (0: the key must not exist). */
   put(key: string, value: V, options: ChangeOptions = NOTHING): Promise<Changed> {
-    try {
-      return this.write(key, encodeValue(value, this.#config.limits.valueBytesMax), options)
-    } catch (error) {
-      return refused(error)
-    }
+    return called('put', this, key, () =>
+      this.write(key, encodeValue(value, this.#config.limits.valueBytesMax), options),
+    )
   }
 
   /** Deletes a key, whether it exists or not; with `ifRevision` only if the key has that revision. */
   delete(key: string, options: ChangeOptions = NOTHING): Promise<Changed> {
-    try {
-      return this.write(key, null, options)
-    } catch (error) {
-      return refused(error)
-    }
+    return called('delete', this, key, () => this.write(key, null, options))
   }
 
   /**
@@ -143,19 +132,21 @@ export class CpKeyspace<V = unknown> {
    * must not call the store. An error that it throws for the current value ends the update, and nothing is written.
    * `timeoutMs` and `signal` cover the whole update.
    */
-  async update(
+  update(
     key: string,
     change: (value: V | undefined) => V | Promise<V>,
     given: UpdateOptions = NOTHING,
   ): Promise<Updated<V>> {
-    const options = checked(() => {
-      checkChange(change)
-      const taken = optionsOf(given, CHANGE_FIELDS.slice(1), 'an update')
-      this.#planOf(key, taken)
-      return taken
+    return called('update', this, key, () => {
+      const options = checked(() => {
+        checkChange(change)
+        const taken = optionsOf(given, CHANGE_FIELDS.slice(1), 'an update')
+        this.#planOf(key, taken)
+        return taken
+      })
+      const updated = this.#compute({ key, coding: this.#single }, ownFunction(change), options)
+      return this.#asAttempt(key, options, updated as Promise<Updated<V>>)
     })
-    const updated = this.#compute({ key, coding: this.#single }, withOwnErrors(options.operation, change), options)
-    return this.#asAttempt(key, options, updated as Promise<Updated<V>>)
   }
 
   /**
@@ -167,31 +158,34 @@ export class CpKeyspace<V = unknown> {
    * `leader: true`, for up to 64 keys whose values take less than `valueBytesMax` together. The rules for the function are
    * those of `update`.
    */
-  async transact(
+  transact(
     keys: readonly string[],
     change: TransactionChange<V>,
     given: TransactOptions = NOTHING,
   ): Promise<(V | undefined)[]> {
-    const taken = checked(() => {
-      checkChange(change)
-      return { keys: this.#checkTransaction(keys), options: optionsOf(given, TRANSACT_FIELDS, 'a transaction') }
+    return called('transact', this, undefined, async () => {
+      const taken = checked(() => {
+        checkChange(change)
+        return { keys: this.#checkTransaction(keys), options: optionsOf(given, TRANSACT_FIELDS, 'a transaction') }
+      })
+      await whenOpen(this.#config, taken.options, async ({ isLed, name }) => {
+        if (!isLed)
+          throw invalid(`${name} has no leader: transactions need a keyspace with { mode: 'cp', leader: true }`)
+      })
+      const [key = '', ...others] = taken.keys
+      const coding = new TransactionCoding<V>(taken.keys.length, this.#config.limits.valueBytesMax)
+      const apply = (values: (V | undefined)[]): (V | undefined)[] | Promise<(V | undefined)[]> => {
+        const made = ownFunction(change)(values)
+        return isThenable(made) ? made.then((later) => later ?? unchanged(values)) : (made ?? unchanged(values))
+      }
+      try {
+        const { value } = await this.#compute({ key, others, coding }, apply, taken.options)
+        return value as (V | undefined)[]
+      } catch (error) {
+        if (error instanceof Unchanged) return error.values as (V | undefined)[]
+        throw error
+      }
     })
-    await whenOpen(this.#config, taken.options, async ({ isLed, name }) => {
-      if (!isLed) throw invalid(`${name} has no leader: transactions need a keyspace with { mode: 'cp', leader: true }`)
-    })
-    const [key = '', ...others] = taken.keys
-    const coding = new TransactionCoding<V>(taken.keys.length, this.#config.limits.valueBytesMax)
-    const apply = (values: (V | undefined)[]): (V | undefined)[] | Promise<(V | undefined)[]> => {
-      const made = change(values)
-      return isThenable(made) ? made.then((later) => later ?? unchanged(values)) : (made ?? unchanged(values))
-    }
-    try {
-      const { value } = await this.#compute({ key, others, coding }, apply, taken.options)
-      return value as (V | undefined)[]
-    } catch (error) {
-      if (error instanceof Unchanged) return error.values as (V | undefined)[]
-      throw error
-    }
   }
 
   #checkTransaction(given: readonly string[]): readonly string[] {
@@ -249,10 +243,12 @@ export class CpKeyspace<V = unknown> {
   }
 
   /** Reads many keys with the same options. Keys that fail are in `errors`. */
-  async getMany(keys: readonly string[], given: LookOptions = NOTHING): Promise<Many<Register<V>>> {
-    return this.#readMany(
-      checked(() => distinctKeys(keys)),
-      checked(() => readOptions(given)),
+  getMany(keys: readonly string[], given: LookOptions = NOTHING): Promise<Many<Register<V>>> {
+    return called('getMany', this, undefined, () =>
+      this.#readMany(
+        checked(() => distinctKeys(keys)),
+        checked(() => readOptions(given)),
+      ),
     )
   }
 

@@ -16,7 +16,7 @@ import {
 import type { Engine } from '../../runtime/engine.ts'
 import { checkKey } from '../calls/key-text.ts'
 import { checkDistinct, checkPairs, gathered, runAll, type Many } from '../calls/many.ts'
-import { PassThrough, start, type Ends } from '../calls/tickets.ts'
+import { called, PassThrough, start, type Ends } from '../calls/tickets.ts'
 import { encodeValue } from '../values/value-codec.ts'
 import type { Feeds } from './watch-feed.ts'
 
@@ -52,20 +52,21 @@ export async function newOperation(config: KeyspaceConfig, key: string): Promise
 }
 
 export function pageOf(
-  config: Openable & Pick<KeyspaceConfig, 'engine'>,
+  config: Openable & Pick<KeyspaceConfig, 'engine' | 'name'>,
   where: Pick<ScanCall, 'prefix' | 'after' | 'limit' | 'isLive'>,
   options: ScanOptions,
 ): Promise<ScanResult> {
   const { level, timeoutMs, signal } = options
-  return whenOpen(config, options, (keyspace) => {
+  const read = (keyspace: Keyspace): Promise<ScanResult> => {
     const call = { kind: 'scan', tag: new PassThrough<ScanResult>(), timeoutMs, keyspace, level, ...where } as const
     return start(config.engine, call, signal)
-  })
+  }
+  return called('scan', config, undefined, () => whenOpen(config, options, read))
 }
 
 /** The records of a scan, page by page. */
 export async function* pagesOf(
-  config: Openable & Pick<KeyspaceConfig, 'engine'>,
+  config: Openable & Pick<KeyspaceConfig, 'engine' | 'name'>,
   range: Pick<ScanCall, 'prefix' | 'after' | 'limit' | 'isLive'>,
   options: ScanOptions,
 ): AsyncGenerator<ScanResult['entries']> {

@@ -3,6 +3,7 @@
  * what is read and emitted; this file does the I/O.
  */
 import { invalid, QuorateError } from '../../core/base/errors.ts'
+import { shown } from '../../core/base/shape.ts'
 import { versionsOf } from '../../core/model/records/merge.ts'
 import type { Keyspace } from '../../core/requests/keyspace.ts'
 import { Follower, type Task } from '../../core/watch/follower.ts'
@@ -22,6 +23,8 @@ export interface WatchOptions {
   readonly key?: string
   /** All keys by default. */
   readonly prefix?: string
+  /** Whether the current values come first. True by default; with `false` only changes are reported. */
+  readonly initial?: boolean
   /** Ends the watcher. The loop then ends without an error. */
   readonly signal?: AbortSignal
 }
@@ -66,7 +69,7 @@ export interface FollowSource<Entry> {
   readonly isThere: (entry: Entry) => boolean
 }
 
-const WATCH_FIELDS = ['key', 'prefix', 'signal'] as const
+const WATCH_FIELDS = ['key', 'prefix', 'initial', 'signal'] as const
 const CHANGES_FIELDS = [...WATCH_FIELDS, 'since'] as const
 /** The most keys that one watcher remembers. */
 const KEYS_MAX = 1_000_000
@@ -126,6 +129,7 @@ class Watcher<Entry> implements Sink {
   readonly #signals: readonly AbortSignal[]
   readonly #cursor: Cursor | undefined
   readonly #remembers: boolean
+  readonly #isChangesOnly: boolean
   #feed!: Feed
   #follower!: Follower
   #keyspace!: Keyspace
@@ -140,7 +144,9 @@ class Watcher<Entry> implements Sink {
     { remembers, stop }: { readonly remembers: boolean; readonly stop: AbortSignal },
   ) {
     const { config } = source
-    const { key, prefix = '', signal, since } = options
+    const { key, prefix = '', initial = true, signal, since } = options
+    if (typeof initial !== 'boolean') throw invalid(`initial is ${shown(initial)}: use true or false`)
+    this.#isChangesOnly = !initial
     this.#source = source
     this.#signals = signal === undefined ? [stop] : [signal, stop]
     this.#remembers = remembers
@@ -195,6 +201,7 @@ class Watcher<Entry> implements Sink {
     this.#follower = new Follower({
       ...this.#range,
       remembers: this.#remembers,
+      isChangesOnly: this.#isChangesOnly,
       hasRevisions: this.#keyspace.definition.mode === 'cp',
       positions: () => this.#feed.positions,
       from,
@@ -254,8 +261,9 @@ class Watcher<Entry> implements Sink {
         const entry = this.#source.entryOf(key, state)
         const isThere = this.#source.isThere(entry)
         const version = isThere ? versionOf(state) : 0
-        if (!this.#follower.acceptRead(key, { version, expires: nextExpiryOf(state) })) continue
+        const isNew = this.#follower.acceptRead(key, { version, expires: nextExpiryOf(state) })
         if (this.#remembers && this.#follower.size > KEYS_MAX) throw tooMany(this.#source.config.name)
+        if (!isNew) continue
         const scope = this.#remembers ? '' : this.#cursorText
         yield { kind: isThere ? 'set' : 'delete', key, entry, cursor: scope }
       }

@@ -8,11 +8,15 @@
  */
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
+import type { TurnedDown } from '../../core/elections/campaigns.ts'
 import { listed } from '../../core/requests/operation.ts'
 import { majorityOf } from '../../core/model/quorum/quorum.ts'
-import { checkName, type ResolvedCore } from '../../core/model/options/options.ts'
+import type { ResolvedCore } from '../../core/model/options/options.ts'
+import { outsideSpan } from '../../runtime/telemetry/telemetry.ts'
+import { withCallersStack } from '../calls/call-errors.ts'
 import { checked, optionsOf } from '../calls/call-options.ts'
 import { onAbort } from '../../runtime/system/abort-signals.ts'
+import { checkText } from '../calls/key-text.ts'
 import { checkLease, Seat, type Elected, type SeatSetting } from './seat.ts'
 import { bound } from '../../runtime/async-context.ts'
 
@@ -24,6 +28,8 @@ export interface LockOptions {
   readonly leaseMs?: number
   /** The timeout for acquiring the lock, in milliseconds. The store's `timeoutMs` by default, 1 to 3,600,000. */
   readonly timeoutMs?: number
+  /** Whether to wait for a lock that is taken. True by default; with `false` the call fails at once with `QUORATE_CONDITION_FAILED`. */
+  readonly wait?: boolean
   /**
    * Stops waiting. Once the lock is held, it aborts the function's own signal, and the lock is held until the function
    * ends.
@@ -58,17 +64,19 @@ export interface LockSetting extends SeatSetting {
 }
 
 interface Waiting extends Pick<LockSetting, 'reach' | 'watch'> {
+  readonly wait: boolean
   readonly timeoutMs: number
   readonly signal: AbortSignal | undefined
 }
 
-const FIELDS = ['leaseMs', 'timeoutMs', 'signal']
+const FIELDS = ['leaseMs', 'timeoutMs', 'wait', 'signal']
 
 /**
  * Runs the work while this process holds the lock, and returns its result. Rejects with:
  *
  * - `QUORATE_TIMEOUT` or `QUORATE_UNAVAILABLE` if the lock was not acquired in time, and `QUORATE_ABORTED` if the
  *   signal aborted first. The work has not started then.
+ * - `QUORATE_CONDITION_FAILED` if it is taken and `wait` is false, and `QUORATE_LIMIT` if the voters can take no further lock.
  * - `QUORATE_FENCED`, outcome `unknown`, if the lock was lost before the work finished. Another process may have run
  *   concurrently from then on.
  * - Any error that the work throws.
@@ -79,23 +87,27 @@ export async function withLock<T>(
   work: (lock: Lock) => T | PromiseLike<T>,
   options: LockOptions,
 ): Promise<T> {
-  const { leaseMs, timeoutMs, signal } = checked(() => {
-    checkName(name, 'a lock name')
+  const { leaseMs, timeoutMs, wait, signal } = checked(() => {
+    if (typeof name !== 'string' || name === '')
+      throw invalid(`${shown(name)} is not a lock name: use a text, as for a key`)
+    checkText('the name of a lock', name, setting.limits)
     if (typeof work !== 'function') throw invalid(`the work is ${shown(work)}: give a function`)
     return optionsOfLock(options, setting.limits)
   })
   if (signal?.aborted) throw aborted(name)
-  const seat = new Seat(setting, 'lock', name, leaseMs === undefined ? {} : { leaseMs })
+  const seat = new Seat({ ...setting, isTrying: !wait }, 'lock', name, leaseMs === undefined ? {} : { leaseMs })
   const stop = new AbortController()
   let removeAbortListener: (() => void) | undefined
   try {
-    const { generation, signal: held } = await acquired(seat, { timeoutMs, signal, ...setting })
+    const { generation, signal: held } = await acquired(seat, { timeoutMs, wait, signal, ...setting }).catch(
+      withCallersStack,
+    )
     // The work's listeners to its signal belong to this call as well.
     const abort = bound((reason: unknown) => stop.abort(reason))
     removeAbortListener = signal && onAbort(signal, () => abort(signal.reason))
     held.addEventListener('abort', () => abort(held.reason), { once: true })
     const remainingMs = (): number => (held.aborted ? 0 : seat.leaseLeftMs)
-    const result = await work({ token: generation, signal: stop.signal, remainingMs })
+    const result = await outsideSpan(work, { token: generation, signal: stop.signal, remainingMs })
     if (held.aborted || !seat.isLeader) throw lost(name)
     return result
   } finally {
@@ -108,13 +120,14 @@ export async function withLock<T>(
 function optionsOfLock(
   options: LockOptions,
   limits: ResolvedCore,
-): { readonly leaseMs: number | undefined; readonly timeoutMs: number; readonly signal: AbortSignal | undefined } {
-  const { leaseMs, timeoutMs = limits.timeoutMs, signal } = optionsOf(options, FIELDS, 'a lock')
+): Omit<Waiting, 'reach' | 'watch'> & { readonly leaseMs: number | undefined } {
+  const { leaseMs, timeoutMs = limits.timeoutMs, wait = true, signal } = optionsOf(options, FIELDS, 'a lock')
   checkLease(leaseMs, limits)
-  return { leaseMs, timeoutMs, signal }
+  if (typeof wait !== 'boolean') throw invalid(`wait is ${shown(wait)}: use true or false`)
+  return { leaseMs, timeoutMs, wait, signal }
 }
 
-function acquired(seat: Seat, { timeoutMs, signal, reach, watch }: Waiting): Promise<Elected> {
+function acquired(seat: Seat, { timeoutMs, wait, signal, reach, watch }: Waiting): Promise<Elected> {
   return new Promise((resolve, reject) => {
     const late = (): QuorateError => notAcquired(seat, reach(), timeoutMs)
     const timer = setTimeout(() => end(() => reject(late())), timeoutMs)
@@ -131,6 +144,9 @@ function acquired(seat: Seat, { timeoutMs, signal, reach, watch }: Waiting): Pro
       unwatch()
       removeAbortListener?.()
       settle()
+    }
+    seat.onTurnedDown = (event) => {
+      if (event.kind === 'limit' || !wait) end(() => reject(turnedDown(seat.group, event)))
     }
     seat.once('elected', (elected) => end(() => resolve(elected)))
     // Deferred, so that a tight retry loop lets the process read its sockets.
@@ -153,6 +169,13 @@ function notAcquired(
   const why = refusal === undefined ? '' : `; a replica refused: ${refusal}`
   const message = `lock ${group}: timed out after ${timeoutMs} ms${by}${why}`
   return new QuorateError('QUORATE_TIMEOUT', message, { retry: 'safe' })
+}
+
+function turnedDown(name: string, event: TurnedDown): QuorateError {
+  if (event.kind === 'limit') return new QuorateError('QUORATE_LIMIT', `lock ${name}: ${event.refusal.detail}`)
+  const { leader } = event
+  const message = `lock ${name}: held by ${leader.id} (token ${leader.generation})`
+  return new QuorateError('QUORATE_CONDITION_FAILED', message, { retry: 'safe', leader })
 }
 
 function aborted(name: string): QuorateError {

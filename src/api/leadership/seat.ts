@@ -1,12 +1,13 @@
 /** The application's handles on a group: a *seat*, which is this process's campaign for the lead, and an observer. */
-import type { Refusal } from '../../core/protocol/refusal.ts'
+import { createHash } from 'node:crypto'
 import { EventEmitter } from 'node:events'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { checkObject, errorFrom, shown } from '../../core/base/shape.ts'
 import type { LostReason, CampaignEvent } from '../../core/model/leases/candidate.ts'
 import { groupName, type GroupKind, type Leader } from '../../core/model/leases/group.ts'
 import type { LeaderChange } from '../../core/model/leases/observer.ts'
-import type { Seat as CoreSeat, Watch } from '../../core/elections/campaigns.ts'
+import type { Refusal } from '../../core/protocol/refusal.ts'
+import type { Seat as CoreSeat, TurnedDown, Watch } from '../../core/elections/campaigns.ts'
 import { checkFields, checkName, checkTimeout, type ResolvedCore } from '../../core/model/options/options.ts'
 import type { Engine, Ticket } from '../../runtime/engine.ts'
 import { checkSignal, onAbort } from '../../runtime/system/abort-signals.ts'
@@ -63,11 +64,26 @@ export interface SeatSetting {
   readonly id: string
   /** Terms begin above this one. */
   readonly above?: number
+  /** For a lock that is not waited for. */
+  readonly isTrying?: boolean
 }
 
 const FENCE_MS = 30_000
 const LEASE_MS_MIN = 50
 const FIELDS = ['leaseMs', 'onFence', 'fenceMs', 'signal']
+
+/** Messages have room for 300 bytes of a group's name. */
+const LOCK_BYTES_MAX = 256
+const KEPT_CHARS = 50
+
+/** @internal A name that messages and logs cannot carry keeps its beginning, by which rights match it, and gets a hash. */
+export function lockGroup(name: string): string {
+  if (name !== '*' && Buffer.byteLength(name) <= LOCK_BYTES_MAX && !/\p{Cc}/u.test(name)) return groupName('lock', name)
+  const kept = Array.from(name.replaceAll(/\p{Cc}/gu, ' '))
+    .slice(0, KEPT_CHARS)
+    .join('')
+  return groupName('lock', `${kept}#${createHash('sha256').update(name).digest('base64url')}`)
+}
 
 export class Seat extends EventEmitter<SeatEvents> {
   static {
@@ -76,6 +92,8 @@ export class Seat extends EventEmitter<SeatEvents> {
 
   /** The group's name, as it was given. */
   readonly group: string
+  /** @internal */
+  onTurnedDown: ((event: TurnedDown) => void) | undefined
   readonly #setting: SeatSetting
   readonly #options: CampaignOptions
   readonly #seat: CoreSeat
@@ -86,12 +104,19 @@ export class Seat extends EventEmitter<SeatEvents> {
   /** Use `campaign`. */
   constructor(setting: SeatSetting, kind: GroupKind, name: string, options: CampaignOptions) {
     super()
-    const { engine, limits, id: holder, above } = setting
-    this.group = checkName(name, `a ${kind} name`)
+    const { engine, limits, id: holder, above, isTrying } = setting
+    this.group = kind === 'lock' ? name : checkName(name, `a ${kind} name`)
     this.#setting = setting
     this.#options = checkCampaign(options, limits)
     const { onFence, leaseMs = 3 * limits.heartbeatMs, signal } = this.#options
-    const plan = { tag: this.#ticket, group: groupName(kind, name), holder, fences: onFence !== undefined, above }
+    const plan = {
+      tag: this.#ticket,
+      group: kind === 'lock' ? lockGroup(name) : groupName(kind, name),
+      holder,
+      fences: onFence !== undefined,
+      above,
+      isTrying,
+    }
     if (signal?.aborted) throw new QuorateError('QUORATE_ABORTED', 'the signal was aborted before the call')
     engine.granted.checkLead(kind, name)
     const lease = { leaseMs: Math.min(leaseMs, limits.leaseMsMax) }
@@ -151,10 +176,10 @@ export class Seat extends EventEmitter<SeatEvents> {
   }
 
   readonly #ticket: Ticket = {
-    done: (result) => inBackground(() => this.#handle(result as CampaignEvent | LeaderChange)),
+    done: (result) => inBackground(() => this.#handle(result as CampaignEvent | LeaderChange | TurnedDown)),
   }
 
-  #handle(event: CampaignEvent | LeaderChange): void {
+  #handle(event: CampaignEvent | LeaderChange | TurnedDown): void {
     switch (event.kind) {
       case 'fence':
         void this.#fence(event.generation, event.before)
@@ -171,6 +196,9 @@ export class Seat extends EventEmitter<SeatEvents> {
         this.#term = undefined
         return this.#defer(() => this.emit('lost', { generation, reason }))
       }
+      case 'taken':
+      case 'limit':
+        return this.#defer(() => this.onTurnedDown?.(event))
       case 'leader':
         return this.#defer(() => this.emit('leader', event))
     }

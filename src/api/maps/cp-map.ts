@@ -1,8 +1,12 @@
 /** A map over a CP keyspace. Register writes already replace the value, so this only unwraps the results. */
+import { QuorateError } from '../../core/base/errors.ts'
 import type { Receipt } from '../../core/requests/receipt.ts'
 import type { ResolvedCore } from '../../core/model/options/options.ts'
 import {
+  Allowance,
+  checked,
   NOTHING,
+  optionsOf,
   type ChangeOptions,
   type LookOptions,
   type RangeOptions,
@@ -17,6 +21,8 @@ import { writeMany } from '../keyspaces/keyspace-calls.ts'
 import type { FollowSource } from '../keyspaces/watch.ts'
 
 type MapLimits = Pick<ResolvedCore, 'inFlightMax' | 'valueBytesMax'>
+
+const DELETE_FIELDS = ['fence', 'timeoutMs', 'signal']
 
 export class CpMap<V> implements MapBackend<V> {
   readonly #keyspace: CpKeyspace<V>
@@ -37,8 +43,8 @@ export class CpMap<V> implements MapBackend<V> {
   }
 
   async details(key: string, options: LookOptions | undefined): Promise<MapDetails<V>> {
-    const { found, value, revision, receipt } = await this.#keyspace.get(key, options)
-    return { found, value, siblings: found ? [value as V] : [], versions: [], revision, receipt }
+    const { found, value, revision, expiresAt, receipt } = await this.#keyspace.get(key, options)
+    return { found, value, siblings: found ? [value as V] : [], versions: [], revision, expiresAt, receipt }
   }
 
   async write(key: string, value: V | undefined, options: MapSetOptions = NOTHING): Promise<Receipt> {
@@ -49,6 +55,23 @@ export class CpMap<V> implements MapBackend<V> {
 
   async update(key: string, change: MapChange<V>, options: MapSetOptions | undefined): Promise<V> {
     return (await this.#keyspace.update(key, change, options)).value as V
+  }
+
+  setIfAbsent(key: string, value: V, given: MapSetOptions): Promise<boolean> {
+    const options = optionsOf(given, ['ttlMs', ...DELETE_FIELDS], 'a write')
+    return isApplied(this.#keyspace.put(key, value, { ...options, ifRevision: 0 }))
+  }
+
+  /** It takes effect with the delete, whose condition is that the key has not changed since the read. */
+  async getAndDelete(key: string, given: MapSetOptions): Promise<V | undefined> {
+    const options = checked(() => optionsOf(given, DELETE_FIELDS, 'a delete'))
+    const allowance = new Allowance(options)
+    for (;;) {
+      const { found, value, revision } = await this.#keyspace.get(key, allowance.left)
+      if (!found) return undefined
+      if (await isApplied(this.#keyspace.delete(key, { ...options, ...allowance.left, ifRevision: revision })))
+        return value
+    }
   }
 
   transact(
@@ -88,5 +111,16 @@ export class CpMap<V> implements MapBackend<V> {
 
   async *pages(options: RangeOptions | undefined): AsyncGenerator<Iterable<MapEntry<V>>> {
     for await (const { key, entry } of this.#keyspace.scan(options)) yield [{ key, read: () => entry.value as V }]
+  }
+}
+
+async function isApplied(conditional: Promise<unknown>): Promise<boolean> {
+  try {
+    await conditional
+    return true
+  } catch (error) {
+    if (error instanceof QuorateError && error.code === 'QUORATE_CONDITION_FAILED' && error.outcome === 'none')
+      return false
+    throw error
   }
 }

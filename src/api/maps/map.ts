@@ -10,6 +10,7 @@
 import type { Receipt } from '../../core/requests/receipt.ts'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import type { CpKeyspaceOptions, KeyspaceOptions } from '../../core/model/options/options.ts'
+import { ownFunction } from '../calls/call-errors.ts'
 import {
   checked,
   givenUpAfter,
@@ -24,6 +25,7 @@ import {
   type ScanOptions,
   type TransactOptions,
 } from '../calls/call-options.ts'
+import { called } from '../calls/tickets.ts'
 import { clearingOf, clearKeys, type ClearOptions } from './clear.ts'
 import type { VersionInfo } from '../keyspaces/entry.ts'
 import { allOf, checkKeys, checkPairs, many, type MapValues, type Many, type ReadyCall } from '../calls/many.ts'
@@ -71,6 +73,8 @@ export interface MapDetails<V> {
   readonly versions: readonly VersionInfo<V>[]
   /** The register's revision, in a CP keyspace. */
   readonly revision: number | undefined
+  /** When the value expires. `undefined` if it does not, or if there is none. */
+  readonly expiresAt?: Date | undefined
   /** The receipt of the read. */
   readonly receipt: Receipt
 }
@@ -89,6 +93,9 @@ export interface MapBackend<V> {
   details(key: string, options: MapGetOptions | undefined): Promise<MapDetails<V>>
   write(key: string, value: V | undefined, options: MapSetOptions | undefined): Promise<Receipt>
   update(key: string, change: MapChange<V>, options: MapSetOptions | undefined): Promise<V>
+  /** These two only in a CP keyspace. */
+  setIfAbsent?(key: string, value: V, options: MapSetOptions): Promise<boolean>
+  getAndDelete?(key: string, options: MapSetOptions): Promise<V | undefined>
   transact(
     keys: readonly string[],
     change: TransactionChange<V>,
@@ -115,6 +122,8 @@ export interface MapSettings {
 }
 
 export type Copier = <T>(value: T) => T
+
+const NO_VALUE = 'a value is undefined: use null, or delete the key'
 
 export class ReplicatedMap<V = unknown> {
   /** The keyspace's name. */
@@ -156,38 +165,71 @@ export class ReplicatedMap<V = unknown> {
 
   /** The value, or `undefined` if the key does not exist. */
   get<_L extends Level>(key: string, options?: MapGetOptions): Promise<V | undefined> {
-    if (this.#known !== undefined) return this.#known.get(key, this.#leveled(options, 'read'))
-    return this.#run(options, (backend) => backend.get(key, this.#leveled(options, 'read')))
+    return called('get', this, key, () => {
+      if (this.#known !== undefined) return this.#known.get(key, this.#leveled(options, 'read'))
+      return this.#run(options, (backend) => backend.get(key, this.#leveled(options, 'read')))
+    })
   }
 
   /** Whether the key exists. */
-  async has<_L extends Level>(key: string, options?: MapGetOptions): Promise<boolean> {
-    return (await this.get(key, options)) !== undefined
+  has<_L extends Level>(key: string, options?: MapGetOptions): Promise<boolean> {
+    return called('has', this, key, async () => (await this.get(key, options)) !== undefined)
   }
 
   /** Writes a value, replacing any earlier one. The receipt says which replicas have it. */
   set<_L extends Level>(key: string, value: V, options?: MapSetOptions): Promise<Receipt> {
-    if (value === undefined) return Promise.reject(invalid('a value is undefined: use null, or delete the key'))
-    if (this.#known !== undefined) return this.#known.write(key, value, this.#leveled(options, 'write'))
-    const copy = this.#settings.copierUntilOpen?.()
-    const given = copy === undefined ? value : copy(value)
-    return this.#run(options, (backend) => backend.write(key, given, this.#leveled(options, 'write')))
+    return called('set', this, key, () => {
+      if (value === undefined) throw invalid(NO_VALUE)
+      if (this.#known !== undefined) return this.#known.write(key, value, this.#leveled(options, 'write'))
+      const copy = this.#settings.copierUntilOpen?.()
+      const given = copy === undefined ? value : copy(value)
+      return this.#run(options, (backend) => backend.write(key, given, this.#leveled(options, 'write')))
+    })
   }
 
   /** Deletes a key, whether it exists or not. */
   delete<_L extends Level>(key: string, options?: MapSetOptions): Promise<Receipt> {
-    return this.#run(options, (backend) => backend.write(key, undefined, this.#leveled(options, 'write')))
+    return called('delete', this, key, () =>
+      this.#run(options, (backend) => backend.write(key, undefined, this.#leveled(options, 'write'))),
+    )
+  }
+
+  /**
+   * Writes the value only if the key has none, and resolves to whether it did. Of concurrent callers at most one gets `true`. Only
+   * with `{ mode: 'cp' }`.
+   */
+  setIfAbsent(key: string, value: V, options: Omit<MapSetOptions, 'level' | 'w'> = NOTHING): Promise<boolean> {
+    return called('setIfAbsent', this, key, () => {
+      if (value === undefined) throw invalid(NO_VALUE)
+      const given = this.#settings.copierUntilOpen?.()?.(value) ?? value
+      return this.#run(options, (backend) => backend.setIfAbsent?.(key, given, options) ?? needsCp())
+    })
+  }
+
+  /**
+   * Deletes the key, and resolves to the value that it had. At most one caller gets a value that was written once. Only with
+   * `{ mode: 'cp' }`.
+   */
+  getAndDelete(
+    key: string,
+    options: Pick<MapSetOptions, 'fence' | 'timeoutMs' | 'signal'> = NOTHING,
+  ): Promise<V | undefined> {
+    return called('getAndDelete', this, key, () =>
+      this.#run(options, (backend) => backend.getAndDelete?.(key, options) ?? needsCp()),
+    )
   }
 
   /**
    * Deletes all keys, or those with a prefix, and resolves to their number. A key that is written meanwhile may stay.
    * `timeoutMs` applies to each delete; after an error, another call deletes the rest.
    */
-  async clear(options: ClearOptions = NOTHING): Promise<number> {
-    const { prefix, call, fence, onProgress } = checked(() => clearingOf(options))
-    const keys = this.keys({ prefix, ...call })
-    const deleting = fence === undefined ? call : { ...call, fence }
-    return clearKeys(keys, (key) => this.delete(key, deleting), { onProgress, ...this.#settings })
+  clear(options: ClearOptions = NOTHING): Promise<number> {
+    return called('clear', this, undefined, () => {
+      const { prefix, call, fence, onProgress } = checked(() => clearingOf(options))
+      const keys = this.keys({ prefix, ...call })
+      const deleting = fence === undefined ? call : { ...call, fence }
+      return clearKeys(keys, (key) => this.delete(key, deleting), { onProgress, ...this.#settings })
+    })
   }
 
   /** @internal Deletes many keys, as `setMany` sets them. */
@@ -201,52 +243,62 @@ export class ReplicatedMap<V = unknown> {
    * write came first, so no change is lost; an error that it throws ends the update, and nothing is written. If the
    * call has no `timeoutMs`, an asynchronous function is limited by the map's timeout.
    *
-   * An AP keyspace accepts updates on both sides of a partition, and they become siblings; `lww` keeps one of two
-   * updates that overlap. For exact counts across partitions use `mode: 'cp'`.
+   * In an AP keyspace, updates during a partition can become siblings, and at level `one` both sides accept them; `lww` keeps
+   * one of two updates that overlap. For exact counts across partitions use `mode: 'cp'`.
    */
-  async update<_L extends Level>(key: string, change: MapChange<V>, options?: MapSetOptions): Promise<V> {
-    const hasLimit = checked(() => typeof change !== 'function' || options?.timeoutMs !== undefined)
-    const made = hasLimit ? change : givenUpAfter(this.#timeoutMs, change)
-    return this.#run(options, (backend) => backend.update(key, made, this.#leveled(options, 'write')))
+  update<_L extends Level>(key: string, change: MapChange<V>, options?: MapSetOptions): Promise<V> {
+    return called('update', this, key, () => {
+      const hasLimit = checked(() => typeof change !== 'function' || options?.timeoutMs !== undefined)
+      const made = hasLimit ? ownFunction(change) : givenUpAfter(this.#timeoutMs, ownFunction(change))
+      return this.#run(options, (backend) => backend.update(key, made, this.#leveled(options, 'write')))
+    })
   }
 
   /**
    * Changes several keys at once, or none: `transact(['a', 'b'], ([a = 0, b = 0]) => [a - 10, b + 10])`. See
    * `CpKeyspace.transact`. Only with `{ mode: 'cp', leader: true }`.
    */
-  async transact(
+  transact(
     keys: readonly string[],
     change: TransactionChange<V>,
     options?: TransactOptions,
   ): Promise<(V | undefined)[]> {
-    const hasLimit = checked(() => typeof change !== 'function' || options?.timeoutMs !== undefined)
-    const made = hasLimit ? change : givenUpAfter(this.#timeoutMs, change)
-    return this.#run(options, (backend) => backend.transact(keys, made, options))
+    return called('transact', this, undefined, () => {
+      const hasLimit = checked(() => typeof change !== 'function' || options?.timeoutMs !== undefined)
+      const made = hasLimit ? change : givenUpAfter(this.#timeoutMs, change)
+      return this.#run(options, (backend) => backend.transact(keys, made, options))
+    })
   }
 
   /** The value of each existing key. A key that could not be read is in `errors`, and `get` throws its error. */
   getMany<_L extends Level>(keys: readonly string[], options?: MapGetOptions): Promise<MapValues<V>> {
-    const waits = this.#settings.copierUntilOpen?.() !== undefined
-    const given = waits && Array.isArray(keys) ? [...(keys as readonly string[])] : keys
-    return this.#run(options, (backend) => backend.getMany(given, this.#leveled(options, 'read')))
+    return called('getMany', this, undefined, () => {
+      const waits = this.#settings.copierUntilOpen?.() !== undefined
+      const given = waits && Array.isArray(keys) ? [...(keys as readonly string[])] : keys
+      return this.#run(options, (backend) => backend.getMany(given, this.#leveled(options, 'read')))
+    })
   }
 
   /** Sets many keys independently, from pairs, a `Map`, or an object. Rejects if any key fails, and names it. */
-  async setMany<_L extends Level>(
+  setMany<_L extends Level>(
     entries: Iterable<readonly [key: string, value: V]> | Readonly<Record<string, V>>,
     options?: MapSetOptions,
   ): Promise<Many<Receipt>> {
-    const copy = this.#settings.copierUntilOpen?.()
-    const pairs = checked(() => {
-      const given = pairsOf(entries)
-      return copy === undefined ? given : checkPairs(given).map(([key, value]) => [key, copy(value as V)] as const)
+    return called('setMany', this, undefined, () => {
+      const copy = this.#settings.copierUntilOpen?.()
+      const pairs = checked(() => {
+        const given = pairsOf(entries)
+        return copy === undefined ? given : checkPairs(given).map(([key, value]) => [key, copy(value as V)] as const)
+      })
+      return this.#run(options, (backend) => backend.setMany(pairs, this.#leveled(options, 'write')))
     })
-    return this.#run(options, (backend) => backend.setMany(pairs, this.#leveled(options, 'write')))
   }
 
   /** The receipt, siblings and versions behind a value. */
   details<_L extends Level>(key: string, options?: MapGetOptions): Promise<MapDetails<V>> {
-    return this.#run(options, (backend) => backend.details(key, this.#leveled(options, 'read')))
+    return called('details', this, key, () =>
+      this.#run(options, (backend) => backend.details(key, this.#leveled(options, 'read'))),
+    )
   }
 
   /**
@@ -344,6 +396,10 @@ export class ReplicatedMap<V = unknown> {
     const isBounded = signal instanceof AbortSignal || typeof timeoutMs === 'number'
     return (isBounded ? within(backend, { signal, timeoutMs } as CallOptions) : backend).then(run)
   }
+}
+
+function needsCp(): never {
+  throw invalid("in an AP map two callers could both succeed: use a map with { mode: 'cp' }")
 }
 
 function pairsOf<V>(

@@ -9,6 +9,7 @@ import type { GetResult } from '../../core/ap/get.ts'
 import { hasValue, type Datatype } from '../../core/model/datatypes/datatype.ts'
 import type { Receipt } from '../../core/requests/receipt.ts'
 import { checked, NOTHING, type GetOptions, type ScanOptions } from '../calls/call-options.ts'
+import { called } from '../calls/tickets.ts'
 import { clearingOf, clearKeys, type ClearOptions } from './clear.ts'
 import { newOperation } from '../keyspaces/keyspace-calls.ts'
 import { checkSession, type Session } from '../keyspaces/session.ts'
@@ -35,6 +36,8 @@ export interface TypedDetails<Value> {
   readonly value: Value
   /** The receipt of the read. */
   readonly receipt: Receipt
+  /** Always `undefined`: counters, sets and maps of fields do not expire. */
+  readonly expiresAt?: undefined
 }
 
 const NO_CONTENT = new Uint8Array(0)
@@ -59,31 +62,35 @@ export abstract class TypedKeyspace<Value> {
   }
 
   /** The value: 0 or empty if the key does not exist. */
-  async get<_L extends Level>(key: string, options?: GetOptions): Promise<Value> {
-    return (await this.details(key, options)).value
+  get<_L extends Level>(key: string, options?: GetOptions): Promise<Value> {
+    return called('get', this, key, async () => (await this.details(key, options)).value)
   }
 
   /** The value, whether the key exists, and the receipt. */
-  async details<_L extends Level>(key: string, options?: GetOptions): Promise<TypedDetails<Value>> {
-    const { record, receipt } = await this.calls.get(key, options)
-    const value = typedValue(this.type, versionsOf(record))
-    return { found: value !== undefined, value: (value ?? emptyValue(this.type)) as Value, receipt }
+  details<_L extends Level>(key: string, options?: GetOptions): Promise<TypedDetails<Value>> {
+    return called('details', this, key, async () => {
+      const { record, receipt } = await this.calls.get(key, options)
+      const value = typedValue(this.type, versionsOf(record))
+      return { found: value !== undefined, value: (value ?? emptyValue(this.type)) as Value, receipt }
+    })
   }
 
   /** Deletes a key. A concurrent addition stays if the delete has not seen it. */
   delete<_L extends Level>(key: string, options?: MergeOptions): Promise<Receipt> {
-    return this.calls.replace(key, () => ({ kind: 'clear' }), options)
+    return called('delete', this, key, () => this.calls.replace(key, () => ({ kind: 'clear' }), options))
   }
 
   /**
    * Deletes all keys, or those with a prefix, and resolves to their number. A key that is changed meanwhile may stay.
    * `timeoutMs` applies to each delete; after an error, another call deletes the rest.
    */
-  async clear(options: ClearOptions = NOTHING): Promise<number> {
-    const { prefix, call, fence, onProgress } = checked(() => clearingOf(options))
-    if (fence !== undefined) throw invalid(`${this.name} has mode ap: a fence needs a keyspace with { mode: 'cp' }`)
-    const keys = this.#keys({ prefix, ...call })
-    return clearKeys(keys, (key) => this.delete(key, call), { onProgress, ...this.config.limits })
+  clear(options: ClearOptions = NOTHING): Promise<number> {
+    return called('clear', this, undefined, () => {
+      const { prefix, call, fence, onProgress } = checked(() => clearingOf(options))
+      if (fence !== undefined) throw invalid(`${this.name} has mode ap: a fence needs a keyspace with { mode: 'cp' }`)
+      const keys = this.#keys({ prefix, ...call })
+      return clearKeys(keys, (key) => this.delete(key, call), { onProgress, ...this.config.limits })
+    })
   }
 
   async *#keys(options: ScanOptions): AsyncGenerator<string> {
@@ -151,11 +158,13 @@ export class CounterKeyspace extends TypedKeyspace<number> {
 
   /** Adds a whole number, which can be negative. It counts once, however often the request is retried. */
   add<_L extends Level>(key: string, amount = 1, options?: MergeOptions): Promise<Receipt> {
-    const change = (): { readonly kind: 'add'; readonly amount: number } => {
-      if (Number.isSafeInteger(amount)) return { kind: 'add', amount }
-      throw invalid(`amount is ${shown(amount)}: use a whole number, such as cents in place of euros`)
-    }
-    return this.calls.add(key, change, options)
+    return called('add', this, key, () => {
+      const change = (): { readonly kind: 'add'; readonly amount: number } => {
+        if (Number.isSafeInteger(amount)) return { kind: 'add', amount }
+        throw invalid(`amount is ${shown(amount)}: use a whole number, such as cents in place of euros`)
+      }
+      return this.calls.add(key, change, options)
+    })
   }
 }
 
@@ -168,12 +177,16 @@ export class SetKeyspace<V = unknown> extends TypedKeyspace<Set<V>> {
 
   /** Adds a value. It stays until a `remove` or `delete` that has seen it. */
   add<_L extends Level>(key: string, value: V, options?: MergeOptions): Promise<Receipt> {
-    return this.calls.add(key, () => ({ kind: 'put', name: this.encoded(value), content: NO_CONTENT }), options)
+    return called('add', this, key, () =>
+      this.calls.add(key, () => ({ kind: 'put', name: this.encoded(value), content: NO_CONTENT }), options),
+    )
   }
 
   /** Adds one or more values in one change: a reader sees all of them or none. */
   addMany<_L extends Level>(key: string, values: Iterable<V>, options?: MergeOptions): Promise<Receipt> {
-    return this.calls.add(key, () => ({ kind: 'put-all', names: this.#namesOf(values) }), options)
+    return called('addMany', this, key, () =>
+      this.calls.add(key, () => ({ kind: 'put-all', names: this.#namesOf(values) }), options),
+    )
   }
 
   #namesOf(values: Iterable<V>): Uint8Array[] {
@@ -196,7 +209,9 @@ export class SetKeyspace<V = unknown> extends TypedKeyspace<Set<V>> {
 
   /** Removes a value, whether it exists or not. A concurrent addition of it wins. */
   remove<_L extends Level>(key: string, value: V, options?: MergeOptions): Promise<Receipt> {
-    return this.calls.replace(key, () => ({ kind: 'remove', name: this.encoded(value) }), options)
+    return called('remove', this, key, () =>
+      this.calls.replace(key, () => ({ kind: 'remove', name: this.encoded(value) }), options),
+    )
   }
 }
 
@@ -209,15 +224,19 @@ export class MapKeyspace<V = unknown> extends TypedKeyspace<Record<string, V>> {
 
   /** Writes a field. Of concurrent writes, the one with the later timestamp wins. */
   set<_L extends Level>(key: string, field: string, value: V, options?: MergeOptions): Promise<Receipt> {
-    const change = (): { readonly kind: 'put'; readonly name: Uint8Array; readonly content: Uint8Array } => {
-      return { kind: 'put', name: this.#nameOf(field), content: this.encoded(value) }
-    }
-    return this.calls.replace(key, change, options)
+    return called('set', this, key, () => {
+      const change = (): { readonly kind: 'put'; readonly name: Uint8Array; readonly content: Uint8Array } => {
+        return { kind: 'put', name: this.#nameOf(field), content: this.encoded(value) }
+      }
+      return this.calls.replace(key, change, options)
+    })
   }
 
   /** Removes a field, whether it exists or not. A concurrent write of it wins. */
   remove<_L extends Level>(key: string, field: string, options?: MergeOptions): Promise<Receipt> {
-    return this.calls.replace(key, () => ({ kind: 'remove', name: this.#nameOf(field) }), options)
+    return called('remove', this, key, () =>
+      this.calls.replace(key, () => ({ kind: 'remove', name: this.#nameOf(field) }), options),
+    )
   }
 
   #nameOf(field: unknown): Uint8Array {

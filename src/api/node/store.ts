@@ -2,7 +2,7 @@
 import { invalid } from '../../core/base/errors.ts'
 import type { LatencySamples } from '../../core/base/latency-samples.ts'
 import { shown } from '../../core/base/shape.ts'
-import { groupName, Voters } from '../../core/model/leases/group.ts'
+import { Voters } from '../../core/model/leases/group.ts'
 import type { Membership } from '../../core/model/membership/membership.ts'
 import { inEffect, settledIn, wantedCopies } from '../../core/model/membership/placement.ts'
 import { proveQuorums } from '../../core/model/membership/prove-quorums.ts'
@@ -21,6 +21,7 @@ import type { Notice } from '../../core/protocol/notice.ts'
 import type { DropResult } from '../../core/registry/drop.ts'
 import type { EnumerateResult } from '../../core/registry/enumerate.ts'
 import { firstStep, stepAfter, type WantedOptions } from '../../core/registry/revision-steps.ts'
+import { traced } from '../../runtime/telemetry/telemetry.ts'
 import { checked, NOTHING, optionsOf, type GetOptions, type CallOptions } from '../calls/call-options.ts'
 import { PassThrough, start } from '../calls/tickets.ts'
 import { alter } from '../keyspaces/alter.ts'
@@ -30,7 +31,7 @@ import type { KeyspaceConfig } from '../keyspaces/keyspace-calls.ts'
 import { Session } from '../keyspaces/session.ts'
 import { withLock, type Lock, type LockOptions, type Reach } from '../leadership/lock.ts'
 import { raise } from '../leadership/raise-generation.ts'
-import { GroupObserver, Seat, type CampaignOptions, type SeatSetting } from '../leadership/seat.ts'
+import { lockGroup, GroupObserver, Seat, type CampaignOptions, type SeatSetting } from '../leadership/seat.ts'
 import { KeyspaceHandles, type AnyTyped } from '../maps/handles.ts'
 import { ReplicatedMap, type MapOptions } from '../maps/map.ts'
 import type { CounterKeyspace, MapKeyspace, SetKeyspace } from '../maps/typed-keyspace.ts'
@@ -265,7 +266,8 @@ export abstract class Store {
     const watch = (refused: () => void): (() => void) => {
       return this.#parts.notices.observe((notice) => void (notice.kind === 'refused' && refused()))
     }
-    return withLock({ ...this.#seatSetting, reach: () => this.#reach(name), watch }, name, work, options)
+    const setting = { ...this.#seatSetting, reach: () => this.#reach(name), watch }
+    return traced({ method: 'withLock', keyspace: 'locks' }, () => withLock(setting, name, work, options))
   }
 
   /** The reachability of the voters of a lock. In a large cluster only some replicas vote. */
@@ -274,7 +276,7 @@ export abstract class Store {
     const { peers } = coordinator
     const { monoMs } = engine.now
     this.#voters ??= new Voters(membership)
-    const voters = this.#voters.listOf(groupName('lock', lock)).replicas
+    const voters = this.#voters.listOf(lockGroup(lock)).replicas
     const away = voters.flatMap((index) => {
       return peers.usable(index, monoMs)
         ? []

@@ -51,6 +51,8 @@ export interface Current {
 }
 
 export interface ErrorDetail {
+  readonly keyspace?: string | undefined
+  readonly key?: string | undefined
   readonly outcome?: Outcome
   readonly retry?: Retry
   /** The minimum number of replicas that the level needs. */
@@ -96,6 +98,10 @@ export class QuorateError extends Error {
   override readonly name = 'QuorateError'
   /** The kind of error. Each code has a section in the documentation. */
   readonly code: ErrorCode
+  /** The keyspace of the call. */
+  readonly keyspace?: string | undefined
+  /** The key of the call; of several keys, the first that failed. */
+  readonly key?: string | undefined
   /** Whether the operation was applied. */
   readonly outcome: Outcome
   /** Whether the call can be sent again. */
@@ -114,7 +120,7 @@ export class QuorateError extends Error {
   readonly operation: string | undefined
   /** With `QUORATE_CONDITION_FAILED`: the key's current state. */
   readonly current: Current | undefined
-  /** With `QUORATE_NOT_LEADER`: the last known leader. */
+  /** With `QUORATE_NOT_LEADER`: the last known leader. For a lock that is taken: its holder. */
   readonly leader: { readonly id: string; readonly generation: number } | undefined
   /** With `QUORATE_QUORUMS_DISJOINT`: a read quorum and a write quorum that do not intersect. */
   readonly read: readonly string[] | undefined
@@ -123,6 +129,8 @@ export class QuorateError extends Error {
   constructor(code: ErrorCode, message: string, detail: ErrorDetail = {}) {
     super(redact(message), detail.cause === undefined ? undefined : { cause: detail.cause })
     this.code = code
+    this.keyspace = detail.keyspace
+    this.key = detail.key
     this.outcome = detail.outcome ?? 'none'
     this.retry = detail.retry ?? 'no'
     this.required = detail.required
@@ -142,6 +150,8 @@ export class QuorateError extends Error {
     return {
       code: this.code,
       message: this.message,
+      keyspace: this.keyspace,
+      key: this.key,
       outcome: this.outcome,
       retry: this.retry,
       required: this.required,

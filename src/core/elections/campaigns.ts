@@ -15,7 +15,7 @@ import {
   type VoterAnswer,
 } from '../model/leases/candidate.ts'
 import type { ElectionRequest, Ruled } from '../protocol/election-message.ts'
-import { Voters, type Leader } from '../model/leases/group.ts'
+import { isLock, Voters, type Leader } from '../model/leases/group.ts'
 import { Observer } from '../model/leases/observer.ts'
 import type { Refused } from '../protocol/message.ts'
 import type { Refusal } from '../protocol/refusal.ts'
@@ -48,9 +48,16 @@ export interface CampaignPlan {
   readonly fences: boolean
   /** Its terms are higher than this: the last term of a group restored from a backup. 0 by default. */
   readonly above?: number | undefined
+  /** As in `CandidateConfig`. */
+  readonly isTrying?: boolean | undefined
   /** The quorums that elect, and that grant a lease, among these voters. Majorities by default. */
   readonly quorums?: ((list: PreferenceList) => { readonly electing: Quorum; readonly granting: Quorum }) | undefined
 }
+
+/** The event of a lock whose voters have turned an attempt down. Waiting does not help after a `limit`. */
+export type TurnedDown =
+  | { readonly kind: 'taken'; readonly leader: Leader }
+  | { readonly kind: 'limit'; readonly refusal: Refusal }
 
 /** The state that campaigns and observers have in common. */
 interface Participant {
@@ -118,13 +125,13 @@ export class Campaigns {
   }
 
   /** Begins to campaign. Throws `QUORATE_OVERLOADED`. */
-  open({ tag, group, holder, leaseMs, fences, above, quorums }: CampaignPlan, now: Now, step: Step): Seat {
+  open({ tag, group, holder, leaseMs, fences, above, isTrying, quorums }: CampaignPlan, now: Now, step: Step): Seat {
     this.#checkRoom()
     const list = this.#voters.listOf(group)
     const proposer = this.#config.random.identity()
     const drift = this.#config.options.clockDriftMax
     const random = this.#config.random.fork()
-    const settings = { proposer, holder, ...votersIn(list, quorums), leaseMs, drift, fences, above, random }
+    const settings = { proposer, holder, ...votersIn(list, quorums), leaseMs, drift, fences, above, isTrying, random }
     const candidate = this.#config.candidate?.(settings) ?? new Candidate(settings)
     const named = { group, tag, list, proposer, holder, leaseMs, quorums }
     const seat: Seat = { candidate, ...named, asked: [], reportedLeader: undefined, refusal: undefined, isLow: false }
@@ -181,7 +188,14 @@ export class Campaigns {
     if (answer.kind === 'refused') seat.refusal = answer
     const said = answer.kind === 'ruled' ? answer : NO_ANSWER
     const { monoMs: nowMs } = now
-    this.#decide(seat, (agenda) => seat.candidate.answered(position, attempt, said, { nowMs, agenda }), now, step)
+    const { candidate } = seat
+    const before = candidate.role
+    const wasAsking = before === 'pre-candidate' || before === 'candidate'
+    this.#decide(seat, (agenda) => candidate.answered(position, attempt, said, { nowMs, agenda }), now, step)
+    // One voter alone may have missed a release, or have other limits.
+    if (!wasAsking || candidate.role !== 'follower' || !isLock(seat.group) || seat.tag === undefined) return
+    const event = turnedDown(answer, candidate.leader(nowMs))
+    if (event !== undefined) step.replies.push(new Reply(seat.tag, event))
   }
 
   /** A voter's process was replaced. Leases that the old process granted stay valid. */
@@ -336,6 +350,12 @@ export class Campaigns {
     }
     seat.isLow = isLow
   }
+}
+
+function turnedDown(answer: Ruled | Refused, leader: Leader | undefined): TurnedDown | undefined {
+  if (leader !== undefined) return { kind: 'taken', leader }
+  const isLimit = answer.kind === 'refused' && (answer.code === 'too-many-groups' || answer.code === 'lease-too-long')
+  return isLimit ? { kind: 'limit', refusal: answer } : undefined
 }
 
 function votersIn(

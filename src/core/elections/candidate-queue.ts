@@ -44,11 +44,16 @@ export class CandidateQueue {
 
   /** The lease has ended early. Returns the waiters in the order of their turns. */
   resigned(resigner: number, nowMs: number): readonly Waiter[] {
-    this.#waiters = this.#waiters.filter(({ proposer }) => proposer !== resigner)
+    this.left(resigner)
     this.#turnsFromMs = nowMs
     this.#silent.clear()
     for (const { proposer } of this.#waiters) this.#silent.add(proposer)
     return this.#waiters
+  }
+
+  /** A candidate no longer waits. */
+  left(leaver: number): void {
+    this.#waiters = this.#waiters.filter(({ proposer }) => proposer !== leaver)
   }
 
   /** The link from this process is gone. */

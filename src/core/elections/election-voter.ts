@@ -466,6 +466,7 @@ export class ElectionVoter {
     nowMs: number,
     step: Step,
   ): undefined {
+    if (request.generation === GENERATION_MAX) this.#groups.get(request.group)?.line.left(request.proposer)
     if (record === undefined || !this.#recorded.has(request.group)) return
     const group = this.#groupOf(request.group, record)
     if (!group.voter.resign(request, record, nowMs)) return

@@ -35,6 +35,8 @@ export type Task =
 
 export interface FollowerPlan extends WatchedRange {
   readonly remembers: boolean
+  /** Leaves out the initial state. With `remembers` it is still read, for the expiry times and for closing gaps. */
+  readonly isChangesOnly?: boolean
   /** Whether versions are revisions, as in a CP keyspace. */
   readonly hasRevisions: boolean
   /** The listener's current positions. */
@@ -106,6 +108,12 @@ export class Follower {
    * Changes that arrive before the start wait, since a position after them would imply that the initial state was read.
    */
   #hasBegun = false
+  /** While the initial state is read and not emitted. */
+  #isSilent = false
+  /** The keys that were read that way. Such a read may have seen a change already, so their next change is emitted in any case. */
+  readonly #untold = new Set<string>()
+  /** By key: the version of that change. */
+  readonly #owedChanges = new Map<string, number>()
   #isSyncDue = false
   #isGapDue = false
   #dueAtMs = Infinity
@@ -140,13 +148,23 @@ export class Follower {
     const { from } = this.#plan
     this.#hasBegun = true
     if (from !== undefined && isGap) this.gap()
-    else if (from === undefined) this.#readAll(this.#plan.positions(), '')
+    else if (from === undefined) this.#begin()
     else if (from.after !== undefined) this.#readAll(from.positions, from.after)
+  }
+
+  #begin(): void {
+    const { isChangesOnly = false, remembers, positions } = this.#plan
+    this.#readAll(positions(), '')
+    this.#isSilent = isChangesOnly && remembers
+    if (!isChangesOnly || remembers) return
+    this.#batch = []
+    this.#scanAfter = this.#passedKey = undefined
   }
 
   changed(changes: readonly KeyChange[]): void {
     for (const { key, version } of changes) {
-      if (this.#emitted.get(key) === version) continue
+      if (this.#isSilent || this.#untold.has(key)) this.#owedChanges.set(key, version)
+      else if (this.#emitted.get(key) === version) continue
       this.#changed.add(key)
       if (this.#plan.hasRevisions) this.#awaited.set(key, { version, afterMs: REREAD_MS })
     }
@@ -179,6 +197,9 @@ export class Follower {
     if (!this.#hasBegun) return undefined
     if (this.#isGapDue) {
       this.#isGapDue = false
+      // It is unknown which of the values read so far are changes, so none counts as emitted.
+      if (this.#isSilent) for (const key of this.#untold) this.#emitted.set(key, NaN)
+      this.#isSilent = false
       this.#expiries.clear()
       this.#expiresAtMs = this.#inheritedExpiryMs = Infinity
       this.#readAll(this.#plan.positions(), '')
@@ -190,7 +211,7 @@ export class Follower {
     if (this.#scanAfter !== undefined) return { kind: 'scan', after: this.#scanAfter }
     if (this.#batch.length > 0) return this.#read()
     if (this.#isSyncDue) {
-      this.#isSyncDue = false
+      this.#isSyncDue = this.#isSilent = false
       return { kind: 'synced' }
     }
     if (this.#changed.size === 0) return undefined
@@ -246,7 +267,17 @@ export class Follower {
       this.#due.set(key, dueAtMs)
       this.#dueAtMs = Math.min(this.#dueAtMs, dueAtMs)
     }
-    return this.#isNew(key, version)
+    const isNew = this.#isNew(key, version)
+    if (this.#isSilent) this.#untold.add(key)
+    return !this.#isSilent && this.#isEmitted(key, version, isNew)
+  }
+
+  #isEmitted(key: string, version: number, isNew: boolean): boolean {
+    const owed = this.#owedChanges.get(key)
+    if (!isNew && (owed === undefined || (this.#plan.hasRevisions && !isShown(owed, version)))) return false
+    this.#owedChanges.delete(key)
+    this.#untold.delete(key)
+    return true
   }
 
   /**

@@ -5,7 +5,7 @@
  *   database clients, so that a subscriber can forward a message as it is.
  * - `quorate:notice` reports the notices of `store.observe`, with their store.
  * - `quorate:fenced` reports that a `FenceGate` refused a token.
- * - The tracing channel `quorate:call` reports the same calls from their start, in the caller's async context.
+ * - The tracing channel `quorate:call` reports the application's calls, by their methods, from their start, in the caller's async context.
  */
 import { channel, tracingChannel, type Channel, type TracingChannel } from 'node:diagnostics_channel'
 import type { Notice } from '../../core/protocol/notice.ts'

@@ -1,4 +1,5 @@
 /** The metrics of one store, and its events on `node:diagnostics_channel`. */
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { QuorateError } from '../../core/base/errors.ts'
 import type { Notice } from '../../core/protocol/notice.ts'
@@ -80,14 +81,26 @@ export class Telemetry {
   }
 }
 
-/** Runs a call between the events of the tracing channel. */
-export function traced<Out>({ kind, keyspace }: EndedCall, run: () => Promise<Out>): Promise<Out> {
+/** True within the steps of a traced call. Unused, and so free, until the tracing channel has a subscriber. */
+const inSpan = new AsyncLocalStorage<boolean>()
+
+/** Runs a call between the events of the tracing channel, unless it is a step of another call. */
+export function traced<Out>(
+  about: Readonly<Record<'method' | 'keyspace', string>>,
+  run: () => Promise<Out>,
+): Promise<Out> {
+  if (!callTracing.hasSubscribers || inSpan.getStore() === true) return run()
   const attributes = {
     'db.system.name': 'quorate',
-    'db.namespace': keyspace.name,
-    'db.operation.name': OPERATION[kind],
+    'db.namespace': about.keyspace,
+    'db.operation.name': about.method,
   } as const
-  return callTracing.tracePromise(run, { attributes })
+  return callTracing.tracePromise(() => inSpan.run(true, run), { attributes })
+}
+
+/** Calls a function of the application from within a call. */
+export function outsideSpan<In, Out>(own: (given: In) => Out, given: In): Out {
+  return callTracing.hasSubscribers ? inSpan.run(false, own, given) : own(given)
 }
 
 function receiptOf(result: unknown): Receipt | undefined {

@@ -47,6 +47,8 @@ export interface CandidateConfig extends CandidateIdentity {
   readonly fences: boolean
   /** Its terms are higher than this. 0 by default. */
   readonly above?: number | undefined
+  /** Whether it asks again soon, without waiting for the leases that voters report. False by default. */
+  readonly isTrying?: boolean | undefined
   readonly random: Random
 }
 
@@ -256,6 +258,9 @@ export class Candidate {
 
   /** Steps down for good. */
   retire(nowMs: number, agenda: CampaignAgenda): void {
+    // Its turn in the voters' queues would make a free lock look taken. No candidate has this term, so no lease ends.
+    if (this.#config.isTrying === true && this.#role !== 'retired' && !this.#hasVotes)
+      agenda.asks.push({ kind: 'resign', generation: GENERATION_MAX, acts: false, attempt: ++this.#attempt })
     if (this.#role !== 'retired') this.#stepDown('closed', nowMs, agenda)
     this.#role = 'retired'
   }
@@ -432,11 +437,11 @@ export class Candidate {
 
   /** Waits until the known leases allow a quorum to vote, at most half a lease, and then a random time. */
   #becomeFollower(nowMs: number): void {
-    const { electing, leaseMs } = this.#config
+    const { electing, leaseMs, isTrying = false } = this.#config
     this.#role = 'follower'
     this.#leadsUntilMs = -Infinity
     this.#acts = false
-    const freeAtMs = quorumFreeAtMs(this.#freeAtMs, electing)
+    const freeAtMs = isTrying ? nowMs : quorumFreeAtMs(this.#freeAtMs, electing)
     const fromMs = Math.max(nowMs, Math.min(freeAtMs, nowMs + leaseMs * FOLLOWER_CHECK_SHARE))
     this.#dueAtMs = fromMs + this.#delayMs(this.#electionMs)
   }

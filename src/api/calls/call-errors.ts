@@ -1,0 +1,74 @@
+/**
+ * Turns the error of a step into that of the application's call: with the method, keyspace and key, and the caller's stack.
+ *
+ * No stack is captured when a call begins. V8 finds the functions that await a promise, if the stack is taken in a reaction that
+ * leads to that promise (https://v8.dev/docs/stack-trace-api, "Async stack traces").
+ */
+import { QuorateError, type ErrorDetail } from '../../core/base/errors.ts'
+import { isThenable } from '../../core/base/shape.ts'
+import { outsideSpan } from '../../runtime/telemetry/telemetry.ts'
+
+export interface CallName {
+  readonly method: string
+  readonly keyspace: string
+  /** As it was given; `undefined` for a call on several keys. */
+  readonly key: unknown
+}
+
+/** Errors that the function of an update has thrown. They are the caller's own, and reach it unchanged. */
+const OWN_ERRORS = new WeakSet<QuorateError>()
+
+export function isOwnError(error: unknown): boolean {
+  return OWN_ERRORS.has(error as QuorateError)
+}
+
+/** The function of an update: its errors stay as they are, and its calls have spans of their own. */
+export function ownFunction<In, Out>(change: (value: In) => Out | Promise<Out>): (value: In) => Out | Promise<Out> {
+  if (typeof change !== 'function') return change
+  return (value) => {
+    try {
+      const made = outsideSpan(change, value)
+      return isThenable(made) ? (Promise.resolve(made).catch(throwOwn) as Promise<Out>) : made
+    } catch (error) {
+      return throwOwn(error)
+    }
+  }
+}
+
+function throwOwn(error: unknown): never {
+  if (error instanceof QuorateError) OWN_ERRORS.add(error)
+  throw error
+}
+
+/** To be called after an `await`, or in a reaction of a promise. */
+export function errorOfCall(thrown: unknown, { method, keyspace, key }: CallName): unknown {
+  if (!(thrown instanceof QuorateError) || isOwnError(thrown)) return thrown
+  const step = new RegExp(`(?<=^|: )[\\w-]+ in ${keyspace.replaceAll('.', '\\.')}: `)
+  const message = `${method} in ${keyspace}: ${thrown.message.replace(step, '')}`
+  const place = { keyspace, key: typeof key === 'string' ? key : thrown.key }
+  // All calls that wait for a keyspace to open get the same error. One of a subclass belongs to one call.
+  if (thrown.constructor === QuorateError)
+    return new QuorateError(thrown.code, message, { ...(thrown as ErrorDetail), ...place, cause: thrown.cause })
+  Error.captureStackTrace(Object.assign(thrown, place, { message }))
+  return thrown
+}
+
+export function withErrorOf<Out>(name: CallName, promise: Promise<Out>): Promise<Out> {
+  return promise.catch((error: unknown) => {
+    throw errorOfCall(error, name)
+  })
+}
+
+/** For resolving a call's promise. That takes a microtask, and only then does the stack lead to the caller. */
+export function failureOf(name: CallName, error: Error): Promise<never> {
+  return withErrorOf(
+    name,
+    Promise.resolve().then(() => Promise.reject(error)),
+  )
+}
+
+/** A handler for the rejection of a call that has no keyspace. */
+export function withCallersStack(error: unknown): never {
+  if (error instanceof QuorateError) Error.captureStackTrace(error, withCallersStack)
+  throw error
+}
