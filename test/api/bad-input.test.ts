@@ -18,21 +18,16 @@ import { matching } from '../core/matching.ts'
 
 const cluster = sharedCluster({ keyBytesMax: 64, valueBytesMax: 1_000 })
 
-type Case = readonly [
-  name: string,
-  call: (keyspace: ApKeyspace) => Promise<unknown>,
-  code: string,
-  message: string | RegExp,
-]
+type Case = readonly [name: string, call: (keyspace: ApKeyspace) => Promise<unknown>, code: string, message: RegExp]
 
 const circular: { self?: unknown } = {}
 circular.self = circular
 
 const cases: readonly Case[] = [
-  ['an empty key', (k) => k.get(''), 'INVALID_OPTION', 'a key is a string that is not empty'],
-  ['a key that is a number', (k) => k.put(7 as never, 'v'), 'INVALID_OPTION', 'a key is a string that is not empty'],
-  ['no key', (k) => k.delete(undefined as never), 'INVALID_OPTION', 'a key is a string that is not empty'],
-  ['a key that is an object', (k) => k.get({} as never), 'INVALID_OPTION', 'a key is a string that is not empty'],
+  ['an empty key', (k) => k.get(''), 'INVALID_OPTION', /: a key is a string that is not empty$/],
+  ['a key that is a number', (k) => k.put(7 as never, 'v'), 'INVALID_OPTION', /: a key is a string that is not empty$/],
+  ['no key', (k) => k.delete(undefined as never), 'INVALID_OPTION', /: a key is a string that is not empty$/],
+  ['a key that is an object', (k) => k.get({} as never), 'INVALID_OPTION', /: a key is a string that is not empty$/],
   ['a key of 65 bytes', (k) => k.get('k'.repeat(65)), 'LIMIT', /the key takes more than 64 bytes/],
   ['a key of 22 characters in 66 bytes', (k) => k.put('漢'.repeat(22), 1), 'LIMIT', /the key takes more than 64 bytes/],
   ['half of a surrogate pair', (k) => k.get('\ud800'), 'INVALID_OPTION', /must be well-formed Unicode/],
@@ -46,8 +41,18 @@ const cases: readonly Case[] = [
   ['a level of 4', (k) => k.put('k', 1, { level: 4 }), 'INVALID_OPTION', /use 1 to 3/],
   ['a level of one and a half', (k) => k.put('k', 1, { w: 1.5 }), 'INVALID_OPTION', /level 1.5 needs/],
   ['a level that is null', (k) => k.get('k', { level: null as never, r: 9 }), 'INVALID_OPTION', /not both|level/],
-  ['level and r', (k) => k.get('k', { level: 'one', r: 1 }), 'INVALID_OPTION', 'give level or r, not both'],
-  ['level and w', (k) => k.put('k', 1, { level: 'one', w: 1 }), 'INVALID_OPTION', 'give level or w, not both'],
+  [
+    'level and r',
+    (k) => k.get('k', { level: 'one', r: 1 }),
+    'INVALID_OPTION',
+    /^get in .*: give level or r, not both$/,
+  ],
+  [
+    'level and w',
+    (k) => k.put('k', 1, { level: 'one', w: 1 }),
+    'INVALID_OPTION',
+    /^put in .*: give level or w, not both$/,
+  ],
   ['a level for a scan that is none', (k) => listOf(k.scan({ level: 9 })), 'INVALID_OPTION', /level 9 needs/],
   [
     'a zoned level without zones there',
@@ -146,7 +151,7 @@ for (const opened of [true, false]) {
       const error = await errorOf(call(keyspace))
       expect(error).toBeInstanceOf(QuorateError)
       expect(error).toMatchObject({ code: `QUORATE_${code}`, outcome: 'none' })
-      expect(error.message).toEqual(typeof message === 'string' ? message : matching(message))
+      expect(error.message).toEqual(matching(message))
     })
   })
 }
@@ -234,7 +239,10 @@ test('the name of a group or lock: is refused as what it is', async () => {
     expect.objectContaining({ code: 'QUORATE_INVALID_OPTION', message: matching(`"nightly job" is not ${what}: use`) })
   expect(() => store.campaign('nightly job')).toThrow(refused('a group name'))
   expect(() => store.observe('nightly job')).toThrow(refused('a group name'))
-  expect(await errorOf(store.withLock('nightly job', () => 1))).toEqual(refused('a lock name'))
+  expect(await errorOf(store.withLock('', () => 1))).toMatchObject({
+    code: 'QUORATE_INVALID_OPTION',
+    message: matching('not a lock name'),
+  })
 })
 
 describe('nodes, clients and clusters', () => {

@@ -82,7 +82,7 @@ describe('a partition', () => {
     const keyspace = freshKeyspace<string>(cluster.node('a'))
     const error = await errorOf(keyspace.put('k', 'v'))
     expect(error).toMatchObject({ code: 'QUORATE_TIMEOUT', outcome: 'none', retry: 'safe', required: 2, received: 1 })
-    expect(error.message).toMatch(/^open in test-\d+: /)
+    expect(error.message).toMatch(/^put in test-\d+: /)
     cluster.heal()
     await seen(cluster.node('a'), { b: REACHABLE, c: REACHABLE })
     await keyspace.put('k', 'v')

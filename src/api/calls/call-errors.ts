@@ -28,7 +28,7 @@ export function ownFunction<In, Out>(change: (value: In) => Out | Promise<Out>):
   return (value) => {
     try {
       const made = outsideSpan(change, value)
-      return isThenable(made) ? (Promise.resolve(made).catch(throwOwn) as Promise<Out>) : made
+      return isThenable(made) ? Promise.resolve(made).catch(throwOwn) : made
     } catch (error) {
       return throwOwn(error)
     }

@@ -27,7 +27,7 @@ describe('addresses', () => {
     ['ws://host:0', 'is "ws://host:0": it must look like ws://host:port'],
     ['ws://my host:7101', 'is "ws://my host:7101": it must look like ws://host:port'],
     ['ws://', 'is "ws://": it must look like ws://host:port'],
-    ['ws://host:1#part', 'is "ws://host:1#part": it must look like ws://host:port'],
+    ['ws://host:1#part', 'is "ws://host:1#***": it must look like ws://host:port'],
     [7101, 'is 7101: it must look like ws://host:port'],
   ] as const)('%j: is told', ([url, problem]) => expect(addressProblem(url)).toBe(problem))
 })
