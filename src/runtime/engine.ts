@@ -95,7 +95,7 @@ export class Engine {
   readonly granted: GrantedRights = new GrantedRights()
   /** The kinds of requests that replicas report to refuse. */
   readonly refusals: ReplicaRefusals
-  readonly #localRequests = new OwnRequests()
+  readonly #localRequests = new OwnRequests(() => this.system.monotonicMs())
   readonly #localAnswers: (ToCoordinator | ChangeResponse | LayoutChosen)[] = []
   #pumping = false
   #timer: NodeJS.Timeout | undefined

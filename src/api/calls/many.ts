@@ -189,17 +189,21 @@ export function checkKeys(keys: unknown): readonly string[] {
 }
 
 /** What `putMany` is to write. Throws `QUORATE_INVALID_OPTION` for anything but pairs of a key and a value. */
-export function checkPairs(entries: unknown): readonly (readonly [string, unknown])[] {
+export function checkPairs(entries: unknown): {
+  readonly keys: readonly string[]
+  readonly values: readonly unknown[]
+} {
   if (typeof entries !== 'object' || entries === null || !(Symbol.iterator in entries)) throw noPairs()
-  const pairs: (readonly [string, unknown])[] = []
+  const keys: string[] = []
+  const values: unknown[] = []
   for (const pair of entries as Iterable<unknown>) {
     if (!Array.isArray(pair) || pair.length !== 2) throw noPairs()
     // What is iterated over may have no end.
-    if (pairs.length === KEYS_MAX) throw tooMany()
-    const [key, value] = pair as readonly unknown[]
-    pairs.push([checkOne(key), value])
+    if (keys.length === KEYS_MAX) throw tooMany()
+    keys.push(checkOne(pair[0]))
+    values.push(pair[1])
   }
-  return pairs
+  return { keys, values }
 }
 
 /** What is no text is no key of anything. One that is too long, or empty, fails under its own name later. */

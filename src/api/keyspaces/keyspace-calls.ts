@@ -87,13 +87,12 @@ export async function writeMany<T>(
   write: (key: string, value: Uint8Array, ends: Ends<T>, index: number) => void,
   check?: (key: string) => void,
 ): Promise<Many<T>> {
-  const pairs = checked(() => checkPairs(entries))
-  const keys = pairs.map((pair) => pair[0])
+  const { keys, values } = checked(() => checkPairs(entries))
   checkDistinct(keys)
   const outcomes = await runAll<T>({ count: keys.length, inFlightMax }, (index, ends) => {
     const key = keys[index] as string
     check?.(key)
-    const value = encodeValue(pairs[index]?.[1], valueBytesMax)
+    const value = encodeValue(values[index], valueBytesMax)
     write(key, value, ends, index)
     return value.length
   })

@@ -239,7 +239,9 @@ export class ReplicatedMap<V = unknown> {
     const copy = this.#settings.copierUntilOpen?.()
     const pairs = checked(() => {
       const given = pairsOf(entries)
-      return copy === undefined ? given : checkPairs(given).map(([key, value]) => [key, copy(value as V)] as const)
+      if (copy === undefined) return given
+      const { keys, values } = checkPairs(given)
+      return keys.map((key, index) => [key, copy(values[index] as V)] as const)
     })
     return this.#run(options, (backend) => backend.setMany(pairs, this.#leveled(options, 'write')))
   }

@@ -38,16 +38,16 @@ export class PendingPut implements Pending, PutResult {
   readonly isReported = true
   /** Plan and record are dropped at the end, since a caller may keep the result. */
   plan: PutPlan | undefined
-  record: StoredRecord | undefined = undefined
+  /** The record, if the coordinating replica has sent it. */
+  minted: StoredRecord | undefined = undefined
   /** What the writer has seen, and the versions that its write replaces besides. */
   seen: CausalContext
-  /** The same with its dot, if a record was built for other replicas. */
-  written: CausalContext | undefined = undefined
   /** Its dot; with `lww` 0, and its timestamp and operation follow. */
   actor = 0
   counter = 0
   readonly at: number
   readonly op: number
+  #context: CausalContext | undefined
 
   constructor(call: PutCall, route: Route, plan: PutPlan) {
     this.call = call
@@ -62,8 +62,21 @@ export class PendingPut implements Pending, PutResult {
   }
 
   get context(): CausalContext {
-    if (this.written !== undefined) return this.written
-    return this.route.first < 0 ? joinContexts(this.seen, clockContext(this)) : withDot(this.seen, this)
+    this.#context ??= this.route.first < 0 ? joinContexts(this.seen, clockContext(this)) : withDot(this.seen, this)
+    return this.#context
+  }
+
+  /** Whether it has its dot, or needs none. */
+  get hasRecord(): boolean {
+    return this.counter !== 0 || this.route.first < 0
+  }
+
+  /** Built for each use, so that its parts die young. */
+  get record(): StoredRecord | undefined {
+    if (this.plan === undefined || !this.hasRecord) return undefined
+    const { op, at, by, value, expires } = this.plan
+    if (this.route.first < 0) return { kind: 'lww', op, at, by, value, expires }
+    return this.minted ?? deltaOf({ op, at, by, value, expires, context: this.context }, this)
   }
 }
 
@@ -74,13 +87,9 @@ export class PutBatch extends WriteBatch<PendingPut> {
   override add(call: PutCall, route: Route, held: Operation | undefined, now: Now): void {
     const plan = held instanceof Put ? held.plan : this.host.planOf(call, now)
     const pending = new PendingPut(call, route, plan)
-    const { op, at, by, value, expires } = plan
     this.#life ??= route.view.lives[route.replicas[0] as number]
-    if (route.first < 0) {
-      pending.record = { kind: 'lww', op, at, by, value, expires }
-      this.unsent.push(this.calls.length)
-    }
-    this.push(pending, (value?.length ?? 0) + sizeOfContext(plan.context))
+    if (route.first < 0) this.unsent.push(this.calls.length)
+    this.push(pending, (plan.value?.length ?? 0) + sizeOfContext(plan.context))
   }
 
   override send(now: Now, step: Step): void {
@@ -116,7 +125,7 @@ export class PutBatch extends WriteBatch<PendingPut> {
 
   override take(pending: PendingPut, answer: BatchAnswer, _: number, position: number, now: Now, step: Step): boolean {
     if (answer.kind === 'minted') return this.#minted(pending, answer, position, now, step)
-    if (answer.kind !== 'written' || answer.beside !== undefined || pending.record === undefined) return false
+    if (answer.kind !== 'written' || answer.beside !== undefined || !pending.hasRecord) return false
     const { route } = pending
     const answered = (pending.answered |= 1 << position)
     const awaitsDot = route.first >= 0 && !(answered & (1 << route.first))
@@ -127,28 +136,23 @@ export class PutBatch extends WriteBatch<PendingPut> {
   #minted(pending: PendingPut, answer: Minted, position: number, now: Now, step: Step): boolean {
     const { route } = pending
     const { actor, counter, floor, record } = answer
-    if (position !== route.first || pending.record !== undefined) return false
+    if (position !== route.first || pending.hasRecord) return false
     if (record !== undefined && !isWrite(record, answer)) return false
     if (this.host.peers.view(route.list, now.monoMs).usable !== route.asked) return false
-    const { op, at, by, value, expires, context } = pending.plan as PutPlan
+    const { context } = pending.plan as PutPlan
     pending.seen = record?.context ?? withAllUpTo(context, { actor, counter: floor })
     pending.actor = actor
     pending.counter = counter
     if (answer.isUnflushed !== true) pending.answered = 1 << position
-    if (route.replicas.length === 1) {
-      this.succeed(pending, route.settles(pending.answered), step)
-      return true
-    }
-    const delta = record ?? deltaOf({ op, at, by, value, expires, context: pending.seen }, answer)
-    pending.record = delta
-    pending.written = delta.context
-    this.unsent.push(answer.id - this.id)
+    pending.minted = record
+    if (route.replicas.length === 1) this.succeed(pending, route.settles(pending.answered), step)
+    else this.unsent.push(answer.id - this.id)
     return true
   }
 
   protected override remove(pending: PendingPut): void {
     super.remove(pending)
-    pending.plan = pending.record = undefined
+    pending.plan = pending.minted = undefined
   }
 
   protected override operationFor(pending: PendingPut): Put {

@@ -2,6 +2,7 @@
 import { RESEND_MS } from '../ap/put.ts'
 import type { CausalContext } from '../model/records/causal-context.ts'
 import type { StoredRecord } from '../model/records/record.ts'
+import type { WriteMany } from '../protocol/message.ts'
 import type { Now, Step } from '../protocol/step.ts'
 import { Batch, BATCH_BYTES, type Pending } from './batch.ts'
 
@@ -25,20 +26,20 @@ export abstract class WriteBatch<Call extends PendingWrite> extends Batch<Call> 
     const { unsent } = this
     const keyspace = this.route.keyspace.fingerprint
     this.unsent = []
-    for (let start = 0, end = 1; start < unsent.length; end++) {
+    for (let start = 0; start < unsent.length;) {
       const first = unsent[start] as number
-      let bytes = 0
-      for (; unsent[end] === first + end - start && bytes < BATCH_BYTES; end++) {
-        bytes += sizeOf((this.calls[first + end - start - 1] as Call).record)
+      const entries: WriteMany['entries'][number][] = []
+      for (let bytes = 0; unsent[start] === first + entries.length && bytes < BATCH_BYTES; start++) {
+        const { key, record } = this.calls[first + entries.length] as Call
+        bytes += sizeOf(entries.at(-1)?.record)
+        entries.push({ key, record: record as StoredRecord })
       }
-      const calls = this.calls.slice(first, first + end - start)
-      const entries = calls.map(({ key, record }) => ({ key, record: record as StoredRecord }))
+      const calls = this.calls.slice(first, first + entries.length)
       for (const to of replicas) {
         const asOf = this.host.peers.asOf(to, (calls[0] as Call).startedAtMs, now.monoMs)
         step.send(to, { kind: 'write-many', id: this.id + first, round: 0, keyspace, asOf, asksBeside, entries })
       }
       this.asked(calls, RESEND_MS, now, step)
-      start = end
     }
   }
 }
