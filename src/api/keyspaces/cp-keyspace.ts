@@ -303,7 +303,7 @@ export class CpKeyspace<V = unknown> {
     const read = { ...(signal && { signal }), ...(timeoutMs !== undefined && { timeoutMs }) }
     await this.#finishTransactions(read)
     let left = range.limit
-    for await (const page of pagesOf(this.#config, range, options)) {
+    for await (const page of pagesOf(this.#config, { ...range, omitsValues: true }, options)) {
       for (let at = 0; at < page.length && left > 0;) {
         const keys = likelyToHold(page.slice(at), left)
         at += keys.length

@@ -51,9 +51,11 @@ export async function newOperation(config: KeyspaceConfig, key: string): Promise
   return whenOpen(config, NOTHING, async (keyspace) => operationName(config.newOperation(keyspace, key)))
 }
 
+type Scanned = Pick<ScanCall, 'prefix' | 'after' | 'limit' | 'isLive' | 'omitsValues'>
+
 export function pageOf(
   config: Openable & Pick<KeyspaceConfig, 'engine'>,
-  where: Pick<ScanCall, 'prefix' | 'after' | 'limit' | 'isLive'>,
+  where: Scanned,
   options: ScanOptions,
 ): Promise<ScanResult> {
   const { level, timeoutMs, signal } = options
@@ -66,14 +68,14 @@ export function pageOf(
 /** The records of a scan, page by page. */
 export async function* pagesOf(
   config: Openable & Pick<KeyspaceConfig, 'engine'>,
-  range: Pick<ScanCall, 'prefix' | 'after' | 'limit' | 'isLive'>,
+  range: Scanned,
   options: ScanOptions,
 ): AsyncGenerator<ScanResult['entries']> {
-  const { prefix, isLive } = range
+  const { prefix, isLive, omitsValues } = range
   let after: string | undefined = range.after
   let limit = isLive === true ? Math.min(range.limit, SCAN_PAGE) : SCAN_PAGE
   while (after !== undefined && range.limit > 0) {
-    const page = await pageOf(config, { prefix, after, limit, isLive }, options)
+    const page = await pageOf(config, { prefix, after, limit, isLive, omitsValues }, options)
     yield page.entries
     after = page.next
     limit = Math.min(2 * limit, SCAN_PAGE_MAX)

@@ -3,6 +3,7 @@ import type { Outcome } from '../base/errors.ts'
 import type { PreferenceList } from '../model/membership/placement.ts'
 import { isIn, NO_MEMBERS, only, type MemberQuorum, type MemberSet } from '../model/membership/member-set.ts'
 import type { Level } from '../model/quorum/level.ts'
+import type { Scan, ScanLive } from '../protocol/message.ts'
 import { CoverQuorum } from '../requests/cover-quorum.ts'
 import type { Keyspace } from '../requests/keyspace.ts'
 import type { Turn } from '../requests/turn.ts'
@@ -16,6 +17,7 @@ export interface ScanPlan {
   readonly prefix: string
   readonly after: string
   readonly limit: number
+  readonly omitsValues?: boolean | undefined
   readonly times: { readonly nowMs: number; readonly timeoutMs: number }
 }
 
@@ -36,7 +38,14 @@ export abstract class CoveringScan extends WideOperation {
     this.needs = new CoverQuorum(plan.keyspace, { level: plan.level })
   }
 
-  protected abstract ask(members: MemberSet, turn: Turn): void
+  protected abstract ask(position: number, turn: Turn): void
+
+  /** A replica of the previous release always sends the values. */
+  protected requestPage(position: number, request: Scan | ScanLive, turn: Turn): void {
+    const omitsValues = this.plan.omitsValues === true && !turn.isOlder(position)
+    this.members.asked |= this.at(position)
+    turn.sendTo(position, omitsValues ? { ...request, omitsValues } : request)
+  }
 
   /** A long page takes longer than the reads that measure round trips, and a repeated request reads it again. */
   override get hedgeMsMin(): number {
@@ -63,13 +72,13 @@ export abstract class CoveringScan extends WideOperation {
   }
 
   override again(position: number, turn: Turn): void {
-    this.ask(this.at(position), turn)
+    this.ask(position, turn)
   }
 
   override hedge(turn: Turn): void {
     const members = this.usableIn(turn.view) & ~this.members.answered
     this.members.failed &= ~members
-    this.ask(members, turn)
+    this.#askEach(members, turn)
   }
 
   override outcome(): Outcome {
@@ -78,6 +87,10 @@ export abstract class CoveringScan extends WideOperation {
 
   override waitingFor(): string {
     return 'too few replicas answered'
+  }
+
+  #askEach(members: MemberSet, turn: Turn): void {
+    for (const [position, member] of this.list.replicas.entries()) if (isIn(members, member)) this.ask(position, turn)
   }
 
   /** Asks as many more members as the quorum needs. */
@@ -91,7 +104,7 @@ export abstract class CoveringScan extends WideOperation {
       sure,
     )
     if (more === undefined) this.outOfReach('too few replicas can be reached', turn)
-    else this.ask(more, turn)
+    else this.#askEach(more, turn)
   }
 }
 

@@ -5,7 +5,6 @@
  * was acknowledged before it began. It does not repair, and two scans are not monotonic.
  */
 import { compareKeys } from '../base/key-order.ts'
-import type { MemberSet } from '../model/membership/member-set.ts'
 import { mergeRecords } from '../model/records/merge.ts'
 import { isJournalKey } from '../model/records/journal-key.ts'
 import type { RecordWrite, StoredRecord } from '../model/records/record.ts'
@@ -36,10 +35,10 @@ export class Scan extends CoveringScan {
     if (this.needs.met(this.members.answered)) turn.end(this.#merge())
   }
 
-  protected override ask(members: MemberSet, turn: Turn): void {
+  protected override ask(position: number, turn: Turn): void {
     const { id, round, keyspaceFingerprint: keyspace } = this
     const { prefix, after, limit } = this.plan
-    this.send(members, { kind: 'scan', id, round, keyspace, prefix, after, limit }, turn)
+    this.requestPage(position, { kind: 'scan', id, round, keyspace, prefix, after, limit }, turn)
   }
 
   /** Whether the key belongs to the leader of the keyspace. */

@@ -11,7 +11,10 @@ export const PREVIOUS_RELEASE = '0.3.0'
 /** The features of that release: bits 0 to 29, without `WANTS_ENCRYPTION`. It tests each of them before it uses it. */
 export const REQUIRED_FEATURES = 0x3fff_f7ff
 
-/** `mint` and `mint-many` with `replaces: 'ordered'`, and the order of updates during a move (ap/coordinating-replica.ts). */
+/**
+ * `mint` and `mint-many` with `replaces: 'ordered'`, and the order of updates during a move (ap/coordinating-replica.ts).
+ * Every release that has them also takes scans with `omitsValues`.
+ */
 export const ORDERS_UPDATES = 0x4000_0000
 
 /** The features that this release announces. Bit 31 is the next free one. */

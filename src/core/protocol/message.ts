@@ -190,6 +190,8 @@ export interface Scan extends Numbered {
   /** Only keys after this one; the empty string for the first page. */
   readonly after: string
   readonly limit: number
+  /** The page has an empty value in place of each one. Omitted unless true. */
+  readonly omitsValues?: true
 }
 
 export interface ScanPage extends Numbered {

@@ -79,6 +79,8 @@ export interface ScanCall extends CallBase {
   readonly limit: number
   /** Whether replicas can skip deleted keys. Then `limit` holds for each replica's list. Not for registers. */
   readonly isLive?: boolean | undefined
+  /** Whether the caller reads no value, so that any of them may be empty. */
+  readonly omitsValues?: boolean | undefined
 }
 
 /** A read of a register. */

@@ -239,6 +239,14 @@ export const KNOWN_BYTES: readonly (readonly [WireMessage, string])[] = [
     '61 000000000000f03f 02 0000000000000040 010070 02007071 09000000 0000000000000840',
   ],
   [
+    { kind: 'scan', ...HEAD, keyspace: 2, prefix: 'p', after: 'pq', limit: 9, omitsValues: true },
+    '83 000000000000f03f 02 0000000000000040 010070 02007071 09000000',
+  ],
+  [
+    { kind: 'scan-live', ...HEAD, keyspace: 2, prefix: 'p', after: 'pq', limit: 9, wallMs: 3, omitsValues: true },
+    '85 000000000000f03f 02 0000000000000040 010070 02007071 09000000 0000000000000840',
+  ],
+  [
     { kind: 'live-page', ...HEAD, entries: [{ ...KEY, record: LWW }], through: 'pq' },
     '62 000000000000f03f 02 02007071 01000000 0000000000000040 01006b 01 000000000000f03f 0000000000000040 01 02000000aabb',
   ],
