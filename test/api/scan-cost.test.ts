@@ -1,16 +1,44 @@
-/** How many records the replicas send for a scan. It runs in virtual time. */
+/** What the replicas read and send for a scan. It runs in virtual time. */
 import { afterEach, expect, test, vi } from 'vitest'
 import { LiveScan } from '../../src/core/ap/live-scan.ts'
-import { connect, openNode } from '../../src/index.ts'
+import { Scan } from '../../src/core/ap/scan.ts'
+import { versionsOf } from '../../src/core/model/records/merge.ts'
+import type { RecordWrite } from '../../src/core/model/records/record.ts'
+import { Peers } from '../../src/core/peers/peers.ts'
+import { connect, openNode, startLocalCluster } from '../../src/index.ts'
+import { MemoryStorage } from '../../src/runtime/storage/memory/memory-storage.ts'
+import { scanLive } from '../../src/runtime/storage/live-pages.ts'
 import { until } from '../patience.ts'
+import { listOf } from './clusters.ts'
 
-const KEYS = Array.from({ length: 1_500 }, (_, at) => `k${String(at).padStart(4, '0')}`)
-const COPIES = 3
+const KEYS = Array.from({ length: 9_000 }, (_, at) => `k${String(at).padStart(4, '0')}`)
+
+const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms))
 
 afterEach(() => void vi.restoreAllMocks())
 
-test('a scan of nine members: each copy of a key is sent about once, and a limit still holds', async () => {
-  const urls = Array.from({ length: 9 }, (_, at) => [`m${at}`, `ws://127.0.0.1:${7_000 + at}`] as const)
+/** The records that scans receive from now on, each with the position of its sender. */
+function received(): () => readonly (RecordWrite & { readonly position: number })[] {
+  const spies = [vi.spyOn(LiveScan.prototype, 'receive'), vi.spyOn(Scan.prototype, 'receive')]
+  return () =>
+    spies
+      .flatMap(({ mock }) => mock.calls)
+      .flatMap(([position, answer]) => {
+        const hasRecords = answer.kind === 'live-page' || answer.kind === 'scan-page' || answer.kind === 'keys-read'
+        return hasRecords ? answer.entries.map((entry) => ({ position, ...entry })) : []
+      })
+}
+
+function valueBytesIn(entries: readonly RecordWrite[]): number {
+  return entries
+    .flatMap(({ record }) =>
+      record.kind === 'register' ? [record.state.value] : versionsOf(record).map(({ value }) => value),
+    )
+    .reduce((sum, value) => sum + (value?.length ?? 0), 0)
+}
+
+test('a scan of 24 members: each copy is sent about once, and a limit still holds', async () => {
+  const urls = Array.from({ length: 24 }, (_, at) => [`m${at}`, `ws://127.0.0.1:${7_000 + at}`] as const)
   const nodes = await Promise.all(
     urls.map(([id, advertise], at) => {
       const peers = Object.fromEntries(urls.filter(([other]) => other !== id))
@@ -21,15 +49,55 @@ test('a scan of nine members: each copy of a key is sent about once, and a limit
   for (const node of nodes) await until(() => node.status().refuses.length === 0)
   const map = store.map<number>('wide')
   await map.setMany(KEYS.map((key) => [key, 1] as const))
-  const keysOf = async (limit: number): Promise<readonly string[]> => {
-    const keys: string[] = []
-    for await (const key of map.keys({ limit })) keys.push(key)
-    return keys
-  }
-  const answers = vi.spyOn(LiveScan.prototype, 'receive')
-  expect(await keysOf(Infinity)).toEqual(KEYS)
-  const sent = answers.mock.calls.flatMap(([, answer]) => (answer.kind === 'live-page' ? answer.entries : []))
-  expect(sent.length).toBeLessThanOrEqual(1.1 * COPIES * KEYS.length)
-  expect(await keysOf(10)).toEqual(KEYS.slice(0, 10))
+  const sent = received()
+  expect(await listOf(map.keys())).toEqual(KEYS)
+  const copies = new Set(sent().map(({ position, key }) => `${position} ${key}`))
+  expect(sent().length / copies.size).toBeLessThanOrEqual(1.1)
+  expect(await listOf(map.keys({ limit: 10 }))).toEqual(KEYS.slice(0, 10))
   await Promise.all([store, ...nodes].map((one) => one.close()))
+})
+
+test.for([{ conflicts: 'siblings' }, { conflicts: 'lww' }, { mode: 'cp' }] as const)(
+  'the keys of a map with %j: are listed without values, and without deleted and expired ones',
+  async (options) => {
+    await using cluster = await startLocalCluster({ replicas: 3 })
+    const map = cluster.store.map<string>('notes', options as { conflicts: 'lww' })
+    await map.setMany(['deleted', 'kept'].map((key) => [key, 'text'] as const))
+    await map.set('expired', 'text', { ttlMs: 100 })
+    await map.set('lasting', 'text', { ttlMs: 60_000 })
+    await map.delete('deleted')
+    await sleep(200)
+    const sent = received()
+    expect(await listOf(map.keys())).toEqual(['kept', 'lasting'])
+    expect([sent().length > 0, valueBytesIn(sent())]).toEqual([true, 0])
+    expect(await listOf(map.values())).toEqual(['text', 'text'])
+  },
+)
+
+test('replicas of the previous release: are asked for whole records', async () => {
+  await using cluster = await startLocalCluster({ replicas: 3 })
+  const map = cluster.store.map<string>('notes')
+  await map.set('kept', 'text', { level: 'all' })
+  vi.spyOn(Peers.prototype, 'isOlder').mockImplementation((replica) => replica === 1)
+  const sent = received()
+  expect(await listOf(map.keys({ level: 'all' }))).toEqual(['kept'])
+  expect(sent().filter((entry) => valueBytesIn([entry]) > 0)).toMatchObject([{ position: 1 }])
+})
+
+test.for([
+  { limit: 256, takesMs: 50, isHedged: false },
+  { limit: 256, takesMs: 200, isHedged: true },
+  { limit: 100, takesMs: 50, isHedged: true },
+])('a page of $limit keys that takes $takesMs ms: is hedged, $isHedged', async ({ limit, takesMs, isHedged }) => {
+  await using cluster = await startLocalCluster({ replicas: 3 })
+  const map = cluster.store.map<number>('slow')
+  await map.set('k', 1, { level: 'all' })
+  await sleep(10_000)
+  const pages = vi.spyOn(MemoryStorage.prototype, 'scanLive')
+  pages.mockImplementation(async function (this: MemoryStorage, range) {
+    await sleep(takesMs)
+    return scanLive(range, { runs: this.deadRuns.in(range.keyspace, range.nowMs), scan: (part) => this.scan(part) })
+  })
+  expect(await listOf(map.keys({ limit }))).toEqual(['k'])
+  expect(Math.min(pages.mock.calls.length, 3)).toBe(isHedged ? 3 : 2)
 })

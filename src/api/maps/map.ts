@@ -97,7 +97,7 @@ export interface MapBackend<V> {
   getMany(keys: readonly string[], options: MapGetOptions | undefined): Promise<MapValues<V>>
   setMany(entries: Iterable<readonly [string, V]>, options: MapSetOptions | undefined): Promise<Many<Receipt>>
   /** A page has to be read to its end before the next is asked for. */
-  pages(options: MapRangeOptions | undefined): AsyncGenerator<Iterable<MapEntry<V>>>
+  pages(options: MapRangeOptions | undefined, wanted?: 'keys'): AsyncGenerator<Iterable<MapEntry<V>>>
   with(session: Session): MapBackend<V>
   readonly source: FollowSource<MapFound<V>>
 }
@@ -294,7 +294,7 @@ export class ReplicatedMap<V = unknown> {
 
   /** Keys in order. */
   async *keys<_L extends Level>(options?: MapRangeOptions): AsyncGenerator<string> {
-    for await (const page of this.#pages(options)) for (const { key } of page) yield key
+    for await (const page of this.#pages(options, 'keys')) for (const { key } of page) yield key
   }
 
   /** @internal Entries whose values are read one by one. */
@@ -302,9 +302,9 @@ export class ReplicatedMap<V = unknown> {
     for await (const page of this.#pages(options)) yield* page
   }
 
-  async *#pages(options?: MapRangeOptions): AsyncGenerator<Iterable<MapEntry<V>>> {
+  async *#pages(options?: MapRangeOptions, wanted?: 'keys'): AsyncGenerator<Iterable<MapEntry<V>>> {
     const backend = await this.#backend()
-    yield* backend.pages(this.#leveled(options, 'scan'))
+    yield* backend.pages(this.#leveled(options, 'scan'), wanted)
   }
 
   /** Values in the order of their keys. */
