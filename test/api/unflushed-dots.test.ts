@@ -220,3 +220,16 @@ test.for([
     expect(parseContextToken(context, { keyspace: 'users', key: 'k' }).vector).toHaveLength(2 * actors)
   }),
 )
+
+test('a key that is written between 50 crashes: has a context of 183 characters from the seventh on', () =>
+  inCluster(async (cluster) => {
+    const lengths: number[] = []
+    for (let crashes = 0; crashes <= 50; crashes++) {
+      await cluster.warmUp((node) => node.map('notes').set('k', crashes))
+      const { context, siblings } = await cluster.client.keyspace('notes', { mode: 'ap' }).get('k')
+      expect(siblings).toEqual([crashes])
+      lengths.push(context.length)
+      await cluster.restart('crash')
+    }
+    expect(new Set(lengths.slice(7))).toEqual(new Set([183]))
+  }))

@@ -13,11 +13,14 @@
  * The cost is one more entry in the context of each key that is written after such a crash. A replica that has used up
  * its actors sends dots only after the flush.
  */
-import { actorOf, ACTORS } from '../model/records/actor.ts'
+import { actorOf } from '../model/records/actor.ts'
 import { numbersIn, numbersRecord, OWN_KEYSPACE, writeOwn } from '../model/records/own-records.ts'
 import type { RecordWrite } from '../model/records/record.ts'
 import type { Records } from '../model/records/storage-view.ts'
 import type { Now, Step } from '../protocol/step.ts'
+
+/** Bounds the entries that one data directory adds to a context. One that 0.3.0 took further keeps its actor. */
+export const ACTORS_USED_MAX = 8
 
 const KEY = '/dots'
 /** A reservation is released after this time without use. */
@@ -46,7 +49,7 @@ export class DotReservation {
 
   /** Whether the dot of the next write may be sent before the flush. If not, it reserves dots for later writes. */
   use(now: Now, step: Step): boolean {
-    if (this.#records.durable !== true || this.ordinal >= ACTORS - 1) return false
+    if (this.#records.durable !== true || this.ordinal >= ACTORS_USED_MAX - 1) return false
     this.#usedAtMs = now.monoMs
     if (this.#state === 'none') {
       this.#state = 'staged'

@@ -1,5 +1,6 @@
 /** Dots that leave before the flush, and the actor that follows a crash: no dot is assigned twice. */
 import { describe, expect, test } from 'vitest'
+import { ACTORS_USED_MAX } from '../../../src/core/ap/dot-reservation.ts'
 import { readCounter } from '../../../src/core/model/datatypes/datatype.ts'
 import { ACTORS } from '../../../src/core/model/records/actor.ts'
 import { mergeDotted } from '../../../src/core/model/records/dotted-record.ts'
@@ -38,7 +39,8 @@ describe('a dot leaves before the flush', () => {
   })
 
   test.for([
-    [ACTORS - 2, true],
+    [ACTORS_USED_MAX - 2, true],
+    [ACTORS_USED_MAX - 1, undefined],
     [ACTORS - 1, undefined],
   ] as const)('under the actor %d: only if another can follow', ([ordinal, isUnflushed]) => {
     const record = numbersRecord(1, [ordinal, 0])
