@@ -6,7 +6,6 @@
  */
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { QuorateError } from '../../core/base/errors.ts'
-import { compareKeys } from '../../core/base/key-order.ts'
 import type { Found } from '../../core/model/hash-tree/record-lookup.ts'
 import type { RecordChange, RecordWrite, StoredRecord } from '../../core/model/records/record.ts'
 import { diesAt } from '../../core/model/records/tombstone.ts'
@@ -108,30 +107,21 @@ export class VirtualStorage implements Storage {
 
   async scan(range: ScanRange): Promise<ScanResult> {
     this.#assertOpen()
-    const { keyspace, prefix, after, limit, sizeBytesMax } = range
-    const start = startOf(range)
-    const all = this.#parts.disk.scan({
-      kind: 'scan',
-      id: 0,
-      round: 0,
-      keyspace,
-      prefix,
-      after,
-      limit: Infinity,
-    }).entries
-    const wanted = all.filter(({ key }) => compareKeys(key, start) >= 0)
+    const { keyspace, prefix, limit, sizeBytesMax } = range
     const written = new ByteWriter()
     const entries: RecordWrite[] = []
     let keyBytes = 0
-    for (const entry of wanted) {
-      if (entries.length >= limit || keyBytes + written.length > sizeBytesMax) break
+    let done = true
+    for (const entry of this.#parts.disk.inOrder({ keyspace, prefix, start: startOf(range) })) {
+      done = entries.length < limit && keyBytes + written.length <= sizeBytesMax
+      if (!done) break
       keyBytes += Buffer.byteLength(entry.key)
       writeKept(written, entry.record)
       entries.push(entry)
     }
     await nextTurn()
     this.#assertOpen()
-    return { entries, done: entries.length === wanted.length }
+    return { entries, done }
   }
 
   scanLive(range: LiveRange): Promise<LiveResult> {

@@ -43,6 +43,8 @@ export class SimDisk implements Records {
   touchedStaged = false
   /** Each is called once `needs` staged changes are durable. */
   readonly #commits: { readonly needs: number; readonly done: () => void }[] = []
+  /** The keys of a shelf in order, until it gets another. Some may have left it. */
+  readonly #sorted = new WeakMap<Shelf, readonly string[]>()
   readonly #random: Random
   /** Includes removals until they are durable. */
   #visible = new Map<number, Shelf>()
@@ -67,18 +69,40 @@ export class SimDisk implements Records {
   /** A page of records in key order. */
   scan(request: Scan | ScanLive): ScannedPage {
     const { keyspace, prefix, after, limit } = request
-    const isWanted = (record: StoredRecord | undefined): boolean => {
-      return request.kind === 'scan' || (record !== undefined && !isDead(record, request.wallMs))
-    }
-    const changes = [...(this.#visible.get(keyspace)?.values() ?? [])]
-      .filter(({ key, record }) => key.startsWith(prefix) && compareKeys(key, after) > 0 && isWanted(record))
-      .toSorted((a, b) => compareKeys(a.key, b.key))
     const entries: RecordWrite[] = []
-    for (const { key, record } of changes) {
-      if (record !== undefined && entries.length >= limit) return { entries, done: false }
-      if (record !== undefined) entries.push({ keyspace, key, record })
+    for (const entry of this.inOrder({ keyspace, prefix, start: compareKeys(after, prefix) < 0 ? prefix : after })) {
+      if (entry.key === after) continue
+      if (request.kind === 'scan-live' && isDead(entry.record, request.wallMs)) continue
+      if (entries.length >= limit) return { entries, done: false }
+      entries.push(entry)
     }
     return { entries, done: true }
+  }
+
+  /** The records with a prefix, from the key `start` on, which is not below the prefix. */
+  *inOrder({
+    keyspace,
+    prefix,
+    start,
+  }: {
+    readonly keyspace: number
+    readonly prefix: string
+    readonly start: string
+  }): Generator<RecordWrite, void> {
+    const shelf = this.#visible.get(keyspace)
+    if (shelf === undefined) return
+    const keys = this.#sorted.get(shelf) ?? [...shelf.keys()].toSorted(compareKeys)
+    this.#sorted.set(shelf, keys)
+    let [low, high] = [0, keys.length]
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      if (compareKeys(keys[middle] as string, start) < 0) low = middle + 1
+      else high = middle
+    }
+    for (let key = keys[low]; key?.startsWith(prefix) === true; key = keys[++low]) {
+      const record = shelf.get(key)?.record
+      if (record !== undefined) yield { keyspace, key, record }
+    }
   }
 
   /** Looks up records by hash position or by name. */
@@ -113,7 +137,7 @@ export class SimDisk implements Records {
   }
 
   stage(change: RecordChange): void {
-    shelfOf(this.#visible, change.keyspace).set(change.key, change)
+    this.#show(change)
     this.#waiting.push(change)
     this.staged++
   }
@@ -168,7 +192,7 @@ export class SimDisk implements Records {
 
   /** Replaces a durable record without the replica's knowledge. The process must be down. */
   replace(change: RecordChange): void {
-    shelfOf(this.#visible, change.keyspace).set(change.key, change)
+    this.#show(change)
     this.#keep(change)
   }
 
@@ -231,6 +255,12 @@ export class SimDisk implements Records {
     this.#visible = new Map()
     this.#safe = new Map()
     this.flushed = this.staged
+  }
+
+  #show(change: RecordChange): void {
+    const shelf = shelfOf(this.#visible, change.keyspace)
+    if (!shelf.has(change.key)) this.#sorted.delete(shelf)
+    shelf.set(change.key, change)
   }
 
   /** Makes a change durable. A durable removal leaves nothing behind, unless the key has changed since. */
