@@ -5,7 +5,7 @@
  */
 import { compareKeys } from '../../../core/base/key-order.ts'
 import type { DiskChange } from './level-save.ts'
-import type { Known, KnownKeys } from './record-cache.ts'
+import type { Known, KnownKeys, RecordSnapshot } from './record-cache.ts'
 import { startOf } from '../scan-start.ts'
 import { SortedKeys } from '../memory/sorted-keys.ts'
 import type { ScanRange } from '../storage.ts'
@@ -14,7 +14,7 @@ import type { ScanRange } from '../storage.ts'
 export interface DirtyRecord {
   readonly key: string
   /** `undefined` where the key is erased. */
-  readonly record: Known['record']
+  readonly record: RecordSnapshot | undefined
   /** The record's size as `scan` counts it; 0 if there is no record. */
   readonly sizeBytes: number
 }
@@ -112,6 +112,8 @@ export class DirtyKeys {
   }
 }
 
-function recordOf({ key, record, diskBytes }: Known): DirtyRecord {
+function recordOf(known: Known): DirtyRecord {
+  const { key, diskBytes } = known
+  const record = known.snapshot()
   return { key, record, sizeBytes: record === undefined ? 0 : diskBytes }
 }

@@ -107,7 +107,9 @@ export class RecordWriter {
 
 /** The record in a value. Throws `Malformed` when the bytes are not the ones that were written under this key. */
 export function openRecord(key: Uint8Array, value: Buffer): StoredRecord {
-  const reader = new ByteReader(openSealed(key, value))
+  checkSealed(key, value)
+  const reader = new ByteReader(value)
+  reader.at = CHECKSUM_BYTES
   const record = readKept(reader, RECORD_LIMITS)
   if (!reader.done) throw new Malformed('bytes follow the record')
   return record

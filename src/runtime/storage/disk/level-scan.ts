@@ -11,6 +11,7 @@ import { compareKeys } from '../../../core/base/key-order.ts'
 import type { RecordWrite, StoredRecord } from '../../../core/model/records/record.ts'
 import type { DirtyRecord } from './dirty-keys.ts'
 import { diskKey, keyOf, sizeOnDisk, upperBound, type Database } from './level-format.ts'
+import { recordIn } from './record-cache.ts'
 import { startOf } from '../scan-start.ts'
 import type { ScanRange, ScanResult } from '../storage.ts'
 
@@ -24,6 +25,7 @@ export interface ScanSources {
   readonly decode: (key: string, row: readonly [Buffer, Buffer]) => StoredRecord
 }
 
+const ROWS_MIN = 64
 const ROWS_MAX = 512
 const READ_BYTES_MAX = 1024 * 1024
 
@@ -52,17 +54,18 @@ async function mergePage(range: ScanRange, { rows, dirty, decode }: PageSources)
   const damaged: string[] = []
   let sizeBytes = 0
   for (let next = 0; ;) {
-    const row = rows.peek() ?? (await rows.more())
     const fresh = dirty[next]
+    const room = limit - entries.length - damaged.length
+    const row = rows.peek() ?? (rows.hasEnded ? undefined : await rows.more(rowsFor(room, dirty.length - next)))
     if (row === undefined && fresh === undefined) return { entries, damaged, done: true }
-    const key = row === undefined ? '' : keyOf(row[0])
+    const { key } = rows
     const order = compareRowToDirty(row === undefined ? undefined : key, fresh)
     const isErased = order >= 0 && fresh?.record === undefined
     // An erased key takes no room, and does not count as a further entry.
-    const isFull = entries.length + damaged.length >= limit || sizeBytes > sizeBytesMax
+    const isFull = room <= 0 || sizeBytes > sizeBytesMax
     if (!isErased && isFull) return { entries, damaged, done: false }
     if (order >= 0 && fresh !== undefined) {
-      if (fresh.record !== undefined) entries.push({ keyspace, key: fresh.key, record: fresh.record })
+      if (fresh.record !== undefined) entries.push({ keyspace, key: fresh.key, record: recordIn(fresh.record) })
       sizeBytes += fresh.sizeBytes
       next++
     } else if (row !== undefined) {
@@ -73,6 +76,15 @@ async function mergePage(range: ScanRange, { rows, dirty, decode }: PageSources)
     }
     if (order <= 0) rows.skip()
   }
+}
+
+/**
+ * How many rows to read next. Pending changes may take any part of the room that is left, so the reads get shorter towards the
+ * end of the page. One row more than fits shows whether anything follows.
+ */
+function rowsFor(room: number, pending: number): number {
+  const likely = Math.max(room - pending, Math.ceil(room / 4), Math.min(pending, ROWS_MIN))
+  return Math.min(likely + 1, ROWS_MAX)
 }
 
 /** `undefined` for a corrupt record. */
@@ -93,18 +105,14 @@ function compareRowToDirty(key: string | undefined, fresh: DirtyRecord | undefin
 
 /** The rows of a range, read ahead. */
 class Rows {
+  /** The key of the row that `peek` returns. */
+  key = ''
+  hasEnded = false
   readonly #iterator: Iterator<Database, Buffer, Buffer>
-  readonly #rowsMax: number
   #rows: readonly [Buffer, Buffer][] = []
   #at = 0
-  #ended = false
-  /** The rows that the page still takes, unless pending changes have erased some. */
-  #wanted: number
 
   constructor(range: ScanRange, { database, prefix }: ScanSources) {
-    // One more than asked for, to know whether anything follows.
-    this.#wanted = range.limit + 1
-    this.#rowsMax = Math.min(this.#wanted, ROWS_MAX)
     this.#iterator = database.iterator({
       gte: diskKey(prefix, startOf(range)),
       lt: upperBound(prefix, range.prefix),
@@ -116,18 +124,21 @@ class Rows {
     return this.#rows[this.#at]
   }
 
-  async more(): Promise<readonly [Buffer, Buffer] | undefined> {
-    if (this.#ended) return undefined
-    const count = this.#wanted > 0 ? Math.min(this.#wanted, this.#rowsMax) : this.#rowsMax
+  async more(count: number): Promise<readonly [Buffer, Buffer] | undefined> {
     this.#rows = await this.#iterator.nextv(count)
-    this.#wanted -= this.#rows.length
-    this.#at = 0
-    this.#ended = this.#rows.length === 0
-    return this.#rows[0]
+    this.hasEnded = this.#rows.length === 0
+    this.#moveTo(0)
+    return this.peek()
   }
 
   skip(): void {
-    this.#at++
+    this.#moveTo(this.#at + 1)
+  }
+
+  #moveTo(at: number): void {
+    this.#at = at
+    const row = this.peek()
+    if (row !== undefined) this.key = keyOf(row[0])
   }
 
   async close(): Promise<void> {

@@ -54,6 +54,13 @@ export class KnownKeys {
   }
 }
 
+/** A record, or its bytes in the disk format. Later writes change neither. */
+export type RecordSnapshot = StoredRecord | Buffer
+
+export function recordIn(snapshot: RecordSnapshot): StoredRecord {
+  return Buffer.isBuffer(snapshot) ? readKept(new ByteReader(snapshot), RECORD_LIMITS) : snapshot
+}
+
 /** The cache entry of one key: its record, or its absence. */
 export class Known {
   readonly key: string
@@ -81,9 +88,15 @@ export class Known {
   }
 
   get record(): StoredRecord | undefined {
+    const snapshot = this.snapshot()
+    return snapshot && recordIn(snapshot)
+  }
+
+  /** The present record, at less than the cost of decoding it. */
+  snapshot(): RecordSnapshot | undefined {
     if (this.packed < 0) return this.unpacked
     const { arena } = this.among
-    return readKept(new ByteReader(arena.view(this.packed, arena.textBytes(this.packed))), RECORD_LIMITS)
+    return arena.view(this.packed, arena.textBytes(this.packed))
   }
 
   get hasRecord(): boolean {
