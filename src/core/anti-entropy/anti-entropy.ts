@@ -1,7 +1,7 @@
 /**
  * Anti-entropy, the replica's part: answers the sessions of other replicas and runs its own, one at a time.
  *
- * The hash trees are kept up to date by `tree-maintenance.ts`. After a start all stored records have to be added
+ * The hash trees are kept up to date by `tree-maintenance.ts`. After a crash all stored records have to be added
  * first; until then the replica declines sessions and begins none. A replica that is alone defers that until it has a
  * peer. Received records pass the same checks as writes. A peer that lacks confirmed keyspace definitions is sent them.
  *
@@ -20,6 +20,7 @@ import type { SessionAnswer, SessionRequest } from '../model/hash-tree/session-m
 import { SessionSchedule } from './session-schedule.ts'
 import type { Found, Lookup, NamedLookup } from '../model/hash-tree/record-lookup.ts'
 import { treeNumberOf, SharedPartitions } from './shared-partitions.ts'
+import { SAVED_TREES_KEY } from './saved-trees.ts'
 import { TreeMaintenance } from './tree-maintenance.ts'
 import {
   droppedText,
@@ -230,6 +231,17 @@ export class AntiEntropy {
     return { peer, progress: session.progress, share: session.share }
   }
 
+  /** Takes the hash trees from the replica's own records, if its last stop has saved them. */
+  loadTrees(own: readonly RecordWrite[]): void {
+    const saved = own.find(({ key }) => key === SAVED_TREES_KEY)
+    if (saved !== undefined) this.#maintenance.load(saved.record, [...this.#owner.definitions.keys()])
+  }
+
+  /** Saves the hash trees for the next start, if they are complete and it will need them. */
+  saveTrees(step: Step): void {
+    if (this.#isReady && !this.#isAlone) this.#maintenance.save([...this.#owner.definitions.keys()], step)
+  }
+
   /** A client request arrived: sessions are slowed down for a moment. */
   clientServed(nowMs: number): void {
     this.#servedAtMs = nowMs
@@ -404,7 +416,8 @@ export class AntiEntropy {
   tick(now: Now, step: Step): void {
     const nowMs = now.monoMs
     if (this.#maintenance.isDeferred && !this.#isAlone) this.#rebuildTrees()
-    if (this.#maintenance.isScanning) this.#continueScan(nowMs, step)
+    this.#maintenance.eraseSaved(step)
+    if (!this.#maintenance.complete) this.#continueScan(nowMs, step)
     const [transfer] = this.#incoming.values()
     if (transfer !== undefined) this.#mergeIncoming(transfer, now, step)
     if (this.#incoming.size > 0) step.wakeAt = nowMs

@@ -10,19 +10,27 @@
  *
  * The scan can be deferred. Until it begins the trees stay empty, and writes are left to it.
  *
- * The caller reports each write with `note`, and requests a page only after earlier writes are visible to it.
+ * Trees that were saved at the last stop need no scan. Their record is erased ahead of the first change, and writes
+ * become durable in order, so no crash leaves it beside other records than those that it covers.
+ *
+ * The caller calls `eraseSaved` before each write and reports it with `note`. It requests a page only after earlier
+ * writes are visible to it.
  */
 import { digestLww, type Stamp } from '../model/records/lww-record.ts'
 import { ABSENT, digestOf } from '../model/records/merge.ts'
 import type { RecordChange, StoredRecord } from '../model/records/record.ts'
 import { ScanCursor, type PageRequest, type RecordPage } from '../model/records/scan-cursor.ts'
 import type { HashTrees } from '../model/hash-tree/hash-tree.ts'
+import { writeOwn, type Writes } from '../model/records/own-records.ts'
+import { fillTrees, recordOfTrees, SAVED_TREES_KEY } from './saved-trees.ts'
 
 export class TreeMaintenance {
   readonly #hashTrees: HashTrees
   /** The scan of stored records; `undefined` when it is complete or deferred. */
   #scan: ScanCursor | undefined
   #isDeferred = false
+  /** Whether the storage has a record of the trees. */
+  #isSaved = false
   #pages = 0
   /** Digests of keys that were written since the current page was requested. */
   readonly #written = new Map<string, number>()
@@ -36,8 +44,9 @@ export class TreeMaintenance {
     return this.#scan === undefined && !this.#isDeferred
   }
 
-  get isScanning(): boolean {
-    return this.#scan !== undefined
+  /** Whether `noteLast` is enough for a write. */
+  get allowsFastPath(): boolean {
+    return this.#scan === undefined && !this.#isSaved
   }
 
   get isDeferred(): boolean {
@@ -58,6 +67,24 @@ export class TreeMaintenance {
     this.#scan = keyspaces.length > 0 ? new ScanCursor(keyspaces) : undefined
   }
 
+  /** Takes the saved trees in place of the scan of these keyspaces, if they fit. Call it before any write or page. */
+  load(saved: StoredRecord, keyspaces: readonly number[]): void {
+    this.#isSaved = true
+    if (this.#scan !== undefined && fillTrees(this.#hashTrees, keyspaces, saved)) this.#scan = undefined
+  }
+
+  /** Stores the trees, which have to be complete. */
+  save(keyspaces: readonly number[], step: Writes): void {
+    this.#isSaved = true
+    writeOwn(SAVED_TREES_KEY, recordOfTrees(this.#hashTrees, keyspaces), step)
+  }
+
+  eraseSaved(step: Writes): void {
+    if (!this.#isSaved) return
+    this.#isSaved = false
+    writeOwn(SAVED_TREES_KEY, undefined, step)
+  }
+
   /** A record was written. `before` is the record or the stamp that it replaced. */
   note({ keyspace, key, record }: RecordChange, before: StoredRecord | Stamp | undefined): void {
     if (this.#isDeferred) return
@@ -70,7 +97,7 @@ export class TreeMaintenance {
     this.#hashTrees.update({ keyspace, key, before: digestBefore(before), after })
   }
 
-  /** `note` for the key that was hashed last, given both digests. Do not call it during a scan. */
+  /** `note` for the key that was hashed last, given both digests. Only while `allowsFastPath`. */
   noteLast(keyspace: number, before: number, after: number): void {
     if (!this.#isDeferred) this.#hashTrees.updateLast(keyspace, before, after)
   }

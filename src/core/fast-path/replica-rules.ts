@@ -133,6 +133,6 @@ export class FastPathRules {
   #stores(asOf: number | undefined, now: Now): boolean {
     const { replica, records } = this.#parts
     const isTooOld = asOf !== undefined && replica.messageAge.isTooOld(asOf, now)
-    return !isTooOld && records.full !== true && replica.antiEntropy?.maintenance.isScanning !== true
+    return !isTooOld && records.full !== true && replica.antiEntropy?.maintenance.allowsFastPath !== false
   }
 }

@@ -59,6 +59,7 @@ export class Changes {
     if (change.record?.kind === 'lww' && before !== undefined) {
       invariant(isNewer(change.record, before as Stamp), 'only a newer write replaces a value')
     }
+    this.#parts.replica.antiEntropy?.maintenance.eraseSaved(step)
     step.writes.push(change)
     this.#parts.replica.antiEntropy?.maintenance.note(change, before)
     this.#parts.replica.reaper?.changed(change, before)

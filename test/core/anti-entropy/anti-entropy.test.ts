@@ -95,7 +95,7 @@ describe('a replica that is alone', () => {
     expect(bench.step((of) => bench.exchange.tick(bench.now, of)).scans).toEqual([])
     bench.exchange.redefined()
     expect(bench.step((of) => bench.exchange.tick(bench.now, of)).scans).toEqual([])
-    expect(bench.exchange.maintenance.isScanning).toBe(false)
+    expect(bench.exchange.maintenance.allowsFastPath).toBe(true)
   })
 
   test('with its first peer: it declines sessions until its trees count each record once', () => {
@@ -114,6 +114,45 @@ describe('a replica that is alone', () => {
     for (const { keyspace, key } of entries) expected.update({ keyspace, key, before: 0, after: digestOf(RECORD) })
     const partitions = Array.from({ length: 256 }, (_, i) => i)
     expect(bench.trees.treeOf(3).total(partitions)).toEqual(expected.treeOf(3).total(partitions))
+  })
+})
+
+describe('saved trees', () => {
+  /** A replica with a thousand keys, and what it writes when it stops. */
+  function stopped(): { readonly trees: HashTrees; readonly own: readonly RecordWrite[] } {
+    const bench = Bench.walked()
+    const { exchange, trees } = bench
+    for (let at = 0; at < 1_000; at++)
+      exchange.maintenance.note({ keyspace: KEYSPACE, key: `k${at}`, record: RECORD }, undefined)
+    return { trees, own: bench.step((step) => exchange.saveTrees(step)).writes as RecordWrite[] }
+  }
+
+  test('at the next start: are the same, need no scan, and are erased before the fast path writes', () => {
+    const [before, bench] = [stopped(), new Bench()]
+    bench.exchange.loadTrees(before.own)
+    const [saved, loaded] = [before, bench].map(({ trees }) => {
+      const tree = trees.treeOf(3)
+      return [tree.leaves(), Array.from({ length: 256 }, (_, at) => [tree.total([at]), tree.countBelow(256 + at)])]
+    })
+    expect(loaded).toEqual(saved)
+    expect(bench.exchange.maintenance.allowsFastPath).toBe(false)
+    const { scans, writes } = bench.step((step) => bench.exchange.tick(bench.now, step))
+    expect([scans, writes]).toEqual([[], [{ keyspace: 0, key: '/trees', record: undefined }]])
+    expect(bench.exchange.maintenance.allowsFastPath).toBe(true)
+  })
+
+  test('of other keyspaces: are erased, and the records are scanned', () => {
+    const [other, bench] = [new Bench({ isKnown: false }), new Bench()]
+    bench.exchange.loadTrees(other.step((step) => other.exchange.saveTrees(step)).writes as RecordWrite[])
+    const step = bench.step((of) => bench.exchange.tick(bench.now, of))
+    expect(step).toMatchObject({ scans: [{ to: TREE_SCAN }], writes: [{ key: '/trees', record: undefined }] })
+  })
+
+  test('during the scan, or while a dropped keyspace counts in them: are not saved', () => {
+    const dropping = Bench.walked()
+    dropping.exchange.dropped(KEYSPACE, CARTS)
+    for (const bench of [new Bench(), dropping])
+      expect(bench.step((step) => bench.exchange.saveTrees(step)).writes).toEqual([])
   })
 })
 

@@ -197,6 +197,28 @@ export class HashTree {
     this.#counts[partition] = (this.#counts[partition] as number) + more
   }
 
+  /** The number, hash and count of each leaf that has records, in one flat list. */
+  leaves(): readonly number[] {
+    const leaves: number[] = []
+    for (let partition = 0; partition < PARTITIONS; partition++) {
+      if (this.#counts[partition] === 0) continue
+      for (let leaf = partition << this.#leafBits; leaf < (partition + 1) << this.#leafBits; leaf++) {
+        const count = this.#leafCounts[leaf] as number
+        if (count > 0) leaves.push(leaf, this.#leafSums[leaf] as number, count)
+      }
+    }
+    return leaves
+  }
+
+  /** Fills an empty leaf with what `leaves` listed for a tree of the same depth. */
+  fillLeaf(leaf: number, { sum, count }: Part): void {
+    const partition = leaf >>> this.#leafBits
+    this.#leafSums[leaf] = sum
+    this.#leafCounts[leaf] = count
+    this.#roots[partition] = addHashes(this.#roots[partition] as number, sum)
+    this.#counts[partition] = (this.#counts[partition] as number) + count
+  }
+
   /** Prefetches the leaves of these hash positions (`hashPositionIn`). */
   touch(places: Int32Array, count: number): number {
     const sums = this.#leafSums
@@ -272,6 +294,14 @@ export class HashTrees {
   constructor(copiesOf: (keyspace: number) => number | undefined, leafBits?: number) {
     this.#copiesOf = copiesOf
     this.#leafBits = leafBits
+  }
+
+  /** A hash of what determines the trees besides the records: their depth, and the tree of each keyspace. */
+  shapeOf(keyspaces: readonly number[]): number {
+    const shape = new Digest()
+    shape.add(this.#leafBits ?? LEAF_BITS)
+    for (const keyspace of keyspaces.toSorted((a, b) => a - b)) shape.addAll([keyspace, this.#copiesOf(keyspace) ?? 0])
+    return shape.value()
   }
 
   /** Removes all hashes. */
