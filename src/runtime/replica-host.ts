@@ -207,7 +207,7 @@ export class ReplicaHost {
 
   /** The process closes in order, and its storage will finish the commit. */
   close(): void {
-    this.#quietly((step) => this.#config.replica.reservation.release(step))
+    this.#quietly((step) => this.#config.replica.close(step))
     this.endTurn()
   }
 

@@ -1,6 +1,11 @@
 /** A store with steady use stays the same size. With `TEST_EFFORT=long` it gets 30,000 logins in each grace period. */
-import { expect, test } from 'vitest'
-import { startLocalCluster, type LocalCluster } from '../../src/index.ts'
+import { expect, test, vi } from 'vitest'
+import { TreeMaintenance } from '../../src/core/anti-entropy/tree-maintenance.ts'
+import type { StoredRecord } from '../../src/core/model/records/record.ts'
+import { openNode, startLocalCluster, type LocalCluster, type Node } from '../../src/index.ts'
+import { keyspacePrefix, RecordWriter } from '../../src/runtime/storage/disk/level-format.ts'
+import { VirtualStorage } from '../../src/tools/virtual/storage.ts'
+import { until } from '../patience.ts'
 import { listOf, REACHABLE, seen } from './clusters.ts'
 
 const PERIOD_MS = 240_000
@@ -19,6 +24,14 @@ async function deploy(cluster: LocalCluster): Promise<number> {
     await seen(cluster.store, { [id]: REACHABLE })
   }
   return erased
+}
+
+/** What these nodes store for a key, also if it has expired. */
+function recordsOf(nodes: readonly Node[], keyspace: string, key: string): readonly StoredRecord[] {
+  using reads = vi.spyOn(VirtualStorage.prototype, 'read')
+  for (const node of nodes) node.copy(keyspace, key)
+  expect(reads).toHaveBeenCalledTimes(nodes.length)
+  return reads.mock.results.flatMap(({ value }) => (value as StoredRecord | undefined) ?? [])
 }
 
 test.for(['ap', 'cp'] as const)(
@@ -70,4 +83,75 @@ test('a lock for each order: never runs out of names, and the tokens of a name r
   }
   expect(tokens).toEqual([...new Set(tokens)].toSorted((a, b) => a - b))
   expect(tokens).toHaveLength(6)
+})
+
+test('a member that has stopped in order: starts without reading its records, and still finds what differs', async () => {
+  await using cluster = await startLocalCluster({ replicas: 3, dataDir: 'growth-trees' })
+  const notes = cluster.store.map<number>('notes')
+  await notes.setMany(
+    Array.from({ length: 300 }, (_, at) => [`k${at}`, at] as const),
+    { level: 'all' },
+  )
+  using pages = vi.spyOn(TreeMaintenance.prototype, 'paged')
+  const stop = async (id: string): Promise<void> => {
+    await cluster.node(id).close()
+    await cluster.kill(id)
+    if (id === 'a') await notes.set('missed', 1)
+  }
+  // The others restart too, and so forget which writes `a` has missed.
+  for (const id of cluster.ids) await stop(id)
+  await Promise.all(cluster.ids.map((id) => cluster.restart(id)))
+  await until(() => cluster.node('a').copy('notes', 'missed')?.values.length === 1)
+  expect(pages).not.toHaveBeenCalled()
+  await cluster.kill('a')
+  await cluster.restart('a')
+  await until(() => pages.mock.calls.length > 0)
+})
+
+test('logins, with two deploys without volumes in each grace period: are all freed', async () => {
+  const { replicas: size, ...times } = OPTIONS
+  const discover = Array.from({ length: 5 }, (_, at) => `ws://127.0.0.1:${7_000 + at}`)
+  let pods = 0
+  const join = (): Promise<Node> =>
+    openNode({ cluster: 'shop', dataDir: `growth-pod-${++pods}`, discover, size, ...times })
+  const nodes = await Promise.all([join(), join(), join()])
+  const loginsAt = (node: Node | undefined) => (node as Node).map<string>('logins', { ttlMs: PERIOD_MS / 48 })
+  const beganMs = performance.now()
+  const keys: string[] = []
+  const stored: number[] = []
+  for (let tenth = 1; tenth <= 50; tenth++) {
+    const fresh = Array.from({ length: tenth > 30 ? 0 : 20 }, (_, at) => `${at}-${tenth}`)
+    keys.push(...fresh)
+    await loginsAt(nodes[0]).setMany(fresh.map((key) => [key, 'x'] as const))
+    await sleep(beganMs + (tenth * PERIOD_MS) / 10 - performance.now())
+    if (tenth % 10 === 0) stored.push(keys.filter((key) => recordsOf(nodes, 'logins', key).length > 0).length)
+    for (let left = tenth % 5 === 0 ? size : 0; left > 0; left--) {
+      nodes.push(await join())
+      await nodes.shift()?.drain()
+    }
+  }
+  expect(stored[0]).toBe(200)
+  expect(Math.max(...stored)).toBeLessThanOrEqual(1.5 * 200)
+  expect(stored.at(-1)).toBe(0)
+  expect(await listOf(loginsAt(nodes[0]).keys())).toEqual([])
+  await Promise.all(nodes.map((node) => node.close()))
+})
+
+test('a key of 128 bytes after twenty sets: takes at most 300 bytes once its retries have run out', async () => {
+  await using cluster = await startLocalCluster({ ...OPTIONS, dataDir: 'growth-sets' })
+  const key = 'user:012345678'
+  const nodes = cluster.ids.map((id) => cluster.node(id))
+  const largestCopy = (): number => {
+    const writer = new RecordWriter()
+    const sizes = recordsOf(nodes, 'things', key).map((record) => {
+      writer.write(keyspacePrefix(2), key, record)
+      return writer.key.length + writer.value.length
+    })
+    expect(sizes).toHaveLength(3)
+    return Math.max(...sizes)
+  }
+  for (let set = 0; set < 20; set++) await cluster.store.map('things').set(key, 'x'.repeat(128), { level: 'all' })
+  expect(largestCopy()).toBeGreaterThan(500)
+  await sleep(1.25 * PERIOD_MS)
+  expect(largestCopy()).toBeLessThanOrEqual(300)
 })
