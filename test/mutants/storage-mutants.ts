@@ -222,8 +222,8 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   {
     name: 'checkpoint-unsynced',
     file: 'runtime/storage/disk/level-save.ts',
-    before: 'await batch.write({ sync: true })\n}',
-    after: 'await batch.write({ sync: false } as never)\n}',
+    before: '({ sync: true })',
+    after: '({ sync: false })',
     breaks: 'LevelDB has flushed the changes of a commit log before the log is deleted',
     tests: ['runtime/storage/level-sync.test.ts'],
   },

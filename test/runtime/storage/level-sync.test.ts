@@ -37,10 +37,10 @@ function watch(target: object, name: string, optionsAt: number): void {
   methods[name] = (...given) => {
     const result = method?.(...given)
     if (name === 'batch' && given.length === 0) {
-      watch(result as object, 'write', 0)
+      watch(result as object, '_write', 0)
       return result
     }
-    if (disk.isFull && name === 'write') return Promise.reject(new Error('no space left on the device'))
+    if (disk.isFull && name === '_write') return Promise.reject(new Error('no space left on the device'))
     const { sync } = (given[optionsAt] ?? {}) as { sync?: boolean }
     writes.push(`${name}, ${sync === true ? 'flushed' : 'not flushed'}`)
     return result
@@ -55,7 +55,7 @@ test('a new directory, writes and erasures: every write to the database is flush
   storage.stage({ keyspace, key: 'a', record: undefined })
   await committed(storage)
   await storage.close()
-  expect(writes).toEqual(['batch, flushed', 'write, flushed', 'write, flushed'])
+  expect(writes).toEqual(['batch, flushed', '_write, flushed', '_write, flushed'])
 })
 
 test('a new directory in a new one: their names are flushed before anything is stored', async () => {

@@ -105,9 +105,9 @@ vi.mock('classic-level', async (original) => {
         if (this.location === disk.directory) disk.step()
       }
       if (given.length > 0) return stepped(result) as never
-      const chained = result as { write: (options: object) => Promise<void> }
-      const write = chained.write.bind(chained)
-      chained.write = (options) => stepped(write(options))
+      const chained = result as { _write: (options: object) => Promise<void> }
+      const write = chained['_write'].bind(chained)
+      chained['_write'] = (options) => stepped(write(options))
       return chained as never
     }
   }

@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { ByteWriter } from '../../../src/runtime/codec/bytes.ts'
 import { RecordArena } from '../../../src/runtime/storage/memory/record-arena.ts'
 import { holds } from '../../property.ts'
@@ -20,6 +20,20 @@ function written(bytes: Buffer): ByteWriter {
 }
 
 describe('record arena', () => {
+  it('records that leave as others come: reuse the blocks, except one of which a reader has a view', () => {
+    const arena = new RecordArena(() => {})
+    const [first, other] = [written(bytesFor(1, 10_000)), written(bytesFor(2, 10_000))]
+    const records = Array.from({ length: 200 }, () => arena.add(first))
+    const view = arena.view(0)
+    using allocations = vi.spyOn(Buffer, 'allocUnsafeSlow')
+    for (let turn = 0; turn < 2_000; turn++) {
+      arena.remove(records.shift() as number)
+      records.push(arena.add(other))
+    }
+    expect(allocations.mock.calls.length).toBeLessThanOrEqual(2)
+    expect(view.equals(bytesFor(1, 10_000))).toBe(true)
+  })
+
   it('any adds and replacements: give back what was stored last, within the promised memory', SEARCH, () => {
     const size = fc.oneof({ weight: 20, arbitrary: fc.nat(2000) }, { weight: 1, arbitrary: fc.nat(300_000) })
     holds(

@@ -20,6 +20,15 @@ function bytesOf(record: StoredRecord): Uint8Array | null {
 }
 
 describe('record table', () => {
+  it('a full table in which all entries were used: an eviction passes over 1,024 of them', () => {
+    const table = new RecordTable(1_000_000)
+    const keys = table.keysOf(1)
+    for (let at = 10_000; at < 20_000; at++) table.found(keys, String(at), undefined)
+    const entries = [...keys.all.keys()].map((key) => table.get(keys, key) as Known)
+    table.found(keys, '20000', undefined)
+    expect([keys.all.size, entries.filter(({ isUsed }) => !isUsed).length]).toEqual([entries.length, 1_024])
+  })
+
   it('what is absent, what is there, and what nobody asked for: are three answers', () => {
     const table = new RecordTable(10_000)
     const keys = table.keysOf(1)

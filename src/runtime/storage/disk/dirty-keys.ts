@@ -48,8 +48,9 @@ export class DirtyKeys {
   }
 
   /** The keys whose latest change is in this log. */
-  *keys(): Generator<Known, void> {
-    for (const { keys } of this.#keyspaces.values()) for (const known of keys) if (known.log === this.log) yield known
+  keys(): readonly Known[] {
+    const lists = Array.from(this.#keyspaces.values(), ({ keys }) => keys.filter(({ log }) => log === this.log))
+    return ([] as Known[]).concat(...lists)
   }
 
   /** The changes to write to LevelDB. */

@@ -1,5 +1,6 @@
 /** Writes changes to LevelDB in bulk, yielding to other work. */
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import type { ChainedBatch } from 'classic-level'
 import type { StoredRecord } from '../../../core/model/records/record.ts'
 import { diskKey, META_KEY, metaValue, RecordWriter, sizeOnDisk } from './level-format.ts'
 import type { Database, KeptRecord, Meta } from './level-format.ts'
@@ -12,6 +13,17 @@ export interface DiskChange {
   readonly record: StoredRecord | KeptRecord | undefined
 }
 
+/**
+ * `write` closes a batch, but its native memory stays until a full garbage collection: 40 MB during a fill. The method
+ * behind it, from abstract-level's API for implementations, leaves it open. Batches as lists are much slower.
+ */
+interface ReusableBatch extends ChainedBatch<Database, Buffer, Buffer> {
+  _write(options: { readonly sync: boolean }): Promise<void>
+}
+
+/** Empty, and closed with their database. A batch that has failed does not return here. */
+const idleBatches = new WeakMap<Database, ReusableBatch>()
+
 const BATCH_BYTES = 1024 * 1024
 /** Records encoded between yields: less than a millisecond of work. */
 const TURN_RECORDS = 256
@@ -22,7 +34,8 @@ const TURN_RECORDS = 256
  */
 export async function saveChanges(database: Database, changes: Iterable<DiskChange>, meta?: Meta): Promise<void> {
   const writer = new RecordWriter()
-  let batch = database.batch()
+  const batch = idleBatches.get(database) ?? (database.batch() as ReusableBatch)
+  idleBatches.delete(database)
   let sizeBytes = 0
   let count = 0
   for (const { prefix, key, record } of changes) {
@@ -35,11 +48,16 @@ export async function saveChanges(database: Database, changes: Iterable<DiskChan
       sizeBytes += sizeOnDisk(writer.key, writer.value)
     }
     if (sizeBytes >= BATCH_BYTES) {
-      await batch.write({ sync: true })
-      batch = database.batch()
+      await flush(batch)
       sizeBytes = 0
     } else if (++count % TURN_RECORDS === 0) await nextTurn()
   }
   if (meta !== undefined) batch.put(META_KEY, metaValue(meta))
-  await batch.write({ sync: true })
+  await flush(batch)
+  idleBatches.set(database, batch)
+}
+
+async function flush(batch: ReusableBatch): Promise<void> {
+  await batch['_write']({ sync: true })
+  batch.clear()
 }

@@ -35,6 +35,8 @@ const VALUE_BYTES = 250
 const PACKED_BYTES = 60
 /** The factor on its bytes, for fragmentation of the arena. */
 const PACKED_SHARE = 1.5
+/** An eviction passes over at most this many entries that were used, so that it never walks the whole table. */
+const CHANCES_MAX = 1_024
 
 /** The cached keys of one keyspace. */
 export class KnownKeys {
@@ -197,6 +199,8 @@ export class RecordTable {
   /** Stages the first record of a key, packed: key and record are encoded back to back. */
   stagePacked(known: Known, written: ByteWriter): void {
     known.waiting++
+    // The lookup that found it absent is no use of the record.
+    known.isUsed = false
     this.#add(known, written)
   }
 
@@ -222,7 +226,7 @@ export class RecordTable {
   }
 
   /** LevelDB has the latest change of these. */
-  saved(keys: Iterable<Known>): void {
+  saved(keys: readonly Known[]): void {
     for (const known of keys) {
       known.log = 0
       if (!isNeeded(known)) this.#queue(known)
@@ -249,7 +253,7 @@ export class RecordTable {
 
   #countPacked(known: Known): void {
     const bytes = this.#arena.sizeBytes(known.packed)
-    this.#count(known, ENTRY_BYTES + known.key.length + PACKED_BYTES + PACKED_SHARE * bytes)
+    this.#count(known, ENTRY_BYTES + known.key.length + PACKED_BYTES + Math.ceil(PACKED_SHARE * bytes))
   }
 
   #removePacked(known: Known): void {
@@ -282,6 +286,7 @@ export class RecordTable {
   }
 
   #trim(): void {
+    let chances = CHANCES_MAX
     while (this.#sizeBytes > this.#sizeBytesMax && this.#first !== undefined) {
       const known = this.#first
       this.#first = known.next
@@ -290,11 +295,12 @@ export class RecordTable {
       known.isQueued = false
       // It is queued again once it can be evicted.
       if (isNeeded(known)) continue
-      if (known.isUsed) {
+      if (known.isUsed && chances-- > 0) {
         known.isUsed = false
         this.#queue(known)
         continue
       }
+      chances = CHANCES_MAX
       known.among.all.delete(known.key)
       this.#removePacked(known)
       this.#sizeBytes -= known.sizeBytes

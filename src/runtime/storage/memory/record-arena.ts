@@ -4,7 +4,7 @@
  * A `Buffer` for each record would cost about a hundred bytes of object, and pin memory for as long as its
  * longest-lived neighbour. Here a record costs 16 extra bytes. Blocks are append-only, so a view that a reader holds
  * keeps its bytes; only a record that was never viewed is overwritten in place, by one of about the same size. When
- * there is too much garbage, the emptiest block is compacted and left to the garbage collector.
+ * there is too much garbage, the emptiest block is compacted and dropped.
  *
  * The caller must not use a removed number. It must keep views only while they are needed, since each pins its whole
  * block, and drop cached views when `moved` names their record.
@@ -17,6 +17,9 @@ const BLOCK_BYTES = 256 * 1024
 
 /** Larger records have a block of their own: packing them would leave holes at the ends of blocks. */
 const OWN_BLOCK_BYTES = 32 * 1024
+
+/** The most dropped blocks that are kept for reuse, and never more than half as many as are in use. */
+const SPARES_MAX = 32
 
 /** The size of a cache line. */
 const LINE_BYTES = 64
@@ -45,12 +48,16 @@ interface Block {
   used: number
   /** The bytes of live records, headers included. */
   live: number
+  /** Whether a view of one of its records was handed out. */
+  isViewed: boolean
 }
 
 export class RecordArena {
   readonly #moved: (record: number) => void
   readonly #blocks: (Block | undefined)[] = []
   readonly #freeBlocks: number[] = []
+  /** Memory of dropped blocks that no reader can hold. Only a full garbage collection would free it. */
+  readonly #spares: Buffer[] = []
   /** By record: its block's number times `BLOCK_BYTES`, plus its offset in the block. */
   #addresses: Float64Array = new Float64Array(256)
   readonly #freeRecords: number[] = []
@@ -147,6 +154,7 @@ export class RecordArena {
     const start = offsetOf(address)
     const size = sizeAt(block, start)
     block.view.setUint32(start + SIZE_AT, size | VIEWED, true)
+    block.isViewed = true
     return block.bytes.subarray(start + HEADER_BYTES + from, start + HEADER_BYTES + size)
   }
 
@@ -287,8 +295,8 @@ export class RecordArena {
 
   #open(sizeBytes: number): number {
     const number = this.#freeBlocks.pop() ?? this.#blocks.length
-    const bytes = Buffer.allocUnsafeSlow(sizeBytes)
-    this.#blocks[number] = { bytes, view: new DataView(bytes.buffer), used: 0, live: 0 }
+    const bytes = (sizeBytes === BLOCK_BYTES ? this.#spares.pop() : undefined) ?? Buffer.allocUnsafeSlow(sizeBytes)
+    this.#blocks[number] = { bytes, view: new DataView(bytes.buffer), used: 0, live: 0, isViewed: false }
     this.#heldBytes += sizeBytes
     return number
   }
@@ -316,6 +324,9 @@ export class RecordArena {
     this.#blocks[number] = undefined
     this.#freeBlocks.push(number)
     this.#heldBytes -= block.bytes.length
+    if (!block.isViewed && block.bytes.length === BLOCK_BYTES) this.#spares.push(block.bytes)
+    const sparesMax = Math.min(SPARES_MAX, this.#heldBytes / BLOCK_BYTES / 2)
+    while (this.#spares.length > sparesMax) this.#spares.pop()
   }
 
   /** The shared block with the fewest live bytes, other than the one being filled. */
