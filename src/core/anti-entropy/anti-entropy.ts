@@ -216,7 +216,7 @@ export class AntiEntropy {
 
   /** Whether changed keys have to be logged. */
   get needsChanges(): boolean {
-    return this.#setting.keepsChanges === true || this.#missed.isNeeded
+    return (this.#setting.keepsChanges === true && this.#owner.membership.members.length > 1) || this.#missed.isNeeded
   }
 
   /** The last session with each peer, by index. */

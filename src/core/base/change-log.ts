@@ -15,6 +15,8 @@ const KEY_BYTES = 16
 const KEY_BYTES_MAX = 128
 /** Entries are indexed in batches of this size, so that their cache misses overlap. */
 const INDEX_BATCH = 64
+/** After the log has grown or was compacted, each batch also rebuilds a part of the index. */
+const INDEX_STEP_MAX = 1_024
 /** Upper bound for a string in UTF-8. */
 const BYTES_PER_CHARACTER = 3
 const ASCII_MAX = 0x7f
@@ -143,7 +145,7 @@ export class ChangeLog {
     this.#hashes = copyInto(new Int32Array(larger), this.#hashes)
     this.#ends = copyInto(new Int32Array(larger), this.#ends)
     this.#slots = new Int32Array(2 * larger)
-    for (let i = 0; i < this.#count; i++) if (this.#keyspaces[i] !== 0) this.#index(this.#hashes[i] as number, i + 1)
+    this.#indexed = 0
     if (length === 0) this.#bytes = new Uint8Array(KEY_BYTES * larger)
   }
 
@@ -153,19 +155,20 @@ export class ChangeLog {
     this.#keyspaces[i] = keyspace
     this.#hashes[i] = hash
     this.#positions[i] = ++this.#last
-    if (this.#count - this.#indexed === INDEX_BATCH) this.#indexPending()
+    if (this.#count % INDEX_BATCH === 0) this.#indexPending(Math.min(this.#count, this.#indexed + INDEX_STEP_MAX))
     return hash
   }
 
   /** Indexes new entries, and marks the entries that they supersede. */
-  #indexPending(): void {
-    for (let i = this.#indexed; i < this.#count; i++) {
+  #indexPending(end: number = this.#count): void {
+    for (let i = this.#indexed; i < end; i++) {
+      if (this.#keyspaces[i] === 0) continue
       const slot = this.#slotOf(i)
       const before = (this.#slots[slot] as number) - 1
       if (before >= 0) this.#keyspaces[before] = 0
       this.#slots[slot] = i + 1
     }
-    this.#indexed = this.#count
+    this.#indexed = end
   }
 
   /** The slot that holds the key of entry `i`, or a free one. */
@@ -217,20 +220,13 @@ export class ChangeLog {
         for (let at = start; at < end; at++) bytes[keptEnd++] = bytes[at] as number
         keyspaces[kept] = keyspaces[i] as number
         this.#positions[kept] = this.#positions[i] as number
-        const hash = (this.#hashes[kept] = this.#hashes[i] as number)
+        this.#hashes[kept] = this.#hashes[i] as number
         ends[kept++] = keptEnd
-        this.#index(hash, kept)
       }
       start = end
     }
-    this.#count = this.#indexed = kept
-  }
-
-  #index(hash: number, entry: number): void {
-    const mask = this.#slots.length - 1
-    let slot = hash & mask
-    while (this.#slots[slot] !== 0) slot = (slot + 1) & mask
-    this.#slots[slot] = entry
+    this.#count = kept
+    this.#indexed = 0
   }
 }
 
