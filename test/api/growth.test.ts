@@ -1,4 +1,7 @@
 /** A store with steady use stays the same size. With `TEST_EFFORT=long` it gets 30,000 logins in each grace period. */
+import { mkdtempSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import path from 'node:path'
 import { expect, test, vi } from 'vitest'
 import { TreeMaintenance } from '../../src/core/anti-entropy/tree-maintenance.ts'
 import type { StoredRecord } from '../../src/core/model/records/record.ts'
@@ -112,9 +115,8 @@ test('a member that has stopped in order: starts without reading its records, an
 test('logins, with two deploys without volumes in each grace period: are all freed', async () => {
   const { replicas: size, ...times } = OPTIONS
   const discover = Array.from({ length: 5 }, (_, at) => `ws://127.0.0.1:${7_000 + at}`)
-  let pods = 0
   const join = (): Promise<Node> =>
-    openNode({ cluster: 'shop', dataDir: `growth-pod-${++pods}`, discover, size, ...times })
+    openNode({ cluster: 'shop', dataDir: mkdtempSync(path.join(tmpdir(), 'pod-')), discover, size, ...times })
   const nodes = await Promise.all([join(), join(), join()])
   const loginsAt = (node: Node | undefined) => (node as Node).map<string>('logins', { ttlMs: PERIOD_MS / 48 })
   const beganMs = performance.now()

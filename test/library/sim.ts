@@ -8,9 +8,13 @@ import type { Command, Input } from '../../src/cli/terminal/command.ts'
 import type { Output } from '../../src/cli/terminal/output.ts'
 import { runInPool } from '../../src/tools/processes/pool.ts'
 import { runScript } from '../script.ts'
+import { programOf } from './draw.ts'
 import type { Question } from './sim-process.ts'
 
 const WHOLE = { min: 1, max: 10 ** 15 - 1 }
+const SHORT_GRACE = {
+  'short-grace': { help: 'skip the seeds of programs with the default grace period of tombstones' },
+}
 
 const library: Command = {
   name: 'sim',
@@ -55,8 +59,10 @@ async function search(input: Input, output: Output): Promise<void> {
   }
   const findings: { readonly seed: number; readonly found: string }[] = []
   const startedAtMs = performance.now()
+  const needsShortGrace = profile === 'library' && input.flag('short-grace')
+  const isWanted = (seed: number): boolean => !needsShortGrace || programOf(seed).hasShortGrace
   let ended = 0
-  await runInPool(seedsFrom(first, runs), pool, async (seed, worker) => {
+  await runInPool(seedsFrom(first, runs, isWanted), pool, async (seed, worker) => {
     const question: Question = { seed, shrinks: !input.flag('whole') }
     // A worker that dies, as by an unhandled rejection, is a finding of its seed.
     const found = (await worker.ask(question).catch((error: Error) => error.message)) as string | undefined
@@ -70,11 +76,16 @@ async function search(input: Input, output: Output): Promise<void> {
   if (findings.length > 0) process.exitCode = 1
 }
 
-function* seedsFrom(first: number, runs: number): Generator<number> {
-  for (let index = 0; index < runs; index++) yield first + index
+function* seedsFrom(first: number, runs: number, isWanted: (seed: number) => boolean): Generator<number> {
+  for (let [seed, left] = [first, runs]; left > 0; seed++) {
+    if (!isWanted(seed)) continue
+    left--
+    yield seed
+  }
 }
 
-if (/ --profile[ =]library( |$)/.test(process.argv.join(' '))) await runScript(library)
+if (/ --profile[ =]library( |$)/.test(process.argv.join(' ')))
+  await runScript({ ...library, options: { ...library.options, ...SHORT_GRACE } })
 else if (/ --profile[ =]platform( |$)/.test(process.argv.join(' '))) await runScript(platform)
 else {
   if (process.argv[2] !== 'sim') process.argv.splice(2, 0, 'sim')

@@ -220,6 +220,22 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     tests: POWER_CUT,
   },
   {
+    name: 'saved-trees-outlive-a-write',
+    file: 'core/replica/changes.ts',
+    before: 'this.#parts.replica.antiEntropy?.maintenance.eraseSaved(step)',
+    after: '',
+    breaks: 'saved hash trees are erased ahead of the first change',
+    tests: ['core/anti-entropy/saved-trees.test.ts'],
+  },
+  {
+    name: 'viewed-block-reused',
+    file: 'runtime/storage/memory/record-arena.ts',
+    before: 'block.isViewed = true',
+    after: '',
+    breaks: 'the bytes of a record that was read never change',
+    tests: ['runtime/storage/record-arena.test.ts'],
+  },
+  {
     name: 'checkpoint-unsynced',
     file: 'runtime/storage/disk/level-save.ts',
     before: '({ sync: true })',

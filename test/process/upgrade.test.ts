@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict'
 import { afterAll, expect, test } from 'vitest'
 import type { Client, QuorateError } from '../../src/index.ts'
+import { listOf } from '../api/clusters.ts'
 import { until } from '../patience.ts'
 import { Retries } from '../retries.ts'
 import { sharedCli } from './built-cli.ts'
@@ -75,6 +76,8 @@ class Load {
     for (const name of MAP_NAMES) {
       const map = client.map<string>(name, MAPS[name])
       for (const key of this.acknowledged(name)) if ((await this.#call(() => map.get(key))) !== key) lost++
+      const listed = new Set(await this.#call(() => listOf(map.keys())))
+      lost += this.acknowledged(name).filter((key) => !listed.has(key)).length
     }
     return lost
   }
@@ -124,6 +127,7 @@ test(`a rolling upgrade from ${PREVIOUS} under load, with a client that stays: n
   // Longer than a restart.
   const patient = { timeoutMs: 60_000 }
   const clients = [await cluster.client('old', patient, previous.connect), await cluster.client('new', patient)]
+  await clients[0]?.map('listed').set('k', 'v')
   const load = new Load(clients)
   const restart = async (id: string, main: string): Promise<void> => {
     expect(await cluster.replica(id).kill('SIGTERM')).toMatchObject({ code: 0 })
@@ -131,7 +135,7 @@ test(`a rolling upgrade from ${PREVIOUS} under load, with a client that stays: n
     cluster.runs(id, main, { advertises: true })
     await cluster.up(id)
     await until(() => clients.every((client) => client.status().replicas[id]?.state === 'reachable'))
-    await cluster.settled(...MAP_NAMES)
+    await cluster.settled(...MAP_NAMES, 'listed')
     await load.goesOn()
   }
   await load.goesOn()
@@ -141,6 +145,8 @@ test(`a rolling upgrade from ${PREVIOUS} under load, with a client that stays: n
 
   const { calls, failures, retries, tokens } = load
   const lost = Math.max(...(await Promise.all(clients.map((client) => load.lostTo(client)))))
+  const keys = await listOf((clients[1] as Client).map('listed').keys({ level: 'all' }))
+  expect(keys).toEqual(['k'])
   const done = WORK.map((work) => `${work} ${load.acknowledged(work).length}`).join(', ')
   const summary = `${calls} calls, ${failures.length} failed, ${retries.errors.length} refused and repeated, ${lost} lost`
   process.stdout.write(`upgrade from ${PREVIOUS}: ${summary}\nacknowledged: ${done}\n`)
