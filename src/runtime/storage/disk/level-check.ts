@@ -9,7 +9,7 @@
  * No checksum shows a truncated log, which looks like the tail that a power cut leaves (level-log.ts). A disk that
  * loses the tail of a synced file breaks its contract, and only the other replicas can detect that.
  */
-import { readdir, readFile } from 'node:fs/promises'
+import { open, readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Malformed } from '../../codec/bytes.ts'
 import { crc32c, unmask } from './crc32c.ts'
@@ -38,7 +38,29 @@ export async function checkFiles(directory: string): Promise<void> {
     const records = await checkFile(directory, name, (bytes) => checkLog(bytes, isLast))
     isLast &&= (records ?? 0) === 0
   }
-  for (const table of live.tables) await checkFile(directory, `${numbered(table)}.ldb`, checkTable)
+  const read = readerIntoOneBuffer()
+  for (const table of live.tables) await checkFile(directory, `${numbered(table)}.ldb`, checkTable, read)
+}
+
+type FileReader = (path: string) => Promise<Buffer>
+
+/** The bytes of a file are valid until the next is read. New memory for each would have to be mapped and collected. */
+function readerIntoOneBuffer(): FileReader {
+  let buffer = Buffer.alloc(0)
+  return async (path) => {
+    const file = await open(path)
+    try {
+      const { size } = await file.stat()
+      if (size > buffer.length) buffer = Buffer.allocUnsafeSlow(2 * size)
+      for (let end = 0; ;) {
+        const { bytesRead } = await file.read(buffer, end, size - end, end)
+        end += bytesRead
+        if (bytesRead === 0 || end === size) return buffer.subarray(0, end)
+      }
+    } finally {
+      await file.close()
+    }
+  }
 }
 
 function numbered(file: number): string {
@@ -53,9 +75,10 @@ async function checkFile<Found>(
   directory: string,
   name: string,
   check: (bytes: Buffer) => Found,
+  read: FileReader = readFile,
 ): Promise<Found | undefined> {
   try {
-    return check(await readFile(join(directory, name)))
+    return check(await read(join(directory, name)))
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined
     if (error instanceof Malformed) throw new Malformed(`${name}: ${error.message}`)
