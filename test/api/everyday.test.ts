@@ -52,7 +52,8 @@ describe.for(MODES)('a map with %o', (options) => {
     if (state === 'open') await cluster.node('a').map('carts', options).set('k', 0)
     cluster.partition(['a'], ['b', 'c'])
     await sleep(5_000)
-    const calls = callsOn(cluster.node('a'), options)
+    const list = (): Promise<unknown> => cluster.node('a').map('carts', options).values().next()
+    const calls: Call[] = [...callsOn(cluster.node('a'), options), ['values', undefined, list]]
     const errors = await Promise.all(calls.map(([, , call]) => failureOf(call)))
     expect(
       errors.map(({ message, keyspace, key, stack }) => [message.match(/\w+ in carts/g), keyspace, key, stack]),

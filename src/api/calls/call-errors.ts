@@ -8,11 +8,18 @@ import { QuorateError, type ErrorDetail } from '../../core/base/errors.ts'
 import { isThenable } from '../../core/base/shape.ts'
 import { outsideSpan } from '../../runtime/telemetry/telemetry.ts'
 
-export interface CallName {
+/** A class, since V8 would allocate a literal that lives as long as a call among its old objects. */
+export class CallName {
   readonly method: string
   readonly keyspace: string
   /** As it was given; `undefined` for a call on several keys. */
   readonly key: unknown
+
+  constructor(method: string, handle: { readonly name: string }, key?: unknown) {
+    this.method = method
+    this.keyspace = handle.name
+    this.key = key
+  }
 }
 
 /** Errors that the function of an update has thrown. They are the caller's own, and reach it unchanged. */

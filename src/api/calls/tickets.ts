@@ -10,7 +10,7 @@ import { reportUncaught } from '../../runtime/system/uncaught-errors.ts'
 import { callTracing } from '../../runtime/telemetry/channels.ts'
 import { traced, type EndedCall, type Telemetry } from '../../runtime/telemetry/telemetry.ts'
 import { CallContext } from '../../runtime/async-context.ts'
-import { failureOf, withErrorOf, type CallName } from './call-errors.ts'
+import { CallName, failureOf, withErrorOf } from './call-errors.ts'
 import { refused } from './call-options.ts'
 
 /** Takes the outcomes of several calls, each by its index. A promise stands for the further steps of a call. */
@@ -149,7 +149,7 @@ export function called<Out>(
   key: unknown,
   run: () => Promise<Out>,
 ): Promise<Out> {
-  const name = { method, keyspace: handle.name, key }
+  const name = new CallName(method, handle, key)
   return callTracing.hasSubscribers ? calledInSpan(name, run) : named(name, run)
 }
 

@@ -10,7 +10,7 @@
 import type { Receipt } from '../../core/requests/receipt.ts'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import type { CpKeyspaceOptions, KeyspaceOptions } from '../../core/model/options/options.ts'
-import { ownFunction } from '../calls/call-errors.ts'
+import { CallName, errorOfCall, ownFunction } from '../calls/call-errors.ts'
 import {
   checked,
   givenUpAfter,
@@ -122,6 +122,8 @@ export interface MapSettings {
 }
 
 export type Copier = <T>(value: T) => T
+
+type Listing = 'entries' | 'keys' | 'values'
 
 const NO_VALUE = 'a value is undefined: use null, or delete the key'
 
@@ -307,9 +309,13 @@ export class ReplicatedMap<V = unknown> {
    * Keys in order with their values. A value that cannot be decoded is skipped, and its error is thrown after the last
    * entry.
    */
-  async *entries<_L extends Level>(options?: MapRangeOptions): AsyncGenerator<[key: string, value: V]> {
+  entries<_L extends Level>(options?: MapRangeOptions): AsyncGenerator<[key: string, value: V]> {
+    return this.#entries(options, 'entries')
+  }
+
+  async *#entries(options: MapRangeOptions | undefined, method: Listing): AsyncGenerator<[key: string, value: V]> {
     let failure: QuorateError | undefined
-    for await (const page of this.#pages(options)) {
+    for await (const page of this.#pages(options, method)) {
       for (const { key, read } of page) {
         let value: V
         try {
@@ -356,17 +362,21 @@ export class ReplicatedMap<V = unknown> {
 
   /** @internal Entries whose values are read one by one. */
   async *walk(options?: MapRangeOptions): AsyncGenerator<MapEntry<V>> {
-    for await (const page of this.#pages(options)) yield* page
+    for await (const page of this.#pages(options, 'entries')) yield* page
   }
 
-  async *#pages(options?: MapRangeOptions, wanted?: 'keys'): AsyncGenerator<Iterable<MapEntry<V>>> {
-    const backend = await this.#backend()
-    yield* backend.pages(this.#leveled(options, 'scan'), wanted)
+  async *#pages(options: MapRangeOptions | undefined, method: Listing): AsyncGenerator<Iterable<MapEntry<V>>> {
+    try {
+      const backend = await this.#backend()
+      yield* backend.pages(this.#leveled(options, 'scan'), method === 'keys' ? method : undefined)
+    } catch (error) {
+      throw errorOfCall(error, new CallName(method, this))
+    }
   }
 
   /** Values in the order of their keys. */
   async *values<_L extends Level>(options?: MapRangeOptions): AsyncGenerator<V> {
-    for await (const [, value] of this.entries(options)) yield value
+    for await (const [, value] of this.#entries(options, 'values')) yield value
   }
 
   [Symbol.asyncIterator](): AsyncGenerator<[key: string, value: V]> {
