@@ -151,7 +151,7 @@ for (const opened of [true, false]) {
       const error = await errorOf(call(keyspace))
       expect(error).toBeInstanceOf(QuorateError)
       expect(error).toMatchObject({ code: `QUORATE_${code}`, outcome: 'none' })
-      expect(error.message).toEqual(matching(message))
+      expect(error.message).toEqual(typeof message === 'string' ? message : matching(message))
     })
   })
 }
