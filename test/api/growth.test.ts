@@ -24,6 +24,8 @@ async function deploy(cluster: LocalCluster): Promise<number> {
   for (const id of cluster.ids) {
     erased += cluster.node(id).status().reaping.erased
     await cluster.kill(id)
+    // Otherwise the old link counts as the new one, and two replicas are away at once.
+    await seen(cluster.store, { [id]: ['unreachable', 'one-way'] })
     await cluster.restart(id)
     await seen(cluster.store, { [id]: REACHABLE })
   }
@@ -40,6 +42,8 @@ function recordsOf(nodes: readonly Node[], keyspace: string, key: string): reado
 
 test.for(['ap', 'cp'] as const)(
   'logins in %s, with two deploys in each grace period: are all freed',
+  // The long form writes 420,000 keys.
+  PERIODS > 3 ? { timeout: 3_600_000 } : {},
   async (mode, { annotate }) => {
     await using cluster = await startLocalCluster({ ...OPTIONS, dataDir: `growth-${mode}` })
     const logins = cluster.store.map<string>('logins', { mode: mode as 'ap', ttlMs: PERIOD_MS / 48 })

@@ -9,6 +9,7 @@
  * A key that has changed again since the next log started is left to the next checkpoint. So the older log, which alone
  * has the acknowledged value, stays until the newer change is durable.
  */
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { RecordChange } from '../../../core/model/records/record.ts'
@@ -185,7 +186,10 @@ export class CommitLog {
       this.#failure ??= error as Error
       return
     }
-    table.saved(older.keys())
+    for (const part of older.parts()) {
+      table.saved(part)
+      await nextTurn()
+    }
     this.#older = undefined
     await removeLogs(directory, [older.log])
   }

@@ -25,6 +25,8 @@ interface Listed {
   readonly sorted: SortedKeys
 }
 
+const PART_KEYS = 2_048
+
 export class DirtyKeys {
   /** The number of the log. */
   readonly log: number
@@ -47,10 +49,12 @@ export class DirtyKeys {
     sorted.add(keys.push(known) - 1)
   }
 
-  /** The keys whose latest change is in this log. */
-  keys(): readonly Known[] {
-    const lists = Array.from(this.#keyspaces.values(), ({ keys }) => keys.filter(({ log }) => log === this.log))
-    return ([] as Known[]).concat(...lists)
+  /** The keys whose latest change is in this log, a few at a time. Keys may be written between two parts. */
+  *parts(): Generator<readonly Known[], void> {
+    for (const { keys } of this.#keyspaces.values()) {
+      for (let at = 0; at < keys.length; at += PART_KEYS)
+        yield keys.slice(at, at + PART_KEYS).filter(({ log }) => log === this.log)
+    }
   }
 
   /** The changes to write to LevelDB. */
