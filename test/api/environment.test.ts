@@ -72,6 +72,11 @@ test.for(PLAIN)('%s: is refused with the cause where the meaning is open', ([nam
     expect(() => read(environment(valued(form)(name, text)))).toThrow(new RegExp(`^${name} .*${cause}`))
 })
 
+test('a password that a list would split: is refused without being shown', () => {
+  expect(() => listIn({ LIST: 'ws://me:hunter,2@a:1' }, 'LIST')).toThrow(/^LIST has a password [^@]*$/)
+  expect(listIn({ LIST: 'b@eu=ws://b:1,c@us=ws://me:x@c:1' }, 'LIST')).toHaveLength(2)
+})
+
 test('a secret that is a placeholder: is refused', () => {
   expect(() => secretOf({ QUORATE_SECRET: '$(QUORATE_CLUSTER_SECRET)' })).toThrow('placeholder')
 })

@@ -40,7 +40,7 @@ function spans(): string[] {
   const names: string[] = []
   const start = ({ attributes }: CallTrace): void => void names.push(attributes['db.operation.name'])
   const subscriber = { start, end: nothing, asyncStart: nothing, asyncEnd: nothing, error: nothing }
-  const channel = tracingChannel<unknown, CallTrace>('quorate:call')
+  const channel = tracingChannel<object, CallTrace>('quorate:call')
   channel.subscribe(subscriber)
   onTestFinished(() => channel.unsubscribe(subscriber))
   return names
@@ -65,6 +65,16 @@ describe.for(MODES)('a map with %o', (options) => {
         expect.stringContaining('checkOut'),
       ]),
     )
+  })
+
+  test('the errors of one key among many, and of a watcher: have their call too', async () => {
+    await using cluster = await startLocalCluster()
+    const [map, key] = [cluster.store.map('carts', options), 'k'.repeat(2_000)]
+    const errors = [(await map.getMany([key])).errors.get(key), await failureOf(() => map.watch({ key }).next())]
+    expect(errors.map((error) => [error?.message.split(':')[0], error?.key])).toEqual([
+      ['getMany in carts', key],
+      ['watch in carts', key],
+    ])
   })
 
   test('each call: is one span with its name', async () => {
@@ -161,6 +171,18 @@ describe('a lock', () => {
       await sleep(10)
       await tryAt('b')
       expect(ends).toEqual(['QUORATE_CONDITION_FAILED', 'QUORATE_CONDITION_FAILED', 'held', 'held'])
+    },
+  )
+
+  test.for([1, 3])(
+    'that two try at the same moment, with %i replicas: runs one function, however short',
+    async (replicas) => {
+      await using cluster = await startLocalCluster({ replicas })
+      let runs = 0
+      for (let round = 1; round <= 20; round++) {
+        await Promise.allSettled([1, 2].map(() => cluster.node('a').withLock('order', () => runs++, { wait: false })))
+        expect(runs).toBe(round)
+      }
     },
   )
 

@@ -177,9 +177,9 @@ describe('cursors', () => {
       await errorOf(cluster().store.map(a).changes({ key: 'x', since }).next()),
     ]
     expect(errors.map(({ message }) => message)).toEqual([
-      `since is a cursor of keyspace ${a}, and not of ${b}`,
-      'since is a cursor for prefix "x": watch the same with it',
-      'since is a cursor for prefix "x": watch the same with it',
+      `changes in ${b}: since is a cursor of keyspace ${a}, and not of ${b}`,
+      `changes in ${a}: since is a cursor for prefix "x": watch the same with it`,
+      `changes in ${a}: since is a cursor for prefix "x": watch the same with it`,
     ])
     expect(other.ids).toEqual(['a'])
   })

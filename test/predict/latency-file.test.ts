@@ -99,6 +99,8 @@ test.each([
   ['threads,throughput,latency_ms\n16,9500,2', ['latency_ms']],
   ['reads,writes,latency\n16,9500,2', ['latency']],
   ['writes/s,read_bytes,writeMicros,read (nanoseconds)\n9,9,2000,2000000', ['writeMicros', 'read (nanoseconds)']],
+  ['write,read\nus,s\n2000,0.002', ['write us', 'read s']],
+  ['latency (s)\nNaN\n0.002', ['latency (s)']],
   ['latency_usec\n2000', ['latency_usec']],
   ['lat uSec\n2000', ['lat uSec']],
   ['duration_secs\n0.002', ['duration_secs']],

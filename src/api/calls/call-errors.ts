@@ -79,3 +79,8 @@ export function withCallersStack(error: unknown): never {
   if (error instanceof QuorateError) Error.captureStackTrace(error, withCallersStack)
   throw error
 }
+
+/** The error of one key of a `getMany`. */
+export function errorOfKey(error: QuorateError, handle: { readonly name: string }, key: string): QuorateError {
+  return errorOfCall(error, new CallName('getMany', handle, key)) as QuorateError
+}

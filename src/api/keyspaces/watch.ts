@@ -10,6 +10,7 @@ import { Follower, type Task } from '../../core/watch/follower.ts'
 import type { WatchedRange } from '../../core/watch/listener.ts'
 import type { ListenerEvent } from '../../core/watch/listeners.ts'
 import { wallClockMs } from '../../runtime/system/wall-clock.ts'
+import { CallName, errorOfCall } from '../calls/call-errors.ts'
 import { checked, NOTHING, optionsOf, rangeOf, SCAN_PAGE } from '../calls/call-options.ts'
 import { checkKey } from '../calls/key-text.ts'
 import { pageOf, whenOpen, type KeyspaceConfig } from './keyspace-calls.ts'
@@ -104,9 +105,13 @@ export async function* watch<Entry>(
   stop: AbortSignal,
 ): AsyncGenerator<KeyEvent<Entry>> {
   const options = checked(() => optionsOf<WatchOptions>(given === undefined ? NOTHING : given, WATCH_FIELDS, 'a watch'))
-  const watcher = new Watcher(source, options, { remembers: true, stop })
-  for await (const event of watcher.run()) {
-    if ('entry' in event) yield { kind: event.kind, key: event.key, entry: event.entry }
+  try {
+    const watcher = new Watcher(source, options, { remembers: true, stop })
+    for await (const event of watcher.run()) {
+      if ('entry' in event) yield { kind: event.kind, key: event.key, entry: event.entry }
+    }
+  } catch (error) {
+    throw errorOfCall(error, new CallName('watch', source.config, options.key))
   }
 }
 
@@ -119,7 +124,11 @@ export async function* changes<Entry>(
   const options = checked(() =>
     optionsOf<ChangesOptions>(given === undefined ? NOTHING : given, CHANGES_FIELDS, 'a watch'),
   )
-  yield* new Watcher(source, options, { remembers: false, stop }).run()
+  try {
+    yield* new Watcher(source, options, { remembers: false, stop }).run()
+  } catch (error) {
+    throw errorOfCall(error, new CallName('changes', source.config, options.key))
+  }
 }
 
 class Watcher<Entry> implements Sink {

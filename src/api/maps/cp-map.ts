@@ -2,6 +2,7 @@
 import { QuorateError } from '../../core/base/errors.ts'
 import type { Receipt } from '../../core/requests/receipt.ts'
 import type { ResolvedCore } from '../../core/model/options/options.ts'
+import { errorOfKey } from '../calls/call-errors.ts'
 import {
   Allowance,
   checked,
@@ -86,7 +87,10 @@ export class CpMap<V> implements MapBackend<V> {
     const { results, errors } = await this.#keyspace.getMany(keys, options)
     const values: [string, V][] = []
     for (const [key, { found, value }] of results) if (found) values.push([key, value as V])
-    return new MapValues(values, errors)
+    return new MapValues(
+      values,
+      new Map([...errors].map(([key, error]) => [key, errorOfKey(error, this.#keyspace, key)])),
+    )
   }
 
   async setMany(entries: Iterable<readonly [string, V]>, options: MapSetOptions | undefined): Promise<Many<Receipt>> {

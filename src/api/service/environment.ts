@@ -67,6 +67,8 @@ export function variableIn(env: Environment, variable: string): string | undefin
 /** The entries of a variable that takes a list. Throws `UsageError`. */
 export function listIn(env: Environment, variable: string): readonly string[] {
   const words = checked(variable, unquoted(env[variable] ?? '')).split(/[\s,]+/)
+  if (words.slice(1).some((word) => word.includes('@') && !/=|:\/\//.test(word)))
+    throw new UsageError(`${variable} has a password with a comma or a space: write them as %2C and %20.`)
   return words.filter((word) => word !== '')
 }
 

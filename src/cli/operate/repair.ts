@@ -1,6 +1,7 @@
 /** `quorate repair`: each replica in turn runs anti-entropy with the others. */
 import type { RepairProgress } from '../../api/node/repair.ts'
 import { QuorateError, type ErrorCode } from '../../core/base/errors.ts'
+import { redactAddress } from '../../core/base/redact.ts'
 import type { ExchangeSummary } from '../../core/protocol/notice.ts'
 import {
   HTTP_CLIENT_NOTE,
@@ -39,9 +40,10 @@ type Line =
 async function runRepair(input: Input, output: Output): Promise<void> {
   const named = input.texts('http')
   if (named.length > 0) input.rejectConflicts('http', ['port'])
-  const odd = named.find((url) => !/^https?:\/\//.test(url) || !URL.canParse(url))
-  if (odd !== undefined) throw usage(repairCommand, `--http is ${JSON.stringify(odd)}: use http://host:port`)
-  const urls = named.length > 0 ? named : await discover(portOf(input))
+  const odd = named.find((url) => !/^https?:\/\//.test(url) || !URL.canParse(url) || url.includes('@'))
+  if (odd !== undefined)
+    throw usage(repairCommand, `--http is ${JSON.stringify(redactAddress(odd))}: use http://host:port`)
+  const urls = named.length > 0 ? named.map((url) => url.replace(/[?#].*/s, '')) : await discover(portOf(input))
   const failed: string[] = []
   for (const url of urls) {
     const replicas = await repairThrough(url, output)

@@ -191,9 +191,10 @@ async function textIn(file: string): Promise<string> {
 }
 
 function columnsText(columns: readonly TakenColumn[]): string {
-  const lines = columns.map(({ title, use, unitMs }) => {
+  const lines = columns.map(({ title, skipped, use, unitMs }) => {
     const unit = ['ns', 'µs', 'ms', 's'][Math.round(Math.log10(unitMs) / 3) + 2]
-    return `column ${title === '' ? 'without a title' : JSON.stringify(title)}: ${use}, in ${unit} unless a cell has a unit\n`
+    const note = skipped === 0 ? '' : `. Cells without a value are left out: ${skipped}`
+    return `column ${title === '' ? 'without a title' : JSON.stringify(title)}: ${use}, in ${unit} unless a cell has a unit${note}\n`
   })
   return lines.join('')
 }

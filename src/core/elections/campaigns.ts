@@ -78,6 +78,8 @@ export interface Seat extends Participant {
   readonly quorums: CampaignPlan['quorums']
   /** The latest refusal from a voter. */
   refusal: Refusal | undefined
+  /** For a lock: the term of the first attempt that was turned down. A leader of that term or a later one has come first. */
+  rivalTerm?: number
   isLow: boolean
 }
 
@@ -190,11 +192,15 @@ export class Campaigns {
     const { monoMs: nowMs } = now
     const { candidate } = seat
     const before = candidate.role
-    const wasAsking = before === 'pre-candidate' || before === 'candidate'
     this.#decide(seat, (agenda) => candidate.answered(position, attempt, said, { nowMs, agenda }), now, step)
+    if (!isLock(seat.group) || seat.tag === undefined) return
     // One voter alone may have missed a release, or have other limits.
-    if (!wasAsking || candidate.role !== 'follower' || !isLock(seat.group) || seat.tag === undefined) return
-    const event = turnedDown(answer, candidate.leader(nowMs))
+    const hasLost = (before === 'pre-candidate' || before === 'candidate') && candidate.role === 'follower'
+    if (hasLost && answer.kind === 'ruled' && answer.leftMs > 0) seat.rivalTerm ??= answer.generation
+    const isOvertaken =
+      before !== 'elect' && before !== 'leader' && (said.led?.generation ?? 0) >= (seat.rivalTerm ?? Infinity)
+    if (!hasLost && !isOvertaken) return
+    const event = turnedDown(answer, isOvertaken ? said.led : candidate.leader(nowMs))
     if (event !== undefined) step.replies.push(new Reply(seat.tag, event))
   }
 

@@ -47,6 +47,6 @@ export interface FencedMessage {
 export const FENCED_CHANNEL = 'quorate:fenced'
 
 export const callChannel: Channel = channel('quorate:call')
-export const callTracing: TracingChannel<unknown, CallTrace> = tracingChannel('quorate:call')
+export const callTracing: TracingChannel<object, CallTrace> = tracingChannel('quorate:call')
 export const noticeChannel: Channel = channel('quorate:notice')
 export const fencedChannel: Channel = channel(FENCED_CHANNEL)

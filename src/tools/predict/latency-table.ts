@@ -14,6 +14,8 @@ export interface Row {
 /** A column that was used, with the milliseconds in its unit. */
 export interface TakenColumn {
   readonly title: string
+  /** The number of cells without a value, such as `NaN`. */
+  readonly skipped: number
   readonly use: string
   readonly unitMs: number
 }
@@ -21,6 +23,7 @@ export interface TakenColumn {
 export type OnColumn = (column: TakenColumn) => void
 
 interface Column {
+  readonly skipped: number
   readonly title: string
   readonly values: readonly { readonly place: string; readonly text: string }[]
 }
@@ -29,6 +32,8 @@ interface Column {
 const NOTHING = /^(?:|-|nan|null|none|n\/a|undefined)$/i
 /** Their notations for a failed call, which must not be taken for a title. */
 const FAILED = /^(?:timeout|timed out|failed|inf|infinity)$/i
+/** Of a spreadsheet or of the system: `#DIV/0!`, `ECONNRESET`. */
+const ERROR_CODE = /^(?:#[A-Z].*|E(?!LAPSED)[A-Z_]{2,}|[Ee]rr(?:or)?\b.*)$/
 const TIME = /^@?(?:time|timestamp|date|datetime|zeit|datum|epoch)$/i
 const LATENCY = /\b(?:lat|latency|latencies|latenz|elapsed|durations?|dauer|round ?trips?|rtt)\b/
 const WRITE = /\b(?:write|put|set)(?:s|latency)?\b/
@@ -59,9 +64,10 @@ export function latenciesOfRows(rows: readonly Row[], onColumn: OnColumn): Repli
   const legs = LEGS.map((leg) => named((title) => title === leg || (leg !== 'w' && title === 'ars')))
   const mark = decimalMarkIn(columns)
   if (legs.every((column) => column !== undefined)) {
-    for (const [at, { title }] of legs.entries()) onColumn({ title, use: `leg ${LEGS[at]}`, unitMs: 1 })
+    for (const [at, { title, skipped }] of legs.entries())
+      onColumn({ title, skipped, use: `leg ${LEGS[at]}`, unitMs: 1 })
     // Here the title "s" is no unit.
-    const [w, a, r, s] = legs.map(({ values }) => samplesOf({ title: '', values }, mark)) as [
+    const [w, a, r, s] = legs.map((column) => samplesOf({ ...column, title: '' }, mark)) as [
       Samples,
       Samples,
       Samples,
@@ -70,7 +76,7 @@ export function latenciesOfRows(rows: readonly Row[], onColumn: OnColumn): Repli
     return { w, a, r, s }
   }
   const taken = (column: Column, use: string): Samples => {
-    onColumn({ title: column.title, use, unitMs: unitIn(column.title) ?? 1 })
+    onColumn({ title: column.title, skipped: column.skipped, use, unitMs: unitIn(column.title) ?? 1 })
     return halfOf(column, mark)
   }
   // Beside a column that is called a latency, `reads` and `writes` without a unit are counts.
@@ -118,15 +124,31 @@ function columnsOf(rows: readonly Row[]): Column[] {
     const found = first === undefined ? 'it is empty' : `${first.place} is ${shown(first.cells.join(' '))}`
     throw invalid(`there are no latencies, ${found}: use JSON, or a column of milliseconds`)
   }
-  const titles = rows[begin - 1]?.cells ?? []
-  const body = rows.slice(begin)
+  const { titles, body } = splitAt(rows, begin)
   const last = body.at(-1) as Row
   if (isRowOfTotals(last.cells)) throw invalid(`${last.place} is a row of totals, and no measurement: remove it`)
   const width = body.reduce((most, { cells }) => Math.max(most, cells.length), 0)
   return Array.from({ length: width }, (_, at) => {
     const values = body.map(({ place, cells }) => ({ place, text: (cells[at] ?? '').trim() }))
-    return { title: titles[at] ?? '', values: values.filter(({ text }) => !NOTHING.test(text)) }
+    const filled = values.filter(({ text }) => !NOTHING.test(text))
+    return { title: titles[at] ?? '', values: filled, skipped: values.length - filled.length }
   }).filter((column) => isMeasured(column, width))
+}
+
+/** The row before the first number is not that of the titles if it has their units, or what stands for failed measurements. */
+function splitAt(
+  rows: readonly Row[],
+  begin: number,
+): { readonly titles: readonly string[]; readonly body: readonly Row[] } {
+  const [above = [], titles = []] = [rows[begin - 2]?.cells, rows[begin - 1]?.cells]
+  const isUnit = (cell: string): boolean => cell === '' || (wordsIn(cell).length === 1 && unitIn(cell) !== undefined)
+  const isFailure = (cell: string): boolean => NOTHING.test(cell) || ERROR_CODE.test(cell)
+  if (above.length === 0 || above.length !== titles.length) return { titles, body: rows.slice(begin) }
+  if (titles.every(isFailure)) return splitAt(rows, begin - 1)
+  return {
+    titles: titles.every(isUnit) ? above.map((title, at) => `${title} ${titles[at]}`) : titles,
+    body: rows.slice(begin),
+  }
 }
 
 /** Whether a column can hold latencies, and not times of day, names or nothing. */

@@ -443,6 +443,6 @@ export class Candidate {
     this.#acts = false
     const freeAtMs = isTrying ? nowMs : quorumFreeAtMs(this.#freeAtMs, electing)
     const fromMs = Math.max(nowMs, Math.min(freeAtMs, nowMs + leaseMs * FOLLOWER_CHECK_SHARE))
-    this.#dueAtMs = fromMs + this.#delayMs(this.#electionMs)
+    this.#dueAtMs = fromMs + this.#delayMs(isTrying ? DELAY_SPAN_MS : this.#electionMs)
   }
 }
