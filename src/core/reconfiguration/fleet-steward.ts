@@ -222,6 +222,8 @@ export class FleetSteward {
     if (next === undefined || !now.holders.every((holder) => next.holders.includes(holder))) return undefined
     const young = next.holders.filter((member) => this.#isYoung(member))
     const coming = young.filter((member) => !now.holders.includes(member))
+    // Two holders survive no failure, so a third can only help.
+    if (now.holders.length === 2 && next.holders.length === 3) return undefined
     const isSecond = next.holders.length === 2 && fleet?.size === undefined
     const isHeld = coming.length > 0 && (isSecond || (young.length > 1 && this.#isOlderThan(STARTED_BEATS)))
     return isHeld

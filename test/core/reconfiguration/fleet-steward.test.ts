@@ -31,3 +31,16 @@ test.each([
   const facts = { definitions: [], reached: setOf([0, 1, 2, 3, 4, 5, 6]), unseen: NO_MEMBERS, isCalm: true }
   expect(steward.withTarget(facts)).toMatchObject({ target: target.split('') })
 })
+
+test.each([
+  ['a third holder has none, also beside a young one', [0, 5], false],
+  ['a fourth beside a young one has', [0, 1, 5], true],
+])('the trial: %s', (_, holders, isOnTrial) => {
+  const membership: { layout: ClusterLayout } = { layout: AT_REST }
+  const config = { index: 0, membership, options: { heartbeatMs: 1_000 }, usable: () => true }
+  const steward = new FleetSteward(config as never, { isFull: () => false } as never)
+  const { now } = AT_REST
+  membership.layout = { ...deploying(), now: { ...now, holders }, next: { ...now, holders: [...holders, 6] } }
+  steward.tick({ monoMs: 0, wallMs: 600_000 })
+  expect(steward.trial !== undefined).toBe(isOnTrial)
+})
