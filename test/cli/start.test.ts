@@ -107,6 +107,7 @@ test('start: a replica that a debugger holds is killed after a while, and nothin
   await started.event('started')
   process.kill(started.pids.get('a') ?? 0, 'SIGSTOP')
   expect(await started.stop('SIGINT')).toMatchObject({ code: 0 })
+  expect(JSON.stringify(await started.event('said'))).toContain('had not stopped within 5 s')
   expect(await started.event('ended', ({ replica }) => replica === 'a')).toMatchObject({ why: 'SIGKILL' })
   await nothingIsLeft(started.pids.values())
 })

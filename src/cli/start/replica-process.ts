@@ -116,8 +116,8 @@ export class ReplicaProcess {
     const { id } = this.#plan
     return setTimeout(() => {
       const line = `killed by quorate start, since it had not ${awaited} within ${limitMs / 1_000} s. The machine may be too busy`
-      this.#failure = new QuorateError('QUORATE_TIMEOUT', `replica ${id}: ${line}`)
-      if (awaited === 'stopped') this.#onEvent({ event: 'said', replica: id, line })
+      if (awaited === 'started') this.#failure = new QuorateError('QUORATE_TIMEOUT', `replica ${id}: ${line}`)
+      else this.#onEvent({ event: 'said', replica: id, line })
       this.#child?.kill('SIGKILL')
     }, limitMs)
   }
