@@ -259,3 +259,14 @@ test('a client that stays while all pods are created anew: uses the new cluster,
         .toSorted(),
     ).toEqual(['a', 'b', 'c'])
   }))
+
+test('the only process, with few keys: hands them over within a tenth of a second', () =>
+  holds({ storage: 'ephemeral', pods: 1 }, async (platform) => {
+    const { controller, pods } = platform
+    controller.count = 2
+    await platform.until(() => (pods.live[1]?.node === undefined ? 'it does not open' : undefined))
+    await sleep(2_000)
+    controller.isHeld = true
+    const { error } = await platform.call(first(platform), (node) => node.drain({ othersWithinMs: 100 }))
+    expect(error).toBeUndefined()
+  }))
