@@ -18,7 +18,12 @@ import { matching } from '../core/matching.ts'
 
 const cluster = sharedCluster({ keyBytesMax: 64, valueBytesMax: 1_000 })
 
-type Case = readonly [name: string, call: (keyspace: ApKeyspace) => Promise<unknown>, code: string, message: RegExp]
+type Case = readonly [
+  name: string,
+  call: (keyspace: ApKeyspace) => Promise<unknown>,
+  code: string,
+  message: RegExp | string,
+]
 
 const circular: { self?: unknown } = {}
 circular.self = circular
