@@ -3,7 +3,7 @@
  * disk. No read repairs anything; what is compared in the end is what the stopped processes have on their disks.
  */
 import { afterAll, beforeEach, afterEach, describe, expect, test } from 'vitest'
-import type { ApKeyspace, Client } from '../../src/index.ts'
+import type { ApKeyspace, Client, QuorateError } from '../../src/index.ts'
 import { versionsOf } from '../../src/core/model/records/merge.ts'
 import { decodeValue } from '../../src/api/values/value-codec.ts'
 import { sharedCli } from './built-cli.ts'
@@ -41,6 +41,17 @@ async function started(ids: readonly string[], serve: readonly string[]): Promis
 let retries: Retries
 beforeEach(() => void (retries = new Retries(30)))
 
+/** A retry carries the operation of the attempt before it. Otherwise it would be a second write, and a sibling of the first. */
+function once<Result>(write: (retry: { operation?: string }) => Promise<Result>): Promise<Result> {
+  const retry: { operation?: string } = {}
+  return retries.of(() =>
+    write(retry).catch((error: QuorateError) => {
+      if (error.outcome !== 'none' && error.operation !== undefined) retry.operation = error.operation
+      throw error
+    }),
+  )
+}
+
 /** Writes all of them, and gives the contexts that the writes came to. */
 async function putAll(
   keyspace: ApKeyspace<string>,
@@ -49,7 +60,7 @@ async function putAll(
 ): Promise<ReadonlyMap<string, string>> {
   const contexts = new Map<string, string>()
   for (const key of keys)
-    contexts.set(key, (await retries.of(() => keyspace.put(key, value, { level: 'all' }))).context)
+    contexts.set(key, (await once((retry) => keyspace.put(key, value, { ...retry, level: 'all' }))).context)
   return contexts
 }
 
@@ -78,8 +89,8 @@ describe.for(['siblings', 'lww'] as const)('deletes that a replica misses, %s', 
   async function deleteMeanwhile(here: Cluster, keyspace: ApKeyspace<string>, contexts: ReadonlyMap<string, string>) {
     for (const key of DELETED) {
       const context = contexts.get(key) as string
-      const { context: after } = await retries.of(() => keyspace.delete(key, { context }))
-      if (AGAIN.includes(key)) await retries.of(() => keyspace.put(key, 'again', { context: after }))
+      const { context: after } = await once((retry) => keyspace.delete(key, { ...retry, context }))
+      if (AGAIN.includes(key)) await once((retry) => keyspace.put(key, 'again', { ...retry, context: after }))
     }
     await new Promise((resolve) => setTimeout(resolve, 2 * HORIZON_MS))
     // One of three does not have the deletes: nobody may forget them.
@@ -118,7 +129,7 @@ describe.for(['siblings', 'lww'] as const)('deletes that a replica misses, %s', 
     await Promise.all([gone(client, ['c']), gone(beside, ['a', 'b'])])
     const there = AGAIN.slice(0, 5)
     // Before the deletes, so that the later one wins where only one may stay.
-    for (const key of there) await retries.of(() => alone.put(key, 'there', { level: 1 }))
+    for (const key of there) await once((retry) => alone.put(key, 'there', { ...retry, level: 1 }))
     await deleteMeanwhile(here, keyspace, contexts)
     here.proxies.heal()
     const all = DELETED.length - AGAIN.length
@@ -144,8 +155,9 @@ describe.for(['siblings', 'lww'] as const)('deletes that a replica misses, %s', 
     await here.kill('c')
     here.wipe('c')
     await gone(client, ['c'])
-    for (const key of DELETED) await retries.of(() => keyspace.delete(key, { context: contexts.get(key) as string }))
-    for (const key of AGAIN) await retries.of(() => keyspace.put(key, 'again'))
+    for (const key of DELETED)
+      await once((retry) => keyspace.delete(key, { ...retry, context: contexts.get(key) as string }))
+    for (const key of AGAIN) await once((retry) => keyspace.put(key, 'again', retry))
     await here.up('c')
     await until(async () => {
       const { standing, catchingUp } = await here.status('c')
