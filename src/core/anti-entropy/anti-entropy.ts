@@ -16,11 +16,12 @@ import { addHashes, HashTrees } from '../model/hash-tree/hash-tree.ts'
 import { MissedWrites } from './missed-writes.ts'
 import { SESSION_LIMITS, SessionResponder, type Plan } from './session-responder.ts'
 import { AntiEntropySession, SessionStep, type SessionProgress } from './session.ts'
-import type { SessionAnswer, SessionRequest } from '../model/hash-tree/session-message.ts'
+import { messageSizeBytes, type SessionAnswer, type SessionRequest } from '../model/hash-tree/session-message.ts'
 import { SessionSchedule } from './session-schedule.ts'
 import type { Found, Lookup, NamedLookup } from '../model/hash-tree/record-lookup.ts'
 import { treeNumberOf, SharedPartitions } from './shared-partitions.ts'
 import { SAVED_TREES_KEY } from './saved-trees.ts'
+import { TransferWindow } from './transfer-window.ts'
 import { TreeMaintenance } from './tree-maintenance.ts'
 import {
   droppedText,
@@ -54,6 +55,8 @@ export interface AntiEntropySetting {
    * writes that a peer missed without a session.
    */
   readonly keepsChanges?: boolean
+  /** The size of the largest answer while a fleet moves keys. That of any session by default. */
+  readonly transferBytesMax?: number
   /** Replaces the hash trees, for tests and simulated faults. Empty trees by default. */
   readonly hashTrees?: (copiesOf: (keyspace: number) => number | undefined) => HashTrees
 }
@@ -147,6 +150,7 @@ export class AntiEntropy {
   readonly #sharing: SharedPartitions
   readonly #responder: SessionResponder
   readonly #schedule: SessionSchedule
+  readonly #window: TransferWindow
   /** Storage lookups in progress, with their continuations. */
   readonly #lookups = new Map<number, LookupCallback>()
   /** Peers whose request waits for a lookup, one request each. */
@@ -187,6 +191,11 @@ export class AntiEntropy {
     })
     const peers = membership.members.map((_, peer) => peer).filter((peer) => peer !== index)
     this.#schedule = new SessionSchedule({ peers, periodMs: options.exchangeMs, random, usable })
+    this.#window = new TransferWindow({
+      sizeBytesMin: SESSION_LIMITS.sizeBytesMax,
+      sizeBytesMax: setting.transferBytesMax ?? 0,
+      roundMsMax: options.heartbeatMs / 4,
+    })
     this.#missed = this.#missedWrites(owner.changes)
   }
 
@@ -371,9 +380,13 @@ export class AntiEntropy {
       return
     }
     this.#waitingForLookup.add(peer)
-    this.#lookUp(plan.look, step, (found, _, then) => {
+    const isBulk = plan.look.kind === 'records' && this.#isFleetMoving
+    const look = isBulk ? { ...plan.look, sizeBytesMax: this.#window.sizeBytesFor(peer, now.monoMs) } : plan.look
+    this.#lookUp(look, step, (found, at, then) => {
+      const answer: SessionAnswer = found === undefined ? { kind: 'declined', id: question.id } : plan.answerWith(found)
       this.#waitingForLookup.delete(peer)
-      then.send(from, found === undefined ? { kind: 'declined', id: question.id } : plan.answerWith(found))
+      if (isBulk) this.#window.answered(peer, { sizeBytes: messageSizeBytes(answer), atMs: at.monoMs })
+      then.send(from, answer)
     })
   }
 
@@ -499,9 +512,13 @@ export class AntiEntropy {
 
   #pace(sizeBytes: number, nowMs: number): number {
     if (!this.#isServing(nowMs)) return nowMs
-    // A platform waits for the moves of a fleet, and ends a leaver that takes too long.
+    return nowMs + Math.max(this.#isFleetMoving ? 0 : sizeBytes / BYTES_PER_MS, this.#lagMs)
+  }
+
+  /** A platform waits for the moves of a fleet, and ends a leaver that takes too long. */
+  get #isFleetMoving(): boolean {
     const { fleet, next } = this.#owner.membership.layout
-    return nowMs + Math.max(fleet !== undefined && next !== undefined ? 0 : sizeBytes / BYTES_PER_MS, this.#lagMs)
+    return fleet !== undefined && next !== undefined
   }
 
   /** Each run of a process uses other ids, so a collision of short hashes does not repeat. */
