@@ -38,5 +38,6 @@ app.put('/banner/:text', (request, response, next) => {
 const server = app.listen(Number(PORT), '127.0.0.1', () => console.log(`listens at http://127.0.0.1:${PORT}`))
 
 // Finishes its requests first. A program without such a listener has its store closed for it.
-const stop = () => server.close(() => void store.close().finally(() => process.exit()))
+// If its keys could not be handed over, `close()` rejects, and the process ends with that error.
+const stop = () => server.close(() => void store.close().then(() => process.exit()))
 process.once('SIGTERM', stop).once('SIGINT', stop)

@@ -41,6 +41,7 @@ test.for<[string, Setting, ...Event[]]>([
     { kind: 'scale', pods: 1 },
     { kind: 'rollout' },
   ],
+  ['leavers that stall', { storage: 'ephemeral', pods: 6 }, { kind: 'scale', pods: 2, stallMs: 5_000 }],
   ['blue and green', { storage: 'memory', pods: 3 }, { kind: 'blue and green' }],
   ['a restart of all', { storage: 'volume', pods: 4 }, { kind: 'recreate' }, { kind: 'scale', pods: 1 }],
   ['a pause beside a spare', { storage: 'volume', pods: 4, size: 3 }, { kind: 'pause', at: 0, forMs: 15_000 }],
@@ -269,4 +270,13 @@ test('the only process, with few keys: hands them over within a tenth of a secon
     controller.isHeld = true
     const { error } = await platform.call(first(platform), (node) => node.drain({ othersWithinMs: 100 }))
     expect(error).toBeUndefined()
+  }))
+
+test('a deploy that gives several untried processes keys at once: is warned of, and a rolling one is not', () =>
+  holds({ storage: 'memory', pods: 3 }, async (platform) => {
+    await platform.atRest()
+    await platform.play({ kind: 'rollout' })
+    expect(platform.pods.warnings.join()).not.toContain('maxSurge')
+    await platform.play({ kind: 'blue and green' })
+    expect(platform.pods.warnings.join()).toContain('maxSurge')
   }))

@@ -25,7 +25,8 @@ export type Event =
   | { readonly kind: 'rollout'; readonly lateMs?: number }
   /** A release whose pods crash, or have another secret. It is rolled back. */
   | { readonly kind: 'bad release' | 'wrong secret' }
-  | { readonly kind: 'scale'; readonly pods: number }
+  /** `stallMs`: the pods that go get no processor for so long, just after their signal. */
+  | { readonly kind: 'scale'; readonly pods: number; readonly stallMs?: number }
   | { readonly kind: 'recreate' | 'blue and green' | 'lost zone' }
   /** `at` chooses among the pods. A pod that crashes restarts on its disk, and a lost one loses it. */
   | { readonly kind: 'eviction' | 'crash' | 'lost pod' | 'full disk'; readonly at: number }
@@ -63,7 +64,7 @@ export function drawPlan(seed: number): Plan {
       { kind: 'rollout', lateMs: one(6_000, 20_000) },
       { kind: one('bad release', 'bad release', 'wrong secret') },
       { kind: 'scale', pods: count() },
-      { kind: 'scale', pods: count() },
+      { kind: 'scale', pods: count(), ...(!isLarge && { stallMs: 5_000 }) },
       { kind: one('recreate', 'blue and green', 'lost zone') },
       { kind: one('eviction', 'eviction', 'full disk'), at },
       { kind: one('crash', 'lost pod'), at },

@@ -41,7 +41,6 @@ export class Platform {
   #isOrderly = false
   /** Until then DNS hides pods from each other, or they have had little time to meet. */
   #splitUntilMs = 0
-  #createdAtMs = 0
 
   constructor(world: VirtualWorld, setting: Setting, folder: string) {
     this.world = world
@@ -148,7 +147,6 @@ export class Platform {
       await sleep(15_000)
     }
     await this.#rolledOut()
-    this.#createdAtMs = this.pods.nowMs
     if (isLarge) {
       await this.fill(LARGE_VALUES, 100_000)
       this.world.network.bytesPerMs = 1_000
@@ -171,7 +169,7 @@ export class Platform {
     this.pods.note(undefined, JSON.stringify(event))
     const pod = this.pods.live[('at' in event ? event.at : 0) % this.controller.count] as Pod
     if (event.kind === 'rollout') await this.#rollOut(event.lateMs)
-    else if (event.kind === 'scale') await this.#scale(event.pods)
+    else if (event.kind === 'scale') await this.#scale(event)
     else if (event.kind === 'pause' || event.kind === 'cut') await this.#isolate(pod, event)
     else if (kind === 'bad release' || kind === 'wrong secret') await this.#rollBack(kind)
     else if (kind === 'recreate') await this.#recreate()
@@ -213,12 +211,20 @@ export class Platform {
   }
 
   /** Where a copy outlasts the grace period, the manual says to scale down one pod at a time, and not below three. */
-  async #scale(count: number): Promise<void> {
-    const { controller } = this
+  async #scale({ pods: count, stallMs }: Extract<Event, { kind: 'scale' }>): Promise<void> {
+    const { controller, pods } = this
     const isLarge = this.#setting.isLarge === true
     controller.count = isLarge
       ? Math.min(4, Math.max(count, controller.count - 1, Math.min(3, controller.count)))
       : count
+    if (stallMs === undefined || count >= pods.live.length) return
+    const before = pods.live
+    while (pods.live.length > count) await sleep(10)
+    await sleep((this.#setting.preStopMs ?? 0) + 200 * Math.random())
+    const going = before.filter(({ deleted, isGone }) => deleted !== undefined && !isGone)
+    for (const { machine } of going) machine.pause()
+    await sleep(stallMs)
+    for (const { machine } of going) machine.resume()
   }
 
   async #isolate(pod: Pod, { kind, forMs }: Extract<Event, { forMs: number }>): Promise<void> {
@@ -236,9 +242,6 @@ export class Platform {
   async #rollBack(kind: 'bad release' | 'wrong secret'): Promise<void> {
     const { controller, pods } = this
     const { release, minReadyMs } = controller
-    // Processes that join in the first half minute of a cluster are part of its start, and have no trial, as README says.
-    const { surge, unavailable } = controller.limits
-    if (surge + unavailable > 1) await sleep(Math.max(0, this.#createdAtMs + 30_000 - pods.nowMs))
     const fault = kind === 'bad release' ? { crashes: true } : { options: { secret: 'a secret that was mistyped' } }
     controller.minReadyMs = 10_000
     controller.release = { number: release.number + 1, ...fault }
@@ -258,7 +261,6 @@ export class Platform {
     this.#acknowledged = []
     pods.warnings.length = 0
     await this.#rolledOut()
-    this.#createdAtMs = pods.nowMs
     if (!pods.warnings.some((line) => line.includes('new cluster'))) this.#report('kept', 'all data is lost in silence')
   }
 

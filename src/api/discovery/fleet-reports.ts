@@ -11,20 +11,28 @@ import type { SlotFolder } from './slot-file.ts'
 
 /** A reason for waiting is reported once it has lasted for this long, which is longer than an ordinary start. */
 const WAITING_BEATS = 4
+/** Reasons that keep changing are reported at this interval. */
+const SILENT_BEATS = 10
 const MEASURE_BEATS = 60
 /** About what a newcomer copies in the 20 seconds for which `open()` waits, where values are large. */
 const COPIED_BYTES = 500_000_000
 const OUTGROWN =
   'A deploy that stops several processes at once, or does not wait for health().ready, can lose keys. Use volumes, or raise ' +
   'QUORATE_OTHERS_MS and the grace period'
+const UNTRIED =
+  'several new processes have got keys at once. If a release crashes after that and has no volumes, keys can be lost. Use ' +
+  'volumes, or replace one process at a time (maxSurge: 1, maxUnavailable: 0)'
 
 export class FleetReports {
   readonly #plan: JoinPlan
   readonly #machine: Participation
   readonly #folder: SlotFolder | undefined
   #waiting = { why: '', sinceMs: 0, isReported: false }
+  /** Since when it has waited without a word. */
+  #silentSinceMs: number | undefined
   /** The last state that was reported for each other cluster, by its bootstrap number. */
   readonly #rivals = new Map<number, 'met' | 'won'>()
+  #hasSkippedTrial = false
   #measuredAtMs = -Infinity
   #outgrown: string | undefined
 
@@ -54,7 +62,12 @@ export class FleetReports {
     const nowMs = performance.now()
     if (why !== this.#waiting.why) this.#waiting = { why, sinceMs: nowMs, isReported: false }
     const { sinceMs, isReported } = this.#waiting
-    if (isReported || nowMs - sinceMs < WAITING_BEATS * this.#plan.policy.heartbeatMs) return
+    const { heartbeatMs } = this.#plan.policy
+    if (isReported) return
+    this.#silentSinceMs ??= nowMs
+    if (nowMs < Math.min(sinceMs + WAITING_BEATS * heartbeatMs, this.#silentSinceMs + SILENT_BEATS * heartbeatMs))
+      return
+    this.#silentSinceMs = undefined
     this.#waiting.isReported = true
     const { logger, onWaiting } = this.#plan.options
     const line = `waiting for its cluster: ${why}`
@@ -74,6 +87,7 @@ export class FleetReports {
   }
 
   ready(copiedMs: number): void {
+    this.#silentSinceMs = undefined
     if (copiedMs > OPEN_BEATS * this.#plan.policy.heartbeatMs)
       this.#outgrow(`copying its keys took ${Math.round(copiedMs / 1_000)} s`)
   }
@@ -85,7 +99,10 @@ export class FleetReports {
   }
 
   /** Call on every turn. */
-  update({ membership, notices }: Wiring): void {
+  update({ membership, notices, replica }: Wiring): void {
+    const hasSkippedTrial = replica?.reconfiguration?.hasSkippedTrial === true
+    if (hasSkippedTrial && !this.#hasSkippedTrial) this.warn(UNTRIED)
+    this.#hasSkippedTrial = hasSkippedTrial
     const { beaten = [] } = membership.layout.fleet ?? {}
     for (const { founding, answering } of this.#machine.rivals) {
       if (this.#rivals.has(founding)) continue

@@ -73,7 +73,8 @@ export class Driver {
 }
 
 /** `undefined` while the process runs no replica. */
-export function viewOf({ replica, engine, coordinator, membership, id, isDurable }: Wiring): ReplicaView | undefined {
+export function viewOf(wiring: Wiring): ReplicaView | undefined {
+  const { replica, engine, coordinator, membership, mesh, id, isDurable } = wiring
   if (replica === undefined) return undefined
   const { layout } = membership
   const nowMs = engine.system.monotonicMs()
@@ -82,6 +83,7 @@ export function viewOf({ replica, engine, coordinator, membership, id, isDurable
     layout,
     index: indexOf(layout, id),
     reached: where((member) => coordinator.peers.usable(member, nowMs)),
+    stopped: where((member) => engine.members.hasSaidGoodbye(member) || mesh.findsNoListener(member)),
     refusing: where((member) => engine.refusals.refusedBy(member, nowMs).length > 0),
     dialing: engine.members.dialing,
     hasCopied: replica.reconfiguration?.hasCopied === true,

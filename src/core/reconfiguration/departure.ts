@@ -54,7 +54,8 @@ export class Departure {
     if (!isFleet) return !awaitsOthers || areServing || isLate ? { kind: 'close', isOut: false } : undefined
     const own = layout.members[index]
     if (own === undefined || (own.isLeaving === true && !hasRole(layout, index))) return { kind: 'close', isOut: true }
-    if (hasMajority(view)) this.#majorityAtMs = nowMs
+    // Voters that are only silent may be busy, or this process may have been.
+    if (hasMajority({ layout, reached: view.reached | ~view.stopped })) this.#majorityAtMs = nowMs
     const staying = this.#watchSuccessors(view, nowMs)
     const isAlone = presentIn(layout).length === 1 && layout.fleet?.size === undefined
     if (isAlone || this.#mayRest(view, { staying, areServing })) {
@@ -65,7 +66,9 @@ export class Departure {
     if (!isLate && nowMs - this.#majorityAtMs < steadyMs) return undefined
     const others = layout.now.holders.filter((holder) => holder !== index)
     const isNeeded = others.length < 2 || others.some((other) => !isIn(view.reached, other) || !staying.includes(other))
-    const isLoss = this.#hadSuccessor && layout.now.holders.includes(index) && isNeeded
+    const isLeftBehind =
+      isLate && layout.fleet?.size === undefined && staying.some((other) => isIn(view.reached, other))
+    const isLoss = (this.#hadSuccessor || isLeftBehind) && layout.now.holders.includes(index) && isNeeded
     return { kind: 'close', isOut: false, problem: obstacleTo(view, staying), isLoss }
   }
 

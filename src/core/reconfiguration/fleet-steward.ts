@@ -8,6 +8,7 @@ import { FLOOR_GAP } from '../elections/vote-recovery.ts'
 import type { FleetState } from '../model/membership/fleet-state.ts'
 import { hasRole, presentIn, type ClusterLayout, type Member } from '../model/membership/layout.ts'
 import { setOf } from '../model/membership/member-set.ts'
+import { USUAL_COPIES } from '../model/options/quorum-options.ts'
 import type { Now } from '../protocol/step.ts'
 import type { Outcome, RequestFacts } from './change-requests.ts'
 import { withFleetTarget, type Attendance } from './fleet-target.ts'
@@ -45,8 +46,12 @@ const GONE_BEATS = 120
 const LATE_BEATS = 2
 /** Newcomers that could take a quorum with them count in none until they have run for this long. */
 const TRIAL_BEATS = 20
-/** Members that join a cluster of this age are not part of its start. */
+/**
+ * The start of a cluster, in which newcomers need no trial, ends at this age. It ends sooner if the cluster comes to rest with so
+ * many holders that Kubernetes would replace several at once.
+ */
 const STARTED_BEATS = 30
+const STARTED_HOLDERS = 4
 const ESTABLISHED_BEATS = 300
 /** By default Kubernetes stops this share of the processes before any new one is ready. The stops within one trial count together. */
 const UNAVAILABLE_SHARE = 0.25
@@ -56,6 +61,8 @@ const CLAIM_BEATS = 60
 const FULL_BEATS = 600
 
 export class FleetSteward {
+  /** Whether this replica has seen a deploy that a crashing release would not have survived. */
+  hasSkippedTrial = false
   readonly #config: StewardConfig
   readonly #inputs: FleetInputs
   /** By member: for how long it has been away, or else up. */
@@ -67,6 +74,8 @@ export class FleetSteward {
   #now: Now = { monoMs: Infinity, wallMs: 0 }
   /** The number of holders when the fleet last had nothing to do. */
   #holdersAtRest = 0
+  /** The layout with which it first had nothing to do, and all copies. */
+  #firstRestIn = Infinity
   #hasSettings = false
   #fullAtMs = -Infinity
   #unrivalledMs = 0
@@ -102,6 +111,7 @@ export class FleetSteward {
         : { awayMs: hasMajority ? awayMs + passedMs : 0, upMs: 0 }
     }
     this.#noteStops(monoMs)
+    this.hasSkippedTrial ||= this.#isHasty
     if (this.#inputs.isFull()) this.#fullAtMs = monoMs
     const isRivalled = fleet?.claim === undefined || this.#inputs.presence().rivals.length > 0
     this.#unrivalledMs = isRivalled ? 0 : this.#unrivalledMs + passedMs
@@ -110,11 +120,10 @@ export class FleetSteward {
   /** Stops before the fleet came to rest belong to an earlier deploy, and say nothing of the next release. */
   #noteStops(nowMs: number): void {
     const layout = this.#layout
-    const isServing = (member: number): boolean =>
-      hasRole(layout, member) && layout.members[member]?.intent === undefined
-    if (isSettled(layout) && presentIn(layout).every(isServing)) {
+    if (isAtRest(layout)) {
       this.#stoppedAtMs.clear()
       this.#holdersAtRest = layout.now.holders.length
+      if (this.#holdersAtRest >= USUAL_COPIES) this.#firstRestIn = Math.min(this.#firstRestIn, layout.number)
     }
     for (const [name, atMs] of this.#stoppedAtMs) {
       if (nowMs - atMs > TRIAL_BEATS * this.#config.options.heartbeatMs) this.#stoppedAtMs.delete(name)
@@ -178,6 +187,10 @@ export class FleetSteward {
     })
   }
 
+  get #hasStarted(): boolean {
+    return this.#layout.fleet?.startedIn !== undefined || this.#isOlderThan(STARTED_BEATS)
+  }
+
   #isOlderThan(beats: number): boolean {
     const { createdAt = Infinity } = this.#layout.fleet ?? {}
     return this.#now.wallMs - createdAt >= beats * this.#config.options.heartbeatMs
@@ -186,11 +199,15 @@ export class FleetSteward {
   /** The layout with the target that the members should have now, or the reason why they cannot have it. */
   withTarget(facts: RequestFacts & { readonly isCalm: boolean }): Outcome {
     const layout = this.#layout
+    const { fleet, now, number } = layout
+    const isComplete = facts.isCalm && now.holders.length >= STARTED_HOLDERS && isAtRest(layout)
+    if (fleet !== undefined && !this.#hasStarted && isComplete)
+      return { ...layout, fleet: { ...fleet, startedIn: number } }
     const attendance = layout.members.map((_, member) => this.#attendanceOf(member))
     const refusing = setOf(presentIn(layout).filter((member) => this.#inputs.isRefusing(member, this.#now.monoMs)))
-    const young = this.#isOlderThan(STARTED_BEATS) ? presentIn(layout).filter((member) => this.#isYoung(member)) : []
+    const young = this.#hasStarted ? presentIn(layout).filter((member) => this.#isYoung(member)) : []
     const stopped = this.#stoppedAtMs.size
-    const staying = layout.now.holders.filter(
+    const staying = now.holders.filter(
       (holder) => !young.includes(holder) && layout.members[holder]?.intent === undefined,
     )
     const isRollout = stopped > UNAVAILABLE_SHARE * Math.max(stopped + staying.length, this.#holdersAtRest)
@@ -198,9 +215,21 @@ export class FleetSteward {
   }
 
   #isYoung(member: number): boolean {
-    const { members, now } = this.#layout
-    const isNewcomer = (members[member]?.since ?? 0) > this.#firstNumber || !now.holders.includes(member)
+    const { members, now, fleet } = this.#layout
+    const isNewcomer =
+      (members[member]?.since ?? 0) > Math.max(this.#firstNumber, fleet?.startedIn ?? 0) ||
+      !now.holders.includes(member)
     return isNewcomer && (this.#spans[member]?.upMs ?? 0) < TRIAL_BEATS * this.#config.options.heartbeatMs
+  }
+
+  /** Whether several newcomers get keys in one move, without a trial. */
+  get #isHasty(): boolean {
+    const { members, now, next, jointSince } = this.#layout
+    const isUntried = (member: number): boolean =>
+      this.#isYoung(member) && (members[member]?.since ?? 0) > this.#firstRestIn
+    const coming =
+      jointSince === undefined ? [] : (next?.holders ?? []).filter((member) => !now.holders.includes(member))
+    return coming.filter(isUntried).length > 1
   }
 
   #attendanceOf(member: number): Attendance {
@@ -225,11 +254,16 @@ export class FleetSteward {
     // Two holders survive no failure, so a third can only help.
     if (now.holders.length === 2 && next.holders.length === 3) return undefined
     const isSecond = next.holders.length === 2 && fleet?.size === undefined
-    const isHeld = coming.length > 0 && (isSecond || (young.length > 1 && this.#isOlderThan(STARTED_BEATS)))
+    const isHeld = coming.length > 0 && (isSecond || (young.length > 1 && this.#hasStarted))
     return isHeld
       ? `${coming.map((member) => members[member]?.id).join(', ')} must run for a while before calls count on it`
       : undefined
   }
+}
+
+function isAtRest(layout: ClusterLayout): boolean {
+  const isServing = (member: number): boolean => hasRole(layout, member) && layout.members[member]?.intent === undefined
+  return isSettled(layout) && presentIn(layout).every(isServing)
 }
 
 function sameFields(one: Member, other: Member): boolean {

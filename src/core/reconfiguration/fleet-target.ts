@@ -171,7 +171,8 @@ class Roster {
     if (!hasRole(layout, member) || !others.every(serves)) return false
     // With a size, a successor takes its place and recovers.
     if (layout.fleet?.size !== undefined) return true
-    if (others.length < USUAL_COPIES - 1) return false
+    // Members that stop together all stay for the move that this takes.
+    if (others.length < USUAL_COPIES - 1 || others.some((other) => this.#at(other).intent === 'stops')) return false
     const next = rolesFor(layout, others, this.#facts)
     return new MovingKeys(definitions, { ...layout, next }).findOldQuorumGap(~only(member)) === undefined
   }

@@ -9,6 +9,8 @@ export interface ReplicaView {
   readonly index: number
   /** The members that it reaches, itself included. */
   readonly reached: MemberSet
+  /** The members that are known not to run: they have said goodbye, or nothing listens at their address. */
+  readonly stopped: MemberSet
   /** The members that refuse some requests. */
   readonly refusing: MemberSet
   /** The members that have a link to it. */
@@ -27,7 +29,7 @@ export function namesOf({ members }: ClusterLayout, indexes: readonly number[]):
     .join(', ')
 }
 
-export function hasMajority({ layout, reached }: ReplicaView): boolean {
+export function hasMajority({ layout, reached }: Pick<ReplicaView, 'layout' | 'reached'>): boolean {
   return 2 * countIn(reached, layout.now.voters) > layout.now.voters.length
 }
 

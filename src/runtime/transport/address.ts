@@ -90,3 +90,10 @@ export function checkClusterId(clusterId: unknown): void {
   if (typeof clusterId === 'string' && clusterId !== '' && clusterId.length <= 256) return
   throw invalid(`clusterId is ${shown(clusterId)}: give 1 to 256 characters, the same for all replicas and clients`)
 }
+
+const NO_LISTENER = new Set(['ECONNREFUSED', 'ENOTFOUND', 'EADDRNOTAVAIL'])
+
+/** Whether the problem of a dialer proves that no process listens at its address. */
+export function provesNoListener(problem: Error | undefined): boolean {
+  return NO_LISTENER.has((problem?.cause as NodeJS.ErrnoException | undefined)?.code ?? '')
+}

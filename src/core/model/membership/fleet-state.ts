@@ -3,6 +3,8 @@
 export interface FleetState {
   /** The wall clock of the first member that recorded anything here. */
   readonly createdAt: number
+  /** Members that were added up to this layout belong to the start of the cluster. Omitted if time has ended that. */
+  readonly startedIn?: number
   /** The most members that hold keys. Omitted if all do. */
   readonly size?: number
   /** The DNS name by which the members discover each other. Omitted for a list. */
@@ -31,12 +33,13 @@ export interface Claim {
 /** May throw for a field of another type, which the caller treats as false. */
 export function isFleetState({
   createdAt,
+  startedIn = 0,
   size = 1,
   service = '',
   claim,
   beaten = [],
   termFloor = 0,
 }: FleetState): boolean {
-  const numbers = [createdAt, size - 1, termFloor, claim?.members ?? 0, claim?.term ?? 0, ...beaten]
+  const numbers = [createdAt, startedIn, size - 1, termFloor, claim?.members ?? 0, claim?.term ?? 0, ...beaten]
   return typeof service === 'string' && numbers.every((number) => Number.isSafeInteger(number) && number >= 0)
 }
