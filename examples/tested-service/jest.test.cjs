@@ -3,5 +3,5 @@
 /** @type {(name: string, run: () => Promise<void>, timeoutMs: number) => void} */
 const test = Reflect.get(globalThis, 'test')
 
-// 200 runs can take longer than Jest's 5 s.
+// 100 runs can take longer than Jest's 5 s.
 require('./scenarios.cjs')((name, run) => test(name, run, 120_000))

@@ -7,7 +7,7 @@ const { joinWaitlist, joinWaitlistCarelessly, sellSeat, sellSeatCarelessly } = r
 
 /** Three customers join, each through another node. All who were told so are on the list. */
 const nobodyIsForgotten = (/** @type {typeof joinWaitlist} */ join) =>
-  explore({ replicas: 3, runs: 200 }, async ({ nodes, faults }) => {
+  explore({ replicas: 3 }, async ({ nodes, faults }) => {
     /** @type {string[]} */
     const joined = []
     const customers = () => nodes.map((node) => join(node, `fan-${node.id}`).then(() => joined.push(`fan-${node.id}`)))
@@ -19,7 +19,7 @@ const nobodyIsForgotten = (/** @type {typeof joinWaitlist} */ join) =>
 
 /** Three customers want one seat. Calls can fail, but a customer who was sold the seat has it. */
 const seatIsSoldOnce = (/** @type {typeof sellSeat} */ sell) =>
-  explore({ replicas: 3, runs: 200 }, async ({ nodes, faults }) => {
+  explore({ replicas: 3 }, async ({ nodes, faults }) => {
     /** @type {string[]} */
     const sold = []
     const buyers = () => nodes.map(async (node) => (await sell(node, `fan-${node.id}`)) && sold.push(`fan-${node.id}`))

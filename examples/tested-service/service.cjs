@@ -42,13 +42,14 @@ function sellSeatCarelessly(store, buyer) {
 }
 
 /**
- * Mended: the write carries the lock's fencing token, and the map refuses it once a later holder has written.
+ * Mended: the read already stores the lock's fencing token, so from then on the map refuses the writes of earlier holders.
  * @type {(store: Store, buyer: string) => Promise<boolean>}
  */
 function sellSeat(store, buyer) {
   const seats = store.map('seats', { mode: 'cp' })
   return store.withLock('seat-1a', async ({ token }) => {
-    if ((await seats.get('1a')) !== undefined) return false
+    const owner = await seats.update('1a', (known = null) => known, { fence: token })
+    if (owner !== null) return false
     await sleep(PAYMENT_MS)
     await seats.set('1a', buyer, { fence: token })
     return true
