@@ -11,6 +11,8 @@ import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symli
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
+import { transformSync } from 'esbuild'
+import { programsOn } from './testing/pages.ts'
 import { promisify } from 'node:util'
 import { build } from 'esbuild'
 
@@ -189,7 +191,7 @@ function useJest(folder: string): void {
   run(folder, process.execPath, [jest, '--runInBand', '--cacheDirectory', path.join(folder, 'cache')])
 }
 
-/** The example of `quorate/testing`, as the package has it. */
+/** The example of `quorate/testing`, as the package has it, and the tests of its guide. */
 function useTestRunners(project: string): void {
   const folder = path.join(project, 'tested-service')
   cpSync(path.join(project, 'node_modules/quorate/examples/tested-service'), folder, { recursive: true })
@@ -197,9 +199,23 @@ function useTestRunners(project: string): void {
   mkdirSync(path.join(folder, 'node_modules'))
   symlinkSync(path.join(ROOT, 'node_modules/vitest'), path.join(folder, 'node_modules/vitest'), 'junction')
   const jest = fileURLToPath(import.meta.resolve('jest/bin/jest'))
-  run(folder, process.execPath, ['--test', 'node.test.cjs'])
-  run(folder, path.join(ROOT, 'node_modules/.bin/vitest'), ['run', 'vitest.test.mjs'])
-  run(folder, process.execPath, [jest, '--cacheDirectory', path.join(folder, 'cache'), 'jest.test.cjs'])
+  const guide = programsOn('guide/testing.md')
+  for (const [at, code] of guide.entries()) {
+    const plain = code.replace("import { test } from 'node:test'", '').replace('await test(', 'test(')
+    writeFileSync(path.join(folder, `page-${at}.mjs`), code)
+    writeFileSync(path.join(folder, `page-${at}.spec.mts`), `import { test } from 'vitest'\n${plain}`)
+    writeFileSync(path.join(folder, `guide-${at}.test.js`), transformSync(plain, { format: 'cjs' }).code)
+  }
+  run(folder, process.execPath, ['--test', 'node.test.cjs', ...guide.map((_, at) => `page-${at}.mjs`)])
+  run(folder, path.join(ROOT, 'node_modules/.bin/vitest'), ['run', '--testTimeout=120000', 'vitest.test.mjs', 'page-'])
+  run(folder, process.execPath, [
+    jest,
+    '--testTimeout=120000',
+    '--cacheDirectory',
+    path.join(folder, 'cache'),
+    'jest.test.cjs',
+    'guide-',
+  ])
 }
 
 function useRuntimes(folder: string): void {

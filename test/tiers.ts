@@ -28,6 +28,7 @@ export const TIERS = {
     'api/{real-disk,memory,released-contexts}',
     'virtual/memory',
     'platform/fleet',
+    'testing/advice',
     'runtime/{steady-clock,fast-requests}',
     'runtime/transport/{dialer,listener,certificates,encryption}',
     'http/{server,alerts}',

@@ -25,6 +25,8 @@ const SPAN_MS_MAX = 3_660 * UNITS_MS.d
 const AFTER_CALL_MS = 250
 /** Time not skipped after a fault or a leader change, so that idle links close and a round of anti-entropy runs. */
 const AFTER_FAULT_MS = 12_000
+const AFTER_FAULT_BEATS = 12
+const LEASE_BEATS = 3
 /** Voters wait longer than a lease lasts, by `clockDriftMax`. */
 const LEASE_FACTOR = 1.25
 /** The end of an advance is not skipped, so that the nodes notice what has expired. */
@@ -45,12 +47,16 @@ export function millisecondsOf(span: Span): number {
   )
 }
 
+type Machines = Readonly<Record<'node' | 'service', Machine>>
+
 export class SkippingClock {
   /** The number of calls in flight. Nothing is skipped while there are any. */
   calls = 0
   readonly #world: VirtualWorld
   readonly #services: Machine[]
-  readonly #nodes: Machine[] = []
+  readonly #heartbeatMs: number
+  /** By the machine of a node: how far its wall clock is ahead. */
+  readonly #skewsMs = new Map<Machine, number>()
   #skippedMs = 0
   /** In the time of the world, which does not count skips. */
   #calmAtMs = 0
@@ -59,7 +65,8 @@ export class SkippingClock {
   #advances = 0
   #advancedAtMs = 0
 
-  constructor(world: VirtualWorld) {
+  constructor(world: VirtualWorld, heartbeatMs: number) {
+    this.#heartbeatMs = heartbeatMs
     this.#world = world
     this.#services = [world.machine()]
   }
@@ -74,9 +81,24 @@ export class SkippingClock {
     return this.#advances > 0 ? Infinity : this.#advancedAtMs + UNASKED_MS_MAX - this.nowMs
   }
 
-  add({ node, service }: { readonly node: Machine; readonly service: Machine }): void {
-    this.#nodes.push(node)
+  add({ node, service }: Machines): void {
+    this.#skewsMs.set(node, 0)
     this.#services.push(service)
+  }
+
+  /** Sets the wall clocks of a host to this much ahead of the test's. */
+  skew({ node, service }: Machines, aheadMs: number): void {
+    this.#skewsMs.set(node, aheadMs)
+    for (const { clock } of [node, service]) clock.setOffset(this.#skippedMs + aheadMs)
+  }
+
+  isSkewed({ node }: Machines): boolean {
+    return this.#skewsMs.get(node) !== 0
+  }
+
+  /** The time after which a successor has certainly taken over any lease of a stalled process. */
+  get takeoverMs(): number {
+    return 1.5 * Math.max(this.#leaseMsMax, LEASE_BEATS * this.#heartbeatMs)
   }
 
   /** A call has ended. */
@@ -86,7 +108,7 @@ export class SkippingClock {
 
   /** A fault has begun or ended. Leases that it breaks have to run out. */
   disturbed(): void {
-    this.#stayFor(AFTER_FAULT_MS + LEASE_FACTOR * this.#leaseMsMax)
+    this.#stayFor(Math.max(AFTER_FAULT_MS, AFTER_FAULT_BEATS * this.#heartbeatMs) + LEASE_FACTOR * this.#leaseMsMax)
   }
 
   /** The service has asked for a lease of this length. */
@@ -126,7 +148,7 @@ export class SkippingClock {
     if (ms < 1) return
     this.#skippedMs += ms
     for (const { clock } of this.#services) clock.jump(ms)
-    for (const { clock } of this.#nodes) clock.setOffset(this.#skippedMs)
+    for (const [{ clock }, aheadMs] of this.#skewsMs) clock.setOffset(this.#skippedMs + aheadMs)
     if (this.#advances > 0 || (this.#skippedUnaskedMs += ms) < UNASKED_SKIP_MS) return
     this.#skippedUnaskedMs = 0
     this.#stayFor(LAST_MS)

@@ -1,8 +1,9 @@
 /** The hosts of a run, and the active faults among them. The caller has checked all ids. */
+import type { CoreOptions } from '../../core/model/options/options.ts'
 import type { Direction } from '../virtual/network.ts'
 import type { VirtualWorld } from '../virtual/world.ts'
 import type { SkippingClock } from './clock.ts'
-import { Host, urlsOf } from './host.ts'
+import { Host, membersOf } from './host.ts'
 import type { Timeline } from './timeline.ts'
 
 /** Directions that are cut, or slow by `delayMs`. */
@@ -13,11 +14,16 @@ export interface LinkFault {
   readonly isNoticed?: boolean
 }
 
-interface ClusterConfig {
+export interface ClusterShape {
+  readonly replicas: number
+  readonly zones: readonly string[] | undefined
+  readonly options: CoreOptions
+}
+
+interface ClusterConfig extends ClusterShape {
   readonly world: VirtualWorld
   readonly clock: SkippingClock
   readonly timeline: Timeline | undefined
-  readonly replicas: number
   readonly fail: (error: unknown) => void
 }
 
@@ -40,11 +46,11 @@ export class Cluster {
   readonly #restarts = new Map<Host, Promise<void>>()
 
   constructor(config: ClusterConfig) {
-    const { world, clock, replicas, fail } = config
+    const { world, clock, replicas, zones, options, fail } = config
     this.#config = config
     this.ids = Array.from({ length: replicas }, (_, index) => String.fromCharCode(97 + index))
-    const urls = urlsOf(this.ids)
-    this.hosts = this.ids.map((id) => new Host({ id, urls, world, fail }))
+    const members = membersOf(this.ids, zones)
+    this.hosts = this.ids.map((id) => new Host({ id, members, options, world, fail }))
     for (const { machines } of this.hosts) clock.add(machines)
   }
 
@@ -81,6 +87,15 @@ export class Cluster {
     host.kill()
   }
 
+  setClock({ machines }: Host, aheadMs: number, text: string): void {
+    this.#config.timeline?.fault(text)
+    this.#config.clock.skew(machines, aheadMs)
+  }
+
+  correctClock(host: Host): void {
+    this.setClock(host, 0, `the clock of ${host.id} is right again`)
+  }
+
   /** A second call during a restart waits for the first. */
   restart(host: Host): Promise<void> {
     const restart = this.#restarts.get(host) ?? this.#restart(host).finally(() => this.#restarts.delete(host))
@@ -104,6 +119,7 @@ export class Cluster {
     }
     for (const host of this.hosts) if (host.state === 'paused') this.resume(host)
     await Promise.all(this.hosts.filter(({ state }) => state === 'killed').map((host) => this.restart(host)))
+    for (const host of this.hosts) if (this.#config.clock.isSkewed(host.machines)) this.correctClock(host)
     if (!this.#isHealthy()) for (const host of this.hosts) host.notify((node) => node.retryLinks())
     await this.#untilHealthy()
   }

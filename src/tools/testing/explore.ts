@@ -2,17 +2,21 @@
 import { environment, variableIn } from '../../api/service/environment.ts'
 import { invalid } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
-import { checkFields } from '../../core/model/options/options.ts'
+import { checkFields, checkName, CORE_FIELDS, resolveCore, type CoreOptions } from '../../core/model/options/options.ts'
 import { currentProcess } from '../virtual/process.ts'
 import { withWorlds } from '../virtual/world.ts'
+import type { ClusterShape } from './cluster.ts'
 import { Guard, refuseFakeTimers } from './guard.ts'
 import { parseReplay, type Replay } from './replay.ts'
-import { reportOf } from './report.ts'
+import { messageOf, reportOf } from './report.ts'
 import { runOnce, type Failure, type Simulation } from './run.ts'
 
-export interface ExploreOptions {
+/** The options of `CoreOptions`, such as `timeoutMs`, apply to every node. */
+export interface ExploreOptions extends CoreOptions {
   /** The number of nodes, named `a`, `b`, `c` and so on. 3 by default, 1 to 9. */
   readonly replicas?: number
+  /** The zone of each node, in order. None by default. */
+  readonly zones?: readonly string[]
   /** The number of runs, with the seeds 1, 2, 3 and so on. 100 by default. */
   readonly runs?: number
   /**
@@ -24,7 +28,7 @@ export interface ExploreOptions {
 }
 
 interface Plan {
-  readonly replicas: number
+  readonly shape: ClusterShape
   readonly runs: number
   readonly replay: Replay | undefined
   readonly test: (simulation: Simulation) => unknown
@@ -56,14 +60,23 @@ export async function explore(options: ExploreOptions, test: (simulation: Simula
 
 function planOf(options: ExploreOptions, test: Plan['test']): Plan {
   if (typeof options === 'function') throw invalid('explore takes its options first: explore({}, test)')
-  checkFields(options, ['replicas', 'runs', 'seed'], 'explore')
-  const { replicas = 3, runs = 100, seed } = options
+  checkFields(options, ['replicas', 'zones', 'runs', 'seed', ...CORE_FIELDS], 'explore')
+  const { replicas = 3, zones, runs = 100, seed, ...core } = options
   checkCount('replicas', replicas, REPLICAS_MAX)
+  if (zones !== undefined && !(Array.isArray(zones) && zones.length === replicas))
+    throw invalid(`zones is ${shown(zones)}: give a list with one zone for each of the ${replicas} replicas`)
+  for (const zone of zones ?? []) checkName(zone, 'a zone')
+  resolveCore(core)
   checkCount('runs', runs, RUNS_MAX)
   if (typeof test !== 'function') throw invalid(`the test is ${shown(test)}: give a function`)
   const [name, given] =
     seed === undefined ? ['QUORATE_SEED', variableIn(environment(), 'QUORATE_SEED')] : ['seed', seed]
-  return { replicas, runs, test, replay: given === undefined ? undefined : parseReplay(name, given) }
+  return {
+    shape: { replicas, zones, options: core },
+    runs,
+    test,
+    replay: given === undefined ? undefined : parseReplay(name, given),
+  }
 }
 
 function checkCount(name: string, count: number, max: number): void {
@@ -71,15 +84,15 @@ function checkCount(name: string, count: number, max: number): void {
   throw invalid(`${name} is ${shown(count)}: use a whole number from 1 to ${max}`)
 }
 
-async function exploreNow({ replicas, runs, replay, test }: Plan): Promise<void> {
+async function exploreNow({ shape, runs, replay, test }: Plan): Promise<void> {
   refuseFakeTimers()
   await withWorlds(async (runWorld) => {
     const guard = new Guard()
     const attempt: Attempt = (one, keepsTimeline) =>
-      runWorld(one.seed, (world) => runOnce(world, { replicas, test, guard, kept: one.kept, keepsTimeline }))
+      runWorld(one.seed, (world) => runOnce(world, { shape, test, guard, kept: one.kept, keepsTimeline }))
     try {
-      if (replay !== undefined) return await checkRun(attempt, replay)
-      for (let seed = 1; seed <= runs; seed++) await checkRun(attempt, { seed, kept: undefined })
+      if (replay !== undefined) return await checkRun(attempt, guard, replay)
+      for (let seed = 1; seed <= runs; seed++) await checkRun(attempt, guard, { seed, kept: undefined })
     } finally {
       guard.close()
     }
@@ -87,15 +100,26 @@ async function exploreNow({ replicas, runs, replay, test }: Plan): Promise<void>
 }
 
 /** Throws if the run fails. A replay that names its faults runs exactly once, for a debugger. */
-async function checkRun(attempt: Attempt, replay: Replay): Promise<void> {
+async function checkRun(attempt: Attempt, guard: Guard, replay: Replay): Promise<void> {
   const { seed, kept } = replay
   const first = await attempt(replay, kept !== undefined)
   if (first === undefined) return
-  if (kept !== undefined) throw reportOf({ seed, failure: first, drawn: first.faults.length, repeats: true })
+  if (kept !== undefined) throw reportOf({ seed, failure: first, drawn: first.faults.length })
+  guard.isNoting = true
+  const drawn = first.faults.length
   const again = await attempt(replay, true)
-  const repeats = again !== undefined && isAlike(first, again)
-  const failure = repeats ? await shrink(attempt, seed, again) : first
-  throw reportOf({ seed, failure, drawn: first.faults.length, repeats })
+  if (again === undefined || !isSame(first, again)) {
+    const failure = again !== undefined && isAlike(first, again) ? again : first
+    throw reportOf({ seed, failure, drawn, unseeded: [...guard.unseeded] })
+  }
+  const failure = await shrink(attempt, seed, again)
+  const replayed = await attempt({ seed, kept: failure.steps }, false)
+  const repeats = replayed !== undefined && isSame(failure, replayed)
+  throw reportOf({ seed, failure, drawn, ...(!repeats && { unseeded: [...guard.unseeded] }) })
+}
+
+function isSame(one: Failure, other: Failure): boolean {
+  return one.course === other.course && messageOf(one.error) === messageOf(other.error)
 }
 
 /** Leaves out all faults, then one at a time, for as long as the test fails in the same way. */

@@ -1,10 +1,27 @@
 /** Keeps nondeterminism out of a simulated test: real connections, and the fake timers of a test runner. */
+import { createHook } from 'node:async_hooks'
 import dgram from 'node:dgram'
 import http from 'node:http'
 import net from 'node:net'
 import { invalid, type QuorateError } from '../../core/base/errors.ts'
 import { Replacements } from '../virtual/globals.ts'
-import { takeOverSleeps } from './stored-sleeps.ts'
+import { portsOf } from '../virtual/ports.ts'
+import { currentProcess } from '../virtual/process.ts'
+import { simulatedFetch } from './fetch.ts'
+import { takeOverSleep } from './stored-sleeps.ts'
+import { takeOverJob } from './thread-pool.ts'
+
+/** What no seed decides, by the type of its async resource. */
+const UNSEEDED: Readonly<Record<string, string>> = {
+  Timeout: 'a real timer, whose function a module has saved while it was loaded',
+  RANDOMBYTESREQUEST: 'real random bytes, whose function a module has saved while it was loaded',
+  KEYGENREQUEST: 'a generated key',
+  KEYPAIRGENREQUEST: 'a generated key',
+  PROCESSWRAP: 'a child process',
+  WORKER: 'a worker thread',
+}
+/** These use real timers and random bytes, without an effect on a run. */
+const HARMLESS = /node:_http_server|node:internal\/http|[\\/]ws[\\/]lib[\\/]/
 
 function fakeTimers(): QuorateError {
   return invalid(
@@ -16,7 +33,7 @@ function fakeTimers(): QuorateError {
 export function realConnection(what: string): QuorateError {
   return invalid(
     `a simulated test ${what}, which is outside the simulation: give the service a fake for it, or start the server ` +
-      'inside the test and call it with node:http',
+      'inside the test',
   )
 }
 
@@ -31,10 +48,16 @@ export function refuseFakeTimers(): void {
 export class Guard {
   /** Ends the current run. */
   onRefused: (error: QuorateError) => void = () => {}
+  /** What the runs have used although no seed decides it. Noted only while `isNoting`, since that takes time. */
+  readonly unseeded: Set<string> = new Set()
+  isNoting = false
   readonly #replacements = new Replacements()
   readonly #globals = { setTimeout, setInterval, setImmediate, Date }
   readonly #agent = http.globalAgent
-  readonly #leaveSleeps = takeOverSleeps()
+  readonly #hook = createHook({
+    init: (id, type, _trigger, resource) =>
+      void (type === 'PROMISE' || type === 'TickObject' || this.#made({ id, type, resource })),
+  }).enable()
 
   constructor() {
     const refuse = (what: string): never => {
@@ -44,20 +67,28 @@ export class Guard {
     }
     this.#replacements.route(net.Socket.prototype, 'connect', () => refuse('connects a real socket'))
     this.#replacements.route(dgram.Socket.prototype, 'bind', () => refuse('opens a UDP socket'))
-    // The connections of Node's own `fetch` outlive a run. A test's fake is left alone.
-    if (/undici/i.test(String(globalThis.fetch))) {
-      this.#replacements.route(
-        globalThis,
-        'fetch',
-        async (_, target: { readonly url?: string; readonly href?: string }) =>
-          refuse(`fetches ${typeof target === 'string' ? target : (target.url ?? target.href)}`),
-      )
-    }
+    // A test's fake is left alone.
+    if (!/undici/i.test(String(globalThis.fetch))) return
+    this.#replacements.route(globalThis, 'fetch', async ({ owner }, ...given: Parameters<typeof fetch>) =>
+      simulatedFetch(new Request(...given), ({ protocol, hostname, port, href }) => {
+        const host = hostname.replaceAll(/[[\]]/g, '')
+        if (protocol !== 'http:' || !portsOf(owner).knows(owner, host, Number(port || 80))) refuse(`fetches ${href}`)
+      }),
+    )
   }
 
-  /** A run must not reuse keep-alive connections, from an earlier run or real ones. */
+  #made(made: { id: number; type: string; resource: object }): void {
+    const { type, resource } = made
+    const owner = currentProcess()
+    if (owner === undefined || (type === 'Timeout' && takeOverSleep(owner, resource as NodeJS.Timeout))) return
+    takeOverJob(owner, made)
+    const what = this.isNoting ? UNSEEDED[type] : undefined
+    if (what !== undefined && !HARMLESS.test(new Error().stack ?? '')) this.unseeded.add(what)
+  }
+
+  /** Connections are not kept alive, or another run or process would reuse them. */
   beginRun(): void {
-    http.globalAgent = new http.Agent({ keepAlive: true })
+    http.globalAgent = new http.Agent()
   }
 
   /** Refuses fake timers that the test has switched on. */
@@ -73,7 +104,7 @@ export class Guard {
 
   close(): void {
     http.globalAgent = this.#agent
-    this.#leaveSleeps()
+    this.#hook.disable()
     this.#replacements.restore()
   }
 }

@@ -26,6 +26,8 @@ type Method = (...given: unknown[]) => unknown
 const OPENERS: ReadonlySet<PropertyKey> = new Set(['map', 'keyspace', 'with'])
 /** Methods of iterators that wait for other processes' writes, however long that takes. */
 const WAITERS: ReadonlySet<PropertyKey> = new Set(['watch', 'changes'])
+/** The labels of the library's own keyspaces, whose calls would fill a timeline. */
+const OWN_KEYSPACE = /^\w: quorate-(schedule|node-cron)\./
 /** A call to a killed node takes time, or a loop of retries would keep the clock from moving. */
 const REFUSAL_MS = 10
 /** A call that ends sooner has reached neither a disk nor another node, and leaves nothing to wait for. */
@@ -52,16 +54,17 @@ export class Handles {
   /** @param own the methods that the real object lacks, or that the test has replaced, as a spy does. */
   #handle(label: string, real: () => object, own: object = {}): object {
     const methods = new Map<PropertyKey, Method>()
+    const member = (name: string | symbol): unknown => {
+      const value: unknown = Reflect.get(real(), name)
+      if (typeof value !== 'function' || name === 'constructor') return value
+      if (!methods.has(name)) methods.set(name, (...given) => this.#call({ label, real, name }, given))
+      return methods.get(name)
+    }
+    let prototype: object | undefined
     return new Proxy(own, {
-      getPrototypeOf: () => Object.getPrototypeOf(real()) as object,
+      getPrototypeOf: () => (prototype ??= forwardingPrototype(real(), member)),
       has: (_, name) => name in own || name in real(),
-      get: (_, name) => {
-        if (Object.hasOwn(own, name)) return Reflect.get(own, name) as unknown
-        const value: unknown = Reflect.get(real(), name)
-        if (typeof value !== 'function' || name === 'constructor') return value
-        if (!methods.has(name)) methods.set(name, (...given) => this.#call({ label, real, name }, given))
-        return methods.get(name)
-      },
+      get: (_, name) => (Object.hasOwn(own, name) ? (Reflect.get(own, name) as unknown) : member(name)),
     })
   }
 
@@ -82,7 +85,8 @@ export class Handles {
     if (name === 'withLock' || name === 'campaign') this.#noteLease(given.at(-1))
     if (name === 'withLock' && typeof given[1] === 'function') return this.#withLock(title, given, call)
     const result = call(given.map((one) => (typeof one === 'function' ? this.#inService(one as Method) : one)))
-    if (isThenable(result)) return this.#awaited(result, this.#observer.timeline?.call(title, given))
+    if (isThenable(result))
+      return this.#awaited(result, OWN_KEYSPACE.test(label) ? undefined : this.#observer.timeline?.call(title, given))
     if (result instanceof EventEmitter) return this.#seat(result as EventEmitter, `${label}${String(given[0])}`)
     const isIterator =
       typeof result === 'object' && result !== null && Symbol.asyncIterator in result && 'next' in result
@@ -138,9 +142,12 @@ export class Handles {
     const { process } = host.machines.service
     const held = (lock: { readonly token: number }): Promise<unknown> => {
       this.#observer.timeline?.note(`${host.id}: holds lock ${String(name)} with token ${lock.token}`)
+      host.leases.add(lock)
       end()
       const run = bound(async () => (work as Method)(lock))
-      return new Promise((resolve) => process.dispatch('io', () => resolve(run())))
+      return new Promise((resolve) => process.dispatch('io', () => resolve(run()))).finally(() =>
+        host.leases.delete(lock),
+      )
     }
     const end = this.#begin()
     const result = process.run(() => call([name, held, ...rest])) as Promise<unknown>
@@ -196,8 +203,29 @@ export class Handles {
         if (event !== 'newListener' && event !== 'removeListener' && event !== 'leader')
           timeline?.note(`${label} ${event}`)
         clock.disturbed()
+        if (event === 'lost') this.#host.leases.delete(real)
+        if (event === 'elected') {
+          this.#host.leases.add(real)
+          this.#observer.step(this.#host)
+        }
         return emit(event, ...given)
       },
     })
   }
+}
+
+/** Spies take the original method from the prototype. The real one would not find its private fields on a proxy. */
+function forwardingPrototype(real: object, member: (name: string | symbol) => unknown): object {
+  const prototype = Object.create(Reflect.getPrototypeOf(real)) as object
+  for (
+    let from = Reflect.getPrototypeOf(real);
+    from !== null && from !== Object.prototype;
+    from = Reflect.getPrototypeOf(from)
+  ) {
+    for (const name of Reflect.ownKeys(from)) {
+      if (typeof Reflect.getOwnPropertyDescriptor(from, name)?.value === 'function')
+        Reflect.set(prototype, name, member(name))
+    }
+  }
+  return prototype
 }

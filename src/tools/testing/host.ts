@@ -5,6 +5,7 @@ import type { Node } from '../../api/node/node.ts'
 import { prepareNode } from '../../api/node/open-node.ts'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
+import type { CoreOptions } from '../../core/model/options/options.ts'
 import type { Machine, VirtualWorld } from '../virtual/world.ts'
 import { bound, inBackground } from '../../runtime/async-context.ts'
 
@@ -24,13 +25,20 @@ export interface SimulatedNode extends Node {
 
 const FIRST_PORT = 7_001
 
-export function urlsOf(ids: readonly string[]): Readonly<Record<string, string>> {
-  return Object.fromEntries(ids.map((id, index) => [id, `ws://127.0.0.1:${FIRST_PORT + index}`]))
+type Members = Readonly<Record<string, { readonly url: string; readonly zone?: string }>>
+
+export function membersOf(ids: readonly string[], zones: readonly string[] | undefined): Members {
+  const memberAt = (index: number): Members[string] => ({
+    url: `ws://127.0.0.1:${FIRST_PORT + index}`,
+    ...(zones && { zone: zones[index] as string }),
+  })
+  return Object.fromEntries(ids.map((id, index) => [id, memberAt(index)]))
 }
 
 interface HostConfig {
   readonly id: string
-  readonly urls: Readonly<Record<string, string>>
+  readonly members: Members
+  readonly options: CoreOptions
   readonly world: VirtualWorld
   /** Receives errors that belong to no call of the test. */
   readonly fail: (error: unknown) => void
@@ -44,6 +52,8 @@ export class Host {
   state: 'running' | 'paused' | 'killed' = 'killed'
   /** Called once, when the process is killed. */
   readonly killListeners: Set<() => void> = new Set()
+  /** The locks and seats with which the service here believes that it leads. */
+  readonly leases: Set<object> = new Set()
   readonly #config: HostConfig
   readonly #starts: (() => unknown)[] = []
 
@@ -52,13 +62,27 @@ export class Host {
     this.id = config.id
     this.machines = { node, service: config.world.beside(node) }
     this.#config = config
+    config.world.ports.hosts.add(config.id)
+  }
+
+  get holdsLease(): boolean {
+    return this.leases.size > 0
   }
 
   /** Opens the node over its disk. It listens, and dials with `join`. */
   async open(): Promise<void> {
-    const { id, urls, fail } = this.#config
-    const { [id]: url = '', ...peers } = urls
-    const options = { id, peers, listen: { port: Number(new URL(url).port) }, dataDir: 'data', onFatal: fail }
+    const { id, members, fail } = this.#config
+    const { [id]: own, ...peers } = members
+    const { url, ...zone } = own as Members[string]
+    const options = {
+      ...this.#config.options,
+      ...zone,
+      id,
+      peers,
+      listen: { port: Number(new URL(url).port) },
+      dataDir: 'data',
+      onFatal: fail,
+    }
     this.node = await this.machines.node.run(() => inBackground(() => prepareNode(options)))
     this.state = 'running'
   }
@@ -88,6 +112,7 @@ export class Host {
     this.state = 'killed'
     for (const onKill of this.killListeners) onKill()
     this.killListeners.clear()
+    this.leases.clear()
     for (const machine of Object.values(this.machines)) machine.crash()
   }
 

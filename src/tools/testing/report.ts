@@ -22,15 +22,19 @@ interface Finding {
   readonly failure: Failure
   /** The number of faults before shrinking. */
   readonly drawn: number
-  /** Whether the seed failed again. */
-  readonly repeats: boolean
+  /** Set if the seed does not replay the same: what the test was seen to use that no seed decides. */
+  readonly unseeded?: readonly string[]
 }
 
-const NOT_REPEATED =
-  'The same seed did not fail like this again. The test depends on something outside the simulation, such as a variable that ' +
-  'outlives a run.'
+const UNSEEN =
+  'a variable that outlives a run, or a clock or random function that a module has saved while it was loaded'
 
-export function reportOf({ seed, failure, drawn, repeats }: Finding): Error {
+function notRepeated(unseeded: readonly string[]): string {
+  const cause = unseeded.join(', or ') || UNSEEN
+  return `The same seed did not fail like this again, so it cannot replay this run. The likely cause is ${cause}.`
+}
+
+export function reportOf({ seed, failure, drawn, unseeded }: Finding): Error {
   const { error, faults, timeline, isHang } = failure
   const replay = replayText({ seed, kept: failure.steps })
   const count = drawn > faults.length ? `${faults.length} of its ${drawn}` : `${faults.length}`
@@ -42,7 +46,9 @@ export function reportOf({ seed, failure, drawn, repeats }: Finding): Error {
       faults.map(({ text }) => text),
     ),
     ...(timeline.length > 0 ? [section('Timeline', timeline)] : []),
-    repeats ? `Replay it with QUORATE_SEED=${replay}, or with the option { seed: '${replay}' }.` : NOT_REPEATED,
+    unseeded === undefined
+      ? `Replay it with QUORATE_SEED=${replay}, or with the option { seed: '${replay}' }.`
+      : notRepeated(unseeded),
   ].join('\n\n')
   return isHang ? new QuorateError('QUORATE_TIMEOUT', message) : new FailedRun(message, { seed: replay, cause: error })
 }
@@ -52,7 +58,7 @@ function section(head: string, lines: readonly string[]): string {
 }
 
 /** In Jest, errors of Node.js are of another realm than the test's `Error`. */
-function messageOf(error: unknown): string {
+export function messageOf(error: unknown): string {
   const { message } = Object(error) as { readonly message?: unknown }
   return typeof message === 'string' ? message.trimEnd() : `the test threw ${inspect(error)}`
 }

@@ -1,10 +1,11 @@
 /** One run of a test: starts the cluster, calls the test, and ends it if it hangs. */
 import { QuorateError } from '../../core/base/errors.ts'
+import { resolveCore } from '../../core/model/options/options.ts'
 import type { Latency } from '../virtual/network.ts'
 import type { Supervisor } from '../virtual/scheduler.ts'
 import type { VirtualWorld } from '../virtual/world.ts'
 import { millisecondsOf, SkippingClock, type Clock } from './clock.ts'
-import { Cluster } from './cluster.ts'
+import { Cluster, type ClusterShape } from './cluster.ts'
 import { faultsOf, type Faults } from './faults.ts'
 import { realConnection, type Guard } from './guard.ts'
 import { Handles } from './handles.ts'
@@ -29,10 +30,12 @@ export interface Failure {
   /** See `Nemesis.steps`. */
   readonly steps: readonly number[]
   readonly timeline: readonly string[]
+  /** Equal for two runs that took the same course. */
+  readonly course: string
 }
 
 interface RunConfig {
-  readonly replicas: number
+  readonly shape: ClusterShape
   readonly test: (simulation: Simulation) => unknown
   readonly guard: Guard
   readonly kept: readonly number[] | undefined
@@ -46,6 +49,10 @@ const LATENCIES: readonly Latency[] = [
   { minMs: 0.5, maxMs: 5 },
   { minMs: 2, maxMs: 20 },
 ]
+
+function latencyOf(seed: number): Latency {
+  return LATENCIES[seed % LATENCIES.length] as Latency
+}
 
 /** A test is spinning after this many tasks without a call or an idle moment, or this many calls without a task. */
 const SPINS_MAX = 50_000
@@ -78,8 +85,10 @@ class Run implements Supervisor {
   #stepsInTask = 0
 
   constructor(world: VirtualWorld, config: RunConfig, end: (failure: Failure | undefined) => void) {
-    const { replicas, kept, keepsTimeline } = config
-    const clock = new SkippingClock(world)
+    const { shape, kept, keepsTimeline } = config
+    const { heartbeatMs, timeoutMs } = resolveCore(shape.options)
+    const { minMs, maxMs } = latencyOf(world.seed)
+    const clock = new SkippingClock(world, heartbeatMs)
     const timeline = keepsTimeline ? new Timeline(() => clock.nowMs - this.#beganAtMs) : undefined
     const fail = (error: unknown): void => this.threw(error)
     this.#world = world
@@ -87,8 +96,16 @@ class Run implements Supervisor {
     this.#end = end
     this.#clock = clock
     this.#timeline = timeline
-    this.#cluster = new Cluster({ world, clock, timeline, replicas, fail })
-    this.#nemesis = new Nemesis({ seed: world.seed, kept, cluster: this.#cluster, clock, fail })
+    this.#cluster = new Cluster({ world, clock, timeline, ...shape, fail })
+    this.#nemesis = new Nemesis({
+      seed: world.seed,
+      kept,
+      cluster: this.#cluster,
+      clock,
+      latencyMs: (minMs + maxMs) / 2,
+      timeoutMs,
+      fail,
+    })
   }
 
   async start(): Promise<void> {
@@ -97,7 +114,7 @@ class Run implements Supervisor {
     network.isTraced = false
     try {
       await this.#cluster.start()
-      network.setLatency(LATENCIES[seed % LATENCIES.length] as Latency)
+      network.setLatency(latencyOf(seed))
       this.#beganAtMs = this.#clock.nowMs
       await this.#config.test(this.#simulation())
       this.#config.guard.check()
@@ -151,6 +168,14 @@ class Run implements Supervisor {
   #fail(error: unknown, isHang: boolean): void {
     this.#world.scheduler.stop()
     const faults = this.#nemesis.faults.toSorted((one, other) => one.step - other.step)
-    this.#end({ error, isHang, faults, steps: [...this.#nemesis.steps], timeline: this.#timeline?.lines() ?? [] })
+    const course = `${this.#clock.nowMs} ${this.#world.scheduler.turns}`
+    this.#end({
+      error,
+      isHang,
+      course,
+      faults,
+      steps: [...this.#nemesis.steps],
+      timeline: this.#timeline?.lines() ?? [],
+    })
   }
 }

@@ -13,13 +13,16 @@ import net from 'node:net'
 import timers from 'node:timers'
 import promisedTimers from 'node:timers/promises'
 import tls from 'node:tls'
+import { promisify } from 'node:util'
 import { supplySystems } from '../../runtime/host-system.ts'
 import { isLocalHost, portsOf, type Endpoint } from './ports.ts'
 import { currentProcess, forgetProcesses, type VirtualProcess } from './process.ts'
 import { LOOPBACK, systemError } from './socket.ts'
-import { isVirtualTimer, promised, VirtualImmediate, VirtualTimeout, type SleepOptions } from './timers.ts'
+import { promised, ticks, VirtualImmediate, VirtualTimeout, virtualTimerOf, type SleepOptions } from './timers.ts'
 
 type Callback = (...given: unknown[]) => unknown
+
+const SECOND_NS = 1_000_000_000n
 
 export interface Call {
   readonly owner: VirtualProcess
@@ -59,6 +62,19 @@ export class Replacements {
     })
   }
 
+  routeGetter(holder: object, name: string, virtual: (call: Call) => unknown): void {
+    const before = Object.getOwnPropertyDescriptor(holder, name)
+    const original = Object.create(Object.getPrototypeOf(holder) as object, {
+      ...(before && { [name]: before }),
+    }) as object
+    function get(this: unknown): unknown {
+      const [owner, real] = [currentProcess(), (): unknown => Reflect.get(original, name, this)]
+      return owner === undefined ? real() : virtual({ owner, self: this, real })
+    }
+    Object.defineProperty(holder, name, { get, configurable: true })
+    this.#undo.push(() => (before ? Object.defineProperty(holder, name, before) : Reflect.deleteProperty(holder, name)))
+  }
+
   /** Anything that other code has replaced meanwhile, such as fake timers, is left for that code to undo. */
   restore(): void {
     this.#isRestored = true
@@ -76,7 +92,9 @@ export class Replacements {
 export function replaceGlobals(): () => void {
   const replacements = new Replacements()
   replaceClocks(replacements)
+  replaceFormats(replacements)
   replaceTimers(replacements)
+  replaceSleeps(replacements)
   replaceRandomness(replacements)
   replaceSockets(replacements)
   replaceResolver(replacements)
@@ -96,7 +114,30 @@ function replaceClocks(replacements: Replacements): void {
     const construct = (_: unknown, given: unknown[], as: Function): object => {
       return Reflect.construct(original, given.length > 0 ? given : [Date.now()], as) as object
     }
-    return new Proxy<DateConstructor>(original, { construct })
+    return new Proxy<DateConstructor>(original, { construct, apply: () => String(new Date()) })
+  })
+  const nanoseconds = ({ owner }: Call): bigint => BigInt(Math.round(owner.hardware.clock.read().monoMs * 1e6))
+  const { hrtime } = process
+  replacements.route(hrtime, 'bigint', nanoseconds)
+  replacements.route(process, 'hrtime', (call, [seconds, rest]: [number, number] = [0, 0]) => {
+    const passed = nanoseconds(call) - BigInt(seconds) * SECOND_NS - BigInt(rest)
+    return [Number(passed / SECOND_NS), Number(passed % SECOND_NS)]
+  })
+  Object.assign(process.hrtime, hrtime)
+  replacements.route(process, 'uptime', () => performance.now() / 1_000)
+  replacements.routeGetter(performance, 'timeOrigin', ({ owner }) => {
+    const { wallMs, monoMs } = owner.hardware.clock.read()
+    return Math.round(wallMs - monoMs)
+  })
+}
+
+/** Without a date they format the present. */
+function replaceFormats(replacements: Replacements): void {
+  const { prototype } = Intl.DateTimeFormat
+  replacements.route(prototype, 'formatToParts', ({ real }, date: unknown = Date.now()) => real([date]))
+  replacements.routeGetter(prototype, 'format', ({ real }) => {
+    const format = real() as Callback
+    return (date: unknown = Date.now()) => format(date)
   })
 }
 
@@ -114,13 +155,28 @@ function replaceTimers(replacements: Replacements): void {
       return new VirtualImmediate(owner, () => callback(...given))
     })
     for (const name of ['clearTimeout', 'clearInterval', 'clearImmediate']) {
-      replacements.set<Callback>(
-        holder,
-        name,
-        (clear) => (timer) => (isVirtualTimer(timer) ? timer.close() : clear(timer)),
-      )
+      replacements.set<Callback>(holder, name, (clear) => (timer) => {
+        const virtual = virtualTimerOf(timer)
+        return virtual === undefined ? clear(timer) : virtual.close()
+      })
     }
+    for (const name of ['setTimeout', 'setImmediate'] as const)
+      Object.defineProperty(holder[name], promisify.custom, { get: () => promisedTimers[name] })
   }
+}
+
+function replaceSleeps(replacements: Replacements): void {
+  replacements.route(
+    promisedTimers,
+    'setInterval',
+    ({ owner }, delayMs: unknown, value: unknown, options?: SleepOptions) => {
+      return ticks((tick) => new VirtualTimeout(owner, tick, { delayMs, repeats: true }), value, options)
+    },
+  )
+  replacements.route(promisedTimers.scheduler, 'wait', (_, delayMs: number, options?: SleepOptions) => {
+    return promisedTimers.setTimeout(delayMs, undefined, options)
+  })
+  replacements.route(promisedTimers.scheduler, 'yield', () => promisedTimers.setImmediate())
   replacements.route(
     promisedTimers,
     'setTimeout',
@@ -147,27 +203,43 @@ function replaceRandomness(replacements: Replacements): void {
     return bytes
   }
   replacements.route(Math, 'random', ({ owner }) => owner.hardware.random.fraction())
-  replacements.route(crypto, 'randomBytes', ({ owner }, size: number, done?: Callback) => {
-    const bytes = fill(owner, Buffer.alloc(size))
-    return done === undefined ? bytes : void new VirtualImmediate(owner, () => done(null, bytes))
-  })
   replacements.route(
     crypto,
-    'randomFillSync',
-    ({ owner }, view: ArrayBufferView, offset: number = 0, size?: number) => {
-      fill(owner, new Uint8Array(view.buffer, view.byteOffset + offset, size ?? view.byteLength - offset))
-      return view
-    },
+    'randomBytes',
+    calledBack(({ owner }, size: number) => fill(owner, Buffer.alloc(size))),
   )
-  replacements.route(crypto, 'randomInt', ({ owner, real }, first: number, second?: unknown, third?: unknown) => {
-    if (typeof (third ?? second) === 'function') return real()
-    const [min, max] = typeof second === 'number' ? [first, second] : [0, first]
+  const fillView = ({ owner }: Call, view: ArrayBufferView | ArrayBuffer, offset = 0, size?: number): unknown => {
+    const bytes = ArrayBuffer.isView(view)
+      ? new Uint8Array(view.buffer, view.byteOffset, view.byteLength)
+      : new Uint8Array(view)
+    const { BYTES_PER_ELEMENT: unit = 1 } = view as Partial<Uint8Array>
+    fill(owner, bytes.subarray(unit * offset, size === undefined ? undefined : unit * (offset + size)))
+    return view
+  }
+  replacements.route(crypto, 'randomFillSync', fillView)
+  replacements.route(crypto, 'randomFill', calledBack(fillView))
+  replacements.route(crypto.webcrypto, 'getRandomValues', (call, view: ArrayBufferView) => fillView(call, view))
+  const integer = ({ owner }: Call, first: number, second?: number): number => {
+    const [min, max] = second === undefined ? [0, first] : [first, second]
     return min + owner.hardware.random.below(max - min)
-  })
-  replacements.route(crypto, 'randomUUID', ({ owner }) => {
-    const digits = Buffer.from(fill(owner, new Uint8Array(15))).toString('hex')
-    return digits.replace(/^(.{8})(.{4})(.{3})(.{3})/, '$1-$2-4$3-8$4-')
-  })
+  }
+  replacements.route(crypto, 'randomInt', calledBack(integer))
+  for (const holder of [crypto, crypto.webcrypto]) {
+    replacements.route(holder, 'randomUUID', ({ owner }) => {
+      const digits = Buffer.from(fill(owner, new Uint8Array(15))).toString('hex')
+      return digits.replace(/^(.{8})(.{4})(.{3})(.{3})/, '$1-$2-4$3-8$4-')
+    })
+  }
+}
+
+/** If the last argument is a callback, that gets the result. */
+function calledBack(draw: (call: Call, ...given: never[]) => unknown): typeof draw {
+  return (call, ...given) => {
+    const done = callbackIn(given)
+    if (done === undefined) return draw(call, ...given)
+    const result = draw(call, ...given.slice(0, -1))
+    return void new VirtualImmediate(call.owner, () => done(null, result))
+  }
 }
 
 /**

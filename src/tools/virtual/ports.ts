@@ -3,7 +3,7 @@
  *
  * All machines share one range of ports on the loopback address. A program therefore runs with the addresses that it has
  * on a laptop, while the network knows the machines at the two ends of each connection. A machine can also be given an address
- * of its own, as a pod has.
+ * of its own, as a pod has, or be a named host with ports of its own.
  */
 import type { AddressInfo, Server } from 'node:net'
 import { Pipe, type VirtualNetwork } from './network.ts'
@@ -58,6 +58,8 @@ export class Ports {
   resolve: (name: string, machine: string) => readonly string[] = () => []
   /** @internal Machines whose connections to others are refused, as before a sidecar has started. */
   readonly refused: Set<string> = new Set()
+  /** Machines with ports of their own, whose name is their host name. */
+  readonly hosts: Set<string> = new Set()
   readonly #network: VirtualNetwork
   /** By `#keyOf`. */
   readonly #byPort = new Map<string, Listening>()
@@ -78,13 +80,29 @@ export class Ports {
   }
 
   #keyOf(host: string, port: number): string {
-    return this.#owners.has(host) ? `${host}:${port}` : `${port}`
+    return this.#owners.has(host) || this.hosts.has(host) ? `${host}:${port}` : `${port}`
+  }
+
+  /** The loopback address leads to the caller's own host if that has used the port, and else to the first that uses it. */
+  #destination(host: string, port: number, from: string): string {
+    if (this.hosts.size === 0 || !isLocalHost(host)) return this.#keyOf(host, port)
+    const own = this.#keyOf(from, port)
+    const keys = [host, ...this.hosts].map((name) => this.#keyOf(name, port))
+    if (this.#machines.has(own)) return own
+    return keys.find((key) => this.#byPort.has(key)) ?? keys.find((key) => this.#machines.has(key)) ?? own
+  }
+
+  /** Whether this is a named host, or an address at which something in this world has listened. */
+  knows({ hardware }: VirtualProcess, host: string, port: number): boolean {
+    return (
+      this.hosts.has(host) || (isLocalHost(host) && this.#machines.has(this.#destination(host, port, hardware.name)))
+    )
   }
 
   listen(owner: VirtualProcess, server: Server, { host, port: asked }: Endpoint): void {
     const port = Number(asked ?? 0) || this.#ephemeral()
     const at = host === 'localhost' ? LOOPBACK : (host ?? '0.0.0.0')
-    const key = this.#keyOf(at, port)
+    const key = this.#keyOf(this.hosts.has(owner.hardware.name) ? owner.hardware.name : at, port)
     const isOwn = this.#owners.has(at) ? this.#owners.get(at) === owner.hardware.name : isLocalHost(at)
     const code = isOwn ? this.#byPort.has(key) && 'EADDRINUSE' : 'EADDRNOTAVAIL'
     if (owner.isDead) return
@@ -129,15 +147,16 @@ export class Ports {
     const port = Number(asked)
     const from = owner.hardware.name
     const name = host ?? LOOPBACK
-    const key = this.#keyOf(name, port)
+    const key = this.#destination(name, port, from)
     const to = this.#owners.get(name) ?? this.#machines.get(key) ?? from
     const [there, back] = [new Pipe({ from, to }), new Pipe({ from: to, to: from })]
     const answer = (work: () => void): void => network.send(back, undefined, () => owner.dispatch('io', work))
     if (owner.isDead || (this.#owners.has(name) && this.#owners.get(name) === undefined)) return socket
-    if (!isLocalHost(name) || !this.#machines.has(key)) this.onUnknown?.(`${name}:${port}`)
+    if (!this.knows(owner, name, port)) this.onUnknown?.(`${name}:${port}`)
     network.send(there, undefined, () => {
       const listening = this.#byPort.get(key)
-      if (!isLocalHost(name)) return answer(() => socket.destroy(systemError('getaddrinfo', 'ENOTFOUND', name)))
+      if (!isLocalHost(name) && !this.hosts.has(name))
+        return answer(() => socket.destroy(systemError('getaddrinfo', 'ENOTFOUND', name)))
       if (listening?.owner.hardware.name !== to || (from !== to && this.refused.has(from))) {
         return answer(() => socket.destroy(systemError('connect', 'ECONNREFUSED', `${LOOPBACK}:${port}`)))
       }

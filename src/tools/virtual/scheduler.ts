@@ -40,6 +40,7 @@ export class Scheduler {
   readonly #events = new Simulator()
   readonly #realImmediate: (turn: () => void) => unknown
   #underWay = 0
+  #holds = 0
   #isDriven = false
   #isStopped = false
 
@@ -78,6 +79,14 @@ export class Scheduler {
     this.#events.nowUs += us
   }
 
+  /** No task runs until the returned function is called, once. */
+  hold(): () => void {
+    this.#holds++
+    return () => {
+      if (--this.#holds === 0) this.#drive()
+    }
+  }
+
   /** No further task runs. */
   stop(): void {
     this.#isStopped = true
@@ -101,7 +110,7 @@ export class Scheduler {
 
   readonly #turn = (): void => {
     this.#isDriven = false
-    if (this.#next() === undefined) return
+    if (this.#holds > 0 || this.#next() === undefined) return
     const isWaiting = process.getActiveResourcesInfo().some((kind) => REAL_WORK.test(kind))
     // Before the task, which may throw.
     this.#drive()

@@ -32,8 +32,14 @@ abstract class Handle {
   }
 }
 
-export function isVirtualTimer(timer: unknown): timer is { close(): void } {
-  return timer instanceof Handle
+/** The timeouts that were turned into numbers, which are far above those of Node.js. */
+const NUMBERED = new Map<string, Handle>()
+let lastNumber = 2 ** 40
+
+/** The virtual timer that `clearTimeout` was given, as an object or by its number. */
+export function virtualTimerOf(timer: unknown): { close(): void } | undefined {
+  if (typeof timer === 'number' || typeof timer === 'string') return NUMBERED.get(String(timer))
+  return timer instanceof Handle ? timer : undefined
 }
 
 export class VirtualTimeout extends Handle {
@@ -42,6 +48,7 @@ export class VirtualTimeout extends Handle {
   readonly #delayMs: number
   readonly #repeats: boolean
   #alarm: Alarm | undefined
+  #number: number | undefined
   #isClosed = false
 
   constructor(
@@ -70,6 +77,14 @@ export class VirtualTimeout extends Handle {
   close(): void {
     this.#isClosed = true
     if (this.#alarm !== undefined) this.#owner.hardware.clock.clearAlarm(this.#alarm)
+  }
+
+  [Symbol.toPrimitive](): number {
+    if (this.#number !== undefined) return this.#number
+    const number = (this.#number = ++lastNumber)
+    NUMBERED.set(String(number), this)
+    this.#owner.hardware.scheduler.cleanups.add(() => NUMBERED.delete(String(number)))
+    return number
   }
 
   /** After a pause it may have been cleared or refreshed since it became due. */
@@ -108,8 +123,7 @@ export function promised<Value>(
   return new Promise((resolve, reject) => {
     const abort = (): void => {
       timer.close()
-      const error = new Error('The operation was aborted', { cause: signal?.reason })
-      reject(Object.assign(error, { name: 'AbortError', code: 'ABORT_ERR' }))
+      reject(abortError(signal))
     }
     const timer = start(() => {
       signal?.removeEventListener('abort', abort)
@@ -118,4 +132,38 @@ export function promised<Value>(
     if (signal?.aborted === true) abort()
     else signal?.addEventListener('abort', abort, { once: true })
   })
+}
+
+/** `setInterval` of `node:timers/promises`. A slow reader gets every tick. */
+export async function* ticks<Value>(
+  start: (tick: () => void) => Handle,
+  value: Value,
+  { signal }: SleepOptions = {},
+): AsyncGenerator<Value> {
+  let due = 0
+  let wake: (() => void) | undefined
+  const timer = start(() => {
+    due++
+    wake?.()
+  })
+  const abort = (): void => {
+    timer.close()
+    wake?.()
+  }
+  signal?.addEventListener('abort', abort)
+  try {
+    for (;;) {
+      for (; due > 0; due--) yield value
+      if (signal?.aborted === true) throw abortError(signal)
+      await new Promise<void>((resolve) => (wake = resolve))
+    }
+  } finally {
+    timer.close()
+    signal?.removeEventListener('abort', abort)
+  }
+}
+
+function abortError(signal: AbortSignal | undefined): Error {
+  const error = new Error('The operation was aborted', { cause: signal?.reason })
+  return Object.assign(error, { name: 'AbortError', code: 'ABORT_ERR' })
 }
