@@ -280,3 +280,19 @@ test('a deploy that gives several untried processes keys at once: is warned of, 
     await platform.play({ kind: 'blue and green' })
     expect(platform.pods.warnings.join()).toContain('maxSurge')
   }))
+
+test('answers that take seconds on a slow link: a later call waits behind them', () =>
+  holds({ storage: 'memory', pods: 3 }, async (platform) => {
+    await platform.atRest()
+    await platform.fill(1, 1_000_000)
+    const client = await connect({ discover: 'shop:7101', secret: SECRET })
+    const carts = client.map('carts')
+    await carts.get('key-0', { level: 'all' })
+    platform.world.network.bytesPerMs = 200
+    const patient = { timeoutMs: 120_000 }
+    const [, later] = await Promise.all([
+      carts.get('file-0', patient),
+      sleep(4_000).then(() => carts.get('key-0', { ...patient, level: 'all' })),
+    ])
+    expect(later).toBe(1)
+  }))

@@ -9,6 +9,7 @@ import { VirtualTimeout } from './timers.ts'
 
 /** The kernel buffers of both ends. A writer with more than this unread has to wait (backpressure). */
 const WINDOW_BYTES = 4 * 1024 * 1024
+const SEGMENT_BYTES = 65_536
 
 export const LOOPBACK = '127.0.0.1'
 
@@ -144,8 +145,15 @@ export class VirtualSocket extends Duplex {
     this.bytesWritten += bytes?.length ?? 0
     this.#unreadBytes += bytes?.length ?? 0
     this.#idle?.refresh()
-    this.#send(bytes, (peer) => peer.#receive(bytes))
+    for (const segment of this.#segmentsOf(bytes)) this.#send(segment, (peer) => peer.#receive(segment))
     done()
+  }
+
+  /** On a slow link the reader sees a large write arrive bit by bit, and so knows that the writer lives. */
+  #segmentsOf(bytes: Buffer | undefined): readonly (Buffer | undefined)[] {
+    if (bytes === undefined || this.#network.bytesPerMs === Infinity) return [bytes]
+    const length = Math.ceil(bytes.length / SEGMENT_BYTES)
+    return Array.from({ length }, (_, at) => bytes.subarray(at * SEGMENT_BYTES, (at + 1) * SEGMENT_BYTES))
   }
 
   #send(bytes: Buffer | undefined, arrive: (peer: VirtualSocket) => void): void {
