@@ -109,7 +109,9 @@ function missedSiblings(at: { readonly key: KeyHistory; readonly read: Answer; r
   let versions = 0
   let oldestAckedAt = Infinity
   for (const id of asked.without([shown, ...read.ids.map((own) => key.ancestors(own))])) {
-    const { f, ackedAt } = key.write(id)
+    const { f, ackedAt, startRank } = key.write(id)
+    // The write of a map replaces earlier ones without having seen them.
+    if (read.ids.some((own) => key.write(own).replaces && key.write(own).ackRank > startRank)) continue
     const deletedFrom = f === 'put' ? key.deletedFrom(id) : Infinity
     if (deletedFrom < read.startRank) asked.remove(id)
     const isMissed = f === 'put' ? deletedFrom >= read.endRank : read.ids.some((own) => key.saw(id, own))
