@@ -76,6 +76,7 @@ test.for<[string, () => Promise<unknown>]>([
     const before = read()
     await sleep()
     expect(read()).toEqual(before.map((then) => expect.closeTo(then + 2) as unknown))
+    expect(new Date().constructor).toBe(Date)
     expect(performance.timeOrigin + performance.now()).toBeCloseTo(Date.now(), -1)
   }),
 )
@@ -118,6 +119,22 @@ test('fetch: reaches the same port of each node, and fails as the real one does'
     await expect(fetch('http://a', { signal: AbortSignal.timeout(100) })).rejects.toMatchObject({
       name: 'TimeoutError',
     })
+  }))
+
+test('fetch: decompresses, and a body that is cut off or aborted fails as the real one does', () =>
+  explore(ALONE, async ({ nodes: [a], faults }) => {
+    await a.onStart(() =>
+      createServer(({ url }, response) => {
+        if (url === '/open') response.write('te')
+        else response.writeHead(200, { 'content-encoding': 'gzip' }).end(zlib.gzipSync('tea'))
+      }).listen(80),
+    )
+    expect(await (await fetch('http://a')).text()).toBe('tea')
+    const aborted = await fetch('http://a/open', { signal: AbortSignal.timeout(100) })
+    await expect(aborted.text()).rejects.toMatchObject({ name: 'TimeoutError' })
+    const cut = await fetch('http://a/open')
+    faults.kill('a')
+    await expect(cut.text()).rejects.toThrow('terminated')
   }))
 
 test('a spy on a map: sees calls, which take effect', () =>

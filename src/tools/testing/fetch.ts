@@ -3,11 +3,24 @@
  * would outlive a run, and belong to no process.
  */
 import http from 'node:http'
-import { Readable } from 'node:stream'
+import { pipeline, type Readable, type Transform } from 'node:stream'
+import { ReadableStream } from 'node:stream/web'
+import { createBrotliDecompress, createUnzip } from 'node:zlib'
 
 const REDIRECTS = new Set([301, 302, 303, 307, 308])
 const REDIRECTS_MAX = 20
 const WITHOUT_BODY = new Set([204, 205, 304])
+const USUAL_HEADERS = {
+  accept: '*/*',
+  'accept-encoding': 'gzip, deflate',
+  'accept-language': '*',
+  'user-agent': 'node',
+}
+const DECODERS = new Map<unknown, () => Transform>([
+  ['gzip', createUnzip],
+  ['deflate', createUnzip],
+  ['br', createBrotliDecompress],
+])
 
 interface Outgoing extends Pick<Request, 'method' | 'headers' | 'signal'> {
   readonly url: URL
@@ -29,7 +42,7 @@ export async function simulatedFetch(request: Request, check: (url: URL) => void
     } = answer
     if (!REDIRECTS.has(statusCode) || location === undefined || redirect === 'manual') {
       const about = { url: { value: outgoing.url.href }, redirected: { value: redirects > 0 } }
-      return Object.defineProperties(responseOf(answer), about)
+      return Object.defineProperties(responseOf(answer, outgoing), about)
     }
     answer.destroy()
     if (redirect === 'error' || redirects === REDIRECTS_MAX)
@@ -51,7 +64,7 @@ function redirected(before: Outgoing, status: number, url: URL): Outgoing {
 
 function send({ url, method, headers, signal, body }: Outgoing): Promise<http.IncomingMessage> {
   signal.throwIfAborted()
-  const all = { accept: '*/*', ...Object.fromEntries(headers), ...(body && { 'content-length': body.length }) }
+  const all = { ...USUAL_HEADERS, ...Object.fromEntries(headers), ...(body && { 'content-length': body.length }) }
   return new Promise((resolve, reject) => {
     http
       .request(url, { method, headers: all, signal, agent: false }, resolve)
@@ -60,14 +73,25 @@ function send({ url, method, headers, signal, body }: Outgoing): Promise<http.In
   })
 }
 
-function responseOf(answer: http.IncomingMessage): Response {
+function responseOf(answer: http.IncomingMessage, { method, signal }: Outgoing): Response {
   const { statusCode: status = 0, statusMessage: statusText = '', headersDistinct } = answer
   const headers = new Headers()
   for (const [name, values = []] of Object.entries(headersDistinct))
     for (const value of values) headers.append(name, value)
-  if (WITHOUT_BODY.has(status)) answer.resume()
-  const body = WITHOUT_BODY.has(status) ? null : (Readable.toWeb(answer) as ReadableStream<Uint8Array>)
-  return new Response(body, { status, statusText, headers })
+  const isEmpty = WITHOUT_BODY.has(status) || method === 'HEAD'
+  if (isEmpty) answer.resume()
+  return new Response(isEmpty ? null : ReadableStream.from(bodyOf(answer, signal)), { status, statusText, headers })
+}
+
+async function* bodyOf(answer: http.IncomingMessage, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+  const decoder = DECODERS.get(answer.headers['content-encoding'])?.()
+  const decoded: Readable = decoder === undefined ? answer : pipeline(answer, decoder, () => {})
+  try {
+    yield* decoded
+  } catch (cause) {
+    signal.throwIfAborted()
+    throw new TypeError('terminated', { cause })
+  }
 }
 
 function failed(cause: Error): TypeError {

@@ -17,6 +17,8 @@ const UNSEEDED: Readonly<Record<string, string>> = {
   RANDOMBYTESREQUEST: 'real random bytes, whose function a module has saved while it was loaded',
   KEYGENREQUEST: 'a generated key',
   KEYPAIRGENREQUEST: 'a generated key',
+  bcrypt: 'the addon bcrypt, whose jobs end in any order',
+  argon2: 'the addon argon2, whose jobs end in any order',
   PROCESSWRAP: 'a child process',
   WORKER: 'a worker thread',
 }
@@ -82,7 +84,7 @@ export class Guard {
     const owner = currentProcess()
     if (owner === undefined || (type === 'Timeout' && takeOverSleep(owner, resource as NodeJS.Timeout))) return
     takeOverJob(owner, made)
-    const what = this.isNoting ? UNSEEDED[type] : undefined
+    const what = this.isNoting ? UNSEEDED[type.replace(/:.*/, '')] : undefined
     if (what !== undefined && !HARMLESS.test(new Error().stack ?? '')) this.unseeded.add(what)
   }
 

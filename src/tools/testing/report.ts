@@ -27,7 +27,7 @@ interface Finding {
 }
 
 const UNSEEN =
-  'a variable that outlives a run, or a clock or random function that a module has saved while it was loaded'
+  'a variable or an HTTP agent that outlives a run, or a clock or random function that a module has saved while it was loaded'
 
 function notRepeated(unseeded: readonly string[]): string {
   const cause = unseeded.join(', or ') || UNSEEN

@@ -68,7 +68,7 @@ function takeOverZlib(owner: VirtualProcess, handle: Native): void {
       given.map((one) => (typeof one === 'function' ? deferred(one as Method) : one)),
     )
   handle.write = (...given) => {
-    if (!hasWritten) handle.onerror = deferred(handle.onerror)
+    if (!hasWritten) Object.assign(handle, { onerror: deferred(handle.onerror) })
     hasWritten = true
     write?.apply(handle, given)
     end = beginJob(owner)

@@ -116,6 +116,7 @@ function replaceClocks(replacements: Replacements): void {
     }
     return new Proxy<DateConstructor>(original, { construct, apply: () => String(new Date()) })
   })
+  replacements.set(Date.prototype, 'constructor', () => Date)
   const nanoseconds = ({ owner }: Call): bigint => BigInt(Math.round(owner.hardware.clock.read().monoMs * 1e6))
   const { hrtime } = process
   replacements.route(hrtime, 'bigint', nanoseconds)
