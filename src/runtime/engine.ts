@@ -12,6 +12,7 @@ import { invalid, QuorateError } from '../core/base/errors.ts'
 import { Violation } from '../core/base/invariant.ts'
 import { errorFrom } from '../core/base/shape.ts'
 import type { Coordinator } from '../core/coordinator/coordinator.ts'
+import { isBounded } from '../core/requests/bounded-reads.ts'
 import type { Call } from '../core/requests/coordinator-calls.ts'
 import { isToCoordinator, type LocalMessage, type ToCoordinator, type ToReplica } from '../core/protocol/message.ts'
 import type { RequestedSessions } from '../core/anti-entropy/anti-entropy.ts'
@@ -25,6 +26,7 @@ import { Step, type Address, type Now } from '../core/protocol/step.ts'
 import { ClientRequests } from './links/client-requests.ts'
 import type { KnownClient } from './access/client-table.ts'
 import { GrantedRights } from './access/granted-rights.ts'
+import { ReadCache } from './read-cache.ts'
 import { wallClockMs } from './system/wall-clock.ts'
 import { ByteReader } from './codec/bytes.ts'
 import {
@@ -97,6 +99,8 @@ export class Engine {
   readonly refusals: ReplicaRefusals
   readonly #localRequests = new OwnRequests(() => this.system.monotonicMs())
   readonly #localAnswers: (ToCoordinator | ChangeResponse | LayoutChosen)[] = []
+  /** Made for the first bounded read. */
+  #cache: ReadCache | undefined
   #pumping = false
   #timer: NodeJS.Timeout | undefined
   #timerAtMs = Infinity
@@ -292,6 +296,24 @@ export class Engine {
       ;(call.tag as Ticket).done(refusal)
       return 0
     }
+    if (!isBounded(call)) return this.#begin(call)
+    this.#cache ??= this.#newCache()
+    this.#cache.read(call)
+    return 0
+  }
+
+  /** A call has ended, and its caller is about to learn of that. */
+  ended(call: Call): void {
+    this.#cache?.wrote(call)
+  }
+
+  #newCache(): ReadCache {
+    const reply = ({ tag }: Call, result: unknown): void => this.#end(tag as Ticket, result)
+    const call = (read: Call): void => void (this.#stopped ? reply(read, this.#closed()) : this.#begin(read))
+    return new ReadCache({ system: this.system, coordinator: this.#config.coordinator, call, reply })
+  }
+
+  #begin(call: Call): number {
     // A lease must not count from when this turn began.
     const now = 'keyspace' in call && call.keyspace.isLed ? this.#frameNow : this.now
     let id = 0

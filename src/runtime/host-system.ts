@@ -10,6 +10,8 @@ import { monotonicMs } from './system/monotonic-clock.ts'
 export interface System {
   /** The monotonic clock on which leases are counted. */
   monotonicMs(): number
+  /** The time that a simulated test has skipped on that clock, so that leases last. Remembered reads still age by it. */
+  readonly skippedMs?: number
   /** Runs `work` on this machine, which owns the timers and sockets that it starts. */
   run<Result>(work: () => Result): Result
   /** Where data directories are. The file system by default. */

@@ -49,6 +49,17 @@ test('siblings of a keyspace: a PUT to the map replaces them all', async () => {
   expect((await ask(`${kv}?level=all`)).json).toMatchObject({ value: 'zoe', siblings: ['zoe'] })
 })
 
+test.for(['ap', 'cp'])('?maxStaleMs in %s: may miss the write of another process, and not its own', async (mode) => {
+  const url = `${map}/bounded-${mode}/k`
+  const read = async (): Promise<unknown> => (await ask(`${url}?maxStaleMs=60000`)).json
+  await put(`${url}?mode=${mode}`, 1)
+  await read()
+  await served.cluster.node('c').map(`bounded-${mode}`).set('k', 2)
+  expect(await read()).toBe(1)
+  await put(url, 3)
+  expect(await read()).toBe(3)
+})
+
 describe('types', () => {
   const change = (path: string, body: unknown, headers = {}): ReturnType<typeof ask> => {
     return ask(`${map}/${path}`, { method: 'POST', body: JSON.stringify(body), headers })
@@ -118,6 +129,8 @@ test.for<[string, string, number]>([
   ['a map that is not there', 'nothing/here', 404],
   ['an unknown option', 'carts/alice?lvl=one', 400],
   ['a key in two parts', 'carts/a/b', 400],
+  ['a negative bound', 'carts/alice?maxStaleMs=-1', 400],
+  ['a bound at level one', 'carts/alice?maxStaleMs=5&level=one', 400],
   ['an unknown level', 'carts/alice?level=most', 400],
 ])('%s: is a clear answer', async ([, path, status]) => {
   expect((await ask(`${map}/${path}`)).status).toBe(status)

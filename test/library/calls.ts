@@ -78,6 +78,8 @@ function onMap(
   switch (call.kind) {
     case 'get':
       return get(untyped, call.way, key)
+    case 'bounded-get':
+      return map.get(key, { maxStaleMs: call.maxStaleMs })
     case 'set':
       return set(untyped, call.way, [key, name])
     case 'delete':

@@ -328,5 +328,23 @@ export function programOf(seed: number): Program {
   const setting = drawSetting(seed, random)
   const drawing = new Drawing(seed, setting, random)
   drawing.draw()
-  return { seed, ...setting, steps: drawing.steps }
+  return { seed, ...setting, steps: withBoundedReads(drawing.steps, random) }
+}
+
+/** In half of the programs one process keeps reading a map that the others write. */
+function withBoundedReads(steps: readonly Step[], random: Random): readonly Step[] {
+  const maps = steps.flatMap((step) =>
+    'call' in step && 'map' in step.call && step.call.map !== 'sloppy' ? [step.call.map] : [],
+  )
+  if (maps.length === 0 || random.chance(0.5)) return steps
+  const [map, by, usualMs] = [random.pick(maps), random.pick(MACHINES), random.pick([5, 40, 300, 2_000])]
+  return steps.flatMap((step) => {
+    if (!('call' in step) || random.chance(0.4)) return [step]
+    const call = {
+      kind: 'bounded-get',
+      map,
+      maxStaleMs: random.chance(0.8) ? usualMs : random.pick([0, 5, 40]),
+    } as const
+    return [step, { name: `r${step.name}`, afterMs: 0, by, call }]
+  })
 }

@@ -12,7 +12,7 @@ interface KeyCall extends Pick<Recorded, 'beganAtMs' | 'endedAtMs'> {
   readonly apply: (value: Value) => Value | false
 }
 
-const READS: ReadonlySet<string> = new Set(['get', 'scan', 'look', 'check'])
+const READS: ReadonlySet<string> = new Set(['get', 'bounded-get', 'scan', 'look', 'check'])
 
 export const isRead = ({ call }: Recorded): boolean => READS.has(call.kind)
 

@@ -41,6 +41,7 @@ export type PlainCall =
   /** `slow-update` has a function that takes 15 ms. `set-brief` writes a value that expires, under a key of its own. */
   | { readonly kind: 'update' | 'slow-update' | 'set-brief' | 'scan' | 'clear'; readonly map: MapName }
   | { readonly kind: 'take' | 'set-new'; readonly map: RegistersName }
+  | { readonly kind: 'bounded-get'; readonly map: MapName; readonly maxStaleMs: number }
   | { readonly kind: Feature }
 
 /** How a write can get an operation: from `operation(key)`, from the error of a timeout of 8 ms, or from any other error. */

@@ -13,11 +13,42 @@ function callsOn({ calls }: Observed, map: MapName): readonly Recorded[] {
   return withoutRetries(calls).flatMap((one) => {
     const { call, outcome, result, error } = one
     if (('map' in call ? call.map : 'in' in call && call.in) !== map || call.kind === 'set-brief') return []
+    if (call.kind === 'bounded-get') return []
     if (isRead(one)) return outcome === 'ok' ? [one] : []
     if (outcome === 'none') return hasCode(error, 'QUORATE_CONDITION_FAILED') ? [one] : []
     if (call.kind !== 'clear') return [one]
     const as: Call = result === 0 ? { kind: 'scan', map } : { kind: 'delete', map, way: 'map' }
     return [{ ...one, call: as, result: undefined }]
+  })
+}
+
+/**
+ * docs/guide/levels.md: a bounded read is like a strict one that began `maxStaleMs` earlier, but after the last write of its own
+ * process. One that reaches back to an earlier life of the data may show that.
+ */
+function boundedReadsOf(observed: Observed, map: MapName): readonly Recorded[] {
+  const writes = callsOn(observed, map).filter(
+    ({ call, outcome }) => outcome === 'ok' && /^(set|delete|.*update)$/.test(call.kind),
+  )
+  return observed.calls.flatMap((one) => {
+    const { call, by, outcome } = one
+    if (call.kind !== 'bounded-get' || call.map !== map || outcome !== 'ok') return []
+    const ownMs = writes
+      .filter((write) => write.by === by && write.endedAtMs < one.beganAtMs)
+      .map(({ endedAtMs }) => endedAtMs + 1e-6)
+    const beganAtMs = Math.max(one.beganAtMs - call.maxStaleMs, ...ownMs)
+    const isOfEarlierLife =
+      typeof one.result === 'string' && !observed.calls.some(({ name }) => (one.result as string).endsWith(name))
+    return beganAtMs < observed.beganAtMs && isOfEarlierLife ? [] : [{ ...one, beganAtMs }]
+  })
+}
+
+/** Each by itself, since all at once would overlap too much for the search. */
+function boundsHold(observed: Observed): readonly string[] {
+  return (['registers', 'led'] as const).flatMap((map) => {
+    const calls = callsOn(observed, map)
+    const old = boundedReadsOf(observed, map).filter((read) => ordered(observed, map, [...calls, read]).length > 0)
+    return old.map(({ name }) => `${name} is older than its bound`)
   })
 }
 
@@ -59,7 +90,7 @@ function mapIsOrdered(observed: Observed, program: Program): readonly string[] {
 
 /** docs/guide/levels.md: under any faults a strict read sees, and a write replaces, what was acknowledged before it began. */
 function readsAreFresh(observed: Observed): readonly string[] {
-  const calls = callsOn(observed, 'plain')
+  const calls = [...callsOn(observed, 'plain'), ...boundedReadsOf(observed, 'plain')]
   const writes = calls.filter((one) => !isRead(one))
   const isStale = (value: unknown, atMs: number): boolean => {
     const name = typeof value === 'string' ? value.split('+').at(-1) : undefined
@@ -226,6 +257,7 @@ const RULES: Readonly<Record<string, (observed: Observed, program: Program) => r
   callsEnd,
   failedWritesStayAway,
   registersAreLinearizable,
+  boundsHold,
   changesCountOnce,
   tokensRise,
   allAgree,

@@ -435,4 +435,12 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     breaks: 'an update that a move has begun anew is repeated when its condition fails',
     tests: ['core/moved-calls.test.ts'],
   },
+  {
+    name: 'bound-counts-from-the-end',
+    file: 'core/requests/bounded-reads.ts',
+    before: 'remembered.set(name, { beganAtMs,',
+    after: 'remembered.set(name, { beganAtMs: monoMs,',
+    breaks: 'a bounded read sees what was acknowledged before its bound',
+    tests: ['library/bounded-reads.test.ts'],
+  },
 ]

@@ -26,6 +26,11 @@ export interface GetOptions extends CallOptions {
   readonly read?: Level
   /** What to do about stale replicas. The keyspace's `repair` by default. */
   readonly repair?: Repair
+  /**
+   * How old the answer may be, in milliseconds. No bound by default: every call asks the replicas. With one, a strict read of
+   * this process that began so recently is used again.
+   */
+  readonly maxStaleMs?: number
 }
 
 export interface PutOptions extends CallOptions {
@@ -66,6 +71,11 @@ export interface ScanOptions extends CallOptions {
 export interface LookOptions extends CallOptions {
   /** `linearizable` by default. `stale` asks the nearest replica, whose value can be old. */
   readonly level?: 'linearizable' | 'stale'
+  /**
+   * How old the answer may be, in milliseconds. No bound by default: every call asks the replicas. With one, a strict read of
+   * this process that began so recently is used again.
+   */
+  readonly maxStaleMs?: number
 }
 
 /** Of an update of a register. */
@@ -98,9 +108,9 @@ export type RangeOptions = Omit<ScanOptions, 'level'>
 /** For calls without options: one object, so that it need not be checked. */
 export const NOTHING: Readonly<Record<string, never>> = {}
 const CALL_FIELDS = ['signal', 'timeoutMs', 'level'] as const
-export const GET_FIELDS: readonly string[] = [...CALL_FIELDS, 'r', 'read', 'repair']
+export const GET_FIELDS: readonly string[] = [...CALL_FIELDS, 'r', 'read', 'repair', 'maxStaleMs']
 export const PUT_FIELDS: readonly string[] = [...CALL_FIELDS, 'w', 'write', 'context', 'operation', 'ttlMs']
-export const LOOK_FIELDS: readonly string[] = CALL_FIELDS
+export const LOOK_FIELDS: readonly string[] = [...CALL_FIELDS, 'maxStaleMs']
 export const CHANGE_FIELDS: readonly string[] = ['ifRevision', 'operation', 'fence', 'ttlMs', 'signal', 'timeoutMs']
 export const TRANSACT_FIELDS: readonly string[] = ['fence', 'ttlMs', 'signal', 'timeoutMs']
 export const RANGE_FIELDS: readonly string[] = ['signal', 'timeoutMs', 'prefix', 'after', 'limit']
@@ -219,8 +229,17 @@ export function optionsOf<Options extends CallOptions>(
   }
   checkSignal(taken['signal'])
   if (taken['timeoutMs'] !== undefined) checkTimeout(taken['timeoutMs'])
+  checkBound(taken['maxStaleMs'])
   return taken as Options
 }
+
+export function checkBound(maxStaleMs: unknown): void {
+  if (maxStaleMs === undefined || (Number.isFinite(maxStaleMs) && (maxStaleMs as number) >= 0)) return
+  throw invalid(`maxStaleMs is ${shown(maxStaleMs)}: use a number of milliseconds, 0 or more`)
+}
+
+/** The options that a map's handle has for its calls. They are not registered. */
+export type CallDefaults = { readonly [Name in 'level' | 'maxStaleMs']?: GetOptions[Name] | undefined }
 
 /** What is wrong with an argument, as an error with a code: getters, iterators and proxies may throw anything. */
 function argumentError(thrown: unknown): QuorateError {

@@ -3,12 +3,13 @@
  * a call on many keys have no promises: each reports to the `Ends` of that call (many.ts).
  */
 import { QuorateError } from '../../core/base/errors.ts'
-import type { Call } from '../../core/requests/coordinator-calls.ts'
+import { isBounded } from '../../core/requests/bounded-reads.ts'
+import type { Call, KeyspaceCall } from '../../core/requests/coordinator-calls.ts'
 import type { Engine, Ticket } from '../../runtime/engine.ts'
 import { onAbort } from '../../runtime/system/abort-signals.ts'
 import { reportUncaught } from '../../runtime/system/uncaught-errors.ts'
 import { callTracing } from '../../runtime/telemetry/channels.ts'
-import { traced, type EndedCall, type Telemetry } from '../../runtime/telemetry/telemetry.ts'
+import { traced } from '../../runtime/telemetry/telemetry.ts'
 import { CallContext } from '../../runtime/async-context.ts'
 import { CallName, failureOf, withErrorOf } from './call-errors.ts'
 import { refused } from './call-options.ts'
@@ -28,8 +29,8 @@ export abstract class Finisher<Out> implements Ticket {
   ended = false
   /** Gives true if it makes the call again, in place of this error. */
   repeats: ((error: QuorateError) => boolean) | undefined = undefined
-  #telemetry: Telemetry | undefined
-  #call: EndedCall | undefined
+  #engine: Engine | undefined
+  #call: KeyspaceCall | undefined
   #startedAtMs = 0
   /** For the subscribers of calls, if there are any. */
   #context: CallContext | undefined
@@ -38,11 +39,11 @@ export abstract class Finisher<Out> implements Ticket {
   /** Set if its promise is that of the application's call. */
   name: CallName | undefined = undefined
 
-  /** Has the call counted when it ends. */
-  count(telemetry: Telemetry, call: EndedCall): void {
-    this.#telemetry = telemetry
+  /** Has the call counted, and the engine told, when it ends. */
+  count(engine: Engine, call: KeyspaceCall): void {
+    this.#engine = engine
     this.#call = call
-    if (!telemetry.isAsked) return
+    if (!engine.telemetry.isAsked) return
     this.#startedAtMs = performance.now()
     this.#context = new CallContext()
   }
@@ -78,6 +79,7 @@ export abstract class Finisher<Out> implements Ticket {
   done(result: unknown): void {
     if (this.ended || (this.repeats !== undefined && result instanceof QuorateError && this.repeats(result))) return
     this.ended = true
+    if (this.#call !== undefined) this.#engine?.ended(this.#call)
     this.#settle(result)
     try {
       this.onEnd?.()
@@ -89,7 +91,7 @@ export abstract class Finisher<Out> implements Ticket {
   }
 
   #report(result: unknown): void {
-    if (this.#call !== undefined) this.#telemetry?.ended(this.#call, result, this.#startedAtMs)
+    if (this.#call !== undefined) this.#engine?.telemetry.ended(this.#call, result, this.#startedAtMs)
   }
 
   #reportIn(context: CallContext, result: unknown): void {
@@ -203,7 +205,7 @@ export function isObserved({ telemetry }: Engine): boolean {
 type Started<Out> = Call & { readonly tag: Finisher<Out> }
 
 function submit<Out>(engine: Engine, call: Started<Out>, signal: AbortSignal | undefined): void {
-  if ('keyspace' in call) call.tag.count(engine.telemetry, call)
+  if ('keyspace' in call) call.tag.count(engine, call)
   if (engine.awaitsReturn) repeatOnReturn(engine, call, signal)
   send(engine, call, signal)
 }
@@ -218,7 +220,10 @@ function send<Out>(engine: Engine, call: Started<Out>, signal: AbortSignal | und
   }
   const id = engine.call(call)
   finisher.isStarting = false
-  if (signal !== undefined && !finisher.ended) finisher.onEnd = onAbort(signal, () => engine.cancel(id))
+  if (signal === undefined || finisher.ended) return
+  // Other calls may wait for the same strict read as a bounded one.
+  const leave = (): void => finisher.done(new QuorateError('QUORATE_ABORTED', 'the signal of the call was aborted'))
+  finisher.onEnd = onAbort(signal, isBounded(call) ? leave : () => engine.cancel(id))
 }
 
 /** A call that was cut off without effect, as its replica passed to another process, is made once more. */

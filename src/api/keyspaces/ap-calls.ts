@@ -41,6 +41,7 @@ export class ApGet<V, Out> extends Finisher<Out> implements GetCall {
   readonly timeoutMs: number | undefined
   readonly level: Level | undefined
   readonly repair: Repair | undefined
+  readonly maxStaleMs: number | undefined
   readonly atLeast: CausalContext | undefined
   readonly #session: Session | undefined
   readonly #resolve: ((siblings: V[]) => V) | undefined
@@ -53,6 +54,7 @@ export class ApGet<V, Out> extends Finisher<Out> implements GetCall {
     this.timeoutMs = asked.timeoutMs
     this.level = asked.level
     this.repair = asked.repair
+    this.maxStaleMs = asked.maxStaleMs
     this.atLeast = session?.seen(asked.keyspace.name, asked.key)
     this.#session = session
     this.#resolve = resolve

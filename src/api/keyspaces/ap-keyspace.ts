@@ -117,8 +117,8 @@ export class ApKeyspace<V = unknown> {
 
   #getOf<Out>(keyspace: Keyspace, key: string, options: GetOptions, reading: Reading<V, Out>): ApGet<V, Out> {
     const level = this.#checkRead(key, options)
-    const { timeoutMs, repair } = options
-    return new ApGet({ keyspace, key, timeoutMs, level, repair }, this.#config, reading)
+    const { timeoutMs, repair, maxStaleMs } = options
+    return new ApGet({ keyspace, key, timeoutMs, level, repair, maxStaleMs }, this.#config, reading)
   }
 
   /** Writes a value. It replaces what `context` has seen; other versions stay as siblings. */

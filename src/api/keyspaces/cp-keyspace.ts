@@ -107,9 +107,9 @@ export class CpKeyspace<V = unknown> {
   #read(key: string, given: LookOptions, tag = new ReadFinisher<V>()): Promise<Register<V>> {
     checkKey(key, this.#config.limits)
     const options = readOptions(given)
-    const { level = 'linearizable', timeoutMs } = options
+    const { level = 'linearizable', timeoutMs, maxStaleMs } = options
     return whenOpen(this.#config, options, (keyspace) => {
-      const call = new RegisterRead(tag, { timeoutMs, keyspace, key, stale: level === 'stale' })
+      const call = new RegisterRead(tag, { timeoutMs, keyspace, key, stale: level === 'stale', maxStaleMs })
       return start(this.#config.engine, call, options.signal)
     })
   }

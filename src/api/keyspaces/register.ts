@@ -86,13 +86,18 @@ export class RegisterRead<V> implements RegisterReadCall {
   readonly keyspace: Keyspace
   readonly key: string
   readonly stale: boolean
+  readonly maxStaleMs: number | undefined
 
-  constructor(tag: Finisher<Register<V>>, { timeoutMs, keyspace, key, stale }: Omit<RegisterReadCall, 'kind' | 'tag'>) {
+  constructor(
+    tag: Finisher<Register<V>>,
+    { timeoutMs, keyspace, key, stale, maxStaleMs }: Omit<RegisterReadCall, 'kind' | 'tag'>,
+  ) {
     this.tag = tag
     this.timeoutMs = timeoutMs
     this.keyspace = keyspace
     this.key = key
     this.stale = stale
+    this.maxStaleMs = maxStaleMs
   }
 }
 

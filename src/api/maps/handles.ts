@@ -29,12 +29,11 @@ import {
   type TypedKeyspaceOptions,
 } from '../../core/model/options/options.ts'
 import { withUsualMembers } from '../../core/model/options/quorum-options.ts'
-import type { Level } from '../../core/model/quorum/level.ts'
 import type { OpenResult } from '../../core/registry/open.ts'
 import type { Keyspace } from '../../core/requests/keyspace.ts'
 import { inBackground } from '../../runtime/async-context.ts'
 import type { Engine } from '../../runtime/engine.ts'
-import { checked, levelIn } from '../calls/call-options.ts'
+import { checkBound, checked, levelIn, type CallDefaults } from '../calls/call-options.ts'
 import { PassThrough, start } from '../calls/tickets.ts'
 import { ApKeyspace } from '../keyspaces/ap-keyspace.ts'
 import { CpKeyspace, type CpKeyspaceConfig } from '../keyspaces/cp-keyspace.ts'
@@ -136,24 +135,29 @@ export class KeyspaceHandles {
     return new ApKeyspace<V>({ ...this.#config(request), resolve, session: undefined })
   }
 
-  #typed<V>(request: Request, level?: Level): AnyTyped<V> {
+  #typed<V>(request: Request, defaults?: CallDefaults): AnyTyped<V> {
     const { coordinator } = this.#parts
     const type = request.named.type as Datatype
-    return typedKeyspace<V>({ ...this.#config(request), type, coordinator, session: undefined, level })
+    return typedKeyspace<V>({ ...this.#config(request), type, coordinator, session: undefined, ...defaults })
   }
 
   map<V>(name: string, options: MapOptions<V> | TypedKeyspaceOptions | undefined): ReplicatedMap<V> | AnyTyped<V> {
     checkName(name)
     if (options !== undefined) checkObject(options, 'the argument with the options of a map')
-    const { level: given, ...others } = (options ?? {}) as MapOptions<V>
+    const { level: given, maxStaleMs, ...others } = (options ?? {}) as MapOptions<V>
+    checkBound(maxStaleMs)
     const level = given === undefined ? undefined : levelIn({ level: given })
-    const request = Object.keys(others).length === 0 ? withoutOptions(name) : this.#requestFor(name, others)
-    if (isTyped(others)) return this.#typed<V>(request, level)
+    // A handle without options asks the registry before its first call, which a bounded read must not wait for.
+    const request =
+      Object.keys(others).length === 0 && maxStaleMs === undefined
+        ? withoutOptions(name)
+        : this.#requestFor(name, others)
+    if (isTyped(others)) return this.#typed<V>(request, { level, maxStaleMs })
     const { inFlightMax, timeoutMs, valueBytesMax } = this.#parts.limits
     const backend = this.#backendFor(request, (others as KeyspaceOptions<V>).resolve)
     const copierUntilOpen = (): Copier | undefined =>
       backend.isKnown() ? undefined : (value) => copyOfValue(value, valueBytesMax)
-    const settings = { inFlightMax, level, copierUntilOpen }
+    const settings = { inFlightMax, level, maxStaleMs, copierUntilOpen }
     return new ReplicatedMap(name, backend.get, request.local.timeoutMs ?? timeoutMs, settings)
   }
 

@@ -43,12 +43,12 @@ import { changesOfValues, watchValues, type MapEvent, type MapFound } from './wa
 import type { Level } from '../../core/model/quorum/level.ts'
 
 /**
- * The options of a keyspace. Without `mode`, the map has the registered one, and a new keyspace has `ap`. `level` is the
- * default for the map's calls in this program, and is not registered.
+ * The options of a keyspace. Without `mode`, the map has the registered one, and a new keyspace has `ap`. `level` and
+ * `maxStaleMs` are defaults for the map's calls in this program, and are not registered.
  */
 export type MapOptions<V = unknown> =
-  | (CpKeyspaceOptions & Pick<LookOptions, 'level'>)
-  | (Omit<KeyspaceOptions<V>, 'mode'> & { readonly mode?: 'ap' } & Pick<GetOptions, 'level'>)
+  | (CpKeyspaceOptions & Pick<LookOptions, 'level' | 'maxStaleMs'>)
+  | (Omit<KeyspaceOptions<V>, 'mode'> & { readonly mode?: 'ap' } & Pick<GetOptions, 'level' | 'maxStaleMs'>)
 
 /** Options of a read, by the keyspace's mode. `level` is `linearizable` or `stale` in a CP keyspace. */
 export type MapGetOptions = GetOptions | LookOptions
@@ -114,6 +114,8 @@ export interface MapSettings {
   readonly inFlightMax: number
   /** The default level of calls. */
   readonly level?: Level | undefined
+  /** The bound of reads that name no level. */
+  readonly maxStaleMs?: number | undefined
   /**
    * Returns a function while calls have to wait for the mode of the keyspace. They copy their arguments with it, since the
    * caller may change those as soon as the call has returned.
@@ -383,17 +385,20 @@ export class ReplicatedMap<V = unknown> {
     return this.entries()
   }
 
-  /** Adds the map's level, unless the call names one. The levels of a CP keyspace apply only to reads of keys. */
+  /** Adds the map's defaults, unless the call names a level. The levels of a CP keyspace apply only to reads of keys. */
   #leveled<Options extends CallOptions>(
     options: Options | undefined,
     call: 'read' | 'scan' | 'write',
   ): Options | undefined {
     const { level } = this.#settings
-    if (level === undefined || (call !== 'read' && (level === 'stale' || level === 'linearizable'))) return options
+    const bound = call === 'read' ? this.#settings.maxStaleMs : undefined
+    if ((level ?? bound) === undefined || (call !== 'read' && (level === 'stale' || level === 'linearizable')))
+      return options
     if (options !== undefined && (typeof options !== 'object' || options === null)) return options
     try {
       if (levelIn((options ?? NOTHING) as GetOptions) !== undefined) return options
-      return { ...options, level: call === 'write' ? level : readLevelOf(level) } as Options & GetOptions
+      const leveled = { ...options, level: call === 'write' ? level : readLevelOf(level) } as Options & GetOptions
+      return bound === undefined || leveled.maxStaleMs !== undefined ? leveled : { ...leveled, maxStaleMs: bound }
     } catch {
       // The call hits the same error, and rejects with it.
       return options

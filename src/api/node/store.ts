@@ -122,11 +122,20 @@ export abstract class Store {
   }
 
   /** Opens a keyspace of counters. */
-  map(name: string, options: TypedKeyspaceOptions<'counter'> & Pick<GetOptions, 'level'>): CounterKeyspace
+  map(
+    name: string,
+    options: TypedKeyspaceOptions<'counter'> & Pick<GetOptions, 'level' | 'maxStaleMs'>,
+  ): CounterKeyspace
   /** Opens a keyspace of sets. */
-  map<V = unknown>(name: string, options: TypedKeyspaceOptions<'set'> & Pick<GetOptions, 'level'>): SetKeyspace<V>
+  map<V = unknown>(
+    name: string,
+    options: TypedKeyspaceOptions<'set'> & Pick<GetOptions, 'level' | 'maxStaleMs'>,
+  ): SetKeyspace<V>
   /** Opens a keyspace of objects whose fields are written separately. */
-  map<V = unknown>(name: string, options: TypedKeyspaceOptions<'map'> & Pick<GetOptions, 'level'>): MapKeyspace<V>
+  map<V = unknown>(
+    name: string,
+    options: TypedKeyspaceOptions<'map'> & Pick<GetOptions, 'level' | 'maxStaleMs'>,
+  ): MapKeyspace<V>
   /**
    * Opens a replicated map: `get`, `set`, `update` and `delete` with plain values. Takes the options of a keyspace, and
    * uses the registered ones for those that it omits, also the mode. A new keyspace has `mode: 'ap'` by default.

@@ -18,6 +18,7 @@ import type { Output } from '../terminal/output.ts'
 import { entryCount, Progress } from '../terminal/progress.ts'
 import { okText, valueOf } from '../terminal/value-words.ts'
 import {
+  boundOf,
   deleteRegister,
   getRegister,
   putRegister,
@@ -48,7 +49,11 @@ export const getCommand: Command = {
   name: 'get',
   summary: 'Read a key: its value as JSON, or each sibling on a line of its own.',
   positionals: ['KEYSPACE', 'KEY'],
-  options: { level: LEVEL_OPTION, ...CLIENT_OPTIONS },
+  options: {
+    level: LEVEL_OPTION,
+    'max-stale-ms': { value: 'N', help: 'how old the answer may be; needs a strict level' },
+    ...CLIENT_OPTIONS,
+  },
   notes: CLIENT_NOTES,
   examples: ['quorate get carts alice', 'quorate get carts alice --level all --json'],
   run: (input, output) =>
@@ -58,7 +63,7 @@ export const getCommand: Command = {
       if (typed !== undefined) return getTyped(typed, input, output)
       const keyspace = await existing(client, name)
       if (keyspace.mode === 'cp') return getRegister(keyspace, input, output)
-      const entry = await keyspace.get(key, levelOf(input))
+      const entry = await keyspace.get(key, { ...levelOf(input), ...boundOf(input) })
       if (!entry.found) {
         const what = `key ${JSON.stringify(key)} in keyspace ${name}`
         const why = entry.deleted ? 'was deleted' : 'was never written'

@@ -22,7 +22,7 @@ export async function getRegister(keyspace: CpKeyspace, input: Input, output: Ou
   if (level !== 'linearizable' && level !== 'stale') {
     throw invalid(`--level is ${shown(level)}: registers are read linearizable, the default, or stale`)
   }
-  const register = await keyspace.get(key, { level })
+  const register = await keyspace.get(key, { level, ...boundOf(input) })
   if (!register.found) throw new Failed(`not found: key ${shown(key)} in keyspace ${keyspace.name}.`, register)
   output.printValue(register, valueText(register.value))
   if (!output.forPerson) return
@@ -77,6 +77,11 @@ export function ttlOf(input: Input): { readonly ttlMs?: number | 'keep' } {
   if (input.text('ttl-ms') === 'keep') return { ttlMs: 'keep' }
   const ttlMs = input.number('ttl-ms', { min: 1, max: Number.MAX_SAFE_INTEGER })
   return ttlMs === undefined ? {} : { ttlMs }
+}
+
+export function boundOf(input: Input): { readonly maxStaleMs?: number } {
+  const maxStaleMs = input.number('max-stale-ms', { min: 0, max: Number.MAX_SAFE_INTEGER })
+  return maxStaleMs === undefined ? {} : { maxStaleMs }
 }
 
 function changeOptions(input: Input): ChangeOptions {

@@ -7,7 +7,7 @@ import { CLIENT_NOTES, CLIENT_OPTIONS, LEVEL_OPTION, levelOf, withClient } from 
 import type { Command, Input, Option } from '../terminal/command.ts'
 import { Failed } from '../terminal/failure.ts'
 import type { Output } from '../terminal/output.ts'
-import { rangeOf, printEntry } from './register-commands.ts'
+import { boundOf, rangeOf, printEntry } from './register-commands.ts'
 import { okText, valueOf } from '../terminal/value-words.ts'
 
 const OPTIONS: Readonly<Record<string, Option>> = {
@@ -65,7 +65,7 @@ export async function typedIn(client: Client, name: string): Promise<AnyTyped | 
 
 export async function getTyped(keyspace: AnyTyped, input: Input, output: Output): Promise<void> {
   const key = input.positional(1)
-  const details = await keyspace.details(key, levelOf(input))
+  const details = await keyspace.details(key, { ...levelOf(input), ...boundOf(input) })
   if (!details.found) throw new Failed(`not found: key ${shown(key)} in keyspace ${keyspace.name}.`, details)
   output.printValue(details, valueText(details.value))
 }

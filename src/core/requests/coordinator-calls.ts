@@ -26,6 +26,8 @@ interface KeyCall extends CallBase {
 
 export interface GetCall extends KeyCall {
   readonly kind: 'get'
+  /** With it the host passes the call to bounded-reads.ts. */
+  readonly maxStaleMs?: number | undefined
   readonly repair?: Repair | undefined
   readonly atLeast?: CausalContext | undefined
   /**
@@ -86,6 +88,8 @@ export interface ScanCall extends CallBase {
 /** A read of a register. */
 export interface RegisterReadCall extends CallBase {
   readonly kind: 'look'
+  /** With it the host passes the call to bounded-reads.ts. */
+  readonly maxStaleMs?: number | undefined
   readonly keyspace: Keyspace
   readonly key: string
   /** Whether one replica's answer is enough. */

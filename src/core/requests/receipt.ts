@@ -59,9 +59,25 @@ export class Receipt {
   }
 
   readonly #facts: ReceiptFacts
+  #sharing: { readonly staleMs: number; readonly waitedMs: number } | undefined
 
   constructor(facts: ReceiptFacts) {
     this.#facts = facts
+  }
+
+  /** @internal The receipt of a bounded read that was answered from this one's call. */
+  shared(sharing: { readonly staleMs: number; readonly waitedMs: number }): Receipt {
+    const receipt = new Receipt(this.#facts)
+    receipt.#sharing = sharing
+    return receipt
+  }
+
+  /**
+   * For a read with `maxStaleMs`: it may miss the writes of so many milliseconds before it began. Apart from `ms`, the other fields
+   * are those of the strict read that it was answered from.
+   */
+  get staleMs(): number | undefined {
+    return this.#sharing?.staleMs
   }
 
   /** The level of the call in its canonical form: `2`, `local-quorum`. */
@@ -112,7 +128,7 @@ export class Receipt {
 
   /** How long the call took, in milliseconds. */
   get ms(): number {
-    return this.#facts.ms
+    return this.#sharing?.waitedMs ?? this.#facts.ms
   }
 
   /** How many of the replicas that answered could have failed, in any combination, without changing the result. */
@@ -138,8 +154,19 @@ export class Receipt {
   }
 
   toJSON(): Record<string, unknown> {
-    const { level, reached, strict, sloppy, settled, spare, ms, replicas, standIns, superseded } = this
-    const json = { level, reached, strict, sloppy, settled, spare, ms, replicas, standIns }
+    const { level, reached, strict, sloppy, settled, spare, ms, replicas, standIns, superseded, staleMs } = this
+    const json = {
+      level,
+      reached,
+      strict,
+      sloppy,
+      settled,
+      spare,
+      ms,
+      replicas,
+      standIns,
+      ...(staleMs !== undefined && { staleMs }),
+    }
     return superseded === undefined ? json : { ...json, superseded }
   }
 

@@ -26,6 +26,7 @@ export interface KeyRequest extends KvRequest {
 
 /** The query parameters of every request for a key. */
 export const KEY_QUERY: readonly string[] = ['level', 'timeoutMs']
+export const GET_QUERY: readonly string[] = [...KEY_QUERY, 'maxStaleMs']
 /** The query parameters of a scan. */
 export const SCAN_QUERY: readonly string[] = ['prefix', 'after', 'limit', ...KEY_QUERY]
 const ENTRIES = 100
@@ -36,12 +37,14 @@ export function callOptionsOf(
   { query, signal }: KvRequest,
   known: readonly string[],
   { timeoutMsMax }: Pick<HttpLimits, 'timeoutMsMax'>,
-): CallOptions & { readonly level?: Level } {
+): CallOptions & { readonly level?: Level; readonly maxStaleMs?: number } {
   checkQuery(query, known)
   const level = query.get('level')
   const timeoutMs = numberIn(query, 'timeoutMs', { min: 1, max: timeoutMsMax })
+  const maxStaleMs = numberIn(query, 'maxStaleMs', { min: 0, max: Number.MAX_SAFE_INTEGER })
   return {
     signal,
+    ...(maxStaleMs !== undefined && { maxStaleMs }),
     ...(level !== undefined && { level: levelOf(level) }),
     ...(timeoutMs !== undefined && { timeoutMs }),
   }

@@ -22,6 +22,7 @@ import type { HttpLimits } from '../request/http-limits.ts'
 import {
   callOptionsOf,
   CONTEXT_HEADER,
+  GET_QUERY,
   KEY_QUERY,
   modeOf,
   OPERATION_HEADER,
@@ -52,7 +53,7 @@ export class KvRoutes {
   async get(request: KeyRequest): Promise<Answer> {
     const keyspace = await this.#existing(request.keyspace)
     if (keyspace?.mode === 'cp') return getRegister(keyspace, this.#bounded(request))
-    const options = this.#callOptions(request, KEY_QUERY)
+    const options = this.#callOptions(request, GET_QUERY)
     if (keyspace === undefined) return noSuchKeyspace()
     return entryAnswer(await keyspace.get(request.key, options))
   }

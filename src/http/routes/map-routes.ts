@@ -19,6 +19,7 @@ import { jsonAnswer, valueAnswer, pageAnswer, type Answer } from '../request/ans
 import type { HttpLimits } from '../request/http-limits.ts'
 import {
   callOptionsOf,
+  GET_QUERY,
   KEY_QUERY,
   modeOf,
   OPERATION_HEADER,
@@ -51,7 +52,7 @@ export class MapRoutes {
   }
 
   async get(request: KeyRequest): Promise<Answer> {
-    const options = callOptionsOf(request, KEY_QUERY, this.#limits)
+    const options = callOptionsOf(request, GET_QUERY, this.#limits)
     const map = await this.#existing(request.keyspace)
     const value =
       map instanceof TypedKeyspace ? await valueIn(map, request.key, options) : await map?.get(request.key, options)

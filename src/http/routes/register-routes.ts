@@ -17,7 +17,7 @@ import {
   callOptionsOf,
   ttlIn,
   CONTEXT_HEADER,
-  KEY_QUERY,
+  GET_QUERY,
   OPERATION_HEADER,
   type KeyRequest,
   type KvRequest,
@@ -33,7 +33,7 @@ interface RegisterRequest extends KeyRequest {
 
 export async function getRegister(keyspace: CpKeyspace, request: RegisterRequest): Promise<Answer> {
   const { query, key } = request
-  const asked = callOptionsOf(request, KEY_QUERY, request)
+  const asked = callOptionsOf(request, GET_QUERY, request)
   const level = query.get('level') ?? 'linearizable'
   if (level !== 'linearizable' && level !== 'stale') {
     throw invalid(`level is ${shown(level)}: registers are read 'linearizable' or 'stale'`)

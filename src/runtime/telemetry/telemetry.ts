@@ -16,7 +16,7 @@ import {
 import { Tallies } from './tallies.ts'
 
 /** A finished call on a keyspace. Register changes and deletes count as puts. */
-export interface EndedCall {
+interface EndedCall {
   readonly kind: 'get' | 'put' | 'look' | 'change' | 'scan' | 'restore'
   readonly keyspace: { readonly name: string }
 }

@@ -148,7 +148,10 @@ export class SkippingClock {
     if (ms < 1) return
     this.#skippedMs += ms
     for (const { clock } of this.#services) clock.jump(ms)
-    for (const [{ clock }, aheadMs] of this.#skewsMs) clock.setOffset(this.#skippedMs + aheadMs)
+    for (const [{ clock }, aheadMs] of this.#skewsMs) {
+      clock.skippedMs = this.#skippedMs
+      clock.setOffset(this.#skippedMs + aheadMs)
+    }
     if (this.#advances > 0 || (this.#skippedUnaskedMs += ms) < UNASKED_SKIP_MS) return
     this.#skippedUnaskedMs = 0
     this.#stayFor(LAST_MS)

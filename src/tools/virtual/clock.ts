@@ -16,6 +16,8 @@ export interface Alarm {
 }
 
 export class VirtualClock {
+  /** See `System`. */
+  skippedMs = 0
   readonly #scheduler: Scheduler
   readonly #clock = new NodeClock(0)
   readonly #alarms = new Set<Alarm>()

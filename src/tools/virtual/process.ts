@@ -53,6 +53,10 @@ export class VirtualProcess implements System {
     return this.#isDead
   }
 
+  get skippedMs(): number {
+    return this.hardware.clock.skippedMs
+  }
+
   /** Only stores read this clock. */
   monotonicMs(): number {
     this.hasStore = true

@@ -11,6 +11,8 @@ export interface OperationLine {
   readonly node?: string
   readonly level?: string | number
   readonly strict?: boolean
+  /** On the invoke of a read: it is judged as if it had begun so many milliseconds earlier. */
+  readonly maxStaleMs?: number
   /** The identity that retries of one operation share. */
   readonly op?: string | number
 }
@@ -46,6 +48,7 @@ export const OPERATION: readonly Requirement[] = [
   ['node', orLeftOut(isText), 'a string or left out'],
   ['level', orLeftOut(isTextOrNumber), 'a string, a number or left out'],
   ['strict', orLeftOut(isFlag), 'true, false or left out'],
+  ['maxStaleMs', orLeftOut(isTime), 'milliseconds from 0 or left out'],
   ['op', orLeftOut(isTextOrNumber), 'a string, a number or left out'],
 ]
 

@@ -48,7 +48,7 @@ export interface Pairs {
  * is still busy, or a key of two kinds.
  */
 export function pairsOf(history: History): Pairs {
-  const pairs = allPairs(history).toSorted((a, b) => a.invoke.rank - b.invoke.rank)
+  const pairs = withBounds(allPairs(history)).toSorted((a, b) => a.invoke.rank - b.invoke.rank)
   const kinds = kindsOf(pairs)
   const ofKind = (wanted: Kind): AnyPair[] => pairs.filter(({ invoke }) => kinds.get(invoke.line.key) === wanted)
   const ap = ofKind('an AP key')
@@ -87,6 +87,36 @@ function allPairs(history: History): AnyPair[] {
   }
   for (const invoke of open.values()) pairs.push({ invoke, completion: undefined })
   return pairs
+}
+
+/** A read with `maxStaleMs` ranks as if it had begun so long ago, but after the last write of its key that its `node` had completed. */
+function withBounds(pairs: readonly AnyPair[]): readonly AnyPair[] {
+  const isRead = ({ f }: AnyInvoke): boolean => f === 'get' || f === 'read'
+  const boundOf = ({ line }: Ranked<AnyLine>): number | undefined =>
+    line.type === 'invoke' && isRead(line) ? line.maxStaleMs : undefined
+  if (pairs.every(({ invoke }) => boundOf(invoke) === undefined)) return pairs
+  const lines = pairs.flatMap(({ invoke, completion }): Ranked<AnyLine>[] =>
+    completion ? [invoke, completion] : [invoke],
+  )
+  const wroteAt = new Map<string, number>()
+  const invokes = new Map(pairs.map(({ invoke, completion }) => [completion as unknown, invoke.line]))
+  const moved = lines
+    .toSorted((a, b) => a.rank - b.rank)
+    .map((ranked) => {
+      const { node, key } = invokes.get(ranked) ?? ranked.line
+      const [place, { time, type }, boundMs] = [JSON.stringify([node, key]), ranked.line, boundOf(ranked)]
+      if (type === 'ok' && node !== undefined && !isRead(invokes.get(ranked) as AnyInvoke)) wroteAt.set(place, time)
+      return {
+        ranked,
+        time: boundMs === undefined ? time : Math.max(time - boundMs * 1e6 - 1, wroteAt.get(place) ?? -Infinity),
+      }
+    })
+  const ranks = new Map(moved.toSorted((a, b) => a.time - b.time).map(({ ranked }, rank) => [ranked.rank, rank]))
+  const reranked = <Line>(ranked: Ranked<Line>): Ranked<Line> => ({ ...ranked, rank: ranks.get(ranked.rank) as number })
+  return pairs.map(({ invoke, completion }) => ({
+    invoke: reranked(invoke),
+    completion: completion && reranked(completion),
+  }))
 }
 
 function inOrder(history: History): Ranked<AnyLine>[] {

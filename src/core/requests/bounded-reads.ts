@@ -1,0 +1,256 @@
+/**
+ * Bounded staleness: answers a read with `maxStaleMs` from a strict read that began less than so long before it.
+ *
+ * A strict read sees every write that was acknowledged before it *began*, so its age counts from then, on this process's
+ * monotonic clock. The strict reads of a key follow each other and repair what they find, so none shows less than the one
+ * before. A write of this process ends the use of all reads that began before its end.
+ *
+ * The host calls `wrote` before the application learns of a write's end, and `tick` by `wakeAtMs`.
+ */
+import { invalid, QuorateError } from '../base/errors.ts'
+import { covers } from '../model/records/causal-context.ts'
+import { contextOf } from '../model/records/merge.ts'
+import type { StoredRecord } from '../model/records/record.ts'
+import type { Now } from '../protocol/step.ts'
+import type { Call, GetCall, RegisterReadCall } from './coordinator-calls.ts'
+import type { Keyspace } from './keyspace.ts'
+import type { Receipt } from './receipt.ts'
+
+export type ReadCall = GetCall | RegisterReadCall
+export type BoundedCall = ReadCall & { readonly maxStaleMs: number }
+
+export type ReadResult = { readonly receipt: Receipt } & (
+  | { readonly kind: 'get'; readonly record: StoredRecord | undefined }
+  | {
+      readonly kind: 'register'
+      readonly value: Uint8Array | null | undefined
+      readonly revision: number
+      readonly expires?: number | undefined
+    }
+)
+
+interface StrictRead {
+  readonly beganAtMs: number
+  /** Of the keyspace's options. */
+  readonly fingerprint: number
+  readonly level: GetCall['level']
+}
+
+export interface Remembered extends StrictRead {
+  readonly result: ReadResult
+  /** When the key was last read ahead, also in vain. */
+  askedAtMs: number
+}
+
+interface Waiter {
+  readonly call: BoundedCall
+  readonly atMs: number
+  readonly deadlineMs: number
+}
+
+/** The strict read of a key that is under way. */
+interface Flight extends StrictRead {
+  readonly deadlineMs: number
+  /** The callers that it answers, and those that need a later one. */
+  readonly served: Set<Waiter>
+  readonly later: Set<Waiter>
+  isOutdated: boolean
+}
+
+export interface BoundedReadsHost {
+  /** It may forget any entry at any time. */
+  readonly remembered: {
+    readonly size: number
+    get(name: string): Remembered | undefined
+    set(name: string, read: Remembered): unknown
+    delete(name: string): unknown
+  }
+  readonly coordinator: { present(keyspace: Keyspace): Keyspace; hasDropped(keyspace: Keyspace): boolean }
+  /** Makes the call under a tag of the host. Calls back later, never at once, with a result that may be kept. */
+  readonly begin: (call: ReadCall, ended: (result: ReadResult | Error, now: Now) => void) => void
+  readonly reply: (call: BoundedCall, result: ReadResult | Error) => void
+  /** No key is read ahead while so many strict reads are under way. */
+  readonly aheadMax: number
+}
+
+export function isBounded(call: Call): call is BoundedCall {
+  return (call.kind === 'get' || call.kind === 'look') && call.maxStaleMs !== undefined
+}
+
+export class BoundedReads {
+  wakeAtMs: number = Infinity
+  readonly #host: BoundedReadsHost
+  readonly #flights = new Map<string, Flight>()
+
+  constructor(host: BoundedReadsHost) {
+    this.#host = host
+  }
+
+  /** Throws `QUORATE_INVALID_OPTION` for a level that is not strict. */
+  read(call: BoundedCall, now: Now): void {
+    const { monoMs } = now
+    const name = nameOf(call.keyspace, call.key)
+    const known = this.#host.remembered.get(name)
+    if (known === undefined || !this.#serves(known, call, monoMs) || !suffices(known.result, call, now))
+      return this.#miss(name, call, monoMs)
+    const isDue = monoMs - known.askedAtMs >= call.maxStaleMs / 2
+    if (isDue && !this.#flights.has(name) && this.#flights.size < this.#host.aheadMax) {
+      known.askedAtMs = monoMs
+      this.#begin(name, call, [], monoMs)
+    }
+    this.#host.reply(call, aged(known.result, monoMs - known.beganAtMs, 0))
+  }
+
+  /** A call of this process has ended, with whatever outcome. */
+  wrote(call: Call): void {
+    if (this.#flights.size === 0 && this.#host.remembered.size === 0) return
+    if (call.kind !== 'put' && call.kind !== 'change' && call.kind !== 'restore') return
+    this.#outdate(nameOf(call.keyspace, call.key))
+    if (call.kind === 'change') for (const key of call.others ?? []) this.#outdate(nameOf(call.keyspace, key))
+  }
+
+  /** Ends the calls whose time is over before that of the read which they wait for. */
+  tick({ monoMs }: Now): void {
+    if (monoMs < this.wakeAtMs) return
+    this.wakeAtMs = Infinity
+    for (const flight of this.#flights.values()) {
+      for (const waiter of [...flight.served, ...flight.later]) {
+        if (!this.#watch(waiter, flight, monoMs)) continue
+        flight.served.delete(waiter)
+        flight.later.delete(waiter)
+        this.#host.reply(waiter.call, timedOut(waiter))
+      }
+    }
+  }
+
+  /** Returns whether the waiter has to be ended now. Otherwise sees to a tick at that time. */
+  #watch({ deadlineMs }: Waiter, flight: Flight, nowMs: number): boolean {
+    if (deadlineMs >= flight.deadlineMs) return false
+    if (deadlineMs > nowMs) this.wakeAtMs = Math.min(this.wakeAtMs, deadlineMs)
+    return deadlineMs <= nowMs
+  }
+
+  #serves({ beganAtMs, fingerprint, level }: StrictRead, call: BoundedCall, nowMs: number): boolean {
+    return nowMs - beganAtMs < call.maxStaleMs && level === levelOf(call) && fingerprint === this.#fingerprintOf(call)
+  }
+
+  /** `NaN`, which equals none, for a keyspace that was dropped. */
+  #fingerprintOf({ keyspace }: BoundedCall): number {
+    const { coordinator } = this.#host
+    return coordinator.hasDropped(keyspace) ? Number.NaN : coordinator.present(keyspace).fingerprint
+  }
+
+  #miss(name: string, call: BoundedCall, nowMs: number): void {
+    checkStrict(call, this.#host.coordinator.present(call.keyspace))
+    const waiter = { call, atMs: nowMs, deadlineMs: nowMs + (call.timeoutMs ?? call.keyspace.timeoutMs) }
+    const flight = this.#flights.get(name)
+    if (flight === undefined) return this.#begin(name, call, [waiter], nowMs)
+    const queue = !flight.isOutdated && this.#serves(flight, call, nowMs) ? flight.served : flight.later
+    queue.add(waiter)
+    this.#watch(waiter, flight, nowMs)
+  }
+
+  /** Reads the key as `call` asks, for the waiters that ask the same, and for as long as the most patient one waits. */
+  #begin(name: string, call: BoundedCall, waiters: readonly Waiter[], nowMs: number): void {
+    const [fingerprint, level] = [this.#fingerprintOf(call), levelOf(call)]
+    const [served, later] = [new Set<Waiter>(), new Set<Waiter>()]
+    let deadlineMs = waiters.length === 0 ? nowMs + call.keyspace.timeoutMs : nowMs
+    for (const waiter of waiters) {
+      const isAlike = levelOf(waiter.call) === level && Object.is(this.#fingerprintOf(waiter.call), fingerprint)
+      if (isAlike) deadlineMs = Math.max(deadlineMs, waiter.deadlineMs)
+      const queue = isAlike ? served : later
+      queue.add(waiter)
+    }
+    const flight = { beganAtMs: nowMs, deadlineMs, fingerprint, level, served, later, isOutdated: false }
+    this.#flights.set(name, flight)
+    for (const waiter of waiters) this.#watch(waiter, flight, nowMs)
+    this.#host.begin(strictReadOf(call, deadlineMs - nowMs), (result, now) => this.#ended(name, flight, result, now))
+  }
+
+  #ended(name: string, flight: Flight, result: ReadResult | Error, now: Now): void {
+    const { remembered, reply } = this.#host
+    const { beganAtMs, fingerprint, level, served, later } = flight
+    const { monoMs } = now
+    this.#flights.delete(name)
+    if (!(result instanceof Error) && !flight.isOutdated) {
+      remembered.delete(name)
+      remembered.set(name, { beganAtMs, fingerprint, level, result, askedAtMs: beganAtMs })
+    }
+    // One that has come later may have time left, or may have come after the value has expired.
+    const isUnanswered = ({ atMs, deadlineMs }: Waiter): boolean =>
+      atMs > beganAtMs && (result instanceof Error ? deadlineMs > monoMs : hasExpired(result, now))
+    const waiting = [...[...served].filter(isUnanswered), ...later]
+    const next = waiting.filter(({ deadlineMs }) => deadlineMs > monoMs)
+    if (next[0] !== undefined) this.#begin(name, next[0].call, next, monoMs)
+    for (const waiter of waiting) if (waiter.deadlineMs <= monoMs) reply(waiter.call, timedOut(waiter))
+    for (const waiter of served) {
+      const { call, atMs } = waiter
+      if (isUnanswered(waiter)) continue
+      if (result instanceof Error) reply(call, result)
+      else if (hasSeen(result, call)) reply(call, aged(result, Math.max(0, atMs - beganAtMs), monoMs - atMs))
+      else this.#readForSession(name, waiter, monoMs)
+    }
+  }
+
+  /** A session may have seen what no quorum has. Other callers do not wait for that, but must not fall behind it. */
+  #readForSession(name: string, { call, atMs, deadlineMs }: Waiter, nowMs: number): void {
+    const read = { ...strictReadOf(call, deadlineMs - nowMs), atLeast: (call as GetCall).atLeast }
+    this.#host.begin(read, (result, { monoMs }) => {
+      this.#outdate(name)
+      this.#host.reply(call, result instanceof Error ? result : aged(result, 0, monoMs - atMs))
+    })
+  }
+
+  #outdate(name: string): void {
+    this.#host.remembered.delete(name)
+    const flight = this.#flights.get(name)
+    if (flight !== undefined) flight.isOutdated = true
+  }
+}
+
+/** Keyspace names contain no slash. */
+function nameOf({ name }: Keyspace, key: string): string {
+  return `${name}/${key}`
+}
+
+function levelOf(call: ReadCall): GetCall['level'] {
+  if (call.kind === 'get') return call.level
+  return call.stale ? 'stale' : undefined
+}
+
+function checkStrict(call: BoundedCall, keyspace: Keyspace): void {
+  if (call.kind === 'look' ? !call.stale : keyspace.readChoice(keyspace.listOf(call.key), call.level).strict) return
+  const level = levelOf(call) ?? keyspace.definition.read
+  throw invalid(`a read at level ${level} can miss writes of any age: use maxStaleMs with a strict level`)
+}
+
+function strictReadOf(call: BoundedCall, leftMs: number): ReadCall {
+  const asked = { tag: undefined, keyspace: call.keyspace, key: call.key, timeoutMs: Math.max(1, Math.round(leftMs)) }
+  return call.kind === 'look'
+    ? { kind: 'look', ...asked, stale: false }
+    : { kind: 'get', ...asked, level: call.level, repair: 'blocking' }
+}
+
+function suffices(result: ReadResult, call: BoundedCall, now: Now): boolean {
+  return hasSeen(result, call) && !hasExpired(result, now)
+}
+
+function hasSeen(result: ReadResult, call: BoundedCall): boolean {
+  if (call.kind !== 'get' || call.atLeast === undefined || result.kind !== 'get') return true
+  return covers(contextOf(result.record), call.atLeast)
+}
+
+/** The replicas decide that a register has expired. The values of other records are judged by each reader. */
+function hasExpired(result: ReadResult, { wallMs }: Now): boolean {
+  return result.kind === 'register' && (result.expires ?? Infinity) <= wallMs
+}
+
+function aged(result: ReadResult, staleMs: number, waitedMs: number): ReadResult {
+  const receipt = result.receipt.shared({ staleMs, waitedMs })
+  return result.kind === 'get' ? { kind: 'get', record: result.record, receipt } : { ...result, receipt }
+}
+
+function timedOut({ call, atMs, deadlineMs }: Waiter): QuorateError {
+  const why = `too few replicas answered within ${Math.round(deadlineMs - atMs)} ms`
+  return new QuorateError('QUORATE_TIMEOUT', `get in ${call.keyspace.name}: ${why}`, { retry: 'safe' })
+}
