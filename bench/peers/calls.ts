@@ -15,6 +15,7 @@ export type CallName =
   | 'add'
   | 'get'
   | 'get-one'
+  | 'get-bounded'
   | 'get-many'
   | 'set-many'
   | 'cp-set'

@@ -20,6 +20,7 @@ import {
 const ONE = { level: 'one' } as const
 const ALL = { level: 'all' } as const
 const AN_HOUR = { ttlMs: 3_600_000 } as const
+const A_SECOND_OLD = { maxStaleMs: 1_000 } as const
 const CP = { mode: 'cp' } as const
 
 /** Each call of each process has a map of its own, so no call meets the keys of another writer. */
@@ -40,6 +41,7 @@ export function quorateCalls(store: Store): Calls {
     ...on('update', update),
     ...on('get', get),
     ...on('get-one', (map) => (index) => map.get(knownKey(index), ONE).then(present)),
+    ...on('get-bounded', (map) => (index) => map.get(knownKey(index), A_SECOND_OLD).then(present)),
     ...on('get-many', (map) => async (index) => {
       const { size } = await map.getMany(knownKeys(index))
       if (size !== MANY) throw new Error(`getMany found ${size} of ${MANY} keys`)

@@ -1,6 +1,6 @@
 /** What the report says first: the answer, the list of comparisons, and the pictures of settings against each other. */
 import { describe, expect, it } from 'vitest'
-import { ANSWER_SETTINGS, answerSections } from '../../src/tools/bench/matrix/answer.ts'
+import { ANSWER_CELLS, answerSections } from '../../src/tools/bench/matrix/answer.ts'
 import { matrixSections } from '../../src/tools/bench/matrix/part.ts'
 import { frontPlots } from '../../src/tools/bench/matrix/pictures.ts'
 import { play } from '../../src/tools/bench/matrix/run.ts'
@@ -32,7 +32,8 @@ function checkWidth(sections: readonly Section[]): void {
 
 describe('the answer', () => {
   const answerTo = (wanted: MatrixOptions, operations: number): [Section, ...Section[]] => {
-    const [cells, results] = measured({ settings: Object.keys(ANSWER_SETTINGS), ...wanted }, operations)
+    const parts = ANSWER_CELLS.map((some, at) => measured({ ...some, ...wanted }, at === 0 ? operations : 200))
+    const [cells, results] = [parts.flatMap(([some]) => some), parts.flatMap(([, some]) => some)]
     const { profile } = cells[0] as (typeof cells)[number]
     return answerSections(results, { ...CONDITIONS, profile }) as [Section, ...Section[]]
   }
@@ -63,11 +64,20 @@ describe('the answer', () => {
     checkWidth(sections)
   })
 
-  it('its page: opens with one picture, which has a point for each setting', () => {
+  it('its page: opens with two pictures, which name each setting by its options, and say that they are simulated', () => {
     const html = htmlReport(answerTo({}, 300), { command: 'bench', at: new Date(0), facts: [] })
     const beforeAnyHeading = html.slice(0, html.indexOf('<h2>'))
-    expect(beforeAnyHeading.match(/<svg/g)).toHaveLength(1)
-    for (const setting of Object.keys(ANSWER_SETTINGS)) expect(beforeAnyHeading).toContain(`<title>${setting}: p99`)
+    expect(beforeAnyHeading.match(/<svg/g)).toHaveLength(2)
+    expect(beforeAnyHeading.match(/class="label"/g)).toHaveLength(2 * (ANSWER_CELLS[1]?.settings?.length ?? 0))
+    for (const text of ['Simulated', '>maxStaleMs: 100<', "map(name, { mode: 'cp', leader: true })"])
+      expect(beforeAnyHeading).toContain(text)
+  })
+
+  it('a longer bound: gives quicker reads, and is kept', () => {
+    const [, results] = measured({ settings: ['map-stale-10', 'map-stale-100'], workloads: ['ycsb-b'] }, 1_000)
+    const [short, long] = results as [CellResult, CellResult]
+    expect(long.readMeanUs).toBeLessThan(short.readMeanUs)
+    expect([short.behindMaxMs < 10, long.behindMaxMs > 10, long.behindMaxMs < 100]).toEqual([true, true, true])
   })
 
   it('a network without published latencies: is measured alone', () => {

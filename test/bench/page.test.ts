@@ -77,8 +77,8 @@ describe.skipIf(PROGRAM === undefined)('the page in a browser', () => {
     },
   )
 
-  it('1,400 pixels: are enough for every table, also for those that are opened', async () => {
-    const page = await browser.newPage({ viewport: { width: 1400, height: 1000 } })
+  it.each([1400, 390])('%i pixels: are enough for every table, also for those that are opened', async (width) => {
+    const page = await browser.newPage({ viewport: { width, height: 1000 } })
     await page.goto(url)
     const summaries = await page.locator('summary').all()
     expect(summaries).toHaveLength(1)

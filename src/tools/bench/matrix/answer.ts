@@ -6,10 +6,10 @@ import { predict, type Prediction } from '../../predict/index.ts'
 import { span, type Part, type Row, type Section } from '../report/section.ts'
 import { percent } from './cell-row.ts'
 import { extraProfiles } from './part.ts'
-import { frontPlots } from './pictures.ts'
+import { dialPlots } from './pictures.ts'
 import { askAll } from './pool.ts'
 import type { Profile } from './profiles.ts'
-import { cellsOf, nameOf } from './selection.ts'
+import { cellsOf, nameOf, type Wanted } from './selection.ts'
 import type { AgeSlice, CellResult } from './tally.ts'
 
 const PAIRS = [
@@ -18,27 +18,30 @@ const PAIRS = [
   { r: 2, w: 2 },
 ] as const
 const RUNS = { quick: 8, full: 20 } as const
-/** Settings that only the picture shows get this share of the runs. */
-const PICTURE_SHARE = 0.25
+/** The pictures have fewer runs, which outlast the longest bound. */
+const DIAL = { share: 0.1, operations: 3_000, workload: 'ycsb-b' } as const
 const TRIALS = 200_000
 /** From the end of a slice of ages to its middle: there are five in each power of ten. */
 const MIDDLE = 10 ** -0.1
 const COLUMNS = ['write p50', 'p99', 'read p99', 'stale'] as const
 
-/** The settings that are measured, with their labels in the picture. */
-export const ANSWER_SETTINGS: Readonly<Record<string, string>> = {
-  'map-r2-w2': 'default map',
-  'map-r1-w2': 'map R1 W2',
-  'map-r1-w1': 'map R1 W1',
-  'n3-r1-w1': 'lww R1 W1',
-  'n3-r1-w2': 'lww R1 W2',
-  'n3-r2-w1': 'lww R2 W1',
-  'n3-r2-w2': 'lww R2 W2',
-  'n3-r1-w3': 'lww R1 W3',
-  cp: 'CP',
-  'cp-leader': 'CP with a leader',
-  'cp-stale-read': 'CP, stale reads',
-}
+/** The cells of the table, and those of the pictures, where most calls are reads. */
+export const ANSWER_CELLS: readonly Wanted[] = [
+  { settings: PAIRS.flatMap(({ r, w }) => [`map-r${r}-w${w}`, `n3-r${r}-w${w}`]) },
+  {
+    settings: [
+      'map-r2-w2',
+      'map-stale-1',
+      'map-stale-10',
+      'map-stale-100',
+      'map-stale-1000',
+      'map-r1-w2',
+      'cp',
+      'cp-leader',
+    ],
+    workloads: [DIAL.workload],
+  },
+]
 
 /** One pair of R and W. */
 interface Compared {
@@ -63,14 +66,17 @@ export const answer: Part = {
   run: async ({ quick, seed, matrix: wanted }, progress) => {
     const extra = await extraProfiles(wanted)
     const { runs = RUNS[quick ? 'quick' : 'full'] } = wanted
-    const settings = Object.keys(ANSWER_SETTINGS)
     const profiles = wanted.profiles?.slice(0, 1)
-    const cells = cellsOf({ settings, profiles }, { quick: false, extra }).slice(0, settings.length)
+    const cells = ANSWER_CELLS.flatMap((some) =>
+      cellsOf({ ...some, profiles }, { quick: false, extra }).slice(0, some.settings?.length),
+    )
     progress.part('answer', cells.length)
     const questions = cells.map((cell) => {
-      const isInTable = PAIRS.some(({ r, w }) => cell.setting.name.endsWith(`-r${r}-w${w}`))
-      const own = isInTable ? runs : Math.ceil(runs * PICTURE_SHARE)
-      return { kind: 'cell' as const, name: nameOf(cell), extra, firstSeed: seed, runs: own }
+      const size =
+        cell.workload.name === DIAL.workload
+          ? { runs: Math.ceil(runs * DIAL.share), operations: DIAL.operations }
+          : { runs }
+      return { kind: 'cell' as const, name: nameOf(cell), extra, firstSeed: seed, ...size }
     })
     const results = await askAll<CellResult>(questions, (at) => progress.step(questions[at]?.name ?? ''))
     const { profile } = cells[0] as (typeof cells)[number]
@@ -84,7 +90,7 @@ export interface AnswerConditions {
   readonly seed: number
 }
 
-/** The answer, and the prediction if there is one. `results` are those of `ANSWER_SETTINGS`. */
+/** The answer, and the prediction if there is one. `results` are those of `ANSWER_CELLS`, in order. */
 export function answerSections(results: readonly CellResult[], { profile, runs, seed }: AnswerConditions): Section[] {
   const { legs: latencies } = profile
   const resultOf = (name: string): CellResult => results.find(({ setting }) => setting === name) as CellResult
@@ -107,7 +113,10 @@ export function answerSections(results: readonly CellResult[], { profile, runs, 
         'virtual time. A stale read misses a write that was acknowledged before it began. --profile-file FILE answers ' +
         'for your own latencies.',
     ],
-    opening: frontPlots(`${profile.title}, three replicas`, results, { labels: ANSWER_SETTINGS, hasFront: false }),
+    opening: dialPlots(
+      `${profile.title}, three replicas, 95\u00a0% reads`,
+      results.filter(({ workload }) => workload === DIAL.workload),
+    ),
   }
   const rows = compared.flatMap(predictedRows)
   const notes = ['The model has no read repair: a read with R = 2 that finds an old copy repairs it first.']

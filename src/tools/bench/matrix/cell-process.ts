@@ -16,14 +16,16 @@ export interface CellQuestion {
   readonly extra: readonly Profile[]
   readonly firstSeed: number
   readonly runs: number
+  /** Of each run. The usual number by default. */
+  readonly operations?: number
 }
 
 export type MatrixQuestion = CellQuestion | ({ readonly kind: 'freshness' } & LegTrials)
 
-export function playCell({ name, extra, firstSeed, runs }: Omit<CellQuestion, 'kind'>): CellResult {
+export function playCell({ name, extra, firstSeed, runs, operations }: Omit<CellQuestion, 'kind'>): CellResult {
   const cell = cellNamed(name, extra)
   const tally = new Tally(cell, firstSeed)
-  for (let seed = firstSeed; seed < firstSeed + runs; seed++) tally.add(seed, play(cell, seed))
+  for (let seed = firstSeed; seed < firstSeed + runs; seed++) tally.add(seed, play(cell, seed, operations))
   return tally.result()
 }
 

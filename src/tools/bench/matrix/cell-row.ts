@@ -2,6 +2,7 @@
  * A cell as a line of two tables: what a setting costs and gives, which fits a terminal, and how reads and writes erred.
  */
 import { span, type ColumnGroup, type MoreColumns, type Row } from '../report/section.ts'
+import { callOf } from './settings.ts'
 import type { CellResult, LatencySummary } from './tally.ts'
 
 export const CELL_GROUPS: readonly ColumnGroup[] = [
@@ -22,6 +23,7 @@ export function cellRow(cell: CellResult, isHealing: boolean = cell.recoveryMs !
   const { read, write, staleShare, lostShare, overwrittenShare, unavailableShare, recoveryMs } = cell
   return {
     name: cell.setting,
+    label: callOf(cell.setting),
     cells: [
       ...latencies(read),
       ...latencies(write),
@@ -66,7 +68,7 @@ function detailsOf(cell: CellResult, seeds: boolean): string[] {
     return `${guarantee}${seeds ? ` (${seed})` : ''}${promised ? ' PROMISED' : ''}`
   })
   return [
-    cell.setting,
+    callOf(cell.setting),
     cell.read.samples === 0 ? '-' : span(cell.read.p999Us),
     cell.write.samples === 0 ? '-' : span(cell.write.p999Us),
     isStale ? `${versionsBehindMean.toFixed(1)}, ${versionsBehindMax}` : '-',

@@ -19,6 +19,7 @@ export interface LabClientParts {
   readonly host: Host
   readonly random: Random
   readonly stale: boolean
+  readonly maxStaleMs: number | undefined
   readonly isMap: boolean
   readonly thinkMs: number
   /** The next step, or `undefined` at the end. */
@@ -83,12 +84,12 @@ export class ApLabClient extends LabClient {
   }
 
   protected override read(key: string): void {
-    this.#get(key, () => this.think())
+    this.#get(key, () => this.think(), this.parts.maxStaleMs)
   }
 
-  #get(key: string, then: (seen: Seen | undefined) => void): void {
+  #get(key: string, then: (seen: Seen | undefined) => void, maxStaleMs?: number): void {
     const how = this.manner(this.#session)
-    this.#caller.get({ how, key, repair: undefined, atLeast: undefined }, ({ seen }) => {
+    this.#caller.get({ how, key, repair: undefined, atLeast: undefined, maxStaleMs }, ({ seen }) => {
       if (seen !== undefined) this.#seen.set(key, seen)
       then(seen)
     })

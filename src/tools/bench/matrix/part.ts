@@ -3,6 +3,7 @@
  * of runs take seconds.
  */
 import { UsageError } from '../../../api/service/environment.ts'
+import type { KeyspaceOptions } from '../../../core/model/options/options.ts'
 import type { Plot } from '../report/plot.ts'
 import { span, type MatrixOptions, type Part, type Row, type Section } from '../report/section.ts'
 import { CELL_GROUPS, CELL_LEGEND, cellColumns, cellDetails, cellRow } from './cell-row.ts'
@@ -11,7 +12,7 @@ import { askAll } from './pool.ts'
 import { profileFrom, type Profile } from './profiles.ts'
 import { OPERATIONS, type Cell } from './run.ts'
 import { cellsOf, groupOf, nameOf, type Group } from './selection.ts'
-import { SETTINGS } from './settings.ts'
+import { callOf, SETTINGS, type Setting } from './settings.ts'
 import type { CellResult } from './tally.ts'
 
 const RUNS = { quick: 2, full: 10 } as const
@@ -100,7 +101,7 @@ export function matrixSections(
 function settingsSection(results: readonly CellResult[]): Section {
   const measured = new Set(results.map(({ setting }) => setting))
   const rows = SETTINGS.filter(({ name }) => measured.has(name)).map(({ name, replicas, about }): Row => {
-    return { name, cells: [String(replicas), about], figures: { replicas, about } }
+    return { name, cells: [String(replicas), callOf(name)], figures: { replicas, about } }
   })
   return {
     part: 'matrix',
@@ -108,9 +109,7 @@ function settingsSection(results: readonly CellResult[]): Section {
     columns: ['setting', 'replicas', ''],
     endsInWords: true,
     rows,
-    notes: [
-      'Settings without maps, siblings or registers are lww: of concurrent writes the latest by the clock is kept.',
-    ],
+    notes: ['--settings takes these names. With lww, of concurrent writes the latest by the clock is kept.'],
   }
 }
 
@@ -127,9 +126,25 @@ function contentsSection(groups: readonly ResultGroup[]): Section {
     columns: ['network, fault, workload', 'fastest correct', 'its p99'],
     rows,
     notes: [
-      'Correct: no read was stale and no acknowledged write was lost. Of these settings, those that answered the most calls.',
+      'Correct: in these runs no read was stale and no acknowledged write was lost. Of these settings, those that answered the most calls.',
+      ...SETTINGS.filter(({ name }) => rows.some(({ cells }) => cells[0] === name)).map(priceOf),
     ],
   }
+}
+
+/** What a setting gives up, although no run may have shown it. */
+function priceOf({ name, keyspace, promises }: Setting): string {
+  const { n, r, w, write, conflicts } = keyspace as KeyspaceOptions
+  const prices = [
+    !promises.includes('fresh reads') && 'reads can be stale',
+    w === 1 && 'one lost disk loses acknowledged writes',
+    r !== undefined && r === n && 'reads fail while any replica is down',
+    ((w !== undefined && w === n) || write === 'all') && 'writes fail while any replica is down',
+    conflicts === 'lww' && 'of concurrent writes only one is kept',
+    'leader' in keyspace && 'calls wait for an election when the leader fails',
+    keyspace.mode === 'cp' ? 'a minority refuses all writes' : 'two updates of a key can both succeed',
+  ]
+  return `${name} is ${callOf(name)}: ${prices.filter(Boolean).join('; ')}.`
 }
 
 function fastestCorrect(cells: readonly CellResult[]): CellResult | undefined {

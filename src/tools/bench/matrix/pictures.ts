@@ -4,6 +4,7 @@
 import { paretoFront, type Plot, type PlotPoint, type PlotSeries } from '../report/plot.ts'
 import { span } from '../report/section.ts'
 import { percent } from './cell-row.ts'
+import { callOf, optionsOf } from './settings.ts'
 import { SITUATIONS } from './situations.ts'
 import type { CellResult } from './tally.ts'
 
@@ -27,22 +28,11 @@ interface Rated extends PlotPoint {
   readonly label: string
 }
 
-interface FrontOptions {
-  /** The labels of points by setting; its name by default. */
-  readonly labels?: Readonly<Record<string, string>>
-  /** Whether the Pareto front is drawn; it is by default. */
-  readonly hasFront?: boolean
-}
-
 /**
  * The cost of settings against their share of stale reads. The cost is the latency, or the calls without an answer where some
  * had none: refusing takes no time. There is no picture for a single setting, or if all reads were fresh.
  */
-export function frontPlots(
-  group: string,
-  cells: readonly CellResult[],
-  { labels = {}, hasFront = true }: FrontOptions = {},
-): Plot[] {
+export function frontPlots(group: string, cells: readonly CellResult[]): Plot[] {
   const measured = cells.filter(({ all }) => all.samples > 0)
   const most = Math.max(0, ...measured.map(({ staleShare }) => staleShare))
   if (measured.length < 2 || most === 0) return []
@@ -56,14 +46,14 @@ export function frontPlots(
       x: refuses ? unavailableShare : all.p99Us / 1000,
       y: Math.max(floor, staleShare),
       setting,
-      label: labels[setting] ?? setting,
+      label: labelOf(setting),
       hint,
     }
   })
   const families = FAMILIES.map(([name, isOf], colour): PlotSeries => {
     return { name, style: 'points', colour, points: points.filter(({ setting }) => isOf(setting)) }
   })
-  const front = hasFront ? paretoFront(points) : []
+  const front = paretoFront(points)
   const xs = points.map(({ x }) => x)
   const ends = { from: Math.min(...xs) * 0.8, to: Math.max(...xs) * 1.6 }
   const plot: Plot = {
@@ -84,6 +74,64 @@ export function frontPlots(
   return [plot]
 }
 
+function labelOf(setting: string): string {
+  return (
+    optionsOf(setting).replace("mode: 'cp', leader", 'leader') ||
+    (setting.startsWith('map') ? 'default map' : 'default keyspace')
+  )
+}
+
+/** The time of a read against how often it is stale, and against how stale. A line joins the bounds. */
+export function dialPlots(conditions: string, cells: readonly CellResult[]): Plot[] {
+  const msOf = ({ readMeanUs }: CellResult): number => readMeanUs / 1000
+  const x = {
+    label: 'mean time of a read',
+    scale: 'linear',
+    unit: 'ms',
+    to: 1.3 * Math.max(...cells.map(msOf)),
+  } as const
+  const seriesOf = (yOf: (cell: CellResult) => number): PlotSeries[] => {
+    const pointsOf = (names: RegExp): PlotPoint[] =>
+      cells
+        .filter(({ setting }) => names.test(setting))
+        .map((cell) => {
+          const { setting, readMeanUs, staleShare, behindMaxMs } = cell
+          const stale =
+            staleShare === 0 ? 'never stale' : `${percent(staleShare)} stale, by up to ${span(1000 * behindMaxMs)}`
+          return {
+            x: msOf(cell),
+            y: yOf(cell),
+            label: labelOf(setting),
+            hint: `${callOf(setting)}: ${span(readMeanUs)}, ${stale}`,
+          }
+        })
+    return [
+      { name: 'the dial', style: 'dashed', colour: 1, points: pointsOf(/^map-stale/) },
+      { name: 'bounded', style: 'points', colour: 1, points: pointsOf(/^map-stale/) },
+      { name: 'AP', style: 'points', colour: 0, points: pointsOf(/^(map-r|n3)/) },
+      { name: 'CP', style: 'points', colour: 6, points: pointsOf(/^cp/) },
+    ]
+  }
+  const from = floorOf(cells.map(({ staleShare }) => staleShare))
+  return [
+    {
+      title: 'How often is a read stale?',
+      about: `Simulated: ${conditions}. Labels are options of store.map. Left and down is better.`,
+      x,
+      y: { label: 'reads that missed a write', scale: 'log', unit: 'share', from, to: 1, floor: 'none' },
+      series: seriesOf(({ staleShare }) => staleShare),
+    },
+    {
+      title: 'How stale, at worst?',
+      about:
+        'The same runs, without faults. A bound also holds in a partition, where a read of one replica can be of any age.',
+      x,
+      y: { label: 'age of the oldest missed write', scale: 'log', unit: 'ms', from: 0.1, to: 4_000, floor: 'none' },
+      series: seriesOf(({ behindMaxMs }) => behindMaxMs),
+    },
+  ]
+}
+
 /** The position of a share of zero on a logarithmic axis: a power of ten clearly below the least share. */
 function floorOf(shares: readonly number[]): number {
   const least = Math.min(0.01, ...shares.filter((share) => share > 0))
@@ -95,7 +143,7 @@ export function distributionPlots(group: string, cells: readonly CellResult[]): 
     const points = distribution
       .filter(({ share }) => share < 1)
       .map(({ share, us }) => ({ x: us / 1000, y: 1 - share }))
-    return { name: setting, style: 'line', points }
+    return { name: labelOf(setting), style: 'line', points }
   })
   const plot: Plot = {
     title: `Latency of all calls: ${group}`,
@@ -113,7 +161,7 @@ export function agePlots(group: string, cells: readonly CellResult[]): Plot[] {
     const points = byAge
       .filter(({ reads }) => reads >= 30)
       .map(({ ageMs, reads, stale }) => ({ x: ageMs, y: stale / reads }))
-    return { name: setting, style: 'line', points }
+    return { name: labelOf(setting), style: 'line', points }
   })
   const some = series.filter(({ points }) => points.length > 1)
   const plot: Plot = {
@@ -135,7 +183,7 @@ export function timelinePlots(group: string, cells: readonly CellResult[]): Plot
     const healed =
       recoveryMs === undefined ? '' : `. Its last trace was seen ${span(recoveryMs * 1000)} after it healed`
     return {
-      title: `${setting}: a partition`,
+      title: `${labelOf(setting)}: a partition`,
       about: `${group}. Shares of calls without an answer and of stale reads, in each quarter of a second${healed}.`,
       small: true,
       x: { label: 'seconds', scale: 'linear' },

@@ -124,6 +124,7 @@ class Run {
         host: clientHosts[process % clientHosts.length] as (typeof clientHosts)[number],
         random: random.fork(),
         stale: setting.stale === true,
+        maxStaleMs: setting.maxStaleMs,
         isMap: setting.isMap === true,
         thinkMs,
         take: () => {

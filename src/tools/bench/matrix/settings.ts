@@ -1,7 +1,7 @@
 /**
  * The settings that the matrix compares: what an application may choose for a keyspace, and for a read of it.
  */
-import type { AnyKeyspaceOptions } from '../../../core/model/options/options.ts'
+import type { AnyKeyspaceOptions, KeyspaceOptions } from '../../../core/model/options/options.ts'
 import { grid } from '../../quorum-systems/index.ts'
 
 /** The guarantees that each run is checked for. */
@@ -28,6 +28,8 @@ export interface Setting {
   readonly exchanges?: false
   /** Whether reads of registers take what any replica has. */
   readonly stale?: true
+  /** The bound of plain reads in an AP keyspace. */
+  readonly maxStaleMs?: number
   /** Whether writes are a map's `set`, which replaces what it finds. They are puts with the last context by default. */
   readonly isMap?: true
   /** Its guarantees while no disk is lost. Breaking one is a bug of the store. */
@@ -77,10 +79,23 @@ function map(r: number, w: number): Setting {
   }
 }
 
+function bounded(maxStaleMs: number): Setting {
+  return {
+    name: `map-stale-${maxStaleMs}`,
+    about: `the default map, with reads that may be ${maxStaleMs} ms old`,
+    replicas: 3,
+    keyspace: { ...SIBLINGS, r: 2, w: 2 },
+    isMap: true,
+    maxStaleMs,
+    promises: [...KEPT, 'own writes seen', 'monotonic reads'],
+  }
+}
+
 export const SETTINGS: readonly Setting[] = [
   map(2, 2),
   map(1, 2),
   map(1, 1),
+  ...[1, 10, 100, 1_000].map(bounded),
   ...[
     [1, 1],
     [1, 2],
@@ -211,3 +226,28 @@ export const SETTINGS: readonly Setting[] = [
     real: true,
   },
 ]
+
+/** The options that a user writes for the setting of this name, without those that are defaults. */
+export function optionsOf(name: string): string {
+  const setting = SETTINGS.find((one) => one.name === name)
+  if (setting === undefined) return name
+  const { keyspace, maxStaleMs, stale } = setting
+  const { n, r, w } = keyspace as KeyspaceOptions
+  const defaults: Readonly<Record<string, unknown>> = { ...SIBLINGS, ...(n === 3 && r === 2 && w === 2 && { r, w }) }
+  const all = Object.entries({ ...keyspace, maxStaleMs, level: stale && 'stale' })
+  const textOf = (value: unknown): string =>
+    typeof value === 'object' ? 'grid(…)' : JSON.stringify(value).replaceAll('"', "'")
+  return all
+    .flatMap(([option, value]) => (value === defaults[option] ? [] : [`${option}: ${textOf(value)}`]))
+    .join(', ')
+}
+
+/** The call that opens it. Only with siblings do the writes of a map and of a keyspace differ. */
+export function callOf(name: string): string {
+  const { isMap = false, keyspace } = SETTINGS.find((one) => one.name === name) ?? {}
+  const options = optionsOf(name)
+  if (keyspace === undefined) return name
+  if (isMap || keyspace.mode === 'cp' || keyspace.conflicts === 'lww')
+    return `map(name${options && `, { ${options} }`})`
+  return `keyspace(name, { mode: 'ap'${options && `, ${options}`} })`
+}

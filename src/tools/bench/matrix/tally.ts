@@ -52,6 +52,7 @@ export interface CellResult {
   readonly all: LatencySummary
   readonly read: LatencySummary
   readonly write: LatencySummary
+  readonly readMeanUs: number
   readonly readsChecked: number
   readonly staleShare: number
   /** Versions that stale reads were behind. */
@@ -93,6 +94,7 @@ export class Tally {
     failed: 0,
     conflicts: 0,
     reads: 0,
+    readUs: 0,
     stale: 0,
     versions: 0,
     backwards: 0,
@@ -162,6 +164,7 @@ export class Tally {
       all: summaryOf(all),
       read: summaryOf(read),
       write: summaryOf(write),
+      readMeanUs: share(sums.readUs, read.samples),
       readsChecked: sums.reads,
       staleShare: share(sums.stale, sums.reads),
       versionsBehindMean: share(sums.versions, sums.stale),
@@ -204,6 +207,7 @@ export class Tally {
       slice.ok++
       if (end === 'conflict') this.#sums.conflicts++
       this.#latencies[isRead ? 'read' : 'write'].record(tookNs / 1000)
+      if (isRead) this.#sums.readUs += tookNs / 1000
       slice.took.record(tookNs / 1000)
     }
   }

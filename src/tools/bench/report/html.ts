@@ -19,13 +19,19 @@ const STYLE = [
   'table{border-collapse:collapse;font-variant-numeric:tabular-nums;font-size:14px}',
   'td,th{padding:.22em .7em;text-align:right;border-bottom:1px solid var(--rule);white-space:nowrap}',
   'th{color:var(--soft);font-weight:600}td:first-child,th:first-child,.words td:last-child,.words th:last-child{text-align:left}',
-  '.words td:last-child{white-space:normal}th[colspan]{text-align:center}.lead{font-size:1.15em}nav ul{columns:2 24em}',
+  '.words td:last-child{white-space:normal}th[colspan]{text-align:center}.lead{font-size:1.15em}',
   '.missed,.failed{color:var(--bad)}.met{color:var(--good)}dl{display:grid;grid-template-columns:max-content auto;gap:.1em 1em}',
   'dt{color:var(--soft)}dd{margin:0;overflow-wrap:anywhere}code{font:13px ui-monospace,monospace}',
   'svg{max-width:100%;height:auto;background:var(--card);border-radius:6px;margin:.5em 0}',
   'figure{margin:1em 0;max-width:60em;overflow-x:auto}.row{display:grid;grid-template-columns:repeat(auto-fill,minmax(min(24em,100%),1fr));gap:.8em}',
-  // A picture that a phone would make too small to read is moved sideways instead.
-  '@media (max-width:45em){figure svg{max-width:none;width:44em}}details{margin:.5em 0}summary{cursor:pointer}',
+  '.opening{display:flex;flex-wrap:wrap;gap:0 1.5em}.opening figure{flex:1 1 20em;max-width:31em;margin:0}.narrow{display:none}',
+  'details{margin:.5em 0}summary{cursor:pointer}td:first-child{white-space:normal}',
+  // On a phone each row is a block, whose cells carry their headings.
+  '@media (max-width:45em){.broad,tr:has(th){display:none}.narrow,table,tbody{display:block}',
+  'tr{display:grid;grid-template-columns:repeat(4,1fr);border-bottom:1px solid var(--rule);padding:.4em 0;align-items:end}',
+  'td{border:0;padding:.1em .3em .1em 0;text-align:left;white-space:normal;overflow-wrap:anywhere}',
+  'td:first-child,.words td:last-child{grid-column:1/-1}td:first-child{font-weight:600}',
+  'td::before{content:attr(data-head);display:block;font-size:11px;color:var(--soft)}}',
 ].join('')
 
 export interface PageAbout {
@@ -38,7 +44,7 @@ export interface PageAbout {
 /** The ids of sections, by their titles. */
 type Anchors = ReadonlyMap<string, string>
 
-/** The first section opens the page, before the list of the others. */
+/** The first section opens the page, and the others are folded. */
 export function htmlReport(sections: readonly Section[], about: PageAbout): string {
   const meta = '<meta charset="utf-8"><meta name="viewport" content="width=device-width,initial-scale=1">'
   const head = `<!doctype html><html lang="en">${meta}<title>quorate bench</title><style>${STYLE}${PLOT_STYLE}</style>`
@@ -49,20 +55,15 @@ export function htmlReport(sections: readonly Section[], about: PageAbout): stri
   const details = sections.filter(({ isDetail }) => isDetail === true)
   const body = [
     `<h1>quorate bench</h1>${alarm}`,
-    ...(first?.opening ?? []).map(figureHtml),
+    `<div class="opening">${(first?.opening ?? []).map((plot) => figureOf(plot, plotSvg(plot, 'narrow'))).join('')}</div>`,
     first === undefined ? '' : sectionHtml(first, anchors),
-    others.length === 0 ? '' : contentsList(others, anchors),
-    ...others.map((section) => sectionHtml(section, anchors)),
+    others.length === 0 ? '' : '<h2>Further results</h2>',
+    ...others.map((section) => detailHtml(section, anchors)),
     details.length === 0 ? '' : '<h2>More tables</h2>',
     ...details.map((section) => detailHtml(section, anchors)),
     aboutHtml(about),
   ]
   return `${head}<body><main>${body.join('')}</main></body></html>\n`
-}
-
-function contentsList(sections: readonly Section[], anchors: Anchors): string {
-  const items = sections.map(({ title }) => `<li>${linked(title, anchors)}</li>`)
-  return `<nav><h2>Contents</h2><ul>${items.join('')}<li><a href="#about">How this was measured</a></li></ul></nav>`
 }
 
 function aboutHtml({ command, at, facts }: PageAbout): string {
@@ -92,7 +93,7 @@ function linked(text: string, anchors: Anchors): string {
 function contents(section: Section, anchors: Anchors): string {
   const { lead = [], notes, plots = [], more } = section
   const large = plots.filter(({ small }) => small !== true).map(figureHtml)
-  const small = plots.filter((plot) => plot.small === true).map(plotSvg)
+  const small = plots.filter((plot) => plot.small === true).map((plot) => plotSvg(plot))
   const grid = small.length === 0 ? '' : `<div class="row">${small.join('')}</div>`
   const opening = lead.map((text) => `<p class="lead">${escaped(text).replaceAll(' = ', '&nbsp;=&nbsp;')}</p>`)
   return [
@@ -106,14 +107,20 @@ function contents(section: Section, anchors: Anchors): string {
 }
 
 function figureHtml(plot: Plot): string {
-  return `<figure>${plotSvg(plot)}<figcaption class="note">${escaped(plot.about)}</figcaption></figure>`
+  return figureOf(plot, `<div class="broad">${plotSvg(plot)}</div><div class="narrow">${plotSvg(plot, 'narrow')}</div>`)
+}
+
+function figureOf({ about }: Plot, picture: string): string {
+  return `<figure>${picture}<figcaption class="note">${escaped(about)}</figcaption></figure>`
 }
 
 function sectionTable({ groups = [], columns, rows, endsInWords }: Section, anchors: Anchors): string {
   if (rows.length === 0) return ''
-  const lines = rows.map(({ name, cells, goal }) => {
+  const above = groups.flatMap(({ title, columns: count }) => Array.from({ length: count }, () => `${title} `))
+  const heads = columns.slice(1).map((column, at) => `${above[at] ?? ''}${column}`)
+  const lines = rows.map(({ name, label = name, cells, goal }) => {
     const mark = goal === undefined ? '' : ` class="${goal.met ? 'met' : 'missed'}"`
-    return `<tr${mark}><td>${linked(name, anchors)}</td>${cells.map(cellHtml).join('')}</tr>`
+    return `<tr${mark}><td>${linked(label, anchors)}</td>${cellsHtml(cells, heads)}</tr>`
   })
   return tableHtml(`${groupsHtml(groups, columns.length)}${headsHtml(columns)}${lines.join('')}`, {
     // Verdicts are words as well.
@@ -122,7 +129,7 @@ function sectionTable({ groups = [], columns, rows, endsInWords }: Section, anch
 }
 
 function moreHtml({ title, columns, rows, notes }: MoreColumns): string {
-  const lines = rows.map((cells) => `<tr>${cells.map(cellHtml).join('')}</tr>`)
+  const lines = rows.map((cells) => `<tr>${cellsHtml(cells, columns)}</tr>`)
   const table = tableHtml(`${headsHtml(columns)}${lines.join('')}`, { endsInWords: true })
   return `<details><summary>${escaped(title)}</summary>${table}${notesHtml(notes).join('')}</details>`
 }
@@ -142,8 +149,8 @@ function headsHtml(columns: readonly string[]): string {
   return `<tr>${columns.map((column) => `<th scope="col">${escaped(column)}</th>`).join('')}</tr>`
 }
 
-function cellHtml(cell: string): string {
-  return `<td>${escaped(cell)}</td>`
+function cellsHtml(cells: readonly string[], heads: readonly string[]): string {
+  return cells.map((cell, at) => `<td data-head="${escaped(heads[at] ?? '')}">${escaped(cell)}</td>`).join('')
 }
 
 function notesHtml(notes: readonly string[]): string[] {

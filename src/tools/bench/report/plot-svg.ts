@@ -15,9 +15,12 @@ interface Frame {
 
 const LARGE: Frame = { width: 880, height: 470, left: 76, right: 24, top: 44, bottom: 92 }
 const SMALL: Frame = { width: 430, height: 240, left: 58, right: 16, top: 36, bottom: 62 }
+const NARROW: Frame = { width: 400, height: 400, left: 70, right: 22, top: 40, bottom: 64 }
+const TITLE_PX = 9.5
+const ROW_PX = 17
 const COLOURS = 8
 const DASHES = ['', '7 4', '2 3', '10 3 2 3', '', '7 4', '2 3', '10 3 2 3']
-const LABEL_PX = 6.4
+const LABEL_PX = 6.6
 const LABEL_GAP_PX = 12
 const LINE_PX = 14
 /** The most lines of labels above points at the bottom. */
@@ -39,8 +42,13 @@ export const PLOT_STYLE: string = [
   ...Array.from({ length: COLOURS }, (_, at) => `.plot .s${at}{stroke:var(--c${at})}.plot .f${at}{fill:var(--c${at})}`),
 ].join('')
 
-export function plotSvg(plot: Plot): string {
-  const frame = plot.small === true ? SMALL : LARGE
+export function plotSvg(plot: Plot, form?: 'narrow'): string {
+  const usual = form === 'narrow' ? NARROW : plot.small === true ? SMALL : LARGE
+  const titles =
+    plot.title.match(new RegExp(`\\S.{0,${Math.floor((usual.width - usual.left) / TITLE_PX)}}(?= |$)|\\S+`, 'g')) ?? []
+  const more = ROW_PX * Math.max(0, titles.length - 1)
+  const frame = { ...usual, top: usual.top + more, height: usual.height + more }
+  const key = legend(plot.series, frame)
   const { width, height, left, right, top, bottom } = frame
   const points = plot.series.flatMap((series) => series.points)
   const xs = project(plot.x, [...points.map(({ x }) => x), ...(plot.bands ?? []).map(({ to }) => to)])
@@ -52,16 +60,16 @@ export function plotSvg(plot: Plot): string {
     x: (value) => left + xs.at(value) * (width - left - right),
     y: (value) => height - bottom - ys.at(value) * (height - top - bottom),
   }
-  const id = `p${hash(plot.title + plot.about)}`
+  const id = `p${hash(plot.title + plot.about + width)}`
   return [
-    `<svg class="plot" xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${width} ${height}" role="img" aria-labelledby="${id}t ${id}d">`,
+    `<svg class="plot" xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${width} ${Math.max(height, key.end)}" role="img" aria-labelledby="${id}t ${id}d">`,
     `<title id="${id}t">${escaped(plot.title)}</title><desc id="${id}d">${escaped(plot.about)}</desc>`,
-    `<text class="title" x="${left}" y="22">${escaped(plot.title)}</text>`,
+    ...titles.map((line, at) => `<text class="title" x="${left}" y="${22 + ROW_PX * at}">${escaped(line)}</text>`),
     ...bands(plot, frame, place),
     ...axes(plot, frame, { xs: xs.ticks, ys: ys.ticks, place }),
     ...plot.series.map((series, at) => drawn(series, series.colour ?? at, place)),
     ...labels(plot.series, frame, place),
-    ...legend(plot.series, frame),
+    ...key.entries,
     '</svg>',
   ].join('')
 }
@@ -157,12 +165,15 @@ function labels(series: readonly PlotSeries[], frame: Frame, place: Place): stri
       { left: x + 7, top: y - 20 },
       { left: x + 7, top: y + 7 },
     ]
-    const middle = Math.max(left + 3, x - size / 2)
-    const above = Array.from({ length: TIERS }, (_, tier) => ({ left: middle, top: y - 22 - tier * LINE_PX }))
-    const spots = (isOnFloor ? above : beside).map((spot) => ({ ...spot, width: size }))
+    const middle = Math.max(left + 3, Math.min(x - size / 2, width - right - size))
+    const above = Array.from({ length: TIERS }, (_, tier) =>
+      [x - 3 - size, x + 3, middle].map((at) => ({ left: at, top: y - 22 - tier * LINE_PX })),
+    ).flat()
+    const spots = (isOnFloor ? above : [...beside, ...above]).map((spot) => ({ ...spot, width: size }))
     const free = spots.find(
       (spot) =>
         spot.left > left &&
+        spot.top > frame.top - LINE_PX &&
         spot.left + size < width - right + 20 &&
         !taken.some((box) => overlap(spot, { ...box, width: box.width + LABEL_GAP_PX })) &&
         !dots.some((box) => overlap(spot, box)),
@@ -170,7 +181,8 @@ function labels(series: readonly PlotSeries[], frame: Frame, place: Place): stri
     if (free === undefined) continue
     taken.push(free)
     // A label that stands away from its point has a line to it.
-    if (y - free.top > 2 * LINE_PX) texts.push(`<path class="leader" d="M${px(x)} ${px(y - 7)}V${px(free.top + 14)}"/>`)
+    if (y - free.top > 2 * LINE_PX)
+      texts.unshift(`<path class="leader" d="M${px(x)} ${px(y - 7)}V${px(free.top + 14)}"/>`)
     texts.push(`<text class="label" x="${px(free.left)}" y="${px(free.top + 11)}">${escaped(label)}</text>`)
   }
   return texts
@@ -180,14 +192,17 @@ function overlap(a: Box, b: Box): boolean {
   return a.left < b.left + b.width && b.left < a.left + a.width && Math.abs(a.top - b.top) < LINE_PX
 }
 
-function legend(series: readonly PlotSeries[], { left, width, right, height, bottom }: Frame): string[] {
+function legend(
+  series: readonly PlotSeries[],
+  { left, width, right, height, bottom }: Frame,
+): { entries: string[]; end: number } {
   let x = left
   let y = height - bottom + 56
-  return series.map(({ name, style, colour }, at) => {
+  const entries = series.map(({ name, style, colour }, at) => {
     const size = 30 + name.length * 7
     if (x + size > width - right && x > left) {
       x = left
-      y += 17
+      y += ROW_PX
     }
     const c = (colour ?? at) % COLOURS
     const dashes = style === 'dashed' ? '5 4' : DASHES[c]
@@ -202,6 +217,7 @@ function legend(series: readonly PlotSeries[], { left, width, right, height, bot
     x += size + 12
     return mark + text
   })
+  return { entries, end: y + 8 }
 }
 
 function px(value: number): string {

@@ -28,6 +28,8 @@ export interface Goal {
 
 export interface Row {
   readonly name: string
+  /** What the page shows in place of the name, which identifies the row for programs. */
+  readonly label?: string
   /** One text for each column after the name. */
   readonly cells: readonly string[]
   readonly goal?: Goal

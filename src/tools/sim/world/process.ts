@@ -6,6 +6,7 @@
  * contract of core/protocol/step.ts also allows. Each run draws one of the two.
  */
 import { Coordinator } from '../../../core/coordinator/coordinator.ts'
+import { BoundedReads, isBounded, type ReadResult } from '../../../core/requests/bounded-reads.ts'
 import type { Call } from '../../../core/requests/coordinator-calls.ts'
 import { isPresent, readLayout, type ClusterLayout } from '../../../core/model/membership/layout.ts'
 import type { ChangeRequest } from '../../../core/protocol/layout-message.ts'
@@ -68,6 +69,7 @@ export class Ticket {
   /** When the call was made, in the time of the run. */
   sinceUs = 0
   isOver = false
+  call: Call | undefined
   readonly #done: (result: unknown) => void
 
   /** @param done called once, from inside the process: it must not call back into it. */
@@ -113,6 +115,8 @@ export class Process {
   /** `undefined` for a client. */
   readonly #effects: ReplicaEffects | undefined
   /** The coordinator's step. */
+  #bounded: BoundedReads | undefined
+  readonly #atNextTick: ((now: Now) => void)[] = []
   readonly #step = new Step()
   readonly #local: LocalMessage[] = []
   readonly #forged: { readonly from: Address; readonly answer: Answer }[] = []
@@ -295,8 +299,27 @@ export class Process {
   }
 
   call(ticket: Ticket, call: Call, now: Now): void {
-    ticket.id = this.coordinator.call(call, now, this.#step)
+    ticket.call = call
+    if (isBounded(call)) (this.#bounded ??= this.#boundedReads()).read(call, now)
+    else ticket.id = this.coordinator.call(call, now, this.#step)
     this.#absorb()
+  }
+
+  #boundedReads(): BoundedReads {
+    const soon = (work: (now: Now) => void): void => {
+      this.#atNextTick.push(work)
+      this.wakeAtMs = 0
+    }
+    return new BoundedReads({
+      remembered: new Map(),
+      coordinator: this.coordinator,
+      aheadMax: Infinity,
+      reply: ({ tag }, result) => this.#reply({ tag, result }),
+      begin: (read, ended) => {
+        const tag = new Ticket((result) => soon((now) => ended(result as ReadResult | Error, now)))
+        soon((now) => this.call(tag, { ...read, tag }, now))
+      },
+    })
   }
 
   cancel(ticket: Ticket, now: Now): void {
@@ -328,6 +351,8 @@ export class Process {
 
   tick(now: Now): void {
     this.wakeAtMs = Infinity
+    for (const work of this.#atNextTick.splice(0)) work(now)
+    this.#bounded?.tick(now)
     this.coordinator.tick(now, this.#step)
     this.#absorb()
     this.#act((replica, step) => replica.tick(now, step))
@@ -421,7 +446,7 @@ export class Process {
       if (waitsFor === undefined) this.#reply(reply)
       else waitsFor.commit(() => this.#reply(reply))
     }
-    this.wakeAtMs = Math.min(this.wakeAtMs, step.wakeAt)
+    this.wakeAtMs = Math.min(this.wakeAtMs, step.wakeAt, this.#bounded?.wakeAtMs ?? Infinity)
     step.clear()
   }
 
@@ -494,6 +519,7 @@ export class Process {
   #reply({ tag, result }: Reply): void {
     const ticket = tag as Ticket
     this.tickets.delete(ticket)
+    if (ticket.call !== undefined) this.#bounded?.wrote(ticket.call)
     ticket.end(result)
   }
 }
