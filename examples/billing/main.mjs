@@ -5,12 +5,11 @@
  * without a majority refuses, and the others bill once. Run it: `node main.mjs`
  */
 import assert from 'node:assert/strict'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { QuorateError, startLocalCluster } from 'quorate'
 
 /** @type {Readonly<Record<string, string>>} */
 const REGIONS = { a: 'us-east', b: 'us-west', c: 'eu' }
-const cluster = await startLocalCluster({ replicas: 3, zones: Object.values(REGIONS), heartbeatMs: 200 })
+const cluster = await startLocalCluster({ replicas: 3, zones: Object.values(REGIONS) })
 /** @type {string[]} */
 const charges = []
 
@@ -20,36 +19,37 @@ const charges = []
  * @param {string} order
  */
 async function orderEventually(id, order) {
-  const orders = cluster.node(id).keyspace('orders-ap', { mode: 'ap', n: 3, r: 1, w: 1 })
-  if ((await orders.get(order)).found) return 'was billed before'
-  await orders.put(order, REGIONS[id])
+  const orders = cluster.node(id).map('orders-ap', { r: 1, w: 1 })
+  if (await orders.has(order)) return 'was billed before'
+  await orders.set(order, REGIONS[id])
   charges.push(`${order} by ${REGIONS[id]}`)
   return 'billed'
 }
 
 /**
- * Only the call that creates the order bills: `ifRevision: 0` says that it must not exist.
+ * Only the call that creates the order bills.
  * @param {string} id
  * @param {string} order
  */
 async function orderOnce(id, order) {
-  const orders = cluster.node(id).keyspace('orders-cp', { mode: 'cp', n: 3 })
+  const orders = cluster.node(id).map('orders-cp', { mode: 'cp' })
   try {
-    await orders.put(order, REGIONS[id], { ifRevision: 0 })
+    if (!(await orders.setIfAbsent(order, REGIONS[id]))) return 'was billed before'
   } catch (error) {
-    const code = error instanceof QuorateError ? error.code : ''
-    if (code === 'QUORATE_CONDITION_FAILED') return 'was billed before'
-    if (code === 'QUORATE_UNAVAILABLE') return 'refused: try another region'
+    if (error instanceof QuorateError && error.code === 'QUORATE_UNAVAILABLE') return 'refused: try another region'
     throw error
   }
   charges.push(`${order} by ${REGIONS[id]}`)
   return 'billed'
 }
 
-/** Waits until `a` has noticed how many replicas it reaches, itself included. */
-const reaches = async (/** @type {number} */ count) => {
-  const states = () => Object.values(cluster.node('a').status().replicas).map(({ state }) => state)
-  while (states().filter((state) => state !== 'unreachable').length !== count) await sleep(20)
+/** Heals the network, and resolves once this replica reaches all others again. */
+function healed(/** @type {string} */ id) {
+  const node = cluster.node(id)
+  cluster.heal()
+  return new Promise((resolve) => {
+    node.observe(() => node.members().every(({ state }) => state === 'reachable') && resolve(id))
+  })
 }
 
 for (const order of [orderEventually, orderOnce])
@@ -58,19 +58,17 @@ charges.length = 0
 
 console.log('us-east is cut off from us-west and eu; the customer clicks, and clicks again in another region')
 cluster.partition(['a'], ['b', 'c'])
-await reaches(1)
 console.log('AP: us-east says', await orderEventually('a', 'order 2'))
 console.log('AP: us-west says', await orderEventually('b', 'order 2'))
 const eventually = charges.splice(0)
 console.log('CP: us-east says', await orderOnce('a', 'order 2'))
 console.log('CP: us-west says', await orderOnce('b', 'order 2'))
 
-cluster.heal()
-await reaches(3)
+await healed('a')
 console.log('healed, and the customer clicks in us-east once more:', await orderOnce('a', 'order 2'))
 const once = charges.splice(0)
 
-const both = await cluster.node('a').keyspace('orders-ap').get('order 2', { level: 'all' })
+const both = await cluster.node('a').map('orders-ap').details('order 2', { level: 'all' })
 console.log(`AP: charged ${eventually.join(' and ')}; the siblings show it afterwards: ${both.siblings.join(' | ')}`)
 console.log(`CP: charged ${once.join(' and ')}`)
 assert.deepEqual(eventually, ['order 2 by us-east', 'order 2 by us-west'])

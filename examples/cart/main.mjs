@@ -5,15 +5,23 @@
  * merges what was put in and taken out, and does not have this problem. Run it: `node main.mjs`
  */
 import assert from 'node:assert/strict'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { startLocalCluster } from 'quorate'
 
 const union = (/** @type {readonly string[][]} */ lists) => [...new Set(lists.flat())].toSorted()
 
-const cluster = await startLocalCluster({ replicas: 3, heartbeatMs: 200 })
+const cluster = await startLocalCluster({ replicas: 3 })
 const always = { n: 3, r: 1, w: 1 }
 const listsAt = (/** @type {string} */ id) => cluster.node(id).map('lists', { ...always, resolve: union })
 const cartsAt = (/** @type {string} */ id) => cluster.node(id).map('carts', { ...always, type: 'set' })
+
+/** Heals the network, and resolves once this replica reaches all others again. */
+function healed(/** @type {string} */ id) {
+  const node = cluster.node(id)
+  cluster.heal()
+  return new Promise((resolve) => {
+    node.observe(() => node.members().every(({ state }) => state === 'reachable') && resolve(id))
+  })
+}
 
 await listsAt('a').set('alice', ['milk', 'tea'])
 for (const item of ['milk', 'tea']) await cartsAt('a').add('alice', item)
@@ -23,25 +31,14 @@ await cartsAt('c').get('alice', { level: 'all' })
 
 console.log('alice has milk and tea; her phone reaches one side of a partition, her laptop the other')
 cluster.partition(['a'], ['b', 'c'])
-const isCut = (/** @type {string} */ from, /** @type {string} */ to) => {
-  return cluster.node(from).status().replicas[to]?.state === 'unreachable'
-}
-while (!isCut('a', 'b') || !isCut('a', 'c') || !isCut('b', 'a')) await sleep(20)
 await listsAt('a').update('alice', (items = []) => items.filter((item) => item !== 'tea'))
 await listsAt('b').update('alice', (items = []) => [...items, 'bread'])
 await cartsAt('a').remove('alice', 'tea')
 await cartsAt('b').add('alice', 'bread')
 console.log('the phone takes the tea out, the laptop puts bread in: both are accepted')
 
-cluster.heal()
-let list = await listsAt('a').details('alice')
-while (list.siblings.length < 2) {
-  await sleep(50)
-  // Until the replicas are connected again, not all of them answer.
-  list = await listsAt('a')
-    .details('alice', { level: 'all' })
-    .catch(() => list)
-}
+await healed('a')
+const list = await listsAt('a').details('alice', { level: 'all' })
 const items = [...(await cartsAt('a').get('alice', { level: 'all' }))].map(String).toSorted()
 console.log(`${list.siblings.length} siblings as lists: ${list.siblings.map((one) => one.join(' + ')).join(' | ')}`)
 console.log(`merged as lists: ${list.value?.join(', ')}. The tea is back`)

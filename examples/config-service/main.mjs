@@ -58,8 +58,6 @@ console.log('the agent polls c, which has not heard of it:', behind)
 
 const stale = await publish('b', 500, 1)
 console.log('a publisher that still knows version 1:', stale)
-while (cluster.node('c').status().replicas['a']?.state !== 'unreachable') await sleep(20)
-while (cluster.node('c').status().replicas['b']?.state !== 'unreachable') await sleep(20)
 const alone = await publish('c', 500, 1)
 console.log('a publisher on the side of c:', alone)
 

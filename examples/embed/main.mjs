@@ -3,10 +3,9 @@
  * Run it: `node main.mjs`
  */
 import assert from 'node:assert/strict'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { startLocalCluster } from 'quorate'
 
-const cluster = await startLocalCluster({ replicas: 3, heartbeatMs: 200 })
+const cluster = await startLocalCluster({ replicas: 3 })
 /** @type {(id: string) => import('quorate').ReplicatedMap<string[]>} */
 const cartsAt = (id) => cluster.node(id).map('carts')
 
@@ -26,8 +25,6 @@ assert.deepEqual(value.toSorted(), [...items, 'tea'])
 
 // Without the others, a refuses what needs a majority, and still answers what one replica can.
 cluster.partition(['a'], ['b', 'c'])
-const isGone = (/** @type {string} */ id) => cluster.node('a').status().replicas[id]?.state === 'unreachable'
-while (!isGone('b') || !isGone('c')) await sleep(20)
 console.log('cut off, level one:', (await cartsAt('a').get('alice', { level: 'one' }))?.length, 'items')
 await assert.rejects(cartsAt('a').set('alice', ['jam']), { code: 'QUORATE_UNAVAILABLE', outcome: 'none' })
 console.log('cut off, level quorum: refused')

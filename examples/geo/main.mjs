@@ -70,8 +70,6 @@ cluster.partition(idsIn('eu'))
 const seen = await patiently(() => profilesIn('eu').get('alice'))
 await patiently((again) => profilesIn('eu').put('alice', 'allô', { context: seen.context, ...again }))
 console.log('eu goes on at local-quorum')
-const us = cluster.node(idsIn('us')[0] ?? '')
-while (idsIn('eu').some((id) => us.status().replicas[id]?.state !== 'unreachable')) await sleep(20)
 await assert.rejects(profilesIn('us').put('alice', 'howdy', { level: 'each-quorum' }), { code: 'QUORATE_UNAVAILABLE' })
 console.log('each-quorum in us is refused')
 

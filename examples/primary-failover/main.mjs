@@ -6,10 +6,10 @@
  * by its lower generation. Run it: `node main.mjs`
  */
 import assert from 'node:assert/strict'
-import { setTimeout as sleep } from 'node:timers/promises'
+import { once } from 'node:events'
 import { QuorateError, startLocalCluster } from 'quorate'
 
-const cluster = await startLocalCluster({ replicas: 3, heartbeatMs: 200 })
+const cluster = await startLocalCluster({ replicas: 3 })
 /** @type {string[]} */
 const switchedOff = []
 
@@ -24,8 +24,8 @@ class Server {
         switchedOff.push(old.id)
       },
     })
-    /** @type {import('quorate').CpKeyspace<string[]>} */
-    this.logs = cluster.node(id).keyspace('logs', { mode: 'cp', n: 3, leader: true })
+    /** @type {import('quorate').ReplicatedMap<string[]>} */
+    this.logs = cluster.node(id).map('logs', { mode: 'cp', leader: true })
   }
 
   /** Appends as the primary of some generation. The generation is the fence: the log refuses it once a later one has written. */
@@ -45,11 +45,17 @@ const servers = cluster.ids.map((id) => new Server(id))
 
 /** @type {(candidates: readonly Server[]) => Promise<Server>} */
 async function leaderOf(candidates) {
-  for (;;) {
-    const leader = candidates.find(({ seat }) => seat.isLeader)
-    if (leader !== undefined) return leader
-    await sleep(10)
-  }
+  const elected = () => candidates.map((server) => once(server.seat, 'elected').then(() => server))
+  return candidates.find(({ seat }) => seat.isLeader) ?? Promise.race(elected())
+}
+
+/** Heals the network, and resolves once this replica reaches all others again. */
+function healed(/** @type {string} */ id) {
+  const node = cluster.node(id)
+  cluster.heal()
+  return new Promise((resolve) => {
+    node.observe(() => node.members().every(({ state }) => state === 'reachable') && resolve(id))
+  })
 }
 
 const old = await leaderOf(servers)
@@ -63,21 +69,18 @@ const others = servers.filter((server) => server !== old)
 const next = await leaderOf(others)
 console.log(`${next.id} is primary, generation ${next.seat.generation}`)
 assert.equal(old.seat.isLeader, false)
-const stateOf = (/** @type {string} */ id) => cluster.node(old.id).status().replicas[id]?.state
-while (others.some(({ id }) => stateOf(id) !== 'unreachable')) await sleep(20)
 console.log(`a client of ${old.id} is told: ${await old.append('lost?')}`)
 const minority = await old.append('lost?', oldGeneration)
 console.log(`what ${old.id} still had under way: ${minority}`)
 assert.equal(await next.append('third'), 'appended')
 
-cluster.heal()
-while (others.some(({ id }) => stateOf(id) !== 'reachable')) await sleep(20)
+await healed(old.id)
 const late = await old.append('from the past', oldGeneration)
 console.log(`healed; a late write of generation ${oldGeneration}: ${late}`)
 
 const log = await next.logs.get('orders')
-console.log(`the log: ${log.value?.join(', ')}`)
-assert.deepEqual(log.value, ['first', 'second', 'third'])
+console.log(`the log: ${log?.join(', ')}`)
+assert.deepEqual(log, ['first', 'second', 'third'])
 assert.equal(minority, 'QUORATE_UNAVAILABLE')
 assert.equal(late, 'QUORATE_FENCED')
 assert.ok(switchedOff.includes(old.id))
