@@ -303,8 +303,8 @@ export class Engine {
   }
 
   /** A call has ended, and its caller is about to learn of that. */
-  ended(call: Call): void {
-    this.#cache?.wrote(call)
+  ended(call: Call, result: unknown): void {
+    this.#cache?.wrote(call, result)
   }
 
   #newCache(): ReadCache {
@@ -396,6 +396,8 @@ export class Engine {
   /** This process tries to link to a replica, or has failed to, for this reason. */
   linking(index: number, absence: Absence | undefined): void {
     if (this.#stopped) return
+    // A client that has lost its rights learns of that only so.
+    if (absence?.isRefusal === true && this.#localIndex < 0) this.#cache?.clear()
     this.#feed((coordinator, now, step) => {
       if (absence === undefined) coordinator.linking(index, now, step)
       else coordinator.absent(index, absence, now, step)

@@ -36,6 +36,7 @@ interface ReadCacheConfig {
 export class ReadCache {
   readonly #config: ReadCacheConfig
   readonly #reads: BoundedReads
+  readonly #remembered = new LRUCache<string, Remembered>({ maxSize: CACHE_BYTES, sizeCalculation: sizeOf })
   readonly #clocks = { monoMs: 0, wallMs: 0 }
   #readsInTurn = 0
   readonly #nextTurn: BoundedCall[] = []
@@ -44,10 +45,9 @@ export class ReadCache {
 
   constructor(config: ReadCacheConfig) {
     const { coordinator, reply } = config
-    const remembered = new LRUCache<string, Remembered>({ maxSize: CACHE_BYTES, sizeCalculation: sizeOf })
     const aheadMax = AHEAD_SHARE * coordinator.inFlightMax
     this.#config = config
-    this.#reads = new BoundedReads({ remembered, coordinator, reply, aheadMax, begin: this.#begin })
+    this.#reads = new BoundedReads({ remembered: this.#remembered, coordinator, reply, aheadMax, begin: this.#begin })
   }
 
   /** A turn may have begun long ago, so its time would not keep the bound. */
@@ -69,8 +69,12 @@ export class ReadCache {
     this.#arm()
   }
 
-  wrote(call: Call): void {
-    this.#reads.wrote(call)
+  wrote(call: Call, result: unknown): void {
+    this.#reads.wrote(call, result)
+  }
+
+  clear(): void {
+    this.#remembered.clear()
   }
 
   readonly #readWallClock = (): void => void (this.#clocks.wallMs = wallClockMs())

@@ -1,8 +1,10 @@
 /** Reads with `maxStaleMs`, by what callers see. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
+import { connect, openNode } from '../../src/index.ts'
 import { checkApHistory, checkLinearizable, type HistoryLine } from '../../src/tools/check/index.ts'
 import { explore, type SimulatedNode, type Simulation } from '../../src/tools/testing/index.ts'
+import { runVirtual } from '../../src/tools/virtual/world.ts'
 import { effort } from '../effort.ts'
 
 const ONCE = { seed: '1:none' }
@@ -63,6 +65,27 @@ describe.for([
       expect(await patient).toMatchObject({ retry: 'safe' })
     }))
 
+  test("another caller's timeout, and a refused write: take no answer away", () =>
+    explore(ONCE, async ({ nodes: [a], faults }) => {
+      const flags = a.map('flags', { ...options, maxStaleMs: 60_000 })
+      await flags.set('k', 1)
+      for (const from of ['b', 'c']) faults.slow({ from, to: 'a', delayMs: 200 })
+      const [, patient] = await Promise.allSettled([flags.get('k', { timeoutMs: 50 }), flags.get('k')])
+      expect(patient).toMatchObject({ value: 1 })
+      faults.partition(['a'])
+      await sleep(8_000)
+      await expect(flags.set('k', 2)).rejects.toMatchObject({ outcome: 'none' })
+      expect(await flags.get('k')).toBe(1)
+    }))
+
+  test('a session: sees what it wrote in another process', () =>
+    explore(ONCE, async ({ nodes: [a, b] }) => {
+      const session = b.session()
+      await at(a).get('k', SECOND)
+      await at(b).with(session).set('k', 1)
+      expect(await at(a).with(session).get('k', SECOND)).toBe(1)
+    }))
+
   test('expiry, a drop and a closed store: count at once', () =>
     explore(ONCE, async ({ nodes: [a] }) => {
       const flags = a.map('flags', { ...options, maxStaleMs: 60_000 })
@@ -103,6 +126,22 @@ test('a session, a counter and a transaction: are seen at once', () =>
     await accounts.transact(['from', 'to'], () => [0, 1])
     expect(await read()).toEqual([1, 1, 1])
     expect((await counts.details('k')).receipt.ms).toBe(0)
+  }))
+
+test('a client that is removed: no longer answers from memory', () =>
+  runVirtual({ seed: 1 }, async () => {
+    const secret = 'the secret of the reader'
+    const node = await openNode({
+      id: 'a',
+      secret: 'the secret of the cluster',
+      clients: [{ name: 'reader', secret, may: ['read *'] }],
+    })
+    await node.map('flags').set('k', 1)
+    const flags = (await connect({ replicas: { a: node.url }, secret })).map('flags', { maxStaleMs: 60_000 })
+    expect(await flags.get('k')).toBe(1)
+    node.setClients([])
+    await sleep(1_000)
+    await expect(flags.get('k')).rejects.toThrow(/secret/)
   }))
 
 /** One node counts up, and all read, over a slow link and under faults. */

@@ -27,8 +27,8 @@ export interface GetOptions extends CallOptions {
   /** What to do about stale replicas. The keyspace's `repair` by default. */
   readonly repair?: Repair
   /**
-   * How old the answer may be, in milliseconds. No bound by default: every call asks the replicas. With one, a strict read of
-   * this process that began so recently is used again.
+   * How old the answer may be, in milliseconds. No bound by default: every call asks the replicas. Calls with one share
+   * strict reads that began so recently.
    */
   readonly maxStaleMs?: number
 }
@@ -72,8 +72,8 @@ export interface LookOptions extends CallOptions {
   /** `linearizable` by default. `stale` asks the nearest replica, whose value can be old. */
   readonly level?: 'linearizable' | 'stale'
   /**
-   * How old the answer may be, in milliseconds. No bound by default: every call asks the replicas. With one, a strict read of
-   * this process that began so recently is used again.
+   * How old the answer may be, in milliseconds. No bound by default: every call asks the replicas. Calls with one share
+   * strict reads that began so recently.
    */
   readonly maxStaleMs?: number
 }

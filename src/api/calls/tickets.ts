@@ -79,7 +79,7 @@ export abstract class Finisher<Out> implements Ticket {
   done(result: unknown): void {
     if (this.ended || (this.repeats !== undefined && result instanceof QuorateError && this.repeats(result))) return
     this.ended = true
-    if (this.#call !== undefined) this.#engine?.ended(this.#call)
+    if (this.#call !== undefined) this.#engine?.ended(this.#call, result)
     this.#settle(result)
     try {
       this.onEnd?.()

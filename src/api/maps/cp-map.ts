@@ -5,6 +5,7 @@ import type { ResolvedCore } from '../../core/model/options/options.ts'
 import { errorOfKey } from '../calls/call-errors.ts'
 import {
   Allowance,
+  checkBound,
   checked,
   NOTHING,
   optionsOf,
@@ -28,23 +29,32 @@ const DELETE_FIELDS = ['fence', 'timeoutMs', 'signal']
 export class CpMap<V> implements MapBackend<V> {
   readonly #keyspace: CpKeyspace<V>
   readonly #limits: MapLimits
+  #hasSession = false
 
   constructor(keyspace: CpKeyspace<V>, limits: MapLimits) {
     this.#keyspace = keyspace
     this.#limits = limits
   }
 
-  /** Linearizable reads see every acknowledged write, so a session adds nothing. */
-  with(): this {
-    return this
+  /** Linearizable reads see every acknowledged write, so a session records nothing, and allows no older answer. */
+  with(): CpMap<V> {
+    const map = new CpMap(this.#keyspace, this.#limits)
+    map.#hasSession = true
+    return map
+  }
+
+  #reading(options: LookOptions | undefined): LookOptions | undefined {
+    if (!this.#hasSession || options?.maxStaleMs === undefined) return options
+    checkBound(options.maxStaleMs)
+    return { ...options, maxStaleMs: 0 }
   }
 
   async get(key: string, options: LookOptions | undefined): Promise<V | undefined> {
-    return (await this.#keyspace.get(key, options)).value
+    return (await this.#keyspace.get(key, this.#reading(options))).value
   }
 
   async details(key: string, options: LookOptions | undefined): Promise<MapDetails<V>> {
-    const { found, value, revision, expiresAt, receipt } = await this.#keyspace.get(key, options)
+    const { found, value, revision, expiresAt, receipt } = await this.#keyspace.get(key, this.#reading(options))
     return { found, value, siblings: found ? [value as V] : [], versions: [], revision, expiresAt, receipt }
   }
 
@@ -84,7 +94,7 @@ export class CpMap<V> implements MapBackend<V> {
   }
 
   async getMany(keys: readonly string[], options: LookOptions | undefined): Promise<MapValues<V>> {
-    const { results, errors } = await this.#keyspace.getMany(keys, options)
+    const { results, errors } = await this.#keyspace.getMany(keys, this.#reading(options))
     const values: [string, V][] = []
     for (const [key, { found, value }] of results) if (found) values.push([key, value as V])
     return new MapValues(

@@ -51,7 +51,7 @@ export const getCommand: Command = {
   positionals: ['KEYSPACE', 'KEY'],
   options: {
     level: LEVEL_OPTION,
-    'max-stale-ms': { value: 'N', help: 'how old the answer may be; needs a strict level' },
+    'max-stale-ms': { value: 'N', help: 'how old the answer may be; a new process always reads afresh' },
     ...CLIENT_OPTIONS,
   },
   notes: CLIENT_NOTES,

@@ -101,10 +101,12 @@ export class BoundedReads {
     this.#host.reply(call, aged(known.result, monoMs - known.beganAtMs, 0))
   }
 
-  /** A call of this process has ended, with whatever outcome. */
-  wrote(call: Call): void {
+  /** A call of this process has ended. A failed condition has no effect, but shows that the key has changed. */
+  wrote(call: Call, result: unknown): void {
     if (this.#flights.size === 0 && this.#host.remembered.size === 0) return
     if (call.kind !== 'put' && call.kind !== 'change' && call.kind !== 'restore') return
+    if (result instanceof QuorateError && result.outcome === 'none' && result.code !== 'QUORATE_CONDITION_FAILED')
+      return
     this.#outdate(nameOf(call.keyspace, call.key))
     if (call.kind === 'change') for (const key of call.others ?? []) this.#outdate(nameOf(call.keyspace, key))
   }
@@ -178,7 +180,9 @@ export class BoundedReads {
     }
     // One that has come later may have time left, or may have come after the value has expired.
     const isUnanswered = ({ atMs, deadlineMs }: Waiter): boolean =>
-      atMs > beganAtMs && (result instanceof Error ? deadlineMs > monoMs : hasExpired(result, now))
+      result instanceof Error
+        ? deadlineMs > Math.max(monoMs, flight.deadlineMs)
+        : atMs > beganAtMs && hasExpired(result, now)
     const waiting = [...[...served].filter(isUnanswered), ...later]
     const next = waiting.filter(({ deadlineMs }) => deadlineMs > monoMs)
     if (next[0] !== undefined) this.#begin(name, next[0].call, next, monoMs)

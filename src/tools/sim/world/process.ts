@@ -519,7 +519,7 @@ export class Process {
   #reply({ tag, result }: Reply): void {
     const ticket = tag as Ticket
     this.tickets.delete(ticket)
-    if (ticket.call !== undefined) this.#bounded?.wrote(ticket.call)
+    if (ticket.call !== undefined) this.#bounded?.wrote(ticket.call, result)
     ticket.end(result)
   }
 }
