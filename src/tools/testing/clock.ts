@@ -49,6 +49,7 @@ export function millisecondsOf(span: Span): number {
 
 type Machines = Readonly<Record<'node' | 'service', Machine>>
 
+/** @internal */
 export class SkippingClock {
   /** The number of calls in flight. Nothing is skipped while there are any. */
   calls = 0

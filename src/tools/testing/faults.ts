@@ -39,7 +39,7 @@ export interface Faults {
   heal(): Promise<void>
 }
 
-/** Unbound functions, so that a test can destructure them. */
+/** @internal Unbound functions, so that a test can destructure them. */
 export function faultsOf(cluster: Cluster, nemesis: Nemesis): Faults {
   return {
     during: async (work) => {

@@ -44,6 +44,7 @@ interface HostConfig {
   readonly fail: (error: unknown) => void
 }
 
+/** @internal */
 export class Host {
   readonly id: string
   readonly machines: { readonly node: Machine; readonly service: Machine }

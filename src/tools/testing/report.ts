@@ -34,6 +34,7 @@ function notRepeated(unseeded: readonly string[]): string {
   return `The same seed did not fail like this again, so it cannot replay this run. The likely cause is ${cause}.`
 }
 
+/** @internal */
 export function reportOf({ seed, failure, drawn, unseeded }: Finding): Error {
   const { error, faults, timeline, isHang } = failure
   const replay = replayText({ seed, kept: failure.steps })

@@ -23,6 +23,7 @@ export interface Simulation {
   readonly seed: number
 }
 
+/** @internal */
 export interface Failure {
   readonly error: unknown
   readonly isHang: boolean
@@ -62,7 +63,7 @@ const WAITS =
   'as a paused node, a child process or an import, or it needs clock.advance for a longer wait'
 const SPINS = 'the test runs in a loop that lets no time pass: wait with a timer between its attempts'
 
-/** Resolves with `undefined` if the test passes. Rejects if it does what no simulated test can. */
+/** @internal Resolves with `undefined` if the test passes. Rejects if it does what no simulated test can. */
 export function runOnce(world: VirtualWorld, config: RunConfig): Promise<Failure | undefined> {
   return new Promise((resolve, reject) => {
     config.guard.onRefused = reject
