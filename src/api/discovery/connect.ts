@@ -1,11 +1,11 @@
 /** Connects a client by discovery: finds the replicas first, and again whenever it has lost all of them. */
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { resolveCore } from '../../core/model/options/options.ts'
-import { ClientSearch } from '../../core/reconfiguration/client-search.ts'
+import { ClientSearch, type Discovered } from '../../core/reconfiguration/client-search.ts'
 import { linkOptionsOf } from '../../runtime/membership/temporary-link.ts'
 import { decided } from '../../runtime/system/until.ts'
 import { askingFor, checkCertificates } from '../../runtime/transport/certificates.ts'
-import { connect, type Client, type ClientOptions, type Discovered } from '../node/client.ts'
+import { connect, type Client, type ClientOptions } from '../node/client.ts'
 import { CLUSTER_ID, pickCore } from '../node/node-options.ts'
 import { nameIn, type Discover } from './finder.ts'
 import { checkDiscovery, randomName } from './fleet-options.ts'

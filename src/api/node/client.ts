@@ -5,9 +5,17 @@ import { reportUncaught } from '../../runtime/system/uncaught-errors.ts'
 import { randomBytes } from 'node:crypto'
 import { setTimeout as delay } from 'node:timers/promises'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
-import { checkId, indexOf, membershipFor, membershipOf } from '../../core/model/membership/membership.ts'
+import { checkId, membershipFor, membershipOf } from '../../core/model/membership/membership.ts'
 import { checkFields, CORE_FIELDS, resolveCore, type CoreOptions } from '../../core/model/options/options.ts'
+import {
+  connectionOutcome,
+  matchingLayout,
+  relationTo,
+  type Discovered,
+} from '../../core/reconfiguration/client-search.ts'
 import type { ReportedLayout } from '../../core/reconfiguration/entry.ts'
+import type { Mesh } from '../../runtime/mesh.ts'
+import { decided } from '../../runtime/system/until.ts'
 import { askForLayout } from '../../runtime/membership/layout-query.ts'
 import { randomId, isRefusal, linkOptionsOf } from '../../runtime/membership/temporary-link.ts'
 import { checkLogger, type Logger } from '../../runtime/telemetry/log.ts'
@@ -48,11 +56,6 @@ export interface ClientOptions extends CoreOptions {
   readonly logger?: Logger
 }
 
-/** A cluster as discovery has found it, with its bootstrap number. */
-export interface Discovered extends ReportedLayout {
-  readonly founding: number
-}
-
 const FIELDS: readonly string[] = [
   'replicas',
   'id',
@@ -66,8 +69,6 @@ const FIELDS: readonly string[] = [
   ...CORE_FIELDS,
 ]
 
-/** The time that `connect` waits for the other replicas once a majority answers. */
-const GRACE_MS = 100
 const POLL_MS = 5
 
 export class Client extends Store {
@@ -109,11 +110,13 @@ export class Client extends Store {
       if (found === undefined || signal.aborted) continue
       const { engine, mesh, membership } = this.#wiring
       const { layout, founding, urls } = found
-      if (founding === (mesh.identity.founding ?? 0)) engine.members.learnLayout(layout)
-      else if (membershipFor(layout).epoch === membership.epoch) {
+      const relation = relationTo(found, { founding: mesh.identity.founding ?? 0, epoch: membership.epoch })
+      if (relation === 'foreign') continue
+      if (relation === 'same') engine.members.learnLayout(layout)
+      else {
         void mesh.become({ ...mesh.identity, founding })
         engine.members.startOver(layout)
-      } else continue
+      }
       mesh.redirect(urls)
     }
   }
@@ -182,7 +185,7 @@ export async function connect(
     const ask = async (): Promise<ReportedLayout | undefined> =>
       matchingLayout(urls, membership.epoch, await askForLayout(plan))
     const other = await wiring.notices.deferUntil(
-      reachable(client, wiring, limits.timeoutMs, reported === undefined ? ask : undefined),
+      reachable(client, wiring.mesh, limits.timeoutMs, reported === undefined ? ask : undefined),
     )
     if (other === undefined) return client
     await client.close()
@@ -193,59 +196,28 @@ export async function connect(
   }
 }
 
-/**
- * Returns the reported layout if it belongs to the cluster that the options mean: a replica is at its configured address, or a
- * configured replica has left. Configured addresses take precedence, unless another member has that address now.
- */
-function matchingLayout(
-  urls: ReportedLayout['urls'],
-  epoch: number,
-  reported: ReportedLayout | undefined,
-): ReportedLayout | undefined {
-  if (reported === undefined) return undefined
-  const { layout } = reported
-  const hasLeft = (id: string): boolean =>
-    [...layout.founders, ...layout.members].some((one) => one.id === id) && indexOf(layout, id) < 0
-  const named = Object.entries(urls)
-  const isMeant = named.some(
-    ([id, url]) => hasLeft(id) || (reported.urls[id] === url && membershipFor(layout).epoch !== epoch),
-  )
-  const kept = named.filter(([id, url]) =>
-    Object.entries(reported.urls).every(([other, at]) => other === id || at !== url),
-  )
-  return isMeant ? { layout, urls: { ...reported.urls, ...Object.fromEntries(kept) } } : undefined
-}
-
 /** Waits until enough replicas are reachable. Returns the result of `ask` if they refuse the configured member list. */
 async function reachable(
   client: Client,
-  wiring: Wiring,
+  mesh: Mesh,
   timeoutMs: number,
   ask?: () => Promise<ReportedLayout | undefined>,
 ): Promise<ReportedLayout | undefined> {
-  const startedAt = performance.now()
-  let asks = ask
-  for (;;) {
-    const states = client
-      .members()
-      .flatMap(({ state, spare, joins }) => (spare === true || joins === 'copying' ? [] : [state]))
-    const up = states.filter((state) => state === 'reachable').length
-    const waitedMs = performance.now() - startedAt
-    if (up === states.length || (up > states.length / 2 && waitedMs > GRACE_MS)) return undefined
-    const { problems } = wiring.mesh
-    if (asks !== undefined && up === 0 && wiring.mesh.hasOtherMembers) {
-      const other = await asks()
-      if (other !== undefined) return other
-      asks = undefined
-      continue
-    }
-    const refused = problems.filter(isRefusal).length
-    if (waitedMs > timeoutMs || up + refused === states.length) {
-      if (up > 0) return undefined
-      throw unreachable(problems)
-    }
-    await delay(POLL_MS)
-  }
+  const endsAtMs = performance.now() + timeoutMs
+  const outcome = await decided((waitedMs) => {
+    const holders = client.members().filter(({ spare, joins }) => spare !== true && joins !== 'copying')
+    return connectionOutcome({
+      holders: holders.length,
+      reached: holders.filter(({ state }) => state === 'reachable').length,
+      refusing: mesh.problems.filter(isRefusal).length,
+      mayAsk: ask !== undefined && mesh.hasOtherMembers,
+      waitedMs,
+      timeoutMs,
+    })
+  }, POLL_MS)
+  if (outcome === 'failed') throw unreachable(mesh.problems)
+  if (outcome === 'open') return undefined
+  return (await ask?.()) ?? reachable(client, mesh, endsAtMs - performance.now())
 }
 
 function unreachable(problems: readonly QuorateError[]): QuorateError {

@@ -1,7 +1,6 @@
 /** Finishes the work in flight before a node closes. */
-import { setTimeout as delay } from 'node:timers/promises'
 import type { QuorateError } from '../../core/base/errors.ts'
-import { POLL_MS } from '../../runtime/system/until.ts'
+import { decided, until } from '../../runtime/system/until.ts'
 import type { Wiring } from './wiring.ts'
 
 export const DRAIN_MS = 3_000
@@ -27,14 +26,16 @@ export interface DrainLeft {
 export async function drain(wiring: Wiring, withinMs: number): Promise<DrainLeft> {
   const endsAtMs = performance.now() + withinMs
   wiring.engine.drain()
-  for (;;) {
+  await until(() => !isNeeded(remainingWork(wiring)), { withinMs })
+  wiring.engine.stopReading()
+  return decided(() => {
     const left = remainingWork(wiring)
-    const isLate = performance.now() >= endsAtMs
-    const isNeeded = left.calls > 0 || left.hintBytes > 0
-    if (!isNeeded || isLate) wiring.engine.stopReading()
-    if ((!isNeeded && left.held === 0) || isLate) return left
-    await delay(isNeeded ? POLL_MS : 1)
-  }
+    return (!isNeeded(left) && left.held === 0) || performance.now() >= endsAtMs ? left : undefined
+  }, 1)
+}
+
+function isNeeded({ calls, hintBytes }: DrainLeft): boolean {
+  return calls > 0 || hintBytes > 0
 }
 
 export function remainingWork({ engine, coordinator, replica }: Wiring): DrainLeft {

@@ -1,13 +1,21 @@
-/** The state `searching` of a client: which of the discovered clusters it connects to, and when it gives up. */
+/** The decisions of a client: which cluster it connects to, when it is open or gives up, and whether it follows a cluster that it finds later. */
 import { QuorateError } from '../base/errors.ts'
+import { indexOf, membershipFor } from '../model/membership/membership.ts'
 import type { ReportedLayout } from './entry.ts'
 import { largestFirst, reasonsOf, refusalOfAll, type Sighting } from './sighting.ts'
 import { holderIds } from './slot-choice.ts'
+
+/** A cluster as discovery has found it, with its bootstrap number. */
+export interface Discovered extends ReportedLayout {
+  readonly founding: number
+}
 
 type Times = Readonly<Record<'heartbeatMs' | 'timeoutMs', number>>
 
 /** Heartbeats to wait for the other replicas once a majority is found. */
 const GRACE_BEATS = 1
+/** The wait for the links to the other replicas once a majority answers. */
+const GRACE_MS = 100
 
 export class ClientSearch {
   readonly #times: Times
@@ -20,7 +28,7 @@ export class ClientSearch {
   }
 
   /** Returns `undefined` to wait. */
-  next(sighting: Sighting, nowMs: number): (ReportedLayout & { readonly founding: number }) | QuorateError | undefined {
+  next(sighting: Sighting, nowMs: number): Discovered | QuorateError | undefined {
     const { heartbeatMs, timeoutMs } = this.#times
     const elapsedMs = nowMs - this.#startedAtMs
     const [cluster] = largestFirst(sighting.clusters.filter(({ layout }) => layout.fleet?.hasYielded !== true))
@@ -46,4 +54,56 @@ export class ClientSearch {
       retry: 'safe',
     })
   }
+}
+
+/**
+ * Returns the reported layout if it belongs to the cluster that the options mean: a replica is at its configured address, or a
+ * configured replica has left. Configured addresses take precedence, unless another member has that address now.
+ */
+export function matchingLayout(
+  urls: ReportedLayout['urls'],
+  epoch: number,
+  reported: ReportedLayout | undefined,
+): ReportedLayout | undefined {
+  if (reported === undefined) return undefined
+  const { layout } = reported
+  const hasLeft = (id: string): boolean =>
+    [...layout.founders, ...layout.members].some((one) => one.id === id) && indexOf(layout, id) < 0
+  const named = Object.entries(urls)
+  const isMeant = named.some(
+    ([id, url]) => hasLeft(id) || (reported.urls[id] === url && membershipFor(layout).epoch !== epoch),
+  )
+  const kept = named.filter(([id, url]) =>
+    Object.entries(reported.urls).every(([other, at]) => other === id || at !== url),
+  )
+  return isMeant ? { layout, urls: { ...reported.urls, ...Object.fromEntries(kept) } } : undefined
+}
+
+interface Connecting {
+  /** The numbers of the replicas that hold keys, of those that answer, and of those that refuse the handshake. */
+  readonly holders: number
+  readonly reached: number
+  readonly refusing: number
+  /** Whether a replica refuses the configured member list, and has not been asked for its own yet. */
+  readonly mayAsk: boolean
+  readonly waitedMs: number
+  readonly timeoutMs: number
+}
+
+/** `ask`: the client has to learn the layout first. `undefined` to wait. */
+export function connectionOutcome(facts: Connecting): 'open' | 'ask' | 'failed' | undefined {
+  const { holders, reached, refusing, mayAsk, waitedMs, timeoutMs } = facts
+  if (reached === holders || (2 * reached > holders && waitedMs > GRACE_MS)) return 'open'
+  if (mayAsk && reached === 0) return 'ask'
+  if (waitedMs <= timeoutMs && reached + refusing !== holders) return undefined
+  return reached > 0 ? 'open' : 'failed'
+}
+
+/** What a client that has lost all replicas has found. A `successor` was created anew with the same founders. */
+export function relationTo(
+  { founding, layout }: Discovered,
+  own: { readonly founding: number; readonly epoch: number },
+): 'same' | 'successor' | 'foreign' {
+  if (founding === own.founding) return 'same'
+  return membershipFor(layout).epoch === own.epoch ? 'successor' : 'foreign'
 }

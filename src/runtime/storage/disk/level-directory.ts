@@ -209,8 +209,9 @@ function damaged(directory: string, damage: string): string {
 function whyNotOpen(directory: string, error: unknown): string {
   if (error instanceof Malformed) return damaged(directory, error.message)
   const cause = isError((error as Error).cause) ? ((error as Error).cause as Error) : (error as Error)
-  if ((cause as NodeJS.ErrnoException).code === 'LEVEL_LOCKED') return inUse(directory)
-  if (cause.message.startsWith('Corruption')) return damaged(directory, cause.message)
+  const { code } = cause as NodeJS.ErrnoException
+  if (code === 'LEVEL_LOCKED') return inUse(directory)
+  if (code === 'LEVEL_CORRUPTION') return damaged(directory, cause.message)
   // A full disk or too many open files: nothing is wrong with the data.
   return `The data directory ${directory} cannot be opened (${cause.message}). Remove the cause and start again.`
 }
