@@ -20,6 +20,7 @@ test.for<[string, Setting, ...Event[]]>([
   ['a wrong secret', { storage: 'ephemeral', pods: 3, size: 3 }, { kind: 'wrong secret' }],
   ['a split start', { storage: 'volume', pods: 3, isHidden: true }],
   ['a rolling restart', { storage: 'volume', pods: 3, dnsLagMs: 500 }, { kind: 'rollout' }],
+  ['the same beside a client', { storage: 'volume', pods: 3, hasClient: true }, { kind: 'rollout' }],
   ['a copy that outlasts the grace period', { storage: 'ephemeral', pods: 1, isLarge: true }, { kind: 'rollout' }],
   ['the same with three', { storage: 'ephemeral', pods: 3, isLarge: true }, { kind: 'rollout' }],
   [
@@ -281,7 +282,7 @@ test('a deploy that gives several untried processes keys at once: is warned of, 
     expect(platform.pods.warnings.join()).toContain('maxSurge')
   }))
 
-test('answers that take seconds on a slow link: a later call waits behind them', () =>
+test('answers that take seconds on a slow link: a later call waits behind them, and no replica is reported as away', () =>
   holds({ storage: 'memory', pods: 3 }, async (platform) => {
     await platform.atRest()
     await platform.fill(1, 1_000_000)
@@ -289,10 +290,12 @@ test('answers that take seconds on a slow link: a later call waits behind them',
     const carts = client.map('carts')
     await carts.get('key-0', { level: 'all' })
     platform.world.network.bytesPerMs = 200
+    const alarms: Notice[] = []
+    client.observe((notice) => (notice.kind === 'quorum' || notice.kind === 'partition') && alarms.push(notice))
     const patient = { timeoutMs: 120_000 }
     const [, later] = await Promise.all([
       carts.get('file-0', patient),
       sleep(4_000).then(() => carts.get('key-0', { ...patient, level: 'all' })),
     ])
-    expect(later).toBe(1)
+    expect([later, alarms]).toEqual([1, []])
   }))

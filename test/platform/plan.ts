@@ -18,6 +18,8 @@ export interface Setting {
   readonly isLarge?: boolean
   /** Whether DNS hides the first pod from the others for a while. */
   readonly isHidden?: boolean
+  /** Whether a program outside the fleet calls it all the time, as a client. */
+  readonly hasClient?: boolean
 }
 
 export type Event =
@@ -71,7 +73,8 @@ export function drawPlan(seed: number): Plan {
       { kind: one('pause', 'cut'), at, forMs: oneIn(8) ? 130_000 : one(4_000, 15_000) },
     )
   }
-  return { seed, setting, events: Array.from({ length: 1 + random.below(3) }, event) }
+  const events = Array.from({ length: 1 + random.below(3) }, event)
+  return { seed, setting: { ...setting, ...(oneIn(3) && { hasClient: true }) }, events }
 }
 
 /** Plans with one thing less, for shrinking. */

@@ -11,11 +11,11 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Node } from '../../src/index.ts'
+import { connect, type Node } from '../../src/index.ts'
 import { runVirtual, type VirtualWorld } from '../../src/tools/virtual/world.ts'
 import { Controller } from './controller.ts'
 import { simplerThan, type Event, type Plan, type Setting } from './plan.ts'
-import { Pods, ZONES, type Pod } from './pods.ts'
+import { Pods, SECRET, ZONES, type Pod } from './pods.ts'
 
 export interface Finding {
   readonly law: 'one' | 'kept' | 'alive' | 'calm' | 'served'
@@ -25,6 +25,7 @@ export interface Finding {
 
 const CALM_MS = 300_000
 const WRITE_MS = 700
+const CLIENT_MS = 100
 const LARGE_VALUES = 60
 
 export class Platform {
@@ -96,6 +97,16 @@ export class Platform {
     )
   }
 
+  /** A client knows the addresses only from the members, and calls often enough to meet a short gap. */
+  async #startClient(): Promise<void> {
+    // Its pings are not in step with the probes.
+    await sleep(500 * Math.random())
+    const client = await connect({ discover: 'shop:7101', secret: SECRET })
+    const visits = client.map('visits')
+    const fail = ({ message }: Error): void => this.#report('served', `a write of the client fails: ${message}`)
+    setInterval(() => void (this.#isOrderly && visits.set('client', 1).catch(fail)), CLIENT_MS)
+  }
+
   /** Waits until there is no problem. If one lasts, the law `calm` is broken, and the wait never ends. */
   async until(problem: () => string | undefined): Promise<void> {
     const endsAtMs = this.pods.nowMs + CALM_MS
@@ -137,7 +148,7 @@ export class Platform {
   }
 
   async start(): Promise<void> {
-    const { isHidden = false, isLarge = false } = this.#setting
+    const { isHidden = false, isLarge = false, hasClient = false } = this.#setting
     if (isHidden) {
       this.controller.onCreated = (pod) => (this.pods.hidden = pod)
       this.excuseSplit(30_000)
@@ -147,6 +158,7 @@ export class Platform {
       await sleep(15_000)
     }
     await this.#rolledOut()
+    if (hasClient) await this.#startClient()
     if (isLarge) {
       await this.fill(LARGE_VALUES, 100_000)
       this.world.network.bytesPerMs = 1_000

@@ -12,6 +12,8 @@ export const SECRET = 'the secret of this platform'
 export const ZONES = ['east', 'west', 'north']
 const PORT = 7_101
 const PROBE_MS = 500
+/** The address of a pod outlasts its process, and refuses connections meanwhile. Afterwards it is silent. */
+const SANDBOX_MS = 150
 
 /** What the pods of one rollout run. */
 export interface Release {
@@ -154,7 +156,7 @@ export class Pods {
     this.#kill(pod)
     pod.isGone = true
     pod.goneAtMs = this.nowMs
-    this.#world.ports.assign(pod.address, undefined)
+    setTimeout(() => this.#world.ports.assign(pod.address, undefined), SANDBOX_MS)
   }
 
   #kill(pod: Pod): void {

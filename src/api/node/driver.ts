@@ -86,6 +86,7 @@ export function viewOf(wiring: Wiring): ReplicaView | undefined {
     stopped: where((member) => engine.members.hasSaidGoodbye(member) || mesh.findsNoListener(member)),
     refusing: where((member) => engine.refusals.refusedBy(member, nowMs).length > 0),
     dialing: engine.members.dialing,
+    announcedForMs: mesh.addresses.announcedForMs(nowMs),
     hasCopied: replica.reconfiguration?.hasCopied === true,
     impasse: replica.reconfiguration?.impasse ?? '',
     isDurable,

@@ -189,9 +189,10 @@ export class Participation {
     if (this.#mustReplace(replica, nowMs)) return this.#restart({ why: replica.impasse, isOut: true }, nowMs)
     if (state.kind === 'joining') return this.#limited(this.#join(state, replica, nowMs), nowMs)
     // A spare is ready at once, possibly before the last leaver has got its signal. It then takes that back, for `minReadySeconds`.
+    const { heartbeatMs } = this.#policy
     const isNewSpare =
-      isSpare(replica.layout, replica.index) && nowMs - state.readySinceMs < NEW_SPARE_BEATS * this.#policy.heartbeatMs
-    this.obstacle = isNewSpare ? whyNotReady(replica, { isNewcomer: true, isOnTrial: false }) : undefined
+      isSpare(replica.layout, replica.index) && nowMs - state.readySinceMs < NEW_SPARE_BEATS * heartbeatMs
+    this.obstacle = isNewSpare ? whyNotReady(replica, { isNewcomer: true, isOnTrial: false, heartbeatMs }) : undefined
     if (this.obstacle !== undefined) state.readySinceMs = nowMs
     return undefined
   }
@@ -317,7 +318,7 @@ export class Participation {
     if (isCopying && hasMajority(replica)) state.copiedMs += Math.min(heartbeatMs, nowMs - this.#copyingAtMs)
     if (!hasCopyOnTrial(replica)) this.#copyingAtMs = nowMs
     const isOnTrial = nowMs - this.#copyingAtMs >= heartbeatMs / 2
-    const why = whyNotReady(replica, { isNewcomer: state.isNewcomer, isOnTrial })
+    const why = whyNotReady(replica, { isNewcomer: state.isNewcomer, isOnTrial, heartbeatMs })
     // It may have been removed while it was down, and only a majority can confirm that it was not.
     const isMember = size !== undefined || (hasMajority(replica) && layout.members[index]?.isLeaving !== true)
     const isDue = beats >= OPEN_BEATS || nowMs >= this.#deadlineMs

@@ -15,6 +15,8 @@ export interface ReplicaView {
   readonly refusing: MemberSet
   /** The members that have a link to it. */
   readonly dialing: MemberSet
+  /** For how long the members have known its address, if it had another one before. */
+  readonly announcedForMs: number
   /** Whether it has done its part of the current step of a move. */
   readonly hasCopied: boolean
   /** Why the members cannot be changed; empty if there is no known reason. */
@@ -49,11 +51,12 @@ export function hasCopyOnTrial({ layout: { now, next, jointSince }, index, hasCo
  * Why a platform must not stop an older process on account of this one; `undefined` if it may. Readiness is the only brake that
  * a platform has.
  *
- * A replica that has returned with its keys adds no risk, so it only has to be reached.
+ * A replica that has returned with its keys adds no risk, so it only has to be reached. Clients learn a new address with the
+ * answers to their pings, which takes them up to a heartbeat longer than the members.
  */
 export function whyNotReady(
   view: ReplicaView,
-  { isNewcomer, isOnTrial }: Readonly<Record<'isNewcomer' | 'isOnTrial', boolean>>,
+  { isNewcomer, isOnTrial, heartbeatMs }: Readonly<{ isNewcomer: boolean; isOnTrial: boolean; heartbeatMs: number }>,
 ): string | undefined {
   const { layout, index, reached, refusing, dialing, impasse } = view
   const { members, now, target, fleet } = layout
@@ -64,7 +67,8 @@ export function whyNotReady(
   if (own.intent !== undefined || isIn(refusing, index)) return 'it is catching up with the members'
   const deaf = now.holders.filter((holder) => holder !== index && isIn(reached & ~dialing, holder))
   if (deaf.length > 0) return `${namesOf(layout, deaf)} cannot reach this process. Check its address and port`
-  if (!isNewcomer) return undefined
+  const isNews = view.announcedForMs < heartbeatMs && now.holders.some((one) => one !== index && isIn(reached, one))
+  if (!isNewcomer) return isNews ? 'clients are still learning its new address' : undefined
   if (impasse !== '') return `it cannot get its keys: ${impasse}`
   const leaving = presentIn(layout).filter((member) => {
     const { isLeaving = false, intent } = members[member] as Member

@@ -53,6 +53,8 @@ export class Addresses<Link extends object> {
   readonly #passedOn = new WeakMap<Link, number>()
   /** The last revision that was advertised over a link. */
   readonly #advertised = new WeakMap<Link, number>()
+  /** When a member was first told that this replica has left its earlier address. -Infinity if it has not moved. */
+  #announcedAtMs = -Infinity
 
   constructor(config: AddressesConfig) {
     this.#config = config
@@ -68,6 +70,17 @@ export class Addresses<Link extends object> {
     this.#routes.delete(self)
     const { url, revision } = this.#of(self)
     if (url !== advertised) this.#store({ id: self, url: advertised, revision: revision + 1 })
+    this.#announcedAtMs = url === advertised || url === '' ? -Infinity : Infinity
+  }
+
+  /** For how long the members have been passing on the address of this replica. Negative until the first has been told. */
+  announcedForMs(nowMs: number): number {
+    return nowMs - this.#announcedAtMs
+  }
+
+  /** The result of `ownUpdateFor` has been sent. */
+  announced(nowMs: number): void {
+    this.#announcedAtMs = Math.min(this.#announcedAtMs, nowMs)
   }
 
   /** All known addresses, for storage. */
