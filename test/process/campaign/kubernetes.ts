@@ -20,6 +20,7 @@ const IMAGE = 'quorate:local'
 const SECRET = 'the secret of this campaign'
 const STEP_MS = 600_000
 const WRITE_MS = 50
+const READ_KEYS = 10_000
 
 interface StepResult {
   readonly workload: string
@@ -129,18 +130,15 @@ class Workload {
     ).finally(() => (state.isOver = true))
     await writing
     const seconds = Math.round((performance.now() - startedAtMs) / 1_000)
-    const { size, errors } = await carts.getMany(this.#keys, { timeoutMs: 120_000 })
     const keys = this.#keys.length
-    const failed = [...state.failed, ...[...errors.values()].map(({ message }) => message)]
-    return {
-      workload: this.#kind,
-      step,
-      seconds,
-      calls: state.calls + keys,
-      failed,
-      keys,
-      lost: keys - size - errors.size,
+    const { failed } = state
+    let lost = keys
+    for (let from = 0; from < keys; from += READ_KEYS) {
+      const { size, errors } = await carts.getMany(this.#keys.slice(from, from + READ_KEYS), { timeoutMs: 120_000 })
+      for (const { message } of errors.values()) failed.push(message)
+      lost -= size + errors.size
     }
+    return { workload: this.#kind, step, seconds, calls: state.calls + keys, failed, keys, lost }
   }
 
   async stop(): Promise<void> {
