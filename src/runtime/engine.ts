@@ -67,6 +67,9 @@ export interface EngineConfig extends MemberLinksConfig {
   readonly onFatal: (error: QuorateError) => void
   /** Whether a replica whose link ends is about to be run by another process. */
   readonly awaitsReturn?: boolean | undefined
+  /** After a pause of this process that is so long, the others have closed its links. */
+  readonly idleMsMax: number
+  readonly onResumed: () => void
   /** A client with a secret of its own, by its name. */
   readonly clientOf?: (name: string) => KnownClient | undefined
 }
@@ -88,6 +91,7 @@ export class Engine {
   #host: ReplicaHost | undefined
   readonly #now = { monoMs: 0, wallMs: 0 }
   #turnOpen = false
+  #hasSlept = false
   readonly #step = new Step()
   readonly members: MemberLinks
   readonly #links: LinkTable
@@ -118,6 +122,7 @@ export class Engine {
   constructor(config: EngineConfig) {
     this.#config = config
     this.system = config.system
+    this.#now.monoMs = this.system.monotonicMs()
     this.awaitsReturn = config.awaitsReturn ?? false
     this.#localIndex = config.local?.index ?? -1
     this.refusals = new ReplicaRefusals({ localIndex: this.#localIndex, heartbeatMs: config.heartbeatMs })
@@ -196,10 +201,22 @@ export class Engine {
   }
 
   readonly #beginTurn = (): void => {
-    this.#now.monoMs = this.system.monotonicMs()
+    this.#readClock()
     this.#now.wallMs = wallClockMs()
     this.#turnOpen = true
     setImmediate(this.#endTurn)
+  }
+
+  #readClock(): void {
+    const monoMs = this.system.monotonicMs()
+    this.#hasSlept ||= monoMs - this.#now.monoMs >= this.#config.idleMsMax
+    this.#now.monoMs = monoMs
+  }
+
+  /** Calls wait for new links, where they would be sent over dead ones and fail. */
+  #resume(): void {
+    this.#hasSlept = false
+    if (!this.#stopped) this.#config.onResumed()
   }
 
   /**
@@ -208,7 +225,7 @@ export class Engine {
    */
   get #frameNow(): Now {
     const now = this.now
-    this.#now.monoMs = this.system.monotonicMs()
+    this.#readClock()
     return now
   }
 
@@ -316,6 +333,7 @@ export class Engine {
   #begin(call: Call): number {
     // A lease must not count from when this turn began.
     const now = 'keyspace' in call && call.keyspace.isLed ? this.#frameNow : this.now
+    if (this.#hasSlept) this.#resume()
     let id = 0
     try {
       id = this.#config.coordinator.call(this.granted.delegated(call), now, this.#step)
@@ -553,6 +571,7 @@ export class Engine {
 
   readonly #endTurn = (): void => {
     const { coordinator } = this.#config
+    if (this.#hasSlept) this.#resume()
     do this.#feed(flushBatches)
     while (coordinator.hasUnsent && !this.#stopped)
     this.#turnOpen = false

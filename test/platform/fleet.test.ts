@@ -243,9 +243,11 @@ test('the only process, whose successor stalls: reports that it has not handed i
     expect(error?.message).toMatch(/without handing its keys over: b does not respond/)
   }))
 
-test('a client that stays while all pods are created anew: uses the new cluster, and leaves its members alone', () =>
+test('a client that stays while all pods are created anew: uses the new cluster, says so, and leaves its members alone', () =>
   holds({ storage: 'memory', pods: 4 }, async (platform) => {
-    const client = await connect({ discover: 'shop:7101', secret: SECRET })
+    const errors: string[] = []
+    const logger = { info: () => {}, warn: () => {}, error: (line: string) => void errors.push(line) }
+    const client = await connect({ discover: 'shop:7101', secret: SECRET, logger })
     const counts = client.map<number>('counts', { mode: 'cp' })
     for (let count = 0; count < 3; count++) await counts.update('k', (value = 0) => value + 1)
     await platform.play({ kind: 'rollout' })
@@ -254,6 +256,7 @@ test('a client that stays while all pods are created anew: uses the new cluster,
     await platform.finish()
     await sleep(5_000)
     expect(await counts.update('k', (value = 0) => value + 1)).toBe(1)
+    expect(errors.filter((line) => line.includes('created anew'))).toHaveLength(1)
     expect(
       client
         .members()
@@ -271,6 +274,31 @@ test('the only process, with few keys: hands them over within a tenth of a secon
     controller.isHeld = true
     const { error } = await platform.call(first(platform), (node) => node.drain({ othersWithinMs: 100 }))
     expect(error).toBeUndefined()
+  }))
+
+test('a process whose peers are silent until its time to leave is over: reports that they may need it', () =>
+  holds({ storage: 'volume', pods: 3 }, async (platform) => {
+    await platform.atRest()
+    platform.controller.isHeld = true
+    platform.world.network.partition([first(platform).machine.name], platform.pods.othersThan([first(platform)]))
+    const { error } = await platform.call(first(platform), (node) => node.drain({ othersWithinMs: 25_000 }))
+    expect(error?.message).toMatch(/do not respond\. .* starts again on its data/)
+  }))
+
+test('a process that resumes after its links have timed out: its first calls wait for new ones', () =>
+  holds({ storage: 'memory', pods: 3 }, async (platform) => {
+    await platform.atRest()
+    const pod = first(platform)
+    const results = platform.call(pod, async (node) => {
+      await sleep(1)
+      return Promise.all([node.map('carts').get('key-0'), node.map('carts').set('after', 1)])
+    })
+    pod.isPaused = true
+    pod.readySinceMs = Infinity
+    pod.machine.pause()
+    await sleep(14_000)
+    pod.machine.resume()
+    expect(await results).toMatchObject([1, { strict: true }])
   }))
 
 test('a deploy that gives several untried processes keys at once: is warned of, and a rolling one is not', () =>

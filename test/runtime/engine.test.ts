@@ -31,6 +31,8 @@ function engineOf(coordinator: object): Engine {
     local: undefined,
     heartbeatMs: 1_000,
     onNamesake: () => {},
+    idleMsMax: Infinity,
+    onResumed: () => {},
     membership,
     successions: new ProcessReplacements(membership),
     onSucceeded: () => {},

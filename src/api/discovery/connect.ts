@@ -69,6 +69,9 @@ export async function discoverAndConnect(
     { awaitsReturn, founding: reported.founding },
   )
   // A failed search is ignored: calls report unreachable replicas anyway.
-  void client.rediscoverWith((signal) => find(signal).catch(() => undefined), heartbeatMs)
+  void client.rediscoverWith((signal) => find(signal).catch(() => undefined), {
+    everyMs: heartbeatMs,
+    logger: rest.logger,
+  })
   return client
 }

@@ -23,6 +23,7 @@ import { checkAddresses, checkClusterId } from '../../runtime/transport/address.
 import { checkCertificates, type Certificates } from '../../runtime/transport/certificates.ts'
 import type { TransportLimits, ReplicaSettings, Sizes } from '../../runtime/transport/transport.ts'
 import { memberOf, urlsOf, type Peer } from './first-layout.ts'
+import { warn } from './lifecycle.ts'
 import { CLUSTER_ID, pickCore } from './node-options.ts'
 import { Store } from './store.ts'
 import { Wiring } from './wiring.ts'
@@ -70,6 +71,8 @@ const FIELDS: readonly string[] = [
 ]
 
 const POLL_MS = 5
+const CREATED_ANEW =
+  'the cluster was created anew, and this client now uses the new one: it lacks the earlier keys, and its fencing tokens start again'
 
 export class Client extends Store {
   readonly #wiring: Wiring
@@ -102,7 +105,10 @@ export class Client extends Store {
   }
 
   /** @internal While no replica is reachable, calls `find` for their current addresses. It returns `undefined` if it finds none. */
-  async rediscoverWith(find: (signal: AbortSignal) => Promise<Discovered | undefined>, everyMs: number): Promise<void> {
+  async rediscoverWith(
+    find: (signal: AbortSignal) => Promise<Discovered | undefined>,
+    { everyMs, logger }: { readonly everyMs: number; readonly logger: Logger | undefined },
+  ): Promise<void> {
     const { signal } = this.#closed
     while (await delay(everyMs, true, { signal, ref: false }).catch(() => false)) {
       if (Object.values(this.status().replicas).some(({ state }) => state === 'reachable')) continue
@@ -116,6 +122,7 @@ export class Client extends Store {
       else {
         void mesh.become({ ...mesh.identity, founding })
         engine.members.startOver(layout)
+        warn(new QuorateError('QUORATE_UNAVAILABLE', CREATED_ANEW), { id: this.id, logger })
       }
       mesh.redirect(urls)
     }

@@ -90,7 +90,7 @@ export async function firstLayoutOf(options: MemberOptions, plan: FirstLayoutPla
   const rule = joining({ id, zone, url, addsItself: join !== undefined, hasDrawnId })
   const known =
     isNew || layout === undefined
-      ? await askMembers(asking, rule, (why) => `replica ${id} cannot join the members that it names: ${why}`)
+      ? await askMembers(asking, rule, (why) => `replica ${id} cannot join its cluster: ${why}`)
       : { layout, urls: reported?.urls ?? {} }
   if (known instanceof QuorateError) throw known
   const sinceIn = (one: ClusterLayout): number | undefined => one.members[indexOf(one, id)]?.since

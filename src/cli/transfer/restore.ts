@@ -74,7 +74,7 @@ function reportEnd({ restored, outdated, deleted, first, changed }: Restorer, ou
     parts.filter(Boolean).join('; '),
   )
   for (const { name, n, read, write } of changed) {
-    output.remark(`Keyspace ${name} has other options than in the backup: n ${n}, reads ${read}, writes ${write}.`)
+    output.remark(`Keyspace ${name} keeps n ${n}, reads ${read} and writes ${write}; the backup has other options.`)
   }
   if (changed.length > 0)
     output.remark('If a program names other quorums, it is refused: change them with quorate alter.')

@@ -37,7 +37,7 @@ export class Departure {
   #majorityAtMs: number
   /** Whether another process was about to take its keys, and since when that one has been silent. */
   #hadSuccessor = false
-  #stalled: { readonly names: string; readonly sinceMs: number; readonly isSure: boolean } | undefined
+  #stalled: { readonly why: string; readonly sinceMs: number; readonly isSure: boolean } | undefined
 
   constructor(plan: DeparturePlan, nowMs: number) {
     this.#plan = plan
@@ -59,15 +59,14 @@ export class Departure {
     const staying = this.#watchSuccessors(view, nowMs)
     const isAlone = presentIn(layout).length === 1 && layout.fleet?.size === undefined
     if (isAlone || this.#mayRest(view, { staying, areServing })) {
-      const problem =
-        this.#stalled?.isSure === true && layout.now.holders.length === 1 && `${this.#stalled.names} does not respond`
+      const problem = this.#stalled?.isSure === true && layout.now.holders.length === 1 && this.#stalled.why
       return { kind: 'close', isOut: false, ...(problem && { problem, isLoss: true }) }
     }
     if (!isLate && nowMs - this.#majorityAtMs < steadyMs) return undefined
     const others = layout.now.holders.filter((holder) => holder !== index)
     const isNeeded = others.length < 2 || others.some((other) => !isIn(view.reached, other) || !staying.includes(other))
     const isLeftBehind =
-      isLate && layout.fleet?.size === undefined && staying.some((other) => isIn(view.reached, other))
+      isLate && layout.fleet?.size === undefined && staying.some((other) => !isIn(view.stopped & ~view.reached, other))
     const isLoss = (this.#hadSuccessor || isLeftBehind) && layout.now.holders.includes(index) && isNeeded
     return { kind: 'close', isOut: false, problem: obstacleTo(view, staying), isLoss }
   }
@@ -83,7 +82,7 @@ export class Departure {
     if (coming.some((member) => isIn(reached, member))) this.#stalled = undefined
     else if (coming.length > 0) {
       const { sinceMs = nowMs } = this.#stalled ?? {}
-      this.#stalled = { names: namesOf(layout, coming), sinceMs, isSure: nowMs - sinceMs >= this.#plan.heartbeatMs }
+      this.#stalled = { why: silenceOf(layout, coming), sinceMs, isSure: nowMs - sinceMs >= this.#plan.heartbeatMs }
     }
     return staying
   }
@@ -100,11 +99,15 @@ export class Departure {
   }
 }
 
+function silenceOf(layout: ReplicaView['layout'], members: readonly number[]): string {
+  return `${namesOf(layout, members)} ${members.length === 1 ? 'does' : 'do'} not respond`
+}
+
 function obstacleTo(view: ReplicaView, staying: readonly number[]): string {
   const { layout, reached, impasse } = view
   const away = presentIn(layout).filter((member) => !isIn(reached, member))
   if (impasse !== '') return impasse
-  if (away.length > 0) return `${namesOf(layout, away)} does not respond`
+  if (away.length > 0) return silenceOf(layout, away)
   if (layout.next !== undefined) return 'the others are still copying its keys'
   const canTakeOver = layout.fleet?.size === undefined && staying.length > 0
   return canTakeOver

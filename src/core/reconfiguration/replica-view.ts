@@ -76,7 +76,7 @@ export function whyNotReady(
   })
   if (leaving.length > 0) return `the keys of ${namesOf(layout, leaving)} are being handed over`
   const short = notServing(view).filter((holder) => members[holder]?.isUnfit !== true)
-  if (short.length > 0) return `the keys of ${namesOf(layout, short)} lack a copy`
+  if (short.length > 0) return `it waits for ${namesOf(layout, short)} to serve again, or to be left out`
   const isSpare = !target.includes(own.id) && target.length >= (fleet?.size ?? Infinity)
   if (isSpare) return layout.next === undefined ? undefined : 'other members are moving keys'
   return now.holders.includes(index) || isOnTrial ? undefined : 'it is copying its share of the keys'

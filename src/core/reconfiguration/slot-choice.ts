@@ -157,7 +157,8 @@ export function slotOfData(held: Slot, clusters: readonly FoundCluster[], facts:
   if (own === undefined && other !== undefined && (size === undefined || held.size === 1)) {
     const why =
       `the processes at ${Object.values(other.answering).join(', ')} have started a cluster without the data in ${folder}. ` +
-      'To keep that data, stop them, delete theirs, and start this process first. Otherwise delete it'
+      'To keep that data, back up what they have taken since, stop them, delete their data, and start this process first. ' +
+      'Otherwise delete it'
     return { kind: 'fail', code: 'QUORATE_INVALID_OPTION', why }
   }
   if (own !== undefined && held.id in own.answering && (size === undefined || held.size === 1))
