@@ -21,6 +21,12 @@ test.for<[string, Setting, ...Event[]]>([
   ['a split start', { storage: 'volume', pods: 3, isHidden: true }],
   ['a rolling restart', { storage: 'volume', pods: 3, dnsLagMs: 500 }, { kind: 'rollout' }],
   ['the same beside a client', { storage: 'volume', pods: 3, hasClient: true }, { kind: 'rollout' }],
+  [
+    'a crash soon after the client has connected, and a rolling restart at once',
+    { storage: 'volume', pods: 3, isOrdered: true, dnsLagMs: 2_000, hasClient: true },
+    { kind: 'crash', at: 4 },
+    { kind: 'rollout' },
+  ],
   ['a copy that outlasts the grace period', { storage: 'ephemeral', pods: 1, isLarge: true }, { kind: 'rollout' }],
   ['the same with three', { storage: 'ephemeral', pods: 3, isLarge: true }, { kind: 'rollout' }],
   [
