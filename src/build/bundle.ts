@@ -28,6 +28,20 @@ const LIBRARY: Readonly<Record<string, RegExp>> = {
 /** package.json says that no module has any. By that, what happens around the import of `ws` would be dropped. */
 const SIDE_EFFECTS: Plugin = { name: 'side-effects', transform: () => ({ moduleSideEffects: true }) }
 
+/** V8 keeps the source in memory, with two bytes for each character if a single one of them needs that. */
+const ESCAPED: Plugin = {
+  name: 'escaped',
+  generateBundle(_, files) {
+    for (const file of Object.values(files)) {
+      if (file.type === 'chunk') file.code = file.code.replaceAll(/[\u0100-\uffff]/g, escapeOf)
+    }
+  },
+}
+
+function escapeOf(character: string): string {
+  return `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`
+}
+
 export async function bundle({ source, dist, entries, format }: Build & { format: 'esm' | 'cjs' }): Promise<void> {
   const ending = format === 'esm' ? 'js' : 'cjs'
   const { plugin, foldersOf } = placedModules(source)
@@ -38,7 +52,7 @@ export async function bundle({ source, dist, entries, format }: Build & { format
     platform: 'node',
     preserveEntrySignatures: 'allow-extension',
     external: (specifier) => !specifier.startsWith('.') && !path.isAbsolute(specifier),
-    plugins: [plugin, library.plugin, SIDE_EFFECTS],
+    plugins: [plugin, library.plugin, SIDE_EFFECTS, ESCAPED],
     // Warnings fail the build, and a busy machine must not.
     checks: { bundlerTimings: false },
     onLog: (level, log, tell) => tell(level === 'warn' ? 'error' : level, log),
