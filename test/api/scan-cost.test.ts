@@ -1,11 +1,11 @@
 /** What the replicas read and send for a scan. It runs in virtual time. */
-import { afterEach, expect, test, vi } from 'vitest'
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
 import { LiveScan } from '../../src/core/ap/live-scan.ts'
 import { Scan } from '../../src/core/ap/scan.ts'
 import { versionsOf } from '../../src/core/model/records/merge.ts'
 import type { RecordWrite } from '../../src/core/model/records/record.ts'
 import { Peers } from '../../src/core/peers/peers.ts'
-import { connect, openNode, startLocalCluster } from '../../src/index.ts'
+import { connect, openNode, startLocalCluster, type Client, type Node } from '../../src/index.ts'
 import { MemoryStorage } from '../../src/runtime/storage/memory/memory-storage.ts'
 import { scanLive } from '../../src/runtime/storage/live-pages.ts'
 import { until } from '../patience.ts'
@@ -37,8 +37,8 @@ function valueBytesIn(entries: readonly RecordWrite[]): number {
     .reduce((sum, value) => sum + (value?.length ?? 0), 0)
 }
 
-test('a scan of 24 members: each copy is sent about once, and a limit still holds', async () => {
-  const urls = Array.from({ length: 24 }, (_, at) => [`m${at}`, `ws://127.0.0.1:${7_000 + at}`] as const)
+async function wideCluster(members: number): Promise<{ readonly nodes: Node[]; readonly store: Client }> {
+  const urls = Array.from({ length: members }, (_, at) => [`m${at}`, `ws://127.0.0.1:${7_000 + at}`] as const)
   const nodes = await Promise.all(
     urls.map(([id, advertise], at) => {
       const peers = Object.fromEntries(urls.filter(([other]) => other !== id))
@@ -47,15 +47,53 @@ test('a scan of 24 members: each copy is sent about once, and a limit still hold
   )
   const store = await connect({ replicas: Object.fromEntries(urls) })
   for (const node of nodes) await until(() => node.status().refuses.length === 0)
+  onTestFinished(async () => void (await Promise.all([store, ...nodes].map((one) => one.close()))))
+  return { nodes, store }
+}
+
+test('a scan of 24 members: a key comes from two of its replicas, about once each, and a limit still holds', async () => {
+  const { store } = await wideCluster(24)
   const map = store.map<number>('wide')
   await map.setMany(KEYS.map((key) => [key, 1] as const))
   const sent = received()
   expect(await listOf(map.keys())).toEqual(KEYS)
   const copies = new Set(sent().map(({ position, key }) => `${position} ${key}`))
   expect(sent().length / copies.size).toBeLessThanOrEqual(1.1)
+  expect(copies.size).toBe(2 * KEYS.length)
   expect(await listOf(map.keys({ limit: 10 }))).toEqual(KEYS.slice(0, 10))
-  await Promise.all([store, ...nodes].map((one) => one.close()))
 })
+
+test.for(['fails', 'is late'])(
+  'a scan of seven members, of which one %s: shows the writes that another one lacks',
+  async (how) => {
+    const { nodes, store } = await wideCluster(7)
+    const map = store.map<number>('wide')
+    const [kept, deleted] = [KEYS.slice(0, 200), KEYS.slice(200, 400)]
+    await map.setMany(
+      deleted.map((key) => [key, 1] as const),
+      { level: 'all' },
+    )
+    store.cutOff(['m0'])
+    for (const node of nodes.slice(1)) node.cutOff(['m0'])
+    nodes[0]?.cutOff(nodes.slice(1).map(({ id }) => id))
+    await map.setMany(kept.map((key) => [key, 1] as const))
+    await map.deleteMany(deleted)
+    store.cutOff([])
+    store.retryLinks()
+    await until(() => store.members().every(({ state }) => state === 'reachable'))
+    const pages = vi.spyOn(MemoryStorage.prototype, 'scanLive')
+    for (let member = 1; member < nodes.length; member++) {
+      pages.mockImplementation(async function (this: MemoryStorage, range) {
+        if (this.identity.replicaId === `m${member}`) {
+          if (how === 'fails') throw new Error('the disk has failed')
+          await sleep(60_000)
+        }
+        return scanLive(range, { runs: this.deadRuns.in(range.keyspace, range.nowMs), scan: (part) => this.scan(part) })
+      })
+      expect(await listOf(map.keys())).toEqual(kept)
+    }
+  },
+)
 
 test.for([{ conflicts: 'siblings' }, { conflicts: 'lww' }, { mode: 'cp' }] as const)(
   'the keys of a map with %j: are listed without values, and without deleted and expired ones',

@@ -40,6 +40,9 @@ export abstract class CoveringScan extends WideOperation {
 
   protected abstract ask(position: number, turn: Turn): void
 
+  /** These members are about to be asked first, and together have a quorum of every key. */
+  protected divide(_members: MemberSet, _turn: Turn): void {}
+
   /** A replica of the previous release always sends the values. */
   protected requestPage(position: number, request: Scan | ScanLive, turn: Turn): void {
     const omitsValues = this.plan.omitsValues === true && !turn.isOlder(position)
@@ -103,8 +106,9 @@ export abstract class CoveringScan extends WideOperation {
       usable.filter((member) => !isIn(sure | failed, member)),
       sure,
     )
-    if (more === undefined) this.outOfReach('too few replicas can be reached', turn)
-    else this.#askEach(more, turn)
+    if (more === undefined) return this.outOfReach('too few replicas can be reached', turn)
+    if (asked === NO_MEMBERS && this.round === 0) this.divide(more, turn)
+    this.#askEach(more, turn)
   }
 }
 

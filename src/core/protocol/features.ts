@@ -13,7 +13,7 @@ export const REQUIRED_FEATURES = 0x3fff_f7ff
 
 /**
  * `mint` and `mint-many` with `replaces: 'ordered'`, and the order of updates during a move (ap/coordinating-replica.ts).
- * Every release that has them also takes scans with `omitsValues`.
+ * Every release that has them also takes scans with `omitsValues` or `skipped`.
  */
 export const ORDERS_UPDATES = 0x4000_0000
 

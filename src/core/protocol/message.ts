@@ -208,6 +208,8 @@ export interface ScanLive extends Omit<Scan, 'kind'> {
   readonly kind: 'scan-live'
   /** In Unix milliseconds. Values that have expired by then are skipped. */
   readonly wallMs: number
+  /** Partitions whose keys the page leaves out, since other replicas list them. Omitted if there are none. */
+  readonly skipped?: readonly number[]
 }
 
 export interface LivePage extends Numbered {

@@ -247,6 +247,24 @@ export const KNOWN_BYTES: readonly (readonly [WireMessage, string])[] = [
     '85 000000000000f03f 02 0000000000000040 010070 02007071 09000000 0000000000000840',
   ],
   [
+    { kind: 'scan-live', ...HEAD, keyspace: 2, prefix: 'p', after: 'pq', limit: 9, wallMs: 3, skipped: [1, 255] },
+    '87 000000000000f03f 02 0000000000000040 010070 02007071 09000000 0000000000000840 0200 01ff',
+  ],
+  [
+    {
+      kind: 'scan-live',
+      ...HEAD,
+      keyspace: 2,
+      prefix: '',
+      after: '',
+      limit: 9,
+      wallMs: 3,
+      skipped: [7],
+      omitsValues: true,
+    },
+    '89 000000000000f03f 02 0000000000000040 0000 0000 09000000 0000000000000840 0100 07',
+  ],
+  [
     { kind: 'live-page', ...HEAD, entries: [{ ...KEY, record: LWW }], through: 'pq' },
     '62 000000000000f03f 02 02007071 01000000 0000000000000040 01006b 01 000000000000f03f 0000000000000040 01 02000000aabb',
   ],
