@@ -15,6 +15,7 @@ import {
 import type { Call } from '../core/requests/coordinator-calls.ts'
 import { inBackground } from './async-context.ts'
 import type { System } from './host-system.ts'
+import { keptCopyOf, keptSizeOf } from './kept-values.ts'
 import { wallClockMs } from './system/wall-clock.ts'
 
 const CACHE_BYTES = 32 * 1024 * 1024
@@ -119,7 +120,7 @@ export class ReadCache {
 function sizeOf({ result }: Remembered, name: string): number {
   const versions: readonly { value: Uint8Array | null | undefined }[] =
     result.kind === 'get' ? versionsOf(result.record) : [result]
-  return versions.reduce((sum, { value }) => sum + (value?.length ?? 0), OVERHEAD_BYTES + 2 * name.length)
+  return versions.reduce((sum, { value }) => sum + keptSizeOf(value?.length ?? 0), OVERHEAD_BYTES + 2 * name.length)
 }
 
 /** Values are views of frames or of the storage's memory, which they would keep alive. */
@@ -137,7 +138,5 @@ function copyOf(record: StoredRecord | undefined): StoredRecord | undefined {
 
 function withOwnValue<Holder extends { readonly value: Uint8Array | null | undefined }>(holder: Holder): Holder {
   if (holder.value === null || holder.value === undefined) return holder
-  const value = Buffer.alloc(holder.value.length)
-  value.set(holder.value)
-  return { ...holder, value }
+  return { ...holder, value: keptCopyOf(holder.value) }
 }

@@ -11,6 +11,14 @@ const ONCE = { seed: '1:none' }
 const SECOND = { maxStaleMs: 1_000 }
 const INVALID = { code: 'QUORATE_INVALID_OPTION' }
 
+function spoil(value: unknown): void {
+  if (typeof value !== 'object' || value === null) return
+  if (Buffer.isBuffer(value)) return void value.fill(0)
+  if (value instanceof Date) return void value.setTime(0)
+  for (const part of Object.values(value)) spoil(part)
+  Object.assign(value, { 0: 'spoilt' })
+}
+
 describe.for([
   ['AP', { mode: 'ap' }],
   ['lww', { conflicts: 'lww' }],
@@ -34,6 +42,23 @@ describe.for([
       await at(a).delete('k')
       expect(await flags.has('k')).toBe(false)
     }))
+
+  test.for([
+    ['nested', () => ({ user: { roles: ['admin'], name: 'Alice' }, lists: [[1], []] })],
+    ['with a date and bytes', () => ({ user: { roles: ['admin'] }, at: new Date(5), bytes: Buffer.from('a') })],
+    ['with a key __proto__', () => JSON.parse('{ "user": { "roles": [] }, "__proto__": { "roles": [1] } }') as object],
+    ['with many parts', () => ({ user: { roles: Array.from({ length: 20 }, () => ['admin']) } })],
+  ] as const)('a value %s: each reader gets its own', ([, make]) =>
+    explore(ONCE, async ({ nodes: [a] }) => {
+      await at(a).set('k', make())
+      for (let read = 0; read < 3; read++) {
+        const value = (await at(a).get('k', SECOND)) as object
+        expect(value).toEqual(make())
+        expect(Object.getPrototypeOf(value)).toBe(Object.prototype)
+        spoil(value)
+      }
+    }),
+  )
 
   test('a key in use: its callers never wait, and it is read twice for each bound', () =>
     explore(ONCE, async ({ nodes: [a] }) => {

@@ -5,6 +5,7 @@
 import { Packr } from 'msgpackr'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { errorFrom } from '../../core/base/shape.ts'
+import { decodedOnce } from '../../runtime/kept-values.ts'
 import { isLeaf } from './value-kinds.ts'
 import { hasNotes, readWithNotes } from './value-notes.ts'
 import { ValueWriter } from './value-writer.ts'
@@ -87,7 +88,10 @@ export function decodeValue(bytes: Uint8Array): unknown {
   // Given a plain `Uint8Array`, the codec would decode buffers as `Uint8Array`.
   const buffer = Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
   const start = startOfText(buffer)
-  if (start > 0) return buffer.toString('utf8', start)
+  return start > 0 ? buffer.toString('utf8', start) : decodedOnce(buffer, unpacked)
+}
+
+function unpacked(buffer: Buffer): unknown {
   try {
     return hasNotes(buffer) ? readWithNotes(buffer, codecOfMaps) : codec.unpack(buffer)
   } catch (cause) {
