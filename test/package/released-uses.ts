@@ -143,3 +143,5 @@ export const once: readonly [Promise<boolean>, Promise<string | undefined>, Prom
   map.details('k').then(({ expiresAt }) => expiresAt),
   map.watch({ initial: false }),
 ]
+
+export const ifUnchanged = [map.set('k', 'v', { ifRevision: 1 }), map.delete('k', { ifRevision: 1 })]

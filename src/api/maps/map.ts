@@ -56,6 +56,8 @@ export type MapGetOptions = GetOptions | LookOptions
 export interface MapSetOptions extends PutManyOptions {
   /** A fencing token, such as a lock's `token`: see `ChangeOptions`. In a CP keyspace. */
   readonly fence?: number
+  /** `set` and `delete` only if the key has this revision, which `details` returns; 0 if it must not exist. In a CP keyspace. */
+  readonly ifRevision?: number
 }
 
 /** Options of a scan. */
