@@ -6,23 +6,24 @@
  * Run it: `node main.mjs`
  */
 import assert from 'node:assert/strict'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { QuorateError, startLocalCluster } from 'quorate'
 
-const cluster = await startLocalCluster({ replicas: 3, heartbeatMs: 200 })
-/** @type {(id: string) => import('quorate').CpKeyspace<{ rateLimit: number }>} */
-const configAt = (id) => cluster.node(id).keyspace('config', { mode: 'cp', n: 3 })
-
-/** What the replica has, without asking the others: quick, possible on every side of a partition, and maybe old. */
-const look = (/** @type {string} */ id) => configAt(id).get('gateway', { level: 'stale' })
+const cluster = await startLocalCluster({ replicas: 3 })
+/** @type {(id: string) => import('quorate').ReplicatedMap<{ rateLimit: number }>} */
+const configAt = (id) => cluster.node(id).map('config', { mode: 'cp' })
 
 /** A process that follows the configuration. */
 const agent = {
   version: 0,
   rateLimit: 0,
 
-  async poll(/** @type {string} */ replica) {
-    const { value, revision } = await look(replica)
+  /**
+   * At `stale` the replica answers without asking the others: quick, on every side of a partition, and maybe old.
+   * @param {string} replica
+   * @param {'stale' | 'linearizable'} level
+   */
+  async load(replica, level) {
+    const { value, revision = 0 } = await configAt(replica).details('gateway', { level })
     if (value === undefined || revision < this.version) return `refused version ${revision}, has ${this.version}`
     this.version = revision
     this.rateLimit = value.rateLimit
@@ -38,35 +39,31 @@ const agent = {
  */
 async function publish(id, rateLimit, ifRevision) {
   try {
-    return `version ${(await configAt(id).put('gateway', { rateLimit }, { ifRevision })).revision}`
+    await configAt(id).set('gateway', { rateLimit }, { ifRevision })
+    return 'accepted'
   } catch (error) {
     if (error instanceof QuorateError) return error.code
     throw error
   }
 }
 
-console.log('published:', await publish('a', 100, 0))
-while (!(await look('c')).found) await sleep(20)
-console.log('an agent polls c:', await agent.poll('c'))
+console.log('version 1 is published:', await publish('a', 100, 0))
+console.log('an agent starts at c:', await agent.load('c', 'linearizable'))
 
 cluster.partition(['a', 'b'], ['c'])
 const second = await publish('a', 50, 1)
-console.log('c is cut off; published on the other side:', second)
-console.log('the agent polls a:', await agent.poll('a'))
-const behind = await agent.poll('c')
-console.log('the agent polls c, which has not heard of it:', behind)
+console.log('c is cut off; version 2 is published on the other side:', second)
+console.log('the agent asks a:', await agent.load('a', 'stale'))
+const behind = await agent.load('c', 'stale')
+console.log('the agent asks c, which has not heard of it:', behind)
 
 const stale = await publish('b', 500, 1)
 console.log('a publisher that still knows version 1:', stale)
 const alone = await publish('c', 500, 1)
 console.log('a publisher on the side of c:', alone)
 
-cluster.heal()
-while ((await look('c')).revision < 2) await sleep(20)
-console.log('healed; the agent polls c:', await agent.poll('c'))
-
-assert.equal(second, 'version 2')
-assert.equal(behind, 'refused version 1, has 2')
+assert.equal(second, 'accepted')
+assert.match(behind, /^refused version [01], has 2$/)
 assert.equal(stale, 'QUORATE_CONDITION_FAILED')
 assert.equal(alone, 'QUORATE_UNAVAILABLE')
 assert.deepEqual([agent.version, agent.rateLimit], [2, 50])

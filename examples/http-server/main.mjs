@@ -10,16 +10,16 @@ import { QuorateError, startLocalCluster } from 'quorate'
 const BODY_MAX = 64 * 1024
 
 // Three replicas in this process, to try it. In production openNode starts one in each server.
-const cluster = await startLocalCluster({ replicas: 3, heartbeatMs: 200 })
+const cluster = await startLocalCluster({ replicas: 3 })
 const node = cluster.node('a')
-const values = node.keyspace('values', { mode: 'cp', n: 3 })
+const values = node.map('values', { mode: 'cp' })
 
 /**
  * @typedef {import('node:http').IncomingMessage} Request
  * @typedef {{ status: number, body: unknown }} Answer
  */
 
-function look() {
+function reach() {
   const states = Object.values(node.status().replicas).map(({ state }) => state)
   const reached = states.filter((state) => state === 'reachable').length
   return { replica: node.id, reached, members: states.length, hasQuorum: reached > states.length / 2 }
@@ -30,7 +30,7 @@ async function answer(request) {
   const { pathname, searchParams } = new URL(request.url ?? '/', 'http://localhost')
   switch (`${request.method} ${pathname}`) {
     case 'GET /status':
-      return { status: 200, body: look() }
+      return { status: 200, body: reach() }
     case 'GET /read':
       return read(searchParams.get('key'))
     case 'POST /write':
@@ -45,7 +45,7 @@ async function answer(request) {
 /** @type {(key: string | null) => Promise<Answer>} */
 async function read(key) {
   if (key === null) return { status: 400, body: { error: 'add ?key=' } }
-  const { found, value, revision } = await values.get(key)
+  const { found, value, revision } = await values.details(key)
   return found
     ? { status: 200, body: { key, value, revision } }
     : { status: 404, body: { error: `${key} does not exist` } }
@@ -54,8 +54,8 @@ async function read(key) {
 /** @type {(body: Record<string, unknown>) => Promise<Answer>} */
 async function write({ key, value }) {
   if (typeof key !== 'string' || value === undefined) return { status: 400, body: { error: 'send key and value' } }
-  const { revision } = await values.put(key, value)
-  return { status: 200, body: { key, revision } }
+  await values.set(key, value)
+  return { status: 200, body: { key, value } }
 }
 
 /** @type {(body: Record<string, unknown>) => Answer} */
@@ -75,7 +75,7 @@ function failed(error) {
   if (!(error instanceof QuorateError)) return { status: 500, body: { error: 'unexpected error' } }
   const { code, message, outcome } = error
   const status = code === 'QUORATE_INVALID_OPTION' || code === 'QUORATE_LIMIT' ? 400 : 503
-  return { status, body: { code, error: message, outcome, status: look() } }
+  return { status, body: { code, error: message, outcome, status: reach() } }
 }
 
 /** @type {(request: Request) => Promise<Record<string, unknown>>} */

@@ -88,7 +88,7 @@ test('example: http-server stays up, refuses writes without a majority, and ends
     while ((await ask('/status'))[1]['reached'] !== count) await new Promise((resolve) => setTimeout(resolve, 20))
   }
   try {
-    expect(await ask('/write', { key: 'balance', value: 100 })).toEqual([200, { key: 'balance', revision: 1 }])
+    expect(await ask('/write', { key: 'balance', value: 100 })).toEqual([200, { key: 'balance', value: 100 }])
     expect((await ask('/write', 'not json'))[0]).toBe(400)
     expect((await ask('/read?key=nothing'))[0]).toBe(404)
     await ask('/admin/simulate-partition', { active: true })
