@@ -15,8 +15,8 @@ const DIGEST = 2 ** 44 + 3
 const REQUESTS: Readonly<Record<string, Request>> = {
   'write lww': { kind: 'write', asOf: 0, repairs: false, ...HEAD, keyspace: KEYSPACE, key: KEY, record: LWW },
   'write siblings': { kind: 'write', asOf: 0, repairs: false, ...HEAD, keyspace: KEYSPACE, key: KEY, record: SETTLED },
-  mint: {
-    kind: 'mint',
+  assign: {
+    kind: 'assign',
     ...HEAD,
     keyspace: KEYSPACE,
     key: KEY,
@@ -34,7 +34,7 @@ const REQUESTS: Readonly<Record<string, Request>> = {
 
 const ANSWERS: Readonly<Record<string, Answer>> = {
   written: { kind: 'written', ...HEAD },
-  minted: { kind: 'minted', ...HEAD, actor: ACTOR, counter: 41, floor: 0, record: undefined },
+  assigned: { kind: 'assigned', ...HEAD, actor: ACTOR, counter: 41, floor: 0, record: undefined },
   'read answer, lww': { kind: 'read-answer', ...HEAD, digest: DIGEST, record: LWW },
   'read answer, siblings': { kind: 'read-answer', ...HEAD, digest: DIGEST, record: SETTLED },
   'read answer, digest': { kind: 'read-answer', ...HEAD, digest: DIGEST, record: undefined },

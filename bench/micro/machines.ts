@@ -19,7 +19,7 @@ const IDS = ['a', 'b', 'c'] as const
 const KEYS = 1_000
 /** The coordinator's address at the replicas. */
 const CLIENT_LINK = 1_024
-const ANSWERS: ReadonlySet<string> = new Set(['read-answer', 'written', 'minted', 'opened', 'pong', 'refused'])
+const ANSWERS: ReadonlySet<string> = new Set(['read-answer', 'written', 'assigned', 'opened', 'pong', 'refused'])
 
 /** A coordinator and three replicas that hand each other their messages at once. */
 export class MachineBed {
@@ -38,13 +38,13 @@ export class MachineBed {
     const options = resolveCore({})
     const random = new Random(1)
     const around = { name: CLIENT_ID, membership, zone: '', options, random }
-    this.coordinator = new Coordinator({ ...around, local: -1, life: undefined })
+    this.coordinator = new Coordinator({ ...around, local: -1, boot: undefined })
     this.#records = IDS.map(() => new Map<string, StoredRecord>())
     this.#replicas = IDS.map((_, index) => {
-      const life = { incarnation: random.identity(), run: random.identity() }
+      const boot = { incarnation: random.identity(), run: random.identity() }
       const known = this.#records[index] as Map<string, StoredRecord>
       const records = { read: (keyspace: number, key: string) => known.get(`${keyspace} ${key}`) }
-      return new Replica({ index, life, membership, records, own: [], options })
+      return new Replica({ index, boot, membership, records, own: [], options })
     })
     IDS.forEach((_, replica) => this.coordinator.linked(replica, true, this.#now, this.#step))
     this.#carry()

@@ -42,14 +42,14 @@ export function converse(
   while (step.outcome === undefined) {
     for (const write of step.merges) a.merge(write)
     watch(exchange.progress)
-    const { question, look } = step
+    const { question, lookup } = step
     step.clear()
-    if (look !== undefined) {
-      exchange.lookupDone(lookUpIn(a, look), 0, step)
+    if (lookup !== undefined) {
+      exchange.lookupDone(lookUpIn(a, lookup), 0, step)
     } else if (question !== undefined) {
       const plan = responder.plan(question, 0)
       for (const write of plan.merges) b.merge(write)
-      const answer = plan.kind === 'ready' ? plan.answer : plan.answerWith(lookUpIn(b, plan.look))
+      const answer = plan.kind === 'ready' ? plan.answer : plan.answerWith(lookUpIn(b, plan.lookup))
       exchange.answered(answer, 0, step)
     } else {
       throw new Error('the session waits for nothing')

@@ -105,8 +105,8 @@ async function placeMemory(count: number): Promise<Row> {
   for (let i = 0; i < count; i++) storage.stage({ keyspace: 7, key: `key-${i}`, record })
   await storage.scan({ keyspace: 7, prefix: '', after: '', limit: 1, sizeBytesMax: 1 })
   const before = await heldBytes()
-  const look = { kind: 'records', copies: 3, places: [0, 0], skip: 0, sizeBytesMax: 1 } as const
-  await storage.lookUp({ look, keyspaces: [7] })
+  const lookup = { kind: 'records', copies: 3, places: [0, 0], skip: 0, sizeBytesMax: 1 } as const
+  await storage.lookUp({ lookup, keyspaces: [7] })
   const each = ((await heldBytes()) - before) / count
   await storage.close()
   return bytesRow('memory of the index by place, a key', each, 24)

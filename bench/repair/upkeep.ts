@@ -30,9 +30,9 @@ export interface UpkeepCost {
 export function upkeepCost(conflicts: KeyspaceDefinition['conflicts'], rounds: number): UpkeepCost {
   const definition: KeyspaceDefinition = { name: 'k', mode: 'ap', n: 3, read: '2', write: '2', conflicts }
   const storage = new MemoryStorage({ identity: { clusterId: 'c', replicaId: 'r', incarnation: 1 } })
-  const life = { incarnation: 1, run: 1 }
+  const boot = { incarnation: 1, run: 1 }
   const membership = membershipOf(['a', 'b', 'c'].map((id) => ({ id, zone: '' })))
-  const replica = new Replica({ index: 0, life, membership, records: storage, own: [], options: resolveCore({}) })
+  const replica = new Replica({ index: 0, boot, membership, records: storage, own: [], options: resolveCore({}) })
   const step = new Step()
   replica.receive({ kind: 'open', id: 0, round: 0, name: 'k', definition, confirmed: true }, 99, NOW, step)
   const keyspace = definitionFingerprint(definition)

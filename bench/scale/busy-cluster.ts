@@ -101,7 +101,7 @@ class BusyCluster {
     const options = resolveCore(load.options ?? {})
     const resolved = resolveKeyspace('carts', { mode: 'ap', conflicts: 'lww', r: 2, w: 2 }, membership)
     this.#processes = Array.from({ length: load.processes ?? 4 }, (_, index) => {
-      const place = { name: `client-${index}`, membership, local: -1, life: undefined, zone: '' }
+      const place = { name: `client-${index}`, membership, local: -1, boot: undefined, zone: '' }
       const coordinator = new Coordinator({ ...place, options, random: new Random(index + 1) })
       const keyspace = coordinator.keyspace(resolved)
       return { coordinator, keyspace, step: new Step(), wakeAtMs: 0, callers: new Timeline(), failed: new Timeline() }

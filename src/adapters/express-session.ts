@@ -43,7 +43,7 @@ export function quorateSessions<Base extends EventEmitter>(
   const sessions = map as ReplicatedMap<SessionData>
   const write = async (id: string, given: SessionData): Promise<void> => {
     // Sessions have methods, and define their stored form with `toJSON`.
-    await sessions.set(id, JSON.parse(JSON.stringify(given)) as SessionData, lifeOf(given))
+    await sessions.set(id, JSON.parse(JSON.stringify(given)) as SessionData, ttlOf(given))
   }
   const touch = async (id: string, given: SessionData): Promise<void> => {
     const { cookie } = JSON.parse(JSON.stringify(given)) as SessionData
@@ -51,7 +51,7 @@ export function quorateSessions<Base extends EventEmitter>(
       if (stored === undefined) throw new SessionGone()
       return { ...stored, cookie }
     }
-    await sessions.update(id, change, lifeOf(given)).catch((error: unknown) => {
+    await sessions.update(id, change, ttlOf(given)).catch((error: unknown) => {
       if (!(error instanceof SessionGone)) throw error
     })
   }
@@ -78,7 +78,7 @@ export function quorateSessions<Base extends EventEmitter>(
 }
 
 /** A cookie ends with the browser if it has no date: `expires` is `false` or missing, or invalid after a `maxAge` of `Infinity`. */
-function lifeOf({ cookie: { expires } }: SessionData): { readonly ttlMs: number } {
+function ttlOf({ cookie: { expires } }: SessionData): { readonly ttlMs: number } {
   const leftMs = expires ? new Date(expires).getTime() - Date.now() : NaN
   return { ttlMs: Number.isNaN(leftMs) ? BROWSER_MS : Math.min(Math.max(1, leftMs), TTL_MS_MAX) }
 }

@@ -5,7 +5,7 @@
  */
 import type { ReplicatedMap } from '../api/maps/map.ts'
 import { invalid } from '../core/base/errors.ts'
-import { lifeOf, setItems } from './set-items.ts'
+import { ttlOf, setItems } from './set-items.ts'
 
 export interface KeyvItem {
   readonly key: string
@@ -45,7 +45,7 @@ export class KeyvQuorate {
 
   /** @param ttl The time to live in milliseconds. No expiry by default. */
   async set(key: string, value: unknown, ttl?: number): Promise<boolean> {
-    await this.#map.set(this.#checked(key), value, lifeOf(ttl))
+    await this.#map.set(this.#checked(key), value, ttlOf(ttl))
     return true
   }
 

@@ -8,7 +8,7 @@ export interface Item {
 }
 
 /** Keyv and unstorage both take a time to live of 0 for none. */
-export function lifeOf(ttlMs: number | undefined): { readonly ttlMs?: number } {
+export function ttlOf(ttlMs: number | undefined): { readonly ttlMs?: number } {
   return ttlMs === undefined || ttlMs <= 0 ? {} : { ttlMs }
 }
 
@@ -18,5 +18,5 @@ export async function setItems(map: ReplicatedMap, items: readonly Item[]): Prom
   for (const { key, value, ttlMs } of new Map(items.map((item) => [item.key, item])).values()) {
     groups.set(ttlMs, (groups.get(ttlMs) ?? new Map<string, unknown>()).set(key, value))
   }
-  for (const [ttlMs, values] of groups) await map.setMany(values, lifeOf(ttlMs))
+  for (const [ttlMs, values] of groups) await map.setMany(values, ttlOf(ttlMs))
 }

@@ -1,6 +1,6 @@
 /** A replicated map as a driver of unstorage, `createStorage({ driver: quorateDriver(store.map('files')) })`. */
 import type { ReplicatedMap } from '../api/maps/map.ts'
-import { lifeOf, setItems } from './set-items.ts'
+import { ttlOf, setItems } from './set-items.ts'
 
 export interface ItemOptions {
   /** The time to live, in seconds as in other drivers. No expiry by default, or with 0. */
@@ -34,7 +34,7 @@ export interface QuorateDriver {
 /** The map stays open when the storage is disposed of: it belongs to its store. */
 export function quorateDriver(map: ReplicatedMap): QuorateDriver {
   const set = async (key: string, value: unknown, { ttl }: ItemOptions = {}): Promise<void> => {
-    await map.set(key, value, lifeOf(ttl && ttl * 1_000))
+    await map.set(key, value, ttlOf(ttl && ttl * 1_000))
   }
   const get = async (key: string): Promise<string | null> => ((await map.get(key)) ?? null) as string | null
   return {

@@ -136,7 +136,7 @@ export class Engine {
     })
     this.#clients = new ClientRequests({
       membership: config.membership,
-      successions: config.successions,
+      replacements: config.replacements,
       clientOf: (name) => config.clientOf?.(name),
       registry: () => this.#replica,
       keyspaceOf: (definition) => config.coordinator.keyspace({ definition, repair: undefined, timeoutMs: undefined }),
@@ -166,7 +166,7 @@ export class Engine {
     if (local !== undefined) this.members.dialed(local.index, undefined)
     this.#localIndex = this.refusals.localIndex = local?.index ?? -1
     if (local !== undefined) this.#serve(local)
-    const replica = local && { index: local.index, life: local.replica.life }
+    const replica = local && { index: local.index, boot: local.replica.boot }
     this.#feed((coordinator, now, step) => coordinator.rehost(replica, now, step))
     if (local !== undefined) this.tickNow()
   }
@@ -604,7 +604,7 @@ export class Engine {
       }
       for (let answer = this.#localAnswers.shift(); answer; answer = this.#localAnswers.shift()) {
         if (answer.kind === 'layout-chosen') this.members.layouts.learn(answer.layout)
-        else if (answer.kind === 'wished') this.members.changeAnswered(answer)
+        else if (answer.kind === 'reconfigured') this.members.changeAnswered(answer)
         else this.#receive(answer, this.#localIndex, now)
       }
     } while (this.#step.messages.length > 0 || this.#step.replies.length > 0 || this.#step.notices.length > 0)

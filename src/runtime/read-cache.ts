@@ -61,7 +61,7 @@ export class ReadCache {
   read(call: BoundedCall): void {
     if (this.#readsInTurn++ === 0) inBackground(() => setImmediate(this.#endTurn), this.#config.system)
     if (this.#readsInTurn > TURN_READS) return void this.#nextTurn.push(call)
-    if (call.kind === 'look') this.#config.system.run(this.#readWallClock)
+    if (call.kind === 'register-get') this.#config.system.run(this.#readWallClock)
     try {
       this.#reads.read(call, this.#now)
     } catch (error) {

@@ -4,11 +4,10 @@
  * `core/replica/replica-effects.ts` has the order of staging, flushing and answering. One flush is asked for at the end
  * of a turn, and the storage joins those that arrive while one is under way.
  *
- * When the machine throws, what it had appended decides. Writes of half a turn can neither be stored, since they belong
- * together, nor dropped, since the machine already counts on them: the replica stops. Without any, nothing was promised,
- * because every part of the machine appends the write at once that makes a change durable: the one request is refused,
- * and the replica goes on. Elections and lives are the exception: there it stops in any case, rather than go on with a
- * vote of which it is not sure. A violated invariant always stops it.
+ * If the state machine throws after it has appended writes, the replica stops. It cannot store them, since they may be
+ * incomplete, and cannot drop them, since its state in memory already includes them. If it has appended none, its state is
+ * unchanged, because each change appends its write at once: the request is refused, and the replica continues. It always
+ * stops after a violated invariant, and after an exception in an election or in recovery, where a vote may be in doubt.
  */
 import { QuorateError } from '../core/base/errors.ts'
 import { Violation } from '../core/base/invariant.ts'
@@ -39,7 +38,7 @@ import type { LocalRead } from '../core/fast-path/batch.ts'
 export interface ReplicaHostConfig {
   readonly replica: Replica
   readonly storage: Storage
-  /** Where the storage keeps records as they travel. */
+  /** Set if the storage keeps records in their wire format. */
   readonly fastPath?: FastRequests | undefined
   /** Hands a message to its receiver, now. */
   readonly deliver: (to: Address, message: LocalMessage) => void
@@ -58,9 +57,10 @@ const SCAN_BYTES_MAX = 1_048_576
 
 const NO_NOTICES: readonly Notice[] = []
 
-/** Named in the status; more than these are only told as they are met, and no more than those. */
+/** The status lists at most so many damaged records. */
 const DAMAGED_MAX = 64
-const DAMAGED_TOLD_MAX = 65_536
+/** At most so many are reported in notices. */
+const DAMAGED_REPORTED_MAX = 65_536
 
 export interface DamagedRecord {
   readonly keyspace: string
@@ -70,9 +70,9 @@ export interface DamagedRecord {
 export class ReplicaHost {
   readonly #config: ReplicaHostConfig
   readonly #effects: ReplicaEffects
-  /** Records that could not be read, by the walk at the start or since; the first of them. */
+  /** The first records that could not be read. */
   readonly damaged: DamagedRecord[] = []
-  /** All that were told. */
+  /** The records that have been reported. */
   readonly #damagedNames = new Set<string>()
   #scans = 0
   #failed = false
@@ -94,7 +94,7 @@ export class ReplicaHost {
     return this.#effects.held
   }
 
-  /** When the replica wants to be ticked, told once. */
+  /** Returns the time of the replica's next tick, and resets it. */
   takeWake(): number {
     const atMs = this.#wakeAtMs
     this.#wakeAtMs = Infinity
@@ -200,23 +200,22 @@ export class ReplicaHost {
     })
   }
 
-  /** Exchanges with every other replica that shares records with this one, soon. */
+  /** Schedules an anti-entropy session with every replica that shares records with this one. */
   demand(now: Now): RequestedSessions | undefined {
     let demanded: RequestedSessions | undefined
     this.#quietly((step) => (demanded = this.#config.replica.requestSessions(now, step)))
     return demanded
   }
 
-  /** The exchange that is under way has failed: what was brought for it may be lost. */
+  /** Ends the current anti-entropy session as failed, since records that it received may be lost. */
   #abandon(now: Now): void {
     this.#quietly((step) => this.#config.replica.antiEntropy?.abandon(now, step))
   }
 
   /**
-   * A turn of the machine that nobody waits for. What leaves waits for all that is staged. A damaged record ends it.
+   * Runs an input that answers no request. Its messages wait for all staged writes, and a damaged record ends it.
    *
-   * @param dropped what is done instead, if it throws anything and has appended no write. Left out where the replica
-   * must not go on then.
+   * @param dropped called if the input throws before it has appended a write. Without it, the replica then stops.
    */
   #quietly(run: (step: Step) => void, dropped?: () => void): void {
     const { step } = this.#effects
@@ -235,10 +234,7 @@ export class ReplicaHost {
     this.#release(waits)
   }
 
-  /**
-   * Nothing of this replica leaves any more, and nothing is taken in: what a scan or a look finds after this has no
-   * storage to go to.
-   */
+  /** Sends and accepts no more messages, and drops the results of running scans and lookups. */
   stop(): void {
     this.#failed = true
   }
@@ -249,7 +245,7 @@ export class ReplicaHost {
     this.endTurn()
   }
 
-  /** Makes this turn's writes durable; what waited for them goes out behind them. */
+  /** Flushes this turn's writes, and then sends the messages that waited for them. */
   endTurn(): void {
     if (this.#failed) return
     try {
@@ -274,7 +270,7 @@ export class ReplicaHost {
     const { step } = this.#effects
     this.#effects.send(waits)
     for (const scan of step.scans) void this.#scan(scan)
-    for (const look of step.lookups) void this.#lookUp(look)
+    for (const lookup of step.lookups) void this.#lookUp(lookup)
     this.#wakeAtMs = Math.min(this.#wakeAtMs, step.wakeAt)
     const notices = step.notices.length === 0 ? NO_NOTICES : step.notices.splice(0)
     step.clear()
@@ -308,7 +304,7 @@ export class ReplicaHost {
     }
   }
 
-  /** A page of a walk that a replica does for itself. */
+  /** A page of one of the replica's own scans. */
   async #walk(effect: ScanEffect): Promise<void> {
     const { request } = effect
     const { replica, storage, resume, settle } = this.#config
@@ -327,9 +323,9 @@ export class ReplicaHost {
     const { replica, onNotice } = this.#config
     const known = replica.keyspaces().find(({ definition }) => definitionFingerprint(definition) === fingerprint)
     const keyspace = known?.definition.name ?? ''
-    // It is met each time that somebody asks for it.
+    // Every read of the record finds the damage again.
     const name = `${keyspace}/${key}`
-    if (this.#damagedNames.has(name) || this.#damagedNames.size >= DAMAGED_TOLD_MAX) return
+    if (this.#damagedNames.has(name) || this.#damagedNames.size >= DAMAGED_REPORTED_MAX) return
     this.#damagedNames.add(name)
     if (this.damaged.length < DAMAGED_MAX) this.damaged.push({ keyspace, key })
     // The storage is in the middle of a read, and an observer may call back into this process.
@@ -350,8 +346,7 @@ export class ReplicaHost {
   }
 
   /**
-   * A message threw: its sender is told that nothing came of it, or the replica stops. A record that cannot be trusted is
-   * not served.
+   * Handling a message has thrown. Refuses the request, or stops the replica. A damaged record is never served.
    */
   #threw(error: unknown, message: ToReplica, from: Address, now: Now): void {
     const { step } = this.#effects
@@ -368,7 +363,7 @@ export class ReplicaHost {
     this.#refuse(message, from, { code: 'storage-damaged', detail })
   }
 
-  /** Coordinators are told; other replicas ask again by themselves. */
+  /** Only coordinators get a refusal: other replicas repeat their requests. */
   #refuse(message: ToReplica, to: Address, reason: { readonly code: RefusalCode; readonly detail: string }): void {
     if (!('round' in message)) return
     this.#config.deliver(to, { kind: 'refused', id: message.id, round: message.round, ...reason })
@@ -390,26 +385,26 @@ function isDamage(error: unknown): error is QuorateError {
 
 const UNFINISHED = 'a change could not be finished'
 
-/** What is taken in however many answers wait for the disk: it adds none to them. */
+/** Messages that are accepted under overload, since they add no answer that waits for the disk. */
 const ALWAYS_TAKEN: ReadonlySet<string> = new Set<ToReplica['kind']>([
   'ping',
   'compared',
   'differing',
-  'traded',
+  'transferred',
   'declined',
   'agreed',
-  'acquainted',
+  'announced',
 ])
 
-/** Without a write of theirs nothing is promised: requests for records, exchanges, and what is agreed on erasing. */
+/** Messages that can be refused after an exception without writes: of records, anti-entropy and tombstone collection. */
 const DROPPED: ReadonlySet<string> = new Set<ToReplica['kind']>([
   'read',
   'write',
-  'mint',
+  'assign',
   'prepare',
   'accept',
   'amend',
-  'inquire',
+  'read-register',
   'scan',
   'scan-live',
   'read-keys',
@@ -418,14 +413,14 @@ const DROPPED: ReadonlySet<string> = new Set<ToReplica['kind']>([
   'compare',
   'descend',
   'list',
-  'trade',
+  'transfer',
   'compared',
   'differing',
-  'traded',
+  'transferred',
   'declined',
   'agree',
   'agreed',
-  'reap',
+  'collect',
 ])
 /** A refusal travels with its reason. */
 const DETAIL_CHARS_MAX = 300

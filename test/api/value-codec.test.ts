@@ -75,7 +75,7 @@ class Point {
   readonly inner = [2]
 }
 
-class Told {
+class ReadRegisterOk {
   toJSON(): object {
     return { a: 1 }
   }
@@ -137,7 +137,12 @@ describe('what comes back as it was', () => {
   })
 
   test('an object of a class: its fields come back, in a plain object', () => {
-    const values = [new Point(), new Told(), runInNewContext('({ a: [1] })'), class extends Array {}.from([1, 2])]
+    const values = [
+      new Point(),
+      new ReadRegisterOk(),
+      runInNewContext('({ a: [1] })'),
+      class extends Array {}.from([1, 2]),
+    ]
     const back = [{ x: 1, inner: [2] }, { a: 1 }, { a: [1] }, [1, 2]]
     expect(isDeepStrictEqual(decodeValue(encodeValue(values, ROOM)), back)).toBe(true)
   })

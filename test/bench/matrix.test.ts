@@ -134,7 +134,7 @@ describe('draws', () => {
   })
 
   it('legs: writes carry W, their acknowledgements A, reads R and their answers S', () => {
-    expect((['write', 'mint', 'written', 'read', 'read-answer', 'pong', 'ping'] as const).map(legOf).join('')).toBe(
+    expect((['write', 'assign', 'written', 'read', 'read-answer', 'pong', 'ping'] as const).map(legOf).join('')).toBe(
       'wwarssr',
     )
   })

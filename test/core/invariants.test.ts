@@ -10,10 +10,10 @@ import { resolveCore } from '../../src/core/model/options/options.ts'
 import { checkBallots, EMPTY_REGISTER } from '../../src/core/model/paxos/acceptor.ts'
 import { UNWRITTEN } from '../../src/core/model/paxos/register-state.ts'
 import { EMPTY_CONTEXT } from '../../src/core/model/records/causal-context.ts'
-import { EMPTY_RECORD, mergeDotted, mint } from '../../src/core/model/records/dotted-record.ts'
+import { EMPTY_RECORD, mergeDotted, assign } from '../../src/core/model/records/dotted-record.ts'
 import { numbersRecord, OWN_KEYSPACE } from '../../src/core/model/records/own-records.ts'
 import type { DottedRecord, RecordWrite, RegisterRecord, StoredRecord } from '../../src/core/model/records/record.ts'
-import type { LocalMessage, Mint, ToReplica } from '../../src/core/protocol/message.ts'
+import type { LocalMessage, Assign, ToReplica } from '../../src/core/protocol/message.ts'
 import { Step } from '../../src/core/protocol/step.ts'
 import { successorOf } from '../../src/core/reconfiguration/plan.ts'
 import { AcceptorRecovery } from '../../src/core/recovery/acceptor-recovery.ts'
@@ -44,14 +44,14 @@ function violation(run: () => unknown): string {
 
 class Bench {
   readonly disk = new SimDisk(new Random(1))
-  readonly life = { incarnation: this.disk.incarnation, run: 1 }
+  readonly boot = { incarnation: this.disk.incarnation, run: 1 }
   readonly membership = membershipOf(['a', 'b', 'c'].map((id) => ({ id, zone: '' })))
   readonly replica = this.start([])
 
   start(own: readonly RecordWrite[], antiEntropy?: { random: Random; usable: () => true; asOf: () => 0 }): Replica {
-    const { life, membership, disk: records } = this
+    const { boot, membership, disk: records } = this
     const options = resolveCore({})
-    return new Replica({ index: 0, life, membership, records, own, options, ...(antiEntropy && { antiEntropy }) })
+    return new Replica({ index: 0, boot, membership, records, own, options, ...(antiEntropy && { antiEntropy }) })
   }
 
   open(definition: KeyspaceDefinition, confirmed = true): this {
@@ -66,9 +66,9 @@ class Bench {
     return step.messages
   }
 
-  get mint(): Mint {
+  get assign(): Assign {
     const write = { op: 1, at: 1, context: EMPTY_CONTEXT, value: null, again: false }
-    return { kind: 'mint', ...HEAD, ...this.life, keyspace: CARTS, key: 'k', ...write }
+    return { kind: 'assign', ...HEAD, ...this.boot, keyspace: CARTS, key: 'k', ...write }
   }
 
   vote(proposer: number, generation: number, kind: 'vote' | 'renew' = 'vote'): void {
@@ -81,19 +81,19 @@ describe('records', () => {
     const bench = new Bench().open(carts)
     let counter = 0
     const record = Object.defineProperty({ ...EMPTY_RECORD }, 'context', {
-      get: () => ({ vector: [bench.life.incarnation, ++counter], cloud: [] }),
+      get: () => ({ vector: [bench.boot.incarnation, ++counter], cloud: [] }),
     })
     bench.disk.stage({ keyspace: CARTS, key: 'k', record })
-    expect(violation(() => bench.ask(bench.mint))).toBe('a dot is above all that its actor has assigned for the key')
+    expect(violation(() => bench.ask(bench.assign))).toBe('a dot is above all that its actor has assigned for the key')
   })
 
   test('a write whose context has used up the counters: makes the next one too large, and is no violation', () => {
     const bench = new Bench().open(carts)
-    const context = { vector: [bench.life.incarnation, Number.MAX_SAFE_INTEGER], cloud: [] }
-    const record = mint(EMPTY_RECORD, 5, { op: 7, at: 1, value: null, context })
-    const asOf = bench.life.run + NOW.monoMs
+    const context = { vector: [bench.boot.incarnation, Number.MAX_SAFE_INTEGER], cloud: [] }
+    const record = assign(EMPTY_RECORD, 5, { op: 7, at: 1, value: null, context })
+    const asOf = bench.boot.run + NOW.monoMs
     bench.ask({ kind: 'write', ...HEAD, keyspace: CARTS, key: 'k', record, asOf, repairs: false })
-    expect(bench.ask(bench.mint)).toMatchObject([{ kind: 'refused', code: 'too-large' }])
+    expect(bench.ask(bench.assign)).toMatchObject([{ kind: 'refused', code: 'too-large' }])
   })
 
   test('an older write in the place of a newer one: is a violation, and is not stored', () => {
@@ -126,8 +126,8 @@ describe('acceptors', () => {
   })
 
   test('a recovery epoch below the last: is a violation', () => {
-    const { life, membership } = new Bench()
-    const recovery = new AcceptorRecovery({ index: 0, life, membership, floor: new ErasedFloor() })
+    const { boot, membership } = new Bench()
+    const recovery = new AcceptorRecovery({ index: 0, boot, membership, floor: new ErasedFloor() })
     recovery.begin(5, new Step())
     expect(violation(() => recovery.begin(4, new Step()))).toBe('a recovery epoch never falls')
   })
@@ -211,7 +211,7 @@ test('a boot counter that cannot rise: is a violation', () => {
 
 describe('the simulated disk', () => {
   const write = (op: number, over: DottedRecord, actor = 5): DottedRecord =>
-    mint(EMPTY_RECORD, actor, { op, at: op, value: null, context: over.context })
+    assign(EMPTY_RECORD, actor, { op, at: op, value: null, context: over.context })
   const first = write(1, EMPTY_RECORD)
   const second = write(2, first)
   const register = (promised: number, accepted: number, revision = 1): RegisterRecord => ({

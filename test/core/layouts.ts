@@ -4,7 +4,7 @@ import { membershipOf } from '../../src/core/model/membership/membership.ts'
 import { withRemoved } from '../../src/core/reconfiguration/plan.ts'
 
 /** The first layout of members whose ids are these letters. */
-export function founded(letters: string): ClusterLayout {
+export function bootstrapped(letters: string): ClusterLayout {
   return membershipOf(letters.split('').map((id) => ({ id, zone: '' }))).layout
 }
 

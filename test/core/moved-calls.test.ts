@@ -4,17 +4,17 @@ import { Random } from '../../src/core/base/random.ts'
 import type { ClusterLayout } from '../../src/core/model/membership/layout.ts'
 import { adopt, membershipFor, type Membership } from '../../src/core/model/membership/membership.ts'
 import { Coordinator } from '../../src/core/coordinator/coordinator.ts'
-import type { Mint, Read, Write } from '../../src/core/protocol/message.ts'
+import type { Assign, Read, Write } from '../../src/core/protocol/message.ts'
 import type { RefusalCode } from '../../src/core/protocol/refusal.ts'
 import { resolveCore, resolveKeyspace } from '../../src/core/model/options/options.ts'
 import { Step } from '../../src/core/protocol/step.ts'
 import type { Level } from '../../src/core/model/quorum/level.ts'
 import type { Call } from '../../src/core/requests/coordinator-calls.ts'
 import type { Keyspace } from '../../src/core/requests/keyspace.ts'
-import { added, copying, founded, joint, switched } from './layouts.ts'
+import { added, copying, bootstrapped, joint, switched } from './layouts.ts'
 
 const ADDED = 3
-const KNOWN = added(founded('abc'), 'd')
+const KNOWN = added(bootstrapped('abc'), 'd')
 const COPYING = copying(KNOWN, { holders: [0, 1, 2, ADDED] })
 const JOINT = joint(COPYING)
 const SWITCHED = switched(JOINT)
@@ -28,8 +28,8 @@ class Bench {
   #monoMs = 100
 
   constructor() {
-    const membership = membershipFor(founded('abc'))
-    const place = { name: 'client', membership, local: -1, life: undefined, zone: '' }
+    const membership = membershipFor(bootstrapped('abc'))
+    const place = { name: 'client', membership, local: -1, boot: undefined, zone: '' }
     const options = resolveCore({ heartbeatMs: 1_000 })
     this.#coordinator = new Coordinator({ ...place, options, random: new Random(1) })
     const carts = resolveKeyspace('carts', { mode: 'ap', conflicts: 'lww', n: 2, r: 2, w: 2 }, membership)
@@ -91,14 +91,14 @@ class Bench {
     this.step((step) => this.#coordinator.call(call, this.#now, step))
   }
 
-  refuse({ id, round }: Mint, from: number, code: RefusalCode): Step {
+  refuse({ id, round }: Assign, from: number, code: RefusalCode): Step {
     return this.step((step) =>
       this.#coordinator.receive({ kind: 'refused', id, round, code, detail: '' }, from, this.#now, step),
     )
   }
 
   look(key: string, { stale }: { readonly stale: boolean }): void {
-    const call = { kind: 'look', tag: 'mine', keyspace: this.#registers, key, stale } as const
+    const call = { kind: 'register-get', tag: 'mine', keyspace: this.#registers, key, stale } as const
     this.step((step) => this.#coordinator.call(call, this.#now, step))
   }
 
@@ -184,8 +184,8 @@ test('an update that is begun anew because its key moves, and finds the key chan
   bench.update(movingKey())
   bench.learn(COPYING)
   const { messages, to } = bench.learn(JOINT)
-  expect(messages).toMatchObject([{ kind: 'mint', again: true }])
-  const { replies } = bench.refuse(messages[0] as Mint, to[0] as number, 'not-current')
+  expect(messages).toMatchObject([{ kind: 'assign', again: true }])
+  const { replies } = bench.refuse(messages[0] as Assign, to[0] as number, 'not-current')
   expect(replies).toMatchObject([{ result: { code: 'QUORATE_CONDITION_FAILED', outcome: 'none' } }])
 })
 

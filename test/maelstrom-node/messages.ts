@@ -1,6 +1,6 @@
 /**
  * Maelstrom's messages: JSON objects, one in a line. What they are and what the codes of errors mean is told in its
- * doc/protocol.md and doc/workloads.md.
+ * the pages "Protocol" and "Workloads".
  */
 export interface Body {
   readonly type: string

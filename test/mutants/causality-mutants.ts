@@ -4,7 +4,7 @@ import type { Mutant } from './mutant.ts'
 const CONTEXT = ['core/model/records/causal-context.test.ts']
 const DOTTED = ['core/model/records/dotted-record.test.ts']
 const REPLICA = ['core/replica/replica.test.ts']
-const REAPER = ['core/tombstones/tombstone-gc.test.ts']
+const TOMBSTONE_GC = ['core/tombstones/tombstone-gc.test.ts']
 const DATATYPES = ['core/model/datatypes/datatype.test.ts']
 
 export const CAUSALITY_MUTANTS: readonly Mutant[] = [
@@ -126,7 +126,7 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
     before: 'this.#tombstoneHeldMs(entry, record) < this.#grace.holdMs) continue',
     after: 'digestOf(record) !== entry.digest) continue',
     breaks: 'a replica removes a tombstone only after its grace period',
-    tests: REAPER,
+    tests: TOMBSTONE_GC,
   },
   {
     name: 'changed-record-still-held',
@@ -134,7 +134,7 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
     before: 'if (!this.#isCollecting) this.#grace.changed(keyspace, key, dueAtMs)\n',
     after: '',
     breaks: 'a tombstone that arrives late is held until older copies are no longer under way',
-    tests: REAPER,
+    tests: TOMBSTONE_GC,
   },
   {
     name: 'silent-replica-agrees',
@@ -142,7 +142,7 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
     before: 'silent.has(index) ? -1 : ',
     after: '',
     breaks: 'a tombstone stays while one replica of the key does not answer',
-    tests: REAPER,
+    tests: TOMBSTONE_GC,
   },
   {
     name: 'living-record-removed',
@@ -150,7 +150,7 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
     before: 'digestOf(record) === digest && isDead(record, this.#grace.steadyMs)',
     after: 'digest !== 0',
     breaks: 'only the tombstone that all have agreed on is removed',
-    tests: REAPER,
+    tests: TOMBSTONE_GC,
   },
   {
     name: 'erased-dots-forgotten',
@@ -158,7 +158,7 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
     before: 'floor.counter = Math.max(floor.counter, counter)',
     after: 'floor.counter = 0',
     breaks: 'dots of removed records are not assigned again',
-    tests: REAPER,
+    tests: TOMBSTONE_GC,
   },
   {
     name: 'erased-dots-lost-by-restart',
@@ -166,7 +166,7 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
     before: 'floor.counter = counter\n',
     after: 'floor.counter = 0\n',
     breaks: 'dots of removed records are not assigned again after a restart',
-    tests: REAPER,
+    tests: TOMBSTONE_GC,
   },
   {
     name: 'erased-dots-untold',
@@ -182,7 +182,7 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
     before: 'counter, floor: skipped, record })',
     after: 'counter, floor: 0, record })',
     breaks: 'the replica that assigns a dot tells the coordinator which dots were removed',
-    tests: REAPER,
+    tests: TOMBSTONE_GC,
   },
   {
     name: 'erased-dots-missing-here',
@@ -190,7 +190,7 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
     before: 'withRun(seen, { actor, above, upTo: floor })',
     after: 'seen',
     breaks: 'a write after removed ones records that those are over',
-    tests: REAPER,
+    tests: TOMBSTONE_GC,
   },
   {
     name: 'erased-timestamp-forgotten',
@@ -198,7 +198,7 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
     before: 'return at <= this.newestOf(kind)',
     after: 'return at < 0',
     breaks: 'a late retry does not bring back a deleted key',
-    tests: REAPER,
+    tests: TOMBSTONE_GC,
   },
   {
     name: 'erased-registers-unlearned',

@@ -39,8 +39,8 @@ export const FLEET_MUTANTS: readonly Mutant[] = [
   {
     name: 'ready-before-the-copy',
     file: 'core/reconfiguration/replica-view.ts',
-    before: 'if (!isNewcomer) return undefined',
-    after: 'if (index >= 0) return undefined',
+    before: 'if (!isNewcomer) return isNews',
+    after: 'if (index >= 0) return isNews',
     breaks: 'a rollout does not outrun the copy of the keys',
     tests: PLATFORM,
   },

@@ -24,7 +24,7 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
   {
     name: 'second-process-unnoticed',
     file: 'core/recovery/recovery.ts',
-    before: '(before.bootCounter === bootCounter && before.run === life.run)',
+    before: '(before.bootCounter === bootCounter && before.run === boot.run)',
     after: 'before.bootCounter === bootCounter',
     breaks: 'two processes over copies of one directory are noticed',
     tests: RECOVERY,
@@ -40,8 +40,8 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
   {
     name: 'change-raises-no-counter',
     file: 'core/replica/changes.ts',
-    before: 'reaper?.changed(change, before)\n    this.#parts.replica.recovery?.recordsChanged()',
-    after: 'reaper?.changed(change, before)',
+    before: 'tombstoneGc?.changed(change, before)\n    this.#parts.replica.recovery?.recordsChanged()',
+    after: 'tombstoneGc?.changed(change, before)',
     breaks: 'the boot counter rises while a replica takes writes, so that an older copy is noticed',
     tests: RECOVERY,
   },

@@ -381,7 +381,8 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
   {
     name: 'replaced-process-answers',
     file: 'core/recovery/recovery.ts',
-    before: "if ((membership.members[index]?.succession ?? 0) > succession) return 'another process has replaced it'\n",
+    before:
+      "if ((membership.members[index]?.succession ?? 0) > replacementNumber) return 'another process has replaced it'\n",
     after: '',
     breaks: 'a process refuses everything once the layout names its successor',
     tests: RECOVERY,

@@ -15,7 +15,7 @@ import { stampOf } from '../../src/core/model/records/hybrid-time.ts'
 import { membershipOf, type Membership } from '../../src/core/model/membership/membership.ts'
 import { groupName } from '../../src/core/model/leases/group.ts'
 import { definitionFingerprint, type KeyspaceDefinition } from '../../src/core/model/options/keyspace-definition.ts'
-import type { Amend, Message, Minted, BatchRequest } from '../../src/core/protocol/message.ts'
+import type { Amend, Message, Assigned, BatchRequest } from '../../src/core/protocol/message.ts'
 import { resolveCore } from '../../src/core/model/options/options.ts'
 import type { LwwRecord } from '../../src/core/model/records/record.ts'
 import { Replica } from '../../src/core/replica/replica.ts'
@@ -49,7 +49,7 @@ const HEAD_BYTES = 9
 const CLIENT = 2000
 /** The coordinator in the replica's process. */
 const OWN = 0
-const LIFE = { incarnation: 7, run: 9 }
+const BOOT = { incarnation: 7, run: 9 }
 const ALONE = membershipOf([{ id: 'a', zone: '' }])
 /** With others that it never meets, it cannot know whether its data is up to date. */
 const UNSURE = membershipOf(['a', 'b', 'c'].map((id) => ({ id, zone: '' })))
@@ -80,7 +80,7 @@ const LED: KeyspaceDefinition = { ...REGISTERS, name: 'led', leader: true }
 const KEYSPACES = [LWW, SIBLINGS, REGISTERS, LED].map(definitionFingerprint).toSpliced(2, 0, 12_345)
 
 function inMemory(): Storage {
-  return new MemoryStorage({ identity: { clusterId: 'c', replicaId: 'a', incarnation: LIFE.incarnation } })
+  return new MemoryStorage({ identity: { clusterId: 'c', replicaId: 'a', incarnation: BOOT.incarnation } })
 }
 
 /** Keys that have no record may have been deleted up to this time, and up to this dot. */
@@ -89,7 +89,7 @@ const ERASED = [
   {
     keyspace: 0,
     key: '/erased/dots',
-    record: { kind: 'dotted', context: { vector: [LIFE.incarnation, 2], cloud: [] }, siblings: [], replaced: [] },
+    record: { kind: 'dotted', context: { vector: [BOOT.incarnation, 2], cloud: [] }, siblings: [], replaced: [] },
   },
 ] as const
 
@@ -120,7 +120,7 @@ class Side {
     this.#outbox = new Outbox(EPOCH, link as Link)
     const replica = new Replica({
       index: 0,
-      life: LIFE,
+      boot: BOOT,
       membership,
       records: storage,
       own: [...ERASED, { keyspace: 0, key: '/dots', record: numbersRecord(1, [crashes, 0]) }],
@@ -162,7 +162,7 @@ class Side {
       const general = (request: unknown): void => this.#host.receive(request as never, CLIENT, this.#now)
       for (;;) {
         const { at } = reader
-        const isRegisterRead = reader.peek() === KIND.inquire
+        const isRegisterRead = reader.peek() === KIND['read-register']
         this.#host.receiveFast(reader, { from: CLIENT, outbox: this.#outbox, general }, this.#now)
         if (isRegisterRead && reader.at > at) this.quick++
         if (reader.done) return 'taken'
@@ -185,7 +185,7 @@ class Side {
   /** One turn with requests of the coordinator in this process. */
   own(messages: readonly Message[], { isOnlyCopy }: { readonly isOnlyCopy: true | undefined }): void {
     for (const batch of batched(messages).filter(isBatchRequest)) {
-      this.#host.receiveOwn(batch.kind === 'mint-many' ? { ...batch, isOnlyCopy } : batch, OWN, this.#now)
+      this.#host.receiveOwn(batch.kind === 'assign-many' ? { ...batch, isOnlyCopy } : batch, OWN, this.#now)
     }
     this.told.push('flush')
     this.#host.endTurn()
@@ -229,7 +229,7 @@ function continues(batch: BatchRequest, next: BatchRequest): boolean {
 }
 
 function asBatch(message: Message): Message {
-  if (message.kind !== 'read' && message.kind !== 'write' && message.kind !== 'mint') return message
+  if (message.kind !== 'read' && message.kind !== 'write' && message.kind !== 'assign') return message
   const common = { id: message.id, round: message.round, keyspace: message.keyspace }
   if (message.kind === 'read') return { kind: 'read-many', ...common, digest: message.digest, entries: [message] }
   if (message.kind === 'write') {
@@ -237,7 +237,7 @@ function asBatch(message: Message): Message {
     return repairs ? message : { kind: 'write-many', ...common, asOf, asksBeside, entries: [message] }
   }
   const { incarnation, run, replaces, again } = message
-  return again ? message : { kind: 'mint-many', ...common, incarnation, run, replaces, entries: [message] }
+  return again ? message : { kind: 'assign-many', ...common, incarnation, run, replaces, entries: [message] }
 }
 
 function answersIn(frame: Buffer): unknown[] {
@@ -304,7 +304,7 @@ const write = fc
     ...head,
     kind: fc.constant('write' as const),
     record,
-    asOf: fc.constantFrom(LIFE.run, LIFE.run, LIFE.run, 0, 2 ** 50),
+    asOf: fc.constantFrom(BOOT.run, BOOT.run, BOOT.run, 0, 2 ** 50),
     repairs: fc.boolean(),
     asksBeside: fc.boolean(),
   })
@@ -313,7 +313,7 @@ const write = fc
     return { ...message, record: { ...message.record, expires: value === null ? undefined : expires } }
   })
 /** Few actors and counters, so that many contexts have seen what is stored. Sometimes with gaps, and not sorted. */
-const pairs = fc.uniqueArray(fc.tuple(fc.constantFrom(LIFE.incarnation, 3, 8), fc.integer({ min: 1, max: 4 })), {
+const pairs = fc.uniqueArray(fc.tuple(fc.constantFrom(BOOT.incarnation, 3, 8), fc.integer({ min: 1, max: 4 })), {
   selector: ([actor]) => actor,
   maxLength: 3,
 })
@@ -334,12 +334,12 @@ const dottedWrite = fc
     ...head,
     keyspace: ofVersions,
     kind: fc.constant('write' as const),
-    asOf: fc.constantFrom(LIFE.run, LIFE.run, 0),
+    asOf: fc.constantFrom(BOOT.run, BOOT.run, 0),
     repairs: fc.boolean(),
     asksBeside: fc.boolean(),
     context: seenContext,
     version,
-    actor: fc.constantFrom(3, 8, 3, 8, LIFE.incarnation),
+    actor: fc.constantFrom(3, 8, 3, 8, BOOT.incarnation),
   })
   .map(({ context: seen, version: content, actor, ...message }): Message => {
     const counter = seenUpTo(seen, actor) + 1
@@ -347,15 +347,15 @@ const dottedWrite = fc
     const dotted = { kind: 'dotted', context: withDot(seen, { actor, counter }), siblings: dots, replaced: [] } as const
     return { ...message, record: dotted }
   })
-const mint = fc
+const assign = fc
   .record({
     ...head,
     // Senders count upward.
     id: fc.nat(10_000),
     keyspace: ofVersions,
-    kind: fc.constant('mint' as const),
-    incarnation: fc.constantFrom(LIFE.incarnation, LIFE.incarnation, LIFE.incarnation, 8),
-    run: fc.constant(LIFE.run),
+    kind: fc.constant('assign' as const),
+    incarnation: fc.constantFrom(BOOT.incarnation, BOOT.incarnation, BOOT.incarnation, 8),
+    run: fc.constant(BOOT.run),
     context: seenContext,
     version,
     again: fc.constantFrom(false, false, false, true),
@@ -380,10 +380,10 @@ const state = fc.record({
   proposers: fc.constantFrom([], [1, 3]),
   token: fc.nat(3),
 })
-const inquire = fc.record({
+const readRegister = fc.record({
   ...head,
   keyspace: ofRegisters,
-  kind: fc.constant('inquire' as const),
+  kind: fc.constant('read-register' as const),
   recoveryEpochs,
   digest: fc.boolean(),
 })
@@ -403,7 +403,7 @@ const accept = fc.record({
   state,
 })
 const ofAcceptors = fc.oneof(
-  { weight: 6, arbitrary: inquire },
+  { weight: 6, arbitrary: readRegister },
   { weight: 4, arbitrary: accept },
   { weight: 1, arbitrary: prepare },
   read,
@@ -417,7 +417,7 @@ const readVersions = fc.record({
   digest: fc.boolean(),
 })
 const ofSiblings = fc.oneof(
-  { weight: 6, arbitrary: mint },
+  { weight: 6, arbitrary: assign },
   { weight: 6, arbitrary: dottedWrite },
   { weight: 4, arbitrary: readVersions },
   read,
@@ -450,7 +450,7 @@ function writeOf(name: string, of: { readonly op: number; readonly value: string
     by: 'client',
     value: Buffer.from(of.value),
   } as const
-  const common = { round: 0, id: 1, asOf: LIFE.run, repairs: false } as const
+  const common = { round: 0, id: 1, asOf: BOOT.run, repairs: false } as const
   return { kind: 'write', keyspace: KEYSPACES[0] as number, key: name, record: kept, ...common }
 }
 
@@ -536,10 +536,12 @@ test.for([
         for (const [turn, { sets, others, isFlushed }] of turns.entries()) {
           const first = 20 * (turn + 1)
           const held = { context: EMPTY_CONTEXT, replaces: 'held' }
-          const mints = sets.map((set, i) => nthWrite('mint', first + i, { ...set, ...held }))
+          const assigns = sets.map((set, i) => nthWrite('assign', first + i, { ...set, ...held }))
           // A coordinator has checked what it sends.
           const valid = others.filter((message) => !JSON.stringify(message).includes('c'.repeat(130)))
-          side.own([...together(mints, BATCH_IDS + first), ...together(valid, BATCH_IDS + first + 10)], { isOnlyCopy })
+          side.own([...together(assigns, BATCH_IDS + first), ...together(valid, BATCH_IDS + first + 10)], {
+            isOnlyCopy,
+          })
           if (isFlushed) await side.settle()
         }
         await side.settle()
@@ -548,7 +550,7 @@ test.for([
       expect(await one.records()).toEqual(await other.records())
       expect(one.trees.treeOf(1).roots(PARTITIONS)).toEqual(other.trees.treeOf(1).roots(PARTITIONS))
       quick += one.quick
-      early += one.told.filter((answer) => (answer as Minted).isUnflushed === true).length
+      early += one.told.filter((answer) => (answer as Assigned).isUnflushed === true).length
       for (const { storage } of [one, other]) await storage.close()
     }),
     { numRuns },
@@ -579,7 +581,7 @@ test('a replica that may lack writes: takes nothing on the fast path', () => {
   side.frame(frameOf([open(definition)]), 0)
   const common = { ...place, id: 2, round: 0 }
   side.frame(frameOf([{ kind: 'read', ...common, digest: false }]), 1)
-  side.frame(frameOf([{ kind: 'write', ...common, record: { ...kept, op: 2 }, asOf: LIFE.run, repairs: false }]), 1)
+  side.frame(frameOf([{ kind: 'write', ...common, record: { ...kept, op: 2 }, asOf: BOOT.run, repairs: false }]), 1)
   expect(side.quick).toBe(0)
 })
 
@@ -614,7 +616,7 @@ const step = fc.record({
   op: fc.oneof({ weight: 8, arbitrary: fc.integer({ min: 100, max: 2 ** 40 }) }, fc.integer({ min: 1, max: 4 })),
   id: fc.oneof({ weight: 20, arbitrary: fc.constant(undefined) }, fc.nat(5)),
   steps: fc.nat(3),
-  actor: fc.constantFrom(3, 3, 3, 8, 8, LIFE.incarnation, actorOf(LIFE.incarnation, 1)),
+  actor: fc.constantFrom(3, 3, 3, 8, 8, BOOT.incarnation, actorOf(BOOT.incarnation, 1)),
   isOld: fc.oneof({ weight: 9, arbitrary: fc.constant(false) }, fc.constant(true)),
   again: fc.oneof({ weight: 9, arbitrary: fc.constant(false) }, fc.constant(true)),
   replaces: fc.constantFrom(undefined, undefined, 'held', 'held', 'current'),
@@ -639,7 +641,7 @@ test.for([
           await side.settle()
         }
         for (const [i, { look: how, op, id = 10 + i, steps: later, actor, ...rest }] of steps.entries()) {
-          const [kind, name] = rest.what.split(' ') as ['mint' | 'write', string]
+          const [kind, name] = rest.what.split(' ') as ['assign' | 'write', string]
           const place = { keyspace: siblings, key: name, round: 0 }
           const held = other.storage.read(siblings, name)
           const context = LOOKS[how](held?.kind === 'dotted' ? held.context : EMPTY_CONTEXT)
@@ -647,13 +649,22 @@ test.for([
           const dot = { actor, counter: seenUpTo(context, actor) + (rest.isOld ? 0 : 1) }
           const dots = [{ ...dot, ...content }]
           const message =
-            kind === 'mint'
-              ? { kind: 'mint', id, ...place, ...LIFE, ...content, context, again: rest.again, replaces: rest.replaces }
+            kind === 'assign'
+              ? {
+                  kind: 'assign',
+                  id,
+                  ...place,
+                  ...BOOT,
+                  ...content,
+                  context,
+                  again: rest.again,
+                  replaces: rest.replaces,
+                }
               : {
                   kind: 'write',
                   id,
                   ...place,
-                  asOf: LIFE.run,
+                  asOf: BOOT.run,
                   repairs: false,
                   asksBeside: rest.again,
                   record: { kind: 'dotted', context: withDot(context, dot), siblings: dots, replaced: [] },
@@ -677,20 +688,20 @@ test.for([
 
 test('writes of one key that have seen each other, and some that replace what is held: take the fast path', async () => {
   const place = { keyspace: KEYSPACES[1] as number, key: 'a', round: 0 }
-  const life = { incarnation: LIFE.incarnation, run: LIFE.run }
+  const boot = { incarnation: BOOT.incarnation, run: BOOT.run }
   const sent: { bytes: Buffer; atMs: number }[] = []
-  const mintOf = (i: number, of: { readonly id: number; readonly again: boolean }): void => {
+  const assignOf = (i: number, of: { readonly id: number; readonly again: boolean }): void => {
     const hasSeen = i % 3 !== 0
     // The first dot follows those that were erased.
-    const seen = i === 0 || !hasSeen ? EMPTY_CONTEXT : { vector: [LIFE.incarnation, i + 2], cloud: [] }
+    const seen = i === 0 || !hasSeen ? EMPTY_CONTEXT : { vector: [BOOT.incarnation, i + 2], cloud: [] }
     const content = { op: 100 + i, at: stampOf(START_MS) + i, by: 'client', value: Buffer.from(`value ${i}`) }
     const replaces = hasSeen ? undefined : 'held'
-    const asked: Message = { kind: 'mint', ...of, ...place, ...life, ...content, context: seen, replaces }
+    const asked: Message = { kind: 'assign', ...of, ...place, ...boot, ...content, context: seen, replaces }
     sent.push({ bytes: frameOf([asked]), atMs: of.id })
   }
   // One of them is a retry, whose first request comes when the record has forgotten it.
-  for (let i = 0; i < 40; i++) mintOf(i, { id: i, again: i === 4 })
-  mintOf(4, { id: 40, again: false })
+  for (let i = 0; i < 40; i++) assignOf(i, { id: i, again: i === 4 })
+  assignOf(4, { id: 40, again: false })
   // Without the retry and the late one.
   expect(await compare(sent)).toBe(BEFORE + 39)
 })
@@ -703,7 +714,7 @@ test.for([
   const first = { counter: 1, proposer: 4, step: 0 }
   const value = Buffer.from('v')
   const kept = { value, revision: 1, operations: [7, 1, 1], forgottenAt: 0, proposers: [4, 1], token: 0 }
-  const asked = (id: number): Message => ({ kind: 'inquire', id, ...place, digest: id % 2 === 0 })
+  const asked = (id: number): Message => ({ kind: 'read-register', id, ...place, digest: id % 2 === 0 })
   const side = new Side(await openStorage(), ALONE, { isQuick: true })
   const quickAfter = async (...messages: Message[]): Promise<number> => {
     const before = side.quick
@@ -727,7 +738,7 @@ test('a value that is not on disk yet: is told to nobody', async () => {
   const dot = { actor: 3, counter: 1 }
   const content = { op: 5, at: stampOf(START_MS) + 9, by: 'client', value: Buffer.from('v') }
   const dotted = { kind: 'dotted', context: withDot(EMPTY_CONTEXT, dot), replaced: [] } as const
-  const common = { key: 'a', round: 0, asOf: LIFE.run, repairs: false } as const
+  const common = { key: 'a', round: 0, asOf: BOOT.run, repairs: false } as const
   const proposal = { counter: 1, proposer: 4, step: 0 }
   const kept = { value: content.value, revision: 1, operations: [7, 1, 1], forgottenAt: 0, proposers: [4, 1], token: 0 }
   const writes: Message[] = [
@@ -747,7 +758,7 @@ test('a value that is not on disk yet: is told to nobody', async () => {
   const reads: Message[] = [
     { kind: 'read', id: 4, round: 0, key: 'a', keyspace: values, digest: false },
     { kind: 'read', id: 5, round: 0, key: 'a', keyspace: versions, digest: false },
-    { kind: 'inquire', id: 6, round: 0, key: 'a', keyspace: registers, recoveryEpochs: [], digest: false },
+    { kind: 'read-register', id: 6, round: 0, key: 'a', keyspace: registers, recoveryEpochs: [], digest: false },
   ]
   const before = side.frames
   side.frame(frameOf([...writes, ...reads]), 1)
@@ -804,8 +815,8 @@ const DEVIATIONS: readonly ((next: Amend) => Message[])[] = [
   (next) => [{ ...next, state: { ...next.state, value: null } }],
   (next) => [{ ...next, state: { ...next.state, expires: START_MS + 50 } }],
   (next) => [{ ...next, state: { ...next.state, revision: 0, operations: [] } }, next],
-  (next) => [next, { ...next, kind: 'inquire', digest: false }],
-  (next) => [{ ...next, kind: 'inquire', digest: false }, next],
+  (next) => [next, { ...next, kind: 'read-register', digest: false }],
+  (next) => [{ ...next, kind: 'read-register', digest: false }, next],
   (next) => [{ ...next, kind: 'prepare' }, next],
   (next) => [{ ...next, kind: 'prepare', ballot: { ...next.ballot, counter: 2 } }, next],
   (next) => {
@@ -882,28 +893,28 @@ test.for([
   },
 )
 
-type Plain = 'value' | 'sibling' | 'mint'
+type Plain = 'value' | 'sibling' | 'assign'
 
 /** The write of a key that has seen the one before it. */
 function nthWrite(kind: Plain, n: number, more: object = {}): Message {
   const place = { id: 10 + n, round: 0, keyspace: KEYSPACES[kind === 'value' ? 0 : 1] as number, key: 'k' }
   const content = { op: 100 + n, at: stampOf(START_MS) + n, by: 'client', value: Buffer.from(`value ${n}`) }
-  if (kind === 'mint') {
+  if (kind === 'assign') {
     // The first dot follows those that were erased.
-    const context = n === 1 ? EMPTY_CONTEXT : { vector: [LIFE.incarnation, n + 1], cloud: [] }
-    return { kind, ...place, ...LIFE, ...content, context, again: false, ...more }
+    const context = n === 1 ? EMPTY_CONTEXT : { vector: [BOOT.incarnation, n + 1], cloud: [] }
+    return { kind, ...place, ...BOOT, ...content, context, again: false, ...more }
   }
   const siblings = [{ actor: 3, counter: n, ...content }]
   const dotted = { kind: 'dotted', context: { vector: [3, n], cloud: [] }, siblings, replaced: [] } as const
   const written = kind === 'value' ? ({ kind: 'lww', ...content } as const) : dotted
-  return { kind: 'write', ...place, asOf: LIFE.run, repairs: false, record: written, ...more }
+  return { kind: 'write', ...place, asOf: BOOT.run, repairs: false, record: written, ...more }
 }
 
-test.for(['value', 'sibling', 'mint'] as const)(
+test.for(['value', 'sibling', 'assign'] as const)(
   'a %s that takes the fast path: is told to watchers alike',
   async (kind) => {
     const range = { keyspace: KEYSPACES[kind === 'value' ? 0 : 1] as number, prefix: '', isKey: false }
-    const watch: Message = { kind: 'watch', id: 5, round: 0, ...range, run: LIFE.run, since: 0, waits: false }
+    const watch: Message = { kind: 'watch', id: 5, round: 0, ...range, run: BOOT.run, since: 0, waits: false }
     const sent = [nthWrite(kind, 1), watch, nthWrite(kind, 2), watch].map((message) => ({
       bytes: frameOf([message]),
       atMs: 1,
@@ -913,18 +924,18 @@ test.for(['value', 'sibling', 'mint'] as const)(
 )
 
 test.for<readonly [string, Plain, object]>([
-  ['a mint for another run', 'mint', { run: LIFE.run + 1 }],
-  ['a mint for another incarnation', 'mint', { incarnation: LIFE.incarnation + 1 }],
-  ['a mint that deletes', 'mint', { value: null }],
-  ['a mint that has expired', 'mint', { expires: START_MS }],
-  ['a mint of a value beyond the limit', 'mint', { value: Buffer.alloc(201) }],
+  ['a mint for another run', 'assign', { run: BOOT.run + 1 }],
+  ['a mint for another incarnation', 'assign', { incarnation: BOOT.incarnation + 1 }],
+  ['a mint that deletes', 'assign', { value: null }],
+  ['a mint that has expired', 'assign', { expires: START_MS }],
+  ['a mint of a value beyond the limit', 'assign', { value: Buffer.alloc(201) }],
   ['a sibling that repairs', 'sibling', { repairs: true }],
 ])('%s, of a key that has a value: takes the general path', async ([, kind, more]) => {
   const sent = [nthWrite(kind, 1), nthWrite(kind, 2, more)].map((message) => ({ bytes: frameOf([message]), atMs: 1 }))
   expect(await compare(sent)).toBe(await compare(sent.slice(0, 1)))
 })
 
-test.for(['value', 'sibling', 'mint'] as const)(
+test.for(['value', 'sibling', 'assign'] as const)(
   'a %s that expires: takes the fast path, also over another',
   async (kind) => {
     const expiring = (n: number): ReturnType<typeof nthWrite> => {
@@ -941,12 +952,12 @@ test.for(['value', 'sibling', 'mint'] as const)(
 )
 
 test.for([1, 2, 9, 20])('a mint that lacks its last %i bytes: takes the general path', async (cut) => {
-  const [first, second] = [1, 2].map((n) => frameOf([nthWrite('mint', n)])) as [Buffer, Buffer]
+  const [first, second] = [1, 2].map((n) => frameOf([nthWrite('assign', n)])) as [Buffer, Buffer]
   const sent = [first, second.subarray(0, -cut)].map((bytes) => ({ bytes, atMs: 1 }))
   expect(await compare(sent)).toBe(await compare(sent.slice(0, 1)))
 })
 
-test.for(['value', 'sibling', 'mint'] as const)(
+test.for(['value', 'sibling', 'assign'] as const)(
   'a %s that has taken the fast path: is there after a crash',
   async (kind) => {
     const [directory, copy] = [await newDirectory(), await newDirectory()]

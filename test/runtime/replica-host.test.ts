@@ -150,8 +150,8 @@ test.for([
     what: 'a look',
     act: (host: ReplicaHost) => host.receive(READ, 0, NOW),
     receive: (_: Request, step: Step) => {
-      const look = { kind: 'records', copies: 3, places: [], skip: 0, sizeBytesMax: 1 } as const
-      step.lookups.push({ id: 1, keyspaces: [1], look })
+      const lookup = { kind: 'records', copies: 3, places: [], skip: 0, sizeBytesMax: 1 } as const
+      step.lookups.push({ id: 1, keyspaces: [1], lookup })
     },
   },
 ])('$what on a disk: what it shows leaves after the flush', async ({ act, receive }) => {

@@ -14,7 +14,7 @@ import {
   withTransitions,
   type MemberTransition,
 } from '../../src/runtime/upgrade/member-transitions.ts'
-import { added, founded } from '../core/layouts.ts'
+import { added, bootstrapped } from '../core/layouts.ts'
 
 /** The index of a member, the number of its stage, and the lines of its record. */
 type Stored = readonly [member: number, stage: number, text: string]
@@ -97,11 +97,11 @@ test('a change that was under way: goes on as a move with both quorums', () => {
 })
 
 test('news of members: later stages replace earlier ones, and nothing else is taken', () => {
-  const joined = withTransitions(withTransitions(founded('abc'), [D]), [{ ...D, stage: 'joined' }])
+  const joined = withTransitions(withTransitions(bootstrapped('abc'), [D]), [{ ...D, stage: 'joined' }])
   expect(transitionsIn(joined)).toEqual([{ ...D, stage: 'joined' }])
   // An earlier stage, another member for the same index, and a voter that leaves without an heir.
   for (const told of [D, { ...D, id: 'e', stage: 'removed' }, { ...D, id: 'a', stage: 'leaving' }] as const)
     expect(withTransitions(joined, [told])).toBe(joined)
-  const chosen = added(founded('abc'), 'e')
+  const chosen = added(bootstrapped('abc'), 'e')
   expect(withTransitions(chosen, [D])).toBe(chosen)
 })

@@ -2,7 +2,7 @@
  * Plays a scenario script: each command moves the stage, and what the machines say of it is gathered line by line.
  */
 import { QuorateError } from '../../src/core/base/errors.ts'
-import { deltaOf, mint, EMPTY_RECORD } from '../../src/core/model/records/dotted-record.ts'
+import { deltaOf, assign, EMPTY_RECORD } from '../../src/core/model/records/dotted-record.ts'
 import { EMPTY_CONTEXT, type CausalContext } from '../../src/core/model/records/causal-context.ts'
 import { contextOf } from '../../src/core/model/records/merge.ts'
 import { stampOf } from '../../src/core/model/records/hybrid-time.ts'
@@ -206,8 +206,8 @@ export class Player {
       case 'wait':
         stage.wait(command.number())
         return true
-      case 'reap':
-        stage.reap()
+      case 'collect':
+        stage.collect()
         return true
       case 'pause':
         stage.pause(command.number())
@@ -334,7 +334,7 @@ export class Player {
     }
     const key = this.#real(command.word())
     if (keyspace?.definition.mode === 'cp') {
-      if (kind === 'get') return { ...rest, kind: 'look', keyspace, key, stale: command.flag('stale') }
+      if (kind === 'get') return { ...rest, kind: 'register-get', keyspace, key, stale: command.flag('stale') }
       const value = kind === 'delete' ? null : new TextEncoder().encode(command.word())
       const revision = command.option('if')
       const ifRevision = revision === undefined ? undefined : Number(revision)
@@ -403,7 +403,7 @@ export class Player {
     const before = first.read(keyspace, key)
     const context = this.#context(command.option('after')) ?? EMPTY_CONTEXT
     const current = before?.kind === 'dotted' ? before : EMPTY_RECORD
-    const dotted = (): DottedRecord => mint(current, first.incarnation, { op, at, value, context })
+    const dotted = (): DottedRecord => assign(current, first.incarnation, { op, at, value, context })
     const record: StoredRecord = conflicts === 'lww' ? { kind: 'lww', op, at, value } : dotted()
     for (const id of ids) stage.place(id, { keyspace, key, record })
     if (command.label === undefined) return
@@ -444,7 +444,7 @@ export class Player {
     const record = deltaOf({ op: 1, at: 1, value: null, context }, { actor: 99, counter: 9 })
     const answers: Record<string, Answer> = {
       stored: { kind: 'written', ...head },
-      minted: { kind: 'minted', ...head, actor: 99, counter: 9, floor: 0, record: undefined },
+      assigned: { kind: 'assigned', ...head, actor: 99, counter: 9, floor: 0, record: undefined },
       record: { kind: 'read-answer', ...head, digest: 99, record },
       absent: { kind: 'read-answer', ...head, digest: 0, record: undefined },
       page: { kind: 'scan-page', ...head, entries: [], done: true },

@@ -5,7 +5,9 @@ import type { RegisterRecord, RegisterState } from '../../src/core/model/records
 
 export type RegisterMessage = Extract<
   LocalMessage,
-  { kind: 'prepare' | 'promised' | 'accept' | 'amend' | 'accepted' | 'preempted' | 'inquire' | 'told' }
+  {
+    kind: 'prepare' | 'promised' | 'accept' | 'amend' | 'accepted' | 'preempted' | 'read-register' | 'read-register-ok'
+  }
 >
 
 const FIRST_LETTER = 'p'.charCodeAt(0)
@@ -41,9 +43,9 @@ export class RegisterWords {
         return 'accepted'
       case 'preempted':
         return `preempted by ${this.ballot(message.promised)}`
-      case 'inquire':
+      case 'read-register':
         return `inquire ${key}${message.digest ? ', ballots alone' : ''}`
-      case 'told':
+      case 'read-register-ok':
         return `accepted ${this.#accepted(message.accepted, message.state)}, promised ${this.ballot(message.promised)}`
     }
   }

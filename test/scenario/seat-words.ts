@@ -2,7 +2,7 @@
  * How scenario scripts print what elections are about.
  */
 import type { CampaignEvent } from '../../src/core/model/leases/candidate.ts'
-import type { ElectionRequest, Ruled } from '../../src/core/protocol/election-message.ts'
+import type { ElectionRequest, VoterResponse } from '../../src/core/protocol/election-message.ts'
 import type { Leader } from '../../src/core/model/leases/group.ts'
 import type { LeaderChange } from '../../src/core/model/leases/observer.ts'
 
@@ -23,9 +23,9 @@ export function leaderText(leader: Leader | undefined): string {
   return leader === undefined ? 'nobody' : `${leader.id} ${leader.generation}`
 }
 
-export function electionText(message: ElectionRequest | Ruled): string {
+export function electionText(message: ElectionRequest | VoterResponse): string {
   switch (message.kind) {
-    case 'look':
+    case 'ask-leader':
       return `look at ${message.group}`
     case 'pre-vote':
       return `would you vote in ${message.group}`
@@ -35,7 +35,7 @@ export function electionText(message: ElectionRequest | Ruled): string {
       return `renew ${message.holder} ${message.generation} in ${message.group}${message.acts ? ', who leads' : ''}`
     case 'resign':
       return `resign ${message.generation} in ${message.group}`
-    case 'ruled': {
+    case 'voter-response': {
       const { granted, generation, led, leftMs } = message
       const rest = leftMs > 0 ? `, ${Math.round(leftMs)} ms are left` : ''
       return `${granted ? 'granted' : 'denied'}, voted in ${generation}, led by ${leaderText(led)}${rest}`

@@ -16,7 +16,7 @@ import type {
   Answer,
   Errand,
   Hinted,
-  Life,
+  Boot,
   LocalMessage,
   Request,
   Scan,
@@ -56,7 +56,7 @@ interface Surroundings {
   /** Whether a replica answers others. */
   readonly isAwake: (index: number) => boolean
   /** Whether replicas erase what is deleted, for which they have to know each other. */
-  readonly reaps: boolean
+  readonly collects: boolean
   readonly now: () => Now
 }
 
@@ -94,7 +94,7 @@ export class StagedReplica {
     return this.#data * 100 + this.index + 1
   }
 
-  get life(): Life {
+  get boot(): Boot {
     return { incarnation: this.incarnation, run: this.#run }
   }
 
@@ -104,18 +104,18 @@ export class StagedReplica {
     if (wiped) {
       this.#records = new Map()
       this.#data++
-      this.#stage.words.nameActor(this.life, this.id + "'".repeat(this.#data - 1))
+      this.#stage.words.nameActor(this.boot, this.id + "'".repeat(this.#data - 1))
     }
     const own = [...this.#records].flatMap(([place, record]) => {
       const { keyspace, key } = parsePlace(place)
       return keyspace === 0 ? [{ keyspace, key, record }] : []
     })
-    const { membership, options, isAwake, reaps } = this.#stage
-    const antiEntropy = reaps && { random: new Random(this.index + 1), usable: isAwake, asOf: () => 0 }
-    const { index, life } = this
+    const { membership, options, isAwake, collects } = this.#stage
+    const antiEntropy = collects && { random: new Random(this.index + 1), usable: isAwake, asOf: () => 0 }
+    const { index, boot } = this
     this.#machine = new Replica({
       index,
-      life,
+      boot,
       membership,
       records: this,
       own,
@@ -130,12 +130,12 @@ export class StagedReplica {
     const { membership, now } = this.#stage
     const step = new Step()
     machine.recovery?.tick(now(), step)
-    const acquainted = { kind: 'acquainted', before: NO_BOOT, whole: true, remembers: true, known: 0 } as const
+    const announced = { kind: 'announced', before: NO_BOOT, whole: true, remembers: true, known: 0 } as const
     const acceptor = {
       abstains: [],
       kept: 0,
       recoveryEpochs: NO_RECOVERY_EPOCHS,
-      lives: [],
+      boots: [],
       bound: 0,
       revision: 0,
       forgottenAt: 0,
@@ -145,7 +145,7 @@ export class StagedReplica {
       const peer = step.to[at] as number
       if (message.kind !== 'announce') continue
       const told = {
-        ...acquainted,
+        ...announced,
         ...recollection,
         id: message.id,
         incarnation: membership.members.length + peer,
@@ -226,26 +226,26 @@ export class Stage {
       words: this.words,
       options: core,
       isAwake,
-      reaps: options.core.horizonMs !== undefined,
+      collects: options.core.horizonMs !== undefined,
       now: () => this.now(),
     }
     for (const [index, { id }] of this.membership.members.entries()) {
       this.replicas.set(id, new StagedReplica(id, index, around))
     }
-    this.#acquaint()
+    this.#introduce()
     for (const [at, name] of coordinators.entries()) {
       const local = this.membership.members.findIndex(({ id }) => id === name)
       const { membership } = this
-      const life = this.replicas.get(name)?.life
+      const boot = this.replicas.get(name)?.boot
       // Scripts show ballots, so these count from 1.
-      const place = { name, membership, local, life, zone, ballots: (proposer: number) => new CountedBallots(proposer) }
+      const place = { name, membership, local, boot, zone, ballots: (proposer: number) => new CountedBallots(proposer) }
       const coordinator = new Coordinator({ ...place, options: core, random: new Random(at + 1) })
       this.coordinators.set(name, coordinator)
     }
   }
 
   /** Replicas that may have to tell whether they have forgotten anything have all met before the story begins. */
-  #acquaint(): void {
+  #introduce(): void {
     for (const replica of this.replicas.values()) {
       const asked = this.#storing(replica, ({ recovery }, now, step) => recovery?.tick(now, step))
       for (const [i, announce] of asked.messages.entries()) {
@@ -343,7 +343,7 @@ export class Stage {
   }
 
   #noteWrite(message: LocalMessage): void {
-    if (message.kind === 'mint')
+    if (message.kind === 'assign')
       this.written = { op: message.op, at: message.at, coordinatingIncarnation: message.incarnation }
     if (message.kind !== 'write' || message.record.kind !== 'lww') return
     this.written = { op: message.record.op, at: message.record.at, coordinatingIncarnation: 0 }
@@ -475,9 +475,9 @@ export class Stage {
   }
 
   /** Replicas that are awake look after deleted records, and say what they have to say to each other. */
-  reap(): void {
+  collect(): void {
     for (const replica of this.replicas.values()) {
-      if (replica.awake) this.#background(replica, ({ reaper }, now, step) => reaper?.tick(now, step))
+      if (replica.awake) this.#background(replica, ({ tombstoneGc }, now, step) => tombstoneGc?.tick(now, step))
     }
   }
 
@@ -493,7 +493,7 @@ export class Stage {
     for (const scan of step.scans) {
       const page = replica.scan(scan.request)
       this.#background(replica, (machine, at, next) => machine.ownScanned(scan, page, at, next))
-      this.#background(replica, ({ reaper }, at, next) => reaper?.tick(at, next))
+      this.#background(replica, ({ tombstoneGc }, at, next) => tombstoneGc?.tick(at, next))
     }
   }
 

@@ -8,7 +8,7 @@ import { stampOf } from '../../src/core/model/records/hybrid-time.ts'
 import { contextOf } from '../../src/core/model/records/merge.ts'
 import { HINTS_KEYSPACE, parseHintKey } from '../../src/core/hints/hint.ts'
 import type { KeyspaceDefinition } from '../../src/core/model/options/keyspace-definition.ts'
-import type { Life, LocalMessage } from '../../src/core/protocol/message.ts'
+import type { Boot, LocalMessage } from '../../src/core/protocol/message.ts'
 import type { CampaignEvent } from '../../src/core/model/leases/candidate.ts'
 import type { LeaderChange } from '../../src/core/model/leases/observer.ts'
 import type { Notice } from '../../src/core/protocol/notice.ts'
@@ -47,7 +47,7 @@ export class Words {
   }
 
   /** A replica's data begins, in this life. */
-  nameActor({ incarnation, run }: Life, name: string): void {
+  nameActor({ incarnation, run }: Boot, name: string): void {
     this.#actors.set(incarnation, name)
     this.#firstRuns.set(incarnation, run)
   }
@@ -137,11 +137,11 @@ export class Words {
         return `${message.digest ? 'digest' : 'read'} ${this.key(message.key)}`
       case 'write':
         return `${this.#write(message.owner)} ${this.key(message.key)} ${this.record(message.record)}`
-      case 'mint': {
+      case 'assign': {
         const { key, op, value, context } = message
         const what = `${this.key(key)} ${this.value(value)} ${this.operation(op)} after ${this.context(context)}`
         const replaces = message.replaces === undefined ? '' : `, replaces what is ${message.replaces}`
-        return `mint ${what}${this.#life(message)}${message.again ? ', again' : ''}${replaces}`
+        return `mint ${what}${this.#boot(message)}${message.again ? ', again' : ''}${replaces}`
       }
       case 'scan': {
         const { prefix, after, limit, keyspace } = message
@@ -164,8 +164,8 @@ export class Words {
       }
       case 'written':
         return message.beside === undefined ? 'stored' : `stored, beside ${this.context(message.beside)}`
-      case 'minted':
-        return this.#minted(message)
+      case 'assigned':
+        return this.#assigned(message)
       case 'scan-page': {
         const entries = message.entries.map(({ keyspace, key, record }) =>
           keyspace === HINTS_KEYSPACE
@@ -190,26 +190,26 @@ export class Words {
       case 'drop-hint':
         return `drop the hint for ${this.member(message.owner)} of ${this.key(message.key)}`
       case 'agree':
-      case 'reap':
+      case 'collect':
         return `${kind} on ${message.entries.map((entry) => this.#heldKey(entry)).join('; ')}`
       case 'agreed':
         return message.heldMs.map((ms) => (ms < 0 ? 'held otherwise' : `held for ${ms} ms`)).join('; ')
       case 'prepare':
       case 'accept':
       case 'amend':
-      case 'inquire':
+      case 'read-register':
         return this.#registers.message(message, this.key(message.key))
       case 'promised':
       case 'accepted':
       case 'preempted':
-      case 'told':
+      case 'read-register-ok':
         return this.#registers.message(message, '')
-      case 'look':
+      case 'ask-leader':
       case 'pre-vote':
       case 'vote':
       case 'renew':
       case 'resign':
-      case 'ruled':
+      case 'voter-response':
         return electionText(message)
       default:
         return kind
@@ -229,13 +229,13 @@ export class Words {
     return String.fromCharCode(97 + index)
   }
 
-  #minted(message: Extract<LocalMessage, { kind: 'minted' }>): string {
+  #assigned(message: Extract<LocalMessage, { kind: 'assigned' }>): string {
     const { record } = message
     return `minted ${this.dot(message)}${record === undefined ? '' : `, now ${this.record(record)}`}`
   }
 
   /** Nothing for the first run of a replica over its first data. */
-  #life({ incarnation, run }: Life): string {
+  #boot({ incarnation, run }: Boot): string {
     const name = this.actor(incarnation)
     const nth = run - (this.#firstRuns.get(incarnation) ?? run) + 1
     if (nth > 1) return `, for run ${nth} of ${name}`

@@ -54,7 +54,7 @@ export class CalmCluster {
     const placed = [...places.map(({ zone }) => zone), '']
     const network = new Network({ simulator, random, zones: placed, conditions: CALM, freezes: false })
     const shared = { simulator, network, addressBook, membership, options, random, keyspace: plan.keyspace }
-    const plain = { successions: [], flushMs: 1, joinsEffects: false, adopts: false, breakage: undefined }
+    const plain = { replacements: [], flushMs: 1, joinsEffects: false, adopts: false, breakage: undefined }
     const hosts = places.map(({ name, zone, isReplica }, index) => {
       const own = { clock: new NodeClock(0), disk: isReplica ? new SimDisk(random) : undefined }
       const isAdded = isReplica && index >= replicas

@@ -30,7 +30,7 @@ interface Waiting {
 }
 
 /** What came of a request: an answer, or a refusal. */
-export type Told = { readonly ok: true } | { readonly ok: false; readonly reason: string }
+export type ReadRegisterOk = { readonly ok: true } | { readonly ok: false; readonly reason: string }
 
 const HEARTBEAT_MS = 500
 /** The note's health check: five seconds. */
@@ -52,7 +52,7 @@ export abstract class ModelNode implements Receiver {
   }
 
   /** Whether it takes requests, by its own lights. */
-  abstract serves(): Told
+  abstract serves(): ReadRegisterOk
 
   /** Its generation, in the approach that counts them; the others never change their leader's, since they have none. */
   get term(): number {
@@ -110,8 +110,8 @@ export abstract class ModelNode implements Receiver {
   }
 
   protected say(to: number, message: ModelMessage): void {
-    const letter = { message: message as unknown as SingleMessage, from: { host: this.index, life: 0 } }
-    this.cluster.network.send({ ...letter, to: { host: to, life: 0 } })
+    const letter = { message: message as unknown as SingleMessage, from: { host: this.index, boot: 0 } }
+    this.cluster.network.send({ ...letter, to: { host: to, boot: 0 } })
   }
 
   /** Whoever seems to be gone is waited for no longer. */

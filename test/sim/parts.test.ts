@@ -70,7 +70,7 @@ function twoHosts(conditions: Partial<NetworkConditions>) {
   network.join({ receive: (parcel) => received.push(parcel) })
   const send = (sentAt: number): void => {
     const message: Message = { kind: 'ping', sentAt }
-    network.send({ message, from: { host: 0, life: 0 }, to: { host: 1, life: -1 } })
+    network.send({ message, from: { host: 0, boot: 0 }, to: { host: 1, boot: -1 } })
   }
   const numbers = (): number[] => received.map(({ message }) => (message.kind === 'ping' ? message.sentAt : -1))
   return { simulator, network, send, received, numbers }

@@ -2,10 +2,10 @@
  * The four incorrect approaches of note 0, section 2, each reproduced on purpose as the note has it. None of this is
  * how to do it.
  */
-import { ModelNode, type ModelMessage, type Told } from './model-cluster.ts'
+import { ModelNode, type ModelMessage, type ReadRegisterOk } from './model-cluster.ts'
 
-const YES: Told = { ok: true }
-const NOT_PRIMARY: Told = { ok: false, reason: 'not primary' }
+const YES: ReadRegisterOk = { ok: true }
+const NOT_PRIMARY: ReadRegisterOk = { ok: false, reason: 'not primary' }
 
 /** Approach 1, failover by timeout without a quorum: who has not heard from the primary for 5 s promotes itself. */
 export class TimeoutFailover extends ModelNode {
@@ -16,7 +16,7 @@ export class TimeoutFailover extends ModelNode {
     super.tick()
   }
 
-  serves(): Told {
+  serves(): ReadRegisterOk {
     return this.#isPrimary ? YES : NOT_PRIMARY
   }
 }
@@ -33,7 +33,7 @@ export class QuorumLogged extends FirstAliveIsPrimary {
   /** What the note prints. */
   readonly log: string[] = []
 
-  serves(): Told {
+  serves(): ReadRegisterOk {
     if (!this.isPrimary) return NOT_PRIMARY
     this.log.push(this.alive.length >= this.quorum ? 'have quorum, writing' : 'no quorum, but writing anyway')
     return YES
@@ -45,7 +45,7 @@ export class QuorumLogged extends FirstAliveIsPrimary {
  * one who counts them, so two may count the same node.
  */
 export class ReachableQuorum extends FirstAliveIsPrimary {
-  serves(): Told {
+  serves(): ReadRegisterOk {
     if (this.alive.length < this.quorum) return { ok: false, reason: 'cannot write, no quorum' }
     return this.isPrimary ? YES : NOT_PRIMARY
   }
@@ -56,7 +56,7 @@ export class ReachableQuorum extends FirstAliveIsPrimary {
  * node of three counts two.
  */
 export class QuorumCountedTwice extends FirstAliveIsPrimary {
-  serves(): Told {
+  serves(): ReadRegisterOk {
     if (this.alive.length + 1 < this.quorum) return { ok: false, reason: 'cannot write, no quorum' }
     return this.isPrimary ? YES : NOT_PRIMARY
   }
@@ -83,7 +83,7 @@ export class GenerationUnchecked extends ModelNode {
     super.tick()
   }
 
-  serves(): Told {
+  serves(): ReadRegisterOk {
     return this.#isPrimary ? YES : NOT_PRIMARY
   }
 

@@ -151,7 +151,13 @@ export class BackupKeyspace implements SavedKeyspace {
 
   #readRegister(key: string): Promise<RegisterResult> {
     return whenOpen(this.#config, NOTHING, (keyspace) => {
-      const call = { kind: 'look', tag: new PassThrough<RegisterResult>(), keyspace, key, stale: false } as const
+      const call = {
+        kind: 'register-get',
+        tag: new PassThrough<RegisterResult>(),
+        keyspace,
+        key,
+        stale: false,
+      } as const
       return start(this.#config.engine, call, undefined)
     })
   }

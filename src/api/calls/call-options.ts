@@ -124,7 +124,7 @@ export function within<T>(opening: Promise<T>, { signal, timeoutMs }: CallOption
 const OPENS_TOO_LATE =
   'the keyspace could not be opened in time: too few replicas agreed on its options; nothing was sent'
 
-/** What it comes to, unless the time is over or the signal aborted before: it goes on then, and nobody waits for it. */
+/** Awaits the promise until the timeout or an abort. The work behind it is not cancelled. */
 async function waitFor<T>(
   made: Promise<T>,
   until: { readonly signal: AbortSignal | undefined; readonly timeoutMs: number | undefined; readonly tooLate: string },

@@ -18,13 +18,20 @@ export async function openAlone(given: Partial<FleetOptions> & { readonly dataDi
     throw invalid(`${stray} needs \`discover\`, or QUORATE_DISCOVER: give the addresses of the other processes`)
   const { node, policy, cluster } = planOf({ ...rest, discover: () => [] })
   const folder = new SlotFolder({ dataDir, cluster })
-  const { id, processName: process, founding, peers, size, isOut } = (await folder.read()) ?? (await newSlotIn(folder))
+  const {
+    id,
+    processName: process,
+    bootstrapNumber,
+    peers,
+    size,
+    isOut,
+  } = (await folder.read()) ?? (await newSlotIn(folder))
   if (isOut === true)
     throw invalid(
       `${dataDir} has handed its keys to other processes: set QUORATE_DISCOVER, or delete it to begin without them`,
     )
   const presence = { zone: '', settings: undefined, isStopping: false, rivals: [] }
-  const slot = { founding, silentMs: policy.silentMs, presence: () => presence }
+  const slot = { bootstrapNumber, silentMs: policy.silentMs, presence: () => presence }
   const named = { ...node, id, process, peers, dataDir: replicaDirectory(dataDir) }
   const opened = await openNamed(named, { slot, reported: { layout: initialLayout(size), urls: {} } })
   const holders = opened.members().filter(({ spare, joins }) => spare !== true && joins !== 'copying')
@@ -37,7 +44,15 @@ export async function openAlone(given: Partial<FleetOptions> & { readonly dataDi
 }
 
 async function newSlotIn(folder: SlotFolder): Promise<Slot> {
-  const slot = { size: 1, id: 'a', processName: 'a', founding: randomId(), peers: {}, isSettled: true, isLocal: true }
+  const slot = {
+    size: 1,
+    id: 'a',
+    processName: 'a',
+    bootstrapNumber: randomId(),
+    peers: {},
+    isSettled: true,
+    isLocal: true,
+  }
   await folder.write(slot)
   return slot
 }

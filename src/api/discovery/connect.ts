@@ -66,7 +66,7 @@ export async function discoverAndConnect(
   const client = await connect(
     { ...rest, ...(tls && { tls }), clusterId: cluster, replicas: reported.urls },
     reported,
-    { awaitsReturn, founding: reported.founding },
+    { awaitsReturn, bootstrapNumber: reported.bootstrapNumber },
   )
   // A failed search is ignored: calls report unreachable replicas anyway.
   void client.rediscoverWith((signal) => find(signal).catch(() => undefined), {

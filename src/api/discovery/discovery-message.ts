@@ -9,7 +9,7 @@ import { addressProblem } from '../../runtime/transport/address.ts'
 /** The replica slot that a process with data had before its restart. */
 export interface Holding {
   readonly id: string
-  readonly founding: number
+  readonly bootstrapNumber: number
   /** Whether the data has so far only been used alone, never with `discover`. */
   readonly isLocal?: boolean
 }
@@ -21,25 +21,37 @@ export interface DiscoveryMessage {
   readonly abstains?: boolean
 }
 
+/** As it travels, with the key that 0.3.0 reads. */
+interface SentMessage extends Omit<DiscoveryMessage, 'holds'> {
+  readonly holds: (Omit<Holding, 'bootstrapNumber'> & { readonly founding: number }) | undefined
+}
+
 const BYTES_MAX = 65_536
 const LIST_MAX = 256
 const CHOICES = new Set<unknown>([undefined, 'granted', 'taken', 'declined'])
 
 export function writeDiscoveryMessage(message: DiscoveryMessage): Uint8Array {
-  return Buffer.from(JSON.stringify(message))
+  const { holds } = message
+  const sent = holds && { id: holds.id, founding: holds.bootstrapNumber, ...localOf(holds) }
+  return Buffer.from(JSON.stringify({ ...message, holds: sent } satisfies SentMessage))
 }
 
 /** Returns `undefined` for an invalid message. Never throws. */
 export function readDiscoveryMessage(bytes: Uint8Array): DiscoveryMessage | undefined {
   if (bytes.length > BYTES_MAX) return undefined
   try {
-    const { said, holds, abstains } = JSON.parse(Buffer.from(bytes).toString()) as Partial<DiscoveryMessage>
+    const { said, holds: sent, abstains } = JSON.parse(Buffer.from(bytes).toString()) as Partial<SentMessage>
+    const holds = sent === undefined ? undefined : { id: sent.id, bootstrapNumber: sent.founding, ...localOf(sent) }
     return said !== undefined && isBootstrapState(said) && (holds === undefined || isHolding(holds))
       ? { said, holds, abstains: abstains === true }
       : undefined
   } catch {
     return undefined
   }
+}
+
+function localOf({ isLocal }: Pick<Holding, 'isLocal'>): Pick<Holding, 'isLocal'> {
+  return isLocal === undefined ? {} : { isLocal }
 }
 
 function isBootstrapState(said: BootstrapState): boolean {
@@ -56,8 +68,8 @@ function isBootstrapPeer({ name, url, zone }: BootstrapPeer): boolean {
   return isName(name) && (zone === undefined || isName(zone)) && addressProblem(url) === undefined
 }
 
-function isHolding({ id, founding }: Holding): boolean {
-  return isName(id) && isNumber(founding)
+function isHolding({ id, bootstrapNumber }: Holding): boolean {
+  return isName(id) && isNumber(bootstrapNumber)
 }
 
 /** Throws for an invalid name, which the caller treats like `false`. */

@@ -104,13 +104,13 @@ export class FleetReports {
     if (hasSkippedTrial && !this.#hasSkippedTrial) this.warn(UNTRIED)
     this.#hasSkippedTrial = hasSkippedTrial
     const { beaten = [] } = membership.layout.fleet ?? {}
-    for (const { founding, answering } of this.#machine.rivals) {
-      if (this.#rivals.has(founding)) continue
-      this.#rivals.set(founding, 'met')
+    for (const { bootstrapNumber, answering } of this.#machine.rivals) {
+      if (this.#rivals.has(bootstrapNumber)) continue
+      this.#rivals.set(bootstrapNumber, 'met')
       notices.report({ kind: 'rival', state: 'met', urls: Object.values(answering).map(redact) })
     }
-    for (const founding of beaten.filter((one) => this.#rivals.get(one) === 'met')) {
-      this.#rivals.set(founding, 'won')
+    for (const bootstrapNumber of beaten.filter((one) => this.#rivals.get(one) === 'met')) {
+      this.#rivals.set(bootstrapNumber, 'won')
       notices.report({ kind: 'rival', state: 'won', urls: this.#rivalUrls })
     }
     if (performance.now() - this.#measuredAtMs < MEASURE_BEATS * this.#plan.policy.heartbeatMs) return

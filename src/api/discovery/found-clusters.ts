@@ -27,29 +27,29 @@ export class FoundClusters {
   }
 
   /** A replica sends its layout before anything else. */
-  learn(answer: AnswerMessage, { founding = 0 }: LinkIdentity): void {
-    if (answer.kind === 'layout') return this.#learnLayout(founding, answer)
-    const reports = this.#reports.get(founding)
-    if (answer.kind === 'successions') {
-      reports?.replacements.learn(answer.successions)
-      for (const { replica, url } of answer.successions) reports?.urls.set(replica, url)
+  learn(answer: AnswerMessage, { bootstrapNumber = 0 }: LinkIdentity): void {
+    if (answer.kind === 'layout') return this.#learnLayout(bootstrapNumber, answer)
+    const reports = this.#reports.get(bootstrapNumber)
+    if (answer.kind === 'replacements') {
+      reports?.replacements.learn(answer.replacements)
+      for (const { replica, url } of answer.replacements) reports?.urls.set(replica, url)
     }
     if (answer.kind === 'addresses')
       for (const { id, url } of answer.addresses) if (url !== '') reports?.urls.set(id, url)
   }
 
   #learnLayout(
-    founding: number,
+    bootstrapNumber: number,
     { layout, urls }: { readonly layout: ClusterLayout; readonly urls: readonly string[] },
   ): void {
-    const membership = this.#reports.get(founding)?.membership ?? membershipFor(layout)
-    const reports = this.#reports.get(founding) ?? {
+    const membership = this.#reports.get(bootstrapNumber)?.membership ?? membershipFor(layout)
+    const reports = this.#reports.get(bootstrapNumber) ?? {
       membership,
       replacements: new ProcessReplacements(membership),
       urls: new Map<string, string>(),
       sinceMs: undefined,
     }
-    this.#reports.set(founding, reports)
+    this.#reports.set(bootstrapNumber, reports)
     if (layout.number < membership.layout.number) return
     const { before, gone } = adopt(membership, layout)
     reports.replacements.forget(gone)
@@ -67,19 +67,19 @@ export class FoundClusters {
     greeters: ReadonlySet<number>,
     nowMs: number,
   ): readonly FoundCluster[] {
-    return [...this.#reports].flatMap(([founding, reports]) => {
+    return [...this.#reports].flatMap(([bootstrapNumber, reports]) => {
       const { membership, replacements } = reports
       const answering = [...replicas].flatMap(([url, one]) =>
-        (one.founding ?? 0) === founding ? [[one.id, url] as const] : [],
+        (one.bootstrapNumber ?? 0) === bootstrapNumber ? [[one.id, url] as const] : [],
       )
       reports.sinceMs = answering.length === 0 ? undefined : (reports.sinceMs ?? nowMs)
       if (reports.sinceMs === undefined) return []
       const cluster: FoundCluster = {
-        founding,
+        bootstrapNumber,
         layout: membership.layout,
         answering: Object.fromEntries(answering),
         reported: urlsOf(reports),
-        hasGreeted: greeters.has(founding),
+        hasGreeted: greeters.has(bootstrapNumber),
         sinceMs: reports.sinceMs,
         wasReplaced: ({ id, processName }) => replacements.isFormer(indexOf(membership, id), processName),
       }

@@ -18,16 +18,18 @@ import type { Disk } from '../../runtime/storage/storage.ts'
 import { makeDirectory } from '../../runtime/system/make-directory.ts'
 import { keepName } from '../../runtime/system/sync-name.ts'
 
-interface StoredSlot extends Omit<Slot, 'processName'> {
+interface StoredSlot extends Omit<Slot, 'processName' | 'bootstrapNumber'> {
   readonly cluster: string
   readonly process: string
+  /** The bootstrap number. */
+  readonly founding: number
   /** The directories that were set aside, and are deleted once this process is ready. */
   readonly obsolete?: readonly Obsolete[]
   /** Whether the replica's directory was there before this slot was chosen. */
   readonly hasOtherData?: boolean
 }
 
-interface Obsolete extends Pick<Slot, 'founding' | 'chosenIn'> {
+interface Obsolete extends Pick<StoredSlot, 'founding' | 'chosenIn'> {
   readonly name: string
 }
 
@@ -68,20 +70,21 @@ export class SlotFolder {
       const message = `${this.#file} cannot be read (${cause.message}). Move ${dataDir} away: the replica then begins without data, and recovers from the others.`
       throw new QuorateError('QUORATE_STORAGE', message, { cause })
     }
-    const { cluster, obsolete = [], hasOtherData = false, process: processName, ...slot } = stored
+    const { cluster, obsolete = [], hasOtherData = false, process: processName, founding, ...slot } = stored
     if (cluster !== this.#cluster)
       throw invalid(`${dataDir} belongs to cluster ${cluster}, not to ${this.#cluster}: name another directory`)
     this.#obsolete = obsolete
     this.#hasOtherData = hasOtherData
-    return { ...slot, processName }
+    return { ...slot, processName, bootstrapNumber: founding }
   }
 
   /** Throws `QUORATE_STORAGE`. */
-  async write({ processName, ...slot }: Slot): Promise<void> {
+  async write({ processName, bootstrapNumber, ...slot }: Slot): Promise<void> {
     const file = this.#file
     const stored: StoredSlot = {
       cluster: this.#cluster,
       process: processName,
+      founding: bootstrapNumber,
       ...slot,
       ...(this.#obsolete.length > 0 && { obsolete: this.#obsolete }),
       ...(this.#hasOtherData && !slot.isSettled && { hasOtherData: true }),
@@ -109,8 +112,8 @@ export class SlotFolder {
   async discard(obsolete?: Slot): Promise<string | undefined> {
     const aside = this.#disk.has(this.#replica) ? await this.#disk.setAside(this.#replica) : undefined
     if (aside !== undefined && obsolete !== undefined) {
-      const { founding, chosenIn = 0 } = obsolete
-      this.#obsolete = [...this.#obsolete, { name: path.basename(aside), founding, chosenIn }]
+      const { bootstrapNumber, chosenIn = 0 } = obsolete
+      this.#obsolete = [...this.#obsolete, { name: path.basename(aside), founding: bootstrapNumber, chosenIn }]
     }
     this.#hasOtherData = false
     await rm(this.#file, { force: true })
@@ -135,7 +138,7 @@ export class SlotFolder {
   async eraseObsolete(slot: Slot, layout: ClusterLayout): Promise<void> {
     if (this.#obsolete.length === 0) return
     for (const one of this.#obsolete) {
-      if (one.founding !== slot.founding || !isSuperseded(one, layout)) continue
+      if (one.founding !== slot.bootstrapNumber || !isSuperseded(one, layout)) continue
       await this.#disk.erase(path.join(this.#dataDir, path.basename(one.name)))
     }
     this.#obsolete = []

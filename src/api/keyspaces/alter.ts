@@ -76,7 +76,11 @@ function copyKey(
 ): Promise<unknown> {
   const at = { keyspace, key, timeoutMs }
   if (keyspace.definition.mode === 'cp') {
-    return start(config.engine, { kind: 'look', tag: new PassThrough<RegisterResult>(), ...at, stale: false }, signal)
+    return start(
+      config.engine,
+      { kind: 'register-get', tag: new PassThrough<RegisterResult>(), ...at, stale: false },
+      signal,
+    )
   }
   const read = { kind: 'get', tag: new PassThrough<GetResult>(), ...at, level: 'all', repair: 'blocking' } as const
   return start(config.engine, read, signal)

@@ -321,7 +321,7 @@ export class CpKeyspace<V = unknown> {
       if (!keyspace.isLed) return
       const { timeoutMs } = options
       const tag = new PassThrough<RegisterResult>()
-      const call = { kind: 'look', tag, timeoutMs, keyspace, key: slotKey(0), stale: false } as const
+      const call = { kind: 'register-get', tag, timeoutMs, keyspace, key: slotKey(0), stale: false } as const
       await start(this.#config.engine, call, options.signal)
     })
   }

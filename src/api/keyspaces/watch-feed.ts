@@ -132,7 +132,7 @@ export class Feed implements Ticket {
     if (keyspace.definition.mode === 'cp') {
       return start(
         this.#engine,
-        { kind: 'look', tag: new PassThrough<RegisterResult>(), keyspace, key, stale: false },
+        { kind: 'register-get', tag: new PassThrough<RegisterResult>(), keyspace, key, stale: false },
         undefined,
       )
     }

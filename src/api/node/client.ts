@@ -115,12 +115,15 @@ export class Client extends Store {
       const found = await find(signal)
       if (found === undefined || signal.aborted) continue
       const { engine, mesh, membership } = this.#wiring
-      const { layout, founding, urls } = found
-      const relation = relationTo(found, { founding: mesh.identity.founding ?? 0, epoch: membership.epoch })
+      const { layout, bootstrapNumber, urls } = found
+      const relation = relationTo(found, {
+        bootstrapNumber: mesh.identity.bootstrapNumber ?? 0,
+        epoch: membership.epoch,
+      })
       if (relation === 'foreign') continue
       if (relation === 'same') engine.members.learnLayout(layout)
       else {
-        void mesh.become({ ...mesh.identity, founding })
+        void mesh.become({ ...mesh.identity, bootstrapNumber })
         engine.members.startOver(layout)
         warn(new QuorateError('QUORATE_UNAVAILABLE', CREATED_ANEW), { id: this.id, logger })
       }
@@ -147,7 +150,7 @@ export class Client extends Store {
 export async function connect(
   options: ClientOptions,
   reported?: ReportedLayout,
-  discovery?: { readonly awaitsReturn: boolean; readonly founding: number },
+  discovery?: { readonly awaitsReturn: boolean; readonly bootstrapNumber: number },
 ): Promise<Client> {
   checkFields(options, FIELDS, 'a client')
   checkLogger(options.logger)
@@ -163,14 +166,14 @@ export async function connect(
   const named = membershipOf(replicas.map(([name, peer]) => memberOf(name, peer)))
   const membership = reported === undefined ? named : membershipFor(reported.layout)
   // A cluster that was created anew must not learn the layout of its predecessor from this client.
-  const founded = discovery?.founding ? { founding: discovery.founding } : {}
+  const numbered = discovery?.bootstrapNumber ? { bootstrapNumber: discovery.bootstrapNumber } : {}
   const identity = {
     clusterId,
     id,
     role: 'client',
     incarnation: randomId(),
     epoch: membership.epoch,
-    ...founded,
+    ...numbered,
   } as const
   const links = linkOptionsOf(options, limits)
   const config = {

@@ -158,7 +158,7 @@ export const NODE_FIELDS: readonly string[] = [
 export const CLUSTER_ID = 'quorate'
 
 /** The replica slot of a process that has not been given its id. */
-export interface ReplicaSlot extends Pick<FleetInputs, 'founding' | 'silentMs' | 'presence'> {
+export interface ReplicaSlot extends Pick<FleetInputs, 'bootstrapNumber' | 'silentMs' | 'presence'> {
   /** Called if the members refuse its replica, which has then stopped. Without it the whole store stops. */
   readonly onRefused?: (error: QuorateError) => void
 }

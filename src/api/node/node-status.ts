@@ -74,7 +74,7 @@ export function nodeStatusOf(status: StoreStatus, wiring: Wiring, { storage, ref
     damaged: [...engine.damaged],
     exchanges: Object.fromEntries(exchanges),
     ...(exchanging && { exchanging }),
-    reaping: replica?.reaper?.progress ?? { waiting: 0, erased: 0 },
+    reaping: replica?.tombstoneGc?.progress ?? { waiting: 0, erased: 0 },
     erasing: replica?.erasing ?? [],
   }
 }

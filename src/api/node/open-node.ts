@@ -148,14 +148,14 @@ export function openWithoutReplica(
   const { id, clusterId = CLUSTER_ID } = options
   const limits = resolveCore(pickCore(options))
   const membership = membershipFor(reported.layout)
-  const founded = slot.founding === 0 ? {} : { founding: slot.founding }
+  const numbered = slot.bootstrapNumber === 0 ? {} : { bootstrapNumber: slot.bootstrapNumber }
   const identity = {
     clusterId,
     id,
     role: 'client',
     incarnation: randomId(),
     epoch: membership.epoch,
-    ...founded,
+    ...numbered,
   } as const
   const parts = {
     identity,
@@ -265,7 +265,7 @@ interface IdentityParts {
   readonly reported: ReportedLayout | undefined
 }
 
-type Identified = Pick<WiringConfig, 'identity' | 'successions' | 'membership'> & Pick<ReportedLayout, 'urls'>
+type Identified = Pick<WiringConfig, 'identity' | 'replacements' | 'membership'> & Pick<ReportedLayout, 'urls'>
 
 /** Determines the identity of this process. A new or replacing process asks the members first. */
 async function identityOf(options: NodeOptions, around: IdentityParts): Promise<Identified> {
@@ -279,14 +279,14 @@ async function identityOf(options: NodeOptions, around: IdentityParts): Promise<
   })
   const membership = membershipFor(layout)
   const { incarnation } = storage.identity
-  const founding = slot?.founding ?? 0
+  const bootstrapNumber = slot?.bootstrapNumber ?? 0
   const first: LinkIdentity = {
     clusterId,
     id,
     role: 'node',
     incarnation,
     epoch: membership.epoch,
-    ...(founding !== 0 && { founding }),
+    ...(bootstrapNumber !== 0 && { bootstrapNumber }),
   }
   const { [id]: _own, ...peers } = urls
   const plan = {
@@ -299,16 +299,16 @@ async function identityOf(options: NodeOptions, around: IdentityParts): Promise<
     peers,
     heartbeatMs: limits.heartbeatMs,
   }
-  const successions = await replacementsFor(storage, plan).catch(async (error: unknown) => {
+  const replacements = await replacementsFor(storage, plan).catch(async (error: unknown) => {
     const isOutdated = reported === undefined && rejectionOf(error) === 'other-members'
     const later = isOutdated ? await askForLayout({ ...asking, urls: Object.values(peers) }) : undefined
     if (later === undefined || !hasChanged(later)) throw error
     return later
   })
-  if ('layout' in successions) return identityOf(options, { ...around, reported: successions })
-  const known = new ProcessReplacements(membership, [...readReplacements(storage.own()), ...successions])
-  const succession = known.numberOf(indexOf(membership, id))
-  return { identity: succession === 0 ? first : { ...first, succession }, successions, membership, urls }
+  if ('layout' in replacements) return identityOf(options, { ...around, reported: replacements })
+  const known = new ProcessReplacements(membership, [...readReplacements(storage.own()), ...replacements])
+  const replacementNumber = known.numberOf(indexOf(membership, id))
+  return { identity: replacementNumber === 0 ? first : { ...first, replacementNumber }, replacements, membership, urls }
 }
 
 async function openStorage(options: NodeOptions): Promise<Storage> {

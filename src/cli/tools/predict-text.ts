@@ -120,7 +120,7 @@ export function adviceText(
 ): string {
   const { name, n, promise, found } = given
   const { best, candidates } = found
-  const wish = `${percent(promise.probability)} fresh within ${promise.withinMs} ms`
+  const goal = `${percent(promise.probability)} fresh within ${promise.withinMs} ms`
   const why = best.strict ? 'r + w > n, so always fresh' : `${share(best.pFresh)} fresh then`
   const head = ['r', 'w', 'read p99.9', 'write p99.9', 'cost', 'fresh then', 'as promised after', '']
   const rows = candidates.map((one) => [
@@ -134,7 +134,7 @@ export function adviceText(
     one === best ? '◀' : one.meets ? 'yes' : 'no',
   ])
   return [
-    `${pen.style('bold', name)}, n = ${n}, ${wish}: ${pen.style('green', `r = ${best.r}, w = ${best.w}`)} (${why})`,
+    `${pen.style('bold', name)}, n = ${n}, ${goal}: ${pen.style('green', `r = ${best.r}, w = ${best.w}`)} (${why})`,
     '',
     ...aligned([head, ...rows], pen),
   ].join('\n')

@@ -97,7 +97,7 @@ interface Running {
 }
 
 /** The effects of a session that wait until its records are merged. */
-type SessionEffects = Pick<SessionStep, 'merges' | 'question' | 'look' | 'wakeAt' | 'outcome'>
+type SessionEffects = Pick<SessionStep, 'merges' | 'question' | 'lookup' | 'wakeAt' | 'outcome'>
 
 /** A request whose offered records are merged in batches. */
 interface IncomingTransfer {
@@ -347,8 +347,8 @@ export class AntiEntropy {
     step: Step,
   ): void {
     const { from, peer } = asker
-    const isTooOld = question.kind === 'trade' && this.#owner.messageAge.isTooOld(question.asOf, now)
-    const isReady = this.#isReady || (question.kind === 'trade' && question.wanted.length === 0)
+    const isTooOld = question.kind === 'transfer' && this.#owner.messageAge.isTooOld(question.asOf, now)
+    const isReady = this.#isReady || (question.kind === 'transfer' && question.wanted.length === 0)
     if (peer < 0 || peer === this.#owner.index || !isReady || isTooOld) {
       step.send(from, { kind: 'declined', id: question.id })
       return
@@ -380,9 +380,9 @@ export class AntiEntropy {
       return
     }
     this.#waitingForLookup.add(peer)
-    const isBulk = plan.look.kind === 'records' && this.#isFleetMoving
-    const look = isBulk ? { ...plan.look, sizeBytesMax: this.#window.sizeBytesFor(peer, now.monoMs) } : plan.look
-    this.#lookUp(look, step, (found, at, then) => {
+    const isBulk = plan.lookup.kind === 'records' && this.#isFleetMoving
+    const lookup = isBulk ? { ...plan.lookup, sizeBytesMax: this.#window.sizeBytesFor(peer, now.monoMs) } : plan.lookup
+    this.#lookUp(lookup, step, (found, at, then) => {
       const answer: SessionAnswer = found === undefined ? { kind: 'declined', id: question.id } : plan.answerWith(found)
       this.#waitingForLookup.delete(peer)
       if (isBulk) this.#window.answered(peer, { sizeBytes: messageSizeBytes(answer), atMs: at.monoMs })
@@ -406,9 +406,9 @@ export class AntiEntropy {
 
   /** The host has finished a lookup; `undefined` if its storage failed. */
   lookupDone({ id }: LookupEffect, found: Found | undefined, now: Now, step: Step): void {
-    const looked = this.#lookups.get(id)
+    const onFound = this.#lookups.get(id)
     this.#lookups.delete(id)
-    looked?.(found, now, step)
+    onFound?.(found, now, step)
   }
 
   /** Ends the session after an exception. The next one begins when it is due. */
@@ -529,15 +529,15 @@ export class AntiEntropy {
 
   /** Carries out and clears everything that the session put into its step. */
   #applyEffects(running: Running, now: Now, step: Step): void {
-    const { merges, question, look, wakeAt, outcome } = running.out
+    const { merges, question, lookup, wakeAt, outcome } = running.out
     running.out.clear()
-    this.#proceed(running, { merges, question, look, wakeAt, outcome }, now, step)
+    this.#proceed(running, { merges, question, lookup, wakeAt, outcome }, now, step)
   }
 
   /** Merges records, and applies the other effects after the last one, since they depend on what is stored then. */
   #proceed(running: Running, effects: SessionEffects, now: Now, step: Step): void {
     const { out, peer } = running
-    const { question, look, wakeAt, outcome } = effects
+    const { question, lookup, wakeAt, outcome } = effects
     const { rest, isTaken } = this.#mergeSome(effects.merges, now, step)
     running.hasRefused ||= !isTaken
     running.rest = rest.length > 0 ? { ...effects, merges: rest } : undefined
@@ -547,8 +547,8 @@ export class AntiEntropy {
       return
     }
     if (question !== undefined) step.send(peer, question)
-    if (look !== undefined) {
-      this.#lookUp(look, step, (found, at, then) => {
+    if (lookup !== undefined) {
+      this.#lookUp(lookup, step, (found, at, then) => {
         if (this.#running !== running) return
         if (found === undefined) this.#end(running, 'failed', at, then)
         else {
@@ -581,17 +581,17 @@ export class AntiEntropy {
     step.wakeAt = Math.min(step.wakeAt, now.monoMs)
   }
 
-  #lookUp(look: Lookup, step: Step, looked: LookupCallback): void {
+  #lookUp(lookup: Lookup, step: Step, onFound: LookupCallback): void {
     const keyspaces = [...this.#owner.definitions]
-      .filter(([, definition]) => treeNumberOf(definition, this.#owner.membership) === look.copies)
+      .filter(([, definition]) => treeNumberOf(definition, this.#owner.membership) === lookup.copies)
       .map(([keyspace]) => keyspace)
-    this.#request(look, step, looked, keyspaces)
+    this.#request(lookup, step, onFound, keyspaces)
   }
 
-  #request(look: Lookup | NamedLookup, step: Step, looked: LookupCallback, keyspaces: readonly number[] = []): void {
+  #request(lookup: Lookup | NamedLookup, step: Step, onFound: LookupCallback, keyspaces: readonly number[] = []): void {
     const id = ++this.#lookupIds
-    this.#lookups.set(id, looked)
-    step.lookups.push({ id, look, keyspaces })
+    this.#lookups.set(id, onFound)
+    step.lookups.push({ id, lookup, keyspaces })
   }
 
   /** Merges only a batch while clients are being served, so that no call waits for all records. */

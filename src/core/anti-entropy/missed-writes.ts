@@ -15,7 +15,7 @@ import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts
 import type { Now, Step } from '../protocol/step.ts'
 import { partitionOf, type KeyName } from '../model/hash-tree/hash-tree.ts'
 import { treeNumberOf, placementFor } from './shared-partitions.ts'
-import { messageSizeBytes, type SessionAnswer, type Trade } from '../model/hash-tree/session-message.ts'
+import { messageSizeBytes, type SessionAnswer, type Transfer } from '../model/hash-tree/session-message.ts'
 import type { Found } from '../model/hash-tree/record-lookup.ts'
 
 export interface MissedWritesHost {
@@ -73,7 +73,7 @@ interface Lane {
   current: readonly Span[]
   batches: Batch[]
   isReading: boolean
-  offer: Trade | undefined
+  offer: Transfer | undefined
   /** The keys of the offer. */
   names: KeyName[]
   /** The time at which the offer's records were read. */
@@ -167,7 +167,7 @@ export class MissedWrites {
     if (push === undefined || lane?.offer === undefined) return false
     const { copies } = lane.offer
     lane.offer = undefined
-    if (answer.kind === 'traded') {
+    if (answer.kind === 'transferred') {
       push.rounds++
       lane.attempts = 0
       lane.dueAtMs = -Infinity
@@ -233,7 +233,7 @@ export class MissedWrites {
       if (found.records.length === 0) return this.#continue(push, lane, at, then)
       push.offered += found.records.length
       const what = { copies: batch.copies, offered: found.records, wanted: [], skip: 0, asOf: 0 }
-      lane.offer = { kind: 'trade', id: this.#host.nextId(), ...what }
+      lane.offer = { kind: 'transfer', id: this.#host.nextId(), ...what }
       lane.dueAtMs = Math.max(push.nextAtMs, at.monoMs)
       push.nextAtMs = this.#host.pace(messageSizeBytes(lane.offer), lane.dueAtMs)
       if (lane.dueAtMs <= at.monoMs) this.#send(push, lane, at, then)

@@ -27,7 +27,7 @@ import type {
   SessionAnswer,
   List,
   SessionRequest,
-  Trade,
+  Transfer,
 } from '../model/hash-tree/session-message.ts'
 import type { Found, FoundHashes, Lookup } from '../model/hash-tree/record-lookup.ts'
 import type { SharedPartitions } from './shared-partitions.ts'
@@ -61,9 +61,9 @@ export function nodesIn({ sizeBytesMax }: SessionLimits): number {
 export type Plan =
   | { readonly kind: 'ready'; readonly merges: readonly RecordWrite[]; readonly answer: SessionAnswer }
   | {
-      readonly kind: 'look'
+      readonly kind: 'lookup'
       readonly merges: readonly RecordWrite[]
-      readonly look: Lookup
+      readonly lookup: Lookup
       readonly answerWith: (found: Found) => SessionAnswer
     }
 
@@ -101,7 +101,7 @@ export class SessionResponder {
         return this.#descend(question)
       case 'list':
         return this.#list(question, { nodes: [], hashes: [], ranges: question.ranges, done: 0 })
-      case 'trade':
+      case 'transfer':
         return this.#transfer(question)
     }
   }
@@ -150,9 +150,9 @@ export class SessionResponder {
     const { nodes, hashes, ranges, done } = draft
     if (ranges.length === 0) return ready({ kind: 'differing', id, nodes, hashes, lists: [], left: [], done })
     return {
-      kind: 'look',
+      kind: 'lookup',
       merges: NONE,
-      look: { kind: 'digests', copies, ranges, entriesMax: this.#limits.entriesMax, salt: id },
+      lookup: { kind: 'digests', copies, ranges, entriesMax: this.#limits.entriesMax, salt: id },
       answerWith: (found): Differing => {
         const { lists } = found as FoundHashes
         return { kind: 'differing', id, nodes, hashes, lists, left: beyond(ranges, lists), done }
@@ -160,18 +160,18 @@ export class SessionResponder {
     }
   }
 
-  #transfer({ id, copies, offered, wanted, skip }: Trade): Plan {
+  #transfer({ id, copies, offered, wanted, skip }: Transfer): Plan {
     const merges = offered.filter(({ keyspace }) => this.#hashTrees.holds(keyspace, { copies }))
-    if (wanted.length === 0) return { ...ready({ kind: 'traded', id, records: NONE, done: 0, skip: 0 }), merges }
+    if (wanted.length === 0) return { ...ready({ kind: 'transferred', id, records: NONE, done: 0, skip: 0 }), merges }
     return {
-      kind: 'look',
+      kind: 'lookup',
       merges,
-      look: { kind: 'records', copies, places: wanted, skip, sizeBytesMax: this.#limits.sizeBytesMax },
+      lookup: { kind: 'records', copies, places: wanted, skip, sizeBytesMax: this.#limits.sizeBytesMax },
       answerWith: (found): SessionAnswer => {
         if (found.kind !== 'records') return { kind: 'declined', id }
         const known = new Map(offered.map((write) => [nameOf(write), digestOf(write.record)]))
         const records = found.records.filter((write) => known.get(nameOf(write)) !== digestOf(write.record))
-        return { kind: 'traded', id, records, done: found.done, skip: found.skip }
+        return { kind: 'transferred', id, records, done: found.done, skip: found.skip }
       },
     }
   }

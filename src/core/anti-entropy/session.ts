@@ -10,7 +10,7 @@
  * An unanswered request is repeated unchanged; requests are idempotent. Writes continue on both sides meanwhile. They
  * can cause an unnecessary transfer, or leave a key to the next session, but never undo a merge.
  *
- * The host merges `merges` before the next call, performs the lookup in `look`, sends `question`, and calls `tick` by
+ * The host merges `merges` before the next call, performs the lookup in `lookup`, sends `question`, and calls `tick` by
  * `wakeAt`. After each call one of them is set, or `outcome` is.
  */
 import type { RecordWrite } from '../model/records/record.ts'
@@ -30,7 +30,7 @@ import type {
   SessionAnswer,
   SessionRequest,
   RangeList,
-  Traded,
+  Transferred,
 } from '../model/hash-tree/session-message.ts'
 import { childrenThatDiffer, isSmall, nodesIn, type SessionLimits } from './session-responder.ts'
 import type { Found, FoundHashes, Lookup } from '../model/hash-tree/record-lookup.ts'
@@ -46,13 +46,13 @@ export type SessionOutcome = 'done' | 'silent' | 'declined' | 'bad-answer'
 /** The effects that the session wants from its host. The host clears them. */
 export class SessionStep {
   question: SessionRequest | undefined = undefined
-  look: Lookup | undefined = undefined
+  lookup: Lookup | undefined = undefined
   merges: readonly RecordWrite[] = []
   wakeAt: number = Infinity
   outcome: SessionOutcome | undefined = undefined
 
   clear(): void {
-    this.question = this.look = this.outcome = undefined
+    this.question = this.lookup = this.outcome = undefined
     this.merges = []
     this.wakeAt = Infinity
   }
@@ -183,7 +183,8 @@ export class AntiEntropySession {
     }
     if (answer.kind === 'declined') return this.#end('declined', step)
     if (!isSoundAnswer(answer, question, this.#shared)) return this.#end('bad-answer', step)
-    if (answer.kind === 'traded' && nowMs - this.#askedAtMs > this.#config.ageMsMax) return this.#end('silent', step)
+    if (answer.kind === 'transferred' && nowMs - this.#askedAtMs > this.#config.ageMsMax)
+      return this.#end('silent', step)
     const size = messageSizeBytes(answer)
     this.progress.receivedBytes += size
     this.#roundBytes += size
@@ -198,19 +199,19 @@ export class AntiEntropySession {
 
   /** The host has finished the lookup. */
   lookupDone(found: Found, nowMs: number, step: SessionStep): void {
-    const look = this.#lookup
-    if (this.#isEnded || look === undefined) return
+    const lookup = this.#lookup
+    if (this.#isEnded || lookup === undefined) return
     this.#lookup = undefined
     if (found.kind === 'digests') {
       this.#compareLists(found)
       this.#next(nowMs, step)
     } else {
-      const { copies } = look
+      const { copies } = lookup
       const { wanted, skip } = this.#transfers.taken(found)
       this.progress.offered += found.records.length
       const asOf = this.#config.asOf(this.#readAtMs, nowMs)
       const what = { copies, offered: found.records, wanted, skip, asOf }
-      this.#ask({ kind: 'trade', id: this.#config.nextId(), ...what }, nowMs, step)
+      this.#ask({ kind: 'transfer', id: this.#config.nextId(), ...what }, nowMs, step)
     }
   }
 
@@ -286,11 +287,11 @@ export class AntiEntropySession {
     }
     const taken = this.#transfers.taken({ done: 0, skip: 0 })
     const asOf = this.#config.asOf(nowMs, nowMs)
-    this.#ask({ kind: 'trade', id: this.#config.nextId(), copies, offered: [], asOf, ...taken }, nowMs, step)
+    this.#ask({ kind: 'transfer', id: this.#config.nextId(), copies, offered: [], asOf, ...taken }, nowMs, step)
   }
 
-  #lookUp(look: Lookup, step: SessionStep): void {
-    this.#lookup = step.look = look
+  #lookUp(lookup: Lookup, step: SessionStep): void {
+    this.#lookup = step.lookup = lookup
   }
 
   /** A node whose hash differs between the replicas. */
@@ -341,8 +342,8 @@ export class AntiEntropySession {
     if (rest.length > 0) this.#lists.push({ copies, salt, lists: rest })
   }
 
-  #transferred({ records, done, skip }: Traded, question: SessionRequest, step: SessionStep): void {
-    if (question.kind !== 'trade') return
+  #transferred({ records, done, skip }: Transferred, question: SessionRequest, step: SessionStep): void {
+    if (question.kind !== 'transfer') return
     const { copies, wanted } = question
     step.merges = records.filter(({ keyspace }) => this.#config.hashTrees.holds(keyspace, { copies }))
     this.progress.received += records.length

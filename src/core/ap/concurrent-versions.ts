@@ -1,5 +1,5 @@
 /**
- * Finds the versions that a replacing write (replacement.ts) may have missed, which the replica reports in its answer.
+ * Finds the versions that a replacing write (overwrite.ts) may have missed, which the replica reports in its answer.
  * Reporting too much costs a second write; reporting too little leaves an old value in place.
  */
 import { covers, highestSeen, withAllUpTo, withDot, type CausalContext } from '../model/records/causal-context.ts'

@@ -62,14 +62,14 @@ export function lowestCoordinating(list: PreferenceList, view: View): number {
 function ableOf(list: PreferenceList, view: View): number {
   let able = 0
   for (let position = 0; position < list.replicas.length; position++) {
-    if (view.lives[list.replicas[position] as number] !== undefined) able |= 1 << position
+    if (view.boots[list.replicas[position] as number] !== undefined) able |= 1 << position
   }
   return able & view.usable
 }
 
 /** The position of the replica with this incarnation, or -1 if none has reported it. */
 export function positionOf(incarnation: number, list: PreferenceList, view: View): number {
-  return list.replicas.findIndex((replica) => view.lives[replica]?.incarnation === incarnation)
+  return list.replicas.findIndex((replica) => view.boots[replica]?.incarnation === incarnation)
 }
 
 function lowest(mask: number): number {

@@ -27,8 +27,8 @@ import {
   type Dot,
   type UnmintedWrite,
 } from '../model/records/dotted-record.ts'
-import { mintChange, type Datatype } from '../model/datatypes/datatype.ts'
-import { isConditional, type Life, type Mint } from '../protocol/message.ts'
+import { assignChange, type Datatype } from '../model/datatypes/datatype.ts'
+import { isConditional, type Boot, type Assign } from '../protocol/message.ts'
 import type { ResolvedCore } from '../model/options/options.ts'
 import type { DottedRecord, RecordChange, StoredRecord } from '../model/records/record.ts'
 import type { Refusal } from '../protocol/refusal.ts'
@@ -42,7 +42,7 @@ import { UNFLUSHED } from '../requests/operation-name.ts'
 import type { DotReservation } from './dot-reservation.ts'
 
 export interface DotAssignerConfig {
-  readonly life: Life
+  readonly boot: Boot
   readonly reservation: DotReservation
   readonly options: ResolvedCore
   readonly floor: ErasedFloor
@@ -53,7 +53,7 @@ export interface DotAssignerConfig {
 }
 
 /** The replica's state for the keyspace. */
-export interface MintState {
+export interface AssignState {
   /** False while the replica is recovering, and so does not know what a write has to replace. */
   readonly isServing: boolean
   readonly type: Datatype | undefined
@@ -81,7 +81,7 @@ export class DotAssigner {
   }
 
   /** Records a request that the replica refused at an earlier stage, so that its duplicates are refused as well. */
-  pass({ id }: Mint, from: Address): void {
+  pass({ id }: Assign, from: Address): void {
     this.#guard.note(from, id)
   }
 
@@ -91,14 +91,14 @@ export class DotAssigner {
   }
 
   /** Whether neither this request nor a retry of it was seen before. Records it as seen. */
-  isNew(request: Pick<Mint, 'id' | 'op' | 'at'>, from: Address): boolean {
+  isNew(request: Pick<Assign, 'id' | 'op' | 'at'>, from: Address): boolean {
     return !this.#retried.has(request) && this.#guard.note(from, request.id) === 'new'
   }
 
   /** Assigns a dot to a write, or returns the one that it has. Returns the reason if the write is refused. */
-  mint(request: Mint, state: MintState, from: Address, now: Now, step: Step): Refusal | undefined {
-    const { life, read, change, reservation } = this.#config
-    const { incarnation, run } = life
+  assign(request: Assign, state: AssignState, from: Address, now: Now, step: Step): Refusal | undefined {
+    const { boot, read, change, reservation } = this.#config
+    const { incarnation, run } = boot
     if (request.incarnation !== incarnation || request.run !== run) {
       const detail = request.incarnation === incarnation ? 'the replica was restarted' : 'the replica has lost its data'
       return { code: 'other-life', detail }
@@ -112,7 +112,7 @@ export class DotAssigner {
     const known = this.#dotOf(request, current)
     if (known !== undefined) {
       step.send(from, {
-        kind: 'minted',
+        kind: 'assigned',
         id,
         round,
         actor: known.actor,
@@ -145,24 +145,24 @@ export class DotAssigner {
     // The coordinator can add the skipped counters itself, unless they leave a gap in its context.
     const skipped = above < floor && seenUpTo(context, actor) >= floor ? floor : 0
     const record = held || by !== request.by || (above < floor && skipped === 0) ? delta : undefined
-    if (!isUnflushed) step.send(from, { kind: 'minted', id, round, actor, counter, floor: skipped, record })
+    if (!isUnflushed) step.send(from, { kind: 'assigned', id, round, actor, counter, floor: skipped, record })
     else {
-      step.send(from, { kind: 'minted', id, round, actor, counter, floor: skipped, record, isUnflushed })
+      step.send(from, { kind: 'assigned', id, round, actor, counter, floor: skipped, record, isUnflushed })
       step.send(from, { kind: 'written', id, round })
     }
     return undefined
   }
 
   /** Every further dot of this replica in the keyspace lies above this counter. */
-  floorIn(keyspace: number, { drops = 0 }: Pick<MintState, 'drops'>): number {
+  floorIn(keyspace: number, { drops = 0 }: Pick<AssignState, 'drops'>): number {
     return Math.max(drops * DOTS_PER_KEYSPACE, this.#config.dots.counterOf(keyspace))
   }
 
   /** The dot that was assigned to an earlier request for this write. */
-  #dotOf({ op: given, key, replaces }: Mint, current: DottedRecord): Dot | undefined {
-    const { life, reservation } = this.#config
+  #dotOf({ op: given, key, replaces }: Assign, current: DottedRecord): Dot | undefined {
+    const { boot, reservation } = this.#config
     const op = given < UNFLUSHED ? given : given - UNFLUSHED
-    const dot = dotOf(current, { op, actor: life.incarnation })
+    const dot = dotOf(current, { op, actor: boot.incarnation })
     const counter = dot === undefined && replaces === 'merges' ? this.#changes.counterOf({ op, key }) : undefined
     return counter === undefined ? dot : { actor: reservation.actor, counter }
   }
@@ -179,11 +179,18 @@ export class DotAssigner {
       const { actor, counter } = nextDot(current, reservation.actor, context)
       return deltaOf(write, { actor, counter: Math.max(counter, floor + 1) })
     }
-    return mintChange(type, current, reservation.actor, { op, at, by, value, context, bytesMax: options.valueBytesMax })
+    return assignChange(type, current, reservation.actor, {
+      op,
+      at,
+      by,
+      value,
+      context,
+      bytesMax: options.valueBytesMax,
+    })
   }
 
   /** The refusal of a write without a dot, if any. A request that was refused once is never accepted later. */
-  #whyNot(request: Mint, from: Address, current: DottedRecord, state: MintState): Refusal | undefined {
+  #whyNot(request: Assign, from: Address, current: DottedRecord, state: AssignState): Refusal | undefined {
     const isNew = this.#guard.note(from, request.id) === 'new'
     const { again, at } = request
     if (request.op >= UNFLUSHED) {
@@ -218,7 +225,7 @@ const TOO_LARGE: Refusal = {
 }
 
 /** A replica that may lack dots of its own still orders updates, which no other one may do. They bring what a quorum has. */
-function whyNotYet({ replaces }: Mint, { isServing, mayLackDots = false }: MintState): Refusal | undefined {
+function whyNotYet({ replaces }: Assign, { isServing, mayLackDots = false }: AssignState): Refusal | undefined {
   if (mayLackDots && !isConditional(replaces))
     return { code: 'catching-up', detail: 'the key was on other replicas meanwhile' }
   return isServing || replaces === undefined
@@ -227,7 +234,7 @@ function whyNotYet({ replaces }: Mint, { isServing, mayLackDots = false }: MintS
 }
 
 /** Whether the write may also replace versions that are not in its context. */
-function replacesUnseen({ replaces, context }: Mint, current: DottedRecord): boolean {
+function replacesUnseen({ replaces, context }: Assign, current: DottedRecord): boolean {
   return replaces === 'merges' || (replaces === 'held' && hasUnseen(current, context))
 }
 

@@ -23,11 +23,13 @@ export function withoutDroppedDots(
 ): DottedRecord {
   const { context } = record
   const rename = (actor: number): number => {
-    const life = Math.floor(highestSeen(context, actor) / DOTS_PER_KEYSPACE)
+    const dropsBefore = Math.floor(highestSeen(context, actor) / DOTS_PER_KEYSPACE)
     if (actor < RENAMED)
-      return actor === CLOCK_ACTOR || life >= drops ? actor : RENAMED + ((life * STRIDE) % RENAMED) + actor
+      return actor === CLOCK_ACTOR || dropsBefore >= drops
+        ? actor
+        : RENAMED + ((dropsBefore * STRIDE) % RENAMED) + actor
     const own = actor % STRIDE
-    return life >= drops && highestSeen(context, own) === 0 ? own : actor
+    return dropsBefore >= drops && highestSeen(context, own) === 0 ? own : actor
   }
   const actors = [...context.vector, ...context.cloud].filter((_, i) => i % 2 === 0)
   if (actors.every((actor) => rename(actor) === actor)) return record

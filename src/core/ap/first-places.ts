@@ -2,7 +2,7 @@
  * Remembers which writes have ranked highest in this replica's records, and the record at that time.
  *
  * A repair can deliver a map's write before its coordinator does, and an update can build on it meanwhile. The replica
- * then answers the coordinator as it would have at that moment (replacement.ts). This only matters while the call is in
+ * then answers the coordinator as it would have at that moment (overwrite.ts). This only matters while the call is in
  * flight, so it is kept in memory, for the latest writes.
  */
 import { RecentMap } from '../base/recent-map.ts'

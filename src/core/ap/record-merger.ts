@@ -9,7 +9,7 @@ import { EMPTY_RECORD, mergeAt } from '../model/records/dotted-record.ts'
 import { stampOf, wallOf } from '../model/records/hybrid-time.ts'
 import { isNewer, type Stamp } from '../model/records/lww-record.ts'
 import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
-import type { Life, Write } from '../protocol/message.ts'
+import type { Boot, Write } from '../protocol/message.ts'
 import type { ResolvedCore } from '../model/options/options.ts'
 import type { DottedRecord, LwwRecord, RecordChange, RecordWrite, StoredRecord } from '../model/records/record.ts'
 import type { Records } from '../model/records/storage-view.ts'
@@ -33,7 +33,7 @@ const OVERTAKEN =
   '(the last write of the key has a timestamp from a clock that was ahead: read the key, and write with its context)'
 
 export interface RecordMergerConfig {
-  readonly life: Life
+  readonly boot: Boot
   /** The actor of the dots that the replica assigns now. */
   readonly actor: number
   readonly options: ResolvedCore
@@ -170,7 +170,7 @@ export class RecordMerger {
   #after(record: DottedRecord | LwwRecord, before: StoredRecord | Stamp | undefined): StoredRecord | undefined {
     if (record.kind === 'lww') return before === undefined || isNewer(record, before as Stamp) ? record : undefined
     const current = isDotted(before) ? before : EMPTY_RECORD
-    const merged = mergeAt(this.#config.life.incarnation, current, record)
+    const merged = mergeAt(this.#config.boot.incarnation, current, record)
     return addsTo(current, merged) ? merged : undefined
   }
 
@@ -213,7 +213,7 @@ function isHinted(request: Mergeable): request is HintedWrite {
   return request.owner !== undefined
 }
 
-/** Whether merging changed anything. New dots change the context; a replacement without new dots removes siblings. */
+/** Whether merging changed anything. New dots change the context; an overwrite without new dots removes siblings. */
 function addsTo(before: DottedRecord, merged: DottedRecord): boolean {
   return !sameContext(before.context, merged.context) || before.siblings.length !== merged.siblings.length
 }

@@ -40,11 +40,11 @@ export class Restore extends Get {
 
   /** Begins once the incarnations of all members with keys are known. */
   override begin(turn: Turn): void {
-    const { lives, names, expected } = turn.view
+    const { boots, names, expected } = turn.view
     const unknown =
       this.#record.kind === 'lww'
         ? []
-        : this.#holders.flatMap((member) => (lives[member] === undefined ? (names[member] ?? []) : []))
+        : this.#holders.flatMap((member) => (boots[member] === undefined ? (names[member] ?? []) : []))
     if (unknown.length === 0) super.begin(turn)
     else if (expected !== 0) turn.wait()
     else this.outOfReach(`all replicas must be up when a restore begins; not reached yet: ${unknown.join(', ')}`, turn)
@@ -72,10 +72,10 @@ export class Restore extends Get {
 }
 
 /** Whether the saved record was deleted and its tombstone collected, given what a read quorum holds. */
-export function isCollected(saved: DottedRecord | LwwRecord, held: StoredRecord | undefined, { lives }: View): boolean {
+export function isCollected(saved: DottedRecord | LwwRecord, held: StoredRecord | undefined, { boots }: View): boolean {
   if (saved.kind === 'lww') return false
   const seen = contextOf(held)
   const isAlive = (actor: number): boolean =>
-    lives.some((life) => life !== undefined && ordinalOf(actor, life.incarnation) >= 0)
+    boots.some((boot) => boot !== undefined && ordinalOf(actor, boot.incarnation) >= 0)
   return saved.siblings.some((sibling) => !hasDot(seen, sibling) && isAlive(sibling.actor))
 }

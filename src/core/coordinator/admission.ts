@@ -145,7 +145,7 @@ export class Admission {
 
   /** A call that came now would have waited so long. */
   get #retryAfterMs(): number {
-    return Math.ceil(Math.max(this.#waitedMs, this.#config.peers.patienceMs()))
+    return Math.ceil(Math.max(this.#waitedMs, this.#config.peers.hedgeTimeoutMs()))
   }
 
   /** Calls that have requests at replicas. */

@@ -82,7 +82,7 @@ export class CallWindow {
     this.#unansweredMs.push(Infinity)
     this.#leastMs.push(Infinity)
     this.#leastBeforeMs.push(Infinity)
-    // One that was alone had no limit, since it waited for nobody.
+    // A lone replica had no limit, since its calls waited for no other.
     this.limit = Math.min(this.limit, LIMIT_AT_FIRST)
   }
 

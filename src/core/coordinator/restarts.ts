@@ -84,7 +84,7 @@ export class Restarts {
       const isAffected = isVoid || (hasOtherQuorums && !(isNext && hasPresentQuorum(operation)))
       if (!isAffected || !inFlight.has(operation)) continue
       // Operations on registers continue in their own way.
-      if (call === undefined || call.kind === 'look' || call.kind === 'change') {
+      if (call === undefined || call.kind === 'register-get' || call.kind === 'change') {
         turn(operation, (its) => operation.displaced(its), now, step)
       } else this.#restart(operation, now, step)
     }
@@ -98,7 +98,8 @@ export class Restarts {
       const position = list.replicas.indexOf(replica)
       // A round can build on the answers to an earlier one.
       if (position < 0 || (kind !== 'proposal' && (tookMs[position] ?? -1) < 0) || !inFlight.has(operation)) continue
-      if (kind === 'proposal' || call?.kind === 'look') turn(operation, (its) => operation.displaced(its), now, step)
+      if (kind === 'proposal' || call?.kind === 'register-get')
+        turn(operation, (its) => operation.displaced(its), now, step)
       else if (call?.kind === 'get') this.#restart(operation, now, step)
     }
   }

@@ -14,7 +14,7 @@ import {
   type CandidateConfig,
   type VoterAnswer,
 } from '../model/leases/candidate.ts'
-import type { ElectionRequest, Ruled } from '../protocol/election-message.ts'
+import type { ElectionRequest, VoterResponse } from '../protocol/election-message.ts'
 import { isLock, Voters, type Leader } from '../model/leases/group.ts'
 import { Observer } from '../model/leases/observer.ts'
 import type { Refused } from '../protocol/message.ts'
@@ -178,17 +178,17 @@ export class Campaigns {
     for (const participant of [...this.#seats, ...this.#watches]) this.close(participant, now, step)
   }
 
-  receive(answer: Ruled | Refused, from: number, now: Now, step: Step): void {
+  receive(answer: VoterResponse | Refused, from: number, now: Now, step: Step): void {
     const asked = this.#asked.get(answer.id)
     if (asked === undefined) return
     const { seat, watch, attempt } = asked
     const position = (seat ?? watch)?.list.replicas.indexOf(from) ?? -1
     if (position < 0) return
     if (watch !== undefined) this.#answered(watch, answer.id)
-    if (answer.kind === 'ruled') this.#observe(asked, { position, ruled: answer }, now, step)
+    if (answer.kind === 'voter-response') this.#observe(asked, { position, response: answer }, now, step)
     if (seat === undefined) return
     if (answer.kind === 'refused') seat.refusal = answer
-    const said = answer.kind === 'ruled' ? answer : NO_ANSWER
+    const said = answer.kind === 'voter-response' ? answer : NO_ANSWER
     const { monoMs: nowMs } = now
     const { candidate } = seat
     const before = candidate.role
@@ -196,7 +196,7 @@ export class Campaigns {
     if (!isLock(seat.group) || seat.tag === undefined) return
     // One voter alone may have missed a release, or have other limits.
     const hasLost = (before === 'pre-candidate' || before === 'candidate') && candidate.role === 'follower'
-    if (hasLost && answer.kind === 'ruled' && answer.leftMs > 0) seat.rivalTerm ??= answer.generation
+    if (hasLost && answer.kind === 'voter-response' && answer.leftMs > 0) seat.rivalTerm ??= answer.generation
     const isOvertaken =
       before !== 'elect' && before !== 'leader' && (said.led?.generation ?? 0) >= (seat.rivalTerm ?? Infinity)
     if (!hasLost && !isOvertaken) return
@@ -243,13 +243,13 @@ export class Campaigns {
   /** Observers of the same group also learn from the answers to a seat, and ask less. */
   #observe(
     { watch, seat }: PendingRequest,
-    { position, ruled }: { readonly position: number; readonly ruled: Ruled },
+    { position, response }: { readonly position: number; readonly response: VoterResponse },
     now: Now,
     step: Step,
   ): void {
     for (const each of this.#watches) {
       if (each !== watch && each.group !== seat?.group) continue
-      each.observer.heard(position, ruled, now.monoMs)
+      each.observer.heard(position, response, now.monoMs)
       this.#reportLeader(each, now, step)
     }
   }
@@ -285,7 +285,7 @@ export class Campaigns {
     for (let position = 0; due >> position > 0; position++) {
       if ((due & (1 << position)) === 0) continue
       const id = this.#registerRequest(watch, { seat: undefined, watch, attempt: 0 })
-      step.send(list.replicas[position] as number, { kind: 'look', id, round: 0, group })
+      step.send(list.replicas[position] as number, { kind: 'ask-leader', id, round: 0, group })
     }
     this.#reportLeader(watch, now, step)
     step.wakeAt = Math.min(step.wakeAt, observer.wakeAtMs)
@@ -358,7 +358,7 @@ export class Campaigns {
   }
 }
 
-function turnedDown(answer: Ruled | Refused, leader: Leader | undefined): TurnedDown | undefined {
+function turnedDown(answer: VoterResponse | Refused, leader: Leader | undefined): TurnedDown | undefined {
   if (leader !== undefined) return { kind: 'taken', leader }
   const isLimit = answer.kind === 'refused' && (answer.code === 'too-many-groups' || answer.code === 'lease-too-long')
   return isLimit ? { kind: 'limit', refusal: answer } : undefined

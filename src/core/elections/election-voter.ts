@@ -11,7 +11,7 @@
 import { QuorateError } from '../base/errors.ts'
 import { invariant } from '../base/invariant.ts'
 import type { Ballot } from '../base/ballot.ts'
-import type { ElectionRequest, PreVote, Recollection, Ruled } from '../protocol/election-message.ts'
+import type { ElectionRequest, PreVote, Recollection, VoterResponse } from '../protocol/election-message.ts'
 import { Voter, isFarAhead, type Ruling } from '../model/leases/voter.ts'
 import {
   atLeast,
@@ -307,11 +307,11 @@ export class ElectionVoter {
     const record = this.#recordFor(request, nowMs)
     const known = this.#groups.get(group)
     if (known !== undefined) known.usedAtMs = nowMs
-    const binds = request.kind !== 'look' && request.kind !== 'resign'
+    const binds = request.kind !== 'ask-leader' && request.kind !== 'resign'
     if (binds && !this.hasRecoveredVotes)
       return { code: 'catching-up', detail: 'recovering its votes from the other members' }
     switch (request.kind) {
-      case 'look':
+      case 'ask-leader':
         return this.#answer(request, record, { granted: false }, { from, nowMs, step })
       case 'pre-vote':
         return this.#preVote(request, record, { from, nowMs, step })
@@ -473,7 +473,7 @@ export class ElectionVoter {
     const { generation, led } = record
     for (const [rank, { from, id }] of group.line.resigned(request.proposer, nowMs).entries()) {
       const leftMs = rank * TURN_MS
-      step.send(from, { kind: 'ruled', id, round: 0, granted: rank === 0, generation, led, leftMs })
+      step.send(from, { kind: 'voter-response', id, round: 0, granted: rank === 0, generation, led, leftMs })
     }
   }
 
@@ -487,8 +487,8 @@ export class ElectionVoter {
     const isKnown = this.#recorded.has(group) || this.#groups.has(group)
     const leftMs =
       record === undefined || !isKnown ? 0 : Math.max(turnInMs, this.#groupOf(group, record).voter.leftMs(nowMs))
-    const ruled: Ruled = { kind: 'ruled', id, round, granted, generation, led, leftMs }
-    step.send(from, ruled)
+    const response: VoterResponse = { kind: 'voter-response', id, round, granted, generation, led, leftMs }
+    step.send(from, response)
   }
 
   /** A lease that was granted before a restart ends at the latest one lease after the start. */

@@ -23,7 +23,7 @@ export const BATCH_BYTES = 32_768
 /** About what an entry takes beside its key, value and context. */
 const ENTRY_BYTES = 64
 
-export type BatchAnswer = Exclude<Answer, { kind: 'pong' | 'ruled' }> | ReadAnswers
+export type BatchAnswer = Exclude<Answer, { kind: 'pong' | 'voter-response' }> | ReadAnswers
 
 /** Reads a record of the replica in this process without a message. `null` if the replica has to be asked. */
 export type LocalRead = (keyspace: number, key: string, now: Now) => StoredRecord | undefined | null

@@ -32,7 +32,7 @@ const NUMBERS = Math.floor((HANDOFF_IDS - BATCH_IDS) / STRIDE)
 /** Each call may have to be compared with all open batches. */
 const OPEN_MAX = 32
 
-const BATCHES = { get: GetBatch, put: PutBatch, look: RegisterBatch, restore: RestoreBatch } as const
+const BATCHES = { get: GetBatch, put: PutBatch, 'register-get': RegisterBatch, restore: RestoreBatch } as const
 
 type SingleAnswer = Exclude<BatchAnswer, { kind: 'read-answers' }>
 
@@ -104,7 +104,7 @@ export class Batcher {
 
   #takes(call: Call, now: Now): call is BatchCall {
     if (call.kind === 'get') return true
-    if (call.kind === 'look') return !call.stale
+    if (call.kind === 'register-get') return !call.stale
     if (call.kind === 'restore') return sizeOf(call.record) < BATCH_BYTES && this.#host.knowsHolders()
     if (call.kind !== 'put' || call.operation !== undefined) return false
     const { context, orderer } = call

@@ -15,7 +15,7 @@ import {
 } from '../model/records/causal-context.ts'
 import { deltaOf, type Dot } from '../model/records/dotted-record.ts'
 import type { StoredRecord } from '../model/records/record.ts'
-import type { Life, Minted } from '../protocol/message.ts'
+import type { Boot, Assigned } from '../protocol/message.ts'
 import type { Now, Step } from '../protocol/step.ts'
 import type { PutCall } from '../requests/coordinator-calls.ts'
 import type { Operation } from '../requests/operation.ts'
@@ -39,7 +39,7 @@ export class PendingPut implements Pending, PutResult {
   /** Plan and record are dropped at the end, since a caller may keep the result. */
   plan: PutPlan | undefined
   /** The record, if the coordinating replica has sent it. */
-  minted: StoredRecord | undefined = undefined
+  assigned: StoredRecord | undefined = undefined
   /** What the writer has seen, and the versions that its write replaces besides. */
   seen: CausalContext
   /** Its dot; with `lww` 0, and its timestamp and operation follow. */
@@ -76,18 +76,18 @@ export class PendingPut implements Pending, PutResult {
     if (this.plan === undefined || !this.hasRecord) return undefined
     const { op, at, by, value, expires } = this.plan
     if (this.route.first < 0) return { kind: 'lww', op, at, by, value, expires }
-    return this.minted ?? deltaOf({ op, at, by, value, expires, context: this.context }, this)
+    return this.assigned ?? deltaOf({ op, at, by, value, expires, context: this.context }, this)
   }
 }
 
 export class PutBatch extends WriteBatch<PendingPut> {
   /** Of the coordinating replica, when it was asked. */
-  #life: Life | undefined
+  #boot: Boot | undefined
 
   override add(call: PutCall, route: Route, held: Operation | undefined, now: Now): void {
     const plan = held instanceof Put ? held.plan : this.host.planOf(call, now)
     const pending = new PendingPut(call, route, plan)
-    this.#life ??= route.view.lives[route.replicas[0] as number]
+    this.#boot ??= route.view.boots[route.replicas[0] as number]
     if (route.first < 0) this.unsent.push(this.calls.length)
     this.push(pending, (plan.value?.length ?? 0) + sizeOfContext(plan.context))
   }
@@ -95,14 +95,14 @@ export class PutBatch extends WriteBatch<PendingPut> {
   override send(now: Now, step: Step): void {
     const { id, calls, route } = this
     if (this.unsent.length > 0) return this.#sendRecords(now, step)
-    const { incarnation, run } = this.#life as Life
+    const { incarnation, run } = this.#boot as Boot
     const entries = calls.map(({ plan }) => plan as PutPlan)
     const { replaces: asked } = entries[0] as PutPlan
     const replaces = asked === 'current' && !(route.view.older & (1 << route.first)) ? 'ordered' : asked
     const keyspace = route.keyspace.fingerprint
     const isLocal = route.first === route.view.local
     step.send(route.replicas[0] as number, {
-      kind: 'mint-many',
+      kind: 'assign-many',
       id,
       round: 0,
       keyspace,
@@ -124,7 +124,7 @@ export class PutBatch extends WriteBatch<PendingPut> {
   }
 
   override take(pending: PendingPut, answer: BatchAnswer, _: number, position: number, now: Now, step: Step): boolean {
-    if (answer.kind === 'minted') return this.#minted(pending, answer, position, now, step)
+    if (answer.kind === 'assigned') return this.#assigned(pending, answer, position, now, step)
     if (answer.kind !== 'written' || answer.beside !== undefined || !pending.hasRecord) return false
     const { route } = pending
     const answered = (pending.answered |= 1 << position)
@@ -133,7 +133,7 @@ export class PutBatch extends WriteBatch<PendingPut> {
     return true
   }
 
-  #minted(pending: PendingPut, answer: Minted, position: number, now: Now, step: Step): boolean {
+  #assigned(pending: PendingPut, answer: Assigned, position: number, now: Now, step: Step): boolean {
     const { route } = pending
     const { actor, counter, floor, record } = answer
     if (position !== route.first || pending.hasRecord) return false
@@ -144,7 +144,7 @@ export class PutBatch extends WriteBatch<PendingPut> {
     pending.actor = actor
     pending.counter = counter
     if (answer.isUnflushed !== true) pending.answered = 1 << position
-    pending.minted = record
+    pending.assigned = record
     if (route.replicas.length === 1) this.succeed(pending, route.settles(pending.answered), step)
     else this.unsent.push(answer.id - this.id)
     return true
@@ -152,7 +152,7 @@ export class PutBatch extends WriteBatch<PendingPut> {
 
   protected override remove(pending: PendingPut): void {
     super.remove(pending)
-    pending.plan = pending.minted = undefined
+    pending.plan = pending.assigned = undefined
   }
 
   protected override operationFor(pending: PendingPut): Put {
@@ -162,10 +162,10 @@ export class PutBatch extends WriteBatch<PendingPut> {
     put.answered = answered
     const dot: Dot | undefined = record === undefined ? undefined : { actor, counter }
     if (route.first >= 0)
-      put.resumeMint({
+      put.resumeAssign({
         position: route.first,
         isLocal: route.first === route.view.local && route.replicas.length > 1,
-        life: this.#life as Life,
+        boot: this.#boot as Boot,
         dot,
         seen,
         record,

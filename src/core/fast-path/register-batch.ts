@@ -6,7 +6,7 @@ import { compareBallots, higherBallot, isSameBallot, NO_BALLOT } from '../base/b
 import type { RecoveryEpochs } from '../model/membership/recovery-epochs.ts'
 import { isExpired, UNWRITTEN, visibleRevision } from '../model/paxos/register-state.ts'
 import type { RegisterState } from '../model/records/record.ts'
-import type { Told } from '../protocol/message.ts'
+import type { ReadRegisterOk } from '../protocol/message.ts'
 import type { Now, Step } from '../protocol/step.ts'
 import { RegisterRead } from '../registers/register-read.ts'
 import type { RegisterResult } from '../registers/register-write.ts'
@@ -26,10 +26,10 @@ export class PendingRegisterRead implements Pending, RegisterResult {
   dueAtMs: number = Infinity
   answered = 0
   receipt!: Receipt
-  first: Told | undefined = undefined
+  first: ReadRegisterOk | undefined = undefined
   state: RegisterState = UNWRITTEN
   /** As in `RegisterReadPlan`. */
-  patience = 0
+  pauseFraction = 0
 
   constructor(call: RegisterReadCall, route: Route, held: Operation | undefined, now: Now) {
     this.call = call
@@ -58,7 +58,7 @@ export class RegisterBatch extends Batch<PendingRegisterRead> {
 
   override add(call: RegisterReadCall, route: Route, held: Operation | undefined, now: Now): void {
     const pending = new PendingRegisterRead(call, route, held, now)
-    pending.patience = this.host.random.fraction()
+    pending.pauseFraction = this.host.random.fraction()
     this.push(pending)
   }
 
@@ -68,7 +68,7 @@ export class RegisterBatch extends Batch<PendingRegisterRead> {
     this.route.replicas.forEach((to, replica) => {
       this.calls.forEach(({ key }, index) => {
         step.send(to, {
-          kind: 'inquire',
+          kind: 'read-register',
           id: this.id + index,
           round: 0,
           keyspace,
@@ -89,7 +89,7 @@ export class RegisterBatch extends Batch<PendingRegisterRead> {
     now: Now,
     step: Step,
   ): boolean {
-    if (answer.kind !== 'told' || answer.round !== 0) return false
+    if (answer.kind !== 'read-register-ok' || answer.round !== 0) return false
     const answered = pending.answered | (1 << position)
     if (answered === pending.answered) return true
     if (answered !== pending.route.asked) {
@@ -107,9 +107,9 @@ export class RegisterBatch extends Batch<PendingRegisterRead> {
   }
 
   protected override operationFor(pending: PendingRegisterRead): RegisterRead {
-    const { key, route, first: fact, answered, patience } = pending
+    const { key, route, first: fact, answered, pauseFraction } = pending
     const { keyspace, isReader = false } = pending.call as RegisterReadCall
-    const plan = { keyspace, key, list: route.list, times: timesOf(pending), isStale: false, isReader, patience }
+    const plan = { keyspace, key, list: route.list, times: timesOf(pending), isStale: false, isReader, pauseFraction }
     const read = new RegisterRead(plan, this.host.rounds())
     read.asked = route.asked
     read.goesOn(this.#recoveryEpochs, fact && { position: 31 - Math.clz32(answered), fact })
@@ -117,7 +117,11 @@ export class RegisterBatch extends Batch<PendingRegisterRead> {
   }
 
   /** The state that both acceptors have accepted, if they have promised nothing above it but an unused reservation of this process. */
-  #chosenState({ key, route }: PendingRegisterRead, one: Told, other: Told): RegisterState | undefined {
+  #chosenState(
+    { key, route }: PendingRegisterRead,
+    one: ReadRegisterOk,
+    other: ReadRegisterOk,
+  ): RegisterState | undefined {
     const { accepted } = one
     if (!isSameBallot(accepted, other.accepted)) return undefined
     const promised = higherBallot(one.promised, other.promised)

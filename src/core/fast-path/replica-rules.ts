@@ -2,7 +2,7 @@
  * When a replica may serve requests on its fast path, where nothing but the record of the key is checked.
  *
  * The host asks once for a batch, serves its entries on the bytes of the frame, and reports each write with `Changes.wroteInPlace`.
- * It passes all other requests to `Replica.receive`, with the same results. An answer holds until the replica gets its next input.
+ * It passes all other requests to `Replica.receive`, with the same results. What these methods return is valid until the replica's next input.
  */
 import type { AntiEntropy } from '../anti-entropy/anti-entropy.ts'
 import type { Ballot } from '../base/ballot.ts'
@@ -50,8 +50,8 @@ export class FastPathRules {
   }
 
   /**
-   * The highest timestamp up to which a value of this `lww` keyspace that replaces an older value is stored and acknowledged.
-   * -1 if writes of the keyspace need more.
+   * The highest timestamp of an `lww` write that the fast path may store over an older value. -1 if all writes of the keyspace
+   * need the general path.
    *
    * @param asOf as in the write; `undefined` within the process
    */
@@ -65,30 +65,28 @@ export class FastPathRules {
     return this.#parts.erasedFloor.newestOf('lww')
   }
 
-  /**
-   * Whether this keyspace has siblings, and a value that has seen the one version of its key is stored and acknowledged.
-   */
+  /** Whether the fast path may store a write of siblings that replaces the only version of its key. */
   takesSiblings(keyspace: number, { asOf }: { readonly asOf: number | undefined }, now: Now): boolean {
     return this.#stores(asOf, now) && this.reads(keyspace, now) === 'siblings'
   }
 
-  /** The counter above which this replica's dots lie, if such a value also gets its dot without more; else -1. */
-  mintsAbove(keyspace: number, now: Now): number {
+  /** The counter above which the fast path may assign dots to such writes. -1 if only the general path may assign them. */
+  assignsAbove(keyspace: number, now: Now): number {
     const { keyspaces, dotAssigner } = this.#parts
     const definition = keyspaces.definitionOf(keyspace)
     if (definition === undefined || definition.type !== undefined) return -1
     return this.takesSiblings(keyspace, { asOf: undefined }, now) ? dotAssigner.floorIn(keyspace, definition) : -1
   }
 
-  /** Whether that holds for a write in this partition. */
-  mintsIn(keyspace: number, partition: number, replaces: Replaces | undefined): boolean {
+  /** Whether the fast path may assign a dot to a write in this partition. */
+  assignsIn(keyspace: number, partition: number, replaces: Replaces | undefined): boolean {
     const { keyspaces, dots, placements, index } = this.#parts
     if (dots.away.size > 0 && dots.away.get(keyspace)?.has(partition) === true) return false
     const definition = replaces === 'ordered' ? keyspaces.definitionOf(keyspace) : undefined
     return definition === undefined || ordererOf(placements.of(definition).listAt(partition)) === index
   }
 
-  /** Of which kind the records of this keyspace are, if each read is answered with the record as it is, or with its digest. */
+  /** The kind of this keyspace's records, if the fast path may answer reads with the stored record or its digest. */
   reads(keyspace: number, now: Now): 'lww' | 'siblings' | undefined {
     const { keyspaces, isServing, replica } = this.#parts
     const definition = keyspaces.definitionOf(keyspace)
@@ -98,10 +96,10 @@ export class FastPathRules {
   }
 
   /**
-   * Whether each read of this keyspace's registers under the recovery epochs that are known here (`Replica.recoveryEpochs`) is
-   * answered with what was accepted: then the lowest counter of a ballot for which that holds, else -1.
+   * The lowest ballot counter from which the fast path may answer a register read with the accepted state. -1 if it may not.
+   * Applies to reads that name the recovery epochs of this replica (`Replica.recoveryEpochs`).
    */
-  inquiriesFrom(keyspace: number, now: Now): number {
+  registerReadsFrom(keyspace: number, now: Now): number {
     const definition = this.#votesIn(keyspace, now)
     if (definition === undefined) return -1
     return definition.leader === true ? 0 : this.#parts.acceptorRecovery.ballotFloor.counter

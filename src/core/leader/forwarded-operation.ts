@@ -132,8 +132,8 @@ export class ForwardedOperation extends RegisterWrite {
     const { result } = answer
     this.#leaders.answered(this, result)
     switch (result.kind) {
-      case 'told':
-        return this.#receiveResult(result.told, result.by, turn)
+      case 'verdict':
+        return this.#receiveResult(result.verdict, result.by, turn)
       case 'not-leader':
         if (!result.mayLand) this.#notApplied()
         this.notBeforeMs = result.isOver ? 0 : turn.view.nowMs + LEADER_POLL_MS
@@ -210,12 +210,12 @@ export class ForwardedOperation extends RegisterWrite {
     this.serial = serial
     const { others } = this.plan
     const asked = this.#nextRequest()
-    const wish = others === undefined ? asked : { others, ...asked }
+    const operation = others === undefined ? asked : { others, ...asked }
     this.#isAttempt = asked.kind !== 'read' && asked !== PROBE
     if (this.#isAttempt) this.#unanswered++
     const { id, round, key, keyspaceFingerprint: keyspace } = this
     const { op, at, isRetry, token = 0 } = this.#attempt
-    step.send(to, { kind: 'submit', id, round, keyspace, key, generation, serial, op, at, isRetry, token, wish })
+    step.send(to, { kind: 'submit', id, round, keyspace, key, generation, serial, op, at, isRetry, token, operation })
   }
 
   /** The leader did not apply the last request, and never will. Earlier attempts can still take effect. */
@@ -234,18 +234,20 @@ export class ForwardedOperation extends RegisterWrite {
   }
 
   /** The leader's answer. It is final: no earlier attempt can take effect afterwards. */
-  #receiveResult(told: LeaderVerdict, by: number, turn: Turn): void {
+  #receiveResult(reported: LeaderVerdict, by: number, turn: Turn): void {
     this.#mayLandHere = false
-    if (this.#isUpdate && (told.kind === 'read' || told.kind === 'condition-failed')) {
-      if (told.kind === 'condition-failed') this.#notApplied()
-      this.#computeValue(told.now, by, turn)
+    if (this.#isUpdate && (reported.kind === 'read' || reported.kind === 'condition-failed')) {
+      if (reported.kind === 'condition-failed') this.#notApplied()
+      this.#computeValue(reported.now, by, turn)
       return
     }
     const verdict: Verdict =
-      told.kind === 'applied' ? { kind: 'applied', now: { value: this.#value, revision: told.now.revision } } : told
+      reported.kind === 'applied'
+        ? { kind: 'applied', now: { value: this.#value, revision: reported.now.revision } }
+        : reported
     // These two say that an attempt took effect, or may have. If the call fails, it is in doubt.
-    if (told.kind !== 'forgotten' && told.kind !== 'repeated') this.#unanswered = 0
-    if (this.#isUpdate && told.kind === 'repeated') super.proposed(told, undefined)
+    if (reported.kind !== 'forgotten' && reported.kind !== 'repeated') this.#unanswered = 0
+    if (this.#isUpdate && reported.kind === 'repeated') super.proposed(reported, undefined)
     this.conclude(verdict, new LeaderRound(this, by, this.#position), turn)
   }
 

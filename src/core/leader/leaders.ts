@@ -436,7 +436,7 @@ class RemoteCall implements LeaderCall {
     this.#request = request
     this.#from = from
     this.#host = host
-    const { op, at, isRetry, token, wish: change } = request
+    const { op, at, isRetry, token, operation: change } = request
     this.attempt = { op, at, isRetry, token: token === 0 ? undefined : token, change, proposed: undefined }
   }
 
@@ -445,7 +445,7 @@ class RemoteCall implements LeaderCall {
   }
 
   get others(): readonly string[] | undefined {
-    return this.#request.wish.others
+    return this.#request.operation.others
   }
 
   get isRetry(): boolean {
@@ -465,8 +465,8 @@ class RemoteCall implements LeaderCall {
   respond(verdict: Verdict, round: Proposal | undefined, _now: Now, step: Step): void {
     // The sender takes `repeated` for the effect of another request.
     const isOwn = verdict.kind === 'repeated' && verdict.revision === this.#applied?.now.revision
-    const told = (isOwn ? this.#applied : verdict) as LeaderVerdict
-    this.#answer({ kind: 'told', told, by: round?.isAccepting === true ? round.answered : 0 }, step)
+    const reported = (isOwn ? this.#applied : verdict) as LeaderVerdict
+    this.#answer({ kind: 'verdict', verdict: reported, by: round?.isAccepting === true ? round.answered : 0 }, step)
   }
 
   failed(why: 'not-leader' | 'unavailable', now: Now, step: Step): void {

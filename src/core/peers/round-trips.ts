@@ -55,7 +55,7 @@ export class RoundTrips {
     if (this.#ids[slot] !== answer.id) return
     const { kind } = answer
     const isRead = kind === 'read-answer' || kind === 'read-answers'
-    if (!isRead && kind !== 'written' && kind !== 'minted') return
+    if (!isRead && kind !== 'written' && kind !== 'assigned') return
     const bit = 1 << (this.#lists[slot] as readonly number[]).indexOf(from)
     if (((this.#waiting[slot] as number) & bit) === 0) return
     this.#waiting[slot] = (this.#waiting[slot] as number) & ~bit

@@ -5,17 +5,17 @@
  * succeeds or fails independently. A replica may answer each separately, or consecutive ones together: reads with
  * `read-answers`, writes with a `written` that has a count.
  */
-import type { BatchEntry, BatchRequest, Mint, MintMany, Read, Write, WriteMany } from './message.ts'
+import type { BatchEntry, BatchRequest, Assign, AssignMany, Read, Write, WriteMany } from './message.ts'
 
 export const BATCH_KEYS_MAX = 128
 
 export function isBatchRequest(message: { readonly kind: string }): message is BatchRequest {
   const { kind } = message
-  return kind === 'read-many' || kind === 'mint-many' || kind === 'write-many'
+  return kind === 'read-many' || kind === 'assign-many' || kind === 'write-many'
 }
 
 /** The single request for the entry of a batch at this index. Fields are named one by one, since spreading is slow. */
-export function requestAt(batch: BatchRequest, entry: BatchEntry, index: number): Read | Mint | Write {
+export function requestAt(batch: BatchRequest, entry: BatchEntry, index: number): Read | Assign | Write {
   const { round, keyspace } = batch
   const { key } = entry
   const id = batch.id + index
@@ -26,9 +26,9 @@ export function requestAt(batch: BatchRequest, entry: BatchEntry, index: number)
     return { kind: 'write', id, round, keyspace, key, record, asOf, repairs: false, asksBeside }
   }
   const { incarnation, run, replaces, isOnlyCopy } = batch
-  const { op, at, by, context, value, expires } = entry as MintMany['entries'][number]
+  const { op, at, by, context, value, expires } = entry as AssignMany['entries'][number]
   return {
-    kind: 'mint',
+    kind: 'assign',
     id,
     round,
     keyspace,
@@ -48,6 +48,6 @@ export function requestAt(batch: BatchRequest, entry: BatchEntry, index: number)
 }
 
 /** All single requests of a batch. The host stages the writes of each before it hands the next one to the replica. */
-export function requestsOf(batch: BatchRequest): (Read | Mint | Write)[] {
+export function requestsOf(batch: BatchRequest): (Read | Assign | Write)[] {
   return batch.entries.map((entry, index) => requestAt(batch, entry, index))
 }

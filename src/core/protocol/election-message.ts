@@ -18,7 +18,7 @@ interface Numbered {
 
 /** An election status request: asks what the voter knows of the group. */
 export interface StatusRequest extends Numbered {
-  readonly kind: 'look'
+  readonly kind: 'ask-leader'
 }
 
 /** Asks whether the voter would vote for the sender. */
@@ -41,8 +41,8 @@ export interface Resign extends Numbered, Pick<Candidacy, 'generation' | 'propos
   readonly kind: 'resign'
 }
 
-export interface Ruled extends VoterStatus {
-  readonly kind: 'ruled'
+export interface VoterResponse extends VoterStatus {
+  readonly kind: 'voter-response'
   readonly id: number
   readonly round: number
   readonly granted: boolean

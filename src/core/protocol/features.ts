@@ -12,7 +12,7 @@ export const PREVIOUS_RELEASE = '0.3.0'
 export const REQUIRED_FEATURES = 0x3fff_f7ff
 
 /**
- * `mint` and `mint-many` with `replaces: 'ordered'`, and the order of updates during a move (ap/coordinating-replica.ts).
+ * `assign` and `assign-many` with `replaces: 'ordered'`, and the order of updates during a move (ap/coordinating-replica.ts).
  * Every release that has them also takes scans with `omitsValues` or `skipped`.
  */
 export const ORDERS_UPDATES = 0x4000_0000

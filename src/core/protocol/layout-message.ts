@@ -29,16 +29,16 @@ export type ChangeRequest =
       readonly kind: 'record'
       readonly id: string
       readonly incarnation: number
-      readonly succession: number
+      readonly replacementNumber: number
       readonly isFirst: boolean
     }
   /** The members that cannot be reached are given up. */
   | { readonly kind: 'recover'; readonly lost: readonly string[] }
 
 export interface ChangeRequestMessage {
-  readonly kind: 'wish'
+  readonly kind: 'reconfigure'
   readonly id: number
-  readonly wish: ChangeRequest
+  readonly change: ChangeRequest
   /** The number of the sender's layout. No later one is changed, so a request that was held up undoes nothing. */
   readonly known: number
   /** The lowest number of a layout that grants the request. One is chosen even if nothing else changes. */
@@ -47,7 +47,7 @@ export interface ChangeRequestMessage {
 
 /** The sender's layout is sent before this answer. */
 export interface ChangeResponse {
-  readonly kind: 'wished'
+  readonly kind: 'reconfigured'
   readonly id: number
   /** `granted`: the layout includes the change. `refused`: impossible in the current state. `later`: ask again. */
   readonly verdict: 'granted' | 'refused' | 'later'

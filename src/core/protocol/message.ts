@@ -10,16 +10,16 @@ import type { LayoutAnswer, LayoutChosen, LayoutRequest } from './layout-message
 import type { RecoveryEpochs } from '../model/membership/recovery-epochs.ts'
 import type { MemberSet } from '../model/membership/member-set.ts'
 import type { CausalContext } from '../model/records/causal-context.ts'
-import type { ElectionRequest, Recollection, Ruled } from './election-message.ts'
+import type { ElectionRequest, Recollection, VoterResponse } from './election-message.ts'
 import type { Submit, Submitted } from './submit-message.ts'
 import type { RefusalCode } from './refusal.ts'
 import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import type { RecordWrite, RegisterState, StoredRecord } from '../model/records/record.ts'
 import type { SessionAnswer, SessionRequest } from '../model/hash-tree/session-message.ts'
-import type { Agree, Agreed, Reap } from './tombstone-message.ts'
+import type { Agree, Agreed, Collect } from './tombstone-message.ts'
 
 /** One run of a replica's process over one incarnation of its data. */
-export interface Life {
+export interface Boot {
   /** Drawn when the data was created. The actors of the replica's dots derive from it (records/actor.ts). */
   readonly incarnation: number
   /** Drawn when the process started. */
@@ -110,8 +110,8 @@ export function isConditional(replaces: Replaces | undefined): boolean {
  * Asks the coordinating replica to assign a dot to a write and to store it. Refused if the replica has another
  * incarnation or run than the request names.
  */
-export interface Mint extends Numbered, Life {
-  readonly kind: 'mint'
+export interface Assign extends Numbered, Boot {
+  readonly kind: 'assign'
   readonly keyspace: number
   readonly key: string
   readonly op: number
@@ -129,8 +129,8 @@ export interface Mint extends Numbered, Life {
 }
 
 /** The write is on disk with this dot. */
-export interface Minted extends Numbered {
-  readonly kind: 'minted'
+export interface Assigned extends Numbered {
+  readonly kind: 'assigned'
   readonly actor: number
   readonly counter: number
   /**
@@ -158,10 +158,10 @@ export interface ReadMany extends BatchHead {
 }
 
 /** First attempts only. */
-export interface MintMany extends BatchHead, Life, Pick<Mint, 'isOnlyCopy'> {
-  readonly kind: 'mint-many'
+export interface AssignMany extends BatchHead, Boot, Pick<Assign, 'isOnlyCopy'> {
+  readonly kind: 'assign-many'
   readonly replaces: Replaces | undefined
-  readonly entries: readonly Pick<Mint, 'key' | 'op' | 'at' | 'by' | 'context' | 'value' | 'expires'>[]
+  readonly entries: readonly Pick<Assign, 'key' | 'op' | 'at' | 'by' | 'context' | 'value' | 'expires'>[]
 }
 
 /** New writes only: no repairs, and no hints. */
@@ -172,7 +172,7 @@ export interface WriteMany extends BatchHead {
   readonly entries: readonly Pick<Write, 'key' | 'record'>[]
 }
 
-export type BatchRequest = ReadMany | MintMany | WriteMany
+export type BatchRequest = ReadMany | AssignMany | WriteMany
 export type BatchEntry = BatchRequest['entries'][number]
 
 /** The `read-answer` of each of several reads with consecutive ids. */
@@ -235,7 +235,7 @@ export interface KeysRead extends Numbered {
 }
 
 /**
- * Asks which keys have changed since a position in the replica's log of changes (watch/change-log.ts). A later request with
+ * Asks which keys have changed since a position in the replica's log of changes (base/change-log.ts). A later request with
  * the same id replaces this one.
  */
 export interface WatchRequest extends Numbered {
@@ -403,8 +403,8 @@ export interface Outdated extends Numbered, Witnessed {
 }
 
 /** Reads both ballots and the state of a register. */
-export interface Inquire extends Numbered, Witnessed {
-  readonly kind: 'inquire'
+export interface ReadRegister extends Numbered, Witnessed {
+  readonly kind: 'read-register'
   readonly keyspace: number
   readonly key: string
   /** Whether the answer can omit the state. */
@@ -412,8 +412,8 @@ export interface Inquire extends Numbered, Witnessed {
 }
 
 /** Both ballots, and the state unless only the ballots were requested. */
-export interface Told extends Numbered {
-  readonly kind: 'told'
+export interface ReadRegisterOk extends Numbered {
+  readonly kind: 'read-register-ok'
   readonly promised: Ballot
   readonly accepted: Ballot
   readonly state: RegisterState | undefined
@@ -433,7 +433,7 @@ export interface Ping {
 }
 
 /** Proves that the link works in both directions, and identifies the incarnation and run that answered. */
-export interface Pong extends Life {
+export interface Pong extends Boot {
   readonly kind: 'pong'
   readonly sentAt: number
   /** The replica's clock. Messages with records repeat it (`asOf`). */
@@ -444,7 +444,7 @@ export interface Pong extends Life {
  * A replica announces its incarnation and a hash of its confirmed definitions. The receiver stores the announcement
  * with the highest boot counter of each member.
  */
-export interface Announce extends Life {
+export interface Announce extends Boot {
   readonly kind: 'announce'
   /** A whole number that the sender uses once in a run. */
   readonly id: number
@@ -466,7 +466,7 @@ export interface AcceptorReport {
    * For each known member, including itself: index, incarnation, run, boot counter, and 1 if there was an earlier
    * incarnation.
    */
-  readonly lives: readonly number[]
+  readonly boots: readonly number[]
   /** It has promised no ballot with a higher counter, except to leaders. */
   readonly bound: number
   /** The highest revision of all removed registers. */
@@ -476,13 +476,13 @@ export interface AcceptorReport {
 }
 
 /** The answer to `announce`: what the sender had stored about the receiver before, and its own state. */
-export interface Acquainted extends Recollection {
-  readonly kind: 'acquainted'
+export interface Announced extends Recollection {
+  readonly kind: 'announced'
   readonly id: number
   /** The incarnation that announced itself. */
   readonly to: number
   /** The stored incarnation, run and boot counter of the receiver; zeros if there are none. */
-  readonly before: Life & { readonly bootCounter: number }
+  readonly before: Boot & { readonly bootCounter: number }
   readonly incarnation: number
   /** Whether the sender is in sync. */
   readonly whole: boolean
@@ -560,11 +560,11 @@ export type DefinitionRequest = Open | Drop | Revise | Enumerate
 export type Request =
   | Read
   | Write
-  | Mint
+  | Assign
   | Prepare
   | Accept
   | Amend
-  | Inquire
+  | ReadRegister
   | Scan
   | ScanLive
   | ReadKeys
@@ -576,12 +576,12 @@ export type Request =
 export type Answer =
   | ReadAnswer
   | Written
-  | Minted
+  | Assigned
   | Promised
   | Accepted
   | Preempted
   | Outdated
-  | Told
+  | ReadRegisterOk
   | ScanPage
   | LivePage
   | KeysRead
@@ -592,7 +592,7 @@ export type Answer =
   | Enumerated
   | Refused
   | Pong
-  | Ruled
+  | VoterResponse
   | Submitted
 /** Messages that are sent between processes. */
 export type Message =
@@ -605,9 +605,9 @@ export type Message =
   | SessionAnswer
   | Agree
   | Agreed
-  | Reap
+  | Collect
   | Announce
-  | Acquainted
+  | Announced
   | LayoutRequest
   | LayoutAnswer
 /** Requests of a coordinator to the replica in the same process. They have no encoding. */
@@ -627,12 +627,12 @@ const TO_COORDINATOR: Readonly<Record<ToCoordinator['kind'], true>> = {
   'read-answer': true,
   'read-answers': true,
   written: true,
-  minted: true,
+  assigned: true,
   promised: true,
   accepted: true,
   preempted: true,
   outdated: true,
-  told: true,
+  'read-register-ok': true,
   'scan-page': true,
   'live-page': true,
   'keys-read': true,
@@ -643,7 +643,7 @@ const TO_COORDINATOR: Readonly<Record<ToCoordinator['kind'], true>> = {
   enumerated: true,
   refused: true,
   pong: true,
-  ruled: true,
+  'voter-response': true,
   submitted: true,
   submit: true,
   hinted: true,
@@ -658,10 +658,10 @@ export function isToCoordinator(message: LocalMessage): message is ToCoordinator
 
 export function isSessionAnswer(message: LocalMessage): message is SessionAnswer {
   const { kind } = message
-  return kind === 'compared' || kind === 'differing' || kind === 'traded' || kind === 'declined'
+  return kind === 'compared' || kind === 'differing' || kind === 'transferred' || kind === 'declined'
 }
 
 export function isQuestion(message: LocalMessage): message is SessionRequest {
   const { kind } = message
-  return kind === 'compare' || kind === 'descend' || kind === 'list' || kind === 'trade'
+  return kind === 'compare' || kind === 'descend' || kind === 'list' || kind === 'transfer'
 }

@@ -7,7 +7,7 @@
  * 1. After each call, and before the next, the host makes `writes` visible to the replica's own reads.
  * 2. No message or reply leaves the process before all writes of the same and of earlier steps are on disk. A step that
  *    wrote nothing, and read nothing that is not on disk yet, can pass at once, unless it sets `dependsOnAll`. So can an
- *    answer that says that its write is not on disk yet (`Minted.isUnflushed`).
+ *    answer that says that its write is not on disk yet (`Assigned.isUnflushed`).
  * 3. The host may combine many steps into one flush and one frame for each peer. It never drops a part of a step: after
  *    a failed write the process ends, and later effects are not sent.
  * 4. At the end of a turn the host calls `Coordinator.flush`, until it has nothing more to send.
@@ -55,7 +55,7 @@ export interface ScanEffect {
 /** Asks the host to look up records by hash position, and to pass them to `Replica.lookupDone`. */
 export interface LookupEffect {
   readonly id: number
-  readonly look: Lookup | NamedLookup
+  readonly lookup: Lookup | NamedLookup
   /** The keyspaces to search. Ignored for a lookup by name. */
   readonly keyspaces: readonly number[]
 }

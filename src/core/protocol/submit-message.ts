@@ -47,7 +47,7 @@ export interface Submit extends OperationStamp {
   readonly isRetry: boolean
   /** The fencing token, or 0 for none. */
   readonly token: number
-  readonly wish: LeaderOperation
+  readonly operation: LeaderOperation
 }
 
 /** `applied` omits the value, which the sender knows. */
@@ -57,7 +57,7 @@ export type LeaderVerdict =
 
 export type SubmitResult =
   /** `by`: positions of the replicas that accepted the state. 0 for a read under the lease. */
-  | { readonly kind: 'told'; readonly told: LeaderVerdict; readonly by: number }
+  | { readonly kind: 'verdict'; readonly verdict: LeaderVerdict; readonly by: number }
   /**
    * `isOver`: the process will not lead in this term any more. `mayLand`: the change is in doubt, since it may already
    * have been sent to replicas. `leader`: the current leader, if known.

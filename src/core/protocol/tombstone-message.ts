@@ -37,8 +37,8 @@ export interface Agreed extends Numbered {
  * All replicas have held these tombstones for long enough: remove them. There is no answer. A replica that
  * misses the message keeps them, and the next round collects them.
  */
-export interface Reap extends Numbered {
-  readonly kind: 'reap'
+export interface Collect extends Numbered {
+  readonly kind: 'collect'
   readonly entries: readonly HeldKey[]
 }
 

@@ -68,7 +68,7 @@ export class Bootstrap {
   readonly #config: BootstrapConfig
   readonly #heard = new Map<string, { readonly said: BootstrapState; readonly atMs: number }>()
   /** The bootstrap numbers of existing clusters, and when a replica of each was last seen. */
-  readonly #founded = new Map<number, number>()
+  readonly #bootstrapped = new Map<number, number>()
   #plan: Plan | undefined
   #choice: Choice | undefined
   #declined: readonly number[] = []
@@ -89,17 +89,17 @@ export class Bootstrap {
   }
 
   /** The plan that made this process a replica, if any. */
-  get founded(): Plan | undefined {
+  get bootstrapped(): Plan | undefined {
     const plan = this.#plan
     if (plan === undefined || this.#choice !== 'taken') return undefined
-    return this.#founded.has(plan.number) || this.#isMajority(this.#count('taken')) ? plan : undefined
+    return this.#bootstrapped.has(plan.number) || this.#isMajority(this.#count('taken')) ? plan : undefined
   }
 
   /** Whether this process is bound to a plan that will never be decided. It has to restart under another name. */
   isStranded(nowMs: number): boolean {
     return (
       this.#plan !== undefined &&
-      this.founded === undefined &&
+      this.bootstrapped === undefined &&
       nowMs - this.#boundAtMs >= BOUND_BEATS * this.#config.heartbeatMs
     )
   }
@@ -112,8 +112,8 @@ export class Bootstrap {
   }
 
   /** Notes a replica of the cluster with this bootstrap number. */
-  noteReplica(founding: number, nowMs: number): void {
-    this.#founded.set(founding, nowMs)
+  noteReplica(bootstrapNumber: number, nowMs: number): void {
+    this.#bootstrapped.set(bootstrapNumber, nowMs)
     this.#decide(nowMs)
   }
 
@@ -128,13 +128,13 @@ export class Bootstrap {
     const plan = this.#plan
     if (plan === undefined) return
     if (this.#choice === 'granted') {
-      const isTaken = this.#founded.has(plan.number) || this.#count('taken') > 0
+      const isTaken = this.#bootstrapped.has(plan.number) || this.#count('taken') > 0
       const isGranted = this.#count('granted') + 1 === plan.fellows.length
       const isLate = nowMs - this.#boundAtMs >= GRANT_BEATS * this.#config.heartbeatMs
       if (isTaken || isGranted) this.#choice = 'taken'
       else if (isLate || this.#count('declined') > 0) this.#decline(plan, nowMs)
     }
-    if (!this.#founded.has(plan.number) && this.#isMajority(this.#count('declined')))
+    if (!this.#bootstrapped.has(plan.number) && this.#isMajority(this.#count('declined')))
       this.#plan = this.#choice = undefined
   }
 
@@ -180,7 +180,7 @@ export class Bootstrap {
   }
 
   #knowsCluster(nowMs: number): boolean {
-    return [...this.#founded.values()].some((atMs) => nowMs - atMs < BOUND_BEATS * this.#config.heartbeatMs)
+    return [...this.#bootstrapped.values()].some((atMs) => nowMs - atMs < BOUND_BEATS * this.#config.heartbeatMs)
   }
 
   #livePeers(nowMs: number): readonly BootstrapState[] {

@@ -133,16 +133,20 @@ function handOver(layout: ClusterLayout, id: string, facts: RequestFacts): Outco
 /** Requires a member whose process has not been replaced since. A first incarnation must not have a role yet. */
 function recordIncarnation(
   layout: ClusterLayout,
-  { id, incarnation, succession, isFirst }: RequestOf<'record'>,
+  { id, incarnation, replacementNumber, isFirst }: RequestOf<'record'>,
 ): Outcome {
   const index = indexOf(layout, id)
   const member = layout.members[index]
   if (member?.incarnation === incarnation) return layout
   if (member === undefined || (isFirst && hasRole(layout, index))) return refused(`${id} may have had other data`)
-  if (succession < (member.succession ?? 0)) return refused(`${id} has another process`)
+  if (replacementNumber < (member.succession ?? 0)) return refused(`${id} has another process`)
   return {
     ...layout,
-    members: layout.members.with(index, { ...member, incarnation, ...(succession > 0 && { succession }) }),
+    members: layout.members.with(index, {
+      ...member,
+      incarnation,
+      ...(replacementNumber > 0 && { succession: replacementNumber }),
+    }),
   }
 }
 

@@ -7,7 +7,7 @@ import { holderIds } from './slot-choice.ts'
 
 /** A cluster as discovery has found it, with its bootstrap number. */
 export interface Discovered extends ReportedLayout {
-  readonly founding: number
+  readonly bootstrapNumber: number
 }
 
 type Times = Readonly<Record<'heartbeatMs' | 'timeoutMs', number>>
@@ -40,10 +40,10 @@ export class ClientSearch {
     const isEarly = elapsedMs < heartbeatMs / 2 && sighting.probes.some(({ answer }) => answer === 'silence')
     const isEnough = count === ids.length || nowMs - this.#majorityAtMs >= GRACE_BEATS * heartbeatMs
     if (cluster !== undefined && !isEarly && isEnough) {
-      const { layout, founding } = cluster
+      const { layout, bootstrapNumber } = cluster
       const [anywhere = ''] = Object.values(peers)
       // A replica that was not found gets any address. The others will report the right one.
-      return { layout, founding, urls: { ...Object.fromEntries(ids.map((id) => [id, anywhere])), ...peers } }
+      return { layout, bootstrapNumber, urls: { ...Object.fromEntries(ids.map((id) => [id, anywhere])), ...peers } }
     }
     const there = cluster === undefined ? 'no replica answers' : `${count} of ${ids.length} replicas were found`
     const why = [there, sighting.problem, reasonsOf(sighting.probes)].filter(Boolean).join('; ')
@@ -101,9 +101,9 @@ export function connectionOutcome(facts: Connecting): 'open' | 'ask' | 'failed' 
 
 /** What a client that has lost all replicas has found. A `successor` was created anew with the same founders. */
 export function relationTo(
-  { founding, layout }: Discovered,
-  own: { readonly founding: number; readonly epoch: number },
+  { bootstrapNumber, layout }: Discovered,
+  own: { readonly bootstrapNumber: number; readonly epoch: number },
 ): 'same' | 'successor' | 'foreign' {
-  if (founding === own.founding) return 'same'
+  if (bootstrapNumber === own.bootstrapNumber) return 'same'
   return membershipFor(layout).epoch === own.epoch ? 'successor' : 'foreign'
 }

@@ -28,7 +28,7 @@ export interface Presence {
 
 export interface FleetInputs {
   /** The bootstrap number of the cluster. */
-  readonly founding: number
+  readonly bootstrapNumber: number
   /** The time after which a successor may replace a silent member. */
   readonly silentMs: number
   readonly presence: () => Presence
@@ -179,7 +179,7 @@ export class FleetSteward {
       const { claim: _, ...unclaimed } = fleet
       return unclaimed
     }
-    return afterMeeting({ founding: this.#inputs.founding, fleet }, rivals, {
+    return afterMeeting({ bootstrapNumber: this.#inputs.bootstrapNumber, fleet }, rivals, {
       isWritten: definitions.size > 0 || voter.voted > 0,
       isEstablished: this.#isOlderThan(ESTABLISHED_BEATS),
       members: now.holders.length,

@@ -233,8 +233,8 @@ export class Participation {
 
   /** The clusters that it could take part in, that with the most replicas first. */
   #clustersIn({ clusters }: Sighting): readonly FoundCluster[] {
-    const usable = clusters.filter(({ founding, layout }) => {
-      return this.#opened === undefined ? layout.fleet?.hasYielded !== true : founding === this.#opened
+    const usable = clusters.filter(({ bootstrapNumber, layout }) => {
+      return this.#opened === undefined ? layout.fleet?.hasYielded !== true : bootstrapNumber === this.#opened
     })
     return largestFirst(usable)
   }
@@ -261,7 +261,7 @@ export class Participation {
       return { kind: 'wait', why: 'the addresses lead to two clusters of this name: stop one of them' }
     if (!isUnlisted) return slotInCluster(cluster, facts)
     if (this.#opened === undefined && searchedMs >= LISTING_BEATS * heartbeatMs) {
-      this.#opened = cluster.founding
+      this.#opened = cluster.bootstrapNumber
       return { kind: 'connect', cluster }
     }
     const listed = probes.filter((probe) => probe.isListed).length
@@ -295,14 +295,16 @@ export class Participation {
   }
 
   #isForeign(cluster: FoundCluster): boolean {
-    const isOwn = cluster.founding === this.#held?.founding || cluster.founding === this.#opened
+    const isOwn = cluster.bootstrapNumber === this.#held?.bootstrapNumber || cluster.bootstrapNumber === this.#opened
     return !isOwn && isOfOtherService(cluster, this.#policy.service)
   }
 
   #rivalsIn({ clusters }: Sighting): Participation['rivals'] {
     const { service } = this.#policy
-    const others = clusters.filter(({ founding, layout }) => {
-      return founding !== this.#opened && (service === undefined || (layout.fleet?.service ?? service) === service)
+    const others = clusters.filter(({ bootstrapNumber, layout }) => {
+      return (
+        bootstrapNumber !== this.#opened && (service === undefined || (layout.fleet?.service ?? service) === service)
+      )
     })
     return others.map((cluster) => ({ ...cluster, fleet: cluster.layout.fleet }))
   }
@@ -324,7 +326,7 @@ export class Participation {
     const isDue = beats >= OPEN_BEATS || nowMs >= this.#deadlineMs
     this.obstacle = why
     if (this.#opened === undefined && (why === undefined || (isDue && isMember))) {
-      this.#opened = held.founding
+      this.#opened = held.bootstrapNumber
       return { kind: 'open', slot: held }
     }
     if (why !== undefined) return { kind: 'wait', why }

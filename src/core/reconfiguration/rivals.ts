@@ -11,7 +11,7 @@ import type { Claim, FleetState } from '../model/membership/fleet-state.ts'
 
 export interface Rival {
   /** Its bootstrap number. */
-  readonly founding: number
+  readonly bootstrapNumber: number
   /** Omitted for a cluster of the previous release, which does not compete. */
   readonly fleet: FleetState | undefined
 }
@@ -24,30 +24,35 @@ export function afterMeeting(
   rivals: readonly Rival[],
   claim: Claim,
 ): FleetState {
-  const { founding, fleet } = own
+  const { bootstrapNumber, fleet } = own
   const { beaten = [], termFloor = 0 } = fleet
   const live = rivals.filter((rival) => rival.fleet !== undefined && rival.fleet.hasYielded !== true)
   if (live.length === 0 || fleet.hasYielded === true) return fleet
   // Claims expire, so a later meeting of the same two could end the other way round.
-  const isBeaten = (rival: Rival): boolean => rival.fleet?.beaten?.includes(founding) === true
-  if (live.some((rival) => isBeaten(rival) && (!beaten.includes(rival.founding) || rival.founding < founding)))
+  const isBeaten = (rival: Rival): boolean => rival.fleet?.beaten?.includes(bootstrapNumber) === true
+  if (
+    live.some(
+      (rival) =>
+        isBeaten(rival) && (!beaten.includes(rival.bootstrapNumber) || rival.bootstrapNumber < bootstrapNumber),
+    )
+  )
     return { ...fleet, hasYielded: true }
   if (fleet.claim === undefined) return { ...fleet, claim }
-  const weaker = live.find((rival) => !beaten.includes(rival.founding) && isStronger(own, rival))
+  const weaker = live.find((rival) => !beaten.includes(rival.bootstrapNumber) && isStronger(own, rival))
   if (weaker === undefined) return fleet
   return {
     ...fleet,
-    beaten: [...beaten, weaker.founding].slice(-BEATEN_MAX),
+    beaten: [...beaten, weaker.bootstrapNumber].slice(-BEATEN_MAX),
     termFloor: Math.max(termFloor, weaker.fleet?.claim?.term ?? 0),
   }
 }
 
 /** False unless both have a claim. */
 function isStronger(one: Rival, other: Rival): boolean {
-  const [own, theirs] = [one, other].map(({ founding, fleet }) => {
+  const [own, theirs] = [one, other].map(({ bootstrapNumber, fleet }) => {
     if (fleet?.claim === undefined) return undefined
     const { isWritten, isEstablished, members } = fleet.claim
-    return [Number(isWritten), Number(isEstablished), members, -fleet.createdAt, -founding]
+    return [Number(isWritten), Number(isEstablished), members, -fleet.createdAt, -bootstrapNumber]
   })
   if (own === undefined || theirs === undefined) return false
   return (own.map((rank, at) => rank - (theirs[at] as number)).find((difference) => difference !== 0) ?? 0) > 0

@@ -29,7 +29,7 @@ export interface Probe {
 /** A cluster of which some replicas answer. */
 export interface FoundCluster {
   /** Its bootstrap number. */
-  readonly founding: number
+  readonly bootstrapNumber: number
   readonly layout: ClusterLayout
   /** The replicas that answer, and the addresses that they report for the others. */
   readonly answering: Urls
@@ -52,7 +52,7 @@ export interface Sighting {
   readonly probes: readonly Probe[]
   readonly clusters: readonly FoundCluster[]
   /** Processes that are restarting on their data. */
-  readonly returning: readonly { readonly id: string; readonly founding: number; readonly url: string }[]
+  readonly returning: readonly { readonly id: string; readonly bootstrapNumber: number; readonly url: string }[]
   /** Whether a process with priority is starting on a copy of this one's data. */
   readonly hasTwin: boolean
   /** The processes without data that it hears, and the addresses of those that come before it by name. */

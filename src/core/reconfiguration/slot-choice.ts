@@ -13,7 +13,7 @@ import { STABLE_BEATS, type FoundCluster, type Sighting, type Urls } from './sig
 export interface Slot {
   readonly id: string
   /** The bootstrap number of its cluster. */
-  readonly founding: number
+  readonly bootstrapNumber: number
   /** The number of initial members. */
   readonly size: number
   /** The name of the process. */
@@ -69,7 +69,7 @@ export function slotInPlan({ number, fellows }: Plan, position: number): Claimed
   const peers = Object.fromEntries(
     fellows.flatMap(({ url }, at) => (at === position ? [] : [[ids[at] as string, url]])),
   )
-  const slot = { id, founding: number, size: ids.length, processName: id, peers, isSettled: false, chosenIn: 0 }
+  const slot = { id, bootstrapNumber: number, size: ids.length, processName: id, peers, isSettled: false, chosenIn: 0 }
   return { kind: 'start', how: 'create', slot, layout }
 }
 
@@ -89,7 +89,7 @@ export function slotInCluster(cluster: FoundCluster, facts: ChoiceFacts): Claime
   return replaces ? replacing(cluster, { members, vacant }, facts) : joining(cluster, facts)
 }
 
-function joining({ layout, founding, answering, reported }: FoundCluster, { sighting }: ChoiceFacts): Claimed {
+function joining({ layout, bootstrapNumber, answering, reported }: FoundCluster, { sighting }: ChoiceFacts): Claimed {
   // Processes that start together try different ids.
   const taken = new Set([
     ...Object.values(answering),
@@ -100,12 +100,12 @@ function joining({ layout, founding, answering, reported }: FoundCluster, { sigh
     return { kind: 'wait', why: `the cluster has ${MEMBERS_MAX} members, which is the most`, isFull: true }
   // A removed process may still claim this id.
   const { [id]: _former, ...peers } = { ...reported, ...answering }
-  const slot = { id, founding, size: layout.founders.length, processName: id, peers, isSettled: false }
+  const slot = { id, bootstrapNumber, size: layout.founders.length, processName: id, peers, isSettled: false }
   return { kind: 'start', how: 'join', slot: { ...slot, chosenIn: layout.number }, layout }
 }
 
 function replacing(
-  { layout, founding, answering, reported }: FoundCluster,
+  { layout, bootstrapNumber, answering, reported }: FoundCluster,
   { members, vacant }: Readonly<Record<'members' | 'vacant', readonly string[]>>,
   { sighting, nowMs, silentMs, name, searchedMs, heartbeatMs }: ChoiceFacts,
 ): Claimed {
@@ -132,7 +132,7 @@ function replacing(
   // An unknown address is filled in with that of any replica. This is harmless, and members report the right one later.
   const [anywhere = ''] = Object.values(answering)
   const { [id]: _own, ...peers } = { ...Object.fromEntries(others.map((other) => [other, anywhere])), ...known }
-  const slot = { id, founding, size: layout.founders.length, processName: name, peers, isSettled: false }
+  const slot = { id, bootstrapNumber, size: layout.founders.length, processName: name, peers, isSettled: false }
   return { kind: 'start', how: 'replace', slot: { ...slot, chosenIn: layout.number }, layout }
 }
 
@@ -142,9 +142,9 @@ function replacing(
  */
 export function slotOfData(held: Slot, clusters: readonly FoundCluster[], facts: ChoiceFacts): Choice {
   const { sighting, folder, size } = facts
-  const own = clusters.find(({ founding }) => founding === held.founding)
+  const own = clusters.find(({ bootstrapNumber }) => bootstrapNumber === held.bootstrapNumber)
   const other = clusters.find(({ layout }) => layout.fleet?.hasYielded !== true)
-  if (other?.layout.fleet?.beaten?.includes(held.founding) === true && other !== own) {
+  if (other?.layout.fleet?.beaten?.includes(held.bootstrapNumber) === true && other !== own) {
     const warning = `the cluster of the data in ${folder} has given way to another one of its name`
     return { kind: 'discard', isObsolete: false, warning }
   }
@@ -186,7 +186,7 @@ function besideTwin(held: Slot, { layout }: FoundCluster, folder: string): Choic
 /** Waits for other restarting replicas, which may have new addresses, and for a cluster that this folder would rival. */
 function returning(held: Slot, own: FoundCluster | undefined, facts: ChoiceFacts): Choice {
   const { sighting, searchedMs, heartbeatMs, silentMs } = facts
-  const restarting = sighting.returning.filter(({ founding }) => founding === held.founding)
+  const restarting = sighting.returning.filter(({ bootstrapNumber }) => bootstrapNumber === held.bootstrapNumber)
   const found = {
     ...own?.reported,
     ...Object.fromEntries(restarting.map(({ id, url }) => [id, url])),

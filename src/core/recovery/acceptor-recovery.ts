@@ -32,7 +32,7 @@ import {
   withoutRecoveryEpochs,
 } from '../model/membership/recovery-epochs.ts'
 import { isIn, NO_MEMBERS, only, type MemberSet } from '../model/membership/member-set.ts'
-import type { AcceptorReport, Acquainted, Life } from '../protocol/message.ts'
+import type { AcceptorReport, Announced, Boot } from '../protocol/message.ts'
 import { type Membership, indexOf, nameIn } from '../model/membership/membership.ts'
 import type { RecordWrite, RegisterRecord } from '../model/records/record.ts'
 import { numbersIn, numbersRecord, writeOwn } from '../model/records/own-records.ts'
@@ -55,7 +55,7 @@ const BOUND_STRIDE = 65_536
 
 export interface AcceptorRecoveryConfig {
   readonly index: number
-  readonly life: Life
+  readonly boot: Boot
   readonly membership: Membership
   readonly floor: ErasedFloor
 }
@@ -66,7 +66,7 @@ interface QuorumMember {
 }
 
 /** The incarnation and recovery epoch of a member; 0 if it never lost its disk. */
-export interface Announced {
+export interface Announcement {
   readonly incarnation: number
   readonly recoveryEpoch: number
 }
@@ -207,12 +207,12 @@ export class AcceptorRecovery {
    * Another member announced its incarnation. Returns the recovery epoch stored for this incarnation; 0 if there is
    * none.
    */
-  note(member: number, announced: Announced, step: Step): number {
+  note(member: number, announced: Announcement, step: Step): number {
     this.#learn(member, announced, step)
     return this.#incarnations.get(member) === announced.incarnation ? recoveryEpochOf(this.#recoveryEpochs, member) : 0
   }
 
-  #learn(member: number, { incarnation, recoveryEpoch }: Announced, step: Step): void {
+  #learn(member: number, { incarnation, recoveryEpoch }: Announcement, step: Step): void {
     const { index, membership } = this.#config
     const isMember = member !== index && isPresent(membership, member)
     if (!isMember || recoveryEpoch <= recoveryEpochOf(this.#recoveryEpochs, member)) return
@@ -231,8 +231,8 @@ export class AcceptorRecovery {
   }
 
   /** The state that this acceptor reports to a member that announced itself. */
-  toReport({ abstains, kept, lives }: Pick<AcceptorReport, 'abstains' | 'kept' | 'lives'>): AcceptorReport {
-    const { index, life, floor } = this.#config
+  toReport({ abstains, kept, boots }: Pick<AcceptorReport, 'abstains' | 'kept' | 'boots'>): AcceptorReport {
+    const { index, boot, floor } = this.#config
     const { revision, forgottenAt: inRegisters } = floor.erased
     const forgottenAt = Math.max(inRegisters, floor.newestOf('lww'))
     const recoveryEpochs: number[] = []
@@ -241,10 +241,10 @@ export class AcceptorRecovery {
       recoveryEpochs.push(
         member,
         recoveryEpoch,
-        member === index ? life.incarnation : (this.#incarnations.get(member) ?? 0),
+        member === index ? boot.incarnation : (this.#incarnations.get(member) ?? 0),
       )
     }
-    return { abstains, kept, lives, recoveryEpochs, bound: this.#bound, revision, forgottenAt }
+    return { abstains, kept, boots, recoveryEpochs, bound: this.#bound, revision, forgottenAt }
   }
 
   /**
@@ -252,13 +252,13 @@ export class AcceptorRecovery {
    * else 0.
    */
   epochAboveOther({ recoveryEpochs }: AcceptorReport): number {
-    const { index, life } = this.#config
+    const { index, boot } = this.#config
     const { recoveryEpoch } = this
     for (let i = 0; i < recoveryEpochs.length; i += 3) {
       const reported = recoveryEpochs[i + 1] as number
       if (
         recoveryEpochs[i] === index &&
-        recoveryEpochs[i + 2] !== life.incarnation &&
+        recoveryEpochs[i + 2] !== boot.incarnation &&
         recoveryEpoch > 0 &&
         reported >= recoveryEpoch
       )
@@ -447,7 +447,7 @@ export class AcceptorQuorum {
    * Handles a member's answer. Returns whether the member was added to the recovery quorum, or counts for more
    * keyspaces.
    */
-  answered({ acceptor }: Acquainted, member: number, step: Step): boolean {
+  answered({ acceptor }: Announced, member: number, step: Step): boolean {
     const { acceptorRecovery, peers } = this.#config
     const above = acceptorRecovery.epochAboveOther(acceptor)
     if (above > 0) this.begin(above, step)

@@ -5,12 +5,12 @@
  * store the highest value. If they have seen a higher one than the replica has, its data is an older copy. A new
  * incarnation continues above the counter of the earlier one, so the counters of a member are ordered across losses.
  */
-import type { Life } from '../protocol/message.ts'
+import type { Boot } from '../protocol/message.ts'
 import { numbersIn, numbersRecord, writeOwn } from '../model/records/own-records.ts'
 import type { RecordWrite } from '../model/records/record.ts'
 import type { Step } from '../protocol/step.ts'
 
-export interface BootRecord extends Life {
+export interface BootRecord extends Boot {
   /** 1 or higher; 0 if nothing is known of the member. */
   readonly bootCounter: number
   /** Whether an earlier incarnation of the member is known. */
@@ -35,7 +35,7 @@ export interface SelfRecord {
 export const NEW_SELF: SelfRecord = { bootCounter: 0, hasMet: false, isRecovering: false, isFirst: false, past: [] }
 
 const SELF_KEY = '/self'
-const LIFE_PREFIX = '/life/'
+const BOOT_PREFIX = '/life/'
 const PAST_MAX = 8
 const HAS_MET = 1
 const IS_RECOVERING = 2
@@ -68,18 +68,18 @@ export function hasMetOthers(own: readonly RecordWrite[]): boolean {
 }
 
 /** Stores another member's boot record, or deletes it. */
-export function writeBootRecord(memberId: string, life: BootRecord | undefined, step: Step): void {
-  if (life === undefined) return writeOwn(LIFE_PREFIX + memberId, undefined, step)
-  const { incarnation, run, bootCounter, hadAnother = false } = life
-  writeOwn(LIFE_PREFIX + memberId, numbersRecord(bootCounter, [incarnation, run, hadAnother ? 1 : 0]), step)
+export function writeBootRecord(memberId: string, boot: BootRecord | undefined, step: Step): void {
+  if (boot === undefined) return writeOwn(BOOT_PREFIX + memberId, undefined, step)
+  const { incarnation, run, bootCounter, hadAnother = false } = boot
+  writeOwn(BOOT_PREFIX + memberId, numbersRecord(bootCounter, [incarnation, run, hadAnother ? 1 : 0]), step)
 }
 
 export function readBootRecord({
   key,
   record,
-}: RecordWrite): { readonly memberId: string; readonly life: BootRecord } | undefined {
-  if (!key.startsWith(LIFE_PREFIX) || record.kind !== 'lww') return undefined
+}: RecordWrite): { readonly memberId: string; readonly boot: BootRecord } | undefined {
+  if (!key.startsWith(BOOT_PREFIX) || record.kind !== 'lww') return undefined
   const [incarnation = 0, run = 0, hadAnother] = numbersIn(record)
-  const life = { incarnation, run, bootCounter: record.at, ...(hadAnother === 1 && { hadAnother: true as const }) }
-  return { memberId: key.slice(LIFE_PREFIX.length), life }
+  const boot = { incarnation, run, bootCounter: record.at, ...(hadAnother === 1 && { hadAnother: true as const }) }
+  return { memberId: key.slice(BOOT_PREFIX.length), boot }
 }

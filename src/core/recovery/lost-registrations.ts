@@ -18,7 +18,7 @@ import type { Membership } from '../model/membership/membership.ts'
 import { countIn, isIn, NO_MEMBERS, only } from '../model/membership/member-set.ts'
 import { votersOf } from '../model/membership/voters.ts'
 import { definitionFingerprint, type KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
-import type { Acquainted } from '../protocol/message.ts'
+import type { Announced } from '../protocol/message.ts'
 import { numbersIn, numbersRecord, writeOwn } from '../model/records/own-records.ts'
 import type { RecordWrite } from '../model/records/record.ts'
 import type { Step } from '../protocol/step.ts'
@@ -98,7 +98,7 @@ export class LostRegistrations {
   }
 
   /** Handles an answer to an announcement. Its registrations are used only during recovery, or by a voter in a move. */
-  answered(answer: Acquainted, from: { member: number; isRecovering: boolean; isMoving?: boolean }, step: Step): void {
+  answered(answer: Announced, from: { member: number; isRecovering: boolean; isMoving?: boolean }, step: Step): void {
     const { member, isRecovering, isMoving = false } = from
     const counts =
       isRecovering && answer.id > this.#ignoredId && votersOf(this.#config.membership.layout).includes(member)

@@ -30,7 +30,7 @@ export class MemberHistory {
   load(write: RecordWrite): boolean {
     const read = readBootRecord(write)
     const member = read === undefined ? -1 : indexOf(this.#config.membership, read.memberId)
-    if (read !== undefined && member >= 0) this.#known.set(member, read.life)
+    if (read !== undefined && member >= 0) this.#known.set(member, read.boot)
     return read !== undefined
   }
 
@@ -44,9 +44,9 @@ export class MemberHistory {
     if (bootCounter <= before.bootCounter || member === this.#config.index) return
     const isOther = before.bootCounter > 0 && before.incarnation !== incarnation
     const had = isOther || before.hadAnother === true || hadAnother === true
-    const life: BootRecord = { incarnation, run, bootCounter, ...(had && { hadAnother: true }) }
-    this.#known.set(member, life)
-    writeBootRecord(nameIn(this.#config.membership, member), life, step)
+    const boot: BootRecord = { incarnation, run, bootCounter, ...(had && { hadAnother: true }) }
+    this.#known.set(member, boot)
+    writeBootRecord(nameIn(this.#config.membership, member), boot, step)
   }
 
   /** Forgets a removed member. A later member with its id or index has no history. */
@@ -57,7 +57,7 @@ export class MemberHistory {
   /** The known state of all members, including this replica, as a list of numbers. */
   list(own: BootRecord): readonly number[] {
     const list: number[] = []
-    for (const [member, life] of this.#known) push(list, member, life)
+    for (const [member, boot] of this.#known) push(list, member, boot)
     push(list, this.#config.index, own)
     return list
   }

@@ -1,5 +1,5 @@
 /** One peer's contribution to the recovery of this replica: its answers, and the sessions with it that count. */
-import type { Acquainted } from '../protocol/message.ts'
+import type { Announced } from '../protocol/message.ts'
 import { NO_MEMBERS, only, type MemberSet } from '../model/membership/member-set.ts'
 
 /** A session that counts once the peer's next answer shows that it was not restarted meanwhile. */
@@ -56,7 +56,7 @@ export class PeerProgress {
   }
 
   /** Whether the answer is newer than the last one. Late and duplicate answers are ignored. */
-  isNext({ id }: Acquainted): boolean {
+  isNext({ id }: Announced): boolean {
     if (id <= this.answeredId || id > this.#askedId) return false
     this.answeredId = id
     if (id === this.#askedId) this.bootCounter = Math.max(this.bootCounter, this.#announcedCounter)
@@ -65,7 +65,7 @@ export class PeerProgress {
 
   /** @param self The current incarnation and recovery epoch of this replica. The answer may be about earlier ones. */
   answered(
-    answer: Acquainted,
+    answer: Announced,
     self: { readonly incarnation: number; readonly recoveryEpoch: number; readonly nowMs: number },
   ): void {
     const { before, incarnation, whole, known, acceptor } = answer

@@ -13,7 +13,7 @@ import type { Membership } from '../model/membership/membership.ts'
 import { countIn, isIn, NO_MEMBERS, only, setOf, type MemberSet } from '../model/membership/member-set.ts'
 import { givenUpIn } from '../model/membership/layout.ts'
 import { definitionFingerprint, type KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
-import type { AcceptorReport, Acquainted } from '../protocol/message.ts'
+import type { AcceptorReport, Announced } from '../protocol/message.ts'
 import { majorityOf } from '../model/quorum/quorum.ts'
 import type { MovingKeys } from './moving-keys.ts'
 import { COMPLETE, membersWhere, PeerProgress } from './peer-progress.ts'
@@ -47,7 +47,7 @@ export class RangeCatchUp {
     this.#peers = config.membership.members.map(() => new PeerProgress())
   }
 
-  answered(answer: Acquainted, peer: number, { incarnation, nowMs }: { incarnation: number; nowMs: number }): void {
+  answered(answer: Announced, peer: number, { incarnation, nowMs }: { incarnation: number; nowMs: number }): void {
     if (answer.id <= this.#ignoredId) return
     this.#peers[peer]?.answered(answer, { incarnation, recoveryEpoch: 0, nowMs })
     this.#reports.set(peer, answer.acceptor)

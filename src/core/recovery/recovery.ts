@@ -23,7 +23,7 @@ import { invariant } from '../base/invariant.ts'
 import { RecoveryQuorums } from './recovery-quorum.ts'
 import { type KeyspaceDefinition, definitionFingerprint, VOTE_MS } from '../model/options/keyspace-definition.ts'
 import { type BootRecord, NEW_SELF, type SelfRecord, readSelf, withPastIncarnation, writeSelf } from './boot-counter.ts'
-import type { AcceptorReport, Acquainted, Announce, Life } from '../protocol/message.ts'
+import type { AcceptorReport, Announced, Announce, Boot } from '../protocol/message.ts'
 import type { Standing } from '../protocol/notice.ts'
 import { PeerProgress, COMPLETE, membersWhere } from './peer-progress.ts'
 import { givenUpIn, isPresent, presentIn, rolesInUse } from '../model/membership/layout.ts'
@@ -120,8 +120,8 @@ export class Recovery {
 
   /** Whether the layout records this incarnation. A process with that layout ignores answers of earlier ones. */
   get isRecorded(): boolean {
-    const { membership, index, life } = this.#config
-    return membership.members[index]?.incarnation === life.incarnation
+    const { membership, index, boot } = this.#config
+    return membership.members[index]?.incarnation === boot.incarnation
   }
 
   /** Whether an earlier incarnation is known. */
@@ -175,10 +175,10 @@ export class Recovery {
   }
 
   #acceptorReport(kept: number): AcceptorReport {
-    const { acceptorRecovery, life } = this.#config
+    const { acceptorRecovery, boot } = this.#config
     const abstains = this.#acceptorQuorum.abstains((definition) => this.mayVote(definition))
-    const lives = this.#history.list({ ...life, bootCounter: this.#self.bootCounter })
-    return acceptorRecovery.toReport({ abstains, kept, lives })
+    const boots = this.#history.list({ ...boot, bootCounter: this.#self.bootCounter })
+    return acceptorRecovery.toReport({ abstains, kept, boots })
   }
 
   /** Loads one of the replica's own records at start. Returns false if it is about something else. */
@@ -203,9 +203,9 @@ export class Recovery {
    * copy.
    */
   get refusalReason(): string | undefined {
-    const { membership, index, succession = 0 } = this.#config
+    const { membership, index, replacementNumber = 0 } = this.#config
     if (this.#isOlderCopy) return 'its data is an older copy'
-    if ((membership.members[index]?.succession ?? 0) > succession) return 'another process has replaced it'
+    if ((membership.members[index]?.succession ?? 0) > replacementNumber) return 'another process has replaced it'
     return this.#isOpen || this.#startedEmpty || this.#isAlone || membership.layout.isForced === true
       ? undefined
       : 'it has just started, and no other replica has confirmed yet that its data is up to date'
@@ -365,7 +365,7 @@ export class Recovery {
 
   /** Another replica announced its incarnation. */
   announced(announce: Announce, asker: { readonly from: Address; readonly peer: number }, step: Step): void {
-    const { index, membership, life, definitionsHash, sendDefinitions, voter, acceptorRecovery } = this.#config
+    const { index, membership, boot, definitionsHash, sendDefinitions, voter, acceptorRecovery } = this.#config
     const { peer, from } = asker
     const remembered = this.#peers[peer]
     if (remembered === undefined || peer === index) return
@@ -376,7 +376,7 @@ export class Recovery {
     const known = definitionsHash()
     if (remembered.lacksDefinitions(announce.known, known)) sendDefinitions(peer, step)
     const { isInSync: whole } = this
-    const { incarnation } = life
+    const { incarnation } = boot
     const recalls = voter.hasRecoveredVotes && this.refusalReason === undefined
     const { recoveryEpochs } = acceptorRecovery
     const acceptor = this.#acceptorReport(acceptorRecovery.note(peer, announce, step))
@@ -388,7 +388,7 @@ export class Recovery {
       membership.layout.jointSince !== undefined
     const registrations = mayLack ? this.#registrations.report({ hasConfirmed: announce.known === known }) : []
     step.send(from, {
-      kind: 'acquainted',
+      kind: 'announced',
       id,
       to,
       before,
@@ -405,11 +405,11 @@ export class Recovery {
   }
 
   /** Another replica reported what it knows of this one. Late and duplicate answers are ignored. */
-  answered(answer: Acquainted, index: number, now: Now, step: Step): void {
+  answered(answer: Announced, index: number, now: Now, step: Step): void {
     const peer = this.#peers[index]
-    const { incarnation } = this.#config.life
+    const { incarnation } = this.#config.boot
     if (peer === undefined || this.#isOlderCopy || answer.to !== incarnation || !peer.isNext(answer)) return
-    this.#history.learn(answer.acceptor.lives, step, index)
+    this.#history.learn(answer.acceptor.boots, step, index)
     if (!this.#compare(answer.before, index, step)) return
     peer.answered(answer, {
       incarnation,
@@ -434,7 +434,7 @@ export class Recovery {
     if (!voter.hasRecoveredVotes)
       voter.heard(index, { ...answer, hadAnother: answer.hadAnother || past.length > 0 }, step)
     if (this.#acceptorQuorum.answered(answer, index, step)) {
-      this.#history.learn(answer.acceptor.lives, step)
+      this.#history.learn(answer.acceptor.boots, step)
       this.recordsChanged()
       if (!this.#lacksAcceptorQuorum) this.#reportServing('it votes in CP keyspaces again', step)
     }
@@ -446,11 +446,11 @@ export class Recovery {
    * copy.
    */
   #compare(before: BootRecord, index: number, step: Step): boolean {
-    const { life } = this.#config
+    const { boot } = this.#config
     const { bootCounter, past } = this.#self
     if (before.bootCounter === 0) return true
-    if (before.incarnation === life.incarnation) {
-      if (before.bootCounter < bootCounter || (before.bootCounter === bootCounter && before.run === life.run))
+    if (before.incarnation === boot.incarnation) {
+      if (before.bootCounter < bootCounter || (before.bootCounter === bootCounter && before.run === boot.run))
         return true
       this.#reportOlderCopy(
         before.bootCounter === bootCounter ? 'another process uses a copy of it' : 'it has been in a later state',
@@ -584,11 +584,11 @@ export class Recovery {
   }
 
   #announce(index: number, peer: PeerProgress, now: Now, step: Step): void {
-    const { life, definitionsHash } = this.#config
+    const { boot, definitionsHash } = this.#config
     const { bootCounter } = this.#self
     peer.ask(++this.#lastId, bootCounter, now.monoMs)
     this.#config.voter.noteRequest(this.#lastId, now.monoMs)
-    const { incarnation, run } = life
+    const { incarnation, run } = boot
     const { recoveryEpoch } = this.#config.acceptorRecovery
     step.send(index, {
       kind: 'announce',
@@ -679,9 +679,9 @@ export class Recovery {
 export interface RecoveryConfig {
   readonly index: number
   readonly membership: Membership
-  readonly life: Life
+  readonly boot: Boot
   /** The number of the replacement by which this process became the replica. Omitted for the member's first process. */
-  readonly succession?: number | undefined
+  readonly replacementNumber?: number | undefined
   readonly options: Pick<ResolvedCore, 'heartbeatMs' | 'timeoutMs'>
   readonly keyspaces: Keyspaces
   /** Votes of elections are recovered with the same messages. */

@@ -17,7 +17,7 @@ import {
   type Transition,
 } from '../model/paxos/acceptor.ts'
 import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
-import type { Accept, Amend, Inquire, Prepare } from '../protocol/message.ts'
+import type { Accept, Amend, ReadRegister, Prepare } from '../protocol/message.ts'
 import type { RecordWrite, RegisterRecord, StoredRecord } from '../model/records/record.ts'
 import { canKeep, withKept } from '../model/paxos/register-state.ts'
 import type { AcceptorRecovery } from '../recovery/acceptor-recovery.ts'
@@ -88,12 +88,12 @@ export class ReplicaRegisters {
     return request.kind !== 'prepare' && request.state.revision > state.revision
   }
 
-  inquire({ id, round, keyspace, key, digest }: Inquire, isLed: boolean, from: Address, step: Step): void {
+  'read-register'({ id, round, keyspace, key, digest }: ReadRegister, isLed: boolean, from: Address, step: Step): void {
     // A garbage-collected register had no round under way, so nothing was promised for it.
     const record = this.#read(keyspace, key) ?? EMPTY_REGISTER
     const { accepted, state } = record
     const promised = isLed ? record.promised : this.#config.acceptorRecovery.promisedOf(key, record)
-    step.send(from, { kind: 'told', id, round, promised, accepted, state: digest ? undefined : state })
+    step.send(from, { kind: 'read-register-ok', id, round, promised, accepted, state: digest ? undefined : state })
   }
 
   /**

@@ -5,7 +5,7 @@ import { clockContext, EMPTY_CONTEXT } from '../model/records/causal-context.ts'
 import { digestLww, isNewer, type Stamp } from '../model/records/lww-record.ts'
 import { ABSENT, digestOf } from '../model/records/merge.ts'
 import { type KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
-import type { Mint, Read, Write } from '../protocol/message.ts'
+import type { Assign, Read, Write } from '../protocol/message.ts'
 import type { Records } from '../model/records/storage-view.ts'
 import { RecordMerger, type Beside, wrongKind } from '../ap/record-merger.ts'
 import { DotAssigner } from '../ap/dot-assigner.ts'
@@ -98,7 +98,7 @@ export class ApRequests {
     step.send(from, { kind: 'read-answer', id, round, digest: digestLww(newer), record: stamped })
   }
 
-  mint(request: Mint, from: Address, now: Now, step: Step): void {
+  assign(request: Assign, from: Address, now: Now, step: Step): void {
     const definition = this.#parts.gate.requireKeyspace(request, from, step)
     if (definition === undefined) return
     const isChange = request.replaces === 'merges'
@@ -116,7 +116,7 @@ export class ApRequests {
       isOrderer: replaces === 'ordered' && ordererOf(placements.of(definition).listOf(key)) === index,
       isLocalBatch,
     }
-    const reason = this.#parts.dotAssigner.mint(request, state, from, now, step)
+    const reason = this.#parts.dotAssigner.assign(request, state, from, now, step)
     if (reason !== undefined) refuse(request, reason, from, step)
   }
 }

@@ -26,7 +26,7 @@ export interface ChangesParts {
   readonly eraser: RecordEraser
   readonly replica: {
     readonly antiEntropy: AntiEntropy | undefined
-    readonly reaper: TombstoneGc | undefined
+    readonly tombstoneGc: TombstoneGc | undefined
     readonly recovery: Recovery | undefined
   }
 }
@@ -62,7 +62,7 @@ export class Changes {
     this.#parts.replica.antiEntropy?.maintenance.eraseSaved(step)
     step.writes.push(change)
     this.#parts.replica.antiEntropy?.maintenance.note(change, before)
-    this.#parts.replica.reaper?.changed(change, before)
+    this.#parts.replica.tombstoneGc?.changed(change, before)
     this.#parts.replica.recovery?.recordsChanged()
     if (change.record !== undefined) this.noteChange(change.keyspace, change.key, step)
   }
@@ -93,7 +93,7 @@ export class Changes {
   /** The fast path has written the key whose hash position was computed last. Takes the digests of both records, and the value's expiry. */
   wroteInPlace(keyspace: number, before: number, after: number, expires: number = Infinity): void {
     if (expires !== Infinity)
-      this.#parts.replica.reaper?.wroteExpiring(keyspace, expires, before === ABSENT ? lastPartition() : undefined)
+      this.#parts.replica.tombstoneGc?.wroteExpiring(keyspace, expires, before === ABSENT ? lastPartition() : undefined)
     this.#parts.replica.antiEntropy?.maintenance.noteLast(keyspace, before, after)
     this.#parts.replica.recovery?.recordsChanged()
   }

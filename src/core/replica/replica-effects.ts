@@ -89,7 +89,8 @@ export class ReplicaEffects {
     for (let i = 0; i < to.length; i++) {
       const address = to[i] as Address
       const message = messages[i] as LocalMessage
-      if (!waits || (message.kind === 'minted' && message.isUnflushed === true)) this.#config.deliver(address, message)
+      if (!waits || (message.kind === 'assigned' && message.isUnflushed === true))
+        this.#config.deliver(address, message)
       else if (message.kind === 'written' && message.beside === undefined && isBatchId(message.id)) {
         this.holdWritten(address, message.id, message.round)
       } else this.hold(address, message)
@@ -146,12 +147,12 @@ const BEFORE_READING: ReadonlySet<RefusalCode> = new Set(['too-old', 'unknown-ke
 const READS: ReadonlySet<string> = new Set<ToReplica['kind']>([
   'read',
   'write',
-  'mint',
+  'assign',
   'prepare',
   'accept',
   'amend',
-  'inquire',
-  'look',
+  'read-register',
+  'ask-leader',
   'pre-vote',
   'vote',
   'renew',

@@ -38,7 +38,7 @@ export class ServingGate {
     if (closed !== undefined) {
       if (this.#drops(request)) return undefined
       // The coordinator may choose another coordinating replica, so a later copy of this request must not be accepted.
-      if (request.kind === 'mint') this.#dotAssigner.pass(request, from)
+      if (request.kind === 'assign') this.#dotAssigner.pass(request, from)
       refuse(request, { code: 'catching-up', detail: closed }, from, step)
       return undefined
     }

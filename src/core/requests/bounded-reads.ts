@@ -74,7 +74,7 @@ export interface BoundedReadsHost {
 }
 
 export function isBounded(call: Call): call is BoundedCall {
-  return (call.kind === 'get' || call.kind === 'look') && call.maxStaleMs !== undefined
+  return (call.kind === 'get' || call.kind === 'register-get') && call.maxStaleMs !== undefined
 }
 
 export class BoundedReads {
@@ -223,15 +223,16 @@ function levelOf(call: ReadCall): GetCall['level'] {
 }
 
 function checkStrict(call: BoundedCall, keyspace: Keyspace): void {
-  if (call.kind === 'look' ? !call.stale : keyspace.readChoice(keyspace.listOf(call.key), call.level).strict) return
+  if (call.kind === 'register-get' ? !call.stale : keyspace.readChoice(keyspace.listOf(call.key), call.level).strict)
+    return
   const level = levelOf(call) ?? keyspace.definition.read
   throw invalid(`a read at level ${level} can miss writes of any age: use maxStaleMs with a strict level`)
 }
 
 function strictReadOf(call: BoundedCall, leftMs: number): ReadCall {
   const asked = { tag: undefined, keyspace: call.keyspace, key: call.key, timeoutMs: Math.max(1, Math.round(leftMs)) }
-  return call.kind === 'look'
-    ? { kind: 'look', ...asked, stale: false }
+  return call.kind === 'register-get'
+    ? { kind: 'register-get', ...asked, stale: false }
     : { kind: 'get', ...asked, level: call.level, repair: 'blocking' }
 }
 

@@ -87,7 +87,7 @@ export interface ScanCall extends CallBase {
 
 /** A read of a register. */
 export interface RegisterReadCall extends CallBase {
-  readonly kind: 'look'
+  readonly kind: 'register-get'
   /** With it the host passes the call to bounded-reads.ts. */
   readonly maxStaleMs?: number | undefined
   readonly keyspace: Keyspace

@@ -18,7 +18,7 @@ import { parseOperationName } from './operation-name.ts'
 import type { Turn } from './turn.ts'
 
 /** A replica's answer to an operation, other than a refusal. */
-export type OperationAnswer = Exclude<Answer, { kind: 'pong' | 'refused' | 'ruled' }>
+export type OperationAnswer = Exclude<Answer, { kind: 'pong' | 'refused' | 'voter-response' }>
 
 export interface Failure {
   readonly code: ErrorCode

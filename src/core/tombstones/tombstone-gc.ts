@@ -8,7 +8,7 @@
  * copy from before a move. It erases a leftover when it is asked.
  *
  * The first replica of a key finds it (sweep.ts), queries the others and then requests the removal; each checks again. A replica
- * that misses the `reap` message keeps the tombstone, and a later round collects it. `record-remover.ts` remembers what was
+ * that misses the `collect` message keeps the tombstone, and a later round collects it. `record-remover.ts` remembers what was
  * removed, and `message-age.ts` refuses old copies in messages. The host has the same duties as for anti-entropy.
  */
 import { append } from '../base/append.ts'
@@ -26,7 +26,7 @@ import type { Stamp } from '../model/records/lww-record.ts'
 import type { RecordChange, RecordWrite, StoredRecord } from '../model/records/record.ts'
 import type { RecordPage } from '../model/records/scan-cursor.ts'
 import { ExpiredRegisters } from './expired-registers.ts'
-import type { Agree, Agreed, HeldKey, Reap } from '../protocol/tombstone-message.ts'
+import type { Agree, Agreed, HeldKey, Collect } from '../protocol/tombstone-message.ts'
 import { CollectionRound, type CollectionCandidate } from './collection-round.ts'
 import type { ErasedFloor } from './erased-floor.ts'
 import { GracePeriod, LATE_BUCKETS } from './grace-period.ts'
@@ -154,11 +154,16 @@ export class TombstoneGc {
   }
 
   /** Handles a request of the replica with this index; -1 for other senders, which are ignored. */
-  asked(question: Agree | Reap, asker: { readonly from: Address; readonly peer: number }, now: Now, step: Step): void {
+  asked(
+    question: Agree | Collect,
+    asker: { readonly from: Address; readonly peer: number },
+    now: Now,
+    step: Step,
+  ): void {
     const { from, peer } = asker
     if (peer < 0 || peer === this.#owner.index || this.#isOff) return
     this.#observe(now)
-    if (question.kind === 'reap') return void this.#erase(question.entries, step)
+    if (question.kind === 'collect') return void this.#erase(question.entries, step)
     const heldMs = question.entries.map((entry) => Math.floor(this.#heldMs(entry, step)))
     step.send(from, { kind: 'agreed', id: question.id, heldMs })
   }
@@ -282,7 +287,7 @@ export class TombstoneGc {
       if (!erased.has(candidate)) this.#sweep.expect(keyspace, -Infinity)
       else for (const peer of replicas) append(byPeer, peer, { keyspace, key, digest })
     }
-    for (const [peer, entries] of byPeer) step.send(peer, { kind: 'reap', id: round.id, entries })
+    for (const [peer, entries] of byPeer) step.send(peer, { kind: 'collect', id: round.id, entries })
   }
 
   /** Returns the entries whose tombstones it has removed. */

@@ -41,7 +41,7 @@ export class GrantedRights {
 
   /** The call, marked if it reads a register that this client may not write. */
   delegated(call: Call): Call {
-    if (this.#grants.length === 0 || call.kind !== 'look') return call
+    if (this.#grants.length === 0 || call.kind !== 'register-get') return call
     const { keyspace, key } = call
     const isReader = this.#grants.some((grant) => this.#rightsIn(grant, keyspace.name).toWrite(key) !== undefined)
     return isReader ? { ...call, isReader } : call
@@ -102,7 +102,7 @@ function missingIn(rights: KeyspaceRights, call: Exclude<Call, EnumerateCall>): 
     case 'scan':
       return rights.toReadFrom(call.prefix)
     case 'get':
-    case 'look':
+    case 'register-get':
       return rights.toRead(call.key)
     case 'put':
     case 'restore':

@@ -38,7 +38,7 @@ const membersOnly = (): string => MEMBERSHIP
 const NEEDS: Entries = {
   ping: () => undefined,
   read: (holder, { keyspace, key }) => holder.reads(keyspace, key),
-  inquire: (holder, { keyspace, key }) => holder.reads(keyspace, key),
+  'read-register': (holder, { keyspace, key }) => holder.reads(keyspace, key),
   scan: (holder, { keyspace, prefix }) => holder.readsFrom(keyspace, prefix),
   'scan-live': (holder, { keyspace, prefix }) => holder.readsFrom(keyspace, prefix),
   'read-keys': (holder, { keyspace, keys }) => {
@@ -52,13 +52,13 @@ const NEEDS: Entries = {
     return isKey ? holder.reads(keyspace, prefix) : holder.readsFrom(keyspace, prefix)
   },
   write: (holder, { keyspace, key }) => holder.writes(keyspace, key),
-  mint: (holder, { keyspace, key }) => holder.writes(keyspace, key),
+  assign: (holder, { keyspace, key }) => holder.writes(keyspace, key),
   prepare: (holder, { keyspace, key }) => holder.proposes(keyspace, key),
   accept: (holder, { keyspace, key }) => holder.proposes(keyspace, key),
   amend: (holder, { keyspace, key }) => holder.proposes(keyspace, key),
-  submit: (holder, { keyspace, key, wish }) => {
-    const asks = wish.kind === 'read' ? 'reads' : 'writes'
-    for (const one of [key, ...(wish.others ?? [])]) {
+  submit: (holder, { keyspace, key, operation }) => {
+    const asks = operation.kind === 'read' ? 'reads' : 'writes'
+    for (const one of [key, ...(operation.others ?? [])]) {
       const missing = holder[asks](keyspace, one)
       if (missing !== undefined) return missing
     }
@@ -68,7 +68,7 @@ const NEEDS: Entries = {
   drop: (holder, { name }) => holder.drops(name),
   revise: (holder, { name }) => holder.drops(name),
   enumerate: membersOnly,
-  look: (holder, { group }) => holder.observes(group),
+  'ask-leader': (holder, { group }) => holder.observes(group),
   'pre-vote': (holder, { group }) => holder.leads(group),
   vote: (holder, { group, holder: name }) => holder.leads(group, name),
   renew: (holder, { group, holder: name }) => holder.leads(group, name),
@@ -76,16 +76,16 @@ const NEEDS: Entries = {
   compare: membersOnly,
   descend: membersOnly,
   list: membersOnly,
-  trade: membersOnly,
+  transfer: membersOnly,
   agree: membersOnly,
-  reap: membersOnly,
+  collect: membersOnly,
   announce: membersOnly,
   advertise: membersOnly,
   inform: membersOnly,
-  succeed: membersOnly,
+  replace: membersOnly,
   'inform-members': membersOnly,
   'inform-layout': membersOnly,
-  wish: membersOnly,
+  reconfigure: membersOnly,
   propose: membersOnly,
   survey: membersOnly,
   recall: membersOnly,

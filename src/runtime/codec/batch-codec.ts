@@ -8,7 +8,7 @@ import type {
   Replaces,
   BatchEntry,
   BatchRequest,
-  MintMany,
+  AssignMany,
   ReadAnswers,
   WriteMany,
 } from '../../core/protocol/message.ts'
@@ -18,7 +18,7 @@ import { readKey } from './protocol-fields.ts'
 import { readContext, readOptional, readRecord, writeContext, writeOptional, writeRecord } from './record-codec.ts'
 import { readAuthor, readExpiry, readMark, readSiblingValue, writeContent } from './value-bytes.ts'
 
-export const BATCH_KIND = { 'read-many': 141, 'read-answers': 142, 'mint-many': 143, 'write-many': 145 } as const
+export const BATCH_KIND = { 'read-many': 141, 'read-answers': 142, 'assign-many': 143, 'write-many': 145 } as const
 
 /** In wire order. */
 export const REPLACES: readonly Replaces[] = ['seen', 'held', 'current', 'merges', 'ordered']
@@ -27,7 +27,7 @@ export const REPLACES: readonly Replaces[] = ['seen', 'held', 'current', 'merges
 export const COUNT_AT = 10
 
 export function isBatchKind(kind: number | undefined): boolean {
-  return kind === BATCH_KIND['read-many'] || kind === BATCH_KIND['mint-many'] || kind === BATCH_KIND['write-many']
+  return kind === BATCH_KIND['read-many'] || kind === BATCH_KIND['assign-many'] || kind === BATCH_KIND['write-many']
 }
 
 export function writeBatch(writer: ByteWriter, batch: BatchRequest): void {
@@ -50,11 +50,11 @@ export function writeBatch(writer: ByteWriter, batch: BatchRequest): void {
 
 export function writeEntry(writer: ByteWriter, entry: BatchEntry, { kind }: BatchRequest): void {
   writer.text(entry.key)
-  if (kind === 'mint-many') writeNewWrite(writer, entry as NewWrite)
+  if (kind === 'assign-many') writeNewWrite(writer, entry as NewWrite)
   else if (kind === 'write-many') writeRecord(writer, (entry as WriteMany['entries'][number]).record)
 }
 
-type NewWrite = MintMany['entries'][number]
+type NewWrite = AssignMany['entries'][number]
 
 /** Writes the fields that follow the key in a dot request, in a batch or alone. */
 export function writeNewWrite(writer: ByteWriter, write: NewWrite): void {
@@ -91,7 +91,7 @@ export function readBatchHead(reader: ByteReader, kind: number): BatchRequest {
   const index = reader.uint8()
   if (index >= REPLACES.length) throw new Malformed(`unknown value ${index} for what a write replaces`)
   const replaces = index === 0 ? undefined : REPLACES[index]
-  return { kind: 'mint-many', id, round, keyspace, incarnation, run, replaces, entries: [] }
+  return { kind: 'assign-many', id, round, keyspace, incarnation, run, replaces, entries: [] }
 }
 
 export function readCount(reader: ByteReader): number {
@@ -102,7 +102,7 @@ export function readCount(reader: ByteReader): number {
 
 export function readEntry(reader: ByteReader, limits: MessageLimits, { kind }: BatchRequest): BatchEntry {
   const key = readKey(reader, limits)
-  if (kind === 'mint-many') return readNewWrite(reader, limits, key)
+  if (kind === 'assign-many') return readNewWrite(reader, limits, key)
   return kind === 'read-many' ? { key } : { key, record: readRecord(reader, limits) }
 }
 

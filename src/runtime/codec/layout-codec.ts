@@ -46,7 +46,7 @@ const ids = list(uint8, id)
 /** By the index of a member; empty where it is not known. */
 export const urls: Field<readonly string[]> = list(uint8, text(URL_BYTES_MAX))
 
-export const wish: Field<ChangeRequest> = union<ChangeRequest>('wish', {
+export const change: Field<ChangeRequest> = union<ChangeRequest>('reconfigure', {
   nothing: {},
   add: { id, zone: id, url: text(URL_BYTES_MAX), isSpare: flag, urls },
   remove: { id },
@@ -60,7 +60,7 @@ export const wish: Field<ChangeRequest> = union<ChangeRequest>('wish', {
       (n) => `${n} is not a valid number of copies`,
     ),
   },
-  record: { id, incarnation: whole, succession: whole, isFirst: flag },
+  record: { id, incarnation: whole, replacementNumber: whole, isFirst: flag },
   recover: { lost: ids },
 })
 

@@ -8,14 +8,14 @@ import type { ReplaceMessage, ReplaceResponse } from '../../core/reconfiguration
 import { MEMBERS_MAX } from '../../core/model/membership/member-set.ts'
 import type { Submit } from '../../core/protocol/submit-message.ts'
 import type {
-  Acquainted,
+  Announced,
   Announce,
   Answer,
-  Inquire,
+  ReadRegister,
   Message,
-  Mint,
+  Assign,
   Request,
-  Told,
+  ReadRegisterOk,
   Write,
   BatchRequest,
   ReadAnswers,
@@ -23,7 +23,7 @@ import type {
 import type { Ballot } from '../../core/base/ballot.ts'
 import type { RegisterState } from '../../core/model/records/record.ts'
 import type { SessionAnswer, SessionRequest } from '../../core/model/hash-tree/session-message.ts'
-import type { Agree, Agreed, Reap } from '../../core/protocol/tombstone-message.ts'
+import type { Agree, Agreed, Collect } from '../../core/protocol/tombstone-message.ts'
 import { Malformed, type ByteReader, type ByteWriter } from './bytes.ts'
 import type { MessageLimits } from './fields.ts'
 import {
@@ -70,19 +70,19 @@ export const KIND: {
   readonly 'read-answer': 2
   readonly write: 3
   readonly written: 4
-  readonly mint: 5
-  readonly minted: 6
-  readonly told: 52
-  readonly inquire: 53
+  readonly assign: 5
+  readonly assigned: 6
+  readonly 'read-register-ok': 52
+  readonly 'read-register': 53
 } & Readonly<Record<PackedKind, number>> = {
   read: 1,
   'read-answer': 2,
   write: 3,
   written: 4,
-  mint: 5,
-  minted: 6,
-  told: 52,
-  inquire: 53,
+  assign: 5,
+  assigned: 6,
+  'read-register-ok': 52,
+  'read-register': 53,
 }
 
 /** A `write` with a hint for another replica. Other writes omit the owner. */
@@ -140,22 +140,22 @@ export function writeMessage(writer: ByteWriter, message: WireMessage): void {
       writeNumbers(writer, message)
       writeContext(writer, message.beside)
       return
-    case 'mint':
-      return writeMint(writer, message)
-    case 'minted':
-      writer.uint8(KIND.minted)
+    case 'assign':
+      return writeAssign(writer, message)
+    case 'assigned':
+      writer.uint8(KIND.assigned)
       writeNumbers(writer, message)
       writer.float64(message.actor)
       writer.float64(message.counter)
       writer.float64(message.floor)
       writeOptional(writer, message.record)
       return
-    case 'inquire':
-    case 'told':
+    case 'read-register':
+    case 'read-register-ok':
       writeRegisterRead(writer, message)
       return
     case 'read-many':
-    case 'mint-many':
+    case 'assign-many':
     case 'write-many':
       return writeBatch(writer, message)
     case 'read-answers':
@@ -165,8 +165,8 @@ export function writeMessage(writer: ByteWriter, message: WireMessage): void {
   }
 }
 
-function writeMint(writer: ByteWriter, message: Mint): void {
-  writer.uint8(KIND.mint)
+function writeAssign(writer: ByteWriter, message: Assign): void {
+  writer.uint8(KIND.assign)
   writeNumbers(writer, message)
   writer.float64(message.keyspace)
   writer.text(message.key)
@@ -177,10 +177,10 @@ function writeMint(writer: ByteWriter, message: Mint): void {
 }
 
 /** Writes a register read or its answer. */
-function writeRegisterRead(writer: ByteWriter, message: Inquire | Told): void {
+function writeRegisterRead(writer: ByteWriter, message: ReadRegister | ReadRegisterOk): void {
   writer.uint8(KIND[message.kind])
   writeNumbers(writer, message)
-  if (message.kind === 'inquire') {
+  if (message.kind === 'read-register') {
     writer.float64(message.keyspace)
     writer.text(message.key)
     writer.numbers(message.recoveryEpochs)
@@ -239,7 +239,7 @@ export type RequestMessage =
   | Submit
   | SessionRequest
   | Agree
-  | Reap
+  | Collect
   | Announce
   | LayoutRequest
   | Advertise
@@ -264,7 +264,7 @@ export type AnswerMessage =
   | ReadAnswers
   | SessionAnswer
   | Agreed
-  | Acquainted
+  | Announced
   | Granted
   | Refusing
   | KnownAddresses
@@ -283,8 +283,8 @@ export function readAnswer(reader: ByteReader, limits: MessageLimits): AnswerMes
 }
 
 function readMessage(reader: ByteReader, limits: MessageLimits, kind: number): WireMessage {
-  const isPacked = kind <= KIND.minted || kind === KIND_HINT || kind === KIND_BESIDE || kind === KIND_JOINED
-  const isOfRegister = kind === KIND.inquire || kind === KIND.told
+  const isPacked = kind <= KIND.assigned || kind === KIND_HINT || kind === KIND_BESIDE || kind === KIND_JOINED
+  const isOfRegister = kind === KIND['read-register'] || kind === KIND['read-register-ok']
   if (!isPacked && !isOfRegister) return readTabled(reader, limits, kind)
   const id = reader.whole()
   const round = reader.uint8()
@@ -304,19 +304,19 @@ function readMessage(reader: ByteReader, limits: MessageLimits, kind: number): W
       return { kind: 'written', id, round, count: readJoinedCount(reader) }
     case KIND_BESIDE:
       return { kind: 'written', id, round, beside: readContext(reader, limits) }
-    case KIND.mint:
-      return readMint(reader, limits, { id, round })
-    case KIND.minted: {
+    case KIND.assign:
+      return readAssign(reader, limits, { id, round })
+    case KIND.assigned: {
       const actor = reader.whole()
       const counter = reader.whole()
       const floor = reader.whole()
-      return { kind: 'minted', id, round, actor, counter, floor, record: readOptional(reader, limits) }
+      return { kind: 'assigned', id, round, actor, counter, floor, record: readOptional(reader, limits) }
     }
-    case KIND.inquire: {
+    case KIND['read-register']: {
       const keyspace = reader.whole()
       const key = readKey(reader, limits)
       return {
-        kind: 'inquire',
+        kind: 'read-register',
         id,
         round,
         keyspace,
@@ -325,8 +325,8 @@ function readMessage(reader: ByteReader, limits: MessageLimits, kind: number): W
         digest: reader.flag(),
       }
     }
-    case KIND.told: {
-      return new WireTold(id, round, reader, limits)
+    case KIND['read-register-ok']: {
+      return new WireReadRegisterOk(id, round, reader, limits)
     }
     default:
       throw new Malformed(`unknown kind of message: ${kind}`)
@@ -334,8 +334,8 @@ function readMessage(reader: ByteReader, limits: MessageLimits, kind: number): W
 }
 
 /** A class, like all parts of answers that calls keep, to avoid pretenuring (api/keyspaces/ap-calls.ts). */
-class WireTold implements Told {
-  readonly kind = 'told'
+class WireReadRegisterOk implements ReadRegisterOk {
+  readonly kind = 'read-register-ok'
   readonly id: number
   readonly round: number
   readonly promised: Ballot
@@ -382,7 +382,7 @@ function readWrite(reader: ByteReader, limits: MessageLimits, head: Head & { rea
   return { kind: 'write', id, round, asOf, keyspace, key, repairs, asksBeside, record, owner }
 }
 
-function readMint(reader: ByteReader, limits: MessageLimits, { id, round }: Head): Mint {
+function readAssign(reader: ByteReader, limits: MessageLimits, { id, round }: Head): Assign {
   const keyspace = reader.whole()
   const key = readKey(reader, limits)
   const incarnation = reader.whole()
@@ -393,7 +393,7 @@ function readMint(reader: ByteReader, limits: MessageLimits, { id, round }: Head
   const again = (flags & 1) !== 0
   const replaces = flags < 2 ? undefined : REPLACES[flags >> 1]
   return {
-    kind: 'mint',
+    kind: 'assign',
     id,
     round,
     keyspace,

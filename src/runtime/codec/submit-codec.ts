@@ -35,7 +35,7 @@ const otherKeys = list(
   someKey,
 )
 
-const wish: Field<LeaderOperation> = {
+const operation: Field<LeaderOperation> = {
   write: (writer, asked) => {
     if (asked.others !== undefined) {
       OPERATION_KINDS.write(writer, 'transact')
@@ -81,7 +81,7 @@ const visible: Field<Visible> = {
   },
   read: (reader, limits) => ({ revision: reader.whole(), ...readExpiring(reader, limits) }),
 }
-const told = union<LeaderVerdict>('told', {
+const verdict = union<LeaderVerdict>('verdict', {
   applied: { now: fields({ revision: whole }) },
   read: { now: visible },
   'condition-failed': { now: visible },
@@ -92,13 +92,13 @@ const told = union<LeaderVerdict>('told', {
   'too-large': { sizeBytes: whole },
 })
 const result = union<SubmitResult>('result', {
-  told: { by: replicas, told },
+  verdict: { by: replicas, verdict },
   'not-leader': { isOver: flag, mayLand: flag, leader: leader(generation) },
   unavailable: { mayLand: flag },
   overloaded: {},
 })
 
-/** The indexes of `told` and `applied` in their unions. */
+/** The indexes of `verdict` and `applied` in their unions. */
 const TOLD = 0
 const APPLIED = 0
 
@@ -116,7 +116,7 @@ export const submit: Field<Submit> = {
     writer.float64(message.at)
     writer.float64(message.token)
     flag.write(writer, message.isRetry)
-    wish.write(writer, message.wish)
+    operation.write(writer, message.operation)
   },
   read: (reader, limits, earlier) => ({
     kind: 'submit',
@@ -130,26 +130,26 @@ export const submit: Field<Submit> = {
     at: reader.whole(),
     token: token.read(reader, limits, earlier),
     isRetry: reader.flag(),
-    wish: wish.read(reader, limits, earlier),
+    operation: operation.read(reader, limits, earlier),
   }),
 }
 
 /** The same bytes as `result`, with a fast path for an applied change. */
 const usualResult: Field<SubmitResult> = {
   write: (writer, given) => {
-    if (given.kind !== 'told' || given.told.kind !== 'applied') return result.write(writer, given)
+    if (given.kind !== 'verdict' || given.verdict.kind !== 'applied') return result.write(writer, given)
     writer.uint8(TOLD)
     writer.uint32(given.by)
     writer.uint8(APPLIED)
-    writer.float64(given.told.now.revision)
+    writer.float64(given.verdict.now.revision)
   },
   read: (reader, limits, earlier) => {
     if (reader.peek() !== TOLD) return result.read(reader, limits, earlier)
     reader.uint8()
     const by = replicas.read(reader, limits, earlier)
-    if (reader.peek() !== APPLIED) return { kind: 'told', by, told: told.read(reader, limits, earlier) }
+    if (reader.peek() !== APPLIED) return { kind: 'verdict', by, verdict: verdict.read(reader, limits, earlier) }
     reader.uint8()
-    return { kind: 'told', by, told: { kind: 'applied', now: { revision: reader.whole() } } }
+    return { kind: 'verdict', by, verdict: { kind: 'applied', now: { revision: reader.whole() } } }
   },
 }
 

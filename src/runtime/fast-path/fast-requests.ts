@@ -2,8 +2,8 @@
  * The replica's fast path: serves the entries of batches, and requests for registers, on the bytes of their frame.
  *
  * The general path makes objects of a request, its record and its answer, which takes two to three times as long as the
- * work itself. Here the replica is asked once for a whole batch (core/fast-path/replica-rules.ts). An entry that needs more
- * is decoded and takes the general path: keys outside ASCII, deletes, values that have expired, late writes, and bytes that no process
+ * work itself. Here the replica is asked once for a whole batch (core/fast-path/replica-rules.ts). These entries
+ * are decoded and take the general path: keys outside ASCII, deletes, values that have expired, late writes, and bytes that no process
  * of quorate would have written. Both paths leave the same answers, records and hash trees.
  *
  * Writes of the coordinator in this process are encoded for it, since the storage needs their bytes anyway.
@@ -21,11 +21,11 @@ import { AMEND_KIND } from '../codec/message-tables.ts'
 import { DOTTED_KINDS, LWW_LAYOUT } from '../codec/record-codec.ts'
 import type { EncodedRecords } from '../storage/storage.ts'
 import { FastRegisters } from './fast-registers.ts'
-import { endOfMint, FastSiblings } from './fast-siblings.ts'
+import { endOfAssign, FastSiblings } from './fast-siblings.ts'
 import { FrameRequest, TEXT_LENGTH_BYTES, type Asker, type OwnAsker } from './frame-request.ts'
 import { Prefetch } from './prefetch.ts'
 import { endOfValue, expiryIn, isContent, isWholeNumber } from './sole-sibling.ts'
-import type { BatchEntry, BatchRequest, MintMany, ReadMany, WriteMany } from '../../core/protocol/message.ts'
+import type { BatchEntry, BatchRequest, AssignMany, ReadMany, WriteMany } from '../../core/protocol/message.ts'
 
 /** Where a request for a register has its fields. */
 const REGISTER = { idAt: 1, roundAt: 9, keyspaceAt: 10, keyAt: 20 } as const
@@ -42,10 +42,10 @@ export class FastRequests {
   readonly #ownEntry = new ByteWriter()
   readonly #siblings: FastSiblings
   readonly #registers: FastRegisters
-  /** The highest timestamp of an `lww` write that needs no more. */
+  /** The highest timestamp of an `lww` write that may take the fast path. */
   #upTo = -1
-  /** Whether changes of the keyspace are noted. */
-  #isNoted = false
+  /** Whether changes of the keyspace are tracked (`Changes.isTracked`). */
+  #isTracked = false
 
   constructor(replica: Replica, records: EncodedRecords, limits: MessageLimits) {
     this.#replica = replica
@@ -68,7 +68,7 @@ export class FastRequests {
           this.#registers.begin()
           continue
         }
-        const end = kind === KIND.inquire || kind === AMEND_KIND ? this.#register(reader.at, asker, now) : -1
+        const end = kind === KIND['read-register'] || kind === AMEND_KIND ? this.#register(reader.at, asker, now) : -1
         if (end < 0) return
         reader.at = end
       }
@@ -78,7 +78,7 @@ export class FastRequests {
   }
 
   /** Serves a batch of writes from the coordinator in this process. */
-  takeOwn(batch: MintMany | WriteMany, asker: OwnAsker, now: Now): void {
+  takeOwn(batch: AssignMany | WriteMany, asker: OwnAsker, now: Now): void {
     const request = this.#request
     const writer = this.#ownEntry
     let serving = this.#serving(batch, asker, now)
@@ -134,9 +134,9 @@ export class FastRequests {
     if (keyspace < 0 || !isAccepting()) return undefined
     if (batch.kind === 'read-many') return rights?.readsAll === true ? replica.fastPath.reads(keyspace, now) : undefined
     if (rights?.writesAll !== true) return undefined
-    this.#isNoted = replica.changes.isTracked(keyspace)
-    if (batch.kind === 'mint-many')
-      return this.#siblings.beginMints(batch, { keyspace, isOwn }, now) ? 'siblings' : undefined
+    this.#isTracked = replica.changes.isTracked(keyspace)
+    if (batch.kind === 'assign-many')
+      return this.#siblings.beginAssignments(batch, { keyspace, isOwn }, now) ? 'siblings' : undefined
     const asOf = isOwn ? undefined : batch.asOf
     this.#upTo = replica.fastPath.writesUpTo(keyspace, asOf, now)
     if (this.#upTo >= 0) return 'lww'
@@ -170,7 +170,7 @@ export class FastRequests {
   #endOf(kind: BatchRequest['kind'], keyEnd: number): number {
     const { bytes, view } = this.#request
     if (kind === 'read-many') return keyEnd
-    if (kind === 'mint-many') return endOfMint(bytes, view, keyEnd)
+    if (kind === 'assign-many') return endOfAssign(bytes, view, keyEnd)
     if (bytes[keyEnd] === DOTTED_KINDS.travelling) return this.#siblings.endOfRecord(bytes, view, keyEnd)
     const end = endOfValue(bytes, view, keyEnd + LWW_LAYOUT.markAt, bytes.length)
     return end < 0 ? bytes.length : end
@@ -181,17 +181,17 @@ export class FastRequests {
     return batch.kind === 'read-many' ? this.#read(batch, serving, asker) : this.#write(batch, serving, asker)
   }
 
-  #write(batch: MintMany | WriteMany, serving: Serving, asker: Asker | OwnAsker): number {
+  #write(batch: AssignMany | WriteMany, serving: Serving, asker: Asker | OwnAsker): number {
     const request = this.#request
     let end = -1
-    if (batch.kind === 'mint-many') end = this.#siblings.mint(request, batch, asker)
+    if (batch.kind === 'assign-many') end = this.#siblings.assign(request, batch, asker)
     else {
       request.recordStart = request.keyEnd
       if (!(serving === 'lww' ? this.#writeLww() : this.#siblings.write(request))) return -1
       asker.written.addWritten(request.id, request.round)
       end = request.recordEnd
     }
-    if (end >= 0 && this.#isNoted) this.#noteChange()
+    if (end >= 0 && this.#isTracked) this.#noteChange()
     return end
   }
 
@@ -240,10 +240,10 @@ export class FastRequests {
     const keyspace = (request.keyspace = this.#replica.recordsOf(view.getFloat64(start + REGISTER.keyspaceAt, true)))
     request.id = view.getFloat64(start + REGISTER.idAt, true)
     request.round = bytes[start + REGISTER.roundAt] as number
-    const isRead = bytes[start] === KIND.inquire
+    const isRead = bytes[start] === KIND['read-register']
     const isAllowed = filter === undefined || (isRead && filter.rightsIn(keyspace)?.readsAll === true)
     if (!isAllowed || !isWholeNumber(request.id) || !this.#findKey(-1, start + REGISTER.keyAt)) return -1
-    if (isRead) return this.#registers.inquire(start, request, asker.outbox, now)
+    if (isRead) return this.#registers['read-register'](start, request, asker.outbox, now)
     const end = this.#registers.amend(request, asker, now)
     if (end >= 0 && this.#replica.changes.isTracked(keyspace)) this.#noteChange()
     return end

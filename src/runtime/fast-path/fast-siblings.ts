@@ -21,17 +21,17 @@ import {
   isWholeNumber,
   seenIn,
   SoleSibling,
-  writeMinted,
+  writeAssigned,
 } from './sole-sibling.ts'
 import { FrameRequest, TEXT_LENGTH_BYTES, type Asker, type OwnAsker } from './frame-request.ts'
 import { NO_RECORD, type EncodedRecords } from '../storage/storage.ts'
 import { ordinalOf } from '../../core/model/records/actor.ts'
 import { invariant } from '../../core/base/invariant.ts'
 import { UNFLUSHED } from '../../core/requests/operation-name.ts'
-import type { Minted, MintMany } from '../../core/protocol/message.ts'
+import type { Assigned, AssignMany } from '../../core/protocol/message.ts'
 
 /** What stands behind the key of a request for a dot, before the context. */
-const MINT = { opAt: 0, atAt: 8, vectorAt: 18 } as const
+const ASSIGN = { opAt: 0, atAt: 8, vectorAt: 18 } as const
 const COUNT_BYTES = 2
 const NUMBER_BYTES = 8
 /** Time, operation and counter of a write that was replaced. */
@@ -66,17 +66,17 @@ export class FastSiblings {
   }
 
   /** Whether the writes of this batch can get their dots here. */
-  beginMints(
-    { incarnation, run, replaces, isOnlyCopy }: MintMany,
+  beginAssignments(
+    { incarnation, run, replaces, isOnlyCopy }: AssignMany,
     { keyspace, isOwn }: { readonly keyspace: number; readonly isOwn: boolean },
     now: Now,
   ): boolean {
-    const { life, fastPath, reservation } = this.#replica
-    if (incarnation !== life.incarnation || run !== life.run || replaces === 'merges') return false
+    const { boot, fastPath, reservation } = this.#replica
+    if (incarnation !== boot.incarnation || run !== boot.run || replaces === 'merges') return false
     const usesReservation = isOwn && isOnlyCopy !== true
     if (usesReservation && reservation.isPending) return false
     this.#isReserved = usesReservation && reservation.renew(now)
-    this.#floor = fastPath.mintsAbove(keyspace, now)
+    this.#floor = fastPath.assignsAbove(keyspace, now)
     return this.#floor >= 0
   }
 
@@ -134,13 +134,13 @@ export class FastSiblings {
    * Assigns a dot to a write, stores it and answers. Returns where the next message begins, or -1 if nothing was done. The
    * key's place was computed last.
    */
-  mint(request: FrameRequest, { replaces }: MintMany, asker: Asker | OwnAsker): number {
+  assign(request: FrameRequest, { replaces }: AssignMany, asker: Asker | OwnAsker): number {
     const { bytes, view, keyEnd, id, keyspace } = request
     const context = this.#context
-    const end = this.#readMint(request)
-    if (end < 0 || !this.#replica.fastPath.mintsIn(keyspace, lastPartition(), replaces)) return -1
-    const op = view.getFloat64(keyEnd + MINT.opAt, true)
-    const at = view.getFloat64(keyEnd + MINT.atAt, true)
+    const end = this.#readAssign(request)
+    if (end < 0 || !this.#replica.fastPath.assignsIn(keyspace, lastPartition(), replaces)) return -1
+    const op = view.getFloat64(keyEnd + ASSIGN.opAt, true)
+    const at = view.getFloat64(keyEnd + ASSIGN.atAt, true)
     if (!isWholeNumber(op) || op >= UNFLUSHED || !isWholeNumber(at) || at === 0) return -1
     const expires = expiryIn(bytes, view, context.vectorEnd + COUNT_BYTES)
     if (expires <= request.wallMs) return -1
@@ -158,13 +158,13 @@ export class FastSiblings {
     const { actor } = this.#replica.reservation
     const floor = !isNew && held.seenUpTo(actor) >= this.#floor ? 0 : this.#floor
     const counter = Math.max(floor, seenIn(vector.view, vector.vectorAt, vector.vectorEnd, actor)) + 1
-    if (!Number.isSafeInteger(counter) || !this.#replica.isNewMint({ id, op, at }, asker.from)) return -1
+    if (!Number.isSafeInteger(counter) || !this.#replica.isNewAssignment({ id, op, at }, asker.from)) return -1
     checkCounter(counter, isNew ? floor : Math.max(floor, held.seenUpTo(actor)))
     const before = isNew ? ABSENT : held.digest()
     const built = request.beginRecord(this.#built)
     const recordAt = built.length
     const content = { bytes, view, start: context.vectorEnd + COUNT_BYTES, end }
-    writeMinted(built, { vector, actor, counter, op, at, content })
+    writeAssigned(built, { vector, actor, counter, op, at, content })
     // An early dot must not carry an earlier write out of the process before that one is on disk.
     const isUnflushed = this.#isReserved && (isNew || this.#records.isStored(record))
     this.#answer(request, { actor, counter, floor, isUnflushed, recordAt: hasSeen ? -1 : recordAt }, asker)
@@ -180,9 +180,9 @@ export class FastSiblings {
   }
 
   /** Finds the context of a request for a dot. Returns where the request ends, or -1 if it needs the general path. */
-  #readMint({ bytes, view, keyEnd }: FrameRequest): number {
+  #readAssign({ bytes, view, keyEnd }: FrameRequest): number {
     const context = this.#context
-    const vectorAt = keyEnd + MINT.vectorAt
+    const vectorAt = keyEnd + ASSIGN.vectorAt
     if (vectorAt > bytes.length) return -1
     const vectorEnd = vectorAt + NUMBER_BYTES * view.getUint16(vectorAt - COUNT_BYTES, true)
     const markAt = vectorEnd + COUNT_BYTES
@@ -227,7 +227,7 @@ export class FastSiblings {
 
   /** Which actor of this replica has assigned the dot of the stored version; -1 for another replica. */
   #ordinalOfHeld(): number {
-    return ordinalOf(this.#held.actor, this.#replica.life.incarnation)
+    return ordinalOf(this.#held.actor, this.#replica.boot.incarnation)
   }
 
   /** Whether the stored write comes first among those that are remembered as replaced, or not among them at all. */
@@ -254,7 +254,7 @@ export class FastSiblings {
       built.float64(at)
       built.float64(op)
       built.float64(storedCounter(ordinal, counter))
-      this.#replica.reaper?.wroteReplaced(keyspace, at)
+      this.#replica.tombstoneGc?.wroteReplaced(keyspace, at)
     }
     if (kept > 0) {
       const start = end + COUNT_BYTES
@@ -265,37 +265,37 @@ export class FastSiblings {
   /** Tells the dot, and the record if the writer does not know all of it. */
   #answer(
     request: FrameRequest,
-    minted: Pick<Minted, 'actor' | 'counter' | 'floor' | 'isUnflushed'> & { readonly recordAt: number },
+    assigned: Pick<Assigned, 'actor' | 'counter' | 'floor' | 'isUnflushed'> & { readonly recordAt: number },
     asker: Asker | OwnAsker,
   ): void {
     const { outbox, written } = asker
     if (outbox === undefined || written.hold !== undefined) {
       const { id, round } = request
-      const { actor, counter, floor, recordAt } = minted
+      const { actor, counter, floor, recordAt } = assigned
       const record = recordAt < 0 ? undefined : readRecord(new ByteReader(this.#built.copy(recordAt)), this.#limits)
-      if (asker.outbox === undefined && minted.isUnflushed === true) {
-        asker.unflushed({ kind: 'minted', id, round, actor, counter, floor, record, isUnflushed: true })
+      if (asker.outbox === undefined && assigned.isUnflushed === true) {
+        asker.unflushed({ kind: 'assigned', id, round, actor, counter, floor, record, isUnflushed: true })
         written.addWritten(id, round)
-      } else written.hold?.({ kind: 'minted', id, round, actor, counter, floor, record })
+      } else written.hold?.({ kind: 'assigned', id, round, actor, counter, floor, record })
       return
     }
     const writer = outbox.begin()
-    writer.uint8(KIND.minted)
+    writer.uint8(KIND.assigned)
     writer.float64(request.id)
     writer.uint8(request.round)
-    writer.float64(minted.actor)
-    writer.float64(minted.counter)
-    writer.float64(minted.floor)
-    writer.uint8(minted.recordAt < 0 ? 0 : 1)
-    if (minted.recordAt >= 0) writer.rawOf(this.#built, minted.recordAt)
+    writer.float64(assigned.actor)
+    writer.float64(assigned.counter)
+    writer.float64(assigned.floor)
+    writer.uint8(assigned.recordAt < 0 ? 0 : 1)
+    if (assigned.recordAt >= 0) writer.rawOf(this.#built, assigned.recordAt)
     outbox.end()
   }
 }
 
 /** The end of a request for a dot with this key, or the end of the frame if it needs the general path. */
-export function endOfMint(bytes: Uint8Array, view: DataView, keyEnd: number): number {
+export function endOfAssign(bytes: Uint8Array, view: DataView, keyEnd: number): number {
   const { length } = bytes
-  const vectorAt = keyEnd + MINT.vectorAt
+  const vectorAt = keyEnd + ASSIGN.vectorAt
   if (vectorAt > length) return length
   const markAt = vectorAt + NUMBER_BYTES * view.getUint16(vectorAt - COUNT_BYTES, true) + COUNT_BYTES
   const end = markAt < length ? endOfValue(bytes, view, markAt, length) : -1

@@ -1,5 +1,5 @@
 /** A request where it stands in its frame, and who sent it. */
-import type { Accepted, Mint, Minted, Read, Write } from '../../core/protocol/message.ts'
+import type { Accepted, Assign, Assigned, Read, Write } from '../../core/protocol/message.ts'
 import type { Address } from '../../core/protocol/step.ts'
 import type { ByteWriter } from '../codec/bytes.ts'
 import type { Outbox } from '../links/outbox.ts'
@@ -9,14 +9,14 @@ export const TEXT_LENGTH_BYTES = 2
 
 const NO_BYTES = Buffer.alloc(0)
 
-/** Who is told that a write is stored. */
+/** The receiver of a write's acknowledgement. */
 export interface WrittenTo {
   addWritten(id: number, round: number): void
   /** Takes another answer about a write until it is on disk. Left out where nothing waits for one. */
-  hold?(answer: Minted | Accepted): void
+  hold?(answer: Assigned | Accepted): void
 }
 
-/** Who sent the requests of a frame, and where the answers go. */
+/** The sender of a frame's requests, and the destination of their answers. */
 export interface Asker {
   readonly from: Address
   readonly outbox: Outbox
@@ -25,7 +25,7 @@ export interface Asker {
   /** Whether the replica runs, and has room for more answers that wait for the disk. */
   readonly isAccepting: () => boolean
   /** Serves an entry of a batch on the general path. */
-  readonly general: (request: Read | Mint | Write) => void
+  readonly general: (request: Read | Assign | Write) => void
 }
 
 /** The coordinator in this process, which takes its answers as objects. */
@@ -33,7 +33,7 @@ export interface OwnAsker extends Omit<Asker, 'outbox'> {
   readonly outbox: undefined
   readonly written: Required<WrittenTo>
   /** Takes a dot that is not on disk yet (core/ap/dot-reservation.ts). */
-  readonly unflushed: (answer: Minted) => void
+  readonly unflushed: (answer: Assigned) => void
 }
 
 /** One object for all that are looked at. */

@@ -189,8 +189,8 @@ export function isContent(bytes: Uint8Array, view: DataView, markAt: number, { v
   return view.getUint32(valueAt, true) <= valueBytesMax
 }
 
-/** What a mint makes of a record: the same vector with a higher counter of its actor, and the new version. */
-export interface MintedSibling {
+/** A record after a dot was assigned: the same vector with a higher counter of its actor, and the new version. */
+export interface AssignedSibling {
   readonly vector: VectorIn
   readonly actor: number
   readonly counter: number
@@ -206,7 +206,7 @@ export interface MintedSibling {
 }
 
 /** Writes a record as `writeRecord` does. */
-export function writeMinted(writer: ByteWriter, { vector, actor, counter, op, at, content }: MintedSibling): void {
+export function writeAssigned(writer: ByteWriter, { vector, actor, counter, op, at, content }: AssignedSibling): void {
   const { view, vectorAt, vectorEnd } = vector
   writer.uint8(DOTTED_KINDS.travelling)
   let after = vectorAt

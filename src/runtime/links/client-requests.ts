@@ -30,7 +30,7 @@ import type { InformMembers } from '../upgrade/older-links.ts'
 
 export interface ClientRequestsConfig {
   readonly membership: Membership
-  readonly successions: ProcessReplacements
+  readonly replacements: ProcessReplacements
   readonly clientOf: (name: string) => KnownClient | undefined
   readonly registry: () => Registry | undefined
   readonly keyspaceOf: (definition: KeyspaceDefinition) => Keyspace
@@ -77,7 +77,7 @@ export class ClientRequests {
     }
     if (request.kind === 'submit' && lacks === undefined) return this.#submitted(request, answer)
     if (lacks === undefined) return request
-    if (request.kind === 'inform') this.#informed(request.successions, filter.link)
+    if (request.kind === 'inform') this.#informed(request.replacements, filter.link)
     else if (request.kind === 'inform-layout' || request.kind === 'inform-members')
       this.#informedOfMembers(request, filter.link)
     else if (request.kind === 'write' && request.repairs && filter.reads(request.keyspace, request.key) === undefined) {
@@ -95,9 +95,9 @@ export class ClientRequests {
    * membership, so the client has to wait until other replicas have reported the same.
    */
   #informed(reported: ProcessReplacements['all'], link: Link): void {
-    const { successions, membership } = this.#config
+    const { replacements, membership } = this.#config
     const isKnown = reported.every(
-      ({ replica, number }) => successions.numberOf(indexOf(membership, replica)) >= number,
+      ({ replica, number }) => replacements.numberOf(indexOf(membership, replica)) >= number,
     )
     if (!isKnown) link.close(CLOSE.tryLater, 'this replica has not learnt yet that another one was replaced')
   }
@@ -119,20 +119,20 @@ export class ClientRequests {
       return undefined
     }
     if (definition.leader === true) return request
-    const { id, round, key, wish } = request
-    if (wish.kind !== 'read' || wish.others !== undefined) {
+    const { id, round, key, operation } = request
+    if (operation.kind !== 'read' || operation.others !== undefined) {
       answer(refusal(request, 'wrong-kind', 'the keyspace has no leader'))
       return undefined
     }
     const keyspace = this.#keyspaceOf(definition)
-    this.#call({ kind: 'look', keyspace, key, stale: false, tag: undefined }, (result) => {
+    this.#call({ kind: 'register-get', keyspace, key, stale: false, tag: undefined }, (result) => {
       if (result instanceof Error) return answer(refusal(request, 'overloaded', result.message))
       const { value, revision, expires, receipt } = result as RegisterResult
       const by = Object.values(receipt.replicas).reduce((mask, { state }, position) => {
         return state === 'current' ? mask | (1 << position) : mask
       }, 0)
-      const told = { kind: 'read', now: { value: value ?? null, revision, expires } } as const
-      answer({ kind: 'submitted', id, round, result: { kind: 'told', told, by } })
+      const verdict = { kind: 'read', now: { value: value ?? null, revision, expires } } as const
+      answer({ kind: 'submitted', id, round, result: { kind: 'verdict', verdict, by } })
     })
     return undefined
   }

@@ -71,5 +71,5 @@ export class OwnRequests {
 }
 
 function writesIn(request: OwnRequest): number {
-  return request.kind === 'mint-many' || request.kind === 'write-many' ? request.entries.length : 0
+  return request.kind === 'assign-many' || request.kind === 'write-many' ? request.entries.length : 0
 }

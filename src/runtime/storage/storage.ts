@@ -55,13 +55,13 @@ export interface LiveResult extends Pick<ScanResult, 'entries' | 'done'> {
 
 /** An anti-entropy lookup by hash position, and its keyspaces. */
 export interface LookupRange {
-  readonly look: Lookup
+  readonly lookup: Lookup
   readonly keyspaces: readonly number[]
 }
 
 /** A lookup by hash position or by name. */
 export interface LookupRequest {
-  readonly look: Lookup | NamedLookup
+  readonly lookup: Lookup | NamedLookup
   readonly keyspaces: readonly number[]
 }
 

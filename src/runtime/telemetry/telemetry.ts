@@ -17,13 +17,13 @@ import { Tallies } from './tallies.ts'
 
 /** A finished call on a keyspace. Register changes and deletes count as puts. */
 interface EndedCall {
-  readonly kind: 'get' | 'put' | 'look' | 'change' | 'scan' | 'restore'
+  readonly kind: 'get' | 'put' | 'register-get' | 'change' | 'scan' | 'restore'
   readonly keyspace: { readonly name: string }
 }
 
 const OPERATION: Readonly<Record<EndedCall['kind'], string>> = {
   get: 'get',
-  look: 'get',
+  'register-get': 'get',
   put: 'put',
   restore: 'put',
   change: 'put',

@@ -31,7 +31,7 @@ export const CLOSE = {
   /** The link is plain, and has to be encrypted. */
   notEncrypted: 4009,
   /** Another process has replaced this one. */
-  succeeded: 4010,
+  replaced: 4010,
   /**
    * One side runs a release before the previous one. Those show the text of a close frame only if they do not know its
    * code, so this is not `otherVersion`, and its reason has to fit into the frame's 123 bytes.

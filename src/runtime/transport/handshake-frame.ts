@@ -65,15 +65,15 @@ const unpackr = new Unpackr({ useRecords: false, mapsAsObjects: false })
  */
 export function drawNonce(
   features: number,
-  { succession = 0, founding = 0 }: Pick<LinkIdentity, 'succession' | 'founding'> = {},
+  { replacementNumber = 0, bootstrapNumber = 0 }: Pick<LinkIdentity, 'replacementNumber' | 'bootstrapNumber'> = {},
   keyId = '',
 ): Uint8Array {
   const nonce = Buffer.alloc(MORE_FEATURES_AT + FEATURE_BYTES)
   randomFillSync(nonce, 0, RANDOM_BYTES)
   nonce.writeUInt16LE(features & 0xffff, RANDOM_BYTES)
   nonce.writeUInt16LE(features >>> 16, MORE_FEATURES_AT)
-  if (succession !== 0) nonce.writeDoubleLE(succession, REPLACEMENT_AT)
-  if (founding !== 0) nonce.writeDoubleLE(founding, BOOTSTRAP_AT)
+  if (replacementNumber !== 0) nonce.writeDoubleLE(replacementNumber, REPLACEMENT_AT)
+  if (bootstrapNumber !== 0) nonce.writeDoubleLE(bootstrapNumber, BOOTSTRAP_AT)
   if (keyId !== '') nonce.write(keyId, KEY_ID_AT, 'hex')
   return nonce
 }
@@ -139,10 +139,13 @@ function introduction(kind: Introduction['kind'], fields: readonly unknown[]): H
   const identity = { clusterId, id, role, incarnation, epoch }
   if (fields.length !== 7 || !isIdentity(identity) || typeof secured !== 'boolean') return { kind: 'malformed' }
   if (!isBytes(nonce) || nonce.length < NONCE_BYTES_MIN || nonce.length > NONCE_BYTES_MAX) return { kind: 'malformed' }
-  const succession = numberAt(REPLACEMENT_AT, nonce)
-  const founding = numberAt(BOOTSTRAP_AT, nonce)
-  if (!isWhole(succession) || !isWhole(founding)) return { kind: 'malformed' }
-  const numbers = { ...(succession !== 0 && { succession }), ...(founding !== 0 && { founding }) }
+  const replacementNumber = numberAt(REPLACEMENT_AT, nonce)
+  const bootstrapNumber = numberAt(BOOTSTRAP_AT, nonce)
+  if (!isWhole(replacementNumber) || !isWhole(bootstrapNumber)) return { kind: 'malformed' }
+  const numbers = {
+    ...(replacementNumber !== 0 && { replacementNumber }),
+    ...(bootstrapNumber !== 0 && { bootstrapNumber }),
+  }
   return { kind, identity: { ...identity, ...numbers }, secured, nonce }
 }
 
@@ -159,7 +162,9 @@ function proof(kind: Proof['kind'], fields: readonly unknown[]): HandshakeFrame 
 /** Whether every field has the right type and length. Used for remote and local identities alike. */
 export function isIdentity(identity: {
   readonly [
-    Field in keyof Required<LinkIdentity> as Field extends 'succession' | 'founding' | 'settings' ? never : Field
+    Field in keyof Required<LinkIdentity> as Field extends 'replacementNumber' | 'bootstrapNumber' | 'settings'
+      ? never
+      : Field
   ]: unknown
 }): identity is LinkIdentity {
   const { clusterId, id, role, incarnation, epoch } = identity

@@ -23,9 +23,9 @@ export interface LinkIdentity {
   /** The fingerprint of the membership: both sides must have the same. A whole number. */
   readonly epoch: number
   /** The number of the replacement by which a node's process became this replica. Omitted for the first process. */
-  readonly succession?: number
+  readonly replacementNumber?: number
   /** The bootstrap number of a cluster formed by discovery. Omitted in other clusters, and by clients. */
-  readonly founding?: number
+  readonly bootstrapNumber?: number
   /** A replica sends them to authenticated clients. */
   readonly settings?: ReplicaSettings
 }

@@ -454,7 +454,7 @@ class Run {
       ...plan,
       address: index,
       addressBook: this.#addressBook,
-      successions: [],
+      replacements: [],
       isAdded: plan.isReplica && index >= membership.members.length,
       membership,
       options,

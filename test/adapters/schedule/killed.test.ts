@@ -21,7 +21,7 @@ afterEach(async () => {
   }
 })
 
-interface Told {
+interface ReadRegisterOk {
   readonly kind: 'began' | 'ended'
   readonly due: number
   readonly token: number
@@ -29,7 +29,7 @@ interface Told {
 
 interface Worker {
   readonly worker: ChildProcess
-  readonly told: readonly Told[]
+  readonly told: readonly ReadRegisterOk[]
 }
 
 function startWorker(name: string, options: ScheduleOptions): Worker {
@@ -38,20 +38,23 @@ function startWorker(name: string, options: ScheduleOptions): Worker {
     execArgv: ['--import', 'tsx'],
   })
   workers.push(worker)
-  const told: Told[] = []
-  worker.on('message', (one: Told) => told.push(one))
+  const told: ReadRegisterOk[] = []
+  worker.on('message', (one: ReadRegisterOk) => told.push(one))
   return { worker, told }
 }
 
 /** Kills the one of two processes that has begun to run the job, and waits until the other one does. */
-async function killFirst(name: string, options: ScheduleOptions): Promise<readonly [Told, Told, ChildProcess]> {
+async function killFirst(
+  name: string,
+  options: ScheduleOptions,
+): Promise<readonly [ReadRegisterOk, ReadRegisterOk, ChildProcess]> {
   const both = [startWorker(name, options), startWorker(name, options)]
   await until(() => both.some(({ told }) => told.length > 0))
   const [first, second] = both.toSorted((a, b) => b.told.length - a.told.length) as [Worker, Worker]
   expect(second.told).toEqual([])
   first.worker.kill('SIGKILL')
   await until(() => second.told.length > 0)
-  return [first.told[0] as Told, second.told[0] as Told, second.worker]
+  return [first.told[0] as ReadRegisterOk, second.told[0] as ReadRegisterOk, second.worker]
 }
 
 test('a process that dies in the middle, at least once: another one runs the same due time with a higher token', async () => {

@@ -208,7 +208,7 @@ describe('its own questions', () => {
     for (const step of [
       bench.answered({ kind: 'declined', id }, other),
       bench.answered({ kind: 'declined', id: id + 1 }, to),
-      bench.answered({ kind: 'traded', id: id + 1, records: [], done: 0, skip: 0 } as never, to),
+      bench.answered({ kind: 'transferred', id: id + 1, records: [], done: 0, skip: 0 } as never, to),
     ]) {
       expect([step.messages, step.notices]).toEqual([[], []])
     }
@@ -236,7 +236,7 @@ describe('its own questions', () => {
     const bench = Bench.walked()
     const { to, message } = bench.question()
     const records = [{ keyspace: KEYSPACE, key: 'k', record: RECORD }]
-    bench.answered({ kind: 'traded', id: (message as SessionRequest).id, records, done: 1, skip: 0 } as never, to)
+    bench.answered({ kind: 'transferred', id: (message as SessionRequest).id, records, done: 1, skip: 0 } as never, to)
     expect(bench.merged).toEqual([])
   })
 

@@ -2,7 +2,7 @@
  * Two stores to draw examples with: what each has seen of the writes of many keys, of both kinds of record.
  */
 import type { Random } from '../../../src/core/base/random.ts'
-import { EMPTY_RECORD, mergeDotted, mint } from '../../../src/core/model/records/dotted-record.ts'
+import { EMPTY_RECORD, mergeDotted, assign } from '../../../src/core/model/records/dotted-record.ts'
 import { mergeRecords } from '../../../src/core/model/records/merge.ts'
 import type { DottedRecord, RecordWrite, StoredRecord } from '../../../src/core/model/records/record.ts'
 import { LWW, SIBLINGS } from './model-replica.ts'
@@ -17,12 +17,12 @@ function statesOf(keyspace: number, random: Random, generation: number): StoredR
   if (keyspace === LWW) return [0, 1, 2].map(() => ({ kind: 'lww', ...write() }))
   const actors = [11, 12, 2 ** 45 + 13].map((actor) => actor + 100 * generation)
   // The first write of a key by an actor has the same dot, so the same digest, whatever the key is.
-  const first = mint(EMPTY_RECORD, actors[0] as number, { ...write(), context: EMPTY_RECORD.context })
+  const first = assign(EMPTY_RECORD, actors[0] as number, { ...write(), context: EMPTY_RECORD.context })
   const states: DottedRecord[] = [first]
   for (let i = 0; i < 3; i++) {
     const base = random.pick(states)
     const context = random.chance(0.5) ? base.context : EMPTY_RECORD.context
-    states.push(mergeDotted(base, mint(base, actors[i] as number, { ...write(), context })))
+    states.push(mergeDotted(base, assign(base, actors[i] as number, { ...write(), context })))
   }
   return states
 }

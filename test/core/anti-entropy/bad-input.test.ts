@@ -9,7 +9,7 @@ import type {
   Differing,
   SessionAnswer,
   SessionRequest,
-  Traded,
+  Transferred,
 } from '../../../src/core/model/hash-tree/session-message.ts'
 import { SESSION_LIMITS, SessionResponder } from '../../../src/core/anti-entropy/session-responder.ts'
 import { lookUpIn } from '../../../src/core/model/hash-tree/record-lookup.ts'
@@ -86,7 +86,7 @@ describe('session: a peer that is silent or slow', () => {
     exchange.answered({ kind: 'compared', id: 1, trees: [], known: 0 }, 301, step)
     exchange.lookupDone({ kind: 'records', records: [], done: 0, skip: 0 }, 301, step)
     exchange.tick(400, step)
-    expect(step).toMatchObject({ outcome: undefined, question: undefined, look: undefined, wakeAt: Infinity })
+    expect(step).toMatchObject({ outcome: undefined, question: undefined, lookup: undefined, wakeAt: Infinity })
   })
 
   test('an answer to another question changes nothing', () => {
@@ -134,9 +134,9 @@ describe('session: invalid requests', () => {
     'a range that is not shared': { kind: 'list', id, copies, ranges: [{ ...range, partition: UNSHARED }] },
     'a range with nothing in it': { kind: 'list', id, copies, ranges: [{ ...range, to: range.from }] },
     'a range beyond the last position': { kind: 'list', id, copies, ranges: [{ ...range, to: 2 ** 32 + 1 }] },
-    'half a place': { kind: 'trade', id, copies, asOf: 0, offered: [], wanted: [shared], skip: 0 },
+    'half a place': { kind: 'transfer', id, copies, asOf: 0, offered: [], wanted: [shared], skip: 0 },
     'a place that is not shared': {
-      kind: 'trade',
+      kind: 'transfer',
       id,
       copies,
       asOf: 0,
@@ -144,9 +144,9 @@ describe('session: invalid requests', () => {
       wanted: [UNSHARED, 1],
       skip: 0,
     },
-    'a skip that is no number': { kind: 'trade', id, copies, asOf: 0, offered: [], wanted: [], skip: -1 },
+    'a skip that is no number': { kind: 'transfer', id, copies, asOf: 0, offered: [], wanted: [], skip: -1 },
     'a record that is not shared': {
-      kind: 'trade',
+      kind: 'transfer',
       id,
       copies,
       asOf: 0,
@@ -164,8 +164,8 @@ describe('session: invalid requests', () => {
 
   test('question: a record of a keyspace that is not known here is left out', () => {
     const offered = [{ ...write(KEY, 2), keyspace: LWW }]
-    expect(ask(replica, { kind: 'trade', id, copies, asOf: 0, offered, wanted: [], skip: 0 })).toMatchObject({
-      kind: 'traded',
+    expect(ask(replica, { kind: 'transfer', id, copies, asOf: 0, offered, wanted: [], skip: 0 })).toMatchObject({
+      kind: 'transferred',
     })
     expect(replica.records.get(`${LWW}/${KEY}`)).toBeUndefined()
   })
@@ -202,11 +202,11 @@ describe('session: invalid answers', () => {
     const before = digestOf(asks.records.get(`${SIBLINGS}/${KEY}`)?.record)
     const { exchange, step } = exchangeOf(asks)
     for (let i = 0; i < 1_000; i++) {
-      const { question, look, outcome } = step
+      const { question, lookup, outcome } = step
       for (const merged of step.merges) asks.merge(merged)
       if (outcome !== undefined) return { outcome, asks, before }
       step.clear()
-      if (look !== undefined) exchange.lookupDone(lookUpIn(asks, look), 0, step)
+      if (lookup !== undefined) exchange.lookupDone(lookUpIn(asks, lookup), 0, step)
       if (question === undefined) continue
       const answer = ask(answers, question)
       exchange.answered(question.kind === kind ? forge(answer) : answer, 0, step)
@@ -217,7 +217,7 @@ describe('session: invalid answers', () => {
   const head = { id: 0, nodes: [], hashes: [], lists: [], left: [], done: 0 }
   const list = { ...range, entries: [] }
   const cases: readonly (readonly [string, SessionRequest['kind'], object])[] = [
-    ['another kind of answer', 'compare', { kind: 'traded', records: [], done: 0, skip: 0 }],
+    ['another kind of answer', 'compare', { kind: 'transferred', records: [], done: 0, skip: 0 }],
     ['too few partitions', 'compare', { kind: 'compared', known: 0, trees: [{ copies: 3, hashes: [1] }] }],
     ['copies that there cannot be', 'compare', { kind: 'compared', known: 0, trees: [{ copies: 9, hashes: [] }] }],
     ['nothing of what was asked for', 'list', { kind: 'differing', ...head }],
@@ -235,12 +235,12 @@ describe('session: invalid answers', () => {
       'list',
       { kind: 'differing', ...head, lists: [list], left: [{ ...range, partition: UNSHARED }] },
     ],
-    ['more places than were wanted', 'trade', { kind: 'traded', records: [], done: 1_000, skip: 0 }],
-    ['a step that is none', 'trade', { kind: 'traded', records: [], done: -1, skip: 0 }],
+    ['more places than were wanted', 'transfer', { kind: 'transferred', records: [], done: 1_000, skip: 0 }],
+    ['a step that is none', 'transfer', { kind: 'transferred', records: [], done: -1, skip: 0 }],
     [
       'a record that nobody wanted',
-      'trade',
-      { kind: 'traded', records: [write(KEYS[70] as string)], done: 1, skip: 0 },
+      'transfer',
+      { kind: 'transferred', records: [write(KEYS[70] as string)], done: 1, skip: 0 },
     ],
   ]
 
@@ -254,8 +254,8 @@ describe('session: invalid answers', () => {
   })
 
   test('answer: an old record that is passed off as news changes nothing', () => {
-    const stale = (answer: SessionAnswer): SessionAnswer => ({ ...(answer as Traded), records: [write(KEY, 1)] })
-    const { outcome, asks, before } = forged('trade', stale)
+    const stale = (answer: SessionAnswer): SessionAnswer => ({ ...(answer as Transferred), records: [write(KEY, 1)] })
+    const { outcome, asks, before } = forged('transfer', stale)
     expect(outcome).toBe('done')
     expect(before).not.toBe(ABSENT)
     expect(digestOf(asks.records.get(`${SIBLINGS}/${KEY}`)?.record)).toBe(before)

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { MissedWrites } from '../../../src/core/anti-entropy/missed-writes.ts'
 import { takeNamed } from '../../../src/core/model/hash-tree/record-lookup.ts'
-import type { Trade } from '../../../src/core/model/hash-tree/session-message.ts'
+import type { Transfer } from '../../../src/core/model/hash-tree/session-message.ts'
 import { ChangeLog } from '../../../src/core/base/change-log.ts'
 import { membershipOf } from '../../../src/core/model/membership/membership.ts'
 import { definitionFingerprint, type KeyspaceDefinition } from '../../../src/core/model/options/keyspace-definition.ts'
@@ -38,9 +38,9 @@ class Bench {
       nextId: () => ++this.#id,
       pace: (_, nowMs) => nowMs,
       lookUp: (names, step, then) => {
-        const look = { kind: 'named', names, sizeBytesMax: 1_000 } as const
+        const lookup = { kind: 'named', names, sizeBytesMax: 1_000 } as const
         const found = takeNamed(
-          look,
+          lookup,
           names.map(() => RECORD),
         )
         then(found, this.now, step)
@@ -66,10 +66,10 @@ class Bench {
     return step.messages
   }
 
-  answer(offer: Trade, kind: 'traded' | 'declined' = 'traded'): readonly LocalMessage[] {
+  answer(offer: Transfer, kind: 'transferred' | 'declined' = 'transferred'): readonly LocalMessage[] {
     const step = new Step()
     const taken = { id: offer.id, records: [], done: 0, skip: 0 }
-    const answer = kind === 'traded' ? ({ kind, ...taken } as const) : ({ kind, id: offer.id } as const)
+    const answer = kind === 'transferred' ? ({ kind, ...taken } as const) : ({ kind, id: offer.id } as const)
     if (!this.missed.answered(answer, PEER, this.now, step)) throw new Error('the answer was not expected')
     return step.messages
   }
@@ -77,10 +77,10 @@ class Bench {
   /** Comes back, and takes all offers. Returns the keys in their order. */
   bring(messages = this.back()): readonly string[] {
     const keys: string[] = []
-    const offers = [...messages] as Trade[]
+    const offers = [...messages] as Transfer[]
     for (let offer = offers.shift(); offer !== undefined; offer = offers.shift()) {
       keys.push(...offer.offered.map(({ key }) => key))
-      offers.push(...(this.answer(offer) as Trade[]))
+      offers.push(...(this.answer(offer) as Transfer[]))
     }
     if (this.missed.isBringing(PEER)) throw new Error('it has more to bring')
     return keys
@@ -121,7 +121,7 @@ test('a peer that leaves in the middle: gets the rest when it is back', () => {
   bench.usable.delete(1)
   bench.leave()
   const keys = bench.change('away', 100)
-  const [offer] = bench.back() as Trade[]
+  const [offer] = bench.back() as Transfer[]
   const first = offer?.offered.map(({ key }) => key) ?? []
   expect(first.length).toBeLessThan(100)
   bench.leave()
@@ -133,11 +133,11 @@ test('a peer that declines, since it has just started: is asked again with what 
   bench.usable.delete(1)
   bench.leave()
   bench.change('away', 3)
-  const [offer] = bench.back() as Trade[]
-  expect(bench.answer(offer as Trade, 'declined')).toEqual([])
-  const [again] = bench.tick(HEARTBEAT_MS / 2) as Trade[]
+  const [offer] = bench.back() as Transfer[]
+  expect(bench.answer(offer as Transfer, 'declined')).toEqual([])
+  const [again] = bench.tick(HEARTBEAT_MS / 2) as Transfer[]
   expect(again).toMatchObject({ offered: offer?.offered, asOf: bench.nowMs })
-  expect(bench.bring([again as Trade])).toHaveLength(3)
+  expect(bench.bring([again as Transfer])).toHaveLength(3)
 })
 
 test('a peer that declines records which have become too old: is offered them as they are read then', () => {
@@ -145,13 +145,13 @@ test('a peer that declines records which have become too old: is offered them as
   bench.usable.delete(1)
   bench.leave()
   const keys = bench.change('away', 3)
-  const [lost] = bench.back() as Trade[]
-  const [repeated] = bench.tick(10 * HEARTBEAT_MS) as Trade[]
+  const [lost] = bench.back() as Transfer[]
+  const [repeated] = bench.tick(10 * HEARTBEAT_MS) as Transfer[]
   expect(repeated).toEqual(lost)
-  bench.answer(repeated as Trade, 'declined')
-  const [fresh] = bench.tick(HEARTBEAT_MS / 2) as Trade[]
+  bench.answer(repeated as Transfer, 'declined')
+  const [fresh] = bench.tick(HEARTBEAT_MS / 2) as Transfer[]
   expect(fresh?.asOf).toBe(bench.nowMs)
-  expect(bench.bring([fresh as Trade])).toEqual(keys)
+  expect(bench.bring([fresh as Transfer])).toEqual(keys)
 })
 
 test('a peer that declines everything: is asked 30 times, and then left to exchanges', () => {
@@ -162,7 +162,7 @@ test('a peer that declines everything: is asked 30 times, and then left to excha
   let offers = 0
   for (let [offer] = bench.back(); offer !== undefined && offers < 100; [offer] = bench.tick(HEARTBEAT_MS / 2)) {
     offers++
-    expect([...bench.answer(offer as Trade, 'declined'), ...bench.tick(1)]).toEqual([])
+    expect([...bench.answer(offer as Transfer, 'declined'), ...bench.tick(1)]).toEqual([])
   }
   expect([offers, bench.missed.isBringing(PEER)]).toEqual([30, false])
 })
@@ -173,7 +173,7 @@ test('a peer that declines and leaves: gets those records when it is back', () =
   bench.leave()
   const keys = bench.change('away', 3)
   for (let i = 0; i < 6; i++) bench.tick(HEARTBEAT_MS)
-  bench.answer(bench.back()[0] as Trade, 'declined')
+  bench.answer(bench.back()[0] as Transfer, 'declined')
   bench.leave()
   expect(bench.bring()).toEqual(keys)
 })
@@ -196,9 +196,9 @@ test('nothing has changed: nothing is offered', () => {
 test('a link that breaks a hundred times: what changed before is offered once or twice, and not once for each time', () => {
   const bench = new Bench()
   bench.change('k', 20)
-  const breakLink = (): Trade[] => {
+  const breakLink = (): Transfer[] => {
     bench.breaks++
-    return bench.tick(10) as Trade[]
+    return bench.tick(10) as Transfer[]
   }
   for (let time = 0; time < 100; time++) breakLink()
   let [offered, offers] = [0, breakLink()]
@@ -206,9 +206,9 @@ test('a link that breaks a hundred times: what changed before is offered once or
     const step = new Step()
     for (const { id, offered: records } of offers) {
       offered += records.length
-      bench.missed.answered({ kind: 'traded', id, records: [], done: 0, skip: 0 }, PEER, bench.now, step)
+      bench.missed.answered({ kind: 'transferred', id, records: [], done: 0, skip: 0 }, PEER, bench.now, step)
     }
-    offers = step.messages as Trade[]
+    offers = step.messages as Transfer[]
   }
   expect(offered).toBeGreaterThan(0)
   expect(offered).toBeLessThanOrEqual(40)

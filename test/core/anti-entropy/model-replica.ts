@@ -135,15 +135,15 @@ export function talk({ asks, answers, indexes: [self, peer], limits, ...how }: T
   for (let event = 0; event < 100_000; event++) {
     meanwhile?.()
     for (const write of step.merges) asks.merge(write)
-    const { question, look, outcome, wakeAt } = step
+    const { question, lookup, outcome, wakeAt } = step
     if (outcome !== undefined) return { exchange, outcome, questions: asked, answers: answered, tookMs: nowMs }
     step.clear()
     if (question !== undefined) {
       asked.push(question)
       send(question)
     }
-    if (look !== undefined) {
-      exchange.lookupDone(lookUpIn(asks, look), nowMs, step)
+    if (lookup !== undefined) {
+      exchange.lookupDone(lookUpIn(asks, lookup), nowMs, step)
     } else if (link.length === 0) {
       nowMs = Math.max(nowMs, wakeAt)
       exchange.tick(nowMs, step)
@@ -170,11 +170,11 @@ export function answerOf(
 ): SessionAnswer {
   const plan = responder.plan(question, from)
   for (const write of plan.merges) replica.merge(write)
-  return plan.kind === 'ready' ? plan.answer : plan.answerWith(lookUpIn(replica, plan.look))
+  return plan.kind === 'ready' ? plan.answer : plan.answerWith(lookUpIn(replica, plan.lookup))
 }
 
 function isAnswer(message: Message): message is SessionAnswer {
-  return ['compared', 'differing', 'traded', 'declined'].includes(message.kind)
+  return ['compared', 'differing', 'transferred', 'declined'].includes(message.kind)
 }
 
 /** The causal state of everything in the partitions that two replicas share, as text. */

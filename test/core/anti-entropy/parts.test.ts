@@ -62,14 +62,14 @@ class Replica {
       this.exchange.paged(request, { entries: [...this.records.values()], done: true }, now)
     }
     for (const effect of step.lookups) {
-      const { look } = effect
+      const { lookup } = effect
       const found =
-        look.kind === 'named'
+        lookup.kind === 'named'
           ? takeNamed(
-              look,
-              look.names.map(({ key }) => this.records.get(key)?.record),
+              lookup,
+              lookup.names.map(({ key }) => this.records.get(key)?.record),
             )
-          : lookUpIn(indexOver(this.records.values()), look)
+          : lookUpIn(indexOver(this.records.values()), lookup)
       messages.push(...this.act(now, (then) => this.exchange.lookupDone(effect, found, now, then)))
     }
     return messages

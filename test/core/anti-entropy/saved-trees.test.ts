@@ -1,7 +1,7 @@
 /** Saved hash trees never stay on disk beside a change that they do not cover. */
 import { expect, test } from 'vitest'
 import { Step } from '../../../src/core/protocol/step.ts'
-import { Cluster, FIRST, SEATS } from '../tombstones/reaping.ts'
+import { Cluster, FIRST, SEATS } from '../tombstones/collecting.ts'
 
 test.for(['after the save', 'before the first tick of the next run'] as const)(
   'a write %s: erases the trees first',

@@ -9,7 +9,7 @@ import { EMPTY_CONTEXT } from '../../../src/core/model/records/causal-context.ts
 import { EMPTY_RECORD } from '../../../src/core/model/records/dotted-record.ts'
 import { OWN_KEYSPACE } from '../../../src/core/model/records/own-records.ts'
 import type { DottedRecord } from '../../../src/core/model/records/record.ts'
-import type { LocalMessage, Mint, Minted } from '../../../src/core/protocol/message.ts'
+import type { LocalMessage, Assign, Assigned } from '../../../src/core/protocol/message.ts'
 import { BATCH_IDS } from '../../../src/core/protocol/request-ids.ts'
 import { Step } from '../../../src/core/protocol/step.ts'
 import { Replica } from '../../../src/core/replica/replica.ts'
@@ -54,9 +54,9 @@ export class Bench {
     const { disk } = this
     disk.crash()
     const membership = membershipOf(['a', 'b', 'c'].map((id) => ({ id, zone: '' })))
-    const life = { incarnation: disk.incarnation, run: ++this.#run }
+    const boot = { incarnation: disk.incarnation, run: ++this.#run }
     const options = resolveCore({})
-    this.replica = new Replica({ index: LOCAL, life, membership, records: disk, own: disk.own(), options })
+    this.replica = new Replica({ index: LOCAL, boot, membership, records: disk, own: disk.own(), options })
     return this
   }
 
@@ -67,7 +67,7 @@ export class Bench {
 
   /** The reservation is on disk. */
   reserved(): this {
-    this.mint('first')
+    this.assign('first')
     return this.flush()
   }
 
@@ -78,9 +78,9 @@ export class Bench {
   }
 
   /** A write from a batch of this process. Returns the first answer. */
-  mint(key: string, more: Partial<Mint> = {}, from = LOCAL): Minted {
+  assign(key: string, more: Partial<Assign> = {}, from = LOCAL): Assigned {
     const op = ++this.#op
-    const about = { kind: 'mint', id: BATCH_IDS + op, round: 0, keyspace: definitionFingerprint(CARTS), key } as const
+    const about = { kind: 'assign', id: BATCH_IDS + op, round: 0, keyspace: definitionFingerprint(CARTS), key } as const
     const write = {
       op,
       at: op,
@@ -89,19 +89,19 @@ export class Bench {
       again: false,
       replaces: 'held',
     } as const
-    const request = { ...about, ...this.replica.life, ...write, ...more }
-    return this.#act((step) => this.replica.receive(request, from, this.now, step))[0] as Minted
+    const request = { ...about, ...this.replica.boot, ...write, ...more }
+    return this.#act((step) => this.replica.receive(request, from, this.now, step))[0] as Assigned
   }
 
   /** With `null` it deletes the counter. */
-  add(amount: number | null, more: Partial<Mint> = {}): Minted {
+  add(amount: number | null, more: Partial<Assign> = {}): Assigned {
     const value = amount === null ? null : encodeChange({ kind: 'add', amount }, [])
-    return this.mint('k', { keyspace: definitionFingerprint(HITS), replaces: 'merges', value, ...more })
+    return this.assign('k', { keyspace: definitionFingerprint(HITS), replaces: 'merges', value, ...more })
   }
 
   /** Merges a record from another replica. */
   write(key: string, record: DottedRecord, definition = CARTS): void {
-    const asOf = this.replica.life.run + this.now.monoMs
+    const asOf = this.replica.boot.run + this.now.monoMs
     const about = { kind: 'write', id: 1, round: 0, keyspace: definitionFingerprint(definition), key } as const
     this.#act((step) => this.replica.receive({ ...about, record, asOf, repairs: true }, CLIENT, this.now, step))
   }

@@ -6,7 +6,7 @@ import { ACTORS } from '../../../src/core/model/records/actor.ts'
 import { mergeDotted } from '../../../src/core/model/records/dotted-record.ts'
 import { numbersRecord, OWN_KEYSPACE } from '../../../src/core/model/records/own-records.ts'
 import type { DottedRecord } from '../../../src/core/model/records/record.ts'
-import type { Minted } from '../../../src/core/protocol/message.ts'
+import type { Assigned } from '../../../src/core/protocol/message.ts'
 import { UNFLUSHED } from '../../../src/core/requests/operation-name.ts'
 import { Bench, CLIENT } from './assigning.ts'
 
@@ -15,16 +15,16 @@ const IDLE_MS = 10_000
 describe('a dot leaves before the flush', () => {
   test('only once the reservation is on disk, and its own flush is then reported apart', () => {
     const bench = new Bench()
-    expect(['p', 'q'].map((key) => bench.mint(key).isUnflushed)).toEqual([undefined, undefined])
+    expect(['p', 'q'].map((key) => bench.assign(key).isUnflushed)).toEqual([undefined, undefined])
     expect(bench.step.messages).toHaveLength(1)
-    bench.flush().mint('r')
-    expect(bench.step.messages).toMatchObject([{ kind: 'minted', isUnflushed: true }, { kind: 'written' }])
+    bench.flush().assign('r')
+    expect(bench.step.messages).toMatchObject([{ kind: 'assigned', isUnflushed: true }, { kind: 'written' }])
     expect(bench.step.writes).toMatchObject([{ key: 'r' }])
   })
 
   test('not for a client, nor for an operation', () => {
     const bench = new Bench().reserved()
-    const answers = [bench.mint('p', {}, CLIENT), bench.mint('q', { id: 5 })]
+    const answers = [bench.assign('p', {}, CLIENT), bench.assign('q', { id: 5 })]
     expect(answers.map(({ isUnflushed }) => isUnflushed)).toEqual([undefined, undefined])
   })
 
@@ -35,7 +35,7 @@ describe('a dot leaves before the flush', () => {
 
   test('not without a disk', () => {
     const bench = new Bench((disk) => Object.assign(disk, { durable: false })).reserved()
-    expect([bench.mint('k').isUnflushed, bench.crash().mint('k').actor]).toEqual([undefined, bench.actor(0)])
+    expect([bench.assign('k').isUnflushed, bench.crash().assign('k').actor]).toEqual([undefined, bench.actor(0)])
   })
 
   test.for([
@@ -45,15 +45,15 @@ describe('a dot leaves before the flush', () => {
   ] as const)('under the actor %d: only if another can follow', ([ordinal, isUnflushed]) => {
     const record = numbersRecord(1, [ordinal, 0])
     const bench = new Bench((disk) => disk.stage({ keyspace: OWN_KEYSPACE, key: '/dots', record })).reserved()
-    expect([bench.mint('k').actor, bench.mint('l').isUnflushed]).toEqual([bench.actor(ordinal), isUnflushed])
+    expect([bench.assign('k').actor, bench.assign('l').isUnflushed]).toEqual([bench.actor(ordinal), isUnflushed])
   })
 
   test('not between a release and the flush of the next reservation', () => {
     const bench = new Bench().reserved()
-    expect(bench.mint('p').isUnflushed).toBe(true)
+    expect(bench.assign('p').isUnflushed).toBe(true)
     bench.wait(IDLE_MS).flush()
-    expect(['q', 'r'].map((key) => bench.mint(key).isUnflushed)).toEqual([undefined, undefined])
-    expect(bench.flush().mint('s').isUnflushed).toBe(true)
+    expect(['q', 'r'].map((key) => bench.assign(key).isUnflushed)).toEqual([undefined, undefined])
+    expect(bench.flush().assign('s').isUnflushed).toBe(true)
   })
 })
 
@@ -74,33 +74,33 @@ describe('after a crash', () => {
     [IDLE_MS, 0],
   ] as const)('%d ms after the last dot: the replica has its actor %d', ([ms, ordinal]) => {
     const bench = new Bench().reserved().wait(IDLE_MS / 2)
-    bench.mint('k')
-    expect(bench.wait(ms).flush().crash().mint('k').actor).toBe(bench.actor(ordinal))
+    bench.assign('k')
+    expect(bench.wait(ms).flush().crash().assign('k').actor).toBe(bench.actor(ordinal))
   })
 
   test('a release under a later actor: never leads back to an earlier one', () => {
     const bench = new Bench().reserved().crash().reserved().wait(IDLE_MS).flush()
     expect(bench.wait(IDLE_MS).step.writes).toEqual([])
-    expect(bench.crash().mint('k').actor).toBe(bench.actor(1))
+    expect(bench.crash().assign('k').actor).toBe(bench.actor(1))
   })
 
   test('a retry whose first attempt may have left: gets its dot if that is known, and never a second one', () => {
     const bench = new Bench().reserved()
-    const kept = bench.mint('k', { op: 100 })
-    bench.flush().mint('l', { op: 101 })
+    const kept = bench.assign('k', { op: 100 })
+    bench.flush().assign('l', { op: 101 })
     bench.crash()
-    const retry = (key: string, op: number): Minted => bench.mint(key, { op: op + UNFLUSHED, again: true })
-    expect(retry('k', 100)).toMatchObject({ kind: 'minted', actor: bench.actor(0), counter: kept.counter })
+    const retry = (key: string, op: number): Assigned => bench.assign(key, { op: op + UNFLUSHED, again: true })
+    expect(retry('k', 100)).toMatchObject({ kind: 'assigned', actor: bench.actor(0), counter: kept.counter })
     expect(retry('l', 101)).toMatchObject({ kind: 'refused', code: 'too-late' })
     expect(bench.step.writes).toEqual([])
   })
 
   test('a retry of a replaced write: gets the dot of the actor that assigned it', () => {
     const bench = new Bench().reserved()
-    bench.mint('k', { op: 100 })
-    bench.flush().crash().mint('k', { op: 101 })
-    bench.mint('k')
-    const dots = [100, 101].map((op) => bench.mint('k', { op, again: true }))
+    bench.assign('k', { op: 100 })
+    bench.flush().crash().assign('k', { op: 101 })
+    bench.assign('k')
+    const dots = [100, 101].map((op) => bench.assign('k', { op, again: true }))
     expect(dots).toMatchObject([0, 1].map((ordinal) => ({ actor: bench.actor(ordinal), counter: 1 })))
   })
 
@@ -109,8 +109,8 @@ describe('after a crash', () => {
     ['has a version of the earlier actor alone', 1],
   ] as const)('a key that %s: gets a dot above the floor of the present one', ([, writes]) => {
     const bench = new Bench().reserved()
-    for (let write = 0; write < writes; write++) bench.mint('k')
-    expect(bench.erasedUpTo(1, 40).mint('k')).toMatchObject({ actor: bench.actor(1), counter: 41, floor: 40 })
-    expect(bench.mint('k')).toMatchObject({ counter: 42, floor: 0 })
+    for (let write = 0; write < writes; write++) bench.assign('k')
+    expect(bench.erasedUpTo(1, 40).assign('k')).toMatchObject({ actor: bench.actor(1), counter: 41, floor: 40 })
+    expect(bench.assign('k')).toMatchObject({ counter: 42, floor: 0 })
   })
 })

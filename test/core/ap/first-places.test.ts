@@ -2,11 +2,11 @@
 import { expect, test } from 'vitest'
 import { FirstPlaces } from '../../../src/core/ap/first-places.ts'
 import { EMPTY_CONTEXT } from '../../../src/core/model/records/causal-context.ts'
-import { EMPTY_RECORD, mergeDotted, mint } from '../../../src/core/model/records/dotted-record.ts'
+import { EMPTY_RECORD, mergeDotted, assign } from '../../../src/core/model/records/dotted-record.ts'
 import type { DottedRecord } from '../../../src/core/model/records/record.ts'
 
 function write(op: number, at: number): DottedRecord {
-  return mint(EMPTY_RECORD, op, { op, at, value: Uint8Array.of(op), context: EMPTY_CONTEXT })
+  return assign(EMPTY_RECORD, op, { op, at, value: Uint8Array.of(op), context: EMPTY_CONTEXT })
 }
 
 test('first places: the highest write of each record is remembered with its rivals, and without values', () => {

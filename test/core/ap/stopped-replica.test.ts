@@ -10,7 +10,7 @@ const membership = membershipOf(['a', 'b', 'c'].map((id) => ({ id, zone: '' })))
 const at = (monoMs: number): { monoMs: number; wallMs: number } => ({ monoMs, wallMs: Date.UTC(2026, 0, 1) + monoMs })
 
 function stopped(replaces: 'held' | undefined): Step {
-  const place = { name: 'client', membership, local: -1, life: undefined, zone: '' }
+  const place = { name: 'client', membership, local: -1, boot: undefined, zone: '' }
   const coordinator = new Coordinator({ ...place, options: resolveCore({}), random: new Random(1) })
   for (const replica of [0, 1, 2]) {
     coordinator.linked(replica, true, at(100), new Step())

@@ -20,7 +20,7 @@ type Reply = 'hint' | 'recovering' | 'holds a higher rank' | 'alone'
 
 /** A write with n = 3 and w = 2 that has its dot. The other replicas then answer in this order. */
 function write(replies: readonly Reply[]): PutResult | undefined {
-  const place = { name: 'client', membership, local: -1, life: undefined, zone: '' }
+  const place = { name: 'client', membership, local: -1, boot: undefined, zone: '' }
   const coordinator = new Coordinator({ ...place, options: resolveCore({}), random: new Random(1) })
   const step = new Step()
   for (const replica of membership.members.keys()) {
@@ -40,7 +40,7 @@ function write(replies: readonly Reply[]): PutResult | undefined {
     coordinator.receive({ id, round: 0, ...fields } as Answer, from, NOW, step)
     coordinator.flush(NOW, step)
   }
-  answer(first, { kind: 'minted', actor: 100 + first, counter: 1, floor: 0 })
+  answer(first, { kind: 'assigned', actor: 100 + first, counter: 1, floor: 0 })
   for (const [index, reply] of replies.entries()) {
     const from = reply === 'hint' ? fallback : index === replies.length - 1 ? second : third
     if (reply === 'holds a higher rank') answer(from, { kind: 'read-answer', digest: 0, record: HELD })

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { Random } from '../../../src/core/base/random.ts'
 import { Coordinator } from '../../../src/core/coordinator/coordinator.ts'
 import type { Call } from '../../../src/core/requests/coordinator-calls.ts'
-import type { Answer, LocalMessage, Mint, WatchRequest } from '../../../src/core/protocol/message.ts'
+import type { Answer, LocalMessage, Assign, WatchRequest } from '../../../src/core/protocol/message.ts'
 import type { Keyspace } from '../../../src/core/requests/keyspace.ts'
 import type { OperationId } from '../../../src/core/requests/operation-name.ts'
 import {
@@ -29,7 +29,7 @@ class Bench {
   constructor(options: Partial<KeyspaceOptions> = {}, core: CoreOptions = {}) {
     const membership = membershipOf(['a', 'b', 'c'].map((id) => ({ id, zone: '' })))
     const resolved = resolveCore({ heartbeatMs: HEARTBEAT, ...core })
-    const place = { name: 'client', membership, local: -1, life: undefined, zone: '' }
+    const place = { name: 'client', membership, local: -1, boot: undefined, zone: '' }
     this.coordinator = new Coordinator({ ...place, options: resolved, random: new Random(1) })
     this.keyspace = this.coordinator.keyspace(resolveKeyspace('carts', { mode: 'ap', ...options }, membership))
     for (const replica of [0, 1, 2]) {
@@ -39,9 +39,9 @@ class Bench {
   }
 
   pong(replica: number, clock = 0): void {
-    const life = { incarnation: 100 + replica, run: 1 }
+    const boot = { incarnation: 100 + replica, run: 1 }
     this.step((now, step) =>
-      this.coordinator.receive({ kind: 'pong', sentAt: now.monoMs, clock, ...life }, replica, now, step),
+      this.coordinator.receive({ kind: 'pong', sentAt: now.monoMs, clock, ...boot }, replica, now, step),
     )
   }
 
@@ -184,7 +184,7 @@ describe('identities', () => {
       expect(step.to).toEqual([first])
       const { op, at } = operation
       expect(step.messages).toMatchObject([
-        { kind: 'mint', op, at, incarnation: operation.coordinatingIncarnation, run: 1, again: true },
+        { kind: 'assign', op, at, incarnation: operation.coordinatingIncarnation, run: 1, again: true },
       ])
     }
   })
@@ -302,7 +302,9 @@ describe('an exception that nobody foresaw', () => {
       throw new TypeError('no number')
     }
     const coordinatingIncarnation = write.step.to[0] as number
-    const broken = Object.defineProperty({ kind: 'minted', ...nonsense, counter: 1, floor: 0 }, 'actor', { get: fail })
+    const broken = Object.defineProperty({ kind: 'assigned', ...nonsense, counter: 1, floor: 0 }, 'actor', {
+      get: fail,
+    })
     const { replies, messages } = bench.answer(coordinatingIncarnation, broken as unknown as Answer)
     expect(messages).toEqual([])
     expect(replies).toMatchObject([
@@ -406,12 +408,12 @@ test('a call that finds no leader: asks the replicas for its keyspace, and ends 
     resolveKeyspace('jobs', options, membershipOf(['a', 'b', 'c'].map((id) => ({ id, zone: '' })))),
   )
   bench.step((now, step) =>
-    coordinator.call({ kind: 'look', tag: 'look', keyspace, key: 'k', stale: false }, now, step),
+    coordinator.call({ kind: 'register-get', tag: 'register-get', keyspace, key: 'k', stale: false }, now, step),
   )
   bench.monoMs += HEARTBEAT
   expect(bench.tick().messages).toContainEqual(expect.objectContaining({ kind: 'open', name: 'jobs' }))
   const { replies } = bench.answer(0, { kind: 'dropped', id: 0, round: 0, name: 'jobs', drops: 1 })
-  expect(replies).toMatchObject([{ tag: 'look', result: { code: 'QUORATE_KEYSPACE_DROPPED' } }])
+  expect(replies).toMatchObject([{ tag: 'register-get', result: { code: 'QUORATE_KEYSPACE_DROPPED' } }])
 })
 
 describe('a keyspace with a leader that the replica of the process has registered', () => {
@@ -444,10 +446,18 @@ describe('a keyspace with a leader that the replica of the process has registere
 test('a removal whose request for a dot finds it merged into a later change: reports what that change has seen', () => {
   const bench = new Bench({ w: 1 })
   const { step } = bench.call({ kind: 'put', tag: 'put', key: 'k', value: null, replaces: 'merges' })
-  const [{ id }, to] = [step.messages[0] as Mint, step.to[0] as number]
+  const [{ id }, to] = [step.messages[0] as Assign, step.to[0] as number]
   const context = { vector: [7, 1, 100 + to, 1], cloud: [] }
   const record = deltaOf({ op: 2, at: 2, value: null, context }, { actor: 100 + to, counter: 2 })
-  const { replies } = bench.answer(to, { kind: 'minted', id, round: 0, actor: 100 + to, counter: 1, floor: 0, record })
+  const { replies } = bench.answer(to, {
+    kind: 'assigned',
+    id,
+    round: 0,
+    actor: 100 + to,
+    counter: 1,
+    floor: 0,
+    record,
+  })
   expect(replies).toMatchObject([{ result: { beside: record.context } }])
 })
 
@@ -457,7 +467,7 @@ describe('a write that is refused', () => {
   /** All that were asked in this step say `forbidden`, and so do those that are asked next. Returns the result. */
   function forbid(bench: Bench, { messages, to }: Step): unknown {
     for (const [index, message] of messages.entries()) {
-      if (message.kind !== 'mint' && message.kind !== 'write') continue
+      if (message.kind !== 'assign' && message.kind !== 'write') continue
       const { id, round } = message
       const next = bench.answer(to[index] as number, { kind: 'refused', id, round, code: 'forbidden', detail: '' })
       const result = next.replies[0]?.result ?? forbid(bench, next)

@@ -6,11 +6,11 @@ import { majorityIn } from '../../../src/core/model/membership/placement.ts'
 import { Open } from '../../../src/core/registry/open.ts'
 import type { Operation } from '../../../src/core/requests/operation.ts'
 import { holds } from '../../property.ts'
-import { founded } from '../layouts.ts'
+import { bootstrapped } from '../layouts.ts'
 
 function anOperation(): Operation {
   const list = { partition: -1, replicas: [0], zones: [''], fallbacks: [] }
-  const voters = { list, majority: majorityIn(list), layout: founded('a') }
+  const voters = { list, majority: majorityIn(list), layout: bootstrapped('a') }
   return new Open({ name: 'x', definition: undefined, ...voters, times: { nowMs: 0, timeoutMs: 1 } })
 }
 

@@ -4,7 +4,7 @@ import { Random } from '../../../src/core/base/random.ts'
 import { Campaigns } from '../../../src/core/elections/campaigns.ts'
 import { membershipOf } from '../../../src/core/model/membership/membership.ts'
 import { resolveCore } from '../../../src/core/model/options/options.ts'
-import type { ElectionRequest, Ruled } from '../../../src/core/protocol/election-message.ts'
+import type { ElectionRequest, VoterResponse } from '../../../src/core/protocol/election-message.ts'
 import { Step } from '../../../src/core/protocol/step.ts'
 
 const NOW = { monoMs: 0, wallMs: 0 }
@@ -20,17 +20,22 @@ function newSeats(): Campaigns {
 }
 
 /** A voter answers what this step has asked it. Returns what follows. */
-function answer(seats: Campaigns, asked: Step, voter: number, said: Omit<Ruled, 'kind' | 'id' | 'round'>): Step {
+function answer(
+  seats: Campaigns,
+  asked: Step,
+  voter: number,
+  said: Omit<VoterResponse, 'kind' | 'id' | 'round'>,
+): Step {
   const { id } = asked.messages[asked.to.indexOf(voter)] as ElectionRequest
   const step = new Step()
-  seats.receive({ kind: 'ruled', id, round: 0, ...said }, voter, NOW, step)
+  seats.receive({ kind: 'voter-response', id, round: 0, ...said }, voter, NOW, step)
   return step
 }
 
 test('an observer: asks all voters at once, and reports the leader with the first answer', () => {
   const [seats, asked] = [newSeats(), new Step()]
   seats.watch({ tag: undefined, group: GROUP }, NOW, asked)
-  expect(asked.messages.map(({ kind }) => kind)).toEqual(['look', 'look', 'look'])
+  expect(asked.messages.map(({ kind }) => kind)).toEqual(['ask-leader', 'ask-leader', 'ask-leader'])
   expect(answer(seats, asked, 1, LED).notices).toEqual([
     { kind: 'leader', group: GROUP, leader: LEADER, before: undefined },
   ])

@@ -9,18 +9,18 @@ import { votersOf } from '../../../src/core/model/membership/voters.ts'
 import { definitionFingerprint } from '../../../src/core/model/options/keyspace-definition.ts'
 import { resolveKeyspace } from '../../../src/core/model/options/options.ts'
 import { UNWRITTEN } from '../../../src/core/model/paxos/register-state.ts'
-import type { Ruled } from '../../../src/core/protocol/election-message.ts'
+import type { VoterResponse } from '../../../src/core/protocol/election-message.ts'
 import type { ToReplica } from '../../../src/core/protocol/message.ts'
 import { Step } from '../../../src/core/protocol/step.ts'
 import { MovingKeys } from '../../../src/core/recovery/moving-keys.ts'
 import { RecoveryQuorum } from '../../../src/core/recovery/recovery-quorum.ts'
-import { added, copying, founded, joint, switched } from '../layouts.ts'
+import { added, copying, bootstrapped, joint, switched } from '../layouts.ts'
 import { matching } from '../matching.ts'
 import { LEASE_MS, OPTIONS, Replicas, sentIn } from '../reconfiguration/replicas.ts'
 
 const [A, B, C, D, E, F] = [0, 1, 2, 3, 4, 5]
 const ALL = [A, B, C, D, E, F]
-const FIRST = membershipFor(founded('abc'))
+const FIRST = membershipFor(bootstrapped('abc'))
 const LED = resolveKeyspace('ledger', { mode: 'cp', leader: true }, FIRST).definition
 const ACCOUNTS = resolveKeyspace('accounts', { mode: 'cp' }, FIRST).definition
 const CARTS = resolveKeyspace('carts', { mode: 'ap' }, FIRST).definition
@@ -39,7 +39,7 @@ test.for([
   world.aim(after.target).settle()
   expect(world.leads(first)).toBe(true)
   const second = world.campaign(after.reaches)
-  world.look = () => expect(world.leads(first) && world.leads(second)).toBe(false)
+  world.check = () => expect(world.leads(first) && world.leads(second)).toBe(false)
   world.run(1.5 * LEASE_MS)
   expect([world.leads(second), second.seat.candidate.generation]).toEqual([true, generation + 1])
 })
@@ -50,7 +50,7 @@ test('a leader while all voters are replaced, and become one: leads without a br
   world.until(() => world.leads(leader))
   const { generation } = leader.seat.candidate
   const rival = world.campaign(ALL)
-  world.look = () => expect([world.leads(leader), world.leads(rival)]).toEqual([true, false])
+  world.check = () => expect([world.leads(leader), world.leads(rival)]).toEqual([true, false])
   for (const target of ['def', 'e']) {
     world.aim(target).until(() => world.layout.jointSince !== undefined)
     world.settle()
@@ -125,7 +125,8 @@ test('a vote from before the voters changed: does not count beside later ones', 
   const { candidate } = seats.open(plan, world.now, step)
   const answer = (voters: readonly number[], requests = sentIn(step), now = world.now): void => {
     for (const [voter, request] of requests.filter(([to]) => voters.includes(to))) {
-      for (const ruled of world.ask(voter, request as ToReplica)) seats.receive(ruled as Ruled, voter, now, step)
+      for (const response of world.ask(voter, request as ToReplica))
+        seats.receive(response as VoterResponse, voter, now, step)
     }
   }
   answer([A, B])

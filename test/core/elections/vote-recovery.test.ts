@@ -10,7 +10,7 @@ import { Step } from '../../../src/core/protocol/step.ts'
 import { FLOOR_GAP, VoteRecovery } from '../../../src/core/elections/vote-recovery.ts'
 import { majorityOf } from '../../../src/core/model/quorum/quorum.ts'
 import { holds } from '../../property.ts'
-import { added, founded, moved } from '../layouts.ts'
+import { added, bootstrapped, moved } from '../layouts.ts'
 
 const WAIT_MS = 1_000
 const KNOWS: Recollection = { voted: 0, recalls: true, hadAnother: false }
@@ -126,7 +126,7 @@ test('a leader elected with the lost vote: at least one of its voters has answer
 describe('a voter of three that has lost its votes, beside an added member', () => {
   /** It has waited, and has then asked with id 2. */
   function asking(): { readonly voter: ElectionVoter; readonly hear: (member: number) => boolean } {
-    const membership = membershipFor(moved(added(founded('abc'), 'd'), { holders: [0, 1, 2, 3] }))
+    const membership = membershipFor(moved(added(bootstrapped('abc'), 'd'), { holders: [0, 1, 2, 3] }))
     const storage = { read: () => undefined, isFull: () => false, hasOlderPeer: () => false }
     const options = resolveCore({})
     const voter = new ElectionVoter({ index: 0, run: 1, membership, options, asksOthers: true, ...storage })

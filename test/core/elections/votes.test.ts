@@ -1,6 +1,6 @@
 /** A replica as a voter: what it answers, stores and refuses, and which candidates it tells of a resignation. */
 import { describe, expect, test } from 'vitest'
-import type { ElectionRequest, Ruled } from '../../../src/core/protocol/election-message.ts'
+import type { ElectionRequest, VoterResponse } from '../../../src/core/protocol/election-message.ts'
 import { GENERATION_AHEAD_MAX } from '../../../src/core/model/leases/group.ts'
 import { definitionFingerprint, type KeyspaceDefinition } from '../../../src/core/model/options/keyspace-definition.ts'
 import type { LocalMessage, Request } from '../../../src/core/protocol/message.ts'
@@ -35,8 +35,8 @@ class Bench {
     const ids = 'abcdefg'.slice(0, this.#members).split('')
     const own: RecordWrite[] = [...this.stored].map(([key, record]) => ({ keyspace: OWN_KEYSPACE, key, record }))
     const membership = membershipOf(ids.map((id) => ({ id, zone: '' })))
-    const life = { incarnation: 7, run: 1 }
-    return new Replica({ index: 0, life, membership, records: this, own, options: resolveCore(this.#options) })
+    const boot = { incarnation: 7, run: 1 }
+    return new Replica({ index: 0, boot, membership, records: this, own, options: resolveCore(this.#options) })
   }
 
   /** Starts another process with the same records. Its clock starts anew. */
@@ -101,7 +101,7 @@ function renew(generation: number, proposer = 1): ElectionRequest {
 }
 
 function granted(message: LocalMessage): boolean | string {
-  return message.kind === 'ruled' ? message.granted : message.kind === 'refused' ? message.code : message.kind
+  return message.kind === 'voter-response' ? message.granted : message.kind === 'refused' ? message.code : message.kind
 }
 
 describe('a voter', () => {
@@ -151,7 +151,7 @@ describe('a voter', () => {
     const bench = new Bench({ clockDriftMax: 0.1 })
     bench.ask(vote(1))
     bench.restart()
-    expect(bench.ask(preVote(2))).toMatchObject({ kind: 'ruled', granted: false, leftMs: 1.1 * LEASE_MS })
+    expect(bench.ask(preVote(2))).toMatchObject({ kind: 'voter-response', granted: false, leftMs: 1.1 * LEASE_MS })
     bench.nowMs += 1.1 * LEASE_MS
     expect(granted(bench.ask(preVote(2)))).toBe(true)
   })
@@ -167,10 +167,10 @@ describe('a voter', () => {
     const bench = new Bench()
     bench.ask(vote(2))
     bench.ask(renew(2))
-    const told = bench.ask({ kind: 'look', ...head() }) as Ruled
+    const told = bench.ask({ kind: 'ask-leader', ...head() }) as VoterResponse
     expect(told).toMatchObject({ granted: false, generation: 2, led: { id: 'p1', generation: 2 } })
     expect(told.leftMs).toBeGreaterThan(LEASE_MS)
-    expect(bench.ask({ kind: 'look', ...head('group:unknown') })).toMatchObject({ generation: 0, leftMs: 0 })
+    expect(bench.ask({ kind: 'ask-leader', ...head('group:unknown') })).toMatchObject({ generation: 0, leftMs: 0 })
   })
 
   test.for([2, 3])(
@@ -197,7 +197,7 @@ describe('a voter', () => {
     expect([granted(bench.ask(mine)), granted(bench.ask(late, OTHER))]).toEqual([true, true])
     bench.ask(vote(1))
     const resign: ElectionRequest = { kind: 'resign', ...head(), generation: 1, proposer: 1 }
-    expect(bench.sent(resign).map(({ to, message }) => [to, (message as Ruled).id])).toEqual([[OTHER, late.id]])
+    expect(bench.sent(resign).map(({ to, message }) => [to, (message as VoterResponse).id])).toEqual([[OTHER, late.id]])
   })
 
   test('names without a vote: are not remembered beyond groupsMax', () => {
@@ -257,7 +257,7 @@ describe('locks that are not in use', () => {
     bench.ask(vote(1))
     for (let order = 1; order <= 50; order++) {
       const group = `lock:order-${order}`
-      const generation = (bench.ask(preVote(2, group)) as Ruled).generation + 1
+      const generation = (bench.ask(preVote(2, group)) as VoterResponse).generation + 1
       expect(granted(bench.ask(vote(generation, 2, { group })))).toBe(true)
       bench.sent({ kind: 'resign', ...head(group), generation, proposer: 2 })
     }

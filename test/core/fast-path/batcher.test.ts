@@ -17,9 +17,9 @@ import { PendingRegisterRead } from '../../../src/core/fast-path/register-batch.
 import type {
   Accept,
   Answer,
-  Inquire,
+  ReadRegister,
   Message,
-  Mint,
+  Assign,
   Prepare,
   Read,
   Replaces,
@@ -44,7 +44,7 @@ type Says = 'done' | 'newer' | 'absent' | 'refuses' | 'ahead' | 'twice'
 
 type Event =
   | {
-      readonly kind: 'put' | 'get' | 'mint' | 'look'
+      readonly kind: 'put' | 'get' | 'assign' | 'register-get'
       readonly timeoutMs: number
       readonly level?: 'one' | 'all' | undefined
       readonly replaces?: Replaces | undefined
@@ -72,7 +72,7 @@ const anyEvent: fc.Arbitrary<Event> = fc.oneof(
   {
     weight: 3,
     arbitrary: fc.record({
-      kind: fc.constant('mint' as const),
+      kind: fc.constant('assign' as const),
       timeoutMs: fc.constantFrom(40, 5_000),
       level: fc.constantFrom(undefined, undefined, 'one' as const, 'all' as const),
       replaces: fc.constantFrom(undefined, 'held' as const, 'current' as const),
@@ -80,7 +80,7 @@ const anyEvent: fc.Arbitrary<Event> = fc.oneof(
   },
   {
     weight: 3,
-    arbitrary: fc.record({ kind: fc.constant('look' as const), timeoutMs: fc.constantFrom(40, 5_000) }),
+    arbitrary: fc.record({ kind: fc.constant('register-get' as const), timeoutMs: fc.constantFrom(40, 5_000) }),
   },
   { weight: 18, arbitrary: fc.record({ kind: fc.constant('answer' as const), call, replica, says }) },
   { weight: 2, arbitrary: fc.record({ kind: fc.constant('join' as const), replica }) },
@@ -89,8 +89,15 @@ const anyEvent: fc.Arbitrary<Event> = fc.oneof(
   { weight: 1, arbitrary: fc.record({ kind: fc.constant('cancel' as const), call }) },
 )
 
-type Asked = Read | Write | Mint | Inquire | Prepare | Accept
-const ASKED: ReadonlySet<string> = new Set<Asked['kind']>(['read', 'write', 'mint', 'inquire', 'prepare', 'accept'])
+type Asked = Read | Write | Assign | ReadRegister | Prepare | Accept
+const ASKED: ReadonlySet<string> = new Set<Asked['kind']>([
+  'read',
+  'write',
+  'assign',
+  'read-register',
+  'prepare',
+  'accept',
+])
 
 function isAsked(message: Message): message is Asked {
   return ASKED.has(message.kind)
@@ -115,7 +122,7 @@ class Bench {
 
   constructor(batches: boolean, n = IDS.length) {
     const membership = membershipOf(IDS.map((id) => ({ id, zone: '' })))
-    const place = { name: 'client', membership, local: -1, life: undefined, zone: '' }
+    const place = { name: 'client', membership, local: -1, boot: undefined, zone: '' }
     this.coordinator = new Coordinator({ ...place, options: resolveCore({}), random: new Random(1), batches })
     const keyspaceOf = (conflicts: 'lww' | 'siblings'): Keyspace =>
       this.coordinator.keyspace(resolveKeyspace(conflicts, { mode: 'ap', conflicts, n }, membership))
@@ -129,7 +136,7 @@ class Bench {
     this.sent = []
     this.ended = []
     for (let left = event.kind === 'wait' ? event.ms : TICK_MS; left > 0; left -= TICK_MS) this.#pass(TICK_MS)
-    if (event.kind === 'put' || event.kind === 'get' || event.kind === 'mint' || event.kind === 'look')
+    if (event.kind === 'put' || event.kind === 'get' || event.kind === 'assign' || event.kind === 'register-get')
       this.#call(event)
     else if (event.kind === 'answer') this.#answer(event)
     else if (event.kind === 'join') this.#join(event.replica)
@@ -167,14 +174,14 @@ class Bench {
   #call({ kind, timeoutMs, level, replaces }: Extract<Event, { readonly level?: unknown }>): void {
     if (this.#ids.length === KEYS) return
     const tag = this.#ids.length
-    const keyspace = kind === 'mint' ? this.#siblings : kind === 'look' ? this.#registers : this.#values
+    const keyspace = kind === 'assign' ? this.#siblings : kind === 'register-get' ? this.#registers : this.#values
     const about = { tag, keyspace, key: `k${tag}`, timeoutMs, level }
     this.#act((step) => {
       const value = Uint8Array.of(tag)
       const orderer = replaces === 'current' ? this.coordinator.ordererOf(keyspace, about.key) : undefined
       const put = { ...about, kind: 'put', value, replaces, orderer } as const
-      const looked = { ...about, kind: 'look', stale: false } as const
-      const asked = kind === 'get' ? { ...about, kind } : kind === 'look' ? looked : put
+      const looked = { ...about, kind: 'register-get', stale: false } as const
+      const asked = kind === 'get' ? { ...about, kind } : kind === 'register-get' ? looked : put
       this.#ids.push(this.coordinator.call(asked, this.#now, step))
     })
   }
@@ -240,7 +247,7 @@ const STATE: RegisterState = {
 }
 
 /** Both ballots and the state, with a later proposal, a promise beyond it, or nothing at all. */
-function answersOfAcceptor(request: Inquire | Prepare | Accept, what: Says): Answer[] {
+function answersOfAcceptor(request: ReadRegister | Prepare | Accept, what: Says): Answer[] {
   const head = { id: request.id, round: request.round }
   if (what === 'refuses') return [{ kind: 'refused', ...head, code: 'overloaded', detail: '' }]
   const accepted = what === 'newer' ? { ...BALLOT, counter: 5 } : what === 'absent' ? NO_BALLOT : BALLOT
@@ -249,16 +256,22 @@ function answersOfAcceptor(request: Inquire | Prepare | Accept, what: Says): Ans
   if (request.kind === 'accept') return [{ kind: 'accepted', ...head }]
   if (request.kind === 'prepare') return [{ kind: 'promised', ...head, accepted, state }]
   const isOmitted = request.digest || what === 'absent'
-  const answer = { kind: 'told', ...head, promised, accepted, state: isOmitted ? undefined : state } as const
+  const answer = {
+    kind: 'read-register-ok',
+    ...head,
+    promised,
+    accepted,
+    state: isOmitted ? undefined : state,
+  } as const
   return what === 'twice' ? [answer, answer] : [answer]
 }
 
 function answersTo(request: Asked, what: Says): Answer[] {
-  if (request.kind === 'inquire' || request.kind === 'prepare' || request.kind === 'accept') {
+  if (request.kind === 'read-register' || request.kind === 'prepare' || request.kind === 'accept') {
     return answersOfAcceptor(request, what)
   }
   const head = { id: request.id, round: request.round }
-  if (request.kind === 'mint') return answersToMint(request, what)
+  if (request.kind === 'assign') return answersToAssign(request, what)
   if (request.kind === 'write' && request.record.kind === 'dotted') return answersToSibling(request, what)
   const record = what === 'newer' ? { ...RECORD, at: RECORD.at + 1 } : RECORD
   const told = { kind: 'read-answer', ...head, digest: digestLww(record), record } as const
@@ -276,7 +289,7 @@ function answersTo(request: Asked, what: Says): Answer[] {
 }
 
 /** Tells the dot alone, with the write and what it replaces, or with a later write as well. */
-function answersToMint({ id, round, op, at, context, value }: Mint, what: Says): Answer[] {
+function answersToAssign({ id, round, op, at, context, value }: Assign, what: Says): Answer[] {
   const head = { id, round }
   if (what === 'refuses') return [{ kind: 'refused', ...head, code: 'not-current', detail: '' }]
   if (what === 'absent') return [{ kind: 'refused', ...head, code: 'storage-full', detail: '' }]
@@ -284,7 +297,7 @@ function answersToMint({ id, round, op, at, context, value }: Mint, what: Says):
   const delta = deltaOf({ op, at, by: 'x', value, context: withDot(context, { actor: 8, counter: 1 }) }, dot)
   const later = deltaOf({ op: op + 1, at, value, context: EMPTY_CONTEXT }, { actor: 9, counter: 4 })
   const records = { newer: delta, ahead: mergeDotted(delta, later), done: undefined, twice: undefined }
-  const answer = { kind: 'minted', ...head, ...dot, floor: what === 'twice' ? 2 : 0, record: records[what] } as const
+  const answer = { kind: 'assigned', ...head, ...dot, floor: what === 'twice' ? 2 : 0, record: records[what] } as const
   return what === 'twice' ? [answer, answer] : [answer]
 }
 
@@ -335,7 +348,12 @@ test('a read of a register, whatever two acceptors answer, in either order: ends
     for (const first of all) {
       for (const second of all) {
         const rest = [one, other, third, one, other, third].map((of) => answer(of, 'done'))
-        const events: Event[] = [{ kind: 'look', timeoutMs: 40 }, answer(one, first), answer(other, second), ...rest]
+        const events: Event[] = [
+          { kind: 'register-get', timeoutMs: 40 },
+          answer(one, first),
+          answer(other, second),
+          ...rest,
+        ]
         const benches = [new Bench(true), new Bench(false)] as const
         for (const event of [...events, { kind: 'wait', ms: 60 } as const]) {
           for (const bench of benches) bench.run(event)
@@ -351,17 +369,17 @@ test('a read of a register, whatever two acceptors answer, in either order: ends
 
 test('a write of a key with one replica: ends on the fast path with its dot', () => {
   const bench = new Bench(true, 1)
-  bench.run({ kind: 'mint', timeoutMs: 40 })
+  bench.run({ kind: 'assign', timeoutMs: 40 })
   bench.answerAfter(3, 'done')
   expect(bench.quick).toBe(1)
 })
 
 test.for([
   ['put', 'done'],
-  ['mint', 'done'],
+  ['assign', 'done'],
   ['get', 'done'],
   ['get', 'absent'],
-  ['look', 'done'],
+  ['register-get', 'done'],
 ] as const)('a %s that all answer with %s: ends on the fast path, alike, and not after its time', ([kind, what]) => {
   const [quick, general, late] = [new Bench(true), new Bench(false), new Bench(true)]
   for (const bench of [quick, general, late]) {

@@ -15,7 +15,7 @@ import { stampOf } from '../../../src/core/model/records/hybrid-time.ts'
 import { digestOf } from '../../../src/core/model/records/merge.ts'
 import type { DottedRecord, LwwRecord } from '../../../src/core/model/records/record.ts'
 import { BATCH_KEYS_MAX } from '../../../src/core/protocol/batch-message.ts'
-import type { Answer, LocalMessage, Minted, Write } from '../../../src/core/protocol/message.ts'
+import type { Answer, LocalMessage, Assigned, Write } from '../../../src/core/protocol/message.ts'
 import { BATCH_IDS } from '../../../src/core/protocol/request-ids.ts'
 import { Step } from '../../../src/core/protocol/step.ts'
 import type { Call, GetCall, PutCall } from '../../../src/core/requests/coordinator-calls.ts'
@@ -39,7 +39,7 @@ class Turn {
 
   constructor() {
     const membership = membershipOf(['a', 'b', 'c'].map((id) => ({ id, zone: '' })))
-    const place = { name: 'a', membership, local: A, life: { incarnation: 1, run: 1 }, zone: '' }
+    const place = { name: 'a', membership, local: A, boot: { incarnation: 1, run: 1 }, zone: '' }
     const coordinator = new Coordinator({ ...place, options: resolveCore({}), random: new Random(1) })
     this.coordinator = coordinator
     this.#siblings = coordinator.keyspace(resolveKeyspace('siblings', { mode: 'ap' }, membership))
@@ -72,8 +72,8 @@ class Turn {
     return this.end(replica)
   }
 
-  look(key: string): number {
-    return this.#call({ kind: 'look', tag: key, keyspace: this.#registers, key, stale: false })
+  registerGet(key: string): number {
+    return this.#call({ kind: 'register-get', tag: key, keyspace: this.#registers, key, stale: false })
   }
 
   restore(key: string, record: DottedRecord): number {
@@ -89,8 +89,8 @@ class Turn {
     return this
   }
 
-  minted(id: number, more: Partial<Minted> = {}, from = A): this {
-    const answer = { kind: 'minted', id, round: 0, actor: 1, counter: 1, floor: 0, record: undefined } as const
+  assigned(id: number, more: Partial<Assigned> = {}, from = A): this {
+    const answer = { kind: 'assigned', id, round: 0, actor: 1, counter: 1, floor: 0, record: undefined } as const
     return this.answer(from, { ...answer, ...more })
   }
 
@@ -169,7 +169,7 @@ describe('the order of requests', () => {
     const turn = new Turn()
     turn.put('k')
     turn.put('k', { operation: { op: 5, at: 5, coordinatingIncarnation: 1 } })
-    expect(turn.step.messages).toMatchObject([{ kind: 'mint-many' }, { kind: 'mint', op: 5, again: true }])
+    expect(turn.step.messages).toMatchObject([{ kind: 'assign-many' }, { kind: 'assign', op: 5, again: true }])
   })
 
   test('a call that is cancelled before its batch leaves: does not keep the others back', () => {
@@ -209,7 +209,7 @@ describe('the size of messages', () => {
     const turn = new Turn()
     const ids = ['p', 'q', 'r'].map((key) => turn.put(key, { replaces: 'held' }))
     turn.end()
-    for (const id of ids) turn.minted(id, { record: recordOf(1, new Uint8Array(BATCH_BYTES)) })
+    for (const id of ids) turn.assigned(id, { record: recordOf(1, new Uint8Array(BATCH_BYTES)) })
     expect(turn.step.messages).toEqual([])
     expect(turn.end(B)).toEqual(['write-many p,q', 'write-many r'])
   })
@@ -227,7 +227,7 @@ describe('a write', () => {
     for (const key of 'pqrstu') {
       const id = turn.put(key)
       turn.end()
-      expect(turn.minted(id, { isUnflushed: true }).end(B)).toEqual([`write-many ${key}`])
+      expect(turn.assigned(id, { isUnflushed: true }).end(B)).toEqual([`write-many ${key}`])
       expect(turn.written(id, B, C).ended).not.toContain(key)
       expect(turn.written(id, A).ended).toContain(key)
     }
@@ -237,21 +237,21 @@ describe('a write', () => {
     const turn = new Turn()
     const id = turn.put('k')
     turn.end()
-    expect(turn.minted(id, {}, B).end(C)).not.toContain('write-many k')
+    expect(turn.assigned(id, {}, B).end(C)).not.toContain('write-many k')
   })
 
   test('with a dot that comes twice: is sent on once', () => {
     const turn = new Turn()
     const id = turn.put('k')
     turn.end()
-    expect(turn.minted(id).minted(id).end(B)).toEqual(['write-many k'])
+    expect(turn.assigned(id).assigned(id).end(B)).toEqual(['write-many k'])
   })
 
   test('whose answer has a concurrent version: does not claim to have seen that', () => {
     const turn = new Turn()
     const id = turn.put('k')
     turn.end()
-    turn.minted(id, { record: mergeDotted(recordOf(1), recordOf(1, VALUE, 2)) }).end()
+    turn.assigned(id, { record: mergeDotted(recordOf(1), recordOf(1, VALUE, 2)) }).end()
     expect(turn.written(id, B).step.replies).toMatchObject([{ result: { context: { vector: [1, 1] } } }])
   })
 
@@ -271,7 +271,7 @@ describe('a write', () => {
     const turn = new Turn()
     const id = turn.put('k', { replaces })
     turn.end()
-    turn.minted(id).coordinator.flush(turn.now, turn.step)
+    turn.assigned(id).coordinator.flush(turn.now, turn.step)
     expect(turn.step.messages).toMatchObject([{ asksBeside }, { asksBeside }])
   })
 
@@ -290,7 +290,7 @@ describe('a write', () => {
     const turn = new Turn()
     const id = turn.put('k', { replaces: 'held' })
     turn.end()
-    turn.minted(id).end()
+    turn.assigned(id).end()
     const beside = recordOf(1, VALUE, 2).context
     turn.answer(B, { kind: 'written', id, round: 0, beside })
     expect(turn.step.replies).toMatchObject([{ result: { beside } }])
@@ -300,7 +300,7 @@ describe('a write', () => {
     const turn = new Turn()
     const id = turn.put('k')
     turn.end()
-    turn.minted(id).end()
+    turn.assigned(id).end()
     turn.answer(C, { kind: 'refused', id, round: 0, code: 'storage-full', detail: '' })
     expect(turn.written(id, B).step.replies).toMatchObject([{ result: { context: recordOf(1).context } }])
   })
@@ -310,7 +310,7 @@ describe('a write', () => {
     const turn = new Turn()
     const id = turn.put('k')
     turn.end()
-    turn.minted(id).end()
+    turn.assigned(id).end()
     turn.written(id, B, C)
     expect([turn.ended, answering.mock.calls.map(([from]) => from)]).toEqual([['k'], [A, B]])
     expect((begin.mock.contexts[0] as Batcher).size).toBe(0)
@@ -393,7 +393,7 @@ describe('a read', () => {
     expect(((turn.step.messages[0] as Write).record as LwwRecord).at).toBeGreaterThan(at)
   })
 
-  test.for(['get', 'look'] as const)(
+  test.for(['get', 'registerGet'] as const)(
     '%s, with one answer missing: asks a further replica when that is overdue',
     (kind) => {
       const turn = new Turn()
@@ -417,7 +417,15 @@ describe('a read', () => {
     ['have never heard of it', { promised: NO_BALLOT, accepted: NO_BALLOT, state: undefined }, ['k']],
   ] as const)('of a register whose acceptors %s: ends only with a chosen value', ([, more, ended]) => {
     const turn = new Turn()
-    const answer = { kind: 'told', id: turn.look('k'), round: 0, promised: accepted, accepted, state, ...more } as const
+    const answer = {
+      kind: 'read-register-ok',
+      id: turn.registerGet('k'),
+      round: 0,
+      promised: accepted,
+      accepted,
+      state,
+      ...more,
+    } as const
     turn.end()
     expect(turn.answer(A, answer).answer(B, answer).ended).toEqual(ended)
   })

@@ -33,7 +33,7 @@ class Cluster {
 
   constructor(met = [0, 1, 2]) {
     const membership = membershipOf(['a', 'b', 'c'].map((id) => ({ id, zone: '' })))
-    const place = { name: 'client', membership, local: -1, life: undefined, zone: '' }
+    const place = { name: 'client', membership, local: -1, boot: undefined, zone: '' }
     const options = resolveCore({ heartbeatMs: 1_000 })
     const coordinator = (this.#coordinator = new Coordinator({ ...place, options, random: new Random(1) }))
     this.#keyspace = coordinator.keyspace(resolveKeyspace('carts', { mode: 'ap' }, membership))

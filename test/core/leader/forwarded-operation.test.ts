@@ -30,7 +30,7 @@ function addOne({ value }: { readonly value: Uint8Array | null }): Uint8Array {
 function updateOf(change = addOne, isRetry = false): Update {
   const membership = membershipOf(['a', 'b', 'c'].map((id) => ({ id, zone: '' })))
   const options = resolveCore({})
-  const place = { name: 'client', membership, local: -1, life: undefined, zone: '' }
+  const place = { name: 'client', membership, local: -1, boot: undefined, zone: '' }
   const coordinator = new Coordinator({ ...place, options, random: new Random(1) })
   const keyspace = coordinator.keyspace(resolveKeyspace('orders', { mode: 'cp', leader: true }, membership))
   const plan = {
@@ -53,7 +53,7 @@ function updateOf(change = addOne, isRetry = false): Update {
     submitted: () => {
       operation.submit({ leader: { id: 'a', generation: 1 }, to, serial: 1 }, step)
       const message = step.messages.at(-1)
-      return message?.kind === 'submit' ? message.wish : undefined
+      return message?.kind === 'submit' ? message.operation : undefined
     },
     answer: (result) => {
       const { id, round } = operation
@@ -63,8 +63,8 @@ function updateOf(change = addOne, isRetry = false): Update {
   }
 }
 
-function told(what: LeaderVerdict): SubmitResult {
-  return { kind: 'told', told: what, by: 0 }
+function verdict(what: LeaderVerdict): SubmitResult {
+  return { kind: 'verdict', verdict: what, by: 0 }
 }
 
 function now(value: number): { readonly value: Uint8Array; readonly revision: number } {
@@ -74,12 +74,12 @@ function now(value: number): { readonly value: Uint8Array; readonly revision: nu
 test('an update whose first answer was lost: returns the value that was written, not one computed after it', () => {
   const { turn, submitted, answer } = updateOf()
   expect(submitted()).toMatchObject({ kind: 'read' })
-  answer(told({ kind: 'read', now: now(5) }))
+  answer(verdict({ kind: 'read', now: now(5) }))
   expect(submitted()).toMatchObject({ kind: 'set', value: Uint8Array.of(6), ifRevision: 5 })
   // The leader applied it, and its answer was lost. A copy of the request finds the revision that it has made.
-  answer(told({ kind: 'condition-failed', now: now(6) }))
+  answer(verdict({ kind: 'condition-failed', now: now(6) }))
   expect(submitted()).toMatchObject({ kind: 'set', value: Uint8Array.of(7), ifRevision: 6 })
-  answer(told({ kind: 'repeated', revision: 6 }))
+  answer(verdict({ kind: 'repeated', revision: 6 }))
   expect(turn.result).toMatchObject({ value: Uint8Array.of(6), revision: 6 })
 })
 
@@ -101,7 +101,7 @@ test.for([
     const { turn, submitted, answer } = updateOf()
     for (const kind of ['read', 'condition-failed'] as const) {
       submitted()
-      answer(told({ kind, now: now(5) }))
+      answer(verdict({ kind, now: now(5) }))
     }
     submitted()
     answer({ kind: 'unavailable', mayLand })
@@ -116,7 +116,7 @@ test.for([
 test('an attempt without an answer, and one that is turned down twice: the first can still take effect', () => {
   const { operation, turn, submitted, answer } = updateOf()
   submitted()
-  answer(told({ kind: 'read', now: now(5) }))
+  answer(verdict({ kind: 'read', now: now(5) }))
   submitted()
   submitted()
   answer({ kind: 'not-leader', isOver: true, mayLand: false, leader: undefined })
@@ -140,10 +140,10 @@ test.for([
 test('a repeated attempt of which the leader cannot tell whether it was applied: is in doubt', () => {
   const { turn, submitted, answer } = updateOf()
   submitted()
-  answer(told({ kind: 'read', now: now(5) }))
+  answer(verdict({ kind: 'read', now: now(5) }))
   submitted()
   submitted()
-  answer(told({ kind: 'forgotten' }))
+  answer(verdict({ kind: 'forgotten' }))
   expect(turn.result).toMatchObject({ code: 'QUORATE_UNAVAILABLE', outcome: 'unknown', retry: 'same-operation' })
 })
 
@@ -152,13 +152,13 @@ const MISSING = { value: null, revision: 0 }
 /** The result of an update that finds the key missing twice, and then learns that one of its attempts was applied. */
 function createdTwice({ turn, submitted, answer }: Update): unknown {
   submitted()
-  answer(told({ kind: 'read', now: MISSING }))
+  answer(verdict({ kind: 'read', now: MISSING }))
   for (const found of [now(5), MISSING]) {
     submitted()
-    answer(told({ kind: 'condition-failed', now: found }))
+    answer(verdict({ kind: 'condition-failed', now: found }))
   }
   submitted()
-  answer(told({ kind: 'repeated', revision: 8 }))
+  answer(verdict({ kind: 'repeated', revision: 8 }))
   return turn.result
 }
 
@@ -182,9 +182,9 @@ test('a retried update that an earlier call may have applied: returns the revisi
 test('a retried update whose own attempt has no answer, and was applied: returns its value', () => {
   const { turn, submitted, answer } = updateOf(addOne, true)
   submitted()
-  answer(told({ kind: 'condition-failed', now: now(5) }))
+  answer(verdict({ kind: 'condition-failed', now: now(5) }))
   submitted()
   submitted()
-  answer(told({ kind: 'repeated', revision: 6 }))
+  answer(verdict({ kind: 'repeated', revision: 6 }))
   expect(turn.result).toMatchObject({ value: Uint8Array.of(6), revision: 6 })
 })

@@ -20,8 +20,8 @@ function callOf(op: number): LeaderCall {
   const value = packValues([Uint8Array.of(op), null])
   const change = { kind: 'set', value, ifRevision: undefined } as const
   const attempt = { op, at: op, isRetry: false, proposed: undefined, change }
-  const [told, failed, proposed] = [(): void => {}, (): void => {}, (): void => {}]
-  return { key: 'a', others: ['b'], attempt, isRetry: false, isOver: false, respond: told, failed, proposed }
+  const [verdict, failed, proposed] = [(): void => {}, (): void => {}, (): void => {}]
+  return { key: 'a', others: ['b'], attempt, isRetry: false, isOver: false, respond: verdict, failed, proposed }
 }
 
 test('a register without the changes of some batches: gets the state that the leader had, from the journal alone', () => {

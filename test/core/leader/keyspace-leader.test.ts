@@ -51,7 +51,7 @@ class Bench {
   resignations = 0
   readonly #step = new Step()
   readonly #requests: { readonly proposal: Proposal; readonly request: Prepare | Accept }[] = []
-  readonly #peers = new Peers({ membership, local: 0, life: undefined, options })
+  readonly #peers = new Peers({ membership, local: 0, boot: undefined, options })
   readonly #leader = new KeyspaceLeader({
     keyspace: new Keyspace(resolveKeyspace('k', { mode: 'cp', leader: true }, membership), {
       membership,

@@ -13,7 +13,7 @@ import { Step, type Now } from '../../../src/core/protocol/step.ts'
 import type { Submit, SubmitResult } from '../../../src/core/protocol/submit-message.ts'
 import { LEADER_POLL_MS } from '../../../src/core/registers/retry.ts'
 import type { Keyspace } from '../../../src/core/requests/keyspace.ts'
-import { added, copying, founded, joint, moved, removed, switched } from '../layouts.ts'
+import { added, copying, bootstrapped, joint, moved, removed, switched } from '../layouts.ts'
 
 const [A, B, C, D] = [0, 1, 2, 3]
 const NONE = -1
@@ -39,11 +39,11 @@ class Bench {
   #serial = 0
 
   constructor(local: number, core: CoreOptions = {}) {
-    const membership = membershipFor(moved(added(founded('abc'), 'd'), { holders: [A, B, C, D] }))
+    const membership = membershipFor(moved(added(bootstrapped('abc'), 'd'), { holders: [A, B, C, D] }))
     const resolved = resolveKeyspace('orders', { mode: 'cp', leader: true }, membership)
     this.#membership = membership
-    const life = local === NONE ? undefined : { incarnation: local + 1, run: 1 }
-    const place = { name: 'abcd'[local] ?? 'client', membership, local, life, zone: '' }
+    const boot = local === NONE ? undefined : { incarnation: local + 1, run: 1 }
+    const place = { name: 'abcd'[local] ?? 'client', membership, local, boot, zone: '' }
     this.coordinator = new Coordinator({ ...place, options: resolveCore(core), random: new Random(1) })
     this.#keyspace = this.coordinator.keyspace(resolved)
     this.meet()
@@ -98,7 +98,13 @@ class Bench {
 
   /** The voters tell who leads. */
   follow(led: Leader): void {
-    this.answer('look', () => ({ kind: 'ruled', granted: false, generation: led.generation, led, leftMs: 3_000 }))
+    this.answer('ask-leader', () => ({
+      kind: 'voter-response',
+      granted: false,
+      generation: led.generation,
+      led,
+      leftMs: 3_000,
+    }))
   }
 
   /** The leader answers the calls that it was sent. Returns who that is, for each of them. */
@@ -108,9 +114,9 @@ class Bench {
 
   /** The voters elect this process in the first term. */
   elect(): this {
-    this.answer('pre-vote', () => ({ kind: 'ruled', granted: true, generation: 0, led: undefined, leftMs: 0 }))
-    this.answer('vote', () => ({ kind: 'ruled', granted: true, generation: 1, led: undefined, leftMs: 3_000 }))
-    this.answer('renew', () => ({ kind: 'ruled', granted: true, generation: 1, led: FIRST, leftMs: 3_000 }))
+    this.answer('pre-vote', () => ({ kind: 'voter-response', granted: true, generation: 0, led: undefined, leftMs: 0 }))
+    this.answer('vote', () => ({ kind: 'voter-response', granted: true, generation: 1, led: undefined, leftMs: 3_000 }))
+    this.answer('renew', () => ({ kind: 'voter-response', granted: true, generation: 1, led: FIRST, leftMs: 3_000 }))
     return this
   }
 
@@ -118,12 +124,12 @@ class Bench {
   submit(more: Partial<Submit> = {}): void {
     const serial = ++this.#serial
     const head = { kind: 'submit', id: serial, round: 0, keyspace: this.#keyspace.fingerprint, serial } as const
-    const call = { key: 'k', generation: 1, op: serial, at: 5, isRetry: false, token: 0, wish: SET }
+    const call = { key: 'k', generation: 1, op: serial, at: 5, isRetry: false, token: 0, operation: SET }
     this.run((now, step) => this.coordinator.receive({ ...head, ...call, ...more }, CLIENT, now, step))
   }
 
   /** What such calls were told. */
-  told(): readonly unknown[] {
+  verdict(): readonly unknown[] {
     return this.take('submitted').map(({ message }) => (message.kind === 'submitted' ? message.result : undefined))
   }
 
@@ -221,27 +227,27 @@ describe('the leader', () => {
   test('more calls of others than inFlightMax: are refused until earlier ones have ended', () => {
     const bench = new Bench(A, { inFlightMax: 2 }).elect()
     for (let calls = 0; calls < 3; calls++) bench.submit()
-    expect(bench.told()).toEqual([{ kind: 'overloaded' }])
+    expect(bench.verdict()).toEqual([{ kind: 'overloaded' }])
     bench.readJournal()
     bench.promise()
     bench.accept()
-    expect(bench.told()).toMatchObject([{ kind: 'told' }, { kind: 'told' }])
+    expect(bench.verdict()).toMatchObject([{ kind: 'verdict' }, { kind: 'verdict' }])
     bench.submit()
-    expect(bench.told()).toEqual([])
+    expect(bench.verdict()).toEqual([])
   })
 
   test.for<readonly [string, boolean, Partial<Submit>, RegisterState]>([
     ['that it has applied', true, {}, UNWRITTEN],
     ['that was applied before', true, { op: 7, isRetry: true }, withChange(UNWRITTEN, SET.value, { op: 7, at: 5 })],
     ['that may be forgotten', true, { isRetry: true }, { ...UNWRITTEN, revision: 9, forgottenAt: 6 }],
-    ['whose condition has failed', false, { wish: { ...SET, ifRevision: 4 } }, UNWRITTEN],
+    ['whose condition has failed', false, { operation: { ...SET, ifRevision: 4 } }, UNWRITTEN],
   ])('too few replicas store a call %s: it may take effect: %s', ([, mayLand, call, found]) => {
     const bench = new Bench(A).elect()
     bench.submit(call)
     bench.readJournal()
     bench.promise(found)
     for (const replica of [B, C]) bench.unlink(replica)
-    expect(bench.told()).toEqual([{ kind: 'unavailable', mayLand }])
+    expect(bench.verdict()).toEqual([{ kind: 'unavailable', mayLand }])
   })
 
   test('a call that an outdated round has stored: is told that it was applied, and not that another attempt was', () => {
@@ -253,7 +259,7 @@ describe('the leader', () => {
     bench.promise(withChange(UNWRITTEN, SET.value, { op: 7, at: 5 }))
     bench.accept()
     bench.answer('amend', () => ({ kind: 'accepted' }))
-    expect(bench.told()).toMatchObject([{ told: { kind: 'applied', now: { revision: 1 } } }])
+    expect(bench.verdict()).toMatchObject([{ verdict: { kind: 'applied', now: { revision: 1 } } }])
   })
 
   test('that is removed: resigns, and tells the calls that wait', () => {
@@ -261,7 +267,7 @@ describe('the leader', () => {
     bench.submit()
     bench.removeFirstVoter()
     expect(bench.take('resign')).toHaveLength(3)
-    expect(bench.told()).toMatchObject([{ kind: 'not-leader', isOver: true, mayLand: false }])
+    expect(bench.verdict()).toMatchObject([{ kind: 'not-leader', isOver: true, mayLand: false }])
   })
 })
 

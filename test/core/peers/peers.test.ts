@@ -5,17 +5,17 @@ import { Peers } from '../../../src/core/peers/peers.ts'
 import { adopt, membershipFor, membershipOf } from '../../../src/core/model/membership/membership.ts'
 import { Placement } from '../../../src/core/model/membership/placement.ts'
 import { Step } from '../../../src/core/protocol/step.ts'
-import { added, copying, founded, joint, moved, removed } from '../layouts.ts'
+import { added, copying, bootstrapped, joint, moved, removed } from '../layouts.ts'
 
 const HEARTBEAT = 100
 const membership = membershipOf(['a', 'b', 'c', 'd'].map((id) => ({ id, zone: '' })))
 const everybody = { partition: 0, replicas: [2, 0, 3, 1], zones: ['', '', '', ''], fallbacks: [] }
 
-const LIFE = { incarnation: 11, run: 12 }
+const BOOT = { incarnation: 11, run: 12 }
 
 function peers(local = -1): { subject: Peers; step: Step } {
-  const life = local < 0 ? undefined : LIFE
-  return { subject: new Peers({ membership, local, life, options: { heartbeatMs: HEARTBEAT } }), step: new Step() }
+  const boot = local < 0 ? undefined : BOOT
+  return { subject: new Peers({ membership, local, boot, options: { heartbeatMs: HEARTBEAT } }), step: new Step() }
 }
 
 /** A ping is answered. */
@@ -45,8 +45,8 @@ describe('whom to ask', () => {
   })
 
   test('a member that is being added: is not asked while it copies, and then assigns no dots before it has gathered', () => {
-    const own = membershipFor(copying(added(founded('abc'), 'd'), { holders: [0, 1, 2, 3] }))
-    const subject = new Peers({ membership: own, local: -1, life: undefined, options: { heartbeatMs: HEARTBEAT } })
+    const own = membershipFor(copying(added(bootstrapped('abc'), 'd'), { holders: [0, 1, 2, 3] }))
+    const subject = new Peers({ membership: own, local: -1, boot: undefined, options: { heartbeatMs: HEARTBEAT } })
     for (const replica of [0, 1, 2, 3]) ponged(subject, replica, { sentAtMs: 999, nowMs: 1_000 }, new Step())
     const placement = new Placement(own, 3)
     expect(placement.lists.some(({ replicas }) => replicas.includes(3))).toBe(false)
@@ -57,8 +57,8 @@ describe('whom to ask', () => {
   })
 
   test('a member that was removed: its absence is not told, and another one with its index begins anew', () => {
-    const own = membershipFor(moved(founded('abcd'), { holders: [0, 1, 2], voters: [0, 1, 2] }))
-    const subject = new Peers({ membership: own, local: -1, life: undefined, options: { heartbeatMs: HEARTBEAT } })
+    const own = membershipFor(moved(bootstrapped('abcd'), { holders: [0, 1, 2], voters: [0, 1, 2] }))
+    const subject = new Peers({ membership: own, local: -1, boot: undefined, options: { heartbeatMs: HEARTBEAT } })
     const step = new Step()
     for (const replica of [0, 1, 2, 3]) ponged(subject, replica, { sentAtMs: 999, nowMs: 1_000 }, step)
     subject.reconfigured(adopt(own, removed(own.layout, 3)).gone, step)
@@ -117,16 +117,16 @@ describe('which incarnation of a replica answers', () => {
   const pong = { kind: 'pong', sentAt: 999, clock: 0, incarnation: 5, run: 6 } as const
 
   test('no answers yet: only that of the replica in this process is known', () => {
-    expect(peers().subject.view(everybody, 0).lives).toEqual([undefined, undefined, undefined, undefined])
-    expect(peers(2).subject.view(everybody, 0).lives).toEqual([undefined, undefined, LIFE, undefined])
+    expect(peers().subject.view(everybody, 0).boots).toEqual([undefined, undefined, undefined, undefined])
+    expect(peers(2).subject.view(everybody, 0).boots).toEqual([undefined, undefined, BOOT, undefined])
   })
 
   test('an answer to a ping: tells it, in views that were made before as well', () => {
     const { subject, step } = peers()
-    const { lives } = subject.view(everybody, 0)
+    const { boots } = subject.view(everybody, 0)
     subject.ponged(3, pong, 1_000, step)
-    expect(lives).toEqual([undefined, undefined, undefined, { incarnation: 5, run: 6 }])
-    expect(subject.view({ partition: 1, replicas: [3], zones: [''], fallbacks: [] }, 1_000).lives).toEqual(lives)
+    expect(boots).toEqual([undefined, undefined, undefined, { incarnation: 5, run: 6 }])
+    expect(subject.view({ partition: 1, replicas: [3], zones: [''], fallbacks: [] }, 1_000).boots).toEqual(boots)
   })
 
   test.for([
@@ -134,22 +134,22 @@ describe('which incarnation of a replica answers', () => {
     ['incarnation', { incarnation: 8, run: 6 }],
   ] as const)('another %s: takes the place of the one before, and the same again changes nothing', ([, next]) => {
     const { subject, step } = peers()
-    const { lives } = subject.view(everybody, 0)
+    const { boots } = subject.view(everybody, 0)
     subject.ponged(1, pong, 1_000, step)
-    const before = lives[1]
+    const before = boots[1]
     subject.ponged(1, pong, 1_001, step)
-    expect(lives[1]).toBe(before)
+    expect(boots[1]).toBe(before)
     subject.ponged(1, { ...pong, ...next }, 1_002, step)
-    expect(lives[1]).toEqual(next)
+    expect(boots[1]).toEqual(next)
   })
 
   test('an answer to an operation, or a lost link: says nothing of it', () => {
     const { subject, step } = peers()
     subject.took(1, 10, 1_000)
-    expect(subject.view(everybody, 1_000).lives[1]).toBeUndefined()
+    expect(subject.view(everybody, 1_000).boots[1]).toBeUndefined()
     subject.ponged(1, pong, 1_000, step)
     subject.linked(1, false, 1_001, step)
-    expect(subject.view(everybody, 1_001).lives[1]).toEqual({ incarnation: 5, run: 6 })
+    expect(subject.view(everybody, 1_001).boots[1]).toEqual({ incarnation: 5, run: 6 })
   })
 })
 
@@ -178,27 +178,27 @@ describe('who is slow', () => {
   test('no replica can be reached: none is slow', () => expect(peers().subject.view(everybody, 0).slow).toBe(0))
 })
 
-describe('patience', () => {
-  test('without experience: the least', () => expect(peers().subject.patienceMs()).toBe(10))
+describe('pauseFraction', () => {
+  test('without experience: the least', () => expect(peers().subject.hedgeTimeoutMs()).toBe(10))
 
   test('steady answers: about their time, once the deviation has settled', () => {
     const { subject } = peers()
     for (let i = 0; i < 500; i++) subject.took(1, 50, 1_000)
-    expect(subject.patienceMs()).toBeCloseTo(50, 0)
+    expect(subject.hedgeTimeoutMs()).toBeCloseTo(50, 0)
   })
 
   test('answers that scatter: more than their mean', () => {
     const { subject } = peers()
     for (let i = 0; i < 500; i++) subject.took(1, i % 2 === 0 ? 20 : 80, 1_000)
-    expect(subject.patienceMs()).toBeGreaterThan(120)
+    expect(subject.hedgeTimeoutMs()).toBeGreaterThan(120)
   })
 
   test('very slow answers: a second and no more; the local replica teaches nothing', () => {
     const { subject } = peers(0)
     for (let i = 0; i < 500; i++) subject.took(0, 500, 1_000)
-    expect(subject.patienceMs()).toBe(10)
+    expect(subject.hedgeTimeoutMs()).toBe(10)
     for (let i = 0; i < 500; i++) subject.took(1, 60_000, 100_000)
-    expect(subject.patienceMs()).toBe(1_000)
+    expect(subject.hedgeTimeoutMs()).toBe(1_000)
   })
 })
 
@@ -260,7 +260,7 @@ describe('pings in a large cluster', () => {
   function run(members: number, { silentAtMs = Infinity, horizonMs = 0 } = {}): { pings: number; goneAtMs?: number } {
     const all = membershipOf(Array.from({ length: members }, (_, at) => ({ id: `m${at}`, zone: '' })))
     const options = { heartbeatMs: HEARTBEAT, horizonMs }
-    const [subject, step] = [new Peers({ membership: all, local: 0, life: LIFE, options }), new Step()]
+    const [subject, step] = [new Peers({ membership: all, local: 0, boot: BOOT, options }), new Step()]
     let pings = 0
     for (let nowMs = 0; nowMs < 12 * HEARTBEAT; nowMs += HEARTBEAT / 2) {
       subject.pingDue(nowMs, step)

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { RoundTrips } from '../../../src/core/peers/round-trips.ts'
 
 const LIST = { replicas: [2, 0, 1] }
-const answer = (id: number, kind: 'written' | 'minted', round = 0) => ({ kind, id, round }) as never
+const answer = (id: number, kind: 'written' | 'assigned', round = 0) => ({ kind, id, round }) as never
 const read = (id: number) => ({ kind: 'read-answer', id, round: 0, digest: 0, record: undefined }) as never
 
 function counts(trips: RoundTrips): number[][] {
@@ -37,7 +37,7 @@ describe('round trips', () => {
     const trips = new RoundTrips()
     for (let id = 1; id <= 256 + 1600; id++) {
       trips.began({ id, list: LIST, asked: 0b001 }, id)
-      trips.answered(answer(id, 'minted'), 2, id + 1)
+      trips.answered(answer(id, 'assigned'), 2, id + 1)
     }
     expect(trips.samples.count(2).writes).toBe(256 + 100)
   })

@@ -84,7 +84,7 @@ class World {
     this.processes.forEach((one, at) => {
       if (one.isPaused || one.plan !== undefined) return
       one.machine.tick(this.nowMs, { isClear: true })
-      one.plan = one.machine.founded
+      one.plan = one.machine.bootstrapped
       if (one.machine.isStranded(this.nowMs)) this.processes[at] = this.#begin()
       else this.#tell(one, losses)
     })
@@ -115,7 +115,7 @@ class World {
 const SIZES = [1, 2, 3, 5]
 
 test('founding: at no time do two clusters have a majority', SEARCH, () => {
-  let founded = 0
+  let bootstrapped = 0
   for (let seed = 1; seed <= 60; seed++) {
     const size = SIZES[seed % SIZES.length] as number
     const world = new World({ size, count: size + Math.floor(size / 2), seed })
@@ -124,11 +124,11 @@ test('founding: at no time do two clusters have a majority', SEARCH, () => {
       world.step({ losses: 0.1 })
       const { clusters } = world
       if (clusters.length > 1) throw new Error(`seed ${seed}, step ${step}: two clusters of ${size}`)
-      if (clusters.length === 1) founded++
+      if (clusters.length === 1) bootstrapped++
     }
   }
   // Otherwise nothing was shown.
-  expect(founded).toBeGreaterThan(2_000)
+  expect(bootstrapped).toBeGreaterThan(2_000)
 })
 
 test('founding: once all hear each other it takes a few heartbeats, and a surplus process is left over', () => {

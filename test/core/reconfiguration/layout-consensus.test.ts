@@ -13,9 +13,9 @@ import {
   LayoutRound,
 } from '../../../src/core/reconfiguration/layout-consensus.ts'
 import { effort } from '../../effort.ts'
-import { added, copying, founded, joint } from '../layouts.ts'
+import { added, copying, bootstrapped, joint } from '../layouts.ts'
 
-const FIRST = founded('abc')
+const FIRST = bootstrapped('abc')
 const [WITH_D, WITH_E] = [added(FIRST, 'd'), added(FIRST, 'e')]
 const VOTERS = [0, 1, 2]
 

@@ -41,7 +41,7 @@ import {
 import { isSettled, plan } from '../../../src/core/reconfiguration/plan.ts'
 import { applyRequest } from '../../../src/core/reconfiguration/change-requests.ts'
 import { MovingKeys } from '../../../src/core/recovery/moving-keys.ts'
-import { founded, moved } from '../layouts.ts'
+import { bootstrapped, moved } from '../layouts.ts'
 import { CARTS, factsOf } from './planning.ts'
 
 export type Subject = 'values' | 'register' | 'lease'
@@ -63,7 +63,7 @@ export type Variant =
 
 const MEMBERS = [0, 1, 2, 3, 4]
 const TARGETS = ['abc', 'ade', 'cde', 'abd', 'e', 'abcde'].map((letters) => letters.split(''))
-const THREE = moved(founded('abcde'), { holders: [0, 1, 2], voters: [0, 1, 2] })
+const THREE = moved(bootstrapped('abcde'), { holders: [0, 1, 2], voters: [0, 1, 2] })
 const FIRST = { ...THREE, members: THREE.members.map(({ id, zone }) => ({ id, zone, incarnation: 1 })) }
 const TURNS = 600
 const LEASE_TURNS = 150

@@ -7,11 +7,11 @@ import { membershipFor } from '../../../src/core/model/membership/membership.ts'
 import { Step } from '../../../src/core/protocol/step.ts'
 import { MoveStep } from '../../../src/core/reconfiguration/move.ts'
 import type { Recovery } from '../../../src/core/recovery/recovery.ts'
-import { added, copying, founded, joint } from '../layouts.ts'
+import { added, copying, bootstrapped, joint } from '../layouts.ts'
 import { CARTS } from './planning.ts'
 
 const LEASE_MS = 1_000
-const FOUR = added(founded('abc'), 'd')
+const FOUR = added(bootstrapped('abc'), 'd')
 /** d takes the keys and the vote of a. */
 const EXCHANGE = copying(FOUR, { holders: [1, 2, 3], voters: [1, 2, 3] })
 
@@ -57,7 +57,7 @@ describe('before joint quorums', () => {
     ['a member that keeps its keys', 1, EXCHANGE, false],
     ['a member that leaves', 0, EXCHANGE, false],
     ['a member without a role', 3, copying(FOUR, { voters: [0] }), false],
-    ['a member that gains keys', 0, copying(founded('abcd'), { holders: [0, 1, 2], voters: [0, 1, 2] }), true],
+    ['a member that gains keys', 0, copying(bootstrapped('abcd'), { holders: [0, 1, 2], voters: [0, 1, 2] }), true],
   ])('%s: copies only if it needs keys, and has not caught up by that', ([, index, layout, copies]) => {
     const bench = new Bench(index, layout)
     expect([bench.isDoneAt(0), bench.isDoneAt(1)]).toEqual([!copies, !copies])

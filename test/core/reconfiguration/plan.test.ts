@@ -12,7 +12,7 @@ import { isSettled, plan } from '../../../src/core/reconfiguration/plan.ts'
 import { applyRequest } from '../../../src/core/reconfiguration/change-requests.ts'
 import { effort } from '../../effort.ts'
 import { holds } from '../../property.ts'
-import { founded } from '../layouts.ts'
+import { bootstrapped } from '../layouts.ts'
 import { matching } from '../matching.ts'
 import { CARTS, factsOf, type Situation } from './planning.ts'
 
@@ -24,13 +24,13 @@ class Cluster {
   situation: Situation
 
   constructor(first: string | ClusterLayout, situation: Situation = {}) {
-    this.layout = typeof first === 'string' ? founded(first) : first
+    this.layout = typeof first === 'string' ? bootstrapped(first) : first
     this.situation = situation
   }
 
   /** Returns the verdict and its reason. */
-  wish(wish: ChangeRequest): string {
-    const outcome = applyRequest(this.layout, wish, factsOf(this.layout, this.situation))
+  request(request: ChangeRequest): string {
+    const outcome = applyRequest(this.layout, request, factsOf(this.layout, this.situation))
     if ('verdict' in outcome) return `${outcome.verdict}: ${outcome.why}`
     assert.equal(outcome.now, this.layout.now)
     if (outcome !== this.layout) this.#choose(outcome)
@@ -38,14 +38,14 @@ class Cluster {
   }
 
   aim(letters: string): string {
-    return this.wish({ kind: 'set', ids: letters.split('') })
+    return this.request({ kind: 'set', ids: letters.split('') })
   }
 
   /** A process starts and asks to be a member. */
   start(id: string, zone = ''): string {
-    const verdict = this.wish({ kind: 'add', id, zone, url: `ws://${id}`, isSpare: true, urls: [] })
+    const verdict = this.request({ kind: 'add', id, zone, url: `ws://${id}`, isSpare: true, urls: [] })
     return verdict === 'granted'
-      ? this.wish({ kind: 'record', id, incarnation: 7, succession: 0, isFirst: true })
+      ? this.request({ kind: 'record', id, incarnation: 7, replacementNumber: 0, isFirst: true })
       : verdict
   }
 
@@ -153,7 +153,7 @@ describe('targets', () => {
     cluster.aim('abc')
     cluster.go(1)
     expect([cluster.ids(), cluster.layout.next]).toEqual(['bcd', undefined])
-    cluster.wish({ kind: 'record', id: 'a', incarnation: 7, succession: 0, isFirst: true })
+    cluster.request({ kind: 'record', id: 'a', incarnation: 7, replacementNumber: 0, isFirst: true })
     expect(cluster.go()).toBe('settled')
     expect([cluster.ids(), cluster.ids(presentIn(cluster.layout))]).toEqual(['abc', 'abc'])
   })
@@ -171,7 +171,7 @@ describe('targets', () => {
   test('an empty one, or the removal of the last member: is refused', () => {
     const cluster = new Cluster('a')
     const refusal = 'refused: a cluster needs at least one member'
-    expect([cluster.aim(''), cluster.wish({ kind: 'remove', id: 'a' })]).toEqual([refusal, refusal])
+    expect([cluster.aim(''), cluster.request({ kind: 'remove', id: 'a' })]).toEqual([refusal, refusal])
   })
 
   test('one with a member that is not there yet: nobody leaves until it is', () => {
@@ -188,8 +188,8 @@ describe('targets', () => {
 
   test('members that are given up: the rest takes over, under a number that the lost ones cannot have chosen', () => {
     const cluster = new Cluster('abc', { down: [1, 2] })
-    expect(cluster.wish({ kind: 'recover', lost: ['b'] })).toBe('later: it cannot reach c')
-    expect([cluster.wish({ kind: 'recover', lost: ['b', 'c'] }), cluster.go()]).toEqual(['granted', 'settled'])
+    expect(cluster.request({ kind: 'recover', lost: ['b'] })).toBe('later: it cannot reach c')
+    expect([cluster.request({ kind: 'recover', lost: ['b', 'c'] }), cluster.go()]).toEqual(['granted', 'settled'])
     expect([cluster.ids(presentIn(cluster.layout)), cluster.layout.number > 2 ** 16]).toEqual(['a', true])
   })
 })
@@ -312,7 +312,7 @@ describe('keyspaces', () => {
     const five = { ...CARTS, n: 5, read: '3', write: '3' }
     const cluster = new Cluster('abcde', { definitions: [five] })
     expect(cluster.aim('abc')).toMatch(/^refused: keyspace carts has 5 copies .* lower its n first/)
-    cluster.wish({ kind: 'copies', keyspace: definitionFingerprint(five), n: 3 })
+    cluster.request({ kind: 'copies', keyspace: definitionFingerprint(five), n: 3 })
     expect([cluster.aim('abc'), cluster.go()]).toEqual(['granted', 'settled'])
     expect(inEffect(five, cluster.layout)).toMatchObject({ n: 3, read: '2', write: '2' })
   })
@@ -386,7 +386,7 @@ describe('members', () => {
     const ids = ['b', 'c', ...Array.from({ length: MEMBERS_MAX + 20 }, (_, at) => `m${at}`)]
     for (const [at, id] of ids.slice(2).entries()) {
       const oldest = ids[at] as string
-      expect([cluster.start(id), cluster.wish({ kind: 'hand-over', id: oldest }), cluster.go()]).toEqual([
+      expect([cluster.start(id), cluster.request({ kind: 'hand-over', id: oldest }), cluster.go()]).toEqual([
         'granted',
         'granted',
         'settled',
@@ -410,9 +410,9 @@ describe('members', () => {
     const cluster = new Cluster('abc').started('d')
     expect([
       cluster.start('a'),
-      cluster.wish({ kind: 'add', id: 'd', zone: '', url: 'ws://other', isSpare: false, urls: [] }),
+      cluster.request({ kind: 'add', id: 'd', zone: '', url: 'ws://other', isSpare: false, urls: [] }),
       new Cluster(membershipOf([{ id: 'a', zone: 'x' }]).layout).start('b'),
-      cluster.wish({ kind: 'record', id: 'a', incarnation: 9, succession: 0, isFirst: true }),
+      cluster.request({ kind: 'record', id: 'a', incarnation: 9, replacementNumber: 0, isFirst: true }),
     ]).toEqual([
       'refused: a is a member already',
       'refused: d was added with the address ws://d',

@@ -11,7 +11,7 @@ import { RangeEraser } from '../../../src/core/reconfiguration/range-eraser.ts'
 import { ErasedDots } from '../../../src/core/tombstones/erased-dots.ts'
 import { ErasedFloor } from '../../../src/core/tombstones/erased-floor.ts'
 import { removerOf } from '../../../src/core/tombstones/record-remover.ts'
-import { added, copying, founded, joint, moved, switched } from '../layouts.ts'
+import { added, copying, bootstrapped, joint, moved, switched } from '../layouts.ts'
 import { CARTS } from './planning.ts'
 
 const KEYSPACE = definitionFingerprint(CARTS)
@@ -19,7 +19,7 @@ const INCARNATION = 7
 const HEARTBEAT_MS = 100
 const PAGE = 10
 const FOUR = { holders: [0, 1, 2, 3] }
-const KNOWN = added(founded('abc'), 'd')
+const KNOWN = added(bootstrapped('abc'), 'd')
 const GROWN = moved(KNOWN, FOUR)
 const KEYS = Array.from({ length: 40 }, (_, at) => `k${10 + at}`)
 const STAYING = KEYS.filter((key) => placementOf(CARTS, { layout: GROWN }).listOf(key).replicas.includes(0))

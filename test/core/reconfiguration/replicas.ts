@@ -8,13 +8,13 @@ import { adopt, membershipFor, type Membership } from '../../../src/core/model/m
 import type { KeyspaceDefinition } from '../../../src/core/model/options/keyspace-definition.ts'
 import { resolveCore } from '../../../src/core/model/options/options.ts'
 import type { RecordWrite } from '../../../src/core/model/records/record.ts'
-import type { Ruled } from '../../../src/core/protocol/election-message.ts'
+import type { VoterResponse } from '../../../src/core/protocol/election-message.ts'
 import type { ChangeRequest } from '../../../src/core/protocol/layout-message.ts'
 import { isToCoordinator, type LocalMessage, type ToReplica } from '../../../src/core/protocol/message.ts'
 import { Step, type LookupEffect, type Now } from '../../../src/core/protocol/step.ts'
 import { isSettled } from '../../../src/core/reconfiguration/plan.ts'
 import { Replica } from '../../../src/core/replica/replica.ts'
-import { founded } from '../layouts.ts'
+import { bootstrapped } from '../layouts.ts'
 import { isBatchRequest } from '../../../src/core/protocol/batch-message.ts'
 
 export const LEASE_MS = 2_000
@@ -33,7 +33,7 @@ class Node {
     this.membership = membershipFor(layout)
     this.replica = new Replica({
       index,
-      life: { incarnation: index + 1, run: 1 },
+      boot: { incarnation: index + 1, run: 1 },
       membership: this.membership,
       records: { read: (keyspace, key) => this.#disk.get(`${keyspace} ${key}`)?.record },
       own: [],
@@ -59,11 +59,11 @@ class Node {
       .toSorted((one, other) => compareKeys(one.key, other.key))
   }
 
-  look({ look, keyspaces }: LookupEffect): Found {
-    if (look.kind !== 'named') return lookUpIn(indexOver(keyspaces.flatMap((one) => this.recordsIn(one))), look)
+  lookUp({ lookup, keyspaces }: LookupEffect): Found {
+    if (lookup.kind !== 'named') return lookUpIn(indexOver(keyspaces.flatMap((one) => this.recordsIn(one))), lookup)
     return takeNamed(
-      look,
-      look.names.map(({ keyspace, key }) => this.#disk.get(`${keyspace} ${key}`)?.record),
+      lookup,
+      lookup.names.map(({ keyspace, key }) => this.#disk.get(`${keyspace} ${key}`)?.record),
     )
   }
 }
@@ -86,14 +86,14 @@ export class Replicas {
   /** Which messages between replicas are lost. */
   loses: (message: LocalMessage, from: number, to: number) => boolean = () => false
   /** Called after each tick. */
-  look: () => void = () => {}
+  check: () => void = () => {}
   now: Now = { monoMs: 0, wallMs: 0 }
   readonly #nodes: Node[] = []
   readonly #campaigns: Campaign[] = []
   readonly #due: (() => void)[] = []
 
   constructor() {
-    for (const index of [0, 1, 2]) this.#nodes.push(new Node(index, founded('abc'), this))
+    for (const index of [0, 1, 2]) this.#nodes.push(new Node(index, bootstrapped('abc'), this))
     this.run(200)
   }
 
@@ -120,7 +120,7 @@ export class Replicas {
   /** Starts members that get no keys until the target names them. */
   add(letters: string): this {
     for (const id of letters) {
-      this.wish({ kind: 'add', id, zone: '', url: `ws://${id}`, isSpare: true, urls: [] })
+      this.change({ kind: 'add', id, zone: '', url: `ws://${id}`, isSpare: true, urls: [] })
       this.#nodes.push(new Node(this.size, this.layout, this))
     }
     this.run(200)
@@ -129,14 +129,16 @@ export class Replicas {
 
   /** Sets the target. */
   aim(letters: string): this {
-    this.wish({ kind: 'set', ids: letters.split('') })
+    this.change({ kind: 'set', ids: letters.split('') })
     return this
   }
 
-  wish(wish: ChangeRequest): void {
+  change(change: ChangeRequest): void {
     const asked = this.layout.now.voters.find((voter) => !this.down.has(voter)) as number
     this.until(() =>
-      this.ask(asked, { kind: 'wish', id: 1, wish, known: this.layout.number, grantedFrom: 0 }).some(isGranted),
+      this.ask(asked, { kind: 'reconfigure', id: 1, change, known: this.layout.number, grantedFrom: 0 }).some(
+        isGranted,
+      ),
     )
   }
 
@@ -175,7 +177,7 @@ export class Replicas {
       for (const index of this.#nodes.keys()) this.#act(index, (replica, step) => replica.tick(this.now, step))
       for (let next = this.#due.shift(); next !== undefined; next = this.#due.shift()) next()
       for (const campaign of this.#campaigns) this.#contend(campaign)
-      this.look()
+      this.check()
     }
   }
 
@@ -194,7 +196,8 @@ export class Replicas {
     for (const [to, request] of sentIn(step)) {
       if (!reaches.includes(to)) continue
       this.#learn(to, membership.layout)
-      for (const answer of this.ask(to, request as ToReplica)) seats.receive(answer as Ruled, to, this.now, step)
+      for (const answer of this.ask(to, request as ToReplica))
+        seats.receive(answer as VoterResponse, to, this.now, step)
     }
   }
 
@@ -217,7 +220,8 @@ export class Replicas {
         node.recordsIn(keyspace).filter(({ key }) => compareKeys(key, after) > 0)
       later((replica, next) => replica.scanned(scan, { entries: entries(), done: true }, this.now, next))
     }
-    for (const look of step.lookups) later((replica, next) => replica.lookupDone(look, node.look(look), this.now, next))
+    for (const lookup of step.lookups)
+      later((replica, next) => replica.lookupDone(lookup, node.lookUp(lookup), this.now, next))
     const sent = sentIn(step)
     for (const [to, message] of sent) if (to < this.size) this.#due.push(() => this.#deliver(message, index, to))
     return sent.flatMap(([to, message]) => (to === CLIENT ? [message] : []))
@@ -235,7 +239,7 @@ export class Replicas {
 }
 
 function isGranted(answer: LocalMessage): boolean {
-  return answer.kind === 'wished' && answer.verdict === 'granted'
+  return answer.kind === 'reconfigured' && answer.verdict === 'granted'
 }
 
 /** Takes the messages out of a step, each with its receiver. */

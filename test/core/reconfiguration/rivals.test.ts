@@ -8,8 +8,8 @@ const CLAIM: Claim = { isWritten: true, isEstablished: false, members: 1, term: 
 
 /** Lets the live clusters take steps in a drawn order, each on the others' states, and returns the final ones. */
 function meet(claims: readonly Claim[], random: Random, dead: readonly number[] = []): readonly FleetState[] {
-  const clusters: { founding: number; fleet: FleetState }[] = claims.map((claim, at) => {
-    return { founding: 100 - at, fleet: { createdAt: at, ...(dead.includes(at) && { claim }) } }
+  const clusters: { bootstrapNumber: number; fleet: FleetState }[] = claims.map((claim, at) => {
+    return { bootstrapNumber: 100 - at, fleet: { createdAt: at, ...(dead.includes(at) && { claim }) } }
   })
   for (let turn = 0; turn < 200; turn++) {
     const at = random.below(clusters.length)

@@ -143,7 +143,7 @@ export class AcceptorModel {
     const incarnation = ++this.#incarnations
     const recovery = new AcceptorRecovery({
       index,
-      life: { incarnation, run: incarnation },
+      boot: { incarnation, run: incarnation },
       membership: membershipOf(ids),
       floor,
     })
@@ -180,7 +180,7 @@ export class AcceptorModel {
   ): void {
     const peer = this.#acceptors[member] as Acceptor
     const kept = peer.recovery.note(index, announced, new Step())
-    const told = peer.recovery.toReport({ abstains: peer.isLost ? [KEYSPACE] : [], kept, lives: [] })
+    const told = peer.recovery.toReport({ abstains: peer.isLost ? [KEYSPACE] : [], kept, boots: [] })
     const { incarnation } = peer
     this.#send(-1, () => {
       const asker = this.#acceptors[index] as Acceptor

@@ -12,9 +12,9 @@ const MEMBERS = membershipOf(['a', 'b', 'c', 'd', 'e'].map((id) => ({ id, zone: 
 const SELF = 2
 const PEER = 0
 const KEYSPACE = 77
-const LIFE = 9
-const TOLD = { abstains: [], kept: 0, recoveryEpochs: [], lives: [], bound: 0, revision: 0, forgottenAt: 0 }
-const ASKED = { abstains: [], kept: 0, lives: [] }
+const BOOT = 9
+const TOLD = { abstains: [], kept: 0, recoveryEpochs: [], boots: [], bound: 0, revision: 0, forgottenAt: 0 }
+const ASKED = { abstains: [], kept: 0, boots: [] }
 
 /** Acceptor c over what was written; each change is kept as on a disk. */
 class Bench {
@@ -43,7 +43,7 @@ class Bench {
     const floor = new ErasedFloor()
     const recovery = new AcceptorRecovery({
       index: SELF,
-      life: { incarnation: LIFE, run: 1 },
+      boot: { incarnation: BOOT, run: 1 },
       membership: MEMBERS,
       floor,
     })
@@ -91,7 +91,7 @@ describe('an acceptor that was born again', () => {
     bench.act((recovery, step) =>
       recovery.addToQuorum(
         PEER,
-        { ...TOLD, recoveryEpochs: [1, 3, 77, SELF, 7, LIFE, 31, 4, 4], bound: 40, revision: 6, forgottenAt: 9 },
+        { ...TOLD, recoveryEpochs: [1, 3, 77, SELF, 7, BOOT, 31, 4, 4], bound: 40, revision: 6, forgottenAt: 9 },
         step,
       ),
     )
@@ -137,7 +137,7 @@ describe('an acceptor that was born again', () => {
   test('that hears of its recovery epoch from another incarnation needs a higher one', () => {
     const { recovery } = reborn()
     const missed = (...recoveryEpochs: number[]): number => recovery.epochAboveOther({ ...TOLD, recoveryEpochs })
-    expect([missed(), missed(SELF, 8, LIFE), missed(SELF, 7, 4), missed(SELF, 8, 4), missed(SELF, 11, 4)]).toEqual([
+    expect([missed(), missed(SELF, 8, BOOT), missed(SELF, 7, 4), missed(SELF, 8, 4), missed(SELF, 11, 4)]).toEqual([
       0, 0, 0, 9, 12,
     ])
   })

@@ -3,12 +3,12 @@ import { expect, test } from 'vitest'
 import { membershipFor } from '../../../src/core/model/membership/membership.ts'
 import { definitionFingerprint } from '../../../src/core/model/options/keyspace-definition.ts'
 import type { KeyspaceDefinition } from '../../../src/core/model/options/keyspace-definition.ts'
-import type { AcceptorReport, Acquainted } from '../../../src/core/protocol/message.ts'
+import type { AcceptorReport, Announced } from '../../../src/core/protocol/message.ts'
 import { MovingKeys } from '../../../src/core/recovery/moving-keys.ts'
 import { RangeCatchUp } from '../../../src/core/recovery/range-catch-up.ts'
 import type { Host } from '../../../src/tools/sim/world/host.ts'
 import { CalmCluster } from '../../sim/calm-cluster.ts'
-import { added, copying, founded, joint } from '../layouts.ts'
+import { added, copying, bootstrapped, joint } from '../layouts.ts'
 
 const keyspace = { mode: 'cp', leader: false } as const
 const ALL = [0, 1, 2, 3]
@@ -73,13 +73,13 @@ test.for([
     write: '2',
     conflicts: 'registers',
   }
-  const layout = joint(copying(added(founded('abc'), 'd'), { holders: ALL }))
+  const layout = joint(copying(added(bootstrapped('abc'), 'd'), { holders: ALL }))
   const catchUp = new RangeCatchUp({ index: 3, membership: membershipFor(layout), definitionsHash: () => 1 }, 0)
   const report: AcceptorReport = {
     abstains: [],
     kept: 0,
     recoveryEpochs: [],
-    lives: [],
+    boots: [],
     bound: 0,
     revision: 0,
     forgottenAt: 0,
@@ -88,7 +88,7 @@ test.for([
   for (const peer of [0, 1, 2]) {
     const before = { incarnation: 0, run: 0, bootCounter: 0 }
     const about = { to: 9, before, incarnation: 100 + peer, whole: false, remembers: true, known: 1, acceptor }
-    const answer: Acquainted = { kind: 'acquainted', id: 1, voted: 0, recalls: true, hadAnother: false, ...about }
+    const answer: Announced = { kind: 'announced', id: 1, voted: 0, recalls: true, hadAnother: false, ...about }
     catchUp.answered(answer, peer, { incarnation: 9, nowMs: 0 })
     catchUp.sessionCompleted({ peer, sequence: 1, beganAtMs: 1, nextId: 2 })
     catchUp.answered({ ...answer, id: 2 }, peer, { incarnation: 9, nowMs: 2 })

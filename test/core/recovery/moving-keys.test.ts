@@ -5,16 +5,16 @@ import { NO_MEMBERS, type MemberSet } from '../../../src/core/model/membership/m
 import { PARTITIONS, partitionOf } from '../../../src/core/model/membership/placement.ts'
 import type { KeyspaceDefinition } from '../../../src/core/model/options/keyspace-definition.ts'
 import { MovingKeys, movingKeysOf, PartitionSet } from '../../../src/core/recovery/moving-keys.ts'
-import { added, copying, founded } from '../layouts.ts'
+import { added, copying, bootstrapped } from '../layouts.ts'
 
 const AP: KeyspaceDefinition = { name: 'ap', mode: 'ap', n: 3, read: '2', write: '2', conflicts: 'lww' }
 const CP: KeyspaceDefinition = { ...AP, name: 'cp', mode: 'cp', conflicts: 'registers' }
 /** d takes the keys of a, and in `VOTES` also its vote. */
 const KEYS = copying(
-  { ...added(founded('abc'), 'd'), now: { holders: [0, 1, 2], voters: [1], copies: {} } },
+  { ...added(bootstrapped('abc'), 'd'), now: { holders: [0, 1, 2], voters: [1], copies: {} } },
   { holders: [1, 2, 3] },
 )
-const VOTES = copying(added(founded('abc'), 'd'), { holders: [1, 2, 3], voters: [1, 2, 3] })
+const VOTES = copying(added(bootstrapped('abc'), 'd'), { holders: [1, 2, 3], voters: [1, 2, 3] })
 
 const members = (letters: string): MemberSet => setOf(letters.split('').map((letter) => 'abcd'.indexOf(letter)))
 
@@ -103,7 +103,7 @@ describe('the keys that move', () => {
   })
 
   test('keys that stay where they are: move only in a forced move', () => {
-    const layout: ClusterLayout = copying(founded('abc'), {})
+    const layout: ClusterLayout = copying(bootstrapped('abc'), {})
     expect(new MovingKeys([AP], layout).changedFor(0)).toEqual([])
     expect(new MovingKeys([AP], { ...layout, isForced: true }).changedFor(0)).toHaveLength(PARTITIONS)
   })

@@ -3,22 +3,22 @@ import { expect, test } from 'vitest'
 import { setOf } from '../../../src/core/model/membership/member-set.ts'
 import { membershipFor } from '../../../src/core/model/membership/membership.ts'
 import { definitionFingerprint, type KeyspaceDefinition } from '../../../src/core/model/options/keyspace-definition.ts'
-import type { AcceptorReport, Acquainted } from '../../../src/core/protocol/message.ts'
+import type { AcceptorReport, Announced } from '../../../src/core/protocol/message.ts'
 import { MovingKeys } from '../../../src/core/recovery/moving-keys.ts'
 import { RangeCatchUp } from '../../../src/core/recovery/range-catch-up.ts'
-import { added, copying, founded, joint } from '../layouts.ts'
+import { added, copying, bootstrapped, joint } from '../layouts.ts'
 
 const AP: KeyspaceDefinition = { name: 'ap', mode: 'ap', n: 3, read: '2', write: '2', conflicts: 'lww' }
 const CP: KeyspaceDefinition = { ...AP, name: 'cp', mode: 'cp', conflicts: 'registers' }
 const [A, B, C, D] = [0, 1, 2, 3]
-const LAYOUT = joint(copying(added(founded('abc'), 'd'), { holders: [B, C, D], voters: [B, C, D] }))
+const LAYOUT = joint(copying(added(bootstrapped('abc'), 'd'), { holders: [B, C, D], voters: [B, C, D] }))
 const KNOWN = 77
 /** The last announcement before the move. */
 const LAST_ID = 10
 
 /** Its bound tells whose it is. */
 function reportOf(member: number, abstains: readonly number[] = []): AcceptorReport {
-  return { abstains, kept: 0, recoveryEpochs: [], lives: [], bound: member, revision: 0, forgottenAt: 0 }
+  return { abstains, kept: 0, recoveryEpochs: [], boots: [], bound: member, revision: 0, forgottenAt: 0 }
 }
 
 class Bench {
@@ -31,10 +31,10 @@ class Bench {
     this.catchUp = new RangeCatchUp({ index, membership: membershipFor(LAYOUT), definitionsHash: () => KNOWN }, LAST_ID)
   }
 
-  answer(peer: number, said: Partial<Acquainted> = {}): this {
+  answer(peer: number, said: Partial<Announced> = {}): this {
     const before = { incarnation: 0, run: 0, bootCounter: 0 }
     const usual = { id: ++this.#id, before, incarnation: 1, whole: true, known: KNOWN, acceptor: reportOf(peer) }
-    this.catchUp.answered({ ...usual, ...said } as Acquainted, peer, { incarnation: 5, nowMs: this.#id })
+    this.catchUp.answered({ ...usual, ...said } as Announced, peer, { incarnation: 5, nowMs: this.#id })
     return this
   }
 
@@ -44,7 +44,7 @@ class Bench {
   }
 
   /** An answer, a session, and the answer that confirms it. */
-  copy(peer: number, said: Partial<Acquainted> = {}): this {
+  copy(peer: number, said: Partial<Announced> = {}): this {
     return this.answer(peer, said).session(peer).answer(peer, said)
   }
 
@@ -89,7 +89,7 @@ test('a replica that stays: is a source of its own while it is in sync', () => {
   expect([bench.result([AP], true), bench.result([AP], false)]).toEqual([[A, B], undefined])
 })
 
-test.for<readonly [string, Partial<Acquainted>]>([
+test.for<readonly [string, Partial<Announced>]>([
   ['does not vote in the keyspace', { acceptor: reportOf(B, [definitionFingerprint(CP)]) }],
   ['knows other keyspaces', { known: KNOWN + 1 }],
 ])('an acceptor that %s: does not seal it', ([, said]) => {

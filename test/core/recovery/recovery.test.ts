@@ -15,7 +15,7 @@ import {
 import type { Ballot } from '../../../src/core/base/ballot.ts'
 import { EMPTY_CONTEXT, type CausalContext } from '../../../src/core/model/records/causal-context.ts'
 import { NO_RECOVERY_EPOCHS } from '../../../src/core/model/membership/recovery-epochs.ts'
-import type { AcceptorReport, Acquainted, Announce, LocalMessage } from '../../../src/core/protocol/message.ts'
+import type { AcceptorReport, Announced, Announce, LocalMessage } from '../../../src/core/protocol/message.ts'
 import type { Notice } from '../../../src/core/protocol/notice.ts'
 import { resolveCore } from '../../../src/core/model/options/options.ts'
 import { adopt, membershipOf } from '../../../src/core/model/membership/membership.ts'
@@ -26,7 +26,7 @@ import type { Recovery } from '../../../src/core/recovery/recovery.ts'
 import { Step, type Now } from '../../../src/core/protocol/step.ts'
 import { fingerprint } from '../../../src/core/base/hash.ts'
 
-const LIFE = { incarnation: 11, run: 7 }
+const BOOT = { incarnation: 11, run: 7 }
 const CARTS: KeyspaceDefinition = { name: 'carts', mode: 'ap', n: 3, read: '2', write: '2', conflicts: 'siblings' }
 const ID = definitionFingerprint(CARTS)
 const RECALLS = { voted: 0, recalls: true, hadAnother: false }
@@ -34,7 +34,7 @@ const ACCEPTOR: AcceptorReport = {
   abstains: [],
   kept: 0,
   recoveryEpochs: [],
-  lives: [],
+  boots: [],
   bound: 0,
   revision: 0,
   forgottenAt: 0,
@@ -55,7 +55,7 @@ class Bench {
     for (const write of own) this.store(write)
     this.replica = new Replica({
       index: 0,
-      life: LIFE,
+      boot: BOOT,
       membership: this.membership,
       records: { read: (keyspace, key) => this.records.get(`${keyspace} ${key}`) },
       own,
@@ -75,7 +75,7 @@ class Bench {
   }
 
   /** The answer of a member of the recovery quorum. */
-  keeping(told: Partial<AcceptorReport> = {}): Pick<Acquainted, 'acceptor'> {
+  keeping(told: Partial<AcceptorReport> = {}): Pick<Announced, 'acceptor'> {
     return { acceptor: { ...ACCEPTOR, kept: this.recoveryEpoch, ...told } }
   }
 
@@ -115,7 +115,7 @@ class Bench {
   }
 
   /** Peer 1 or 2 answers the last question that it was asked. */
-  told(peer: number, before: BootRecord, answer: Partial<Acquainted> = {}): void {
+  told(peer: number, before: BootRecord, answer: Partial<Announced> = {}): void {
     const asked = this.sent.filter((message): message is Announce => message.kind === 'announce')
     const id = Math.max(...asked.map((message) => message.id)) - (2 - peer)
     const about = {
@@ -123,18 +123,18 @@ class Bench {
       whole: true,
       remembers: true,
       known: 0,
-      to: LIFE.incarnation,
+      to: BOOT.incarnation,
       ...RECALLS,
       acceptor: ACCEPTOR,
       ...answer,
     }
-    this.act((now, step) => this.replica.receive({ kind: 'acquainted', id, before, ...about }, peer, now, step, peer))
+    this.act((now, step) => this.replica.receive({ kind: 'announced', id, before, ...about }, peer, now, step, peer))
   }
 
-  refusal(kind: 'read' | 'write' | 'mint'): string | undefined {
+  refusal(kind: 'read' | 'write' | 'assign'): string | undefined {
     const on = { id: Math.floor(this.#nowMs), round: 0, keyspace: ID, key: 'k' }
     const record: StoredRecord = { kind: 'dotted', context: { vector: [], cloud: [] }, siblings: [], replaced: [] }
-    const mint = { ...LIFE, op: 1, at: 1, context: { vector: [], cloud: [] }, value: null, again: false }
+    const assign = { ...BOOT, op: 1, at: 1, context: { vector: [], cloud: [] }, value: null, again: false }
     const [answer] = this.act((now, step) => {
       if (kind === 'read') this.replica.receive({ kind, ...on, digest: true }, 1_000, now, step)
       else if (kind === 'write')
@@ -144,7 +144,7 @@ class Bench {
           now,
           step,
         )
-      else this.replica.receive({ kind, ...on, ...mint }, 1_000, now, step)
+      else this.replica.receive({ kind, ...on, ...assign }, 1_000, now, step)
     })
     // A new replica does not answer at all: it is asked again.
     if (answer === undefined) return 'catching-up'
@@ -185,7 +185,7 @@ function lostOnce(): RecordWrite {
   return writtenBy((step) => writeSelf(self, step))
 }
 
-function siblingOf(counter: number, actor = LIFE.incarnation): Sibling {
+function siblingOf(counter: number, actor = BOOT.incarnation): Sibling {
   return { actor, counter, op: counter, at: counter, by: undefined, value: null, expires: undefined }
 }
 
@@ -193,7 +193,7 @@ function siblingOf(counter: number, actor = LIFE.incarnation): Sibling {
 function serving(): Bench {
   const bench = new Bench([dataOf(4)])
   bench.open(true)
-  for (const peer of [1, 2]) bench.told(peer, { ...LIFE, run: 6, bootCounter: 4 })
+  for (const peer of [1, 2]) bench.told(peer, { ...BOOT, run: 6, bootCounter: 4 })
   return bench
 }
 
@@ -212,7 +212,7 @@ describe('a replica without data', () => {
   test('takes writes at once, and reads once others know no earlier incarnation', () => {
     const bench = new Bench()
     bench.open(true)
-    expect([bench.refusal('write'), bench.refusal('mint'), bench.refusal('read')]).toEqual([
+    expect([bench.refusal('write'), bench.refusal('assign'), bench.refusal('read')]).toEqual([
       undefined,
       undefined,
       'catching-up',
@@ -250,8 +250,8 @@ describe('a replica without data', () => {
     const answers = bench.act((now, step) => {
       const asOf = bench.replica.messageAge.clockAt(now)
       bench.replica.receive({ kind: 'write', ...on, record, asOf, repairs: false, asksBeside: true }, 1_000, now, step)
-      const mint = { ...LIFE, op: 2, at: 2, context: EMPTY_CONTEXT, value: null, again: false }
-      bench.replica.receive({ kind: 'mint', ...on, ...mint, replaces: 'held' }, 1_000, now, step)
+      const assign = { ...BOOT, op: 2, at: 2, context: EMPTY_CONTEXT, value: null, again: false }
+      bench.replica.receive({ kind: 'assign', ...on, ...assign, replaces: 'held' }, 1_000, now, step)
     })
     expect(answers).toMatchObject([
       { kind: 'written', beside: EMPTY_CONTEXT },
@@ -320,7 +320,7 @@ describe('a replica without data', () => {
     expect(bench.standing.stateOf(CARTS)).toBe('serving')
     for (let beat = 0; beat < 20; beat++) {
       bench.refusal('write')
-      bench.refusal('mint')
+      bench.refusal('assign')
       bench.tick(100)
     }
     bench.told(2, { incarnation: 5, run: 1, bootCounter: 1 })
@@ -334,7 +334,7 @@ describe('options that a replica may have registered before it lost its data', (
   const OTHER = { ...CARTS, read: '1', write: '3' }
 
   /** What a replica tells another one that has lost its data. */
-  function reportOf(bench: Bench, known = 0): Partial<Acquainted> {
+  function reportOf(bench: Bench, known = 0): Partial<Announced> {
     const announce = {
       kind: 'announce',
       id: 1,
@@ -345,11 +345,11 @@ describe('options that a replica may have registered before it lost its data', (
       recoveryEpoch: 2,
     } as const
     const answers = bench.act((now, step) => bench.replica.receive(announce, 1, now, step, 1))
-    const { registrations = [] } = answers.at(-1) as Acquainted
+    const { registrations = [] } = answers.at(-1) as Announced
     return { registrations }
   }
 
-  function holding(definition: KeyspaceDefinition): Partial<Acquainted> {
+  function holding(definition: KeyspaceDefinition): Partial<Announced> {
     const bench = new Bench()
     bench.told(1, NONE)
     registers(bench, definition)
@@ -357,7 +357,7 @@ describe('options that a replica may have registered before it lost its data', (
   }
 
   /** Has recovered, with these answers of the two others. */
-  function recovered(...answers: readonly Partial<Acquainted>[]): Bench {
+  function recovered(...answers: readonly Partial<Announced>[]): Bench {
     const bench = new Bench()
     bench.told(1, before)
     bench.tick(2_600)
@@ -432,7 +432,7 @@ describe('an acceptor', () => {
     const requests = [
       { kind: 'prepare', ...on, ballot: at },
       { kind: 'accept', ...on, ballot: at, state },
-      { kind: 'inquire', ...on, digest: false },
+      { kind: 'read-register', ...on, digest: false },
       { kind: 'scan', ...on, prefix: '', after: '', limit: 1 },
     ] as const
     return requests.map((request) => {
@@ -453,7 +453,7 @@ describe('an acceptor', () => {
     const numbers = definitions.flatMap((one) => [fingerprint(one.name), 0, definitionFingerprint(one)])
     return writtenBy((step) => writeOwn('/registrations', numbersRecord(1, numbers), step))
   }
-  const YES = ['promised', 'accepted', 'told', 'walks']
+  const YES = ['promised', 'accepted', 'read-register-ok', 'walks']
 
   test('votes once all others have confirmed that they know no earlier incarnation, and at once after restarts', () => {
     const bench = openTo(new Bench(), true)
@@ -467,7 +467,7 @@ describe('an acceptor', () => {
 
     const restarted = openTo(new Bench([...bench.own]), true)
     expect(answers(restarted)).toEqual(NO)
-    restarted.told(1, { ...LIFE, bootCounter: 1 })
+    restarted.told(1, { ...BOOT, bootCounter: 1 })
     expect(answers(restarted)).toEqual(YES)
   })
 
@@ -488,13 +488,13 @@ describe('an acceptor', () => {
     const sent = bench.act((now, step) => {
       const asOf = bench.replica.messageAge.clockAt(now)
       const offer = { copies: 3, offered: [{ keyspace, key: 'k', record }], wanted: [], skip: 0, asOf }
-      bench.replica.receive({ kind: 'trade', id: 2, ...offer }, 1, now, step, 1)
+      bench.replica.receive({ kind: 'transfer', id: 2, ...offer }, 1, now, step, 1)
     })
     expect(sent).toContainEqual(expect.objectContaining({ kind: 'stuck', key: 'k', promised }))
   })
 
   /** Both others answer, are exchanged with, and answer again. */
-  function exchangeWithBoth(bench: Bench, answer: Partial<Acquainted>): void {
+  function exchangeWithBoth(bench: Bench, answer: Partial<Announced>): void {
     bench.tick(100)
     for (const peer of [1, 2]) bench.told(peer, NONE, answer)
     bench.tick(3_000)
@@ -515,16 +515,16 @@ describe('an acceptor', () => {
     expect(answers(bench)).toEqual(NO)
     exchangeWithBoth(bench, bench.keeping({ abstains: [keyspace] }))
     expect(answers(bench)).toEqual(NO)
-    exchangeWithBoth(bench, bench.keeping({ bound: 40, lives: [1, 101, 3, 9, 0, 2, 102, 4, 8, 1] }))
+    exchangeWithBoth(bench, bench.keeping({ bound: 40, boots: [1, 101, 3, 9, 0, 2, 102, 4, 8, 1] }))
     const { recoveryEpoch } = bench
     expect([...bench.records.keys()].filter((key) => key.includes('/life/'))).toEqual(['0 /life/b', '0 /life/c'])
     expect(answers(bench)).toEqual(['outdated', 'outdated', 'outdated', 'walks'])
-    expect(answers(bench, [0, recoveryEpoch])).toEqual(['preempted', 'preempted', 'told', 'walks'])
+    expect(answers(bench, [0, recoveryEpoch])).toEqual(['preempted', 'preempted', 'read-register-ok', 'walks'])
     expect(answers(bench, [0, recoveryEpoch], { ...ballot, counter: 42 })).toEqual(YES)
 
     const restarted = openTo(new Bench([...bench.own]), true)
-    restarted.told(1, { ...LIFE, bootCounter: 1 })
-    expect(answers(restarted, [0, recoveryEpoch])).toEqual(['preempted', 'preempted', 'told', 'walks'])
+    restarted.told(1, { ...BOOT, bootCounter: 1 })
+    expect(answers(restarted, [0, recoveryEpoch])).toEqual(['preempted', 'preempted', 'read-register-ok', 'walks'])
   })
 
   test('with an earlier incarnation: its recovery quorum stays complete when another keyspace comes', () => {
@@ -561,30 +561,30 @@ describe('a replica that starts over data', () => {
   test('registers no new options before it knows that its data is no older copy', () => {
     const bench = new Bench([dataOf(10)])
     expect(registers(bench)).toBe(false)
-    bench.told(1, { ...LIFE, bootCounter: 5 })
+    bench.told(1, { ...BOOT, bootCounter: 5 })
     expect(registers(bench)).toBe(true)
   })
 
   test('takes no request before a replica that would know of a later state has answered', () => {
     const bench = new Bench([dataOf(4)])
     bench.open(false)
-    expect(['read', 'write', 'mint'].map((kind) => bench.refusal(kind as 'read'))).toEqual(
+    expect(['read', 'write', 'assign'].map((kind) => bench.refusal(kind as 'read'))).toEqual(
       Array.from({ length: 3 }, () => 'catching-up'),
     )
     bench.told(1, NONE, { remembers: false, whole: false })
     expect(bench.refusal('write')).toBe('catching-up')
-    bench.told(2, { ...LIFE, run: 6, bootCounter: 4 })
+    bench.told(2, { ...BOOT, run: 6, bootCounter: 4 })
     expect(bench.refusal('write')).toBeUndefined()
     expect(bench.self?.bootCounter).toBe(5)
   })
 
   test.for([
-    { name: 'a higher bootCounter', life: { ...LIFE, run: 6, bootCounter: 9 } },
-    { name: 'the same bootCounter of another process', life: { ...LIFE, run: 6, bootCounter: 5 } },
-    { name: 'other data that came later', life: { incarnation: 12, run: 6, bootCounter: 5 } },
-  ])('and is told of $name: its data is an older copy, and it takes nothing more', ({ life }) => {
+    { name: 'a higher bootCounter', boot: { ...BOOT, run: 6, bootCounter: 9 } },
+    { name: 'the same bootCounter of another process', boot: { ...BOOT, run: 6, bootCounter: 5 } },
+    { name: 'other data that came later', boot: { incarnation: 12, run: 6, bootCounter: 5 } },
+  ])('and is told of $name: its data is an older copy, and it takes nothing more', ({ boot }) => {
     const bench = new Bench([dataOf(4)])
-    bench.told(1, life)
+    bench.told(1, boot)
     expect(bench.notices.map(({ kind }) => kind)).toContain('older-copy')
     bench.told(2, NONE)
     expect(bench.refusal('write')).toBe('catching-up')
@@ -593,14 +593,14 @@ describe('a replica that starts over data', () => {
 
   test('and receives a write that it has assigned and does not know: its data is an older copy, and it takes nothing more', () => {
     const bench = serving()
-    const context = { vector: [LIFE.incarnation, 1], cloud: [] }
+    const context = { vector: [BOOT.incarnation, 1], cloud: [] }
     bench.receive(siblingOf(1), context)
     expect(bench.notices.map(({ kind }) => kind)).not.toContain('older-copy')
-    const [answer] = bench.receive(siblingOf(2), { vector: [LIFE.incarnation, 2], cloud: [] })
+    const [answer] = bench.receive(siblingOf(2), { vector: [BOOT.incarnation, 2], cloud: [] })
     expect(answer).toMatchObject({ kind: 'refused', code: 'catching-up' })
     expect(bench.notices).toContainEqual(expect.objectContaining({ kind: 'older-copy', replica: 'a' }))
     expect(bench.records.get(`${ID} k`)).toMatchObject({ context })
-    expect(['read', 'write', 'mint'].map((kind) => bench.refusal(kind as 'read'))).toEqual([
+    expect(['read', 'write', 'assign'].map((kind) => bench.refusal(kind as 'read'))).toEqual([
       'catching-up',
       'catching-up',
       'catching-up',
@@ -610,7 +610,7 @@ describe('a replica that starts over data', () => {
 
   test.for([
     { what: 'a write', change: (bench: Bench) => bench.receive(siblingOf(1, 9), { vector: [9, 1], cloud: [] }) },
-    { what: 'a write that it assigns', change: (bench: Bench) => bench.refusal('mint') },
+    { what: 'a write that it assigns', change: (bench: Bench) => bench.refusal('assign') },
     { what: 'a vote', change: (bench: Bench) => bench.vote() },
   ])('$what: raises the boot counter with the next heartbeat, so that a copy from before is noticed', ({ change }) => {
     const bench = serving()
@@ -633,7 +633,7 @@ describe('a replica that starts over data', () => {
     const members = layout.members.map((member) => (member.id === 'a' ? { ...member, succession: 1 } : member))
     const change = adopt(bench.membership, { ...layout, number: layout.number + 1, members })
     bench.act((_, step) => bench.replica.reconfigured(change, step))
-    for (const kind of ['read', 'write', 'mint'] as const) expect(bench.refusal(kind), kind).toBe('catching-up')
+    for (const kind of ['read', 'write', 'assign'] as const) expect(bench.refusal(kind), kind).toBe('catching-up')
   })
 
   test('late, doubled and made-up answers change nothing', () => {
@@ -644,31 +644,31 @@ describe('a replica that starts over data', () => {
       whole: true,
       remembers: true,
       known: 0,
-      to: LIFE.incarnation,
+      to: BOOT.incarnation,
       ...RECALLS,
       acceptor: ACCEPTOR,
     }
-    const old = { ...LIFE, run: 6, bootCounter: 90 }
+    const old = { ...BOOT, run: 6, bootCounter: 90 }
     bench.told(1, NONE)
     for (const id of [0, 1, 99]) {
-      bench.act((now, step) => standing.answered({ kind: 'acquainted', id, before: old, ...about }, 1, now, step))
+      bench.act((now, step) => standing.answered({ kind: 'announced', id, before: old, ...about }, 1, now, step))
     }
-    bench.act((now, step) => standing.answered({ kind: 'acquainted', id: 1, before: old, ...about }, 7, now, step))
+    bench.act((now, step) => standing.answered({ kind: 'announced', id: 1, before: old, ...about }, 7, now, step))
     expect(bench.refusal('write')).not.toBe('catching-up')
   })
 })
 
 describe('what it remembers of others', () => {
-  function ask(bench: Bench, life: BootRecord): Acquainted {
+  function ask(bench: Bench, boot: BootRecord): Announced {
     const announce = {
       kind: 'announce',
       id: 3,
-      ...life,
+      ...boot,
       known: bench.replica.antiEntropy?.definitionsHash() ?? 0,
       recoveryEpoch: 0,
     } as const
     const [answer] = bench.act((_, step) => bench.standing.announced(announce, { from: 1_000, peer: 1 }, step))
-    return answer as Acquainted
+    return answer as Announced
   }
 
   test('the highest boot counter, across restarts, and nothing of processes that are no members', () => {
@@ -730,7 +730,7 @@ describe('an elector without data', () => {
     const own = [...bench.records].map(([place, record]) => ({ keyspace: OWN_KEYSPACE, key: place.slice(2), record }))
     const again = new Bench(own)
     again.told(1, NONE)
-    expect(vote(again, 2)).toMatchObject({ kind: 'ruled' })
+    expect(vote(again, 2)).toMatchObject({ kind: 'voter-response' })
   })
 
   test('one of them knows an earlier incarnation: it refuses for the longest lease, asks again, and votes above what they tell', () => {
@@ -753,8 +753,8 @@ describe('an elector without data', () => {
   test('meanwhile: it can be looked at, and tells others that it recalls nothing', () => {
     const bench = new Bench()
     bench.told(1, EARLIER)
-    const [seen] = bench.act((now, step) => bench.replica.receive({ kind: 'look', ...where }, 1_000, now, step))
-    expect(seen).toMatchObject({ kind: 'ruled', generation: 0, leftMs: 0 })
+    const [seen] = bench.act((now, step) => bench.replica.receive({ kind: 'ask-leader', ...where }, 1_000, now, step))
+    expect(seen).toMatchObject({ kind: 'voter-response', generation: 0, leftMs: 0 })
     const announce = {
       kind: 'announce',
       id: 1,

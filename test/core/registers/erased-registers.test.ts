@@ -12,7 +12,7 @@ import {
 } from '../../../src/core/model/paxos/register-state.ts'
 import type { LocalMessage } from '../../../src/core/protocol/message.ts'
 import type { RegisterRecord, RegisterState } from '../../../src/core/model/records/record.ts'
-import { Cluster, FIRST, HORIZON_MS, LIST, LOCKS, OTHERS, SECOND, WALL_MS } from '../tombstones/reaping.ts'
+import { Cluster, FIRST, HORIZON_MS, LIST, LOCKS, OTHERS, SECOND, WALL_MS } from '../tombstones/collecting.ts'
 
 const ballot = (counter: number, proposer = 9): Ballot => ({ counter, proposer, step: 0 })
 const AT = stampOf(WALL_MS)
@@ -127,8 +127,8 @@ describe('after a register was erased', () => {
   test('other keys without a record: have the same promise, and a read finds none', () => {
     const cluster = erased()
     expect(prepare(cluster, FIRST, ballot(3), 'other')).toMatchObject([{ kind: 'preempted' }])
-    expect(cluster.ask(FIRST, { kind: 'inquire', ...head, digest: false })).toMatchObject([
-      { kind: 'told', promised: NO_BALLOT, accepted: NO_BALLOT, state: UNWRITTEN },
+    expect(cluster.ask(FIRST, { kind: 'read-register', ...head, digest: false })).toMatchObject([
+      { kind: 'read-register-ok', promised: NO_BALLOT, accepted: NO_BALLOT, state: UNWRITTEN },
     ])
   })
 })

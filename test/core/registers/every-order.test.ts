@@ -17,7 +17,8 @@ test.for<{ readonly what: string; readonly programs: readonly [Program, Program]
 })
 
 test('vacuity: reads that ignore promises are found', () => {
-  const broken = (answer: Answer): Answer => (answer.kind === 'told' ? { ...answer, promised: NO_BALLOT } : answer)
+  const broken = (answer: Answer): Answer =>
+    answer.kind === 'read-register-ok' ? { ...answer, promised: NO_BALLOT } : answer
   expect(searchOrders({ programs: READS, ...FAULTS, broken }).violation).toMatch(/^settled: /)
 })
 
@@ -35,7 +36,7 @@ test.for<{ readonly what: string; readonly programs: readonly [Program, Program]
 
 test('vacuity: a writer that omits phase 1 without a promise that reads can see is found', () => {
   const broken = (answer: Answer): Answer => {
-    const isReserved = answer.kind === 'told' && answer.promised.proposer === answer.accepted.proposer
+    const isReserved = answer.kind === 'read-register-ok' && answer.promised.proposer === answer.accepted.proposer
     return isReserved ? { ...answer, promised: answer.accepted } : answer
   }
   expect(searchOrders({ programs: RESERVED_READS, ...RESERVING, broken }).violation).toMatch(/^settled: /)

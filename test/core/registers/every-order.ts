@@ -85,7 +85,7 @@ class SharedReplica {
   constructor(index: number, run: number, own: readonly RecordWrite[]) {
     this.machine = new Replica({
       index,
-      life: { incarnation: index + 1, run },
+      boot: { incarnation: index + 1, run },
       membership: MEMBERSHIP,
       records: { read: (keyspace, key) => this.stored.get(`${keyspace} ${key}`) },
       own,
@@ -149,7 +149,7 @@ class Acceptor {
 const KEYSPACE_HANDLE = newCoordinator(0).keyspace(KEYSPACE)
 
 function newCoordinator(index: number, reservesEagerly = false): Coordinator {
-  const place = { name: `p${index}`, membership: MEMBERSHIP, local: -1, life: undefined, zone: '' }
+  const place = { name: `p${index}`, membership: MEMBERSHIP, local: -1, boot: undefined, zone: '' }
   return new Coordinator({ ...place, options: OPTIONS, random: new Random(index + 1), reservesEagerly })
 }
 
@@ -309,8 +309,8 @@ class Play {
       }
     }
     for (const acceptor of pinged) {
-      const life = { incarnation: acceptor + 1, run: 1 }
-      const pong = { kind: 'pong', sentAt: this.#nowMs, clock: 0, ...life } as const
+      const boot = { incarnation: acceptor + 1, run: 1 }
+      const pong = { kind: 'pong', sentAt: this.#nowMs, clock: 0, ...boot } as const
       this.#act(index, 'pong', ({ coordinator }, next) => coordinator.receive(pong, acceptor, this.#now, next))
     }
     for (const { result } of step.replies) this.#ended(index, result)
@@ -323,7 +323,8 @@ class Play {
     if (what === undefined) return
     const on = { keyspace: KEYSPACE_HANDLE, key: 'k', tag: index, timeoutMs: 60_000 }
     const change = { kind: 'set', value: new Uint8Array([Number(what)]), ifRevision: undefined } as const
-    const call: Call = what === 'read' ? { kind: 'look', stale: false, ...on } : { kind: 'change', change, ...on }
+    const call: Call =
+      what === 'read' ? { kind: 'register-get', stale: false, ...on } : { kind: 'change', change, ...on }
     if (what === 'read') this.#note(index, { type: 'invoke', f: 'read', value: null })
     else this.#note(index, { type: 'invoke', f: 'write', value: what })
     proposer.isBusy = true

@@ -21,7 +21,7 @@ class Bench {
 
   constructor() {
     const membership = membershipOf(['a', 'b', 'c'].map((id) => ({ id, zone: '' })))
-    const place = { name: 'client', membership, local: -1, life: undefined, zone: '' }
+    const place = { name: 'client', membership, local: -1, boot: undefined, zone: '' }
     this.coordinator = new Coordinator({ ...place, options: resolveCore({}), random: new Random(1) })
     this.keyspace = this.coordinator.keyspace(resolveKeyspace('accounts', { mode: 'cp' }, membership))
     for (let replica = 0; replica < 3; replica++) {

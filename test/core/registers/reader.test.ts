@@ -29,7 +29,7 @@ class Client {
 
   constructor(options: AnyKeyspaceOptions) {
     const membership = membershipOf(['a', 'b', 'c'].map((id) => ({ id, zone: '' })))
-    const place = { name: 'x', membership, local: -1, life: undefined, zone: '' }
+    const place = { name: 'x', membership, local: -1, boot: undefined, zone: '' }
     this.coordinator = new Coordinator({ ...place, options: resolveCore({}), random: new Random(1) })
     this.keyspace = this.coordinator.keyspace(resolveKeyspace('ks', options, membership))
     for (const replica of [0, 1, 2]) {
@@ -73,15 +73,15 @@ const kindsOf = (sent: readonly Sent[]): readonly string[] => sent.map(({ messag
 function delegated(): { readonly client: Client; readonly sent: readonly Sent[] } {
   const client = new Client({ mode: 'cp' })
   const { keyspace } = client
-  const call = { kind: 'look', tag: 1, keyspace, key: 'k', stale: false, isReader: true } as const
+  const call = { kind: 'register-get', tag: 1, keyspace, key: 'k', stale: false, isReader: true } as const
   let sent = client.run((now, step) => client.coordinator.call(call, now, step))
   const seen = new Set<string>()
-  while (sent.length === 0 || sent[0]?.message.kind === 'inquire') {
+  while (sent.length === 0 || sent[0]?.message.kind === 'read-register') {
     for (const kind of kindsOf(sent)) seen.add(kind)
-    const told = { kind: 'told', promised: HIGHER, accepted: BALLOT, state: STATE }
+    const told = { kind: 'read-register-ok', promised: HIGHER, accepted: BALLOT, state: STATE }
     sent = sent.length === 0 ? client.later(20) : client.answer(sent, () => told)
   }
-  expect([...seen]).toEqual(['inquire'])
+  expect([...seen]).toEqual(['read-register'])
   return { client, sent }
 }
 
@@ -89,7 +89,10 @@ test('a change is under way: the reader proposes nothing, and one replica reads 
   const { client, sent } = delegated()
   expect(kindsOf(sent)).toEqual(['submit'])
   const now = { value: STATE.value, revision: 3 }
-  client.answer(sent, () => ({ kind: 'submitted', result: { kind: 'told', by: 3, told: { kind: 'read', now } } }))
+  client.answer(sent, () => ({
+    kind: 'submitted',
+    result: { kind: 'read-register-ok', by: 3, told: { kind: 'read', now } },
+  }))
   expect(client.results).toEqual([expect.objectContaining({ kind: 'register', value: STATE.value, revision: 3 })])
 })
 
@@ -132,19 +135,19 @@ test('no replica reads for it in time: the error says what it has waited for', (
 })
 
 function look(client: Client, { stale = false } = {}): readonly Sent[] {
-  const call = { kind: 'look', tag: 1, keyspace: client.keyspace, key: 'k', stale } as const
+  const call = { kind: 'register-get', tag: 1, keyspace: client.keyspace, key: 'k', stale } as const
   return client.run((now, step) => client.coordinator.call(call, now, step))
 }
 
 test('a read that learns of a newer recovery epoch twice: joins a round, and later reads know the epoch', () => {
   const client = new Client({ mode: 'cp' })
   const again = client.answer(look(client), () => ({ kind: 'outdated', recoveryEpochs: [0, 5] }))
-  expect(kindsOf(again)).toEqual(['inquire', 'inquire'])
+  expect(kindsOf(again)).toEqual(['read-register', 'read-register'])
   expect(kindsOf(client.answer(again, () => ({ kind: 'outdated', recoveryEpochs: [0, 6] })))).toEqual([
     'prepare',
     'prepare',
   ])
-  expect(look(client, { stale: true })).toMatchObject([{ message: { kind: 'inquire', recoveryEpochs: [0, 6] } }])
+  expect(look(client, { stale: true })).toMatchObject([{ message: { kind: 'read-register', recoveryEpochs: [0, 6] } }])
 })
 
 const ballot = (counter: number): typeof BALLOT => ({ ...BALLOT, counter })
@@ -155,8 +158,13 @@ function tell(
   sent: readonly Sent[],
   counters: { accepted: number; promised: number },
 ): readonly Sent[] {
-  expect(kindsOf(sent)).toEqual(['inquire', 'inquire'])
-  const told = { kind: 'told', accepted: ballot(counters.accepted), promised: ballot(counters.promised), state: STATE }
+  expect(kindsOf(sent)).toEqual(['read-register', 'read-register'])
+  const told = {
+    kind: 'read-register-ok',
+    accepted: ballot(counters.accepted),
+    promised: ballot(counters.promised),
+    state: STATE,
+  }
   const next = client.answer(sent, () => told)
   return next.length > 0 ? next : client.later(20)
 }
@@ -191,7 +199,12 @@ test('an acceptor has the state only by recovery: a later answer does not end th
   const client = new Client({ mode: 'cp' })
   const again = tell(client, look(client), { accepted: 5, promised: 6 })
   const promises = [ballot(6), floorAt(9)]
-  client.answer(again, () => ({ kind: 'told', accepted: ballot(6), promised: promises.shift(), state: STATE }))
+  client.answer(again, () => ({
+    kind: 'read-register-ok',
+    accepted: ballot(6),
+    promised: promises.shift(),
+    state: STATE,
+  }))
   expect(client.results).toEqual([])
 })
 

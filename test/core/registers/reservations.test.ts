@@ -33,8 +33,8 @@ class Acceptor {
   readonly #machine: Replica
 
   constructor(index: number) {
-    const life = { incarnation: index + 1, run: 1 }
-    this.#machine = new Replica({ index, life, membership: MEMBERSHIP, records: this, own: [], options: OPTIONS })
+    const boot = { incarnation: index + 1, run: 1 }
+    this.#machine = new Replica({ index, boot, membership: MEMBERSHIP, records: this, own: [], options: OPTIONS })
   }
 
   read(keyspace: number, key: string): StoredRecord | undefined {
@@ -116,7 +116,7 @@ class Client {
   constructor(cluster: Cluster, aheadMs: number, reservesEagerly: boolean) {
     this.#cluster = cluster
     this.#aheadMs = aheadMs
-    const place = { name: 'client', membership: MEMBERSHIP, local: -1, life: undefined, zone: '', reservesEagerly }
+    const place = { name: 'client', membership: MEMBERSHIP, local: -1, boot: undefined, zone: '', reservesEagerly }
     this.coordinator = new Coordinator({ ...place, options: OPTIONS, random: new Random(cluster.clients.length + 1) })
     this.#keyspace = this.coordinator.keyspace(cluster.keyspace)
     this.link(ALL, true)
@@ -157,7 +157,7 @@ class Client {
   begin(change: Change | 'read', more: Partial<ChangeCall> = {}): void {
     const on = { keyspace: this.#keyspace, key: more.key ?? 'k', tag: 0 }
     const call: Call =
-      change === 'read' ? { kind: 'look', stale: false, ...on } : { kind: 'change', change, ...on, ...more }
+      change === 'read' ? { kind: 'register-get', stale: false, ...on } : { kind: 'change', change, ...on, ...more }
     this.result = undefined
     this.act((machine, now, step) => (this.#id = machine.call(call, now, step)))
   }

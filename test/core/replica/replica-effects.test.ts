@@ -61,12 +61,12 @@ function isEarly(kind: string | undefined, touchedStaged: boolean): boolean {
 const FROM_RECORDS = [
   'read',
   'write',
-  'mint',
+  'assign',
   'prepare',
   'accept',
   'amend',
-  'inquire',
-  'look',
+  'read-register',
+  'ask-leader',
   'pre-vote',
   'vote',
   'renew',
@@ -126,7 +126,7 @@ describe('a turn', () => {
   test('with a write that nobody waits for: is flushed all the same, once', () => {
     const bench = new Bench()
     bench.effects.step.writes.push(WRITE)
-    bench.effects.stage({ kind: 'reap', id: 1, entries: [] })
+    bench.effects.stage({ kind: 'collect', id: 1, entries: [] })
     bench.effects.step.clear()
     bench.effects.endTurn()
     bench.effects.endTurn()

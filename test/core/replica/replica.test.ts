@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest'
 import { clockContext, EMPTY_CONTEXT, type CausalContext } from '../../../src/core/model/records/causal-context.ts'
 import { setOf } from '../../../src/core/model/membership/member-set.ts'
-import { EMPTY_RECORD, mergeDotted, mint, REPLACED_MAX } from '../../../src/core/model/records/dotted-record.ts'
+import { EMPTY_RECORD, mergeDotted, assign, REPLACED_MAX } from '../../../src/core/model/records/dotted-record.ts'
 import { stampOf } from '../../../src/core/model/records/hybrid-time.ts'
 import { digestOf } from '../../../src/core/model/records/merge.ts'
 import {
@@ -11,7 +11,7 @@ import {
   type KeyspaceDefinition,
 } from '../../../src/core/model/options/keyspace-definition.ts'
 import { HINTS_KEYSPACE, parseHintKey } from '../../../src/core/hints/hint.ts'
-import type { Errand, Life, LocalMessage, Mint, Request, Scan } from '../../../src/core/protocol/message.ts'
+import type { Errand, Boot, LocalMessage, Assign, Request, Scan } from '../../../src/core/protocol/message.ts'
 import { resolveCore, type CoreOptions } from '../../../src/core/model/options/options.ts'
 import { membershipOf } from '../../../src/core/model/membership/membership.ts'
 import { Placement } from '../../../src/core/model/membership/placement.ts'
@@ -29,7 +29,7 @@ import { Step } from '../../../src/core/protocol/step.ts'
 const NOW = { monoMs: 5_000, wallMs: Date.UTC(2026, 0, 1) }
 const CLIENT = 1_024
 const INCARNATION = 77
-const LIFE: Life = { incarnation: INCARNATION, run: 1 }
+const BOOT: Boot = { incarnation: INCARNATION, run: 1 }
 
 const carts: KeyspaceDefinition = { name: 'carts', mode: 'ap', n: 3, read: '2', write: '2', conflicts: 'siblings' }
 const seats: KeyspaceDefinition = { ...carts, name: 'seats', conflicts: 'lww' }
@@ -46,7 +46,7 @@ class Bench {
   constructor(options: CoreOptions = {}, own: readonly RecordWrite[] = []) {
     this.replica = new Replica({
       index: 0,
-      life: LIFE,
+      boot: BOOT,
       membership: MEMBERSHIP,
       records: this,
       own,
@@ -55,11 +55,11 @@ class Bench {
   }
 
   /** The process ends, and another begins with the same records; or, with another incarnation, with none. */
-  restart(life: Life): void {
-    if (life.incarnation !== INCARNATION) this.stored.clear()
+  restart(boot: Boot): void {
+    if (boot.incarnation !== INCARNATION) this.stored.clear()
     this.replica = new Replica({
       index: 0,
-      life,
+      boot,
       membership: MEMBERSHIP,
       records: this,
       own: [],
@@ -103,11 +103,11 @@ class Bench {
 
 const head = { id: 9, round: 3 } as const
 /** What a write says of the clock, as one does that was under way for no time. */
-const SENT = { asOf: LIFE.run + NOW.monoMs, repairs: false } as const
+const SENT = { asOf: BOOT.run + NOW.monoMs, repairs: false } as const
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
 
 function sibling(op: number, context = EMPTY_CONTEXT, actor = 5): DottedRecord {
-  return mint(EMPTY_RECORD, actor, { op, at: op, value: bytes(`v${op}`), context })
+  return assign(EMPTY_RECORD, actor, { op, at: op, value: bytes(`v${op}`), context })
 }
 
 const latest = (at: number, op = 1): LwwRecord => ({ kind: 'lww', at, op, value: bytes(`v${op}`) })
@@ -157,7 +157,7 @@ describe('writing', () => {
     const write = { kind: 'write', ...head, ...SENT, keyspace: CARTS, key: 'k' } as const
     const record = sibling(1)
     bench.ask({ ...write, record })
-    const next = mint(record, 5, { op: 2, at: 2, value: null, context: record.context })
+    const next = assign(record, 5, { op: 2, at: 2, value: null, context: record.context })
     bench.ask({ ...write, record: next })
     for (const again of [record, next]) {
       expect(bench.ask({ ...write, record: again })).toMatchObject({
@@ -209,71 +209,71 @@ describe('writing', () => {
   })
 })
 
-describe('minting', () => {
+describe('assigning', () => {
   let ids = 100
 
   /** A mint with an id that no other has. */
-  function mintOf(op: number, other: Partial<Mint> = {}): Mint {
-    const question = { kind: 'mint', id: ++ids, round: 3, keyspace: CARTS, key: 'k', at: 4, again: false } as const
-    return { ...question, ...LIFE, op, context: EMPTY_CONTEXT, value: null, ...other }
+  function assignOf(op: number, other: Partial<Assign> = {}): Assign {
+    const question = { kind: 'assign', id: ++ids, round: 3, keyspace: CARTS, key: 'k', at: 4, again: false } as const
+    return { ...question, ...BOOT, op, context: EMPTY_CONTEXT, value: null, ...other }
   }
 
   const seen = (counter: number): CausalContext => ({ vector: [INCARNATION, counter], cloud: [] })
 
-  function refusedFor(code: string, request: Mint): object {
+  function refusedFor(code: string, request: Assign): object {
     return { answers: [{ kind: 'refused', id: request.id, round: 3, code }], writes: [] }
   }
 
   test('a write: gets the next dot of this incarnation, and is stored with it', () => {
     const bench = Bench.ready()
-    const request = mintOf(1, { value: bytes('v') })
+    const request = assignOf(1, { value: bytes('v') })
     const first = bench.ask(request)
     const dot = { actor: INCARNATION, counter: 1 }
-    expect(first.answers).toEqual([{ kind: 'minted', id: request.id, round: 3, ...dot, floor: 0, record: undefined }])
+    expect(first.answers).toEqual([{ kind: 'assigned', id: request.id, round: 3, ...dot, floor: 0, record: undefined }])
     expect(first.writes).toMatchObject([
       { keyspace: CARTS, key: 'k', record: { siblings: [{ ...dot, op: 1, at: 4, value: bytes('v') }], replaced: [] } },
     ])
-    const second = bench.ask(mintOf(2, { at: 5, context: seen(1) }))
+    const second = bench.ask(assignOf(2, { at: 5, context: seen(1) }))
     expect(second.answers).toMatchObject([{ actor: INCARNATION, counter: 2, record: undefined }])
     expect(second.writes).toMatchObject([{ record: { siblings: [{ op: 2, value: null }], replaced: [4, 1, 1] } }])
   })
 
   test('the same operation again: is answered with its dot and the record, and nothing is stored', () => {
     const bench = Bench.ready()
-    const request = mintOf(1)
+    const request = assignOf(1)
     bench.ask(request)
-    bench.ask(mintOf(2))
+    bench.ask(assignOf(2))
     const record = bench.read(CARTS, 'k')
-    for (const again of [request, mintOf(1, { again: true }), mintOf(1, { again: true, context: seen(2) })]) {
+    for (const again of [request, assignOf(1, { again: true }), assignOf(1, { again: true, context: seen(2) })]) {
       const { answers, writes } = bench.ask(again)
       const dot = { actor: INCARNATION, counter: 1 }
-      expect(answers).toEqual([{ kind: 'minted', id: again.id, round: 3, ...dot, floor: 0, record }])
+      expect(answers).toEqual([{ kind: 'assigned', id: again.id, round: 3, ...dot, floor: 0, record }])
       expect(writes).toEqual([])
     }
   })
 
   test('an operation that was overwritten: is answered with its dot and what overwrote it', () => {
     const bench = Bench.ready()
-    const request = mintOf(1)
+    const request = assignOf(1)
     bench.ask(request)
-    bench.ask(mintOf(2, { at: 5, context: seen(1) }))
+    bench.ask(assignOf(2, { at: 5, context: seen(1) }))
     const record = bench.read(CARTS, 'k')
     expect(record).toMatchObject({ siblings: [{ op: 2 }] })
-    for (const again of [request, mintOf(1, { again: true })]) {
+    for (const again of [request, assignOf(1, { again: true })]) {
       const { answers, writes } = bench.ask(again)
       const dot = { actor: INCARNATION, counter: 1 }
-      expect(answers).toEqual([{ kind: 'minted', id: again.id, round: 3, ...dot, floor: 0, record }])
+      expect(answers).toEqual([{ kind: 'assigned', id: again.id, round: 3, ...dot, floor: 0, record }])
       expect(writes).toEqual([])
     }
   })
 
   test('an operation that a write from elsewhere has overwritten: is known as well', () => {
     const bench = Bench.ready()
-    bench.ask(mintOf(1))
+    bench.ask(assignOf(1))
     bench.ask({ kind: 'write', ...head, ...SENT, keyspace: CARTS, key: 'k', record: sibling(2, seen(1)) })
     expect(bench.read(CARTS, 'k')).toMatchObject({ siblings: [{ op: 2, actor: 5 }], replaced: [4, 1, 1] })
-    expect(bench.ask(mintOf(1, { again: true }))).toMatchObject({
-      answers: [{ kind: 'minted', actor: INCARNATION, counter: 1, record: { siblings: [{ op: 2 }] } }],
+    expect(bench.ask(assignOf(1, { again: true }))).toMatchObject({
+      answers: [{ kind: 'assigned', actor: INCARNATION, counter: 1, record: { siblings: [{ op: 2 }] } }],
       writes: [],
     })
   })
@@ -283,7 +283,7 @@ describe('minting', () => {
     const record = { ...sibling(2), replaced: [4, 1, 9] }
     bench.ask({ kind: 'write', ...head, ...SENT, keyspace: CARTS, key: 'k', record })
     expect(bench.read(CARTS, 'k')).toMatchObject({ replaced: [] })
-    expect(bench.ask(mintOf(1)).answers).toMatchObject([{ kind: 'minted', counter: 1, record: undefined }])
+    expect(bench.ask(assignOf(1)).answers).toMatchObject([{ kind: 'assigned', counter: 1, record: undefined }])
   })
 
   describe('a mint that was meant for another life', () => {
@@ -291,9 +291,9 @@ describe('minting', () => {
       ['another run', { run: 2 }, 'the replica was restarted'],
       ['another incarnation', { incarnation: 78 }, 'the replica has lost its data'],
       ['another of both', { incarnation: 78, run: 2 }, 'the replica has lost its data'],
-    ] as const)('%s: is refused', ([, life, detail]) => {
+    ] as const)('%s: is refused', ([, boot, detail]) => {
       const bench = Bench.ready()
-      const request = mintOf(1, life)
+      const request = assignOf(1, boot)
       const { answers, writes } = bench.ask(request)
       expect(answers).toEqual([{ kind: 'refused', id: request.id, round: 3, code: 'other-life', detail }])
       expect(writes).toEqual([])
@@ -301,30 +301,30 @@ describe('minting', () => {
 
     test('is refused though the operation is known here', () => {
       const bench = Bench.ready()
-      bench.ask(mintOf(1))
-      const request = mintOf(1, { run: 2, again: true })
+      bench.ask(assignOf(1))
+      const request = assignOf(1, { run: 2, again: true })
       expect(bench.ask(request)).toMatchObject(refusedFor('other-life', request))
     })
 
     test('started again: the old run is refused, and the new one knows what the old one minted', () => {
       const bench = Bench.ready()
-      const request = mintOf(1)
+      const request = assignOf(1)
       bench.ask(request)
-      bench.ask(mintOf(2, { at: 5, context: seen(1) }))
-      bench.restart({ ...LIFE, run: 2 })
+      bench.ask(assignOf(2, { at: 5, context: seen(1) }))
+      bench.restart({ ...BOOT, run: 2 })
       expect(bench.ask(request)).toMatchObject(refusedFor('other-life', request))
-      expect(bench.ask(mintOf(1, { run: 2, again: true })).answers).toMatchObject([{ kind: 'minted', counter: 1 }])
-      expect(bench.ask(mintOf(3, { run: 2 })).answers).toMatchObject([{ kind: 'minted', counter: 3 }])
+      expect(bench.ask(assignOf(1, { run: 2, again: true })).answers).toMatchObject([{ kind: 'assigned', counter: 1 }])
+      expect(bench.ask(assignOf(3, { run: 2 })).answers).toMatchObject([{ kind: 'assigned', counter: 3 }])
     })
 
     test('without its data: what was for the old data is refused, and new dots are of another actor', () => {
       const bench = Bench.ready()
-      const request = mintOf(1)
+      const request = assignOf(1)
       bench.ask(request)
-      const life = { incarnation: 78, run: 2 }
-      bench.restart(life)
+      const boot = { incarnation: 78, run: 2 }
+      bench.restart(boot)
       expect(bench.ask(request)).toMatchObject(refusedFor('other-life', request))
-      expect(bench.ask(mintOf(2, life)).answers).toMatchObject([{ kind: 'minted', actor: 78, counter: 1 }])
+      expect(bench.ask(assignOf(2, boot)).answers).toMatchObject([{ kind: 'assigned', actor: 78, counter: 1 }])
     })
   })
 
@@ -338,95 +338,95 @@ describe('minting', () => {
       ],
       [
         'too many siblings',
-        (bench: Bench): void => void [11, 12].map((op) => bench.ask(mintOf(op))),
-        (bench: Bench): void => void bench.ask(mintOf(13, { context: seen(2) })),
+        (bench: Bench): void => void [11, 12].map((op) => bench.ask(assignOf(op))),
+        (bench: Bench): void => void bench.ask(assignOf(13, { context: seen(2) })),
         'too-many-siblings',
       ],
     ] as const)('for %s: is not taken later, when it could be; another request is', ([, make, mend, code]) => {
       const bench = Bench.ready({ siblingsMax: 2 })
       make(bench)
-      const request = mintOf(1)
+      const request = assignOf(1)
       expect(bench.ask(request)).toMatchObject(refusedFor(code, request))
       mend(bench)
       expect(bench.ask(request)).toMatchObject(refusedFor('too-late', request))
-      expect(bench.ask(mintOf(1, { again: true }))).toMatchObject({ answers: [{ kind: 'minted' }], writes: [{}] })
+      expect(bench.ask(assignOf(1, { again: true }))).toMatchObject({ answers: [{ kind: 'assigned' }], writes: [{}] })
     })
 
     test('for another sender, the same number is another request', () => {
       const bench = Bench.ready()
       bench.full = true
-      const request = mintOf(1)
+      const request = assignOf(1)
       bench.ask(request)
       bench.full = false
       const step = new Step()
       bench.replica.receive(request, CLIENT + 1, NOW, step)
-      expect(step.messages).toMatchObject([{ kind: 'minted' }])
+      expect(step.messages).toMatchObject([{ kind: 'assigned' }])
     })
   })
 
   test('at the bound of siblings: only a write that replaces one is taken', () => {
     const bench = Bench.ready({ siblingsMax: 2 })
-    bench.ask(mintOf(1))
-    bench.ask(mintOf(2))
+    bench.ask(assignOf(1))
+    bench.ask(assignOf(2))
     const elsewhere = { vector: [5, 1], cloud: [] }
-    for (const request of [mintOf(3), mintOf(3, { context: elsewhere })]) {
+    for (const request of [assignOf(3), assignOf(3, { context: elsewhere })]) {
       const detail: unknown = expect.stringMatching(/^2 siblings; siblingsMax is 2; read the key/)
       expect(bench.ask(request)).toMatchObject({
         answers: [{ kind: 'refused', id: request.id, code: 'too-many-siblings', detail }],
         writes: [],
       })
     }
-    expect(bench.ask(mintOf(3, { context: seen(1) })).answers).toMatchObject([{ kind: 'minted', counter: 3 }])
+    expect(bench.ask(assignOf(3, { context: seen(1) })).answers).toMatchObject([{ kind: 'assigned', counter: 3 }])
   })
 
   test('a context of writes that the key never had: is refused, before it can carry counters out of the whole numbers', () => {
     const bench = Bench.ready()
-    bench.ask(mintOf(1))
+    bench.ask(assignOf(1))
     const top = Number.MAX_SAFE_INTEGER
     for (const context of [
       { vector: [5, top], cloud: [] },
       { vector: [], cloud: [INCARNATION, top] },
       { vector: [5, 2 ** 40 + 1], cloud: [] },
     ]) {
-      const request = mintOf(2, { context })
+      const request = assignOf(2, { context })
       expect(bench.ask(request)).toMatchObject({
         answers: [{ kind: 'refused', id: request.id, code: 'bad-context' }],
         writes: [],
       })
     }
-    expect(bench.ask(mintOf(2, { context: { vector: [5, 2 ** 40], cloud: [] } })).answers).toMatchObject([
-      { kind: 'minted' },
+    expect(bench.ask(assignOf(2, { context: { vector: [5, 2 ** 40], cloud: [] } })).answers).toMatchObject([
+      { kind: 'assigned' },
     ])
-    expect(bench.ask(mintOf(3, { context: { vector: [5, 2 ** 41], cloud: [] } })).answers).toMatchObject([
-      { kind: 'minted' },
+    expect(bench.ask(assignOf(3, { context: { vector: [5, 2 ** 41], cloud: [] } })).answers).toMatchObject([
+      { kind: 'assigned' },
     ])
   })
 
   describe('when the record has seen as many of its own writes overwritten as it remembers', () => {
     function forgetful(): Bench {
       const bench = Bench.ready()
-      for (let n = 0; n <= REPLACED_MAX; n++) bench.ask(mintOf(100 + n, { at: 100 + n, context: seen(n) }))
+      for (let n = 0; n <= REPLACED_MAX; n++) bench.ask(assignOf(100 + n, { at: 100 + n, context: seen(n) }))
       return bench
     }
 
     test.for([99, 100])('a retry of time %d, not newer than they are: is refused, for nobody can tell', (at) => {
-      const retry = mintOf(1, { at, again: true })
+      const retry = assignOf(1, { at, again: true })
       expect(forgetful().ask(retry)).toMatchObject(refusedFor('too-late', retry))
     })
 
     test('a retry of one of them: is known', () => {
       const bench = forgetful()
       for (let n = 0; n <= REPLACED_MAX; n++) {
-        const { answers, writes } = bench.ask(mintOf(100 + n, { at: 100 + n, again: true }))
-        expect(answers).toMatchObject([{ kind: 'minted', actor: INCARNATION, counter: n + 1 }])
+        const { answers, writes } = bench.ask(assignOf(100 + n, { at: 100 + n, again: true }))
+        expect(answers).toMatchObject([{ kind: 'assigned', actor: INCARNATION, counter: n + 1 }])
         expect(writes).toEqual([])
       }
     })
 
     test('a retry newer than the oldest of them, and a first attempt of any age: are taken', () => {
-      for (const request of [mintOf(1, { at: 101, again: true }), mintOf(1, { at: 3 })]) {
+      for (const request of [assignOf(1, { at: 101, again: true }), assignOf(1, { at: 3 })]) {
         expect(forgetful().ask(request)).toMatchObject({
-          answers: [{ kind: 'minted', actor: INCARNATION, counter: REPLACED_MAX + 2 }],
+          answers: [{ kind: 'assigned', actor: INCARNATION, counter: REPLACED_MAX + 2 }],
           writes: [{ key: 'k' }],
         })
       }
@@ -434,37 +434,37 @@ describe('minting', () => {
 
     test('one less: a retry of any age is taken', () => {
       const bench = Bench.ready()
-      for (let n = 0; n < REPLACED_MAX; n++) bench.ask(mintOf(100 + n, { at: 100 + n, context: seen(n) }))
-      expect(bench.ask(mintOf(1, { at: 3, again: true })).answers).toMatchObject([{ kind: 'minted' }])
+      for (let n = 0; n < REPLACED_MAX; n++) bench.ask(assignOf(100 + n, { at: 100 + n, context: seen(n) }))
+      expect(bench.ask(assignOf(1, { at: 3, again: true })).answers).toMatchObject([{ kind: 'assigned' }])
     })
   })
 
   test('a first request that arrives after its retry was overwritten and forgotten: mints nothing', () => {
     const bench = Bench.ready()
-    bench.ask(mintOf(1, { again: true }))
-    for (let n = 0; n <= REPLACED_MAX + 1; n++) bench.ask(mintOf(100 + n, { at: 100 + n, context: seen(n + 1) }))
-    const first = mintOf(1)
+    bench.ask(assignOf(1, { again: true }))
+    for (let n = 0; n <= REPLACED_MAX + 1; n++) bench.ask(assignOf(100 + n, { at: 100 + n, context: seen(n + 1) }))
+    const first = assignOf(1)
     expect(bench.ask(first, CLIENT + 1)).toMatchObject(refusedFor('too-late', first))
   })
 
   test('a copy of a request, after its write was overwritten and forgotten: mints nothing', () => {
     const bench = Bench.ready()
-    const copied = mintOf(1)
+    const copied = assignOf(1)
     bench.ask(copied)
-    for (let n = 0; n <= REPLACED_MAX + 1; n++) bench.ask(mintOf(100 + n, { at: 100 + n, context: seen(n + 1) }))
+    for (let n = 0; n <= REPLACED_MAX + 1; n++) bench.ask(assignOf(100 + n, { at: 100 + n, context: seen(n + 1) }))
     expect(bench.ask(copied)).toMatchObject(refusedFor('too-late', copied))
     bench.replica.forget(CLIENT)
-    expect(bench.ask(copied).answers).toMatchObject([{ kind: 'minted', counter: REPLACED_MAX + 4 }])
+    expect(bench.ask(copied).answers).toMatchObject([{ kind: 'assigned', counter: REPLACED_MAX + 4 }])
   })
 })
 
 describe('refusing', () => {
   const dotted: Request = { kind: 'write', ...head, ...SENT, keyspace: CARTS, key: 'k', record: sibling(1) }
   const lww: Request = { kind: 'write', ...head, ...SENT, keyspace: SEATS, key: 'k', record: latest(1) }
-  const mintCarts: Request = {
-    kind: 'mint',
+  const assignCarts: Request = {
+    kind: 'assign',
     ...head,
-    ...LIFE,
+    ...BOOT,
     keyspace: CARTS,
     key: 'k',
     op: 1,
@@ -476,7 +476,7 @@ describe('refusing', () => {
   const read: Request = { kind: 'read', ...head, keyspace: CARTS, key: 'k', digest: false }
   const scan: Request = { kind: 'scan', ...head, keyspace: CARTS, prefix: '', after: '', limit: 9 }
 
-  test.for([dotted, lww, mintCarts, read, scan])(
+  test.for([dotted, lww, assignCarts, read, scan])(
     '$kind to a keyspace that is not registered: is refused',
     (request) => {
       const { answers, writes, step } = new Bench().ask(request)
@@ -488,7 +488,7 @@ describe('refusing', () => {
   test.for([
     ['siblings to a keyspace of lww', { ...dotted, keyspace: SEATS }, 'the keyspace keeps lww'],
     ['lww to a keyspace of siblings', { ...lww, keyspace: CARTS }, 'the keyspace keeps siblings'],
-    ['a mint in a keyspace of lww', { ...mintCarts, keyspace: SEATS }, 'the keyspace keeps lww'],
+    ['a mint in a keyspace of lww', { ...assignCarts, keyspace: SEATS }, 'the keyspace keeps lww'],
   ] as const)('%s: is of the wrong kind', ([, request, detail]) => {
     expect(Bench.ready().ask(request as Request)).toMatchObject({
       answers: [{ kind: 'refused', ...head, code: 'wrong-kind', detail }],
@@ -499,7 +499,7 @@ describe('refusing', () => {
   test('a full disk: writes and mints are refused, reads and scans are not', () => {
     const bench = Bench.ready()
     bench.full = true
-    for (const request of [dotted, lww, mintCarts]) {
+    for (const request of [dotted, lww, assignCarts]) {
       expect(bench.ask(request)).toMatchObject({ answers: [{ kind: 'refused', code: 'storage-full' }], writes: [] })
     }
     expect(bench.ask(read).answers).toMatchObject([{ kind: 'read-answer' }])
@@ -607,7 +607,7 @@ describe('opening', () => {
 
 test('ping: comes back with the time that it brought, and says which life of the replica answers', () => {
   expect(new Bench().ask({ kind: 'ping', sentAt: 12.5 }).answers).toEqual([
-    { kind: 'pong', sentAt: 12.5, clock: LIFE.run + NOW.monoMs, ...LIFE },
+    { kind: 'pong', sentAt: 12.5, clock: BOOT.run + NOW.monoMs, ...BOOT },
   ])
 })
 
@@ -617,7 +617,7 @@ test('a removal that arrives again after a later change: hears of it, since that
   bench.ask({ kind: 'open', ...head, name: 'likes', definition, confirmed: true })
   const removal = sibling(1)
   const both = mergeDotted(removal, sibling(2, EMPTY_CONTEXT, 6))
-  const later = mint(both, 6, { op: 3, at: 3, value: bytes('v3'), context: both.context })
+  const later = assign(both, 6, { op: 3, at: 3, value: bytes('v3'), context: both.context })
   const write = { kind: 'write', ...head, ...SENT, keyspace: definitionFingerprint(definition), key: 'post' } as const
   bench.ask({ ...write, record: later })
   const [answer] = bench.ask({ ...write, record: removal, asksBeside: true }).answers
@@ -630,7 +630,7 @@ test('a leader has learned that a change is chosen: watchers are told of the key
   const [first] = bench.ask({ ...watch, run: 0, waits: false }).answers
   expect(first).toMatchObject({ kind: 'watched', isGap: true, changes: [] })
   bench.ask({ kind: 'chosen', ...head, keyspace: SEATS, key: 'tea' })
-  const [told] = bench.ask({ ...watch, run: LIFE.run, waits: false }).answers
+  const [told] = bench.ask({ ...watch, run: BOOT.run, waits: false }).answers
   expect(told).toMatchObject({ isGap: false, changes: [{ key: 'tea' }] })
 })
 
@@ -710,9 +710,9 @@ describe('hints', () => {
       bench.ask({ kind: 'write', ...head, ...SENT, keyspace, key: one, record, owner: 1 })
       bench.ask({ kind: 'drop-hint', ...head, owner: 1, keyspace, key: one, digest: undefined }, HERE)
     }
-    keep(mint(EMPTY_RECORD, 5, { op: 1, at: stamp, value: null, context: EMPTY_CONTEXT }))
+    keep(assign(EMPTY_RECORD, 5, { op: 1, at: stamp, value: null, context: EMPTY_CONTEXT }))
     expect(bench.read(keyspace, one)).toBeUndefined()
-    keep(mint(EMPTY_RECORD, INCARNATION, { op: 2, at: stamp, value: null, context: EMPTY_CONTEXT }))
+    keep(assign(EMPTY_RECORD, INCARNATION, { op: 2, at: stamp, value: null, context: EMPTY_CONTEXT }))
     expect(bench.read(keyspace, one)).toBeUndefined()
     expect(bench.read(OWN_KEYSPACE, `/erased/dots/${keyspace}`)).toBeDefined()
   })

@@ -1,10 +1,10 @@
 /** Erasing deleted records: who has to agree, for how long, what is remembered, and what is refused afterwards. */
 import { describe, expect, test } from 'vitest'
 import { EMPTY_CONTEXT } from '../../../src/core/model/records/causal-context.ts'
-import { EMPTY_RECORD, mergeDotted, mint } from '../../../src/core/model/records/dotted-record.ts'
+import { EMPTY_RECORD, mergeDotted, assign } from '../../../src/core/model/records/dotted-record.ts'
 import { stampOf } from '../../../src/core/model/records/hybrid-time.ts'
 import { digestOf } from '../../../src/core/model/records/merge.ts'
-import type { LocalMessage, Mint } from '../../../src/core/protocol/message.ts'
+import type { LocalMessage, Assign } from '../../../src/core/protocol/message.ts'
 import type { DottedRecord, LwwRecord, StoredRecord } from '../../../src/core/model/records/record.ts'
 import {
   CARTS,
@@ -19,16 +19,16 @@ import {
   SECOND,
   THIRD,
   WALL_MS,
-} from './reaping.ts'
-import { added, copying, founded, moved } from '../layouts.ts'
+} from './collecting.ts'
+import { added, copying, bootstrapped, moved } from '../layouts.ts'
 
 const value = (op: number, context = EMPTY_CONTEXT, actor = 100 + FIRST): DottedRecord => {
-  return mint(EMPTY_RECORD, actor, { op, at: stampOf(WALL_MS) + op, value: Uint8Array.of(op), context })
+  return assign(EMPTY_RECORD, actor, { op, at: stampOf(WALL_MS) + op, value: Uint8Array.of(op), context })
 }
 const PUT = value(1)
 const DELETED = mergeDotted(
   PUT,
-  mint(PUT, 100 + SECOND, { op: 2, at: stampOf(WALL_MS) + 2, value: null, context: PUT.context }),
+  assign(PUT, 100 + SECOND, { op: 2, at: stampOf(WALL_MS) + 2, value: null, context: PUT.context }),
 )
 const GONE = [false, false, false]
 const THERE = [true, true, true]
@@ -39,8 +39,8 @@ const lww = (at: number, bytes: Uint8Array | null): StoredRecord => ({
   value: bytes,
 })
 
-const mintOf = (op: number, more: Partial<Mint> = {}): Mint => ({
-  kind: 'mint',
+const assignOf = (op: number, more: Partial<Assign> = {}): Assign => ({
+  kind: 'assign',
   id: 50 + op,
   round: 0,
   keyspace: CARTS,
@@ -75,11 +75,11 @@ describe('who agrees', () => {
     expect(cluster.held()).toEqual(THERE)
     cluster.wait(HORIZON_MS / 2)
     expect(cluster.held()).toEqual(GONE)
-    expect(new Set(cluster.said.filter((line) => line.includes('reap')))).toEqual(
+    expect(new Set(cluster.said.filter((line) => line.includes('collect')))).toEqual(
       new Set([`${FIRST} reap ${SECOND}`, `${FIRST} reap ${THIRD}`]),
     )
     expect(cluster.said.some((line) => line.includes(String(OTHER)))).toBe(false)
-    expect(cluster.replicas[FIRST]?.reaper?.progress).toEqual({ waiting: 0, erased: 1 })
+    expect(cluster.replicas[FIRST]?.tombstoneGc?.progress).toEqual({ waiting: 0, erased: 1 })
   })
 
   test('a value: is never erased, nor a delete beside a value', () => {
@@ -179,7 +179,7 @@ describe('who agrees', () => {
     cluster.put(DELETED)
     cluster.wait(HORIZON_MS)
     const context = DELETED.context
-    const later = mergeDotted(DELETED, mint(DELETED, 999, { op: 3, at: stampOf(WALL_MS) + 3, value: null, context }))
+    const later = mergeDotted(DELETED, assign(DELETED, 999, { op: 3, at: stampOf(WALL_MS) + 3, value: null, context }))
     cluster.put(later)
     cluster.wait(HOLD_MS)
     expect(cluster.held()).toEqual(THERE)
@@ -258,7 +258,7 @@ describe('who agrees', () => {
   })
 
   test('once members were added: who held the key before has nothing left of it, or it stays deleted everywhere', () => {
-    const cluster = new Cluster(moved(added(founded('abc'), 'd'), { holders: [0, 1, 2, 3] })).register()
+    const cluster = new Cluster(moved(added(bootstrapped('abc'), 'd'), { holders: [0, 1, 2, 3] })).register()
     cluster.put(PUT, [OTHER])
     cluster.put(DELETED)
     cluster.away.add(OTHER)
@@ -271,7 +271,7 @@ describe('who agrees', () => {
   })
 
   test('while keys move: no tombstone is removed', () => {
-    const cluster = new Cluster(copying(founded('abcd'), { holders: [0, 1, 2], voters: [0, 1, 2] })).register()
+    const cluster = new Cluster(copying(bootstrapped('abcd'), { holders: [0, 1, 2], voters: [0, 1, 2] })).register()
     cluster.put(DELETED)
     cluster.wait(5 * HORIZON_MS)
     expect(cluster.held()).toEqual(THERE)
@@ -280,7 +280,7 @@ describe('who agrees', () => {
   test('the word to erase that is lost: the record comes back, and is erased again', () => {
     const cluster = new Cluster().register()
     cluster.put(DELETED)
-    cluster.lost.add('reap')
+    cluster.lost.add('collect')
     cluster.wait(1.5 * HORIZON_MS)
     expect(cluster.held()).toEqual([false, true, true])
     cluster.lost.clear()
@@ -293,32 +293,34 @@ describe('who agrees', () => {
     const cluster = new Cluster().register()
     cluster.put(DELETED)
     const entries = [{ keyspace: CARTS, key: 'k', digest: digestOf(DELETED) }]
-    const reap = (peer: number): void => {
-      cluster.act(SECOND, ({ reaper }, now, step) =>
-        reaper?.asked({ kind: 'reap', id: 1, entries }, { from: CLIENT, peer }, now, step),
+    const collect = (peer: number): void => {
+      cluster.act(SECOND, ({ tombstoneGc }, now, step) =>
+        tombstoneGc?.asked({ kind: 'collect', id: 1, entries }, { from: CLIENT, peer }, now, step),
       )
     }
     cluster.lost.add('agree')
-    reap(FIRST)
+    collect(FIRST)
     cluster.wait(HORIZON_MS - 25)
-    reap(FIRST)
+    collect(FIRST)
     cluster.wait(HORIZON_MS / 4)
-    reap(-1)
+    collect(-1)
     expect(cluster.held()).toEqual(THERE)
   })
 
   test('a tombstone that was erased and comes back: is held since it came back', () => {
     const cluster = new Cluster().register()
     const entries = [{ keyspace: CARTS, key: 'k', digest: digestOf(DELETED) }]
-    const ask = (kind: 'agree' | 'reap'): unknown => {
+    const ask = (kind: 'agree' | 'collect'): unknown => {
       const asker = { from: CLIENT, peer: FIRST }
-      return cluster.act(SECOND, ({ reaper }, now, step) => reaper?.asked({ kind, id: 1, entries }, asker, now, step))
+      return cluster.act(SECOND, ({ tombstoneGc }, now, step) =>
+        tombstoneGc?.asked({ kind, id: 1, entries }, asker, now, step),
+      )
     }
     cluster.put(DELETED, [SECOND])
     expect(ask('agree')).toMatchObject([{ heldMs: [-1] }])
     cluster.monoMs += 2 * HORIZON_MS
     expect(ask('agree')).toMatchObject([{ heldMs: [HORIZON_MS + HOLD_MS] }])
-    ask('reap')
+    ask('collect')
     expect(cluster.held()).toEqual(GONE)
     cluster.put(DELETED, [SECOND])
     expect(ask('agree')).toMatchObject([{ heldMs: [0] }])
@@ -328,19 +330,21 @@ describe('who agrees', () => {
     const cluster = new Cluster().register()
     const record = { ...(lww(5, Uint8Array.of(1)) as LwwRecord), expires: WALL_MS + 9 * HORIZON_MS }
     const entries = [{ keyspace: SEATS, key: 'k', digest: digestOf(record) }]
-    const ask = (kind: 'agree' | 'reap'): void => {
+    const ask = (kind: 'agree' | 'collect'): void => {
       const asker = { from: CLIENT, peer: FIRST }
-      cluster.act(SECOND, ({ reaper }, now, step) => reaper?.asked({ kind, id: 1, entries }, asker, now, step))
+      cluster.act(SECOND, ({ tombstoneGc }, now, step) =>
+        tombstoneGc?.asked({ kind, id: 1, entries }, asker, now, step),
+      )
     }
     cluster.put(record, [SECOND], SEATS)
     cluster.wallAheadMs[SECOND] = 10 * HORIZON_MS
     ask('agree')
     cluster.monoMs += 2 * HORIZON_MS
     cluster.wallAheadMs[SECOND] = 0
-    ask('reap')
+    ask('collect')
     expect(cluster.held(SEATS)).toEqual([false, true, false])
     cluster.monoMs += 10 * HORIZON_MS
-    ask('reap')
+    ask('collect')
     expect(cluster.held(SEATS)).toEqual(GONE)
   })
 })
@@ -361,7 +365,7 @@ describe('after the record was erased', () => {
   test('a new write: gets a dot above all that were erased, and knows that its own below are over', () => {
     const cluster = erased()
     const counter = 2
-    expect(cluster.ask(FIRST, mintOf(5))).toMatchObject([{ kind: 'minted', counter, floor: 1 }])
+    expect(cluster.ask(FIRST, assignOf(5))).toMatchObject([{ kind: 'assigned', counter, floor: 1 }])
     expect(cluster.stored[FIRST]?.get(`${CARTS} k`)).toMatchObject({
       context: { vector: [100 + FIRST, counter], cloud: [] },
       siblings: [{ op: 5, counter }],
@@ -370,8 +374,8 @@ describe('after the record was erased', () => {
 
   test('another key that is not here: begins above as well, and one that is here does not', () => {
     const cluster = erased()
-    expect(cluster.ask(FIRST, mintOf(5, { key: 'other' }))).toMatchObject([{ counter: 2, floor: 1 }])
-    expect(cluster.ask(FIRST, mintOf(6, { key: 'other' }))).toMatchObject([{ counter: 3, floor: 0 }])
+    expect(cluster.ask(FIRST, assignOf(5, { key: 'other' }))).toMatchObject([{ counter: 2, floor: 1 }])
+    expect(cluster.ask(FIRST, assignOf(6, { key: 'other' }))).toMatchObject([{ counter: 3, floor: 0 }])
   })
 
   test('a key that others have written again since: is still above, whatever their writers had seen', () => {
@@ -379,9 +383,9 @@ describe('after the record was erased', () => {
     const context = { vector: [100 + FIRST, 1], cloud: [] }
     for (const seen of [EMPTY_CONTEXT, context]) {
       cluster.stored[FIRST]?.delete(`${CARTS} k`)
-      cluster.put(mint(EMPTY_RECORD, 999, { op: 8, at: stampOf(WALL_MS), value: null, context: seen }), [FIRST])
+      cluster.put(assign(EMPTY_RECORD, 999, { op: 8, at: stampOf(WALL_MS), value: null, context: seen }), [FIRST])
       const op = seen === context ? 5 : 6
-      expect(cluster.ask(FIRST, mintOf(op))).toMatchObject([{ kind: 'minted', counter: 2 }])
+      expect(cluster.ask(FIRST, assignOf(op))).toMatchObject([{ kind: 'assigned', counter: 2 }])
       expect(cluster.stored[FIRST]?.get(`${CARTS} k`)).toMatchObject({ context: { cloud: [] } })
     }
   })
@@ -389,23 +393,23 @@ describe('after the record was erased', () => {
   test('the replica starts again: it remembers', () => {
     const cluster = erased()
     cluster.restart(FIRST)
-    expect(cluster.ask(FIRST, mintOf(5, { run: 2 }))).toMatchObject([{ counter: 2, floor: 1 }])
-    expect(cluster.ask(FIRST, mintOf(1, { run: 2, again: true }))).toMatchObject([
+    expect(cluster.ask(FIRST, assignOf(5, { run: 2 }))).toMatchObject([{ counter: 2, floor: 1 }])
+    expect(cluster.ask(FIRST, assignOf(1, { run: 2, again: true }))).toMatchObject([
       { kind: 'refused', code: 'too-late' },
     ])
   })
 
   test('a context from before: is taken, and replaces nothing that it has not seen', () => {
     const cluster = erased()
-    cluster.ask(FIRST, mintOf(5))
-    cluster.ask(FIRST, mintOf(6, { context: DELETED.context }))
+    cluster.ask(FIRST, assignOf(5))
+    cluster.ask(FIRST, assignOf(6, { context: DELETED.context }))
     expect(cluster.stored[FIRST]?.get(`${CARTS} k`)).toMatchObject({ siblings: [{ op: 5 }, { op: 6 }] })
   })
 
   test('a retry of the write that was deleted: is too late; one of a newer write is taken', () => {
     const cluster = erased()
-    expect(cluster.ask(FIRST, mintOf(1, { again: true }))).toMatchObject([{ kind: 'refused', code: 'too-late' }])
-    expect(cluster.ask(FIRST, mintOf(7, { again: true }))).toMatchObject([{ kind: 'minted' }])
+    expect(cluster.ask(FIRST, assignOf(1, { again: true }))).toMatchObject([{ kind: 'refused', code: 'too-late' }])
+    expect(cluster.ask(FIRST, assignOf(7, { again: true }))).toMatchObject([{ kind: 'assigned' }])
   })
 
   test('an older copy in a message that was under way: is refused by its age', () => {

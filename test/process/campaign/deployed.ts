@@ -11,12 +11,12 @@ export interface DeployedOptions extends JoinOptions {
   readonly everyMs: number
 }
 
-export type Told =
+export type ReadRegisterOk =
   | { readonly kind: 'joined'; readonly id: string; readonly url: string }
   | { readonly kind: 'ran'; readonly due: number }
   | { readonly kind: 'ready' }
 
-function tell(told: Told): void {
+function tell(told: ReadRegisterOk): void {
   process.send?.(told)
 }
 

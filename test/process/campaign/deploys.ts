@@ -14,7 +14,7 @@ import { connect, type Client } from '../../../src/index.ts'
 import type { Output } from '../../../src/cli/terminal/output.ts'
 import { freePorts } from '../ports.ts'
 import { inParts } from './addition.ts'
-import type { DeployedOptions, Told } from './deployed.ts'
+import type { DeployedOptions, ReadRegisterOk } from './deployed.ts'
 import { within } from './time.ts'
 
 interface DeploysSetting {
@@ -64,16 +64,18 @@ class Deployed {
     const gone = this.#ended.then((code) =>
       Promise.reject(new Error(`a process ended with ${code} before it was told to`)),
     )
-    const told = <Kind extends Told['kind']>(kind: Kind): Promise<Extract<Told, { kind: Kind }>> => {
-      const heard = new Promise<Extract<Told, { kind: Kind }>>((resolve) => {
-        child.on('message', (message: Told) => message.kind === kind && resolve(message as never))
+    const told = <Kind extends ReadRegisterOk['kind']>(
+      kind: Kind,
+    ): Promise<Extract<ReadRegisterOk, { kind: Kind }>> => {
+      const heard = new Promise<Extract<ReadRegisterOk, { kind: Kind }>>((resolve) => {
+        child.on('message', (message: ReadRegisterOk) => message.kind === kind && resolve(message as never))
       })
       return Promise.race([heard, gone])
     }
     this.joined = told('joined')
     this.ready = told('ready')
     for (const promise of [this.joined, this.ready, gone]) promise.catch(() => {})
-    child.on('message', (message: Told) => message.kind === 'ran' && ran(message.due))
+    child.on('message', (message: ReadRegisterOk) => message.kind === 'ran' && ran(message.due))
   }
 
   stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<number | null> {

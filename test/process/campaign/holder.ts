@@ -3,7 +3,7 @@
  * has it, changes one register again and again, each time from the state that it knows. When it has lost it, it does
  * what nobody can keep a sleeper from: it goes on with what it was about to do, late.
  *
- * Its one argument is a `HolderPlan` as JSON. What it does it tells in lines of JSON: history lines, and `Told`.
+ * Its one argument is a `HolderPlan` as JSON. What it does it tells in lines of JSON: history lines, and `ReadRegisterOk`.
  */
 import { writeSync } from 'node:fs'
 import type { HistoryLine } from '../../../src/tools/check/index.ts'
@@ -27,7 +27,7 @@ export interface HolderPlan {
 }
 
 /** What it tells beside lines of the history. `late`: whether replicas took a change that it made without the lead. */
-export type Told =
+export type ReadRegisterOk =
   | { readonly type: 'ready' }
   | { readonly type: 'use'; readonly token: number }
   | { readonly type: 'late'; readonly token: number; readonly accepted: boolean }
@@ -51,7 +51,7 @@ const plan = JSON.parse(process.argv[2] ?? '{}') as HolderPlan
 const { name: node, group, leaseMs, key } = plan
 
 /** At once, so that nothing that happened is lost with the process. */
-function tell(line: HistoryLine | Told): void {
+function tell(line: HistoryLine | ReadRegisterOk): void {
   writeSync(STDOUT, `${JSON.stringify(line)}\n`)
 }
 

@@ -13,7 +13,7 @@ import type { Random } from '../../../src/core/base/random.ts'
 import type { Cluster } from '../cluster.ts'
 import { urlsOf } from '../replica.ts'
 import { canBeBusy, isFatal, type Fault, type Victim } from './faults.ts'
-import type { HolderPlan, Told } from './holder.ts'
+import type { HolderPlan, ReadRegisterOk } from './holder.ts'
 import type { RegisterLoad } from './register-load.ts'
 import { nowMs, within } from './time.ts'
 import type { Witness } from './witness.ts'
@@ -248,9 +248,9 @@ class Holder {
 }
 
 /** Nothing for the last line of one that was killed while it wrote it. */
-function parsed(line: string): HistoryLine | Told | undefined {
+function parsed(line: string): HistoryLine | ReadRegisterOk | undefined {
   try {
-    return JSON.parse(line) as HistoryLine | Told
+    return JSON.parse(line) as HistoryLine | ReadRegisterOk
   } catch {
     return undefined
   }

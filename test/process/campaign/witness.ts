@@ -4,7 +4,7 @@
  */
 import type { HistoryLine } from '../../../src/tools/check/index.ts'
 import { FenceGate, QuorateError, type FenceStorage, type Leader } from '../../../src/index.ts'
-import type { Told } from './holder.ts'
+import type { ReadRegisterOk } from './holder.ts'
 import { nowMs } from './time.ts'
 
 /** An acknowledgement by a leader, or by the holder of a lock. */
@@ -28,7 +28,7 @@ export class Witness {
   readonly late: LateActs = { refusedByReplicas: 0, refusedByGate: 0, accepted: 0 }
   readonly #gate: FenceGate
   readonly #resource: string
-  readonly #listeners = new Set<(said: HistoryLine | Told, node: string) => void>()
+  readonly #listeners = new Set<(said: HistoryLine | ReadRegisterOk, node: string) => void>()
   readonly #terms = new Set<number>()
   readonly #lateActs = new Set<string>()
   #lastAck: Ack | undefined
@@ -62,7 +62,7 @@ export class Witness {
   }
 
   /** @param node who says it. */
-  hear(said: HistoryLine | Told, node: string): void {
+  hear(said: HistoryLine | ReadRegisterOk, node: string): void {
     if (said.type === 'use') this.#use(said.token)
     else if (said.type === 'late') this.#heardLate(node, said)
     else if (said.type !== 'ready') this.lines.push(said)
@@ -92,9 +92,9 @@ export class Witness {
     this.#lateActs.add(lateAct(node, token))
   }
 
-  #next<Found>(find: (said: HistoryLine | Told, node: string) => Found | undefined): Promise<Found> {
+  #next<Found>(find: (said: HistoryLine | ReadRegisterOk, node: string) => Found | undefined): Promise<Found> {
     return new Promise((resolve) => {
-      const listener = (said: HistoryLine | Told, node: string): void => {
+      const listener = (said: HistoryLine | ReadRegisterOk, node: string): void => {
         const found = find(said, node)
         if (found === undefined) return
         this.#listeners.delete(listener)

@@ -138,8 +138,11 @@ test('a reader finds a register with a change under way: a replica completes it,
     const answers = await Promise.all(links.map((link) => link.ask(prepare)))
     expect(answers.flat().map(({ kind }) => kind)).toEqual(['promised', 'promised', 'promised'])
     expect(await shop.map('accounts').details('alice')).toMatchObject({ value: 5, receipt: { settled: true } })
-    const promised = await links[0]?.ask({ ...prepare, kind: 'inquire', digest: true })
-    expect(promised?.[0]).toMatchObject({ kind: 'told', accepted: { counter: expect.any(Number) as number } })
+    const promised = await links[0]?.ask({ ...prepare, kind: 'read-register', digest: true })
+    expect(promised?.[0]).toMatchObject({
+      kind: 'read-register-ok',
+      accepted: { counter: expect.any(Number) as number },
+    })
   } finally {
     await Promise.all(links.map((link) => link.close()))
   }

@@ -36,14 +36,14 @@ const NOBODY: readonly Holder[] = []
 const MAY: { readonly [Each in Kind]: readonly Holder[] } = {
   ping: EVERYBODY,
   read: READERS,
-  inquire: READERS,
+  'read-register': READERS,
   scan: READERS,
   'scan-live': READERS,
   'read-keys': READERS,
   watch: READERS,
   submit: READERS,
   write: WRITERS,
-  mint: WRITERS,
+  assign: WRITERS,
   prepare: WRITERS,
   accept: WRITERS,
   amend: WRITERS,
@@ -51,7 +51,7 @@ const MAY: { readonly [Each in Kind]: readonly Holder[] } = {
   drop: WRITERS,
   revise: WRITERS,
   enumerate: NOBODY,
-  look: LEADERS,
+  'ask-leader': LEADERS,
   'pre-vote': LEADERS,
   vote: LEADERS,
   renew: LEADERS,
@@ -59,16 +59,16 @@ const MAY: { readonly [Each in Kind]: readonly Holder[] } = {
   compare: NOBODY,
   descend: NOBODY,
   list: NOBODY,
-  trade: NOBODY,
+  transfer: NOBODY,
   agree: NOBODY,
-  reap: NOBODY,
+  collect: NOBODY,
   announce: NOBODY,
   advertise: NOBODY,
   inform: NOBODY,
-  succeed: NOBODY,
+  replace: NOBODY,
   'inform-members': NOBODY,
   'inform-layout': NOBODY,
-  wish: NOBODY,
+  reconfigure: NOBODY,
   propose: NOBODY,
   survey: NOBODY,
   recall: NOBODY,
@@ -118,11 +118,18 @@ test('a keyspace that is registered: readers learn its options, and do not choos
 
 test('a keyspace with a leader: clients find it, and propose nothing themselves', () => {
   const door = doorFor(HOLDERS.writer, LED)
-  const { prepare, accept, amend, submit, look, vote } = about({
+  const {
+    prepare,
+    accept,
+    amend,
+    submit,
+    'ask-leader': askLeader,
+    vote,
+  } = about({
     keyspace: definitionFingerprint(LED),
     group: 'keyspace:flags',
   })
-  expect([submit, look].map((request) => door.missingFor(request))).toEqual([undefined, undefined])
+  expect([submit, askLeader].map((request) => door.missingFor(request))).toEqual([undefined, undefined])
   const needsMembership = [prepare, accept, amend, vote].map((request) => door.missingFor(request))
   expect(needsMembership).toEqual(Array.from({ length: 4 }, () => 'the secret of the cluster'))
 })
@@ -135,10 +142,16 @@ test('the journal of a leader has the changes of all keys: a part of them is not
 
 test('each key of a transaction counts', () => {
   const { submit } = about({ keyspace: definitionFingerprint(LED) })
-  const wish = { kind: 'set', value: null, ifRevision: undefined, isUpdate: false, others: ['light', 'dim'] } as const
+  const operation = {
+    kind: 'set',
+    value: null,
+    ifRevision: undefined,
+    isUpdate: false,
+    others: ['light', 'dim'],
+  } as const
   const door = doorFor(['write flags/dark', 'write flags/light', 'read flags/dim'], LED)
-  expect(door.missingFor({ ...submit, wish })).toBe('write flags/dim')
-  expect(door.missingFor({ ...submit, wish: { ...wish, others: ['light'] } })).toBeUndefined()
+  expect(door.missingFor({ ...submit, operation })).toBe('write flags/dim')
+  expect(door.missingFor({ ...submit, operation: { ...operation, others: ['light'] } })).toBeUndefined()
 })
 
 test('a candidate under the name of another process is refused', () => {

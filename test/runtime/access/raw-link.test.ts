@@ -3,7 +3,7 @@ import { afterEach, expect, test } from 'vitest'
 import { stampOf } from '../../../src/core/model/records/hybrid-time.ts'
 import { definitionFingerprint } from '../../../src/core/model/options/keyspace-definition.ts'
 import { openNode, type Node } from '../../../src/index.ts'
-import { added, founded } from '../../core/layouts.ts'
+import { added, bootstrapped } from '../../core/layouts.ts'
 import { until } from '../../patience.ts'
 import { RawLink } from './raw-link.ts'
 import { requestsAbout, type Kind, type Requests } from './requests.ts'
@@ -60,7 +60,7 @@ test('every kind of message, without any right: refused, no value is told, nothi
 
 test('a client that tells a later layout: is not believed, and its link ends', async () => {
   const { node, link } = await started(['write *', 'lead *'])
-  await link.ask({ kind: 'inform-layout', layout: added(founded('a'), 'thief') }).catch(() => {})
+  await link.ask({ kind: 'inform-layout', layout: added(bootstrapped('a'), 'thief') }).catch(() => {})
   await until(() => link.counts.down === 1)
   expect(node.members().map(({ id }) => id)).toEqual(['a'])
 })

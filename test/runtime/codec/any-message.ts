@@ -10,11 +10,11 @@ import type { RecoveryEpochs } from '../../../src/core/model/membership/recovery
 import fc from 'fast-check'
 import { EMPTY_CONTEXT, hasDot, withDot, type CausalContext } from '../../../src/core/model/records/causal-context.ts'
 import { REPLACED_MAX } from '../../../src/core/model/records/dotted-record.ts'
-import type { ElectionRequest, Ruled } from '../../../src/core/protocol/election-message.ts'
+import type { ElectionRequest, VoterResponse } from '../../../src/core/protocol/election-message.ts'
 import { GENERATION_MAX } from '../../../src/core/model/leases/group.ts'
 import type { Submit, SubmitResult, LeaderVerdict, LeaderOperation } from '../../../src/core/protocol/submit-message.ts'
 import type { KeyspaceDefinition } from '../../../src/core/model/options/keyspace-definition.ts'
-import type { Acquainted, Answer, ReadAnswers } from '../../../src/core/protocol/message.ts'
+import type { Announced, Answer, ReadAnswers } from '../../../src/core/protocol/message.ts'
 import type { Ballot } from '../../../src/core/base/ballot.ts'
 import type {
   DottedRecord,
@@ -36,7 +36,7 @@ import type {
   KnownReplacements,
   Refusing,
 } from '../../../src/runtime/codec/message-tables.ts'
-import { added, copying, founded, joint, moved, removed } from '../../core/layouts.ts'
+import { added, copying, bootstrapped, joint, moved, removed } from '../../core/layouts.ts'
 
 /** Whole numbers of every size. */
 const whole = fc.oneof(fc.nat(), fc.maxSafeNat(), fc.constantFrom(0, 1, 2 ** 32 - 1, 2 ** 32, Number.MAX_SAFE_INTEGER))
@@ -150,7 +150,7 @@ function kind<K extends WireMessage['kind']>(name: K): fc.Arbitrary<K> {
 }
 
 const head = { id: whole, round }
-const life = { incarnation: whole, run: whole }
+const boot = { incarnation: whole, run: whole }
 
 /** Whole numbers of 8, 16 and 32 bits. */
 const small = fc.nat({ max: 255 })
@@ -185,7 +185,7 @@ const anyQuestion: fc.Arbitrary<SessionRequest> = fc.oneof(
   })),
   fc.record({ kind: kind('list'), id: whole, copies: small, ranges }),
   fc.record({
-    kind: kind('trade'),
+    kind: kind('transfer'),
     id: whole,
     copies: small,
     offered: records,
@@ -212,13 +212,13 @@ const anyExchangeAnswer: fc.Arbitrary<SessionAnswer> = fc.oneof(
       done: count,
     })
     .map(({ nodes: of, ...rest }) => ({ ...rest, ...of })),
-  fc.record({ kind: kind('traded'), id: whole, records, done: count, skip: position }),
+  fc.record({ kind: kind('transferred'), id: whole, records, done: count, skip: position }),
   fc.record({ kind: kind('declined'), id: whole }),
 )
 
 const sent = { asOf: whole, repairs: fc.boolean(), asksBeside: fc.boolean() }
 const entries = fc.array(fc.record({ keyspace: whole, key, digest: whole }), { maxLength: 3 })
-const bootCounter = { ...life, bootCounter: whole }
+const bootCounter = { ...boot, bootCounter: whole }
 
 const generation = fc.oneof(fc.integer({ min: 1, max: 50 }), fc.integer({ min: 1, max: GENERATION_MAX }))
 const span = fc.double({ min: 1, max: 1e9, noNaN: true })
@@ -227,15 +227,15 @@ const candidacy = { ...asked, generation, holder: key, leaseMs: span }
 const led = opt(fc.record({ id: key, generation }))
 
 const anyElectionRequest: fc.Arbitrary<ElectionRequest> = fc.oneof(
-  fc.record({ kind: kind('look'), ...head, group: key }),
+  fc.record({ kind: kind('ask-leader'), ...head, group: key }),
   fc.record({ kind: kind('pre-vote'), ...asked }),
   fc.record({ kind: kind('vote'), ...candidacy }),
   fc.record({ kind: kind('renew'), ...candidacy, acts: fc.boolean() }),
   fc.record({ kind: kind('resign'), ...asked, generation }),
 )
 
-const anyRuling: fc.Arbitrary<Ruled> = fc.record({
-  kind: kind('ruled'),
+const anyRuling: fc.Arbitrary<VoterResponse> = fc.record({
+  kind: kind('voter-response'),
   ...head,
   granted: fc.boolean(),
   generation: fc.oneof(fc.constant(0), generation),
@@ -252,7 +252,7 @@ const oneWish: fc.Arbitrary<LeaderOperation> = fc.oneof(
 const anyWish: fc.Arbitrary<LeaderOperation> = fc.oneof(
   oneWish,
   fc.record({ kind: fc.constant('restore' as const), value, revision: whole }),
-  fc.tuple(oneWish, fc.array(key, { maxLength: 3 })).map(([wish, others]) => ({ ...wish, others })),
+  fc.tuple(oneWish, fc.array(key, { maxLength: 3 })).map(([change, others]) => ({ ...change, others })),
 )
 
 const anySubmit: fc.Arbitrary<Submit> = fc.record({
@@ -266,7 +266,7 @@ const anySubmit: fc.Arbitrary<Submit> = fc.record({
   at: whole,
   isRetry: fc.boolean(),
   token,
-  wish: anyWish,
+  operation: anyWish,
 })
 
 const visible = fc.record({ value, revision: whole })
@@ -280,7 +280,7 @@ const anyTold: fc.Arbitrary<LeaderVerdict> = fc.oneof(
 )
 
 const anySubmitResult: fc.Arbitrary<SubmitResult> = fc.oneof(
-  fc.record({ kind: fc.constant('told' as const), told: anyTold, by: fc.nat({ max: 2 ** 31 - 1 }) }),
+  fc.record({ kind: fc.constant('verdict' as const), verdict: anyTold, by: fc.nat({ max: 2 ** 31 - 1 }) }),
   fc.record({
     kind: fc.constant('not-leader' as const),
     isOver: fc.boolean(),
@@ -296,7 +296,7 @@ type AnyAnswer =
   | ReadAnswers
   | SessionAnswer
   | Agreed
-  | Acquainted
+  | Announced
   | Granted
   | Refusing
   | KnownAddresses
@@ -308,7 +308,7 @@ type AnyAnswer =
 
 const address = { url: text, revision: whole }
 const processName = fc.stringMatching(/^[a-z]{1,9}$/)
-const succession = fc.record({
+const replacement = fc.record({
   replica: processName,
   number: whole,
   processes: fc.array(processName, { maxLength: 3 }),
@@ -323,10 +323,10 @@ const addition = fc.record({
 })
 const additions = fc.array(addition, { maxLength: 3 })
 
-const GROWN = added(founded('abc'), 'd')
+const GROWN = added(bootstrapped('abc'), 'd')
 const layout = fc
   .constantFrom(
-    founded('a'),
+    bootstrapped('a'),
     GROWN,
     joint(copying(GROWN, { holders: [1, 2, 3], voters: [3, 1, 2], copies: { 7: 2 } })),
     removed(moved(GROWN, { holders: [3], voters: [3] }), 0),
@@ -345,7 +345,7 @@ const layoutWish: fc.Arbitrary<ChangeRequest> = fc.oneof(
     kind: fc.constant('record'),
     id: processName,
     incarnation: whole,
-    succession: whole,
+    replacementNumber: whole,
     isFirst: fc.boolean(),
   }),
   fc.record({ kind: fc.constant('recover'), lost: ids }),
@@ -378,9 +378,9 @@ export const anyRequest: fc.Arbitrary<Exclude<WireMessage, AnyAnswer>> = fc.oneo
     entries: entriesOf(fc.record({ key, record: anyRecord })),
   }),
   fc.record({
-    kind: kind('mint-many'),
+    kind: kind('assign-many'),
     ...batchHead,
-    ...life,
+    ...boot,
     replaces: fc.constantFrom(undefined, 'held', 'current', 'merges'),
     entries: entriesOf(newWrite),
   }),
@@ -401,7 +401,7 @@ export const anyRequest: fc.Arbitrary<Exclude<WireMessage, AnyAnswer>> = fc.oneo
     state,
     next: fc.option(ballot, { nil: undefined }),
   }),
-  fc.record({ kind: kind('inquire'), ...head, keyspace: whole, key, recoveryEpochs, digest: fc.boolean() }),
+  fc.record({ kind: kind('read-register'), ...head, keyspace: whole, key, recoveryEpochs, digest: fc.boolean() }),
   fc.record({
     kind: kind('watch'),
     ...head,
@@ -425,11 +425,11 @@ export const anyRequest: fc.Arbitrary<Exclude<WireMessage, AnyAnswer>> = fc.oneo
   }),
   fc
     .record({
-      kind: kind('mint'),
+      kind: kind('assign'),
       ...head,
       keyspace: whole,
       key,
-      ...life,
+      ...boot,
       op: positive,
       at: whole,
       by,
@@ -439,7 +439,7 @@ export const anyRequest: fc.Arbitrary<Exclude<WireMessage, AnyAnswer>> = fc.oneo
       replaces: fc.constantFrom(undefined, 'held', 'current', 'merges'),
       expires: opt(whole),
     })
-    .map(({ expires, ...mint }) => ({ ...mint, expires: mint.value === null ? undefined : expires })),
+    .map(({ expires, ...assign }) => ({ ...assign, expires: assign.value === null ? undefined : expires })),
   fc.record({
     kind: kind('scan'),
     ...head,
@@ -469,20 +469,20 @@ export const anyRequest: fc.Arbitrary<Exclude<WireMessage, AnyAnswer>> = fc.oneo
   fc.record({ kind: kind('revise'), ...head, name: definitionName, attempt: whole, definition: opt(definition) }),
   fc.record({ kind: kind('enumerate'), ...head }),
   fc.record({ kind: kind('agree'), id: whole, entries }),
-  fc.record({ kind: kind('reap'), id: whole, entries }),
+  fc.record({ kind: kind('collect'), id: whole, entries }),
   fc.record({ kind: kind('ping'), sentAt: fc.double({ min: 0, max: 1e12, noNaN: true }) }),
   fc.record({ kind: kind('advertise'), ...address }),
-  fc.record({ kind: kind('inform'), successions: fc.array(succession, { maxLength: 3 }) }),
+  fc.record({ kind: kind('inform'), replacements: fc.array(replacement, { maxLength: 3 }) }),
   fc.record({
-    kind: kind('succeed'),
+    kind: kind('replace'),
     id: whole,
-    succession,
+    replacement,
     binds: fc.boolean(),
     informed: memberSet,
   }),
   fc.record({ kind: kind('inform-members'), additions }),
   fc.record({ kind: kind('inform-layout'), layout }),
-  fc.record({ kind: kind('wish'), id: whole, wish: layoutWish, known: whole, grantedFrom: whole }),
+  fc.record({ kind: kind('reconfigure'), id: whole, change: layoutWish, known: whole, grantedFrom: whole }),
   fc.record({
     kind: kind('propose'),
     id: whole,
@@ -498,7 +498,7 @@ export const anyRequest: fc.Arbitrary<Exclude<WireMessage, AnyAnswer>> = fc.oneo
 export const anyAnswer: fc.Arbitrary<AnyAnswer> = fc.oneof(
   { arbitrary: anyExchangeAnswer, weight: 4 },
   fc.record({
-    kind: kind('acquainted'),
+    kind: kind('announced'),
     id: whole,
     to: whole,
     before: fc.record(bootCounter),
@@ -515,7 +515,7 @@ export const anyAnswer: fc.Arbitrary<AnyAnswer> = fc.oneof(
       recoveryEpochs: fc
         .array(fc.tuple(fc.nat({ max: 30 }), positive, whole), { maxLength: 3 })
         .map((members) => members.flat()),
-      lives: fc.array(fc.tuple(whole, whole, whole, whole, whole), { maxLength: 3 }).map((members) => members.flat()),
+      boots: fc.array(fc.tuple(whole, whole, whole, whole, whole), { maxLength: 3 }).map((members) => members.flat()),
       bound: fc.nat({ max: 2 ** 50 }),
       revision: whole,
       forgottenAt: whole,
@@ -536,8 +536,8 @@ export const anyAnswer: fc.Arbitrary<AnyAnswer> = fc.oneof(
   fc.record({ kind: kind('accepted'), ...head }),
   fc.record({ kind: kind('preempted'), ...head, promised: ballot }),
   fc.record({ kind: kind('outdated'), ...head, recoveryEpochs }),
-  fc.record({ kind: kind('told'), ...head, promised: ballot, accepted: ballot, state: opt(state) }),
-  fc.record({ kind: kind('minted'), ...head, actor: whole, counter: whole, floor: whole, record: opt(anyRecord) }),
+  fc.record({ kind: kind('read-register-ok'), ...head, promised: ballot, accepted: ballot, state: opt(state) }),
+  fc.record({ kind: kind('assigned'), ...head, actor: whole, counter: whole, floor: whole, record: opt(anyRecord) }),
   fc.record({
     kind: kind('scan-page'),
     ...head,
@@ -580,7 +580,7 @@ export const anyAnswer: fc.Arbitrary<AnyAnswer> = fc.oneof(
     code: fc.constantFrom(...REFUSALS),
     detail: fc.string({ unit: 'binary', maxLength: 40 }),
   }),
-  fc.record({ kind: kind('pong'), sentAt: fc.double({ min: 0, max: 1e12, noNaN: true }), clock: whole, ...life }),
+  fc.record({ kind: kind('pong'), sentAt: fc.double({ min: 0, max: 1e12, noNaN: true }), clock: whole, ...boot }),
   fc.record({ kind: kind('refusing'), duties: fc.nat({ max: 255 }) }),
   fc.record({
     kind: kind('granted'),
@@ -591,16 +591,21 @@ export const anyAnswer: fc.Arbitrary<AnyAnswer> = fc.oneof(
     kind: kind('addresses'),
     addresses: fc.array(fc.record({ id: fc.stringMatching(/^[a-z]{1,9}$/), ...address }), { maxLength: 3 }),
   }),
-  fc.record({ kind: kind('successions'), successions: fc.array(succession, { maxLength: 3 }) }),
+  fc.record({ kind: kind('replacements'), replacements: fc.array(replacement, { maxLength: 3 }) }),
   fc.record({
-    kind: kind('succeeded'),
+    kind: kind('replaced'),
     id: whole,
     objection: fc.constantFrom(...OBJECTIONS),
     about: fc.stringMatching(/^[a-z]{0,9}$/),
     isEnough: fc.boolean(),
   }),
   fc.record({ kind: kind('layout'), layout, urls }),
-  fc.record({ kind: kind('wished'), id: whole, verdict: fc.constantFrom('granted', 'refused', 'later'), why: text }),
+  fc.record({
+    kind: kind('reconfigured'),
+    id: whole,
+    verdict: fc.constantFrom('granted', 'refused', 'later'),
+    why: text,
+  }),
   fc.record({
     kind: kind('proposed'),
     id: whole,

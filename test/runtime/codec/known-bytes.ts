@@ -10,7 +10,7 @@ import type { WireMessage } from '../../../src/runtime/codec/message-codec.ts'
 
 const HEAD = { id: 1, round: 2 } as const
 const KEY = { keyspace: 2, key: 'k' } as const
-const LIFE = { incarnation: 3, run: 4 } as const
+const BOOT = { incarnation: 3, run: 4 } as const
 const VALUE = Uint8Array.of(0xaa, 0xbb)
 const CONTEXT = { vector: [1, 2], cloud: [3, 5] } as const
 const NO_CONTEXT = { vector: [], cloud: [] }
@@ -40,7 +40,7 @@ const ACCEPTOR = {
   abstains: [1],
   kept: 2,
   recoveryEpochs: [0, 3, 4],
-  lives: [1, 5, 6, 7, 0],
+  boots: [1, 5, 6, 7, 0],
   bound: 8,
   revision: 9,
   forgottenAt: 10,
@@ -55,15 +55,15 @@ const LAYOUT = JSON.parse(LAYOUT_JSON) as ClusterLayout
 const LAYOUT_HEX = `8d000000${Buffer.from(LAYOUT_JSON).toString('hex')}`
 const VOTE = { group: 'g', generation: 2, proposer: 3, holder: 'h', leaseMs: 4, led: LEADER, leftMs: 1 } as const
 
-function wishing(wish: ChangeRequest, hex: string): readonly [WireMessage, string] {
+function wishing(change: ChangeRequest, hex: string): readonly [WireMessage, string] {
   return [
-    { kind: 'wish', id: 1, wish, known: 1, grantedFrom: 2 },
+    { kind: 'reconfigure', id: 1, change, known: 1, grantedFrom: 2 },
     `7b 000000000000f03f ${hex} 000000000000f03f 0000000000000040`,
   ]
 }
 
 function told(of: LeaderVerdict): SubmitResult {
-  return { kind: 'told', told: of, by: 3 }
+  return { kind: 'verdict', verdict: of, by: 3 }
 }
 
 /** A space begins each number, text or flag. */
@@ -81,18 +81,18 @@ export const KNOWN_BYTES: readonly (readonly [WireMessage, string])[] = [
     '56 01 010061 080077733a2f2f683a31 0000000000000040',
   ],
   [
-    { kind: 'inform', successions: [SUCCESSION] },
+    { kind: 'inform', replacements: [SUCCESSION] },
     '57 01 010061 0000000000000040 02 010061 010062 080077733a2f2f683a31',
   ],
   [
-    { kind: 'successions', successions: [SUCCESSION] },
+    { kind: 'replacements', replacements: [SUCCESSION] },
     '58 01 010061 0000000000000040 02 010061 010062 080077733a2f2f683a31',
   ],
   [
-    { kind: 'succeed', id: 1, succession: SUCCESSION, binds: true, informed: setOf([0, 1]) },
+    { kind: 'replace', id: 1, replacement: SUCCESSION, binds: true, informed: setOf([0, 1]) },
     '59 000000000000f03f 010061 0000000000000040 02 010061 010062 080077733a2f2f683a31 01 03000000',
   ],
-  [{ kind: 'succeeded', id: 1, objection: 'runs', about: 'a', isEnough: false }, '5a 000000000000f03f 01 010061 00'],
+  [{ kind: 'replaced', id: 1, objection: 'runs', about: 'a', isEnough: false }, '5a 000000000000f03f 01 010061 00'],
   [{ kind: 'inform-members', additions: [ADDITION] }, '67 01 010064 01007a 080077733a2f2f683a31 03'],
   [{ kind: 'members', additions: [ADDITION] }, '68 01 010064 01007a 080077733a2f2f683a31 03'],
   [{ kind: 'inform-layout', layout: LAYOUT }, `79 ${LAYOUT_HEX}`],
@@ -107,11 +107,11 @@ export const KNOWN_BYTES: readonly (readonly [WireMessage, string])[] = [
   wishing({ kind: 'set', ids: ['a', 'b'] }, '04 02 010061 010062'),
   wishing({ kind: 'copies', keyspace: 2, n: 3 }, '05 0000000000000040 03'),
   wishing(
-    { kind: 'record', id: 'a', incarnation: 2, succession: 0, isFirst: true },
+    { kind: 'record', id: 'a', incarnation: 2, replacementNumber: 0, isFirst: true },
     '06 010061 0000000000000040 0000000000000000 01',
   ),
   wishing({ kind: 'recover', lost: ['a'] }, '07 01 010061'),
-  [{ kind: 'wished', id: 1, verdict: 'later', why: 'a' }, '7c 000000000000f03f 02 010061'],
+  [{ kind: 'reconfigured', id: 1, verdict: 'later', why: 'a' }, '7c 000000000000f03f 02 010061'],
   [
     { kind: 'propose', id: 1, number: 2, ballot: 3, layout: undefined, isForced: true },
     '7d 000000000000f03f 0000000000000040 0000000000000840 00000000 01',
@@ -150,10 +150,10 @@ export const KNOWN_BYTES: readonly (readonly [WireMessage, string])[] = [
   ],
   [
     {
-      kind: 'mint-many',
+      kind: 'assign-many',
       ...HEAD,
       keyspace: 2,
-      ...LIFE,
+      ...BOOT,
       replaces: 'held',
       entries: [{ key: 'k', op: 5, at: 6, context: NO_CONTEXT, value: VALUE }],
     },
@@ -183,15 +183,15 @@ export const KNOWN_BYTES: readonly (readonly [WireMessage, string])[] = [
     '10 000000000000f03f 02 0200 000000000000f03f 0000000000000040 0200 0000000000000840 0000000000001440',
   ],
   [
-    { kind: 'mint', ...HEAD, ...KEY, ...LIFE, op: 5, at: 6, context: CONTEXT, value: null, again: false },
+    { kind: 'assign', ...HEAD, ...KEY, ...BOOT, op: 5, at: 6, context: CONTEXT, value: null, again: false },
     '05 000000000000f03f 02 0000000000000040 01006b 0000000000000840 0000000000001040 0000000000001440 0000000000001840 0200 000000000000f03f 0000000000000040 0200 0000000000000840 0000000000001440 00 00',
   ],
   [
     {
-      kind: 'mint',
+      kind: 'assign',
       ...HEAD,
       ...KEY,
-      ...LIFE,
+      ...BOOT,
       op: 5,
       at: 6,
       by: 'me',
@@ -205,10 +205,10 @@ export const KNOWN_BYTES: readonly (readonly [WireMessage, string])[] = [
   ],
   [
     {
-      kind: 'mint',
+      kind: 'assign',
       ...HEAD,
       ...KEY,
-      ...LIFE,
+      ...BOOT,
       op: 5,
       at: 6,
       context: NO_CONTEXT,
@@ -219,11 +219,11 @@ export const KNOWN_BYTES: readonly (readonly [WireMessage, string])[] = [
     '05 000000000000f03f 02 0000000000000040 01006b 0000000000000840 0000000000001040 0000000000001440 0000000000001840 0000 0000 01 02000000aabb 06',
   ],
   [
-    { kind: 'minted', ...HEAD, actor: 3, counter: 4, floor: 2, record: undefined },
+    { kind: 'assigned', ...HEAD, actor: 3, counter: 4, floor: 2, record: undefined },
     '06 000000000000f03f 02 0000000000000840 0000000000001040 0000000000000040 00',
   ],
   [
-    { kind: 'minted', ...HEAD, actor: 3, counter: 4, floor: 2, record: SIBLINGS },
+    { kind: 'assigned', ...HEAD, actor: 3, counter: 4, floor: 2, record: SIBLINGS },
     '06 000000000000f03f 02 0000000000000840 0000000000001040 0000000000000040 01 02 0200 000000000000f03f 0000000000000040 0200 0000000000000840 0000000000001440 0200 000000000000f03f 0000000000000040 0000000000000840 0000000000001040 07 026d65 0000000000002240 02000000aabb 0000000000000840 0000000000001440 0000000000000840 0000000000001040 00',
   ],
   [
@@ -327,11 +327,11 @@ export const KNOWN_BYTES: readonly (readonly [WireMessage, string])[] = [
     '25 000000000000f03f 03 0200 01 02000000 03000000 02 00000000 ffffffff',
   ],
   [
-    { kind: 'trade', id: 1, copies: 3, offered: [{ ...KEY, record: LWW }], wanted: [4, 5], skip: 6, asOf: 7 },
+    { kind: 'transfer', id: 1, copies: 3, offered: [{ ...KEY, record: LWW }], wanted: [4, 5], skip: 6, asOf: 7 },
     '27 000000000000f03f 03 0100 0000000000000040 01006b 01 000000000000f03f 0000000000000040 01 02000000aabb 0100 04 05000000 06000000 0000000000001c40',
   ],
   [
-    { kind: 'traded', id: 1, records: [{ ...KEY, record: REGISTER }], done: 2, skip: 3 },
+    { kind: 'transferred', id: 1, records: [{ ...KEY, record: REGISTER }], done: 2, skip: 3 },
     '28 000000000000f03f 0100 0000000000000040 01006b 04 0000000000001440 0000000000001840 0000000000001c40 0000000000000840 0000000000001040 0000000000001440 0300 0000000000001840 0000000000001c40 000000000000f03f 0200 0000000000002040 0000000000002240 01 02000000aabb 0200 03000000',
   ],
   [{ kind: 'declined', id: 1 }, '2a 000000000000f03f'],
@@ -341,7 +341,7 @@ export const KNOWN_BYTES: readonly (readonly [WireMessage, string])[] = [
   ],
   [{ kind: 'agreed', id: 1, heldMs: [-1, 2] }, '2c 000000000000f03f 0200 000000000000f0bf 0000000000000040'],
   [
-    { kind: 'reap', id: 1, entries: [{ ...KEY, digest: 4 }] },
+    { kind: 'collect', id: 1, entries: [{ ...KEY, digest: 4 }] },
     '2d 000000000000f03f 0100 0000000000000040 01006b 0000000000001040',
   ],
   [
@@ -379,18 +379,18 @@ export const KNOWN_BYTES: readonly (readonly [WireMessage, string])[] = [
     '38 000000000000f03f 02 0400 0000000000000000 0000000000002240 0000000000000040 0000000000002040',
   ],
   [
-    { kind: 'inquire', ...HEAD, ...KEY, recoveryEpochs: [], digest: true },
+    { kind: 'read-register', ...HEAD, ...KEY, recoveryEpochs: [], digest: true },
     '35 000000000000f03f 02 0000000000000040 01006b 0000 01',
   ],
   [
-    { kind: 'told', ...HEAD, promised: { ...BALLOT, counter: 9 }, accepted: BALLOT, state: STATE },
+    { kind: 'read-register-ok', ...HEAD, promised: { ...BALLOT, counter: 9 }, accepted: BALLOT, state: STATE },
     '34 000000000000f03f 02 0000000000002240 0000000000001840 0000000000001c40 0000000000001440 0000000000001840 0000000000001c40 01 0000000000000840 0000000000001040 0000000000001440 0300 0000000000001840 0000000000001c40 000000000000f03f 0200 0000000000002040 0000000000002240 01 02000000aabb',
   ],
   [
-    { kind: 'told', ...HEAD, promised: BALLOT, accepted: BALLOT, state: undefined },
+    { kind: 'read-register-ok', ...HEAD, promised: BALLOT, accepted: BALLOT, state: undefined },
     '34 000000000000f03f 02 0000000000001440 0000000000001840 0000000000001c40 0000000000001440 0000000000001840 0000000000001c40 00',
   ],
-  [{ kind: 'look', ...HEAD, group: 'g' }, '41 000000000000f03f 02 010067'],
+  [{ kind: 'ask-leader', ...HEAD, group: 'g' }, '41 000000000000f03f 02 010067'],
   [{ kind: 'pre-vote', ...HEAD, group: 'g', proposer: 2 }, '43 000000000000f03f 02 010067 0000000000000040'],
   [
     { kind: 'vote', ...HEAD, group: 'g', proposer: 2, generation: 3, holder: 'h', leaseMs: 4 },
@@ -405,15 +405,15 @@ export const KNOWN_BYTES: readonly (readonly [WireMessage, string])[] = [
     '49 000000000000f03f 02 010067 0000000000000040 0000000000000840',
   ],
   [
-    { kind: 'ruled', ...HEAD, granted: true, generation: 3, leftMs: 4, led: LEADER },
+    { kind: 'voter-response', ...HEAD, granted: true, generation: 3, leftMs: 4, led: LEADER },
     '42 000000000000f03f 02 01 0000000000000840 0000000000001040 010068 0000000000000040',
   ],
   [
-    { kind: 'ruled', ...HEAD, granted: false, generation: 3, leftMs: 4, led: undefined },
+    { kind: 'voter-response', ...HEAD, granted: false, generation: 3, leftMs: 4, led: undefined },
     '42 000000000000f03f 02 00 0000000000000840 0000000000001040 0000',
   ],
   [
-    { kind: 'submit', ...HEAD, ...KEY, ...CALL, isRetry: true, wish: { kind: 'read', isFresh: true } },
+    { kind: 'submit', ...HEAD, ...KEY, ...CALL, isRetry: true, operation: { kind: 'read', isFresh: true } },
     '4b 000000000000f03f 02 0000000000000040 01006b 0000000000000840 0000000000001040 0000000000001440 0000000000001840 0000000000001c40 01 00 01',
   ],
   [
@@ -423,7 +423,7 @@ export const KNOWN_BYTES: readonly (readonly [WireMessage, string])[] = [
       ...KEY,
       ...CALL,
       isRetry: false,
-      wish: { kind: 'set', value: VALUE, ifRevision: 8, isUpdate: true },
+      operation: { kind: 'set', value: VALUE, ifRevision: 8, isUpdate: true },
     },
     '4b 000000000000f03f 02 0000000000000040 01006b 0000000000000840 0000000000001040 0000000000001440 0000000000001840 0000000000001c40 00 01 03 0000000000002040 01 02000000aabb',
   ],
@@ -434,7 +434,7 @@ export const KNOWN_BYTES: readonly (readonly [WireMessage, string])[] = [
       ...KEY,
       ...CALL,
       isRetry: false,
-      wish: { kind: 'set', value: null, ifRevision: undefined, isUpdate: false },
+      operation: { kind: 'set', value: null, ifRevision: undefined, isUpdate: false },
     },
     '4b 000000000000f03f 02 0000000000000040 01006b 0000000000000840 0000000000001040 0000000000001440 0000000000001840 0000000000001c40 00 01 00 00',
   ],
@@ -445,12 +445,12 @@ export const KNOWN_BYTES: readonly (readonly [WireMessage, string])[] = [
       ...KEY,
       ...CALL,
       isRetry: false,
-      wish: { kind: 'set', value: VALUE, expires: 9, ifRevision: undefined, isUpdate: false },
+      operation: { kind: 'set', value: VALUE, expires: 9, ifRevision: undefined, isUpdate: false },
     },
     '4b 000000000000f03f 02 0000000000000040 01006b 0000000000000840 0000000000001040 0000000000001440 0000000000001840 0000000000001c40 00 01 00 05 0000000000002240 02000000aabb',
   ],
   [
-    { kind: 'submit', ...HEAD, ...KEY, ...CALL, isRetry: true, wish: { kind: 'cancel' } },
+    { kind: 'submit', ...HEAD, ...KEY, ...CALL, isRetry: true, operation: { kind: 'cancel' } },
     '4b 000000000000f03f 02 0000000000000040 01006b 0000000000000840 0000000000001040 0000000000001440 0000000000001840 0000000000001c40 01 02',
   ],
   [
@@ -460,7 +460,7 @@ export const KNOWN_BYTES: readonly (readonly [WireMessage, string])[] = [
       ...KEY,
       ...CALL,
       isRetry: false,
-      wish: { kind: 'restore', value: VALUE, revision: 8 },
+      operation: { kind: 'restore', value: VALUE, revision: 8 },
     },
     '4b 000000000000f03f 02 0000000000000040 01006b 0000000000000840 0000000000001040 0000000000001440 0000000000001840 0000000000001c40 00 04 0000000000002040 01 02000000aabb',
   ],
@@ -497,15 +497,15 @@ export const KNOWN_BYTES: readonly (readonly [WireMessage, string])[] = [
   [{ kind: 'submitted', ...HEAD, result: { kind: 'unavailable', mayLand: true } }, '4c 000000000000f03f 02 02 01'],
   [{ kind: 'submitted', ...HEAD, result: { kind: 'overloaded' } }, '4c 000000000000f03f 02 03'],
   [
-    { kind: 'announce', id: 1, ...LIFE, bootCounter: 5, known: 6, recoveryEpoch: 7 },
+    { kind: 'announce', id: 1, ...BOOT, bootCounter: 5, known: 6, recoveryEpoch: 7 },
     '51 000000000000f03f 0000000000000840 0000000000001040 0000000000001440 0000000000001840 0000000000001c40',
   ],
   [
     {
-      kind: 'acquainted',
+      kind: 'announced',
       id: 1,
       to: 2,
-      before: { ...LIFE, bootCounter: 5 },
+      before: { ...BOOT, bootCounter: 5 },
       known: 6,
       incarnation: 7,
       whole: true,

@@ -28,11 +28,11 @@ const ANSWERS: ReadonlySet<string> = new Set([
   'read-answers',
   'read-answer',
   'written',
-  'minted',
+  'assigned',
   'promised',
   'accepted',
   'preempted',
-  'told',
+  'read-register-ok',
   'scan-page',
   'live-page',
   'keys-read',
@@ -46,10 +46,10 @@ const ANSWERS: ReadonlySet<string> = new Set([
   'refusing',
   'granted',
   'addresses',
-  'successions',
-  'succeeded',
+  'replacements',
+  'replaced',
   'layout',
-  'wished',
+  'reconfigured',
   'proposed',
   'surveyed',
   'recalled',
@@ -58,11 +58,11 @@ const ANSWERS: ReadonlySet<string> = new Set([
   'agreed',
   'compared',
   'differing',
-  'traded',
+  'transferred',
   'declined',
-  'acquainted',
+  'announced',
   'outdated',
-  'ruled',
+  'voter-response',
   'submitted',
 ])
 
@@ -206,9 +206,17 @@ describe('what is refused', () => {
 
 describe('elections that cannot be', () => {
   const asked = { id: 1, round: 0, group: 'g', proposer: 2, generation: 3, holder: 'h', leaseMs: 4 } as const
-  const ruled = { kind: 'ruled', id: 1, round: 0, granted: true, generation: 3, leftMs: 0, led: undefined } as const
+  const response = {
+    kind: 'voter-response',
+    id: 1,
+    round: 0,
+    granted: true,
+    generation: 3,
+    leftMs: 0,
+    led: undefined,
+  } as const
   test.for<[string, WireMessage]>([
-    ['no group', { kind: 'look', id: 1, round: 0, group: '' }],
+    ['no group', { kind: 'ask-leader', id: 1, round: 0, group: '' }],
     ['generation 0', { kind: 'vote', ...asked, generation: 0 }],
     ['a generation beyond all', { kind: 'vote', ...asked, generation: 2 ** 52 + 2 }],
     ['a generation with a fraction', { kind: 'vote', ...asked, generation: 1.5 }],
@@ -217,8 +225,8 @@ describe('elections that cannot be', () => {
     ['no lease', { kind: 'renew', ...asked, leaseMs: 0, acts: true }],
     ['a lease without end', { kind: 'renew', ...asked, leaseMs: Infinity, acts: true }],
     ['a lease that is no number', { kind: 'renew', ...asked, leaseMs: Number.NaN, acts: true }],
-    ['a rest below zero', { ...ruled, leftMs: -1 }],
-    ['a ruling beyond all generations', { ...ruled, generation: 2 ** 53 - 1 }],
+    ['a rest below zero', { ...response, leftMs: -1 }],
+    ['a ruling beyond all generations', { ...response, generation: 2 ** 53 - 1 }],
   ])('%s: is malformed', ([, message]) => {
     expect(() => parse(bytesOf(message), sideOf(message))).toThrow(Malformed)
   })
@@ -242,8 +250,8 @@ describe('limits', () => {
   })
   const dotted = (other: Partial<DottedRecord>): WireMessage =>
     write({ kind: 'dotted', context, siblings: [], replaced: [], ...other })
-  const mint = (seen: CausalContext, value: Uint8Array | null = null): WireMessage => ({
-    kind: 'mint',
+  const assign = (seen: CausalContext, value: Uint8Array | null = null): WireMessage => ({
+    kind: 'assign',
     ...head,
     key: 'k',
     incarnation: 1,
@@ -270,11 +278,11 @@ describe('limits', () => {
     ['a page of 65 records asked for', scan('', 65), 'a page of 65 records'],
     ['a page of 65 records', page(countUp.slice(0, 65).map(String)), 'a page of 65 records'],
     ['a value of 65 bytes', write({ ...record, value: new Uint8Array(65) }), '65 bytes are over the limit of 64'],
-    ['a value of 65 bytes to mint', mint(context, new Uint8Array(65)), '65 bytes are over the limit of 64'],
+    ['a value of 65 bytes to mint', assign(context, new Uint8Array(65)), '65 bytes are over the limit of 64'],
     ['33 siblings', dotted({ siblings }), '33 siblings'],
-    ['33 actors', mint({ vector: countUp, cloud: [] }), 'a list of 66 numbers'],
-    ['33 single dots', mint({ vector: [], cloud: countUp }), 'a list of 66 numbers'],
-    ['half a pair', mint({ vector: [1, 2, 3], cloud: [] }), 'a list of 3 numbers'],
+    ['33 actors', assign({ vector: countUp, cloud: [] }), 'a list of 66 numbers'],
+    ['33 single dots', assign({ vector: [], cloud: countUp }), 'a list of 66 numbers'],
+    ['half a pair', assign({ vector: [1, 2, 3], cloud: [] }), 'a list of 3 numbers'],
   ] as const)('%s: is over it', ([, message, why]) => {
     expect(() => parse(bytesOf(message), sideOf(message))).toThrow(
       expect.objectContaining({ name: 'Malformed', message: matching(why) }),
@@ -309,8 +317,8 @@ describe('what no quorate writes', () => {
   const dotted = (vector: number[], siblings: object[]): WireMessage =>
     write({ kind: 'dotted', context: { vector, cloud: [] }, siblings, replaced: [] })
   const pong = { kind: 'pong', sentAt: 1, clock: 1, incarnation: 1, run: 1 } as const
-  const mint = {
-    kind: 'mint',
+  const assign = {
+    kind: 'assign',
     ...head,
     key: 'k',
     incarnation: 1,
@@ -341,14 +349,14 @@ describe('what no quorate writes', () => {
     ['a write as of no time', { ...write({ kind: 'lww', op: 1, at: 1, value: null }), asOf: -1 }],
     ['a pong of no clock', { ...pong, clock: 0.5 }],
     ['an agreement on no key', { kind: 'agree', id: 1, entries: [{ keyspace: 1, key: '', digest: 1 }] }],
-    ['an agreement on half a digest', { kind: 'reap', id: 1, entries: [{ keyspace: 1, key: 'k', digest: 0.5 }] }],
+    ['an agreement on half a digest', { kind: 'collect', id: 1, entries: [{ keyspace: 1, key: 'k', digest: 0.5 }] }],
     ['something held for less than nothing', { kind: 'agreed', id: 1, heldMs: [-2] }],
     ['something held for half a millisecond', { kind: 'agreed', id: 1, heldMs: [0.5] }],
     ['too much held', { kind: 'agreed', id: 1, heldMs: Array.from({ length: 513 }, () => 1) }],
     ['a pong of no incarnation', { ...pong, incarnation: NaN }],
     ['a pong of a negative run', { ...pong, run: -1 }],
-    ['a mint for half an incarnation', { ...mint, incarnation: 0.5 }],
-    ['a mint for a run beyond what is exact', { ...mint, run: 2 ** 53 }],
+    ['a mint for half an incarnation', { ...assign, incarnation: 0.5 }],
+    ['a mint for a run beyond what is exact', { ...assign, run: 2 ** 53 }],
   ] as const)('%s: is malformed', ([, message]) => {
     expect(() => parse(bytesOf(message), sideOf(message))).toThrow(Malformed)
   })
@@ -404,7 +412,7 @@ describe('what no quorate writes', () => {
 
   test('contexts in any order, doubled, or with counters of 0: come out canonical', () => {
     const read = (vector: number[], cloud: number[] = []): unknown =>
-      (parse(bytesOf({ ...mint, context: { vector, cloud } }), 'request') as Extract<WireMessage, { kind: 'mint' }>)
+      (parse(bytesOf({ ...assign, context: { vector, cloud } }), 'request') as Extract<WireMessage, { kind: 'assign' }>)
         .context
     expect(read([2, 1, 1, 5])).toEqual({ vector: [1, 5, 2, 1], cloud: [] })
     expect(read([1, 5, 1, 7])).toEqual({ vector: [1, 7], cloud: [] })

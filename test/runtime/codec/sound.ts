@@ -50,11 +50,11 @@ export function flawOf(message: WireMessage, limits: MessageLimits): string | un
       .find(Boolean)
   }
   if (message.kind === 'refusing' || message.kind === 'granted') return undefined
-  if (message.kind === 'inform' || message.kind === 'successions') {
-    for (const { number } of message.successions) whole(number, 'the number')
+  if (message.kind === 'inform' || message.kind === 'replacements') {
+    for (const { number } of message.replacements) whole(number, 'the number')
     return flaws[0]
   }
-  if (message.kind === 'succeed' || message.kind === 'succeeded') {
+  if (message.kind === 'replace' || message.kind === 'replaced') {
     whole(message.id, 'the id')
     return flaws[0]
   }
@@ -65,9 +65,9 @@ export function flawOf(message: WireMessage, limits: MessageLimits): string | un
   if (message.kind === 'inform-members' || message.kind === 'members') return undefined
   if (message.kind === 'inform-layout' || message.kind === 'layout') return flawOfLayout(message.layout)
   whole(message.id, 'the id')
-  if (message.kind === 'survey' || message.kind === 'wished') return flaws[0]
-  if (message.kind === 'wish') {
-    if (message.wish.kind === 'copies') expect(message.wish.n >= 1, 'the number of copies')
+  if (message.kind === 'survey' || message.kind === 'reconfigured') return flaws[0]
+  if (message.kind === 'reconfigure') {
+    if (message.change.kind === 'copies') expect(message.change.n >= 1, 'the number of copies')
     return flaws[0]
   }
   if (message.kind === 'propose' || message.kind === 'proposed') {
@@ -89,7 +89,7 @@ export function flawOf(message: WireMessage, limits: MessageLimits): string | un
     isQuestion(message) ||
     isSessionAnswer(message) ||
     message.kind === 'agree' ||
-    message.kind === 'reap' ||
+    message.kind === 'collect' ||
     message.kind === 'agreed'
   ) {
     const numbers = JSON.stringify(message, (name, of: unknown) =>
@@ -97,7 +97,8 @@ export function flawOf(message: WireMessage, limits: MessageLimits): string | un
     ).match(/-?\d[^,\]}]*/g)
     for (const number of numbers ?? [])
       whole(message.kind === 'agreed' ? Math.max(0, Number(number)) : Number(number), 'a number')
-    const records = message.kind === 'trade' ? message.offered : message.kind === 'traded' ? message.records : []
+    const records =
+      message.kind === 'transfer' ? message.offered : message.kind === 'transferred' ? message.records : []
     for (const entry of records) {
       fits(entry.key, 'a key')
       expect(entry.key !== '', 'a key is empty')
@@ -105,10 +106,10 @@ export function flawOf(message: WireMessage, limits: MessageLimits): string | un
     }
     return flaws[0]
   }
-  if (message.kind === 'announce' || message.kind === 'acquainted') {
+  if (message.kind === 'announce' || message.kind === 'announced') {
     const { incarnation, run, bootCounter } = message.kind === 'announce' ? message : message.before
     for (const number of [message.id, incarnation, run, bootCounter, message.known]) whole(number, 'a number of a life')
-    if (message.kind === 'acquainted') {
+    if (message.kind === 'announced') {
       whole(message.incarnation, 'the incarnation')
       whole(message.voted, 'the generation')
     }
@@ -133,13 +134,13 @@ export function flawOf(message: WireMessage, limits: MessageLimits): string | un
     record({ kind: 'register', promised: NO_BALLOT, accepted: NO_BALLOT, state: message.state })
   }
   switch (message.kind) {
-    case 'mint':
+    case 'assign':
       for (const number of [message.op, message.at]) whole(number, 'the operation')
       for (const number of [message.incarnation, message.run]) whole(number, 'the life')
       value(message.value)
       flaws.push(...flawsOfContext(message.context, limits))
       break
-    case 'minted':
+    case 'assigned':
       for (const number of [message.actor, message.counter]) whole(number, 'the dot')
       break
     case 'read-answer':
@@ -180,15 +181,15 @@ export function flawOf(message: WireMessage, limits: MessageLimits): string | un
     case 'submit':
       for (const number of [message.serial, message.op, message.at]) whole(number, 'the operation')
       expect(message.token >= 0 && message.token <= 2 ** 52, 'the token')
-      if (message.wish.kind === 'set') value(message.wish.value)
+      if (message.operation.kind === 'set') value(message.operation.value)
       break
     case 'submitted':
-      if (message.result.kind === 'told' && 'now' in message.result.told) {
-        whole(message.result.told.now.revision, 'the revision')
-        if ('value' in message.result.told.now) value(message.result.told.now.value)
+      if (message.result.kind === 'verdict' && 'now' in message.result.verdict) {
+        whole(message.result.verdict.now.revision, 'the revision')
+        if ('value' in message.result.verdict.now) value(message.result.verdict.now.value)
       }
       break
-    case 'ruled':
+    case 'voter-response':
       expect(message.leftMs >= 0 && message.leftMs < Infinity, 'the rest')
       expect(message.led === undefined || (message.led.id !== '' && message.led.generation >= 1), 'the leader')
       break

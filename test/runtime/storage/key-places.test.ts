@@ -12,15 +12,15 @@ const written = (name: KeyName): RecordChange => ({ ...name, record: { kind: 'lw
 const erased = (name: KeyName): RecordChange => ({ ...name, record: undefined })
 
 /** A look for the records at the places of these names. */
-function trade(names: readonly KeyName[], keyspaces: readonly number[] = [7]): LookupRange {
+function transfer(names: readonly KeyName[], keyspaces: readonly number[] = [7]): LookupRange {
   const places = names.map(hashPositionOf).flatMap(({ partition, position }) => [partition, position])
-  return { look: { kind: 'records', copies: 3, places, skip: 0, sizeBytesMax: 1e6 }, keyspaces }
+  return { lookup: { kind: 'records', copies: 3, places, skip: 0, sizeBytesMax: 1e6 }, keyspaces }
 }
 
 /** A list of whole partitions. */
 function list(partitions: readonly number[], entriesMax = 4_096): LookupRange {
   const ranges = partitions.map((partition) => ({ partition, from: 0, to: 2 ** 32 }))
-  return { look: { kind: 'digests', copies: 3, ranges, entriesMax, salt: 1 }, keyspaces: [7] }
+  return { lookup: { kind: 'digests', copies: 3, ranges, entriesMax, salt: 1 }, keyspaces: [7] }
 }
 
 async function filled(names: readonly KeyName[], { around = [0], keysMax = 10_000 } = {}): Promise<PositionIndex> {
@@ -37,13 +37,13 @@ async function found(places: PositionIndex, range: LookupRange): Promise<readonl
 
 describe('key places', () => {
   test('before a walk, and for a keyspace that was not walked: nothing is known', async () => {
-    expect(await found(new PositionIndex(), trade([nameAt(1)]))).toBeUndefined()
-    expect(await found(await filled(namesTo(3)), trade([nameAt(1)], [7, 8]))).toBeUndefined()
+    expect(await found(new PositionIndex(), transfer([nameAt(1)]))).toBeUndefined()
+    expect(await found(await filled(namesTo(3)), transfer([nameAt(1)], [7, 8]))).toBeUndefined()
   })
 
   test('after it: names come in the order of the look, and places without keys have none', async () => {
     const places = await filled(namesTo(3))
-    expect(await found(places, trade([nameAt(2), nameAt(9), nameAt(1)]))).toEqual(['k2', 'k1'])
+    expect(await found(places, transfer([nameAt(2), nameAt(9), nameAt(1)]))).toEqual(['k2', 'k1'])
   })
 
   test('a list of more positions than it may have: goes so far, and says so', async () => {
@@ -70,10 +70,10 @@ describe('key places', () => {
       places.note(erased(nameAt(2)))
     })
     places.note(written(nameAt(3)))
-    expect(await found(places, trade(namesTo(5)))).toEqual(['k1', 'k3'])
+    expect(await found(places, transfer(namesTo(5)))).toEqual(['k1', 'k3'])
     places.note(erased(nameAt(3)))
     places.note(written(nameAt(2)))
-    expect(await found(places, trade(namesTo(5)))).toEqual(['k1', 'k2'])
+    expect(await found(places, transfer(namesTo(5)))).toEqual(['k1', 'k2'])
   })
 
   test('a look during a walk: waits for it', async () => {
@@ -82,7 +82,7 @@ describe('key places', () => {
       await nextTurn()
       offer(7, 'k1')
     })
-    expect(await found(places, trade([nameAt(1)]))).toEqual(['k1'])
+    expect(await found(places, transfer([nameAt(1)]))).toEqual(['k1'])
     await filling
   })
 
@@ -93,7 +93,7 @@ describe('key places', () => {
       throw new Error('the disk is gone')
     })
     await expect(filling).rejects.toThrow('the disk is gone')
-    expect(await found(places, trade([nameAt(1)]))).toBeUndefined()
+    expect(await found(places, transfer([nameAt(1)]))).toBeUndefined()
   })
 
   test.for([

@@ -45,10 +45,10 @@ async function check(storage: Storage, random: Random): Promise<void> {
     if (round % 2 === 0) await committed(storage)
     const records = [...model.values()]
     for (let i = 0; i < 8; i++) {
-      const look = drawLook(random, records)
-      const found = await storage.lookUp({ look, keyspaces: KEYSPACES })
+      const lookup = drawLook(random, records)
+      const found = await storage.lookUp({ lookup, keyspaces: KEYSPACES })
       const bare = (name: string, value: unknown): unknown => (name === 'value' ? undefined : value)
-      expect(JSON.stringify(found, bare)).toBe(JSON.stringify(lookUpIn(indexOver(records), look), bare))
+      expect(JSON.stringify(found, bare)).toBe(JSON.stringify(lookUpIn(indexOver(records), lookup), bare))
       // What was listed is traded, after some more writes.
       if (found.kind !== 'digests') continue
       const places = found.lists.flatMap(({ partition, entries }) =>
@@ -59,10 +59,10 @@ async function check(storage: Storage, random: Random): Promise<void> {
       model.set(`${late.keyspace}/${late.key}`, late)
       records.push(late)
       const { partition, position } = hashPositionOf(late)
-      const trade: Lookup = { ...TRADE, places: [...places, partition, position] }
-      for (const one of [trade, { ...TRADE, places }]) {
-        const traded = await storage.lookUp({ look: one, keyspaces: KEYSPACES })
-        expect(JSON.stringify(traded, bare)).toBe(JSON.stringify(lookUpIn(indexOver(records), one), bare))
+      const transfer: Lookup = { ...TRADE, places: [...places, partition, position] }
+      for (const one of [transfer, { ...TRADE, places }]) {
+        const transferred = await storage.lookUp({ lookup: one, keyspaces: KEYSPACES })
+        expect(JSON.stringify(transferred, bare)).toBe(JSON.stringify(lookUpIn(indexOver(records), one), bare))
       }
     }
   }
@@ -77,8 +77,8 @@ describe('looks', () => {
       )
     }
     const empty = new MemoryStorage({ identity: { clusterId: 'c', replicaId: 'a', incarnation: 9 } })
-    const look: Lookup = { kind: 'records', copies: 3, places: [1, 1], skip: 0, sizeBytesMax: 10 }
-    expect(await empty.lookUp({ look, keyspaces: [1] })).toEqual({ kind: 'records', records: [], done: 1, skip: 0 })
+    const lookup: Lookup = { kind: 'records', copies: 3, places: [1, 1], skip: 0, sizeBytesMax: 10 }
+    expect(await empty.lookUp({ lookup, keyspaces: [1] })).toEqual({ kind: 'records', records: [], done: 1, skip: 0 })
   })
 
   test('disk: finds the same, staged records and erasures among it', async () => {
@@ -90,7 +90,7 @@ describe('looks', () => {
       await storage.close()
       await rm(directory, { recursive: true, force: true })
     }
-    const look: Lookup = { kind: 'records', copies: 3, places: [], skip: 0, sizeBytesMax: 1 }
-    await expect(storage.lookUp({ look, keyspaces: KEYSPACES })).rejects.toMatchObject({ code: 'QUORATE_CLOSED' })
+    const lookup: Lookup = { kind: 'records', copies: 3, places: [], skip: 0, sizeBytesMax: 1 }
+    await expect(storage.lookUp({ lookup, keyspaces: KEYSPACES })).rejects.toMatchObject({ code: 'QUORATE_CLOSED' })
   })
 })

@@ -72,7 +72,7 @@ describe('handshake', () => {
   test('features: each side has all those of the other, beside what else it announces', () => {
     const features = REQUIRED_FEATURES + 2 ** 30
     const client = identity('shell-1', { role: 'client', epoch: 0 })
-    const node = identity('b', { epoch: 0, succession: 5, founding: 6 })
+    const node = identity('b', { epoch: 0, replacementNumber: 5, bootstrapNumber: 6 })
     const { dialer, listener } = sides({
       dialer: { local: client, features },
       listener: { local: node, features: REQUIRED_FEATURES, clients: () => undefined },
@@ -130,11 +130,11 @@ describe('handshake', () => {
   })
 
   test('two members: of clusters that were founded apart refuse each other, and both take what was not founded', () => {
-    const [one, other] = [identity('a', { founding: 1 }), identity('b', { founding: 2 })]
+    const [one, other] = [identity('a', { bootstrapNumber: 1 }), identity('b', { bootstrapNumber: 2 })]
     expect(codeOf(converse(sides({ dialer: { local: one }, listener: { local: other } })).atListener)).toBe(
       CLOSE.otherCluster,
     )
-    for (const local of [identity('b', { founding: 1 }), identity('b')]) {
+    for (const local of [identity('b', { bootstrapNumber: 1 }), identity('b')]) {
       const { atDialer } = converse(sides({ dialer: { local: one }, listener: { local } }))
       expect(atDialer).toMatchObject({ kind: 'done', remote: local })
     }

@@ -113,11 +113,11 @@ function changeOf(kind: Change['kind'] | undefined, amount: number, reader: Stat
 }
 
 /**
- * Like `mint` (records/dotted-record.ts), for a write whose value is a change. Its context has to include that of the
+ * Like `assign` (records/dotted-record.ts), for a write whose value is a change. Its context has to include that of the
  * record. Returns `undefined` if a counter would leave the safe integers, or a state would grow beyond `bytesMax`; one
  * that merges took beyond it can shrink. Throws `QUORATE_STORAGE` for bytes that are no change of this type.
  */
-export function mintChange(
+export function assignChange(
   type: Datatype,
   record: DottedRecord,
   actor: number,

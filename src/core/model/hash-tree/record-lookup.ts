@@ -71,8 +71,8 @@ export interface RecordIndex {
   walk(copies: number, range: PositionRange, visit: (position: number, record: RecordWrite) => boolean): void
 }
 
-export function lookUpIn(index: RecordIndex, look: Lookup): Found {
-  return look.kind === 'digests' ? lookUpHashes(index, look) : lookUpRecords(index, look)
+export function lookUpIn(index: RecordIndex, lookup: Lookup): Found {
+  return lookup.kind === 'digests' ? lookUpHashes(index, lookup) : lookUpRecords(index, lookup)
 }
 
 /** Takes the records of the names (`undefined` where missing) up to the size limit of the lookup. */
@@ -119,14 +119,14 @@ function lookUpHashes(index: RecordIndex, { copies, ranges, entriesMax, salt }: 
   return { kind: 'digests', lists }
 }
 
-function lookUpRecords(index: RecordIndex, look: RecordLookup): FoundRecords {
-  const { copies, places, sizeBytesMax } = look
+function lookUpRecords(index: RecordIndex, lookup: RecordLookup): FoundRecords {
+  const { copies, places, sizeBytesMax } = lookup
   const records: RecordWrite[] = []
   let sizeBytes = 0
   for (let i = 0; i < places.length; i += 2) {
     const from = places[i + 1] as number
     const range = { partition: places[i] as number, from, to: from + 1 }
-    const skip = i === 0 ? look.skip : 0
+    const skip = i === 0 ? lookup.skip : 0
     let seen = 0
     let cut = false
     index.walk(copies, range, (_, write) => {
@@ -166,9 +166,9 @@ export class NameCollector {
   /** The last name that fits. Later ones are dropped. */
   #last: FoundName | undefined
 
-  constructor(look: Lookup) {
-    this.#positionsMax = look.kind === 'digests' ? look.entriesMax + 1 : Infinity
-    for (const [rank, range] of rangesOf(look).entries()) {
+  constructor(lookup: Lookup) {
+    this.#positionsMax = lookup.kind === 'digests' ? lookup.entriesMax + 1 : Infinity
+    for (const [rank, range] of rangesOf(lookup).entries()) {
       append(this.#ranges, range.partition, { ...range, rank })
     }
   }
@@ -221,12 +221,12 @@ export class NameCollector {
 }
 
 /** The ranges of a lookup, in order. */
-export function rangesOf(look: Lookup): readonly PositionRange[] {
-  if (look.kind === 'digests') return look.ranges
+export function rangesOf(lookup: Lookup): readonly PositionRange[] {
+  if (lookup.kind === 'digests') return lookup.ranges
   const ranges: PositionRange[] = []
-  for (let i = 0; i < look.places.length; i += 2) {
-    const from = look.places[i + 1] as number
-    ranges.push({ partition: look.places[i] as number, from, to: from + 1 })
+  for (let i = 0; i < lookup.places.length; i += 2) {
+    const from = lookup.places[i + 1] as number
+    ranges.push({ partition: lookup.places[i] as number, from, to: from + 1 })
   }
   return ranges
 }

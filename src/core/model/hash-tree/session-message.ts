@@ -73,8 +73,8 @@ export interface Differing extends Numbered {
 }
 
 /** Record transfer in both directions: merge the offered records, and send those at the wanted hash positions. */
-export interface Trade extends Numbered {
-  readonly kind: 'trade'
+export interface Transfer extends Numbered {
+  readonly kind: 'transfer'
   readonly copies: number
   readonly offered: readonly RecordWrite[]
   /** Pairs `partition, position`. */
@@ -86,8 +86,8 @@ export interface Trade extends Numbered {
 }
 
 /** The offered records are durable. Contains the wanted records, except those that equal an offered one. */
-export interface Traded extends Numbered {
-  readonly kind: 'traded'
+export interface Transferred extends Numbered {
+  readonly kind: 'transferred'
   readonly records: readonly RecordWrite[]
   /** The number of complete wanted positions, and of records covered at the next one. */
   readonly done: number
@@ -99,8 +99,8 @@ export interface Declined extends Numbered {
   readonly kind: 'declined'
 }
 
-export type SessionRequest = Compare | Descend | List | Trade
-export type SessionAnswer = Compared | Differing | Traded | Declined
+export type SessionRequest = Compare | Descend | List | Transfer
+export type SessionAnswer = Compared | Differing | Transferred | Declined
 
 /** Kind and id. */
 const HEAD = 1 + 8
@@ -129,12 +129,12 @@ export function messageSizeBytes(message: SessionRequest | SessionAnswer): numbe
       const lists = totalOf(message.lists, ({ entries }) => RANGE + COUNT + (ENTRY * entries.length) / 2, COUNT)
       return nodes + lists + COUNT + RANGE * message.left.length + COUNT
     }
-    case 'trade':
+    case 'transfer':
       return (
         totalOf(message.offered, recordSizeBytes, HEAD + 1 + 2 * COUNT + 4 + 8) +
         (HASH_POSITION * message.wanted.length) / 2
       )
-    case 'traded':
+    case 'transferred':
       return totalOf(message.records, recordSizeBytes, HEAD + 2 * COUNT + 4)
     case 'declined':
       return HEAD
@@ -201,8 +201,8 @@ export function isSoundRequest(question: SessionRequest, shared: Shared): boolea
       const partitions = new Set(shared(question.copies))
       return question.ranges.length <= LISTED_MAX && question.ranges.every((range) => isRange(range, partitions))
     }
-    case 'trade':
-      return isSoundTrade(question, new Set(shared(question.copies)))
+    case 'transfer':
+      return isSoundTransfer(question, new Set(shared(question.copies)))
   }
 }
 
@@ -212,8 +212,8 @@ export function isSoundAnswer(answer: SessionAnswer, question: SessionRequest, s
       return question.kind === 'compare' && isSoundCompared(answer, shared)
     case 'differing':
       return isSoundDiffering(answer, question, shared)
-    case 'traded':
-      return question.kind === 'trade' && isSoundTraded(answer, question)
+    case 'transferred':
+      return question.kind === 'transfer' && isSoundTraded(answer, question)
     case 'declined':
       return true
   }
@@ -234,7 +234,7 @@ function areNodes({ nodes, hashes }: Nodes, partitions: ReadonlySet<number>): bo
   return nodes.every((node) => isNode(node) && isNode(firstChild(node)) && partitions.has(rangeOf(node).partition))
 }
 
-function isSoundTrade({ wanted, skip, offered, copies, asOf }: Trade, partitions: ReadonlySet<number>): boolean {
+function isSoundTransfer({ wanted, skip, offered, copies, asOf }: Transfer, partitions: ReadonlySet<number>): boolean {
   if (wanted.length > 2 * LISTED_MAX || wanted.length % 2 !== 0 || !isWhole(skip) || !isWhole(copies)) return false
   if (!isWhole(asOf)) return false
   for (let i = 0; i < wanted.length; i += 2) {
@@ -302,7 +302,7 @@ function isInOrder({ from, to, entries }: RangeList): boolean {
 }
 
 /** Only records of wanted positions are accepted, and each answer has to cover at least one more record or position. */
-function isSoundTraded({ records, done, skip }: Traded, { wanted, skip: before }: Trade): boolean {
+function isSoundTraded({ records, done, skip }: Transferred, { wanted, skip: before }: Transfer): boolean {
   const positions = wanted.length / 2
   if (!isWhole(done) || done > positions || !isWhole(skip)) return false
   if (positions > 0 && done === 0 && skip <= before) return false

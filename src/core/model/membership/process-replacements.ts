@@ -75,11 +75,11 @@ export class ProcessReplacements {
    */
   learn(reported: readonly ProcessReplacement[], layout: number = Infinity): readonly number[] {
     const changed: number[] = []
-    for (const succession of reported) {
-      const replica = indexOf(this.#membership, succession.replica)
+    for (const replacement of reported) {
+      const replica = indexOf(this.#membership, replacement.replica)
       if (replica < 0 || layout < (this.#membership.members[replica]?.since ?? 0)) continue
-      if (succession.number <= this.numberOf(replica)) continue
-      this.#known.set(replica, succession)
+      if (replacement.number <= this.numberOf(replica)) continue
+      this.#known.set(replica, replacement)
       changed.push(replica)
     }
     if (changed.length > 0) this.#all = [...this.#known.values()]

@@ -111,11 +111,11 @@ function isNear(known: CausalContext, pairs: readonly number[], floor: number): 
  * replica can merge. Only the replica of this actor may call this, and the merged record must be on disk before the dot
  * leaves the process, unless the dot is reserved (ap/dot-reservation.ts). So no dot is assigned twice.
  */
-export function mint(record: DottedRecord, actor: number, write: UnmintedWrite): DottedRecord {
+export function assign(record: DottedRecord, actor: number, write: UnmintedWrite): DottedRecord {
   return deltaOf(write, nextDot(record, actor, write.context))
 }
 
-/** The dot that `mint` assigns to a write with this context. */
+/** The dot that `assign` assigns to a write with this context. */
 export function nextDot(record: DottedRecord, actor: number, context: CausalContext): Dot {
   return { actor, counter: Math.max(highestSeen(record.context, actor), highestSeen(context, actor)) + 1 }
 }

@@ -37,31 +37,31 @@ function nextCount(
   return Math.min(LOAD_RECORDS, Math.max(0, Math.floor(fitting)) + 1)
 }
 
-export async function lookUpInLevel({ look, keyspaces }: LookupRequest, sources: LookupSources): Promise<Found> {
-  if (look.kind === 'named') return lookUpNames(look, sources)
-  const range = { look, keyspaces }
+export async function lookUpInLevel({ lookup, keyspaces }: LookupRequest, sources: LookupSources): Promise<Found> {
+  if (lookup.kind === 'named') return lookUpNames(lookup, sources)
+  const range = { lookup, keyspaces }
   const collector = (await sources.places.collect(range)) ?? (await walk(range, sources))
-  return collector.bound(lookUpIn(indexOver(await loadAll(look, collector.names(), sources)), look))
+  return collector.bound(lookUpIn(indexOver(await loadAll(lookup, collector.names(), sources)), lookup))
 }
 
-async function lookUpNames(look: NamedLookup, { load }: LookupSources): Promise<Found> {
+async function lookUpNames(lookup: NamedLookup, { load }: LookupSources): Promise<Found> {
   const records: (StoredRecord | undefined)[] = []
   let sizeBytes = 0
-  while (records.length < look.names.length && sizeBytes <= look.sizeBytesMax) {
-    const some = look.names.slice(
+  while (records.length < lookup.names.length && sizeBytes <= lookup.sizeBytesMax) {
+    const some = lookup.names.slice(
       records.length,
-      records.length + nextCount(look, { count: records.length, sizeBytes }),
+      records.length + nextCount(lookup, { count: records.length, sizeBytes }),
     )
     for (const [i, record] of (await load(some, false)).entries()) {
       records.push(record)
       if (record !== undefined) sizeBytes += recordSizeBytes({ ...(some[i] as KeyName), record })
     }
   }
-  return takeNamed(look, records)
+  return takeNamed(lookup, records)
 }
 
 async function walk(range: LookupRange, { database, places, keysOf }: LookupSources): Promise<NameCollector> {
-  const collector = new NameCollector(range.look)
+  const collector = new NameCollector(range.lookup)
   await places.fill(range, async (keep) => {
     const offer = (keyspace: number, key: string): void => {
       collector.offer({ keyspace, key }, hashPositionOf({ keyspace, key }))
@@ -92,28 +92,28 @@ async function walk(range: LookupRange, { database, places, keysOf }: LookupSour
 
 /** A lookup for digests keeps no values, and one for records loads no more than fit. */
 async function loadAll(
-  look: Lookup,
+  lookup: Lookup,
   names: readonly KeyName[],
   { load }: LookupSources,
 ): Promise<readonly RecordWrite[]> {
   const records: RecordWrite[] = []
-  let skip = look.kind === 'records' ? look.skip : 0
+  let skip = lookup.kind === 'records' ? lookup.skip : 0
   let sizeBytes = 0
   for (let at = 0; at < names.length;) {
     const some = names.slice(
       at,
-      at + (look.kind === 'records' ? nextCount(look, { count: at, sizeBytes }) : LOAD_RECORDS),
+      at + (lookup.kind === 'records' ? nextCount(lookup, { count: at, sizeBytes }) : LOAD_RECORDS),
     )
     at += some.length
-    const loaded = await load(some, look.kind === 'digests')
+    const loaded = await load(some, lookup.kind === 'digests')
     for (const [i, record] of loaded.entries()) {
       if (record === undefined) continue
       const { keyspace, key } = some[i] as KeyName
-      records.push({ keyspace, key, record: look.kind === 'digests' ? withoutValues(record) : record })
-      if (skip-- <= 0 && look.kind === 'records') sizeBytes += recordSizeBytes({ keyspace, key, record })
+      records.push({ keyspace, key, record: lookup.kind === 'digests' ? withoutValues(record) : record })
+      if (skip-- <= 0 && lookup.kind === 'records') sizeBytes += recordSizeBytes({ keyspace, key, record })
     }
     // The first record is always sent, so only a second one shows where the answer ends.
-    if (look.kind === 'records' && sizeBytes > look.sizeBytesMax && records.length > look.skip + 1) break
+    if (lookup.kind === 'records' && sizeBytes > lookup.sizeBytesMax && records.length > lookup.skip + 1) break
   }
   return records
 }

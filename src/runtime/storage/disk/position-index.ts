@@ -45,12 +45,12 @@ export class PositionIndex {
   async collect(range: LookupRange): Promise<NameCollector | undefined> {
     // A walk that is under way may have them.
     await this.#walk
-    const { look, keyspaces } = range
-    const ranges = rangesOf(look)
+    const { lookup, keyspaces } = range
+    const ranges = rangesOf(lookup)
     if (!keyspaces.every((keyspace) => this.#tables.has(keyspace))) return undefined
     if (!ranges.every(({ partition }) => this.#keeps(partition))) return undefined
     this.#keepAlive()
-    const collector = new NameCollector(look)
+    const collector = new NameCollector(lookup)
     // Ranges may overlap.
     const positions = new Set<number>()
     for (const { partition, from, to } of ranges) {
@@ -60,7 +60,7 @@ export class PositionIndex {
       for (const { keyspace, key, position } of merged(lists)) {
         collector.offer({ keyspace, key }, { partition, position })
         // One more than the collector keeps, so that it notices that some are left out.
-        if (positions.add(partition * POSITIONS + position).size > positionsMax(look)) return collector
+        if (positions.add(partition * POSITIONS + position).size > positionsMax(lookup)) return collector
       }
     }
     return collector
@@ -71,12 +71,12 @@ export class PositionIndex {
    * way.
    */
   async fill(
-    { look, keyspaces }: LookupRange,
+    { lookup, keyspaces }: LookupRange,
     walk: (offer: (keyspace: number, key: string) => void) => Promise<void>,
   ): Promise<void> {
     if (this.#walk !== undefined) return walk(() => {})
     if (this.#reach < PARTITIONS) this.#forget()
-    const partitions = rangesOf(look).map(({ partition }) => partition)
+    const partitions = rangesOf(lookup).map(({ partition }) => partition)
     this.#first = partitions[0] ?? 0
     this.#step = (partitions.at(-1) ?? 0) >= this.#first ? 1 : -1
     this.#reach = PARTITIONS
@@ -157,6 +157,6 @@ export class PositionIndex {
 }
 
 /** The number of positions that a collector keeps. */
-function positionsMax(look: Lookup): number {
-  return look.kind === 'digests' ? look.entriesMax + 1 : Infinity
+function positionsMax(lookup: Lookup): number {
+  return lookup.kind === 'digests' ? lookup.entriesMax + 1 : Infinity
 }

@@ -176,14 +176,14 @@ export class MemoryStorage implements Storage, EncodedRecords {
     return scanLive(range, { runs: this.deadRuns.in(range.keyspace, range.nowMs), scan: (part) => this.scan(part) })
   }
 
-  async lookUp({ look, keyspaces }: LookupRequest): Promise<Found> {
+  async lookUp({ lookup, keyspaces }: LookupRequest): Promise<Found> {
     this.#assertOpen()
-    if (look.kind === 'named')
+    if (lookup.kind === 'named')
       return takeNamed(
-        look,
-        look.names.map(({ keyspace, key }) => this.read(keyspace, key)),
+        lookup,
+        lookup.names.map(({ keyspace, key }) => this.read(keyspace, key)),
       )
-    return lookUpIn(this.#indexOver(keyspaces), look)
+    return lookUpIn(this.#indexOver(keyspaces), lookup)
   }
 
   /** The replica's current own records, since a storage can be reused within one process. */

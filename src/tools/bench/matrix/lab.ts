@@ -110,7 +110,7 @@ export class Lab {
       ...at,
       address: at.index,
       addressBook: new AddressBook(setting.replicas),
-      successions: [],
+      replacements: [],
       isAdded: false,
       simulator: this.simulator,
       network: this.#network,

@@ -104,13 +104,13 @@ function zonesFor(legs: Latencies | readonly ReplicaLatencies[]): { readonly zon
 export function legOf(kind: Message['kind']): 'w' | 'a' | 'r' | 's' {
   switch (kind) {
     case 'write':
-    case 'mint':
+    case 'assign':
     case 'accept':
     case 'amend':
     case 'prepare':
       return 'w'
     case 'written':
-    case 'minted':
+    case 'assigned':
     case 'accepted':
     case 'promised':
       return 'a'
@@ -121,7 +121,7 @@ export function legOf(kind: Message['kind']): 'w' | 'a' | 'r' | 's' {
     case 'opened':
     case 'refused':
     case 'pong':
-    case 'told':
+    case 'read-register-ok':
     case 'preempted':
       return 's'
     default:

@@ -84,11 +84,11 @@ export class Replacing {
       ]),
     )
     for (const link of links) network.cut(link, false)
-    const { name, successions } = host.config
+    const { name, replacements } = host.config
     const successor = { successor: `${name}${address}`, url: '' }
-    const succession = new ProcessReplacements(membershipFor(host.layout), successions).next(index, successor, random)
-    addressBook.add(address, { replica: index, number: succession.number })
-    const change: Change = { host, address, succession, beside, views: new Map(), isValid: false }
+    const replacement = new ProcessReplacements(membershipFor(host.layout), replacements).next(index, successor, random)
+    addressBook.add(address, { replica: index, number: replacement.number })
+    const change: Change = { host, address, replacement, beside, views: new Map(), isValid: false }
     this.#ask(change)
     return () => {
       change.beside = []
@@ -99,7 +99,7 @@ export class Replacing {
   /** Asks the members until enough have agreed. */
   #ask(change: Change): void {
     const { hosts, simulator, random } = this.#parts
-    const { host, succession, beside } = change
+    const { host, replacement, beside } = change
     if (change.isValid) return
     for (const member of hosts) {
       const { index, disk } = member.config
@@ -107,7 +107,7 @@ export class Replacing {
       if (!isAsked) continue
       simulator.after(random.fraction() * ASK_MS, () => {
         member.use((process, now) => {
-          process.succeed([succession], now, () => this.#agreed(change, index, process.membership))
+          process.learnReplacements([replacement], now, () => this.#agreed(change, index, process.membership))
         })
       })
     }
@@ -116,7 +116,7 @@ export class Replacing {
 
   /** Each member decides by its own view of the membership whether enough members have agreed. */
   #agreed(change: Change, member: number, view: Membership): void {
-    const { host, succession } = change
+    const { host, replacement } = change
     const { index, keyspace, breakage } = host.config
     change.views.set(member, view)
     // The requesting process restarts its count when a member that agreed has left.
@@ -128,18 +128,18 @@ export class Replacing {
     const isEnough = breakage === 'succession-unknown' || views.every(([, known]) => isEnoughFor(known))
     if (!isEnough || change.isValid) return
     change.isValid = true
-    this.#parts.simulator.after(1, () => this.#start(change, succession))
+    this.#parts.simulator.after(1, () => this.#start(change, replacement))
   }
 
-  #start({ host, address }: Change, succession: ProcessReplacement): void {
+  #start({ host, address }: Change, replacement: ProcessReplacement): void {
     const { hosts, random, network } = this.#parts
     const { index } = host.config
     this.#pending.delete(index)
     const disk = new SimDisk(random.fork())
     const step = { writes: [] }
-    writeReplacement(succession, step)
+    writeReplacement(replacement, step)
     for (const write of step.writes) disk.replace(write)
-    const own = { address, disk, random: random.fork(), clock: new NodeClock(0), successions: [succession] }
+    const own = { address, disk, random: random.fork(), clock: new NodeClock(0), replacements: [replacement] }
     const successor = new Host({ ...host.config, ...own })
     successor.watcher = host.watcher
     successor.initialLayout = host.config.isAdded ? host.layout : host.initialLayout
@@ -153,7 +153,7 @@ export class Replacing {
 interface Change {
   readonly host: Host
   readonly address: number
-  readonly succession: ProcessReplacement
+  readonly replacement: ProcessReplacement
   /** Hosts that the new process cannot reach yet. */
   beside: readonly number[]
   /** The members that have agreed, each with its view of the membership when it was last asked. */

@@ -55,10 +55,10 @@ export class Retargeting {
     const { simulator, random, hosts } = this.#parts
     for (const { layout } of hosts) if (layout.number > this.layout.number) this.layout = layout
     for (const host of hosts) this.#follow(host)
-    const wish = this.#nextRequest()
+    const request = this.#nextRequest()
     const members = hosts.filter(({ config, isUp }) => config.disk !== undefined && isUp)
-    if (wish !== undefined && members.length > 0)
-      random.pick(members).use((process, now) => process.requestChange(wish, now))
+    if (request !== undefined && members.length > 0)
+      random.pick(members).use((process, now) => process.requestChange(request, now))
     this.isPending = this.#changes.length > 0 || !isSettled(this.layout)
     if (this.isPending) simulator.after(ASK_MS * (0.5 + random.fraction()), () => this.#poll())
   }
@@ -83,8 +83,8 @@ export class Retargeting {
   #nextRequest(): ChangeRequest | undefined {
     const [change] = this.#changes
     if (change === undefined || !(this.#isDue ||= this.#begins(change))) return undefined
-    const wish = this.#requestFor(change)
-    if (wish !== undefined) return wish
+    const request = this.#requestFor(change)
+    if (request !== undefined) return request
     this.#changes.shift()
     this.#isDue = false
     this.#grantedAtUs = this.#parts.simulator.nowUs

@@ -146,8 +146,8 @@ function canLeave({ keyspace, membership }: ClusterPlan, leaver: number, isReach
     additionOf({ name: ADDED, zone: members[0]?.zone ?? '' }),
     { kind: 'set', ids: ids.filter((_, index) => index !== leaver) },
   ]
-  const grant = (before: ClusterLayout | undefined, wish: ChangeRequest): ClusterLayout | undefined => {
-    const outcome = before && applyRequest(before, wish, facts)
+  const grant = (before: ClusterLayout | undefined, request: ChangeRequest): ClusterLayout | undefined => {
+    const outcome = before && applyRequest(before, request, facts)
     return outcome === undefined || 'verdict' in outcome ? undefined : outcome
   }
   return requests.reduce(grant, layout) !== undefined

@@ -105,7 +105,9 @@ export class Altering {
       const keyspace = coordinator.keyspace({ definition: change.present, repair: undefined, timeoutMs: undefined })
       const at = { tag, keyspace, key, timeoutMs: TIMEOUT_MS }
       const isCp = change.present.mode === 'cp'
-      return isCp ? { ...at, kind: 'look', stale: false } : { ...at, kind: 'get', level: 'all', repair: 'blocking' }
+      return isCp
+        ? { ...at, kind: 'register-get', stale: false }
+        : { ...at, kind: 'get', level: 'all', repair: 'blocking' }
     }
     this.#call(change.host, make, (result) => {
       if (isResult(result)) this.#copy(change, keys, done)

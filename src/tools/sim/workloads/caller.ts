@@ -7,7 +7,7 @@
 import { QuorateError } from '../../../core/base/errors.ts'
 import type { Coordinator } from '../../../core/coordinator/coordinator.ts'
 import { contextOf, versionsOf } from '../../../core/model/records/merge.ts'
-import type { Replacement, ReplacementStep } from '../../../core/ap/replacement.ts'
+import type { Overwrite, OverwriteStep } from '../../../core/ap/overwrite.ts'
 import type { GetResult } from '../../../core/ap/get.ts'
 import type { Keyspace } from '../../../core/requests/keyspace.ts'
 import { operationName, parseOperationName, type OperationId } from '../../../core/requests/operation-name.ts'
@@ -187,9 +187,9 @@ export class Caller {
     } as const
     const fields = this.#fields(how, what)
     const bytes = isDelete ? null : texts.bytesOf(value)
-    let replacement: Replacement | undefined
+    let overwrite: Overwrite | undefined
     let hasWritten = false
-    const take = (step: ReplacementStep | undefined): void => {
+    const take = (step: OverwriteStep | undefined): void => {
       if (step?.kind === 'done') {
         const { context, receipt } = step.result
         recorder.complete(fields, { type: 'ok', values: undefined, strict: isStrict('write', receipt) })
@@ -199,14 +199,14 @@ export class Caller {
       }
       const make: CallMaker = ({ coordinator, keyspace, tag }) => {
         try {
-          replacement ??= coordinator.replacement({ keyspace, key, level }, follows?.context)
+          overwrite ??= coordinator.overwrite({ keyspace, key, level }, follows?.context)
         } catch (error) {
           if (!(error instanceof QuorateError)) throw error
           // A level can name a replica that has handed the key to a new member. This put is refused for the same
           // reason.
           return { kind: 'put', tag, keyspace, key, level, value: bytes, timeoutMs }
         }
-        const next = step ?? replacement.begin()
+        const next = step ?? overwrite.begin()
         if (next.kind !== 'put') return { kind: 'get', tag, keyspace, key, timeoutMs }
         const { context, replaces, placement } = next
         return { kind: 'put', tag, keyspace, key, level, value: bytes, context, replaces, placement, timeoutMs }
@@ -220,7 +220,7 @@ export class Caller {
         }
         const ended = result as GetResult | PutResult
         if (ended.kind === 'put') hasWritten = true
-        take(ended.kind === 'put' ? replacement?.put(ended) : replacement?.got(ended))
+        take(ended.kind === 'put' ? overwrite?.put(ended) : overwrite?.got(ended))
       })
     }
     recorder.invoke(fields)

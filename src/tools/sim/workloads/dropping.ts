@@ -38,7 +38,7 @@ export interface DroppingParts {
 /** A keyspace that was opened in one run of a process. */
 interface Opened {
   readonly host: Host
-  readonly life: number
+  readonly boot: number
   readonly definition: KeyspaceDefinition
 }
 
@@ -91,7 +91,7 @@ export class Dropping {
   /** Prefers the latest ones. */
   #pick(): Opened | undefined {
     const { random } = this.#parts
-    const usable = this.#opened.filter(({ host, life }) => host.isReady && host.life === life)
+    const usable = this.#opened.filter(({ host, boot }) => host.isReady && host.boot === boot)
     return usable.at(-1 - random.below(Math.min(usable.length, random.chance(0.8) ? 3 : usable.length)))
   }
 
@@ -105,14 +105,14 @@ export class Dropping {
     const host = this.#anyHost()
     const { random } = this.#parts
     if (host === undefined) return done(undefined)
-    const { life } = host
+    const { boot } = host
     const definition = adopts || random.chance(0.3) ? undefined : this.#draw()
     this.#call(
       host,
       ({ tag }) => ({ kind: 'open', tag, name: NAME, definition, timeoutMs: TIMEOUT_MS }),
       (result) => {
         const registered = isResult(result) ? (result as OpenResult).definition : undefined
-        if (registered !== undefined) this.#opened.push({ host, life, definition: registered })
+        if (registered !== undefined) this.#opened.push({ host, boot, definition: registered })
         done(registered)
       },
     )
@@ -163,7 +163,7 @@ export class Dropping {
     const isCp = definition.mode === 'cp'
     const make: CallMaker = ({ coordinator, tag }) => {
       const call = { tag, keyspace: this.#keyspaceOf(coordinator, definition), key, timeoutMs: TIMEOUT_MS }
-      return isCp ? { ...call, kind: 'look', stale: false } : { ...call, kind: 'get', level }
+      return isCp ? { ...call, kind: 'register-get', stale: false } : { ...call, kind: 'get', level }
     }
     this.#call(host, make, (result) => {
       if (!isResult(result)) return done(result instanceof Error ? result : new Error(endOf(result).why))
@@ -201,8 +201,8 @@ export class Dropping {
     const now = this.#awaitAgreement()
     if (now === undefined) return
     const stale = this.#opened.filter(({ definition }) => (definition.drops ?? 0) < now.drops)
-    for (const { host, life, definition } of stale) {
-      if (!host.isReady || host.life !== life) continue
+    for (const { host, boot, definition } of stale) {
+      if (!host.isReady || host.boot !== boot) continue
       this.#read({ host, definition }, 'k1', (found) => {
         if (found instanceof QuorateError && found.code === 'QUORATE_KEYSPACE_DROPPED') return
         const what = found instanceof Error ? found.message : `read ${found.join()}`

@@ -68,7 +68,7 @@ export class RegisterCaller {
   read(how: CallSetting, key: string, done: (outcome: ReadOutcome) => void, stale = false): void {
     this.#write({ type: 'invoke', f: 'read', value: null, ...this.#at(how, key) })
     const make: CallMaker = ({ keyspace, tag }) => {
-      return { kind: 'look', tag, keyspace, key, stale, timeoutMs: how.timeoutMs }
+      return { kind: 'register-get', tag, keyspace, key, stale, timeoutMs: how.timeoutMs }
     }
     this.#call(how, make, (result) => {
       if (isResult(result)) {

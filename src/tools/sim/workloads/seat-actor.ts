@@ -41,7 +41,7 @@ export abstract class SeatActor {
   readonly #kind: GroupKind
   #seat: Seat | undefined
   /** The run of the process to which the campaign belongs. */
-  #life = -1
+  #boot = -1
   #generation = 0
   /** When it led last, in true time. */
   lostAtMs: number = -Infinity
@@ -64,16 +64,16 @@ export abstract class SeatActor {
   }
 
   get isOpen(): boolean {
-    return this.#life === this.host.life
+    return this.#boot === this.host.boot
   }
 
   /** Begins to campaign, if the process is up. */
   open(): void {
     if (this.isOpen || !this.host.isUp) return
-    const { life } = this.host
-    this.#life = life
+    const { boot } = this.host
+    this.#boot = boot
     this.host.use((process, now) => {
-      if (this.host.life !== life) return
+      if (this.host.boot !== boot) return
       const tag = new SeatTicket((event) => this.#happened(event))
       const plan = { tag, group: groupName(this.#kind, this.name), holder: this.host.config.name, fences: false }
       process.seats(now, (seats, step) => {
@@ -86,7 +86,7 @@ export abstract class SeatActor {
   close(): void {
     this.#withSeat((seat, process, now) => {
       this.#seat = undefined
-      this.#life = -1
+      this.#boot = -1
       process.seats(now, (seats, step) => seats.close(seat, now, step))
     })
   }
@@ -94,7 +94,7 @@ export abstract class SeatActor {
   /** The process has crashed, so it leads no longer. */
   crashed(): void {
     this.#seat = undefined
-    this.#life = -1
+    this.#boot = -1
     this.#end()
   }
 
@@ -119,9 +119,9 @@ export abstract class SeatActor {
   protected abstract lost(generation: number): void
 
   #withSeat(run: (seat: Seat, process: Process, now: Now) => void): void {
-    const { life } = this.host
+    const { boot } = this.host
     this.host.use((process, now) => {
-      if (this.#seat !== undefined && this.host.life === life && this.#life === life) run(this.#seat, process, now)
+      if (this.#seat !== undefined && this.host.boot === boot && this.#boot === boot) run(this.#seat, process, now)
     })
   }
 

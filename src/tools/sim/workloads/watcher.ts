@@ -272,7 +272,7 @@ export class Watcher {
     const isStale = this.#parts.breakage === 'stale-watch'
     return ({ keyspace, tag }) => {
       const at = { tag, keyspace, key, timeoutMs: CALL_MS } as const
-      if (keyspace.definition.mode === 'cp') return { kind: 'look', stale: isStale, ...at }
+      if (keyspace.definition.mode === 'cp') return { kind: 'register-get', stale: isStale, ...at }
       return isStale ? { kind: 'get', level: 1, repair: 'off', ...at } : { kind: 'get', repair: 'blocking', ...at }
     }
   }
@@ -280,7 +280,7 @@ export class Watcher {
   #read(host: Host, key: string, done: (found: Found | undefined) => void): void {
     const make: CallMaker = ({ keyspace, tag }) => {
       const at = { tag, keyspace, key, timeoutMs: CALL_MS } as const
-      return keyspace.definition.mode === 'cp' ? { kind: 'look', stale: false, ...at } : { kind: 'get', ...at }
+      return keyspace.definition.mode === 'cp' ? { kind: 'register-get', stale: false, ...at } : { kind: 'get', ...at }
     }
     callHost({ simulator: this.#parts.simulator, how: callSettingOf(host) }, make, (result) => {
       done(isResult(result) ? (result as Found) : undefined)

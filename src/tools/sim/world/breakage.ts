@@ -148,12 +148,12 @@ const FORGETFUL: ReadonlySet<Breakage> = new Set(['votes-while-empty', 'reused-i
 
 /** Removes the messages that would tell a replica that it has lost data. */
 export function forgetful(breakage: Breakage | undefined, message: Message): Message {
-  if (breakage === 'elector-forgets' && message.kind === 'acquainted') {
+  if (breakage === 'elector-forgets' && message.kind === 'announced') {
     return { ...message, before: NO_BOOT, hadAnother: false }
   }
   if (breakage === 'beside-untold' && message.kind === 'written') return { ...message, beside: undefined }
   if (breakage === undefined || !FORGETFUL.has(breakage)) return message
-  if (message.kind === 'acquainted') return { ...message, before: NO_BOOT, hadAnother: false, remembers: true }
+  if (message.kind === 'announced') return { ...message, before: NO_BOOT, hadAnother: false, remembers: true }
   return message.kind === 'open' ? { ...message, confirmed: false } : message
 }
 

@@ -33,7 +33,14 @@ export function brokenCandidate(breakage: Breakage | undefined): Pick<Coordinato
 }
 
 /** A forged pre-vote. */
-export const WOULD = { kind: 'ruled', round: 0, granted: true, generation: 0, led: undefined, leftMs: 0 } as const
+export const WOULD = {
+  kind: 'voter-response',
+  round: 0,
+  granted: true,
+  generation: 0,
+  led: undefined,
+  leftMs: 0,
+} as const
 
 /** Measures durations on the wall clock, which jumps. */
 export class WallClock extends NodeClock {

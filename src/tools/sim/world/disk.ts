@@ -106,13 +106,13 @@ export class SimDisk implements Records {
   }
 
   /** Looks up records by hash position or by name. */
-  lookUp({ look, keyspaces }: Pick<LookupEffect, 'look' | 'keyspaces'>): Found {
-    if (look.kind === 'named')
+  lookUp({ lookup, keyspaces }: Pick<LookupEffect, 'lookup' | 'keyspaces'>): Found {
+    if (lookup.kind === 'named')
       return takeNamed(
-        look,
-        look.names.map(({ keyspace, key }) => this.read(keyspace, key)),
+        lookup,
+        lookup.names.map(({ keyspace, key }) => this.read(keyspace, key)),
       )
-    return lookUpIn(indexOver(keyspaces.flatMap((keyspace) => recordsIn(this.#visible, keyspace))), look)
+    return lookUpIn(indexOver(keyspaces.flatMap((keyspace) => recordsIn(this.#visible, keyspace))), lookup)
   }
 
   own(): readonly RecordWrite[] {
@@ -234,7 +234,7 @@ export class SimDisk implements Records {
   remembers(replica: string, incarnation: number): number {
     for (const write of this.durableOwn()) {
       const known = readBootRecord(write)
-      if (known?.memberId === replica && known.life.incarnation === incarnation) return known.life.bootCounter
+      if (known?.memberId === replica && known.boot.incarnation === incarnation) return known.boot.bootCounter
     }
     return 0
   }

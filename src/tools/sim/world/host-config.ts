@@ -18,7 +18,7 @@ export interface HostConfig {
   readonly address: number
   readonly addressBook: AddressBook
   /** The replacements that it knew at its start. The last one made it a replica. */
-  readonly successions: readonly ProcessReplacement[]
+  readonly replacements: readonly ProcessReplacement[]
   /** Whether its process waits until its replica is added. */
   readonly isAdded: boolean
   readonly name: string

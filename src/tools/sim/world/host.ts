@@ -67,7 +67,7 @@ const RESTART_MS = 100
 const REOPEN_MS = { least: 100, more: 300 }
 
 /** Requests that change a replica's records. */
-const CHANGING: ReadonlySet<string> = new Set(['write', 'mint', 'vote', 'prepare', 'accept', 'amend', 'submit'])
+const CHANGING: ReadonlySet<string> = new Set(['write', 'assign', 'vote', 'prepare', 'accept', 'amend', 'submit'])
 
 export class Host implements Receiver {
   readonly config: HostConfig
@@ -78,7 +78,7 @@ export class Host implements Receiver {
   readonly onCrash: (() => void)[] = []
   diskSlowness = 1
   #process: Process | undefined
-  #life = 0
+  #boot = 0
   #isPaused = false
   #isLost = false
   #votesAreLost = false
@@ -118,8 +118,8 @@ export class Host implements Receiver {
   }
 
   /** The number of the current or last run of the process. */
-  get life(): number {
-    return this.#life
+  get boot(): number {
+    return this.#boot
   }
 
   get isUp(): boolean {
@@ -163,7 +163,7 @@ export class Host implements Receiver {
     if (this.#hasLeft || this.#isWaiting) return
     const { clock, random, simulator } = this.config
     clock.restart(random.below(10_000), simulator.nowUs)
-    this.#process = new Process(this.config, this.#life++, this.initialLayout)
+    this.#process = new Process(this.config, this.#boot++, this.initialLayout)
     this.#wakeUs = Infinity
     this.#armed = undefined
     this.#isPaused = false
@@ -258,7 +258,7 @@ export class Host implements Receiver {
   receive(parcel: Parcel): void {
     const process = this.#process
     if (process === undefined) return
-    if (parcel.to.life >= 0 && parcel.to.life !== process.endpoint.life) return
+    if (parcel.to.boot >= 0 && parcel.to.boot !== process.endpoint.boot) return
     if (this.#isPaused) {
       this.#inbox.push(() => this.#input((running, now) => running.receive(parcel, now)))
       return
@@ -347,10 +347,10 @@ export class Host implements Receiver {
         })
       }
     }
-    for (const look of process.lookups.length > 0 ? process.lookups.splice(0) : []) {
+    for (const lookup of process.lookups.length > 0 ? process.lookups.splice(0) : []) {
       simulator.after(random.fraction() * 2, () => {
         if (this.#process !== process) return
-        this.#whenAwake((running, at) => running.lookupDone(look, (disk as SimDisk).lookUp(look), at))
+        this.#whenAwake((running, at) => running.lookupDone(lookup, (disk as SimDisk).lookUp(lookup), at))
       })
     }
     this.#armWake()

@@ -39,16 +39,16 @@ export interface Link {
 /** A process and its run. A restarted process has a new one. */
 export interface Endpoint {
   readonly host: number
-  readonly life: number
+  readonly boot: number
   /** The number of the replacement that made it a replica. Omitted for a replica's first process, and for clients. */
-  readonly succession?: number
+  readonly replacementNumber?: number
 }
 
 export interface Letter {
   readonly message: SingleMessage
   readonly from: Endpoint
-  /** `life` is -1 for any run. */
-  readonly to: Pick<Endpoint, 'host' | 'life'>
+  /** `boot` is -1 for any run. */
+  readonly to: Pick<Endpoint, 'host' | 'boot'>
   /** The replacements that the sender knows; none if omitted. In production they are sent earlier on the same link. */
   readonly known?: readonly ProcessReplacement[]
   /** The sender's layout, which in production is also sent earlier. */
@@ -234,8 +234,8 @@ const KINDS: { readonly [Kind in Parcel['message']['kind']]: number } = {
   'read-answer': 1,
   write: 2,
   written: 3,
-  mint: 4,
-  minted: 5,
+  assign: 4,
+  assigned: 5,
   scan: 6,
   'scan-page': 7,
   open: 8,
@@ -248,28 +248,28 @@ const KINDS: { readonly [Kind in Parcel['message']['kind']]: number } = {
   descend: 15,
   differing: 16,
   list: 17,
-  trade: 18,
-  traded: 19,
+  transfer: 18,
+  transferred: 19,
   declined: 20,
   agree: 21,
   agreed: 22,
-  reap: 23,
+  collect: 23,
   announce: 24,
-  acquainted: 25,
-  look: 26,
+  announced: 25,
+  'ask-leader': 26,
   'pre-vote': 27,
   vote: 28,
   renew: 29,
   resign: 30,
-  ruled: 31,
+  'voter-response': 31,
   prepare: 32,
   promised: 33,
   accept: 34,
   amend: 44,
   accepted: 35,
   preempted: 36,
-  inquire: 37,
-  told: 38,
+  'read-register': 37,
+  'read-register-ok': 38,
   submit: 39,
   submitted: 40,
   outdated: 41,
@@ -286,8 +286,8 @@ const KINDS: { readonly [Kind in Parcel['message']['kind']]: number } = {
   revised: 53,
   enumerate: 54,
   enumerated: 55,
-  wish: 56,
-  wished: 57,
+  reconfigure: 56,
+  reconfigured: 57,
   propose: 58,
   proposed: 59,
   survey: 60,

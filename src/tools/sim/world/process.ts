@@ -134,31 +134,31 @@ export class Process {
   #timer: TimerCollector | undefined
 
   /** @param initialLayout used if it has no layout on disk */
-  constructor(config: HostConfig, life: number, initialLayout: ClusterLayout) {
+  constructor(config: HostConfig, boot: number, initialLayout: ClusterLayout) {
     const { name, options, disk, zone, random, index, breakage } = config
     const membership = membershipFor(readLayout(disk?.own() ?? []) ?? initialLayout)
     this.#config = config
     this.#membership = membership
     const stored = readReplacements(disk?.own() ?? [])
-    this.#replacements = new ProcessReplacements(membership, [...config.successions, ...stored])
-    this.endpoint = { host: config.address, life, succession: config.successions.at(-1)?.number ?? 0 }
+    this.#replacements = new ProcessReplacements(membership, [...config.replacements, ...stored])
+    this.endpoint = { host: config.address, boot, replacementNumber: config.replacements.at(-1)?.number ?? 0 }
     this.#fencing = new Fencing(config.keyspace.definition)
     const local = disk === undefined ? -1 : index
-    const lifeOfReplica = disk && { incarnation: disk.incarnation, run: random.identity() }
+    const replicaBoot = disk && { incarnation: disk.incarnation, run: random.identity() }
     this.coordinator = new Coordinator({
       name,
       membership,
       local,
-      life: lifeOfReplica,
+      boot: replicaBoot,
       zone,
       options,
       random: random.fork(),
       // Keys are contended here, so the usual rule would rarely reserve a ballot.
-      reservesEagerly: (config.address + life) % 3 !== 0,
+      reservesEagerly: (config.address + boot) % 3 !== 0,
       ...(breakage === 'counter-without-max' && { ballots: (proposer: number) => new ForgetfulBallots(proposer) }),
       ...brokenCandidate(breakage),
     })
-    if (disk === undefined || lifeOfReplica === undefined) return
+    if (disk === undefined || replicaBoot === undefined) return
     const { peers } = this.coordinator
     const antiEntropy = {
       random: random.fork(),
@@ -176,7 +176,7 @@ export class Process {
     const own = breakage === 'counters-restart' ? withoutFloors(disk.own()) : disk.own()
     const records = breakage === 'floor-ignored' ? withoutVotes(disk, () => this.#isAsked) : disk
     for (const write of own) this.#fencing.wrote(write)
-    const about = { index, life: lifeOfReplica, succession: this.endpoint.succession, membership }
+    const about = { index, boot: replicaBoot, replacementNumber: this.endpoint.replacementNumber, membership }
     this.#replica = new Replica({ records, own, options, antiEntropy, ...about })
     const replica = this.#replica
     this.coordinator.readLocal = (keyspace, key, now) => replica.readNow(keyspace, key, now)
@@ -219,23 +219,24 @@ export class Process {
   }
 
   receive(parcel: Parcel, now: Now): void {
-    const { host, life, succession = 0 } = parcel.from
+    const { host, boot, replacementNumber = 0 } = parcel.from
     const { breakage, addressBook } = this.#config
     if (parcel.layout !== undefined) this.learn(parcel.layout, now)
     // A sender attaches the same list to every message until it changes.
-    if (parcel.known !== this.#sentReplacements[host]) this.succeed((this.#sentReplacements[host] = parcel.known), now)
+    if (parcel.known !== this.#sentReplacements[host])
+      this.learnReplacements((this.#sentReplacements[host] = parcel.known), now)
     const message = forgetful(breakage, parcel.message)
     const members = this.#membership.members.length
     const peer = addressBook.replicaAt(host)
     // In production the link to a member ends when it is removed.
-    if (peer >= 0 && peer < members && !isPresent(this.#membership, peer) && parcel.to.life >= 0) return
-    if (peer >= 0 && succession < this.#replacements.numberOf(peer)) {
+    if (peer >= 0 && peer < members && !isPresent(this.#membership, peer) && parcel.to.boot >= 0) return
+    if (peer >= 0 && replacementNumber < this.#replacements.numberOf(peer)) {
       // In production the link is closed after the earlier process was sent the reason.
       this.#send({ kind: 'declined', id: 0 }, parcel.from)
       return
     }
     // Answers return over the link on which this run of the process asked.
-    if (parcel.to.life >= 0) {
+    if (parcel.to.boot >= 0) {
       const replica = breakage === 'duplicate-counts' ? brokenSource(parcel, members) : peer
       this.#dispatch(message, replica, now, replica)
       return
@@ -243,19 +244,19 @@ export class Process {
     if (peer >= 0) this.coordinator.peers.heard(peer, now.monoMs)
     const isFresh = breakage === 'late-messages' && this.#replica !== undefined
     const heard = isFresh ? hurried(message, this.#replica.messageAge.clockAt(now)) : message
-    this.#dispatch(heard, LINKS_FROM + life * HOSTS_MAX + host, now, peer)
+    this.#dispatch(heard, LINKS_FROM + boot * HOSTS_MAX + host, now, peer)
   }
 
   /** Learns of replacements, and calls back once they are on disk. */
-  succeed(replacements: readonly ProcessReplacement[], now: Now, done?: () => void): void {
+  learnReplacements(replacements: readonly ProcessReplacement[], now: Now, done?: () => void): void {
     const { index, disk } = this.#config
     const changed = replacements.length === 0 ? [] : this.#replacements.learn(replacements)
     for (const replica of changed) {
       this.#endpoints.clear()
       this.#act((_, step) => {
-        for (const succession of replacements) writeReplacement(succession, step)
+        for (const replacement of replacements) writeReplacement(replacement, step)
       })
-      this.coordinator.succeeded(replica, now, this.#step)
+      this.coordinator.replaced(replica, now, this.#step)
       this.#absorb()
       if (replica === index && disk !== undefined) this.isReplaced = true
     }
@@ -274,9 +275,9 @@ export class Process {
   }
 
   /** Asks the local replica for a change of the layout. */
-  requestChange(wish: ChangeRequest, now: Now): void {
+  requestChange(change: ChangeRequest, now: Now): void {
     const known = this.#membership.layout.number
-    this.#dispatch({ kind: 'wish', id: 0, wish, known, grantedFrom: 0 }, this.#config.index, now)
+    this.#dispatch({ kind: 'reconfigure', id: 0, change, known, grantedFrom: 0 }, this.#config.index, now)
   }
 
   /** Dispatches a message to the coordinator or the replica. */
@@ -370,8 +371,8 @@ export class Process {
     this.#act((replica, step) => replica.scanned(scan, page, now, step))
   }
 
-  lookupDone(look: LookupEffect, found: Found, now: Now): void {
-    this.#act((replica, step) => replica.lookupDone(look, found, now, step))
+  lookupDone(lookup: LookupEffect, found: Found, now: Now): void {
+    this.#act((replica, step) => replica.lookupDone(lookup, found, now, step))
   }
 
   /** Delivers local messages between the state machines until none is left. */
@@ -490,7 +491,7 @@ export class Process {
 
   /** Whether a read proposes again what it has found. */
   #isReadAgain(message: LocalMessage): message is Accept {
-    if (message.kind === 'inquire') this.#reads.add(message.id)
+    if (message.kind === 'read-register') this.#reads.add(message.id)
     return message.kind === 'accept' && this.#reads.has(message.id)
   }
 
@@ -510,8 +511,8 @@ export class Process {
     const link = to - LINKS_FROM
     const endpoint =
       link < 0
-        ? { host: addressBook.addressOf(to, this.#replacements.numberOf(to)), life: -1 }
-        : { host: link % HOSTS_MAX, life: Math.floor(link / HOSTS_MAX) }
+        ? { host: addressBook.addressOf(to, this.#replacements.numberOf(to)), boot: -1 }
+        : { host: link % HOSTS_MAX, boot: Math.floor(link / HOSTS_MAX) }
     this.#endpoints.set(to, endpoint)
     return endpoint
   }

@@ -5,7 +5,7 @@ import { digestDotted, EMPTY_RECORD, mergeDotted } from '../../../../src/core/mo
 import { readCounter, readFields, type Change, type Datatype } from '../../../../src/core/model/datatypes/datatype.ts'
 import type { DottedRecord } from '../../../../src/core/model/records/record.ts'
 import { holds } from '../../../property.ts'
-import { ReplicaOfKey } from './mints.ts'
+import { ReplicaOfKey } from './assignments.ts'
 import { anyMoves, bytes, Play, text } from './play.ts'
 
 function fieldsIn({ siblings }: DottedRecord): Record<string, string> {

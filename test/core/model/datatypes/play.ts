@@ -7,7 +7,7 @@ import { digestDotted } from '../../../../src/core/model/records/dotted-record.t
 import { isDead } from '../../../../src/core/model/records/tombstone.ts'
 import type { Change, Datatype } from '../../../../src/core/model/datatypes/datatype.ts'
 import type { DottedRecord } from '../../../../src/core/model/records/record.ts'
-import { ReplicaOfKey } from './mints.ts'
+import { ReplicaOfKey } from './assignments.ts'
 
 const REPLICAS = 3
 const names = ['a', 'b', 'c']

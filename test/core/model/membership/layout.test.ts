@@ -13,9 +13,9 @@ import { adopt, indexOf, membershipFor } from '../../../../src/core/model/member
 import { majorityIn, Placement, positionsOf } from '../../../../src/core/model/membership/placement.ts'
 import type { RecordWrite } from '../../../../src/core/model/records/record.ts'
 import { holds } from '../../../property.ts'
-import { added, copying, founded, joint, moved, removed, switched } from '../../layouts.ts'
+import { added, copying, bootstrapped, joint, moved, removed, switched } from '../../layouts.ts'
 
-const FIRST = founded('bcd')
+const FIRST = bootstrapped('bcd')
 /** The new member sorts before all others. */
 const KNOWN = added(FIRST, 'a')
 const COPYING = copying(KNOWN, { holders: [0, 1, 2, 3] })

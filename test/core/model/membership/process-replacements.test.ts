@@ -49,7 +49,7 @@ test('a succession: comes back from the disk as it was written', () => {
   known.learn([next(known, 'd')])
   known.learn([next(known, 'e')])
   const step = new Step()
-  for (const succession of known.all) writeReplacement(succession, step)
+  for (const replacement of known.all) writeReplacement(replacement, step)
   expect(readReplacements(step.writes as readonly RecordWrite[])).toEqual(known.all)
   expect(known.processOf(C)).toBe('e')
   expect(known.isFormer(C, 'd')).toBe(true)
@@ -110,7 +110,7 @@ test('a request: binds nobody before all agree, and is done once each member say
   const answer = (member: number, said: Partial<ReplaceResponse> = {}): void => {
     const { id, informed } = request.ask(member)
     const isEnough = (informed | setOf([member])) === setOf([0, 1])
-    request.answered({ kind: 'succeeded', id, objection: 'none', about: '', isEnough, ...said })
+    request.answered({ kind: 'replaced', id, objection: 'none', about: '', isEnough, ...said })
   }
   answer(0)
   answer(1, { objection: 'runs', about: 'c' })
@@ -134,7 +134,7 @@ test('a request: binds nobody before all agree, and is done once each member say
 test('a read that the earlier process has answered: ends once another one has its place', () => {
   const options = resolveCore({})
   const random = new Random(1)
-  const config = { name: 'x', membership: THREE, local: -1, life: undefined, zone: '', options, random }
+  const config = { name: 'x', membership: THREE, local: -1, boot: undefined, zone: '', options, random }
   const coordinator = new Coordinator(config)
   const step = new Step()
   const now = { monoMs: 1_000, wallMs: 1_000 }
@@ -154,6 +154,6 @@ test('a read that the earlier process has answered: ends once another one has it
     now,
     step,
   )
-  coordinator.succeeded(C, now, step)
+  coordinator.replaced(C, now, step)
   expect(step.replies).toMatchObject([{ tag: 'one', result: { code: 'QUORATE_UNAVAILABLE', outcome: 'none' } }])
 })

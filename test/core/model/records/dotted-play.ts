@@ -13,13 +13,13 @@ import {
   EMPTY_RECORD,
   mayHaveForgotten,
   mergeAt,
-  mint,
+  assign,
   type Dot,
 } from '../../../../src/core/model/records/dotted-record.ts'
 import { contextOf } from '../../../../src/core/model/records/merge.ts'
 import type { DottedRecord } from '../../../../src/core/model/records/record.ts'
 import { canonicalOf, dotName, type DotSet } from './dot-sets.ts'
-import { mintIn, NOTHING, seenBy, siblingsIn, union, type Copy } from './history-model.ts'
+import { assignIn, NOTHING, seenBy, siblingsIn, union, type Copy } from './history-model.ts'
 
 const REPLICAS = 3
 
@@ -113,8 +113,8 @@ export class Play {
     const op = this.writes.length + 1
     const value = Uint8Array.of(op)
     const { record, copy } = this.replicas[home] as Pair
-    const delta = mint(record, home + 1, { op, at: time, value, context: held.context })
-    const told = { record: delta, copy: mintIn(copy, home + 1, { op, seen: held.seen }) }
+    const delta = assign(record, home + 1, { op, at: time, value, context: held.context })
+    const told = { record: delta, copy: assignIn(copy, home + 1, { op, seen: held.seen }) }
     const dot = delta.siblings[0] as Dot
     this.writes.push({ op, at: time, value, home, dot })
     this.sent.push(told)

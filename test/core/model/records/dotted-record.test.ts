@@ -10,7 +10,7 @@ import {
   mayHaveForgotten,
   mergeAt,
   mergeDotted,
-  mint,
+  assign,
   REPLACED_MAX,
   type UnmintedWrite,
 } from '../../../../src/core/model/records/dotted-record.ts'
@@ -237,27 +237,27 @@ describe('merging dotted records', () => {
   })
 })
 
-describe('minting', () => {
+describe('assigning', () => {
   const write = (op: number, context = EMPTY_CONTEXT): UnmintedWrite => ({ op, at: op, value: null, context })
 
   test('a blind write: gets the next dot of the actor and claims nothing else', () => {
-    const first = mint(EMPTY_RECORD, 7, write(1))
+    const first = assign(EMPTY_RECORD, 7, write(1))
     expect(first).toEqual({
       kind: 'dotted',
       context: { vector: [7, 1], cloud: [] },
       siblings: [{ actor: 7, counter: 1, op: 1, at: 1, value: null }],
       replaced: [],
     })
-    const second = mint(mergeDotted(EMPTY_RECORD, first), 7, write(2))
+    const second = assign(mergeDotted(EMPTY_RECORD, first), 7, write(2))
     expect(second.siblings).toMatchObject([{ actor: 7, counter: 2 }])
     expect(second.context).toEqual({ vector: [], cloud: [7, 2] })
     expect(mergeDotted(first, second).siblings).toHaveLength(2)
   })
 
   test('the same record and the same context at two actors: two dots that nobody else has', () => {
-    const record = mint(EMPTY_RECORD, 7, write(1))
-    const here = mint(record, 7, write(2, record.context)).siblings[0]
-    const there = mint(record, 8, write(3, record.context)).siblings[0]
+    const record = assign(EMPTY_RECORD, 7, write(1))
+    const here = assign(record, 7, write(2, record.context)).siblings[0]
+    const there = assign(record, 8, write(3, record.context)).siblings[0]
     expect([here, there]).toMatchObject([
       { actor: 7, counter: 2 },
       { actor: 8, counter: 1 },
@@ -266,7 +266,7 @@ describe('minting', () => {
 
   test('a context that names dots of this actor beyond the record: the new dot comes after them', () => {
     const context = contextFromPairs({ vector: [7, 4], cloud: [7, 9] })
-    const delta = mint(EMPTY_RECORD, 7, write(1, context))
+    const delta = assign(EMPTY_RECORD, 7, write(1, context))
     expect(delta.siblings).toMatchObject([{ actor: 7, counter: 10 }])
     expect(delta.context).toEqual({ vector: [7, 4], cloud: [7, 9, 7, 10] })
   })
@@ -274,10 +274,10 @@ describe('minting', () => {
 
 describe('what a replica remembers of its own writes', () => {
   const ME = 7
-  const other = mint(EMPTY_RECORD, 8, { op: 100, at: 100, value: null, context: EMPTY_CONTEXT })
+  const other = assign(EMPTY_RECORD, 8, { op: 100, at: 100, value: null, context: EMPTY_CONTEXT })
 
   function write(record: DottedRecord, op: number, at = op, context = record.context): DottedRecord {
-    return mergeAt(ME, record, mint(record, ME, { op, at, value: null, context }))
+    return mergeAt(ME, record, assign(record, ME, { op, at, value: null, context }))
   }
 
   test('a write of its own that is replaced: is remembered with its dot, and is known from then on', () => {
@@ -300,7 +300,7 @@ describe('what a replica remembers of its own writes', () => {
 
   test('its own write, replaced by what comes from elsewhere: is remembered too', () => {
     const one = write(EMPTY_RECORD, 1)
-    const next = mint(EMPTY_RECORD, 8, { op: 2, at: 2, value: null, context: one.context })
+    const next = assign(EMPTY_RECORD, 8, { op: 2, at: 2, value: null, context: one.context })
     expect(mergeAt(ME, one, next).replaced).toEqual([1, 1, 1])
   })
 
@@ -376,7 +376,7 @@ describe('what a replica remembers of its own writes', () => {
           steps.forEach(({ mine, at, blind }, i) => {
             const context = blind ? EMPTY_CONTEXT : record.context
             const before = record.siblings
-            record = mergeAt(ME, record, mint(record, mine ? ME : 8, { op: i + 1, at, value: null, context }))
+            record = mergeAt(ME, record, assign(record, mine ? ME : 8, { op: i + 1, at, value: null, context }))
             const gone = blind ? [] : before.filter(({ actor }) => actor === ME)
             for (const one of gone) list = [one, ...list].toSorted((a, b) => b.at - a.at)
             const newest = list.slice(0, REPLACED_MAX)

@@ -37,7 +37,7 @@ export function replacedIn(copy: Copy): ReadonlyMap<string, number> {
 }
 
 /** What a replica does with a write that is new to it: what it tells others, to be added to its own copy as well. */
-export function mintIn(copy: Copy, actor: number, { op, seen }: ModelWrite): Copy {
+export function assignIn(copy: Copy, actor: number, { op, seen }: ModelWrite): Copy {
   let counter = 0
   for (const name of [...seenBy(copy), ...seen]) {
     const [of, at] = name.split(':').map(Number) as [number, number]

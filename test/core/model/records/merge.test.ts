@@ -9,15 +9,15 @@ import {
   joinContexts,
   sameContext,
 } from '../../../../src/core/model/records/causal-context.ts'
-import { EMPTY_RECORD, mergeDotted, mint } from '../../../../src/core/model/records/dotted-record.ts'
+import { EMPTY_RECORD, mergeDotted, assign } from '../../../../src/core/model/records/dotted-record.ts'
 import { mergeLww } from '../../../../src/core/model/records/lww-record.ts'
 import { ABSENT, contextOf, digestOf, mergeRecords, versionsOf } from '../../../../src/core/model/records/merge.ts'
 import type { LwwRecord } from '../../../../src/core/model/records/record.ts'
 import { holds } from '../../../property.ts'
 
 const latest = (at: number, op: number): LwwRecord => ({ kind: 'lww', at, op, value: null })
-const one = mint(EMPTY_RECORD, 1, { op: 1, at: 1, value: Uint8Array.of(1), context: EMPTY_CONTEXT })
-const other = mint(EMPTY_RECORD, 2, { op: 2, at: 2, value: null, context: EMPTY_CONTEXT })
+const one = assign(EMPTY_RECORD, 1, { op: 1, at: 1, value: Uint8Array.of(1), context: EMPTY_CONTEXT })
+const other = assign(EMPTY_RECORD, 2, { op: 2, at: 2, value: null, context: EMPTY_CONTEXT })
 
 describe('either kind of record', () => {
   test('with nothing: merges to itself, and nothing with nothing is nothing', () => {

@@ -68,7 +68,7 @@ export class Cluster {
     })
     const replica = new Replica({
       index,
-      life: { incarnation: 100 + index, run },
+      boot: { incarnation: 100 + index, run },
       membership: membershipFor(this.#layout),
       records: { read: (keyspace, key) => stored.get(`${keyspace} ${key}`) },
       own,
@@ -133,8 +133,8 @@ export class Cluster {
 
   #deliver(from: number, to: number, message: LocalMessage): void {
     if (this.away.has(to) || this.lost.has(message.kind)) return
-    const isBootstrapState = message.kind === 'agree' || message.kind === 'reap' || message.kind === 'agreed'
-    if (!isBootstrapState && message.kind !== 'announce' && message.kind !== 'acquainted') return
+    const isBootstrapState = message.kind === 'agree' || message.kind === 'collect' || message.kind === 'agreed'
+    if (!isBootstrapState && message.kind !== 'announce' && message.kind !== 'announced') return
     if (isBootstrapState) this.said.push(`${from} ${message.kind} ${to}`)
     this.act(to, (replica, now, step) => replica.receive(message, from, now, step, from))
   }
@@ -167,7 +167,7 @@ export class Cluster {
     for (const endMs = this.monoMs + ms; this.monoMs < endMs;) {
       this.monoMs += 25
       for (const [index] of this.replicas.entries()) {
-        if (!this.away.has(index)) this.act(index, ({ reaper }, now, step) => reaper?.tick(now, step))
+        if (!this.away.has(index)) this.act(index, ({ tombstoneGc }, now, step) => tombstoneGc?.tick(now, step))
       }
     }
   }

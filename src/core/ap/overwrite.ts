@@ -33,7 +33,7 @@ import type { Choice } from '../requests/keyspace.ts'
 import type { PutResult } from './put.ts'
 
 /** The next call to the coordinator, or the result. */
-export type ReplacementStep =
+export type OverwriteStep =
   | { readonly kind: 'get' }
   | {
       readonly kind: 'put'
@@ -43,40 +43,40 @@ export type ReplacementStep =
     }
   | { readonly kind: 'done'; readonly result: PutResult }
 
-export interface ReplacementPlan {
+export interface OverwritePlan {
   /** The guarantees of the write quorum. */
   readonly write: Pick<Choice, 'strict' | 'containsReadQuorum'>
   /** The map's context for the key. */
   readonly seen: CausalContext | undefined
 }
 
-export class Replacement {
-  readonly #write: ReplacementPlan['write']
+export class Overwrite {
+  readonly #write: OverwritePlan['write']
   #seen: CausalContext
   #hasWritten = false
   #placement: Placement | undefined
   /** Whether a read quorum has reported what it holds, so that the next write misses nothing. */
   #isInformed = false
 
-  constructor(plan: ReplacementPlan) {
+  constructor(plan: OverwritePlan) {
     this.#write = plan.write
     this.#seen = plan.seen ?? EMPTY_CONTEXT
   }
 
-  begin(): ReplacementStep {
+  begin(): OverwriteStep {
     const write = this.#write
     return write.strict && !write.containsReadQuorum ? { kind: 'get' } : this.#put('held')
   }
 
   /** Takes the result of the preceding read. */
-  got({ record }: Pick<GetResult, 'record'>): ReplacementStep {
+  got({ record }: Pick<GetResult, 'record'>): OverwriteStep {
     this.#seen = joinContexts(this.#seen, contextOf(record))
     this.#isInformed = true
     this.#placement = { kind: 'above', rank: highestRank(versionsOf(record)) }
     return this.#put('seen')
   }
 
-  put(result: PutResult): ReplacementStep {
+  put(result: PutResult): OverwriteStep {
     const { beside, receipt, isReported = true, rank, outrankedBy } = result
     const isAlone = isReported && beside === undefined && receipt.superseded === undefined
     const isLast = this.#hasWritten && (this.#isInformed || receipt.sloppy)
@@ -90,7 +90,7 @@ export class Replacement {
     return this.#put(this.#isInformed ? 'seen' : 'held')
   }
 
-  #put(replaces: Replaces): ReplacementStep {
+  #put(replaces: Replaces): OverwriteStep {
     return { kind: 'put', context: this.#seen, replaces, placement: this.#placement }
   }
 }

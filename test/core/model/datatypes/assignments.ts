@@ -6,7 +6,7 @@ import { DotAssigner } from '../../../../src/core/ap/dot-assigner.ts'
 import { EMPTY_CONTEXT } from '../../../../src/core/model/records/causal-context.ts'
 import { EMPTY_RECORD, mergeAt } from '../../../../src/core/model/records/dotted-record.ts'
 import { encodeChange, type Change, type Datatype } from '../../../../src/core/model/datatypes/datatype.ts'
-import type { Minted } from '../../../../src/core/protocol/message.ts'
+import type { Assigned } from '../../../../src/core/protocol/message.ts'
 import { resolveCore } from '../../../../src/core/model/options/options.ts'
 import type { DottedRecord } from '../../../../src/core/model/records/record.ts'
 import type { Refusal } from '../../../../src/core/protocol/refusal.ts'
@@ -34,7 +34,7 @@ export class ReplicaOfKey {
     this.#type = type
     this.#dots = new ErasedDots({ incarnation, actor: incarnation })
     this.#assigner = new DotAssigner({
-      life: { incarnation, run: 1 },
+      boot: { incarnation, run: 1 },
       reservation: new DotReservation(incarnation, { read: () => undefined }, []),
       options,
       floor: this.#floor,
@@ -51,16 +51,16 @@ export class ReplicaOfKey {
     const value = encodeChange(change, read?.siblings ?? [])
     const context = read?.context ?? EMPTY_CONTEXT
     const what = { keyspace: KEYSPACE, key: KEY, op, at, context, value, again, replaces: 'merges' } as const
-    const life = { incarnation: this.#incarnation, run: 1 }
+    const boot = { incarnation: this.#incarnation, run: 1 }
     const state = { isServing: true, type: this.#type }
-    const refusal = this.#assigner.mint(
-      { kind: 'mint', id: ++requests, round: 0, ...life, ...what },
+    const refusal = this.#assigner.assign(
+      { kind: 'assign', id: ++requests, round: 0, ...boot, ...what },
       state,
       1,
       { monoMs: 0, wallMs: 0 },
       step,
     )
-    return refusal ?? ((step.messages[0] as Minted).record as DottedRecord)
+    return refusal ?? ((step.messages[0] as Assigned).record as DottedRecord)
   }
 
   merge(record: DottedRecord): void {

@@ -1,10 +1,10 @@
 /** How many writes a map needs to replace what was acknowledged before. */
 import { expect, test } from 'vitest'
 import type { PutResult } from '../../../src/core/ap/put.ts'
-import { Replacement } from '../../../src/core/ap/replacement.ts'
+import { Overwrite } from '../../../src/core/ap/overwrite.ts'
 import { ReplacingChange } from '../../../src/core/ap/replacing-change.ts'
 import { EMPTY_CONTEXT, withDot } from '../../../src/core/model/records/causal-context.ts'
-import { EMPTY_RECORD, mint } from '../../../src/core/model/records/dotted-record.ts'
+import { EMPTY_RECORD, assign } from '../../../src/core/model/records/dotted-record.ts'
 import type { Receipt } from '../../../src/core/requests/receipt.ts'
 
 const PLAN = { write: { strict: true, containsReadQuorum: true }, seen: undefined, isUnderstood: true }
@@ -25,8 +25,8 @@ test.each<[string, PutResult[], string[]]>([
   ],
   ['a second sloppy quorum ends it', [stored(true, 1), stored(true, 2)], ['held', 'done']],
 ])('replacement: %s', (_, results, expected) => {
-  const replacement = new Replacement(PLAN)
-  const steps = results.map((result) => replacement.put(result))
+  const overwrite = new Overwrite(PLAN)
+  const steps = results.map((result) => overwrite.put(result))
   expect(steps.map((step) => (step.kind === 'put' ? step.replaces : step.kind))).toEqual(expected)
 })
 
@@ -37,12 +37,12 @@ test.each([
   [true, false, 'get'],
   [false, false, 'put'],
 ])('replacement: strict %s, containing a read quorum %s, begins with a %s', (strict, containsReadQuorum, kind) => {
-  expect(new Replacement({ ...PLAN, write: { strict, containsReadQuorum } }).begin().kind).toBe(kind)
+  expect(new Overwrite({ ...PLAN, write: { strict, containsReadQuorum } }).begin().kind).toBe(kind)
 })
 
 test('replacement: a write after a read replaces what was seen and read, and ranks above it', () => {
-  const record = mint(EMPTY_RECORD, 2, { op: 1, at: 50, value: null, context: EMPTY_CONTEXT })
-  expect(new Replacement({ ...PLAN, seen: dots(1) }).got({ record })).toEqual({
+  const record = assign(EMPTY_RECORD, 2, { op: 1, at: 50, value: null, context: EMPTY_CONTEXT })
+  expect(new Overwrite({ ...PLAN, seen: dots(1) }).got({ record })).toEqual({
     kind: 'put',
     context: dots(1, 2),
     replaces: 'seen',
@@ -60,7 +60,7 @@ test.each<[string, Partial<PutResult>, unknown]>([
   ['was outranked ranks above its rival', { rank: OWN, outrankedBy: HIGHER }, { kind: 'above', rank: HIGHER }],
   ['has no rank gets none', {}, undefined],
 ])('replacement: the second copy of a write that %s', (_, ranks, placement) => {
-  const step = new Replacement(PLAN).put({ ...stored(false, 2), context: dots(1), ...ranks })
+  const step = new Overwrite(PLAN).put({ ...stored(false, 2), context: dots(1), ...ranks })
   expect(step).toEqual({ kind: 'put', context: dots(1, 2), replaces: 'seen', placement })
 })
 
@@ -69,11 +69,11 @@ test.each<[string, boolean, PutResult, string]>([
   ['that lost to a fast clock is repeated', true, { ...stored(false), receipt: { superseded: true } as never }, 'put'],
   ['at a level that guarantees nothing is the only one', false, stored(false, 1), 'done'],
 ])('replacement: a write %s', (_, strict, result, kind) => {
-  expect(new Replacement({ ...PLAN, write: { strict, containsReadQuorum: true } }).put(result).kind).toBe(kind)
+  expect(new Overwrite({ ...PLAN, write: { strict, containsReadQuorum: true } }).put(result).kind).toBe(kind)
 })
 
 test('replacing change: one that has read the key after a sloppy quorum needs no third write', () => {
-  const removal = new ReplacingChange({ kind: 'clear' }, new Replacement(PLAN))
+  const removal = new ReplacingChange({ kind: 'clear' }, new Overwrite(PLAN))
   expect(removal.put(stored(true, 1)).kind).toBe('get')
   removal.got({ record: undefined })
   expect(removal.put(stored(false, 2)).kind).toBe('done')
