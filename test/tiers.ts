@@ -11,7 +11,7 @@ export const TIERS = {
   /** Searches over many seeds or orders. */
   searches: files(
     'sim/!(transactions|watching|altering|dropping|false-alarms|parts|wrong-approaches)',
-    'core/**/{replace-model,acceptor-model,every-order}',
+    'core/**/{acceptor-model,every-order}',
     'predict/{trials,recommend,published}',
   ),
   /** Minutes of faults on real processes, and of a large cluster. */
