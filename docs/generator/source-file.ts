@@ -131,15 +131,21 @@ function isOverload({ value }: Syntax): boolean {
   return (value as Syntax | null | undefined)?.type === 'TSEmptyBodyFunctionExpression'
 }
 
+/** The annotation that TypeScript infers for a field from a literal. Empty for any other value. */
+function typeOfLiteral(file: SourceFile, member: Syntax, value: Syntax): string {
+  if (value.type !== 'Literal') return ''
+  return `: ${member['readonly'] === true ? file.line(value) : typeof value['value']}`
+}
+
 /** A member without the body of a method or the value of a field. */
 export function signatureOf(file: SourceFile, member: Syntax): string {
   const { value, key, typeAnnotation } = member as Partial<Record<string, Syntax | null>>
   const body = value?.['body'] as Syntax | null | undefined
   const isField = value && !body && !isOverload(member)
   const end = body?.start ?? (isField ? (typeAnnotation ?? key)?.end : undefined) ?? member.end
+  const inferred = isField && !typeAnnotation ? typeOfLiteral(file, member, value) : ''
   return (
-    file
-      .line({ start: member.start, end })
+    `${file.line({ start: member.start, end })}${inferred}`
       .replace(/^get (\w+)\(\)/, '$1')
       // The type parameter of a level has no effect.
       .replaceAll(/^\*|;$|<_L extends Level>/g, '')

@@ -68,6 +68,7 @@ export interface ScanOptions extends CallOptions {
   readonly level?: Level
 }
 
+/** Options of a read in a CP keyspace. */
 export interface LookOptions extends CallOptions {
   /** `linearizable` by default. `stale` asks the nearest replica, whose value can be old. */
   readonly level?: 'linearizable' | 'stale'

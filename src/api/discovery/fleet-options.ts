@@ -35,7 +35,7 @@ export interface FleetOptions extends Omit<NodeOptions, 'id' | 'process' | 'peer
   readonly size?: number
   /** Whether the process never creates a cluster, and waits for one instead. False by default. */
   readonly joinOnly?: boolean
-  /** Whether to wait if the cluster is full, or no address is free. False by default: the call then fails at once. */
+  /** Whether to wait if the cluster is full (128 members), or no address is free. False by default: the call then fails at once. */
   readonly wait?: boolean
   /** The time limit for finding the others and agreeing with them, in milliseconds. 120,000 by default, 1 to 3,600,000. */
   readonly joinMs?: number

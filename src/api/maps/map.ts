@@ -247,7 +247,8 @@ export class ReplicatedMap<V = unknown> {
   /**
    * Replaces the value by the function's result, and resolves to the new value. The function is called again if another
    * write came first, so no change is lost; an error that it throws ends the update, and nothing is written. If the
-   * call has no `timeoutMs`, an asynchronous function is limited by the map's timeout.
+   * call has no `timeoutMs`, an asynchronous function is limited by the map's timeout. In a CP keyspace the function must not
+   * call the store.
    *
    * In an AP keyspace, updates during a partition can become siblings, and at level `one` both sides accept them; `lww` keeps
    * one of two updates that overlap. For exact counts across partitions use `mode: 'cp'`.
@@ -262,7 +263,7 @@ export class ReplicatedMap<V = unknown> {
 
   /**
    * Changes several keys at once, or none: `transact(['a', 'b'], ([a = 0, b = 0]) => [a - 10, b + 10])`. See
-   * `CpKeyspace.transact`. Only with `{ mode: 'cp', leader: true }`.
+   * `CpKeyspace.transact`. Only with `{ mode: 'cp', leader: true }`: other maps reject with `QUORATE_INVALID_OPTION`.
    */
   transact(
     keys: readonly string[],

@@ -42,7 +42,8 @@ export interface NodeOptions extends CoreOptions {
    * excludes `listen`.
    *
    * Members and clients connect to its `path`, such as `ws://host:port/quorate`. All other requests and WebSockets still reach
-   * the application. The server can start to listen later, and closing the node leaves it running.
+   * the application. With an `id`, the server can start to listen later; discovery waits two seconds for that. Closing the node
+   * leaves it running.
    */
   readonly server?: Server
   /** The path on the `server`. `/quorate` by default. Nodes that share a server need different paths. */

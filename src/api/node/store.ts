@@ -399,7 +399,7 @@ export abstract class Store {
   /**
    * Returns recent round-trip times, sampled from calls: up to 1,024 writes and 1,024 reads for each replica. Replicas are
    * numbered in the order of `status().replicas`, and removed ones keep their numbers. The returned object keeps being updated.
-   * Pass it to `latenciesFrom` of `quorate/predict`:
+   * Pass it to `latenciesFrom` of `quorate/predict`.
    *
    * ```ts
    * const latencies = latenciesFrom(node.latencies(), [0, 1, 2])

@@ -29,7 +29,7 @@ export type Notice =
   | { readonly kind: 'replaced'; readonly replica: string; readonly successor: string; readonly url: string }
   /**
    * A joining member has reached a stage: `known`, `placed`, `closed`, and finally `joined`. A leaving one is `leaving`
-   * or `removing`, and then `removed`.
+   * or `removing`, and then `removed`. `members()` shows `known` as `copying`, and `placed` and `closed` as `moving`.
    */
   | { readonly kind: 'member'; readonly replica: string; readonly stage: Stage }
   /**

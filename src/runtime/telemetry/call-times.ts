@@ -12,6 +12,7 @@ const OTHERS = 'others'
 export class Histogram {
   /** One for each bucket, including the overflow bucket. */
   readonly counts: Float64Array = new Float64Array(STEPS_MS.length + 1)
+  /** The total duration of all calls. */
   sumMs = 0
 
   add(ms: number): void {
