@@ -1,6 +1,5 @@
 /**
- * Maelstrom's messages: JSON objects, one in a line. What they are and what the codes of errors mean is told in its
- * the pages "Protocol" and "Workloads".
+ * Maelstrom's messages: JSON objects, one in a line. Its pages "Protocol" and "Workloads" describe them and their error codes.
  */
 export interface Body {
   readonly type: string
