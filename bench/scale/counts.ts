@@ -3,7 +3,7 @@
  */
 import { GOAL_COLUMNS, goalRow, type Row, type Section } from '../../src/tools/bench/report/section.ts'
 import { MemoryStorage } from '../../src/runtime/storage/memory/memory-storage.ts'
-import type { LiveResult, ScanRange, ScanResult } from '../../src/runtime/storage/storage.ts'
+import type { LiveResult, ScanRange, StoragePage } from '../../src/runtime/storage/storage.ts'
 import { bytes } from '../harness/units.ts'
 import { converse } from '../repair/converse.ts'
 import { equalPair, spread, VastKeys } from '../repair/vast-replica.ts'
@@ -100,7 +100,7 @@ async function readBehind(deleted: number): Promise<number> {
 class CountingStorage extends MemoryStorage {
   recordsRead = 0
 
-  override async scan(range: ScanRange): Promise<ScanResult> {
+  override async scan(range: ScanRange): Promise<StoragePage> {
     const page = await super.scan(range)
     this.recordsRead += page.entries.length
     return page

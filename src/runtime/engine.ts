@@ -19,7 +19,7 @@ import type { RequestedSessions } from '../core/anti-entropy/anti-entropy.ts'
 import { type LayoutChosen, type ChangeResponse } from '../core/protocol/layout-message.ts'
 import type { Seat, Campaigns, Watch } from '../core/elections/campaigns.ts'
 import type { Notice } from '../core/protocol/notice.ts'
-import type { Listener, ListenPlan } from '../core/watch/listener.ts'
+import type { ChangeListener, ListenPlan } from '../core/watch/listener.ts'
 import type { Absence } from '../core/peers/peers.ts'
 import type { Replica } from '../core/replica/replica.ts'
 import { Step, type Address, type Now } from '../core/protocol/step.ts'
@@ -391,12 +391,12 @@ export class Engine {
   }
 
   /** Begins to listen to changes; news go to the ticket. Throws as `seats` does. */
-  listen(ticket: Ticket, plan: ListenPlan): Listener {
+  listen(ticket: Ticket, plan: ListenPlan): ChangeListener {
     this.granted.checkWatch(plan.keyspace.name, plan)
     return this.seats((_, now, step) => this.#config.coordinator.listeners.open(ticket, plan, now, step))
   }
 
-  unlisten(listener: Listener): void {
+  unlisten(listener: ChangeListener): void {
     this.#config.coordinator.listeners.close(listener)
   }
 

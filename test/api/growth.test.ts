@@ -5,7 +5,7 @@ import path from 'node:path'
 import { expect, test, vi } from 'vitest'
 import { TreeMaintenance } from '../../src/core/anti-entropy/tree-maintenance.ts'
 import type { StoredRecord } from '../../src/core/model/records/record.ts'
-import { Listener } from '../../src/core/watch/listener.ts'
+import { ChangeListener } from '../../src/core/watch/listener.ts'
 import { openNode, startLocalCluster, type LocalCluster, type Node } from '../../src/index.ts'
 import { keyspacePrefix, RecordWriter } from '../../src/runtime/storage/disk/level-format.ts'
 import { VirtualStorage } from '../../src/tools/virtual/storage.ts'
@@ -168,9 +168,9 @@ test('watchers that began at different times, beside steady writes: are each vis
   const rooms = cluster.node('a').map<number>('rooms')
   const watchers = Array.from({ length: 100 }, (_, at) => rooms.watch({ key: `room-${at}` }))
   for (const watcher of watchers) await Promise.all([watcher.next(), sleep(40)])
-  using visits = vi.spyOn(Listener.prototype, 'begin')
+  using visits = vi.spyOn(ChangeListener.prototype, 'begin')
   for (let set = 0; set < 100; set++) await Promise.all([rooms.set('room-0', set), sleep(40)])
-  const ofAnother = visits.mock.contexts.filter((listener) => (listener as Listener).plan.prefix === 'room-1')
+  const ofAnother = visits.mock.contexts.filter((listener) => (listener as ChangeListener).plan.prefix === 'room-1')
   expect(ofAnother.length).toBeGreaterThan(0)
   expect(ofAnother.length).toBeLessThanOrEqual(2 * 4 + 1)
   await Promise.all(watchers.map((watcher) => watcher.return(undefined)))

@@ -1,7 +1,7 @@
 /** What the replicas read and send for a scan. It runs in virtual time. */
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
 import { LiveScan } from '../../src/core/ap/live-scan.ts'
-import { Scan } from '../../src/core/ap/scan.ts'
+import { ScanOperation } from '../../src/core/ap/scan.ts'
 import { versionsOf } from '../../src/core/model/records/merge.ts'
 import type { RecordWrite } from '../../src/core/model/records/record.ts'
 import { Peers } from '../../src/core/peers/peers.ts'
@@ -19,7 +19,7 @@ afterEach(() => void vi.restoreAllMocks())
 
 /** The records that scans receive from now on, each with the position of its sender. */
 function received(): () => readonly (RecordWrite & { readonly position: number })[] {
-  const spies = [vi.spyOn(LiveScan.prototype, 'receive'), vi.spyOn(Scan.prototype, 'receive')]
+  const spies = [vi.spyOn(LiveScan.prototype, 'receive'), vi.spyOn(ScanOperation.prototype, 'receive')]
   return () =>
     spies
       .flatMap(({ mock }) => mock.calls)

@@ -6,7 +6,7 @@ import { compareKeys } from '../../src/core/base/key-order.ts'
 import type { RecordWrite, StoredRecord, Version } from '../../src/core/model/records/record.ts'
 import { ByteWriter } from '../../src/runtime/codec/bytes.ts'
 import { writeRecord } from '../../src/runtime/codec/record-codec.ts'
-import type { ScanRange, ScanResult, Storage } from '../../src/runtime/storage/storage.ts'
+import type { ScanRange, StoragePage, Storage } from '../../src/runtime/storage/storage.ts'
 
 export interface StorageUnderTest {
   readonly storage: Storage
@@ -147,7 +147,7 @@ function recordOf({ key, at, tombstone }: Extract<Step, { kind: 'stage' }>): Sto
 function scanMap(
   map: ReadonlyMap<string, StoredRecord>,
   { prefix, after, limit, sizeBytesMax }: ScanRange,
-): ScanResult {
+): StoragePage {
   const entries: RecordWrite[] = []
   let size = 0
   for (const key of [...map.keys()].toSorted(compareKeys)) {
@@ -160,6 +160,6 @@ function scanMap(
   return { entries, done: true }
 }
 
-function plainScan({ entries, done }: ScanResult): unknown {
+function plainScan({ entries, done }: StoragePage): unknown {
   return { done, entries: entries.map(({ keyspace, key, record }) => [keyspace, key, plain(record)]) }
 }

@@ -6,7 +6,7 @@ import { afterEach, describe, expect, it } from 'vitest'
 import { compareKeys } from '../../src/core/base/key-order.ts'
 import { REPLACED_MAX } from '../../src/core/model/records/dotted-record.ts'
 import type { StoredRecord } from '../../src/core/model/records/record.ts'
-import type { ScanRange, ScanResult, Storage } from '../../src/runtime/storage/storage.ts'
+import type { ScanRange, StoragePage, Storage } from '../../src/runtime/storage/storage.ts'
 import { describeErasures } from './storage-erasures.ts'
 import { describeLiveScans } from './storage-live-scans.ts'
 import {
@@ -98,7 +98,7 @@ function dotted(values: readonly (readonly [counter: number, value: string | nul
   }
 }
 
-function keysOf(result: ScanResult): readonly string[] {
+function keysOf(result: StoragePage): readonly string[] {
   return result.entries.map((entry) => entry.key)
 }
 

@@ -7,7 +7,7 @@ import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { FenceGate, MemoryFences, type CallMessage, type FencedMessage, type NoticeMessage } from '../../src/index.ts'
-import { CallTimes, Histogram } from '../../src/runtime/telemetry/call-times.ts'
+import { CallLatencies, Histogram } from '../../src/runtime/telemetry/call-times.ts'
 import { ask, put, serveCluster, type Served } from './harness.ts'
 import { until } from '../patience.ts'
 
@@ -141,7 +141,7 @@ test('histogram: quantiles lie within the steps that hold them', () => {
 })
 
 test('call times: levels without end are counted together beyond a bound', () => {
-  const times = new CallTimes()
+  const times = new CallLatencies()
   for (let i = 0; i < 1_000; i++) times.took('carts', 'get', `level ${i}`, 1)
   times.took('carts', 'get', 'level 7', 1)
   expect(times.series.length).toBeLessThan(300)

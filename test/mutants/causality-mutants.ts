@@ -235,7 +235,7 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
   {
     name: 'removed-field-revived',
     file: 'core/model/datatypes/field-state.ts',
-    before: 'order < 0 && !includes(b.seen, one as Field)',
+    before: 'order < 0 && !includes(b.seen, one as TypedField)',
     after: 'order < 0',
     breaks: 'a merge does not bring back a field that was removed',
     tests: DATATYPES,

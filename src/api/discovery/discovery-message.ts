@@ -3,7 +3,7 @@
  * add some. Senders have proved the secret, but every field is still validated.
  */
 import { checkId } from '../../core/model/membership/membership.ts'
-import type { BootstrapPeer, Plan, BootstrapState } from '../../core/reconfiguration/bootstrap.ts'
+import type { BootstrapPeer, BootstrapPlan, BootstrapState } from '../../core/reconfiguration/bootstrap.ts'
 import { addressProblem } from '../../runtime/transport/address.ts'
 
 /** The replica slot that a process with data had before its restart. */
@@ -60,7 +60,7 @@ function isBootstrapState(said: BootstrapState): boolean {
   return CHOICES.has(choice) && (choice === undefined) === (plan === undefined) && (plan === undefined || isPlan(plan))
 }
 
-function isPlan({ number, fellows }: Plan): boolean {
+function isPlan({ number, fellows }: BootstrapPlan): boolean {
   return isNumber(number) && isList(fellows, isBootstrapPeer)
 }
 

@@ -52,8 +52,8 @@ export function nameIn(discover: unknown): string | undefined {
 }
 
 /** A failed lookup may succeed later, so this throws only for what will not: a `discover` that gives unusable addresses. */
-export async function find(discover: Discover, seeker: LocalEndpoint): Promise<Found> {
-  const found = await findAsGiven(discover, seeker).catch((error: unknown): Found => {
+export async function find(discover: Discover, seeker: LocalEndpoint): Promise<FoundAddresses> {
+  const found = await findAsGiven(discover, seeker).catch((error: unknown): FoundAddresses => {
     if (error instanceof QuorateError) throw error
     const { code, message } = errorFrom(error) as NodeJS.ErrnoException
     const what = typeof discover === 'function' ? '`discover` failed' : `${String(discover)} does not resolve`
@@ -73,14 +73,14 @@ interface LocalEndpoint {
   readonly path?: string | undefined
 }
 
-export interface Found {
+export interface FoundAddresses {
   readonly urls: readonly string[]
   /** Those that DNS gives for other machines. */
   readonly expected: readonly string[]
   readonly problem?: string
 }
 
-async function findAsGiven(discover: Discover, { self, isSecure }: LocalEndpoint): Promise<Found> {
+async function findAsGiven(discover: Discover, { self, isSecure }: LocalEndpoint): Promise<FoundAddresses> {
   if (typeof discover === 'function') {
     const urls = checkUrls(await discover(self), 'what `discover` returned')
     return { urls, expected: [], ...(urls.length === 0 && { problem: '`discover` returned no address' }) }
@@ -108,7 +108,7 @@ async function hostsOf(name: string): Promise<readonly string[]> {
  * A host name in an address stands for all its machines. It is kept if it names one machine among other addresses, since that
  * machine may get another address.
  */
-async function expanded(url: string, isOnly: boolean): Promise<Found> {
+async function expanded(url: string, isOnly: boolean): Promise<FoundAddresses> {
   const name = hostOf(url)
   if (isIP(name) !== 0 || isLoopback(name)) return { urls: [url], expected: [] }
   const hosts = await (isOnly ? hostsOf(name) : hostsOf(name).catch(() => []))

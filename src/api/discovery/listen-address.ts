@@ -6,7 +6,7 @@ import { once } from 'node:events'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import type { LinkOptions } from '../../runtime/membership/temporary-link.ts'
 import type { Listener, ListenOptions, SharedServer } from '../../runtime/transport/transport.ts'
-import type { Found } from './finder.ts'
+import type { FoundAddresses } from './finder.ts'
 import { hostOf, isWildcard, nearestAddress } from './own-addresses.ts'
 
 export interface BindPlan extends Pick<ListenOptions, 'local' | 'handlers'> {
@@ -33,7 +33,7 @@ const LOOPBACK = '127.0.0.1'
 const LISTEN_MS = 2_000
 
 /** `found` is omitted for a `discover` function, which is asked afterwards. */
-export async function bindAddress(plan: BindPlan, found: Found | undefined): Promise<Binding> {
+export async function bindAddress(plan: BindPlan, found: FoundAddresses | undefined): Promise<Binding> {
   const { listen, advertise, shared } = plan
   const { urls = [], problem } = found ?? {}
   if (shared === undefined && listen === undefined && found !== undefined) return atListedAddress(plan, found)
@@ -43,7 +43,7 @@ export async function bindAddress(plan: BindPlan, found: Found | undefined): Pro
   return listenAt({ host, port, shared }, plan, (url) => advertise ?? discoveredAs(url, urls))
 }
 
-async function atListedAddress(plan: BindPlan, { urls, problem }: Found): Promise<Binding> {
+async function atListedAddress(plan: BindPlan, { urls, problem }: FoundAddresses): Promise<Binding> {
   let inUse = 0
   for (const url of urls) {
     try {

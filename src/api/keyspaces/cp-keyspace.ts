@@ -6,7 +6,7 @@
  */
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { isThenable, shown } from '../../core/base/shape.ts'
-import type { Change, Visible } from '../../core/model/paxos/change.ts'
+import type { RegisterChange, Visible } from '../../core/model/paxos/change.ts'
 import type { RegisterResult } from '../../core/registers/register-write.ts'
 import { slotKey } from '../../core/model/records/journal-key.ts'
 import { TRANSACTION_KEYS_MAX } from '../../core/protocol/submit-message.ts'
@@ -40,7 +40,7 @@ import { checkKey } from '../calls/key-text.ts'
 import { AnswerSizes, checkKeys, distinctKeys, many, type Many, type ReadyCall } from '../calls/many.ts'
 import {
   ChangeFinisher,
-  RegisterRead,
+  RegisterGet,
   ReadFinisher,
   RegisterError,
   SettleFinisher,
@@ -109,7 +109,7 @@ export class CpKeyspace<V = unknown> {
     const options = readOptions(given)
     const { level = 'linearizable', timeoutMs, maxStaleMs } = options
     return whenOpen(this.#config, options, (keyspace) => {
-      const call = new RegisterRead(tag, { timeoutMs, keyspace, key, stale: level === 'stale', maxStaleMs })
+      const call = new RegisterGet(tag, { timeoutMs, keyspace, key, stale: level === 'stale', maxStaleMs })
       return start(this.#config.engine, call, options.signal)
     })
   }
@@ -358,7 +358,11 @@ export class CpKeyspace<V = unknown> {
     })
   }
 
-  #change<T>({ key, others, coding }: Computed<T>, change: Change, options: UpdateOptions): Promise<Updated<T>> {
+  #change<T>(
+    { key, others, coding }: Computed<T>,
+    change: RegisterChange,
+    options: UpdateOptions,
+  ): Promise<Updated<T>> {
     const { operation, token, ttlMs } = this.#planOf(key, options)
     const { timeoutMs } = options
     return whenOpen(this.#config, options, (keyspace) => {

@@ -79,7 +79,7 @@ function visible({ value, revision }: Current): Current {
 }
 
 /** The application's read of a register. A class for the reason given in ap-calls.ts. */
-export class RegisterRead<V> implements RegisterReadCall {
+export class RegisterGet<V> implements RegisterReadCall {
   readonly kind = 'register-get'
   readonly tag: Finisher<Register<V>>
   readonly timeoutMs: number | undefined

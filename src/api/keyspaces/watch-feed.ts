@@ -9,7 +9,7 @@ import { digestOf } from '../../core/model/records/merge.ts'
 import type { GetResult } from '../../core/ap/get.ts'
 import type { Keyspace } from '../../core/requests/keyspace.ts'
 import type { RegisterResult } from '../../core/registers/register-write.ts'
-import type { Listener, LogPosition, WatchedRange } from '../../core/watch/listener.ts'
+import type { ChangeListener, LogPosition, WatchedRange } from '../../core/watch/listener.ts'
 import type { ListenerEvent } from '../../core/watch/listeners.ts'
 import type { Engine, Ticket } from '../../runtime/engine.ts'
 import { PassThrough, start } from '../calls/tickets.ts'
@@ -21,11 +21,11 @@ export interface Sink {
   heard(news: ListenerEvent | Error): void
 }
 
-export type Found = GetResult | RegisterResult
+export type WatchedRead = GetResult | RegisterResult
 
 interface Read {
   readonly number: number
-  readonly found: Promise<Found>
+  readonly found: Promise<WatchedRead>
   version: number | undefined
   readonly served: WeakSet<Sink>
   /** Whether the key may have changed since. */
@@ -40,7 +40,7 @@ const READS_MAX = 64
 export class Feed implements Ticket {
   readonly #engine: Engine
   readonly #keyspace: Keyspace
-  readonly #listener: Listener
+  readonly #listener: ChangeListener
   readonly #sinks = new Set<Sink>()
   readonly #reads = new Map<string, Read>()
   readonly #ended: () => void
@@ -90,14 +90,14 @@ export class Feed implements Ticket {
   }
 
   /** The state of a key, from a read that began after `join` returned `after`, and after the key's last reported change. */
-  read(key: string, sink: Sink, after: number): Promise<Found> {
+  read(key: string, sink: Sink, after: number): Promise<WatchedRead> {
     const known = this.#reads.get(key)
     if (known !== undefined && serves(known, sink, after)) {
       known.served.add(sink)
       return known.found
     }
     const number = ++this.#number
-    const askNext = (): Promise<Found> => {
+    const askNext = (): Promise<WatchedRead> => {
       read.isWaiting = false
       read.isOld = false
       return this.#ask(key)
@@ -127,7 +127,7 @@ export class Feed implements Ticket {
     }
   }
 
-  async #ask(key: string): Promise<Found> {
+  async #ask(key: string): Promise<WatchedRead> {
     const keyspace = this.#keyspace
     if (keyspace.definition.mode === 'cp') {
       return start(
@@ -147,7 +147,7 @@ function serves(read: Read, sink: Sink, after: number): boolean {
 }
 
 /** The version that replicas report for a key in this state. */
-export function versionOf(found: Found): number {
+export function versionOf(found: WatchedRead): number {
   return found.kind === 'register' ? found.revision : digestOf(found.record)
 }
 

@@ -16,7 +16,7 @@ import { checkKey } from '../calls/key-text.ts'
 import { pageOf, whenOpen, type KeyspaceConfig } from './keyspace-calls.ts'
 import { onAbort } from '../../runtime/system/abort-signals.ts'
 import { cursorText, parseCursor, type Cursor } from './watch-cursor.ts'
-import { versionOf, type Feed, type Found, type Sink } from './watch-feed.ts'
+import { versionOf, type Feed, type WatchedRead, type Sink } from './watch-feed.ts'
 
 /** Options of `watch`. */
 export interface WatchOptions {
@@ -66,7 +66,7 @@ type FeedEvent<Entry> = (KeyEvent<Entry> & Cursored) | ChangeMark
 /** Converts reads into the entries of one kind of keyspace. */
 export interface FollowSource<Entry> {
   readonly config: KeyspaceConfig
-  readonly entryOf: (key: string, found: Found) => Entry
+  readonly entryOf: (key: string, found: WatchedRead) => Entry
   readonly isThere: (entry: Entry) => boolean
 }
 
@@ -302,7 +302,7 @@ class Watcher<Entry> implements Sink {
 const TIMER_MS_MAX = 2 ** 31 - 1
 
 /** The next expiry time among its values, in Unix milliseconds. */
-function nextExpiryOf(found: Found): number | undefined {
+function nextExpiryOf(found: WatchedRead): number | undefined {
   const nowMs = wallClockMs()
   // A register that still exists has not expired by the leader's clock.
   if (found.kind === 'register') return found.expires && (found.expires > nowMs ? found.expires : nowMs + PAUSE_MS)

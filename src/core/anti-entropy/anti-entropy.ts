@@ -14,7 +14,7 @@ import { fingerprint } from '../base/hash.ts'
 import type { Random } from '../base/random.ts'
 import { addHashes, HashTrees } from '../model/hash-tree/hash-tree.ts'
 import { MissedWrites } from './missed-writes.ts'
-import { SESSION_LIMITS, SessionResponder, type Plan } from './session-responder.ts'
+import { SESSION_LIMITS, SessionResponder, type AnswerPlan } from './session-responder.ts'
 import { AntiEntropySession, SessionStep, type SessionProgress } from './session.ts'
 import { messageSizeBytes, type SessionAnswer, type SessionRequest } from '../model/hash-tree/session-message.ts'
 import { SessionSchedule } from './session-schedule.ts'
@@ -104,7 +104,7 @@ interface IncomingTransfer {
   readonly from: Address
   readonly peer: number
   readonly question: SessionRequest
-  readonly plan: Plan
+  readonly plan: AnswerPlan
   merges: readonly RecordWrite[]
 }
 

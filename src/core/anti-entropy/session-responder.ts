@@ -58,7 +58,7 @@ export function nodesIn({ sizeBytesMax }: SessionLimits): number {
 }
 
 /** An answer that is ready, or that needs the result of a lookup first. */
-export type Plan =
+export type AnswerPlan =
   | { readonly kind: 'ready'; readonly merges: readonly RecordWrite[]; readonly answer: SessionAnswer }
   | {
       readonly kind: 'lookup'
@@ -91,7 +91,7 @@ export class SessionResponder {
   }
 
   /** Plans the answer to a request of the replica with index `peer`. */
-  plan(question: SessionRequest, peer: number): Plan {
+  plan(question: SessionRequest, peer: number): AnswerPlan {
     const shared = (copies: number): readonly number[] => this.#sharing.of(copies, { peer })
     if (!isSoundRequest(question, shared)) return ready({ kind: 'declined', id: question.id })
     switch (question.kind) {
@@ -106,7 +106,7 @@ export class SessionResponder {
     }
   }
 
-  #compare({ id, roots }: Compare, shared: (copies: number) => readonly number[]): Plan {
+  #compare({ id, roots }: Compare, shared: (copies: number) => readonly number[]): AnswerPlan {
     const theirs = new Map(roots.map(({ copies, sum }) => [copies, sum]))
     const trees: { copies: number; hashes: readonly number[] }[] = []
     for (const copies of new Set([...theirs.keys(), ...this.#hashTrees.copies()])) {
@@ -119,7 +119,7 @@ export class SessionResponder {
     return ready({ kind: 'compared', id, trees, known: this.#definitionsHash() })
   }
 
-  #descend(question: Descend): Plan {
+  #descend(question: Descend): AnswerPlan {
     const tree = this.#hashTrees.treeOf(question.copies)
     const nodesMax = nodesIn(this.#limits)
     const nodes: number[] = []
@@ -146,7 +146,7 @@ export class SessionResponder {
     return this.#list(question, { nodes, hashes, ranges, done })
   }
 
-  #list({ id, copies }: Descend | List, draft: Draft): Plan {
+  #list({ id, copies }: Descend | List, draft: Draft): AnswerPlan {
     const { nodes, hashes, ranges, done } = draft
     if (ranges.length === 0) return ready({ kind: 'differing', id, nodes, hashes, lists: [], left: [], done })
     return {
@@ -160,7 +160,7 @@ export class SessionResponder {
     }
   }
 
-  #transfer({ id, copies, offered, wanted, skip }: Transfer): Plan {
+  #transfer({ id, copies, offered, wanted, skip }: Transfer): AnswerPlan {
     const merges = offered.filter(({ keyspace }) => this.#hashTrees.holds(keyspace, { copies }))
     if (wanted.length === 0) return { ...ready({ kind: 'transferred', id, records: NONE, done: 0, skip: 0 }), merges }
     return {
@@ -210,7 +210,7 @@ function beyond(ranges: readonly PositionRange[], lists: readonly PositionRange[
   return [{ partition: range.partition, from: last.to, to: range.to }, ...left]
 }
 
-function ready(answer: SessionAnswer): Plan {
+function ready(answer: SessionAnswer): AnswerPlan {
   return { kind: 'ready', merges: NONE, answer }
 }
 

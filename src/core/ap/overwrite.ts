@@ -26,7 +26,7 @@
  */
 import { EMPTY_CONTEXT, joinContexts, type CausalContext } from '../model/records/causal-context.ts'
 import { contextOf, versionsOf } from '../model/records/merge.ts'
-import { highestRank, type Placement } from '../model/records/rank.ts'
+import { highestRank, type RequiredRank } from '../model/records/rank.ts'
 import type { Replaces } from '../protocol/message.ts'
 import type { GetResult } from './get.ts'
 import type { Choice } from '../requests/keyspace.ts'
@@ -39,7 +39,7 @@ export type OverwriteStep =
       readonly kind: 'put'
       readonly context: CausalContext
       readonly replaces: Replaces
-      readonly placement: Placement | undefined
+      readonly placement: RequiredRank | undefined
     }
   | { readonly kind: 'done'; readonly result: PutResult }
 
@@ -54,7 +54,7 @@ export class Overwrite {
   readonly #write: OverwritePlan['write']
   #seen: CausalContext
   #hasWritten = false
-  #placement: Placement | undefined
+  #placement: RequiredRank | undefined
   /** Whether a read quorum has reported what it holds, so that the next write misses nothing. */
   #isInformed = false
 

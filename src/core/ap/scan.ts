@@ -25,7 +25,7 @@ interface Page {
   readonly done: boolean
 }
 
-export class Scan extends CoveringScan {
+export class ScanOperation extends CoveringScan {
   readonly #pages = new Map<number, Page>()
 
   override receive(position: number, answer: OperationAnswer, turn: Turn): void {

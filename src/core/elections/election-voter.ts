@@ -32,7 +32,7 @@ import {
 import { voterMs } from '../model/leases/lease.ts'
 import { TURN_MS } from '../model/leases/timing.ts'
 import { isVoteRecoveryQuorum, FLOOR_GAP, VoteRecovery } from './vote-recovery.ts'
-import { mergeVotes, VoteTransfer, type Vote } from './vote-transfer.ts'
+import { mergeVotes, VoteTransfer, type TransferredVote } from './vote-transfer.ts'
 import type { ResolvedCore } from '../model/options/options.ts'
 import { hasPlannedMoves, type Roles } from '../model/membership/layout.ts'
 import { isIn, NO_MEMBERS, only, type MemberSet } from '../model/membership/member-set.ts'
@@ -81,7 +81,7 @@ const IDLE_HEARTBEATS = 60
 const FORGOTTEN_AT_ONCE_MAX = 256
 /** No lock is forgotten for this many heartbeats after another voter has asked for a page of votes. */
 const RECALL_HEARTBEATS = 2
-const NO_VOTE: Vote = { generation: 0, proposer: 0, holder: '', leaseMs: 0, led: undefined, leftMs: 0 }
+const NO_VOTE: TransferredVote = { generation: 0, proposer: 0, holder: '', leaseMs: 0, led: undefined, leftMs: 0 }
 
 export class ElectionVoter {
   readonly #config: ElectionVoterConfig
@@ -238,7 +238,7 @@ export class ElectionVoter {
     if (this.#recovery === undefined) writeFloor(this.#floor, step)
   }
 
-  #voteIn(group: string, nowMs: number): Vote {
+  #voteIn(group: string, nowMs: number): TransferredVote {
     const record = this.#recordOf(group)
     return record === undefined ? NO_VOTE : { ...record, leftMs: this.#groupOf(group, record).voter.leftMs(nowMs) }
   }

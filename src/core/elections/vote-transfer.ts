@@ -68,7 +68,7 @@ export class VoteTransfer {
 }
 
 /** A vote record with the remaining time of its lease. */
-export type Vote = Omit<GroupVote, 'group'>
+export type TransferredVote = Omit<GroupVote, 'group'>
 
 /**
  * Merges two votes: the higher term wins, and within a term the vote for the elected leader.
@@ -76,7 +76,7 @@ export type Vote = Omit<GroupVote, 'group'>
  * The candidate named in a record may be re-elected during its own lease. So if the lease belongs to a different
  * candidate, which may still lead, the merged record names no candidate.
  */
-export function mergeVotes(own: Vote, other: Vote): Vote {
+export function mergeVotes(own: TransferredVote, other: TransferredVote): TransferredVote {
   const isOther =
     other.generation > own.generation || (other.generation === own.generation && hasLed(other) && !hasLed(own))
   const [winner, loser] = isOther ? [other, own] : [own, other]

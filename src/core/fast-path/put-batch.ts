@@ -5,7 +5,7 @@
  * this process, it may report a dot while its disk is still flushing (ap/dot-reservation.ts). The others then flush at the
  * same time, and the call waits for its `written` as well. The write of a key with one replica ends with its dot.
  */
-import { isWrite, Put, RESEND_MS, type PutPlan, type PutResult } from '../ap/put.ts'
+import { isWrite, PutOperation, RESEND_MS, type PutPlan, type PutResult } from '../ap/put.ts'
 import {
   clockContext,
   joinContexts,
@@ -85,7 +85,7 @@ export class PutBatch extends WriteBatch<PendingPut> {
   #boot: Boot | undefined
 
   override add(call: PutCall, route: Route, held: Operation | undefined, now: Now): void {
-    const plan = held instanceof Put ? held.plan : this.host.planOf(call, now)
+    const plan = held instanceof PutOperation ? held.plan : this.host.planOf(call, now)
     const pending = new PendingPut(call, route, plan)
     this.#boot ??= route.view.boots[route.replicas[0] as number]
     if (route.first < 0) this.unsent.push(this.calls.length)
@@ -155,9 +155,9 @@ export class PutBatch extends WriteBatch<PendingPut> {
     pending.plan = pending.assigned = undefined
   }
 
-  protected override operationFor(pending: PendingPut): Put {
+  protected override operationFor(pending: PendingPut): PutOperation {
     const { route, record, seen, answered, actor, counter } = pending
-    const put = new Put(pending.plan as PutPlan)
+    const put = new PutOperation(pending.plan as PutPlan)
     put.asked = record === undefined ? 1 << route.first : route.asked
     put.answered = answered
     const dot: Dot | undefined = record === undefined ? undefined : { actor, counter }

@@ -9,7 +9,7 @@ import type { ErrorDetail, Outcome, QuorateError } from '../base/errors.ts'
 import {
   updatedExpiry,
   type Attempt,
-  type Change,
+  type RegisterChange,
   type OperationHistory,
   type ProposedAs,
   type Verdict,
@@ -64,7 +64,7 @@ export class ForwardedOperation extends RegisterWrite {
   readonly #isRead: boolean
   /** The current attempt. Attempts that were sent before its time `at` cannot have been applied. */
   readonly #attempt: { -readonly [Field in keyof Attempt]: Attempt[Field] }
-  readonly #change: Change
+  readonly #change: RegisterChange
   readonly #firstAt: number
   readonly #wasRetry: boolean
   #position = -1

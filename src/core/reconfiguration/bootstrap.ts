@@ -26,7 +26,7 @@ export interface BootstrapPeer {
   readonly zone?: string
 }
 
-export interface Plan {
+export interface BootstrapPlan {
   /** Random. Becomes the bootstrap number of the cluster. */
   readonly number: number
   /** In the order of the replicas that they become. */
@@ -42,7 +42,7 @@ export interface BootstrapState extends BootstrapPeer {
   /** The names of the processes that it hears. */
   readonly hears: readonly string[]
   /** The plan to which it is bound. */
-  readonly plan: Plan | undefined
+  readonly plan: BootstrapPlan | undefined
   readonly choice: Choice | undefined
   /** The numbers of plans that it has declined. */
   readonly declined: readonly number[]
@@ -69,7 +69,7 @@ export class Bootstrap {
   readonly #heard = new Map<string, { readonly said: BootstrapState; readonly atMs: number }>()
   /** The bootstrap numbers of existing clusters, and when a replica of each was last seen. */
   readonly #bootstrapped = new Map<number, number>()
-  #plan: Plan | undefined
+  #plan: BootstrapPlan | undefined
   #choice: Choice | undefined
   #declined: readonly number[] = []
   /** The time at which the plan was granted. */
@@ -89,7 +89,7 @@ export class Bootstrap {
   }
 
   /** The plan that made this process a replica, if any. */
-  get bootstrapped(): Plan | undefined {
+  get bootstrapped(): BootstrapPlan | undefined {
     const plan = this.#plan
     if (plan === undefined || this.#choice !== 'taken') return undefined
     return this.#bootstrapped.has(plan.number) || this.#isMajority(this.#count('taken')) ? plan : undefined
@@ -148,14 +148,14 @@ export class Bootstrap {
     }
   }
 
-  #bind(plan: Plan, nowMs: number): void {
+  #bind(plan: BootstrapPlan, nowMs: number): void {
     this.#plan = plan
     this.#choice = 'granted'
     this.#boundAtMs = nowMs
   }
 
   /** Two plans may have collided, so the next proposal waits for a random time. */
-  #decline({ number }: Plan, nowMs: number): void {
+  #decline({ number }: BootstrapPlan, nowMs: number): void {
     const { random, heartbeatMs } = this.#config
     this.#choice = 'declined'
     this.#declined = [...this.#declined, number].slice(-DECLINED_MAX)
@@ -190,7 +190,7 @@ export class Bootstrap {
 
   /** The number of the plan's processes, including this one, that made this choice. Taking implies granting. */
   #count(choice: Choice): number {
-    const plan = this.#plan as Plan
+    const plan = this.#plan as BootstrapPlan
     const own = this.#choice === choice && choice !== 'granted' ? 1 : 0
     const others = plan.fellows.filter(({ name }) => {
       const said = this.#heard.get(name)?.said
@@ -203,6 +203,6 @@ export class Bootstrap {
   }
 
   #isMajority(count: number): boolean {
-    return 2 * count > (this.#plan as Plan).fellows.length
+    return 2 * count > (this.#plan as BootstrapPlan).fellows.length
   }
 }

@@ -46,7 +46,7 @@ interface AddressOwner {
   provenBeat: number
 }
 
-export type Verdict = 'pass' | 'wait' | 'refuse'
+export type DuplicateVerdict = 'pass' | 'wait' | 'refuse'
 
 /** `Link` stands for a connection of the host, and is only compared. */
 export class DuplicateIds<Link> {
@@ -134,7 +134,7 @@ export class DuplicateIds<Link> {
   }
 
   /** Decides on the messages from this connection. */
-  verdict(link: Link): Verdict {
+  verdict(link: Link): DuplicateVerdict {
     const claim = this.#claims.get(link)
     if (claim === undefined || !this.isContested(claim.replica)) return 'pass'
     claim.heardBeat = this.#beat
@@ -157,7 +157,7 @@ export class DuplicateIds<Link> {
     })
   }
 
-  #preferOlder(claim: Claim): Verdict {
+  #preferOlder(claim: Claim): DuplicateVerdict {
     const resident = this.#residents.get(claim.replica)
     const hasElder = [...this.#claims.values()].some((other) => {
       if (resident !== undefined && isOther(other, resident)) return false

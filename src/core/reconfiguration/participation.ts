@@ -21,7 +21,7 @@ import {
   type FoundCluster,
   type Sighting,
 } from './sighting.ts'
-import { slotInCluster, slotInPlan, slotOfData, type Choice, type ChoiceFacts, type Slot } from './slot-choice.ts'
+import { slotInCluster, slotInPlan, slotOfData, type SlotChoice, type ChoiceFacts, type Slot } from './slot-choice.ts'
 
 /** How a process with discovery takes part. A replica with an id needs none of it: it begins in the state `serving`. */
 export interface Policy extends CreationRules {
@@ -44,7 +44,7 @@ export interface Observation {
 }
 
 export type Action =
-  | Exclude<Choice, Discard>
+  | Exclude<SlotChoice, Discard>
   | (Discard & { readonly slot: Slot })
   | Departed
   /** Opens the store without a replica. */
@@ -82,8 +82,8 @@ type State =
   | { readonly kind: 'serving'; readySinceMs: number }
   | { readonly kind: 'leaving'; readonly departure: Departure }
 
-type Discard = Extract<Choice, { kind: 'discard' }>
-type Start = Extract<Choice, { kind: 'start' }>
+type Discard = Extract<SlotChoice, { kind: 'discard' }>
+type Start = Extract<SlotChoice, { kind: 'start' }>
 
 /** `open()` waits no longer for readiness, or a liveness probe would kill the copy. A new cluster gets as long for a majority. */
 export const OPEN_BEATS = 20

@@ -5,7 +5,7 @@
  */
 import type { ErrorCode } from '../base/errors.ts'
 import type { ClusterLayout } from '../model/membership/layout.ts'
-import type { Plan } from './bootstrap.ts'
+import type { BootstrapPlan } from './bootstrap.ts'
 
 /** Addresses of replicas by id. */
 export type Urls = Readonly<Record<string, string>>
@@ -58,7 +58,7 @@ export interface Sighting {
   /** The processes without data that it hears, and the addresses of those that come before it by name. */
   readonly searchers: { readonly count: number; readonly ahead: readonly string[] }
   /** The outcome of a bootstrap with this process, and its position in the plan. */
-  readonly bootstrap: { readonly plan: Plan; readonly position: number } | 'stranded' | undefined
+  readonly bootstrap: { readonly plan: BootstrapPlan; readonly position: number } | 'stranded' | undefined
 }
 
 export interface CreationRules {

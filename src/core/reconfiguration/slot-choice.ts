@@ -5,7 +5,7 @@ import { MEMBERS_MAX } from '../model/membership/member-set.ts'
 import { indexOf } from '../model/membership/membership.ts'
 import { freeIds, placesOf } from '../model/membership/places.ts'
 import { majorityOf } from '../model/quorum/quorum.ts'
-import type { Plan } from './bootstrap.ts'
+import type { BootstrapPlan } from './bootstrap.ts'
 import { FORCED_GAP } from './change-requests.ts'
 import { STABLE_BEATS, type FoundCluster, type Sighting, type Urls } from './sighting.ts'
 
@@ -30,7 +30,7 @@ export interface Slot {
   readonly isOut?: boolean
 }
 
-export type Choice =
+export type SlotChoice =
   | {
       readonly kind: 'start'
       readonly how: 'create' | 'join' | 'replace' | 'return'
@@ -43,7 +43,7 @@ export type Choice =
   | { readonly kind: 'fail'; readonly code: ErrorCode; readonly why: string }
 
 /** A process without data has nothing to discard. */
-type Claimed = Exclude<Choice, { kind: 'discard' }>
+type Claimed = Exclude<SlotChoice, { kind: 'discard' }>
 
 export interface ChoiceFacts {
   readonly sighting: Sighting
@@ -60,7 +60,7 @@ export interface ChoiceFacts {
 }
 
 /** The founders have no zones, so that the identity of the cluster follows from its size alone. */
-export function slotInPlan({ number, fellows }: Plan, position: number): Claimed {
+export function slotInPlan({ number, fellows }: BootstrapPlan, position: number): Claimed {
   const ids = placesOf(fellows.length)
   const id = ids[position] as string
   const first = initialLayout(fellows.length)
@@ -140,7 +140,7 @@ function replacing(
  * A process with data returns to its slot. Where one process is enough for a cluster, its folder must not start a second one:
  * neither a copy of the founder's, such as in an image, nor that of a removed replica.
  */
-export function slotOfData(held: Slot, clusters: readonly FoundCluster[], facts: ChoiceFacts): Choice {
+export function slotOfData(held: Slot, clusters: readonly FoundCluster[], facts: ChoiceFacts): SlotChoice {
   const { sighting, folder, size } = facts
   const own = clusters.find(({ bootstrapNumber }) => bootstrapNumber === held.bootstrapNumber)
   const other = clusters.find(({ layout }) => layout.fleet?.hasYielded !== true)
@@ -172,7 +172,7 @@ export function isSuperseded({ chosenIn = 0 }: Pick<Slot, 'chosenIn'>, { number 
   return number - chosenIn < FORCED_GAP
 }
 
-function besideTwin(held: Slot, { layout }: FoundCluster, folder: string): Choice {
+function besideTwin(held: Slot, { layout }: FoundCluster, folder: string): SlotChoice {
   const member = layout.members[indexOf(layout, held.id)]
   // A later process has taken the id of this one, which was removed.
   if (member === undefined || member.since !== undefined)
@@ -184,7 +184,7 @@ function besideTwin(held: Slot, { layout }: FoundCluster, folder: string): Choic
 }
 
 /** Waits for other restarting replicas, which may have new addresses, and for a cluster that this folder would rival. */
-function returning(held: Slot, own: FoundCluster | undefined, facts: ChoiceFacts): Choice {
+function returning(held: Slot, own: FoundCluster | undefined, facts: ChoiceFacts): SlotChoice {
   const { sighting, searchedMs, heartbeatMs, silentMs } = facts
   const restarting = sighting.returning.filter(({ bootstrapNumber }) => bootstrapNumber === held.bootstrapNumber)
   const found = {

@@ -4,13 +4,13 @@
  * An acceptor that has promised a higher ballot must not take over an accepted value from another acceptor. It reports
  * the register as `stuck`, again in each anti-entropy session, so a repair that is skipped here is only postponed.
  */
-import type { Change } from '../model/paxos/change.ts'
+import type { RegisterChange } from '../model/paxos/change.ts'
 import type { RegisterOperation } from './register-operation.ts'
 
 const REPAIRS_MAX = 16
 
 /** The change that a repair proposes: none, but in a round of its own. */
-export const FRESH_READ: Change = { kind: 'read', isFresh: true }
+export const FRESH_READ: RegisterChange = { kind: 'read', isFresh: true }
 
 export class RegisterRepairs {
   readonly #running = new Set<RegisterOperation>()

@@ -4,7 +4,7 @@
  */
 import { QuorateError, type ErrorDetail } from '../base/errors.ts'
 import { errorFrom } from '../base/shape.ts'
-import type { Attempt, Change, ProposedAs, Verdict, Visible } from '../model/paxos/change.ts'
+import type { Attempt, RegisterChange, ProposedAs, Verdict, Visible } from '../model/paxos/change.ts'
 import { ComputedValues, type Stored } from '../model/paxos/computed-values.ts'
 import { withRound } from '../model/paxos/register-state.ts'
 import type { Call } from '../requests/coordinator-calls.ts'
@@ -39,7 +39,7 @@ export interface SettleResult {
 }
 
 export interface RegisterWritePlan extends RegisterPlan {
-  readonly change: Change
+  readonly change: RegisterChange
   /** The other keys of a transaction. Only with a leader. */
   readonly others?: readonly string[] | undefined
   readonly op: number
@@ -201,7 +201,7 @@ const VALUE_UNKNOWN: Failure = {
   why: 'one of its attempts was applied, but it is unknown with which result of the function; read the key',
 }
 
-function kindOf(change: Change): RegisterWrite['kind'] {
+function kindOf(change: RegisterChange): RegisterWrite['kind'] {
   if (change.kind === 'cancel') return 'settle'
   if (change.kind === 'read') return change.isFresh === true ? 'settle' : 'get'
   if (change.kind === 'restore') return 'restore'

@@ -1,6 +1,6 @@
 /** The calls that a coordinator accepts. */
 import type { CausalContext } from '../model/records/causal-context.ts'
-import type { Change } from '../model/paxos/change.ts'
+import type { RegisterChange } from '../model/paxos/change.ts'
 import type { ComputedValues } from '../model/paxos/computed-values.ts'
 import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import type { NamedOptions } from '../model/options/named-options.ts'
@@ -10,7 +10,7 @@ import type { OperationId } from './operation-name.ts'
 import type { Repair } from '../model/options/options.ts'
 import type { DottedRecord, LwwRecord } from '../model/records/record.ts'
 import type { Level } from '../model/quorum/level.ts'
-import type { Placement } from '../model/records/rank.ts'
+import type { RequiredRank } from '../model/records/rank.ts'
 
 interface CallBase {
   /** Returned with the reply. */
@@ -47,7 +47,7 @@ export interface PutCall extends KeyCall {
   /** With `current`: `Coordinator.ordererOf` the key before it was read. The condition fails if that has changed. */
   readonly orderer?: number | undefined
   /** Its rank among siblings. By default it ranks by its timestamp. */
-  readonly placement?: Placement | undefined
+  readonly placement?: RequiredRank | undefined
   /** When the value expires, in Unix milliseconds, in place of `ttlMs`. */
   readonly expires?: number | undefined
   /** The time to live; the keyspace's by default, `Infinity` for no expiry. */
@@ -103,7 +103,7 @@ export interface ChangeCall extends CallBase {
   readonly kind: 'change'
   readonly keyspace: Keyspace
   readonly key: string
-  readonly change: Change
+  readonly change: RegisterChange
   /** The further keys of a transaction. */
   readonly others?: readonly string[] | undefined
   /**

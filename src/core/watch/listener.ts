@@ -56,7 +56,7 @@ const SETTLE_TIMEOUTS = 2
 /** The time to wait for a replica that may know the changes since a position. */
 const GRACE_TIMEOUTS = 0.25
 
-export class Listener {
+export class ChangeListener {
   /** The id of its requests. */
   readonly id: number
   readonly tag: unknown

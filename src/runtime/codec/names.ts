@@ -5,7 +5,7 @@ const SLOTS = 2048
 /** The number of trailing characters that are hashed. Names of clients and sessions differ there. */
 const HASHED = 12
 
-export class Names {
+export class NameCache {
   readonly #known: string[] = Array.from({ length: SLOTS }, () => '')
 
   /** The string of these ASCII bytes; `undefined` if one of them is not printable. */

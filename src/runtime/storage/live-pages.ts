@@ -7,7 +7,7 @@ import { versionsOf } from '../../core/model/records/merge.ts'
 import type { RecordWrite } from '../../core/model/records/record.ts'
 import type { KeyspaceRuns } from './dead-runs.ts'
 import { keyAfter, startOf } from './scan-start.ts'
-import type { LiveRange, LiveResult, ScanRange, ScanResult } from './storage.ts'
+import type { LiveRange, LiveResult, ScanRange, StoragePage } from './storage.ts'
 
 /** The most records that are read at once: a few milliseconds of work. */
 const PART_MAX = 1_024
@@ -18,7 +18,7 @@ const RUN_MIN = 64
 
 export interface LiveSources {
   readonly runs: KeyspaceRuns
-  readonly scan: (range: ScanRange) => Promise<ScanResult>
+  readonly scan: (range: ScanRange) => Promise<StoragePage>
 }
 
 export async function scanLive(range: LiveRange, { runs, scan }: LiveSources): Promise<LiveResult> {
@@ -67,7 +67,7 @@ class LivePage {
     return { ...range, from: this.#from, limit: this.#partMax }
   }
 
-  add({ entries, done }: ScanResult): void {
+  add({ entries, done }: StoragePage): void {
     const { limit, nowMs, sizeBytesMax } = this.#range
     for (const entry of entries) {
       const diesAtMs = diesAt(entry.record)

@@ -34,7 +34,7 @@ export interface ScanRange {
   readonly forDigests?: boolean
 }
 
-export interface ScanResult {
+export interface StoragePage {
   readonly entries: readonly RecordWrite[]
   /** Keys in the range that were skipped; none by default. */
   readonly damaged?: readonly string[]
@@ -48,7 +48,7 @@ export interface LiveRange extends Pick<ScanRange, 'keyspace' | 'prefix' | 'afte
   readonly nowMs: number
 }
 
-export interface LiveResult extends Pick<ScanResult, 'entries' | 'done'> {
+export interface LiveResult extends Pick<StoragePage, 'entries' | 'done'> {
   /** The last key that the page covers; `undefined` at the end of the range. */
   readonly through: string | undefined
 }
@@ -162,7 +162,7 @@ export interface Storage {
    * Records in key order (code points), including staged ones, so the caller must commit before it sends them. Rejects
    * with `QUORATE_STORAGE` for a damaged record, unless `skipsDamaged` is set.
    */
-  scan(range: ScanRange): Promise<ScanResult>
+  scan(range: ScanRange): Promise<StoragePage>
   /** `scan` without deleted and expired records. Those that an earlier scan has met are skipped at no cost. */
   scanLive(range: LiveRange): Promise<LiveResult>
   /** Looks up records by hash position or by name, including staged ones. Damaged records are skipped. */

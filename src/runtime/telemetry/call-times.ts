@@ -50,7 +50,7 @@ export interface CallSeries {
   readonly times: Histogram
 }
 
-export class CallTimes {
+export class CallLatencies {
   readonly #byKeyspace = new Map<string, Map<string, Map<string, CallSeries>>>()
   /** The last series of each operation, which is usually the next one too. */
   readonly #latest = new Map<string, CallSeries>()

@@ -4,7 +4,7 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { QuorateError } from '../../core/base/errors.ts'
 import type { Notice } from '../../core/protocol/notice.ts'
 import type { Receipt } from '../../core/requests/receipt.ts'
-import { CallTimes } from './call-times.ts'
+import { CallLatencies } from './call-times.ts'
 import {
   callChannel,
   callTracing,
@@ -31,7 +31,7 @@ const OPERATION: Readonly<Record<EndedCall['kind'], string>> = {
 }
 
 export class Telemetry {
-  readonly times: CallTimes = new CallTimes()
+  readonly times: CallLatencies = new CallLatencies()
   readonly tallies: Tallies = new Tallies()
   /** Tokens that gates in this process refused, whichever store they came from. */
   fenced = 0

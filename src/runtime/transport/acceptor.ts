@@ -8,7 +8,7 @@
 import { createServer, type IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
-import { Admission } from './admission.ts'
+import { LinkAdmission } from './admission.ts'
 import { CLOSE } from './close-codes.ts'
 import { Connection, type ConnectionHandlers } from './connection.ts'
 import { acceptEncryption, asksForEncryption, channelOf } from './encryption.ts'
@@ -26,7 +26,7 @@ export class Acceptor {
   readonly #options: AcceptorOptions
   readonly #limits: TransportLimits
   readonly #upgrade: Upgrade
-  readonly #admission: Admission
+  readonly #admission: LinkAdmission
   readonly #connections = new Set<Connection>()
   readonly #links = new Set<Link>()
   #closing: Promise<void> | undefined
@@ -36,7 +36,7 @@ export class Acceptor {
     this.#options = options
     this.#limits = resolveLimits(options.limits)
     this.#upgrade = upgrader(this.#limits)
-    this.#admission = new Admission(this.#limits)
+    this.#admission = new LinkAdmission(this.#limits)
   }
 
   /** Starts the handshake deadline. Call it once for each socket, before `upgraded`. */

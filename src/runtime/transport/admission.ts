@@ -19,7 +19,7 @@ interface Pending {
   connection: Connection | undefined
 }
 
-export class Admission {
+export class LinkAdmission {
   readonly #limits: TransportLimits
   /** Oldest first. */
   readonly #pending = new Map<Socket, Pending>()

@@ -13,7 +13,7 @@ const LEAVING = ['leaving', 'leaving 1', 'leaving 2', 'leaving 3', 'leaving 4', 
 const LOST = ['leaving 6', 'leaving 7', 'leaving 8', 'leaving 9'] as const
 
 /** The indexes are the stage numbers in messages and on disk. */
-export const STAGES: readonly Progress[] = [
+export const STAGES: readonly TransitionProgress[] = [
   'known',
   'removing',
   'placed',
@@ -24,7 +24,7 @@ export const STAGES: readonly Progress[] = [
   ...LOST,
 ]
 
-export type Progress =
+export type TransitionProgress =
   | 'known'
   | 'removing'
   | 'placed'
@@ -34,7 +34,7 @@ export type Progress =
   | (typeof LEAVING | typeof LOST)[number]
 
 /** The stages in order of progress. When two reports differ, the later stage wins. */
-const STAGE_ORDER: readonly Progress[] = [
+const STAGE_ORDER: readonly TransitionProgress[] = [
   'known',
   'removing',
   'placed',
@@ -49,7 +49,7 @@ const STAGE_ORDER: readonly Progress[] = [
 export interface MemberTransition extends Pick<Member, 'id' | 'zone'> {
   /** Its address when it was added. Empty for an initial member. */
   readonly url: string
-  readonly stage: Progress
+  readonly stage: TransitionProgress
   /** For a voter that leaves or has left: the index of its successor voter. */
   readonly heir?: number
 }
@@ -88,12 +88,12 @@ function layoutOf(founders: ClusterLayout['founders'], all: readonly MemberTrans
   const states = [...founders, ...added].map((member): MemberTransition => {
     return all.find(({ id }) => id === member.id) ?? { ...member, url: '', stage: 'joined' }
   })
-  const leaves = (stage: Progress): boolean => stage === 'removing' || stage.startsWith('leaving')
+  const leaves = (stage: TransitionProgress): boolean => stage === 'removing' || stage.startsWith('leaving')
   const members = states.map(({ id, zone, url, stage }): Member => {
     const fate = stage === 'removed' ? { removedIn: 0 } : leaves(stage) && { isLeaving: true as const }
     return { id, zone, ...(url !== '' && { url }), ...fate }
   })
-  const rolesWith = (holds: (stage: Progress) => boolean): Roles => {
+  const rolesWith = (holds: (stage: TransitionProgress) => boolean): Roles => {
     const holders = [...states.keys()].filter((index) => holds(states[index]?.stage ?? 'removed'))
     const voterAt = (index: number): number => {
       const heir = states[index]?.heir ?? -1

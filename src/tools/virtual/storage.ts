@@ -25,7 +25,7 @@ import type {
   LiveResult,
   LookupRequest,
   ScanRange,
-  ScanResult,
+  StoragePage,
   Storage,
   StorageIdentity,
 } from '../../runtime/storage/storage.ts'
@@ -105,7 +105,7 @@ export class VirtualStorage implements Storage {
     this.#commits.commit(done)
   }
 
-  async scan(range: ScanRange): Promise<ScanResult> {
+  async scan(range: ScanRange): Promise<StoragePage> {
     this.#assertOpen()
     const { keyspace, prefix, limit, sizeBytesMax } = range
     const written = new ByteWriter()

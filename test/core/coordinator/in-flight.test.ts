@@ -3,7 +3,7 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { InFlight } from '../../../src/core/coordinator/in-flight.ts'
 import { majorityIn } from '../../../src/core/model/membership/placement.ts'
-import { Open } from '../../../src/core/registry/open.ts'
+import { OpenOperation } from '../../../src/core/registry/open.ts'
 import type { Operation } from '../../../src/core/requests/operation.ts'
 import { holds } from '../../property.ts'
 import { bootstrapped } from '../layouts.ts'
@@ -11,7 +11,7 @@ import { bootstrapped } from '../layouts.ts'
 function anOperation(): Operation {
   const list = { partition: -1, replicas: [0], zones: [''], fallbacks: [] }
   const voters = { list, majority: majorityIn(list), layout: bootstrapped('a') }
-  return new Open({ name: 'x', definition: undefined, ...voters, times: { nowMs: 0, timeoutMs: 1 } })
+  return new OpenOperation({ name: 'x', definition: undefined, ...voters, times: { nowMs: 0, timeoutMs: 1 } })
 }
 
 test('table: any adding and removing finds what a map finds, and gives no id twice', () => {

@@ -1,14 +1,14 @@
 /** Copying the votes of other voters: when a copy is whole, and what is kept of two votes. */
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { mergeVotes, VoteTransfer, type Vote } from '../../../src/core/elections/vote-transfer.ts'
+import { mergeVotes, VoteTransfer, type TransferredVote } from '../../../src/core/elections/vote-transfer.ts'
 import { setOf } from '../../../src/core/model/membership/layout.ts'
 import type { Recall, Recalled } from '../../../src/core/protocol/layout-message.ts'
 import { Step } from '../../../src/core/protocol/step.ts'
 import { holds } from '../../property.ts'
 
 const REPEAT_MS = 100
-const VOTE: Vote = { generation: 3, proposer: 1, holder: 'p', leaseMs: 50, led: undefined, leftMs: 0 }
+const VOTE: TransferredVote = { generation: 3, proposer: 1, holder: 'p', leaseMs: 50, led: undefined, leftMs: 0 }
 const PAGE = [
   { group: 'lock:x', ...VOTE },
   { group: 'lock:y', ...VOTE },
@@ -83,9 +83,12 @@ describe('a transfer from one voter', () => {
 })
 
 describe('two votes', () => {
-  const LEADER: Vote = { ...VOTE, led: { id: 'p', generation: 3 }, leftMs: 40 }
-  const RIVAL: Vote = { ...VOTE, proposer: 2, holder: 'q' }
-  const bothWays = (one: Vote, other: Vote): readonly Vote[] => [mergeVotes(one, other), mergeVotes(other, one)]
+  const LEADER: TransferredVote = { ...VOTE, led: { id: 'p', generation: 3 }, leftMs: 40 }
+  const RIVAL: TransferredVote = { ...VOTE, proposer: 2, holder: 'q' }
+  const bothWays = (one: TransferredVote, other: TransferredVote): readonly TransferredVote[] => [
+    mergeVotes(one, other),
+    mergeVotes(other, one),
+  ]
 
   test('in one term: that for the winner is kept, with the longer lease', () => {
     expect(bothWays(LEADER, RIVAL)).toEqual([LEADER, LEADER])
@@ -110,7 +113,7 @@ describe('two votes', () => {
         back: fc.nat(3),
         leftMs: fc.nat(3),
       })
-      .map(({ back, ...vote }): Vote => {
+      .map(({ back, ...vote }): TransferredVote => {
         const generation = vote.generation - back
         return { ...VOTE, ...vote, led: generation > 0 ? { id: 'p', generation } : undefined }
       })

@@ -12,7 +12,7 @@ import { isJournalKey, slotKey } from '../../../src/core/model/records/journal-k
 import type { RegisterRecord } from '../../../src/core/model/records/record.ts'
 import { Step } from '../../../src/core/protocol/step.ts'
 import { accept, EMPTY_REGISTER, prepare } from '../../../src/core/model/paxos/acceptor.ts'
-import type { Change } from '../../../src/core/model/paxos/change.ts'
+import type { RegisterChange } from '../../../src/core/model/paxos/change.ts'
 import { packValues } from '../../../src/core/model/paxos/joined-registers.ts'
 import type { Proposal } from '../../../src/core/registers/proposal.ts'
 import { REMEMBERED_STAMPS } from '../../../src/core/model/paxos/register-state.ts'
@@ -33,7 +33,7 @@ interface Asked {
   readonly at?: number
   readonly key?: string
   readonly others?: readonly string[]
-  readonly change?: Change
+  readonly change?: RegisterChange
   readonly isRetry?: boolean
 }
 

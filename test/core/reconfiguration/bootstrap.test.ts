@@ -4,7 +4,7 @@
  */
 import { expect, test } from 'vitest'
 import { Random } from '../../../src/core/base/random.ts'
-import { Bootstrap, type Plan, type BootstrapState } from '../../../src/core/reconfiguration/bootstrap.ts'
+import { Bootstrap, type BootstrapPlan, type BootstrapState } from '../../../src/core/reconfiguration/bootstrap.ts'
 import { SEARCH } from '../../effort.ts'
 
 const HEARTBEAT_MS = 100
@@ -14,7 +14,7 @@ interface Process {
   readonly name: string
   machine: Bootstrap
   /** Once it is a replica. */
-  plan: Plan | undefined
+  plan: BootstrapPlan | undefined
   isPaused: boolean
 }
 
@@ -104,7 +104,7 @@ class World {
   }
 
   /** The clusters in which a majority of the first processes are replicas. */
-  get clusters(): readonly Plan[] {
+  get clusters(): readonly BootstrapPlan[] {
     const plans = new Map(this.processes.flatMap(({ plan }) => (plan === undefined ? [] : [[plan.number, plan]])))
     return [...plans.values()].filter(({ number }) => {
       return 2 * this.processes.filter(({ plan }) => plan?.number === number).length > this.#size
@@ -160,7 +160,7 @@ test('founding: a process that has declined a plan grants no other one while the
   const said = (name: string, more: Partial<BootstrapState>): BootstrapState => {
     return { name, url: `ws://${name}`, turn: 1, hears: [], plan: undefined, choice: undefined, declined: [], ...more }
   }
-  const planOf = (number: number, ...names: readonly string[]): Plan => {
+  const planOf = (number: number, ...names: readonly string[]): BootstrapPlan => {
     return { number, fellows: names.map((name) => ({ name, url: `ws://${name}` })) }
   }
   const [first, second] = [planOf(1, 'a', 'b', 'z'), planOf(2, 'c', 'd', 'z')]

@@ -7,7 +7,7 @@
  */
 import { NO_BALLOT, type Ballot } from '../../../src/core/base/ballot.ts'
 import { Random } from '../../../src/core/base/random.ts'
-import { mergeVotes, type Vote } from '../../../src/core/elections/vote-transfer.ts'
+import { mergeVotes, type TransferredVote } from '../../../src/core/elections/vote-transfer.ts'
 import { Voters, type GroupRecord } from '../../../src/core/model/leases/group.ts'
 import { Voter, type Ruling } from '../../../src/core/model/leases/voter.ts'
 import { isPresent, setOf, type ClusterLayout } from '../../../src/core/model/membership/layout.ts'
@@ -130,7 +130,7 @@ class Store {
     return granted
   }
 
-  voteAt(turn: number): Vote {
+  voteAt(turn: number): TransferredVote {
     const none = { generation: 0, proposer: 0, holder: '', leaseMs: 0, led: undefined }
     return { ...(this.vote ?? none), leftMs: this.voter.leftMs(turn) }
   }
@@ -382,7 +382,7 @@ class Model {
     return true
   }
 
-  #takeVote(store: Store, other: Vote): void {
+  #takeVote(store: Store, other: TransferredVote): void {
     const { leftMs, ...vote } = mergeVotes(store.voteAt(this.#turn), other)
     store.vote = this.#variant === 'term-not-copied' ? store.vote : vote
     if (this.#variant !== 'lease-not-copied') store.voter.takeOver({ generation: vote.generation, leftMs }, this.#turn)

@@ -11,7 +11,7 @@ import type { RegisterState } from '../../../src/core/model/records/record.ts'
 import { Step } from '../../../src/core/protocol/step.ts'
 import { Proposal } from '../../../src/core/registers/proposal.ts'
 import type { Turn } from '../../../src/core/requests/turn.ts'
-import type { Change } from '../../../src/core/model/paxos/change.ts'
+import type { RegisterChange } from '../../../src/core/model/paxos/change.ts'
 
 /** A coordinator of three reachable replicas, with answers written by hand. */
 class Bench {
@@ -41,7 +41,7 @@ class Bench {
     return step
   }
 
-  put(change: Change = { kind: 'set', value: new Uint8Array(1), ifRevision: undefined }): Step {
+  put(change: RegisterChange = { kind: 'set', value: new Uint8Array(1), ifRevision: undefined }): Step {
     const call = { kind: 'change', tag: 1, keyspace: this.keyspace, key: 'k', change } as const
     return this.#act((step) => this.coordinator.call(call, this.#now, step))
   }

@@ -8,7 +8,7 @@ import { definitionFingerprint } from '../../../src/core/model/options/keyspace-
 import { resolveCore, resolveKeyspace } from '../../../src/core/model/options/options.ts'
 import { takeOver } from '../../../src/core/model/paxos/acceptor.ts'
 import { BallotSource } from '../../../src/core/model/paxos/ballot-source.ts'
-import type { Change } from '../../../src/core/model/paxos/change.ts'
+import type { RegisterChange } from '../../../src/core/model/paxos/change.ts'
 import { UNWRITTEN } from '../../../src/core/model/paxos/register-state.ts'
 import { stampOf } from '../../../src/core/model/records/hybrid-time.ts'
 import type { RegisterRecord, StoredRecord } from '../../../src/core/model/records/record.ts'
@@ -154,7 +154,7 @@ class Client {
     for (const letter of this.outbox.splice(0)) if (reached.includes(letter.to)) this.deliver(letter)
   }
 
-  begin(change: Change | 'read', more: Partial<ChangeCall> = {}): void {
+  begin(change: RegisterChange | 'read', more: Partial<ChangeCall> = {}): void {
     const on = { keyspace: this.#keyspace, key: more.key ?? 'k', tag: 0 }
     const call: Call =
       change === 'read' ? { kind: 'register-get', stale: false, ...on } : { kind: 'change', change, ...on, ...more }
@@ -179,17 +179,17 @@ class Client {
     return { trips, value: (this.result as { readonly value?: Uint8Array | null }).value?.[0] }
   }
 
-  run(change: Change | 'read', more: Partial<ChangeCall> = {}): Ended {
+  run(change: RegisterChange | 'read', more: Partial<ChangeCall> = {}): Ended {
     this.begin(change, more)
     return this.finish()
   }
 }
 
-function set(value: number, ifRevision?: number): Change & { readonly kind: 'set' } {
+function set(value: number, ifRevision?: number): RegisterChange & { readonly kind: 'set' } {
   return { kind: 'set', value: Uint8Array.of(value), ifRevision }
 }
 
-const INCREMENT: Change = { kind: 'update', change: ({ value }) => Uint8Array.of((value?.[0] ?? 0) + 1) }
+const INCREMENT: RegisterChange = { kind: 'update', change: ({ value }) => Uint8Array.of((value?.[0] ?? 0) + 1) }
 
 describe('round trips', () => {
   test('a sole writer: takes one from its third write on, and for its own reads', () => {
@@ -311,7 +311,7 @@ describe('a kept state that is out of date', () => {
 
   test('an error that a function throws for it: does not reach the caller', () => {
     const seen: unknown[] = []
-    const change: Change = {
+    const change: RegisterChange = {
       kind: 'update',
       change: ({ value }) => {
         if (seen.push(value?.[0]) === 1) throw new Error('out of date')

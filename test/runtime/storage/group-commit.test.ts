@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
-import { GroupCommit, type Batch } from '../../../src/runtime/storage/disk/group-commit.ts'
+import { GroupCommit, type CommitBatch } from '../../../src/runtime/storage/disk/group-commit.ts'
 
-interface SlowBatch extends Batch {
+interface SlowBatch extends CommitBatch {
   put(key: string): void
 }
 

@@ -3,7 +3,7 @@ import { afterEach, expect, test, vi } from 'vitest'
 import type { RecordWrite } from '../../../src/core/model/records/record.ts'
 import { KeyspaceRuns } from '../../../src/runtime/storage/dead-runs.ts'
 import { scanLive } from '../../../src/runtime/storage/live-pages.ts'
-import type { ScanRange, ScanResult } from '../../../src/runtime/storage/storage.ts'
+import type { ScanRange, StoragePage } from '../../../src/runtime/storage/storage.ts'
 
 afterEach(() => void vi.restoreAllMocks())
 
@@ -14,7 +14,7 @@ test('a page that runs out of time shortly before a live key: the next scan read
   })
   let read = 0
   vi.spyOn(performance, 'now').mockImplementation(() => (read < 60 ? 0 : 1_000))
-  const scan = ({ from = '', limit }: ScanRange): Promise<ScanResult> => {
+  const scan = ({ from = '', limit }: ScanRange): Promise<StoragePage> => {
     const left = records.filter(({ key }) => key >= from)
     read += Math.min(limit, left.length)
     return Promise.resolve({ entries: left.slice(0, limit), done: left.length <= limit })

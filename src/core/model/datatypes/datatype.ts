@@ -31,7 +31,7 @@ import {
   joinFields,
   NO_FIELDS,
   replaceFields,
-  type Field,
+  type TypedField,
   type FieldState,
 } from './field-state.ts'
 import { damaged, fieldBytes, NUMBER_BYTES, StateReader, StateWriter } from './state-bytes.ts'
@@ -185,8 +185,8 @@ export function hasValue(type: Datatype, versions: readonly Version[]): boolean 
 }
 
 /** The fields of a set or map, the earliest write first. Of concurrent contents of a field the latest wins. */
-export function readFields(versions: readonly Version[]): readonly Field[] {
-  const latest = new Map<string, Field>()
+export function readFields(versions: readonly Version[]): readonly TypedField[] {
+  const latest = new Map<string, TypedField>()
   for (const field of fieldsOf(statesOf(versions)).fields.toSorted(byTime)) latest.set(textOf(field.name), field)
   return [...latest.values()]
 }
@@ -215,6 +215,6 @@ function fieldsOf(states: readonly Uint8Array[]): FieldState {
   return states.map(decodeFields).reduce(joinFields, NO_FIELDS)
 }
 
-function byTime(a: Field, b: Field): number {
+function byTime(a: TypedField, b: TypedField): number {
   return a.at - b.at || a.actor - b.actor || a.counter - b.counter
 }

@@ -11,7 +11,7 @@ import { EMPTY_CONTEXT, joinContexts, seenUpTo, withAllUpTo, type CausalContext 
 import { byDot, type Dot } from '../records/dotted-record.ts'
 import { damaged, fieldBytes, NUMBER_BYTES, StateReader, StateWriter } from './state-bytes.ts'
 
-export interface Field extends Dot {
+export interface TypedField extends Dot {
   /** The hybrid logical time of the write. Of contents that were written concurrently the latest is shown. */
   readonly at: number
   readonly name: Uint8Array
@@ -22,20 +22,20 @@ export interface FieldState {
   /** Without gaps: a write includes all that its coordinating replica wrote before. */
   readonly seen: CausalContext
   /** Sorted by dot. Dots are unique. */
-  readonly fields: readonly Field[]
+  readonly fields: readonly TypedField[]
 }
 
 export const NO_FIELDS: FieldState = { seen: EMPTY_CONTEXT, fields: [] }
 
 export function joinFields(a: FieldState, b: FieldState): FieldState {
-  const fields: Field[] = []
+  const fields: TypedField[] = []
   let [i, j] = [0, 0]
   while (i < a.fields.length || j < b.fields.length) {
     const [one, other] = [a.fields[i], b.fields[j]]
     const order = one === undefined ? 1 : other === undefined ? -1 : byDot(one, other)
-    if (order === 0) fields.push(one as Field)
-    else if (order < 0 && !includes(b.seen, one as Field)) fields.push(one as Field)
-    else if (order > 0 && !includes(a.seen, other as Field)) fields.push(other as Field)
+    if (order === 0) fields.push(one as TypedField)
+    else if (order < 0 && !includes(b.seen, one as TypedField)) fields.push(one as TypedField)
+    else if (order > 0 && !includes(a.seen, other as TypedField)) fields.push(other as TypedField)
     if (order <= 0) i++
     if (order >= 0) j++
   }
@@ -45,8 +45,8 @@ export function joinFields(a: FieldState, b: FieldState): FieldState {
 /** The state after a write, which replaces all fields of the same name, or all fields if it has none. */
 export function replaceFields(
   state: FieldState,
-  { actor, counter, at }: Pick<Field, 'actor' | 'counter' | 'at'>,
-  { name, content }: Partial<Pick<Field, 'name' | 'content'>>,
+  { actor, counter, at }: Pick<TypedField, 'actor' | 'counter' | 'at'>,
+  { name, content }: Partial<Pick<TypedField, 'name' | 'content'>>,
 ): FieldState {
   const seen = withAllUpTo(state.seen, { actor, counter })
   const fields = name === undefined ? [] : state.fields.filter((field) => !isSameBytes(field.name, name))
@@ -59,7 +59,7 @@ export function replaceFields(
 /** The state after a write that puts these values into a set. Their dots begin with the given one. */
 export function putAll(
   state: FieldState,
-  { actor, counter, at }: Pick<Field, 'actor' | 'counter' | 'at'>,
+  { actor, counter, at }: Pick<TypedField, 'actor' | 'counter' | 'at'>,
   names: readonly Uint8Array[],
 ): FieldState {
   const content = new Uint8Array(0)
@@ -78,7 +78,7 @@ export function textOf(name: Uint8Array): string {
   return latin1.decode(name)
 }
 
-export function bytesOf(fields: readonly Field[]): number {
+export function bytesOf(fields: readonly TypedField[]): number {
   return fields.reduce((sum, { name, content }) => sum + 3 * NUMBER_BYTES + fieldBytes(name) + fieldBytes(content), 0)
 }
 
@@ -100,7 +100,7 @@ export function decodeFields(bytes: Uint8Array): FieldState {
   const reader = new StateReader(bytes)
   const vector: number[] = []
   for (let left = reader.uint32(); left > 0; left--) vector.push(reader.number())
-  const fields: Field[] = []
+  const fields: TypedField[] = []
   while (!reader.done) {
     const field = {
       actor: reader.number(),

@@ -127,7 +127,7 @@ export interface HashChange extends KeyName {
   readonly after: number
 }
 
-export interface Part {
+export interface TreePart {
   readonly sum: number
   /** The number of records. */
   readonly count: number
@@ -211,7 +211,7 @@ export class HashTree {
   }
 
   /** Fills an empty leaf with what `leaves` listed for a tree of the same depth. */
-  fillLeaf(leaf: number, { sum, count }: Part): void {
+  fillLeaf(leaf: number, { sum, count }: TreePart): void {
     const partition = leaf >>> this.#leafBits
     this.#leafSums[leaf] = sum
     this.#leafCounts[leaf] = count
@@ -261,7 +261,7 @@ export class HashTree {
     return sums
   }
 
-  #part(node: number): Part {
+  #part(node: number): TreePart {
     const depth = bitsOf(node) - PARTITION_BITS
     const below = Math.min(depth, this.#leafBits)
     const prefix = (node >>> (depth - below)) & ((1 << below) - 1)

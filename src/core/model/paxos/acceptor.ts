@@ -27,7 +27,7 @@ export type Transition =
   | { readonly kind: 'preempted'; readonly promised: Ballot }
 
 /** A proposal as the acceptor receives it. */
-export interface Proposed {
+export interface ProposedState {
   readonly ballot: Ballot
   readonly state: RegisterState
   /** A higher ballot to promise in the same transition. */
@@ -59,7 +59,7 @@ export function prepare(record: RegisterRecord, ballot: Ballot, floor: Ballot = 
 }
 
 /** Phase 2: accepts the proposal unless a higher ballot was promised. Accepting a ballot also promises it. */
-export function accept(record: RegisterRecord, proposed: Proposed, floor: Ballot = NO_BALLOT): Transition {
+export function accept(record: RegisterRecord, proposed: ProposedState, floor: Ballot = NO_BALLOT): Transition {
   const { ballot, state, next = ballot } = proposed
   const promised = promisedBy(record, floor)
   if (compareBallots(ballot, promised) < 0) return { kind: 'preempted', promised }

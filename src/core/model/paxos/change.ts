@@ -32,7 +32,7 @@ export interface Visible {
 }
 
 /** The effect of an operation on a register. */
-export type Change =
+export type RegisterChange =
   /** Sets the value, or deletes it with `null`. With `ifRevision` only if the key has this revision. */
   | {
       readonly kind: 'set'
@@ -102,7 +102,7 @@ export interface ProposedAs {
 }
 
 export interface Attempt extends OperationStamp {
-  readonly change: Change | JournalChange
+  readonly change: RegisterChange | JournalChange
   /** Whether an earlier call may have proposed it. If the state no longer lists it, its result is then unknown. */
   readonly isRetry: boolean
   /** The fencing token, if any. */
@@ -148,7 +148,10 @@ export function isRefusedForGood({ change }: Attempt, { kind }: Verdict): boolea
 }
 
 /** The expiry time of an update's new value, given the value that it replaces. */
-export function updatedExpiry(change: Change & { readonly kind: 'update' }, replaced: Visible): number | undefined {
+export function updatedExpiry(
+  change: RegisterChange & { readonly kind: 'update' },
+  replaced: Visible,
+): number | undefined {
   return change.keepsExpiry === true && replaced.revision > 0 ? replaced.expires : change.expires
 }
 

@@ -22,7 +22,7 @@ export interface Rank {
 }
 
 /** The rank that a write has to get. */
-export interface Placement {
+export interface RequiredRank {
   /** `update`: directly above the rank. `above`: anywhere above it. `same`: at it, as a second copy of one write. */
   readonly kind: 'update' | 'above' | 'same'
   readonly rank: Rank
@@ -74,7 +74,7 @@ export function withoutSpentCopies<V extends Version>(versions: readonly V[]): r
 /** The `by` of a write with this placement. */
 export function placed(
   { by = '', at, op }: Pick<Version, 'by' | 'at' | 'op'>,
-  { kind, rank: other }: Placement,
+  { kind, rank: other }: RequiredRank,
 ): string | undefined {
   if (kind === 'above' && at > other.at) return by === '' ? undefined : by
   const rank = {

@@ -17,7 +17,7 @@ import { Malformed, type ByteWriter } from '../../codec/bytes.ts'
 import { CommitLogFile, logName, logsIn, removeLogs } from './commit-log-file.ts'
 import { Frame, framesOf } from './commit-log-format.ts'
 import { DirtyKeys, type DirtyRecord } from './dirty-keys.ts'
-import type { Batch } from './group-commit.ts'
+import type { CommitBatch } from './group-commit.ts'
 import { keyspacePrefix, withLog, type Database, type Meta } from './level-format.ts'
 import { saveChanges, type DiskChange } from './level-save.ts'
 import type { Known, KnownKeys, RecordTable } from './record-cache.ts'
@@ -33,7 +33,7 @@ const LOG_BYTES = 16 * 1024 * 1024
 const SETTLE_KEYS = 1_000
 
 /** The changes of one group commit. */
-export interface LogBatch extends Batch {
+export interface LogBatch extends CommitBatch {
   put(change: RecordChange, known: Known): void
   /** `put` for a write as encoded in its request. */
   putEncoded(write: EncodedRequest, known: Known): void

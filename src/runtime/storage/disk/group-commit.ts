@@ -12,25 +12,25 @@ import { QuorateError } from '../../../core/base/errors.ts'
 import { isError } from '../../../core/base/shape.ts'
 
 /** Changes that become durable together. */
-export interface Batch {
+export interface CommitBatch {
   /** Resolves once they are durable. */
   write(): Promise<void>
 }
 
-export interface GroupCommitOptions<Item, Filled extends Batch> {
+export interface GroupCommitOptions<Item, Filled extends CommitBatch> {
   /** Begins an empty batch. */
   readonly begin: () => Filled
   /** Called with the items of a batch once it is durable, before the callbacks of its commits. */
   readonly durable: (items: readonly Item[]) => void
 }
 
-interface Group<Item, Filled extends Batch> {
+interface Group<Item, Filled extends CommitBatch> {
   readonly batch: Filled
   readonly items: Item[]
   readonly waiting: ((error?: Error) => void)[]
 }
 
-export class GroupCommit<Item, Filled extends Batch> {
+export class GroupCommit<Item, Filled extends CommitBatch> {
   readonly #options: GroupCommitOptions<Item, Filled>
   /** The batch being filled. */
   #open: Group<Item, Filled> | undefined

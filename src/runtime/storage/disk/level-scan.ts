@@ -13,7 +13,7 @@ import type { DirtyRecord } from './dirty-keys.ts'
 import { diskKey, keyOf, sizeOnDisk, upperBound, type Database } from './level-format.ts'
 import { recordIn } from './record-cache.ts'
 import { startOf } from '../scan-start.ts'
-import type { ScanRange, ScanResult } from '../storage.ts'
+import type { ScanRange, StoragePage } from '../storage.ts'
 
 export interface ScanSources {
   readonly database: Database
@@ -29,7 +29,7 @@ const ROWS_MIN = 64
 const ROWS_MAX = 512
 const READ_BYTES_MAX = 1024 * 1024
 
-export async function scanLevel(range: ScanRange, sources: ScanSources): Promise<ScanResult> {
+export async function scanLevel(range: ScanRange, sources: ScanSources): Promise<StoragePage> {
   const rows = new Rows(range, sources)
   try {
     return await mergePage(range, {
@@ -48,7 +48,7 @@ interface PageSources {
   readonly decode: ScanSources['decode']
 }
 
-async function mergePage(range: ScanRange, { rows, dirty, decode }: PageSources): Promise<ScanResult> {
+async function mergePage(range: ScanRange, { rows, dirty, decode }: PageSources): Promise<StoragePage> {
   const { keyspace, limit, sizeBytesMax, skipsDamaged = false } = range
   const entries: RecordWrite[] = []
   const damaged: string[] = []

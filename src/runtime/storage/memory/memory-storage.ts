@@ -30,7 +30,7 @@ import {
   type LiveResult,
   type LookupRequest,
   type ScanRange,
-  type ScanResult,
+  type StoragePage,
   type Storage,
   type StorageIdentity,
 } from '../storage.ts'
@@ -163,7 +163,7 @@ export class MemoryStorage implements Storage, EncodedRecords {
     done()
   }
 
-  async scan(range: ScanRange): Promise<ScanResult> {
+  async scan(range: ScanRange): Promise<StoragePage> {
     this.#assertOpen()
     const keyspace = this.#keyspaces.get(range.keyspace)
     if (keyspace === undefined) return { entries: [], done: true }
@@ -231,7 +231,7 @@ export class MemoryStorage implements Storage, EncodedRecords {
     this.#foundRecord = undefined
   }
 
-  #page({ sorted }: Keyspace, range: ScanRange): ScanResult {
+  #page({ sorted }: Keyspace, range: ScanRange): StoragePage {
     const { keyspace, prefix, limit, sizeBytesMax } = range
     const arena = this.#arena
     const entries: RecordWrite[] = []

@@ -3,7 +3,7 @@
  */
 import type { RegisterLine } from '../../check/history/register-lines.ts'
 import { QuorateError } from '../../../core/base/errors.ts'
-import type { Change } from '../../../core/model/paxos/change.ts'
+import type { RegisterChange } from '../../../core/model/paxos/change.ts'
 import { operationName, parseOperationName, type OperationId } from '../../../core/requests/operation-name.ts'
 import type { RegisterResult, SettleResult } from '../../../core/registers/register-write.ts'
 import { callHost, endOf, isResult, type CallerSurroundings, type CallSetting } from './caller.ts'
@@ -88,7 +88,7 @@ export class RegisterCaller {
     let operation = setting.operation === 'plan' ? undefined : setting.operation
     const asked = askedFor(setting)
     const bytes = value === null ? null : encoder.encode(value)
-    const change: Change = { kind: 'set', value: bytes, ifRevision: expected?.revision }
+    const change: RegisterChange = { kind: 'set', value: bytes, ifRevision: expected?.revision }
     const invoke = { type: 'invoke', ...asked, ...this.#at(how, key, operation) } as LineOf<'invoke'>
     this.#write(invoke)
     const make: CallMaker = ({ coordinator, keyspace, now, tag }) => {

@@ -5,7 +5,7 @@
  * changes rewrite a single key with the same amount.
  */
 import { QuorateError } from '../../../core/base/errors.ts'
-import type { Change, Visible } from '../../../core/model/paxos/change.ts'
+import type { RegisterChange, Visible } from '../../../core/model/paxos/change.ts'
 import { packValues, unpackValues } from '../../../core/model/paxos/joined-registers.ts'
 import type { RegisterResult } from '../../../core/registers/register-write.ts'
 import { callHost, isResult, type CallSetting } from './caller.ts'
@@ -116,7 +116,7 @@ export class TransferClient extends ClientBase {
     this.problems.push(`${this.#counter} is ${count}: expected ${this.#acknowledged} to ${most} transfers`)
   }
 
-  #change(how: CallSetting, keys: readonly string[], change: Change, done: (result: unknown) => void): void {
+  #change(how: CallSetting, keys: readonly string[], change: RegisterChange, done: (result: unknown) => void): void {
     const [key = '', ...further] = keys
     const others = further.length > 0 ? further : undefined
     const { simulator } = this.parts.around

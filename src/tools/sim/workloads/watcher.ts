@@ -12,7 +12,7 @@ import { covers, type CausalContext } from '../../../core/model/records/causal-c
 import { contextOf, digestOf } from '../../../core/model/records/merge.ts'
 import type { RegisterResult } from '../../../core/registers/register-write.ts'
 import { Follower, type Progress, type Task } from '../../../core/watch/follower.ts'
-import type { Listener } from '../../../core/watch/listener.ts'
+import type { ChangeListener } from '../../../core/watch/listener.ts'
 import type { ListenerEvent } from '../../../core/watch/listeners.ts'
 import type { Breakage } from '../world/breakage.ts'
 import { callHost, isResult, type CallSetting, type Texts } from './caller.ts'
@@ -77,7 +77,7 @@ export class Watcher {
   #progress: Progress | undefined
   #host: Host | undefined
   readonly #followed = new WeakSet<Host>()
-  #listener: Listener | undefined
+  #listener: ChangeListener | undefined
   #follower: Follower | undefined
   /** Counts the attachments to hosts, so that answers from an earlier one are ignored. */
   #attachment = 0

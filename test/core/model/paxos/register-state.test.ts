@@ -1,7 +1,7 @@
 /** The list of operations in a register's state, and the changes that a proposer applies to a state. */
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { decide, type Attempt, type Change } from '../../../../src/core/model/paxos/change.ts'
+import { decide, type Attempt, type RegisterChange } from '../../../../src/core/model/paxos/change.ts'
 import {
   keptFrom,
   mayBeForgotten,
@@ -71,11 +71,11 @@ describe('register state: operations', () => {
   })
 })
 
-function attempt(change: Change, more: Partial<Attempt> = {}): Attempt {
+function attempt(change: RegisterChange, more: Partial<Attempt> = {}): Attempt {
   return { op: 50, at: 50, isRetry: false, proposed: undefined, change, ...more }
 }
 
-const set = (value: string | null, ifRevision?: number): Change => {
+const set = (value: string | null, ifRevision?: number): RegisterChange => {
   return { kind: 'set', value: value === null ? null : bytes(value), ifRevision }
 }
 
@@ -139,7 +139,7 @@ describe('decide', () => {
 
   test('an update: gets the current value, and its errors end only this operation', () => {
     const seen: unknown[] = []
-    const grow: Change = {
+    const grow: RegisterChange = {
       kind: 'update',
       change: (current) => {
         seen.push(current)
@@ -149,7 +149,7 @@ describe('decide', () => {
     expect(decide(two, attempt(grow)).verdict).toEqual({ kind: 'applied', now: { value: bytes('1+'), revision: 3 } })
     expect(seen).toEqual([{ value: bytes('1'), revision: 2 }])
     const error = new Error('no')
-    const bad: Change = {
+    const bad: RegisterChange = {
       kind: 'update',
       change: () => {
         throw error
@@ -159,7 +159,7 @@ describe('decide', () => {
   })
 
   test('a cancellation: prevents an operation that was not applied, and reports one that was', () => {
-    const cancel: Change = { kind: 'cancel' }
+    const cancel: RegisterChange = { kind: 'cancel' }
     const { state, verdict } = decide(two, attempt(cancel, { isRetry: true }))
     expect(verdict).toEqual({ kind: 'cancelled' })
     expect(decide(state, attempt(set('x'))).verdict).toEqual({ kind: 'cancelled' })

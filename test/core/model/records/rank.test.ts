@@ -9,14 +9,14 @@ import {
   placed,
   rankOf,
   withoutSpentCopies,
-  type Placement,
+  type RequiredRank,
   type Rank,
 } from '../../../../src/core/model/records/rank.ts'
 import type { Sibling } from '../../../../src/core/model/records/record.ts'
 
 const READ: Rank = { at: 100, actor: 7, step: 0 }
 
-function version(at: number, actor: number, placement?: Placement): Sibling {
+function version(at: number, actor: number, placement?: RequiredRank): Sibling {
   const write = { op: 9, at, by: 'a' }
   return { ...write, actor, counter: 1, value: null, by: placement === undefined ? 'a' : placed(write, placement) }
 }
@@ -51,7 +51,7 @@ describe('the order', () => {
 })
 
 describe('a placement', () => {
-  test.for<readonly [Placement['kind'], at: number, read: Rank, Rank, isAhead: boolean]>([
+  test.for<readonly [RequiredRank['kind'], at: number, read: Rank, Rank, isAhead: boolean]>([
     ['above', 101, READ, { at: 101, actor: 3, step: 0 }, false],
     ['above', 100, READ, { at: 101, actor: 9, step: 0 }, true],
     ['above', 50, READ, { at: 101, actor: 9, step: 0 }, true],
