@@ -110,6 +110,14 @@ describe('options that a handle names', () => {
     })
   })
 
+  test('conflicts, for a CP keyspace: is a mismatch that names the mode', async () => {
+    await using cluster = await startLocalCluster({ replicas: 1 })
+    await cluster.node('a').map('seats', { mode: 'cp' }).set('1a', 'alice')
+    await expect(cluster.store.map('seats', { conflicts: 'lww' }).get('1a')).rejects.toThrow(
+      `conflicts is not set in the cluster and "lww" here. Open it with { mode: 'cp' }`,
+    )
+  })
+
   test('more copies than a cluster with fixed ids has: are refused at once', async () => {
     const { a } = await small()
     expect(() => a.map('carts', { n: 3 })).toThrow(expect.objectContaining({ code: 'QUORATE_INVALID_OPTION' }))

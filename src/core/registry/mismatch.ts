@@ -89,12 +89,15 @@ function mismatchError(named: NamedOptions, present: KeyspaceDefinition): Quorat
   let advice = 'Open it with the registered options, or leave the options out to adopt them, or choose another name.'
   if (type !== undefined && fields.includes('type'))
     advice = `Its values have the type ${type}: open it with { type: '${type}' }, or choose another name.`
-  else if (fields.includes('mode')) advice = `Open it with { mode: '${mode}' }, or choose another name.`
+  else if (fields.includes('mode') || (mode === 'cp' && fields.includes('conflicts')))
+    advice = `Open it with { mode: '${mode}' }, or choose another name.`
   const message = `keyspace ${name} is registered with other options: ${list.join(', ')}. ${advice}`
   return new QuorateError('QUORATE_KEYSPACE_MISMATCH', message)
 }
 
-/** A missing value stands for a flag that is off, or for no type. */
+/** A missing value stands for a flag that is off, or for no type. Users of a CP keyspace never see its `conflicts`. */
 function textOf(field: Field, value: unknown = false): string {
-  return field === 'type' && value === false ? 'not set' : JSON.stringify(value)
+  return (field === 'type' && value === false) || (field === 'conflicts' && value === 'registers')
+    ? 'not set'
+    : JSON.stringify(value)
 }
