@@ -91,7 +91,7 @@ export const REPLICA_SETTINGS: SettingTable = {
   'timeout-ms': { value: 'N', help: 'how long a call can take; 5000 by default' },
   'others-ms': {
     value: 'N',
-    help: 'on shutdown, wait this long for others to take the keys, or to serve; 0 by default, and 25000 with --discover and no --size',
+    help: 'on shutdown, wait this long for others to take the keys, or to serve; 25000 by default with --discover and no --size, else 3 s for a handover',
   },
   'lease-ms-max': {
     value: 'N',
