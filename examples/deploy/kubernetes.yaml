@@ -26,8 +26,8 @@ spec:
     metadata:
       labels: { app: quorate }
     spec:
-      # For the handover of --others-ms, and 10 s for closing.
-      terminationGracePeriodSeconds: 60
+      # For the handover of --others-ms, and 10 s for closing. A pod ends as soon as the others have its keys.
+      terminationGracePeriodSeconds: 300
       securityContext:
         runAsNonRoot: true
         runAsUser: 1000
@@ -48,7 +48,7 @@ spec:
             - --data=/data
             - --http=0.0.0.0:7201
             - --http-auth
-            - --others-ms=50000
+            - --others-ms=290000
           env:
             - name: QUORATE_SECRET
               valueFrom: { secretKeyRef: { name: quorate, key: secret } }
