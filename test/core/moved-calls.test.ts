@@ -1,16 +1,13 @@
 /** Calls whose key gets another replica while they wait: they begin anew, as the same call. */
 import { expect, test } from 'vitest'
-import { Random } from '../../src/core/base/random.ts'
 import type { ClusterLayout } from '../../src/core/model/membership/layout.ts'
-import { adopt, membershipFor, type Membership } from '../../src/core/model/membership/membership.ts'
-import { Coordinator } from '../../src/core/coordinator/coordinator.ts'
+import { adopt } from '../../src/core/model/membership/membership.ts'
 import type { Assign, Read, Write } from '../../src/core/protocol/message.ts'
 import type { RefusalCode } from '../../src/core/protocol/refusal.ts'
-import { resolveCore, resolveKeyspace } from '../../src/core/model/options/options.ts'
-import { Step } from '../../src/core/protocol/step.ts'
+import { resolveCore } from '../../src/core/model/options/options.ts'
+import type { Step } from '../../src/core/protocol/step.ts'
 import type { Level } from '../../src/core/model/quorum/level.ts'
-import type { Call } from '../../src/core/requests/coordinator-calls.ts'
-import type { Keyspace } from '../../src/core/requests/keyspace.ts'
+import { HostedCoordinator, type Input } from './host.ts'
 import { added, copying, bootstrapped, joint, switched } from './layouts.ts'
 
 const ADDED = 3
@@ -20,57 +17,40 @@ const JOINT = joint(COPYING)
 const SWITCHED = switched(JOINT)
 
 /** A client of three replicas, to which a fourth is added. */
-class Bench {
-  readonly #coordinator: Coordinator
-  readonly #keyspace: Keyspace
-  readonly #registers: Keyspace
-  readonly #membership: Membership
-  #monoMs = 100
+class Bench extends HostedCoordinator {
+  readonly #keyspace = this.keyspaceOf('carts', { mode: 'ap', conflicts: 'lww', n: 2, r: 2, w: 2 })
+  readonly #registers = this.keyspaceOf('accounts', { mode: 'cp' })
 
   constructor() {
-    const membership = membershipFor(bootstrapped('abc'))
-    const place = { name: 'client', membership, local: -1, boot: undefined, zone: '' }
-    const options = resolveCore({ heartbeatMs: 1_000 })
-    this.#coordinator = new Coordinator({ ...place, options, random: new Random(1) })
-    const carts = resolveKeyspace('carts', { mode: 'ap', conflicts: 'lww', n: 2, r: 2, w: 2 }, membership)
-    this.#keyspace = this.#coordinator.keyspace(carts)
-    this.#registers = this.#coordinator.keyspace(resolveKeyspace('accounts', { mode: 'cp' }, membership))
-    this.#membership = membership
-    this.step((step) => {
-      for (const replica of [0, 1, 2]) this.#meet(replica, step)
-    })
+    super({ options: resolveCore({ heartbeatMs: 1_000 }), unbatches: true })
+    this.#meetInOneTurn([0, 1, 2])
     this.learn(KNOWN)
-    this.step((step) => this.#meet(ADDED, step))
+    this.#meetInOneTurn([ADDED])
   }
 
-  get #now(): { monoMs: number; wallMs: number } {
-    return { monoMs: this.#monoMs, wallMs: Date.UTC(2026, 0, 1) + this.#monoMs }
+  #meetInOneTurn(replicas: readonly number[]): void {
+    this.act((now, step) => {
+      for (const replica of replicas) {
+        const pong = { kind: 'pong', sentAt: now.monoMs, clock: 0, incarnation: 100 + replica, run: 1 } as const
+        this.coordinator.linked(replica, true, now, step)
+        this.coordinator.receive(pong, replica, now, step)
+      }
+    })
   }
 
-  #meet(replica: number, step: Step): void {
-    const pong = { kind: 'pong', sentAt: this.#monoMs, clock: 0, incarnation: 100 + replica, run: 1 } as const
-    this.#coordinator.linked(replica, true, this.#now, step)
-    this.#coordinator.receive(pong, replica, this.#now, step)
+  /** Each turn takes a millisecond. */
+  override act(input: Input): Step {
+    this.monoMs += 1
+    return super.act(input)
   }
 
-  step(run: (step: Step) => void): Step {
-    this.#monoMs += 1
-    const step = new Step()
-    run(step)
-    this.#coordinator.flush(this.#now, step)
-    step.unbatch()
-    return step
-  }
-
-  call(call: { kind: 'get' | 'put'; key: string; level: Level | undefined }): { id: number; step: Step } {
-    let id = 0
-    const whole = { ...call, keyspace: this.#keyspace, tag: 'mine', value: Uint8Array.of(1) } as Call
-    const step = this.step((effects) => (id = this.#coordinator.call(whole, this.#now, effects)))
-    return { id, step }
+  begin(call: { kind: 'get' | 'put'; key: string; level: Level | undefined }): { id: number; step: Step } {
+    const step = this.call({ ...call, keyspace: this.#keyspace, tag: 'mine', value: Uint8Array.of(1) })
+    return { id: this.callId, step }
   }
 
   learn(layout: ClusterLayout): Step {
-    return this.step((step) => this.#coordinator.reconfigured(adopt(this.#membership, layout), this.#now, step))
+    return this.act((now, step) => this.coordinator.reconfigured(adopt(this.membership, layout), now, step))
   }
 
   replicasOf(key: string): readonly number[] {
@@ -81,34 +61,28 @@ class Bench {
     const about = { id, round }
     const read = { kind: 'read-answer', ...about, digest: 0, record: undefined } as const
     const answer = kind === 'read' ? read : ({ kind: 'written', ...about } as const)
-    return this.step((step) => this.#coordinator.receive(answer, from, this.#now, step))
+    return this.receive(answer, from)
   }
 
   /** A write of a keyspace with siblings that fails if the key has changed. */
   update(key: string): void {
-    const keyspace = this.#coordinator.keyspace(resolveKeyspace('notes', { mode: 'ap' }, this.#membership))
+    const keyspace = this.keyspaceOf('notes', { mode: 'ap' })
     const call = { kind: 'put', tag: 'mine', keyspace, key, value: null, replaces: 'current' } as const
-    this.step((step) => this.#coordinator.call(call, this.#now, step))
+    this.call(call)
   }
 
   refuse({ id, round }: Assign, from: number, code: RefusalCode): Step {
-    return this.step((step) =>
-      this.#coordinator.receive({ kind: 'refused', id, round, code, detail: '' }, from, this.#now, step),
-    )
+    return this.receive({ kind: 'refused', id, round, code, detail: '' }, from)
   }
 
   look(key: string, { stale }: { readonly stale: boolean }): void {
     const call = { kind: 'register-get', tag: 'mine', keyspace: this.#registers, key, stale } as const
-    this.step((step) => this.#coordinator.call(call, this.#now, step))
+    this.call(call)
   }
 
   watch(key: string): void {
     const plan = { keyspace: this.#keyspace, prefix: key, isKey: true }
-    this.step((step) => this.#coordinator.listeners.open('mine', plan, this.#now, step))
-  }
-
-  cancel(id: number): Step {
-    return this.step((step) => this.#coordinator.cancel(id, this.#now, step))
+    this.act((now, step) => this.coordinator.listeners.open('mine', plan, now, step))
   }
 }
 
@@ -130,7 +104,7 @@ test.for<readonly ['get' | 'put', Level | undefined]>([
 ])('a %s at level %s: asks the present replicas as the same call', ([kind, level]) => {
   const bench = new Bench()
   const calls = new Map(
-    KEYS.map((key) => [key, { before: bench.replicasOf(key), ...bench.call({ kind, key, level }) }]),
+    KEYS.map((key) => [key, { before: bench.replicasOf(key), ...bench.begin({ kind, key, level }) }]),
   )
   expect(sentIn(bench.learn(COPYING)).size).toBe(0)
   // It has slept through the step with both quorums.
@@ -162,7 +136,7 @@ function movingKey(): string {
 
 test('calls when both quorums begin to count: only those of keys that move begin anew', () => {
   const bench = new Bench()
-  for (const key of KEYS) bench.call({ kind: 'put', key, level: undefined })
+  for (const key of KEYS) bench.begin({ kind: 'put', key, level: undefined })
   bench.learn(COPYING)
   const again = bench.learn(JOINT).messages.flatMap((message) => (message.kind === 'write' ? [message.key] : []))
   expect(new Set(again)).toEqual(new Set(KEYS.filter((key) => bench.replicasOf(key).includes(ADDED))))
@@ -173,7 +147,7 @@ test('a put while its key moves: needs its quorum before and after, and goes on 
   bench.learn(COPYING)
   const before = bench.replicasOf(key)
   bench.learn(JOINT)
-  const [write] = sentIn(bench.call({ kind: 'put', key, level: undefined }).step).values()
+  const [write] = sentIn(bench.begin({ kind: 'put', key, level: undefined }).step).values()
   expect(before.flatMap((from) => bench.answer(write as Write, from).replies)).toEqual([])
   expect(sentIn(bench.learn(SWITCHED)).size).toBe(0)
   expect(bench.answer(write as Write, ADDED).replies).toMatchObject([{ result: { kind: 'put' } }])
@@ -199,7 +173,7 @@ test('a watcher of a key that moves: listens to its present replicas', () => {
 
 test('a put that is acknowledged by a member without its key: does not count that one', () => {
   const bench = new Bench()
-  const [write] = sentIn(bench.call({ kind: 'put', key: 'k', level: undefined }).step).values()
+  const [write] = sentIn(bench.begin({ kind: 'put', key: 'k', level: undefined }).step).values()
   const steps = [ADDED, ...bench.replicasOf('k')].map((from) => bench.answer(write as Write, from))
   expect(steps.map(({ replies }) => replies)).toMatchObject([[], [], [{ result: { receipt: { reached: 2 } } }]])
 })

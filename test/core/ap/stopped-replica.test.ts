@@ -1,26 +1,16 @@
 /** A write of siblings whose coordinating replica stops before it answers. */
 import { expect, test } from 'vitest'
-import { Random } from '../../../src/core/base/random.ts'
-import { membershipOf } from '../../../src/core/model/membership/membership.ts'
-import { Coordinator } from '../../../src/core/coordinator/coordinator.ts'
-import { resolveCore, resolveKeyspace } from '../../../src/core/model/options/options.ts'
-import { Step } from '../../../src/core/protocol/step.ts'
+import type { Now, Step } from '../../../src/core/protocol/step.ts'
+import { HostedCoordinator, WALL_MS } from '../host.ts'
 
-const membership = membershipOf(['a', 'b', 'c'].map((id) => ({ id, zone: '' })))
-const at = (monoMs: number): { monoMs: number; wallMs: number } => ({ monoMs, wallMs: Date.UTC(2026, 0, 1) + monoMs })
+const at = (monoMs: number): Now => ({ monoMs, wallMs: WALL_MS + monoMs })
 
 function stopped(replaces: 'held' | undefined): Step {
-  const place = { name: 'client', membership, local: -1, boot: undefined, zone: '' }
-  const coordinator = new Coordinator({ ...place, options: resolveCore({}), random: new Random(1) })
-  for (const replica of [0, 1, 2]) {
-    coordinator.linked(replica, true, at(100), new Step())
-    const pong = { kind: 'pong', sentAt: 100, clock: 0, incarnation: 100 + replica, run: 1 } as const
-    coordinator.receive(pong, replica, at(100), new Step())
-  }
-  const keyspace = coordinator.keyspace(resolveKeyspace('carts', { mode: 'ap' }, membership))
-  const step = new Step()
-  coordinator.call({ kind: 'put', tag: 'put', keyspace, key: 'k', value: new Uint8Array(1), replaces }, at(100), step)
-  coordinator.flush(at(100), step)
+  const host = new HostedCoordinator()
+  const { coordinator } = host
+  for (const replica of [0, 1, 2]) host.meet(replica, { incarnation: 100 + replica })
+  const keyspace = host.keyspaceOf('carts', { mode: 'ap' })
+  const step = host.call({ kind: 'put', tag: 'put', keyspace, key: 'k', value: new Uint8Array(1), replaces })
   const [coordinating = -1] = step.to
   coordinator.linked(coordinating, false, at(101), step)
   coordinator.absent(coordinating, { reason: 'refused', isRefusal: false }, at(102), step)

@@ -1,17 +1,10 @@
 /** Only a replica that holds the key's earlier writes can show that a map's write ranks above them. */
 import { expect, test } from 'vitest'
 import type { PutResult } from '../../../src/core/ap/put.ts'
-import { Random } from '../../../src/core/base/random.ts'
-import { Coordinator } from '../../../src/core/coordinator/coordinator.ts'
-import { membershipOf } from '../../../src/core/model/membership/membership.ts'
-import { resolveCore, resolveKeyspace } from '../../../src/core/model/options/options.ts'
 import { EMPTY_CONTEXT, hasDot } from '../../../src/core/model/records/causal-context.ts'
 import { deltaOf } from '../../../src/core/model/records/dotted-record.ts'
-import type { Answer } from '../../../src/core/protocol/message.ts'
-import { Step } from '../../../src/core/protocol/step.ts'
+import { HostedCoordinator, membersNamed, sentBy, WALL_MS, type Sent } from '../host.ts'
 
-const membership = membershipOf(['a', 'b', 'c', 'd'].map((id) => ({ id, zone: '' })))
-const NOW = { monoMs: 100, wallMs: Date.UTC(2026, 0, 1) }
 const EARLIER = { actor: 7, counter: 1 }
 /** Acknowledged before the write began, with a timestamp from a clock that is ahead. */
 const HELD = deltaOf({ op: 1, at: Number.MAX_SAFE_INTEGER, value: null, context: EMPTY_CONTEXT }, EARLIER)
@@ -20,25 +13,18 @@ type Reply = 'hint' | 'recovering' | 'holds a higher rank' | 'alone'
 
 /** A write with n = 3 and w = 2 that has its dot. The other replicas then answer in this order. */
 function write(replies: readonly Reply[]): PutResult | undefined {
-  const place = { name: 'client', membership, local: -1, boot: undefined, zone: '' }
-  const coordinator = new Coordinator({ ...place, options: resolveCore({}), random: new Random(1) })
-  const step = new Step()
-  for (const replica of membership.members.keys()) {
-    coordinator.linked(replica, true, NOW, new Step())
-    const pong = { kind: 'pong', sentAt: NOW.monoMs, clock: 0, incarnation: 100 + replica, run: 1 } as const
-    coordinator.receive(pong, replica, NOW, new Step())
-  }
-  const keyspace = coordinator.keyspace(resolveKeyspace('carts', { mode: 'ap', sloppy: true }, membership))
+  const membership = membersNamed('abcd')
+  const host = new HostedCoordinator({ membership, wallMs: WALL_MS })
+  for (const replica of membership.members.keys()) host.meet(replica, { incarnation: 100 + replica })
+  const keyspace = host.keyspaceOf('carts', { mode: 'ap', sloppy: true })
   const [first = 0, second = 0, third = 0] = keyspace.listOf('k').replicas
   const fallback = [...membership.members.keys()].find((index) => ![first, second, third].includes(index)) ?? 0
-  if (replies.includes('hint')) coordinator.linked(third, false, NOW, new Step())
+  if (replies.includes('hint')) host.link(third, false)
   const value = new Uint8Array(1)
-  coordinator.call({ kind: 'put', tag: 'put', keyspace, key: 'k', value, replaces: 'held' }, NOW, step)
-  coordinator.flush(NOW, step)
+  const sent = sentBy(host.call({ kind: 'put', tag: 'put', keyspace, key: 'k', value, replaces: 'held' }))
   const answer = (from: number, fields: object): void => {
-    const { id } = step.messages[step.to.lastIndexOf(from)] as { readonly id: number }
-    coordinator.receive({ id, round: 0, ...fields } as Answer, from, NOW, step)
-    coordinator.flush(NOW, step)
+    const request = sent.findLast(({ to }) => to === from) as Sent
+    sent.push(...sentBy(host.respond(request, { round: 0, ...fields })))
   }
   answer(first, { kind: 'assigned', actor: 100 + first, counter: 1, floor: 0 })
   for (const [index, reply] of replies.entries()) {
@@ -47,7 +33,7 @@ function write(replies: readonly Reply[]): PutResult | undefined {
     const beside = { hint: undefined, alone: undefined, recovering: EMPTY_CONTEXT, 'holds a higher rank': HELD.context }
     answer(from, { kind: 'written', beside: beside[reply] })
   }
-  return step.replies[0]?.result as PutResult | undefined
+  return host.results[0] as PutResult | undefined
 }
 
 test.for<Reply[]>([

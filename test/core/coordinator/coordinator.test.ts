@@ -1,91 +1,46 @@
 /** The coordinator as a machine: times, identities and shares of work that scripts do not show. */
 import { describe, expect, test } from 'vitest'
-import { Random } from '../../../src/core/base/random.ts'
-import { Coordinator } from '../../../src/core/coordinator/coordinator.ts'
-import type { Call } from '../../../src/core/requests/coordinator-calls.ts'
+import type { GetCall, PutCall } from '../../../src/core/requests/coordinator-calls.ts'
 import type { Answer, LocalMessage, Assign, WatchRequest } from '../../../src/core/protocol/message.ts'
 import type { Keyspace } from '../../../src/core/requests/keyspace.ts'
 import type { OperationId } from '../../../src/core/requests/operation-name.ts'
-import {
-  resolveCore,
-  resolveKeyspace,
-  type CoreOptions,
-  type KeyspaceOptions,
-} from '../../../src/core/model/options/options.ts'
+import { resolveCore, type CoreOptions, type KeyspaceOptions } from '../../../src/core/model/options/options.ts'
 import { requestFingerprint } from '../../../src/core/model/options/keyspace-definition.ts'
-import { membershipOf } from '../../../src/core/model/membership/membership.ts'
 import { deltaOf } from '../../../src/core/model/records/dotted-record.ts'
 import { Step } from '../../../src/core/protocol/step.ts'
+import { HostedCoordinator } from '../host.ts'
 
-const WALL = Date.UTC(2026, 0, 1)
 const HEARTBEAT = 1_000
 
-class Bench {
-  readonly coordinator: Coordinator
+class Bench extends HostedCoordinator {
   readonly keyspace: Keyspace
-  monoMs = 100
-  #now = { monoMs: 0, wallMs: 0 }
 
   constructor(options: Partial<KeyspaceOptions> = {}, core: CoreOptions = {}) {
-    const membership = membershipOf(['a', 'b', 'c'].map((id) => ({ id, zone: '' })))
-    const resolved = resolveCore({ heartbeatMs: HEARTBEAT, ...core })
-    const place = { name: 'client', membership, local: -1, boot: undefined, zone: '' }
-    this.coordinator = new Coordinator({ ...place, options: resolved, random: new Random(1) })
-    this.keyspace = this.coordinator.keyspace(resolveKeyspace('carts', { mode: 'ap', ...options }, membership))
-    for (const replica of [0, 1, 2]) {
-      this.step((now, step) => this.coordinator.linked(replica, true, now, step))
-      this.pong(replica)
-    }
+    super({ options: resolveCore({ heartbeatMs: HEARTBEAT, ...core }), unbatches: true })
+    this.keyspace = this.keyspaceOf('carts', { mode: 'ap', ...options })
+    for (const replica of [0, 1, 2]) this.meet(replica, { incarnation: 100 + replica })
   }
 
-  pong(replica: number, clock = 0): void {
-    const boot = { incarnation: 100 + replica, run: 1 }
-    this.step((now, step) =>
-      this.coordinator.receive({ kind: 'pong', sentAt: now.monoMs, clock, ...boot }, replica, now, step),
-    )
+  heartbeat(replica: number, clock = 0): void {
+    this.pong(replica, { clock, incarnation: 100 + replica })
   }
 
   /** The identity of a write to this key. */
   operation(key: string): OperationId {
-    let identity: OperationId | undefined
-    this.step((now) => {
-      identity = this.coordinator.newOperation(this.keyspace, key, now)
-    })
-    return identity as OperationId
+    return this.coordinator.newOperation(this.keyspace, key, this.now)
   }
 
-  /** Runs one input. The time is one object that changes, as a host may do it. */
-  step(run: (now: { readonly monoMs: number; readonly wallMs: number }, step: Step) => void): Step {
-    this.#now.monoMs = this.monoMs
-    this.#now.wallMs = WALL + this.monoMs
-    const step = new Step()
-    run(this.#now, step)
-    this.coordinator.flush(this.#now, step)
-    step.unbatch()
-    return step
-  }
-
-  call(call: Omit<Extract<Call, { kind: 'get' }>, 'keyspace'> | Omit<Extract<Call, { kind: 'put' }>, 'keyspace'>): {
-    id: number
-    step: Step
-  } {
-    let id = 0
-    const step = this.step((now, effects) => {
-      id = this.coordinator.call({ ...call, keyspace: this.keyspace }, now, effects)
-    })
-    return { id, step }
+  begin(call: Omit<GetCall, 'keyspace'> | Omit<PutCall, 'keyspace'>): { id: number; step: Step } {
+    const step = this.call({ ...call, keyspace: this.keyspace })
+    return { id: this.callId, step }
   }
 
   get(timeoutMs?: number): { id: number; step: Step } {
-    return this.call({ kind: 'get', tag: 'get', key: 'k', timeoutMs })
+    return this.begin({ kind: 'get', tag: 'get', key: 'k', timeoutMs })
   }
 
   answer(from: number, answer: Answer): Step {
-    return this.step((now, step) => this.coordinator.receive(answer, from, now, step))
-  }
-
-  tick(): Step {
-    return this.step((now, step) => this.coordinator.tick(now, step))
+    return this.receive(answer, from)
   }
 }
 
@@ -125,7 +80,7 @@ describe('when it wants to wake', () => {
   test('a watcher that no replica answers: fails at its deadline', () => {
     const bench = new Bench()
     const plan = { keyspace: bench.keyspace, prefix: '', isKey: false }
-    bench.step((now, step) => bench.coordinator.listeners.open('watch', plan, now, step))
+    bench.act((now, step) => bench.coordinator.listeners.open('watch', plan, now, step))
     bench.monoMs += bench.keyspace.timeoutMs - 1
     expect(bench.tick().replies).toEqual([])
     bench.monoMs += 1
@@ -159,7 +114,7 @@ describe('identities', () => {
     const bench = new Bench()
     const ids = Array.from({ length: 50 }, () => {
       const { id } = bench.get()
-      if (id % 3 === 0) bench.step((now, step) => bench.coordinator.cancel(id, now, step))
+      if (id % 3 === 0) bench.cancel(id)
       return id
     })
     expect(new Set(ids).size).toBe(50)
@@ -180,7 +135,7 @@ describe('identities', () => {
       const [first] = bench.keyspace.listOf(key).replicas
       const operation = bench.operation(key)
       expect(operation.coordinatingIncarnation).toBe(100 + (first as number))
-      const { step } = bench.call({ kind: 'put', tag: 't', key, value: null, operation })
+      const { step } = bench.begin({ kind: 'put', tag: 't', key, value: null, operation })
       expect(step.to).toEqual([first])
       const { op, at } = operation
       expect(step.messages).toMatchObject([
@@ -191,13 +146,13 @@ describe('identities', () => {
 
   test('operations of lww: have no home, and need nobody', () => {
     const bench = new Bench({ conflicts: 'lww' })
-    for (const replica of [0, 1, 2]) bench.step((now, step) => bench.coordinator.linked(replica, false, now, step))
+    for (const replica of [0, 1, 2]) bench.link(replica, false)
     expect(bench.operation('k').coordinatingIncarnation).toBe(0)
   })
 
   test('an operation while nobody can be reached to be its home: is refused', () => {
     const bench = new Bench()
-    for (const replica of [0, 1, 2]) bench.step((now, step) => bench.coordinator.linked(replica, false, now, step))
+    for (const replica of [0, 1, 2]) bench.link(replica, false)
     expect(() => bench.operation('k')).toThrow(
       expect.objectContaining({ code: 'QUORATE_UNAVAILABLE', outcome: 'none', retry: 'safe' }),
     )
@@ -206,7 +161,7 @@ describe('identities', () => {
   test('a sibling whose operation names no home: is refused, or any replica might take it once more', () => {
     const bench = new Bench()
     const operation = { ...bench.operation('k'), coordinatingIncarnation: 0 }
-    const { id, step } = bench.call({ kind: 'put', tag: 't', key: 'k', value: null, operation })
+    const { id, step } = bench.begin({ kind: 'put', tag: 't', key: 'k', value: null, operation })
     expect(id).toBe(0)
     expect(step.messages).toEqual([])
     expect(step.replies).toMatchObject([{ result: { code: 'QUORATE_INVALID_OPTION' } }])
@@ -214,7 +169,7 @@ describe('identities', () => {
 
   test('a refused call: has no id, and its reply is in the same step', () => {
     const bench = new Bench()
-    const { id, step } = bench.call({ kind: 'get', tag: 't', key: 'k', level: 7 })
+    const { id, step } = bench.begin({ kind: 'get', tag: 't', key: 'k', level: 7 })
     expect(id).toBe(0)
     expect(step.replies).toMatchObject([{ tag: 't', result: { code: 'QUORATE_INVALID_OPTION' } }])
     expect(bench.coordinator.inFlight).toBe(0)
@@ -225,7 +180,7 @@ describe('what is sent', () => {
   test('a replica that has answered a watcher: is asked again at once, from the position that it has told', () => {
     const bench = new Bench()
     const plan = { keyspace: bench.keyspace, prefix: '', isKey: false }
-    const [first] = bench.step((now, step) => bench.coordinator.listeners.open('watch', plan, now, step)).messages
+    const [first] = bench.act((now, step) => bench.coordinator.listeners.open('watch', plan, now, step)).messages
     const told = { kind: 'watched', round: 0, run: 1, since: 0, position: 7, isGap: true, changes: [] } as const
     const { to, messages } = bench.answer(1, { ...told, id: (first as WatchRequest).id })
     expect([to, messages]).toMatchObject([[1], [{ kind: 'watch', run: 1, since: 7, waits: true }]])
@@ -233,8 +188,8 @@ describe('what is sent', () => {
 
   test('one record to many replicas: each is told its own clock, of before the operation began', () => {
     const bench = new Bench({ conflicts: 'lww' })
-    for (const replica of [0, 1, 2]) bench.pong(replica, 5_000 + replica)
-    const { step } = bench.call({ kind: 'put', tag: 't', key: 'k', value: Uint8Array.of(1) })
+    for (const replica of [0, 1, 2]) bench.heartbeat(replica, 5_000 + replica)
+    const { step } = bench.begin({ kind: 'put', tag: 't', key: 'k', value: Uint8Array.of(1) })
     const told = ({ to, messages }: Step): unknown =>
       messages.flatMap((message, i) => (message.kind === 'write' ? [message.asOf - (to[i] as number)] : []))
     expect(told(step)).toEqual([5_000, 5_000, 5_000])
@@ -244,10 +199,10 @@ describe('what is sent', () => {
 
   test('a write that was refused as too old: is sent again with what the clock tells by then', () => {
     const bench = new Bench({ conflicts: 'lww' })
-    const { id } = bench.call({ kind: 'put', tag: 't', key: 'k', value: Uint8Array.of(1) })
+    const { id } = bench.begin({ kind: 'put', tag: 't', key: 'k', value: Uint8Array.of(1) })
     const refused = bench.answer(0, { kind: 'refused', id, round: 0, code: 'too-old', detail: '' })
     expect(refused.messages).toMatchObject([{ kind: 'ping' }])
-    bench.pong(0, 9_000)
+    bench.heartbeat(0, 9_000)
     bench.monoMs += 600
     const again = bench.tick()
     const at = again.messages.findIndex(({ kind }, i) => kind === 'write' && again.to[i] === 0)
@@ -259,7 +214,7 @@ describe('what is sent', () => {
   test('a retry of a last write from before the horizon: is not sent', () => {
     const bench = new Bench({ conflicts: 'lww' })
     const operation = { op: 5, at: 1, coordinatingIncarnation: 0 }
-    const { step } = bench.call({ kind: 'put', tag: 't', key: 'k', value: Uint8Array.of(1), operation })
+    const { step } = bench.begin({ kind: 'put', tag: 't', key: 'k', value: Uint8Array.of(1), operation })
     expect(step.messages).toEqual([])
     expect(step.replies).toMatchObject([{ result: { code: 'QUORATE_LIMIT', outcome: 'unknown' } }])
   })
@@ -295,7 +250,7 @@ describe('what is sent', () => {
 describe('an exception that nobody foresaw', () => {
   test('in the turn of one operation: ends that one, with what may have become of it, and no other', () => {
     const bench = new Bench()
-    const write = bench.call({ kind: 'put', tag: 'put', key: 'k', value: Uint8Array.of(1) })
+    const write = bench.begin({ kind: 'put', tag: 'put', key: 'k', value: Uint8Array.of(1) })
     const { id } = bench.get()
     const nonsense = { id: write.id, round: 0 }
     const fail = (): never => {
@@ -331,7 +286,7 @@ test('step: cleared, it is as new', () => {
 test('closing: calls that wait for their turn are not sent any more', () => {
   const bench = new Bench()
   for (let i = 0; i < 1_000; i++) bench.get()
-  const closed = bench.step((now, effects) => bench.coordinator.close(now, effects))
+  const closed = bench.close()
   expect(closed.replies).toHaveLength(1_000)
   expect(questions(closed)).toEqual([])
 })
@@ -345,7 +300,7 @@ test('a call that has left the queue, and waits while many others pass through i
       return [bench.answer(to[at] as number, answer)]
     })
   const sent = Array.from({ length: 1_024 }, () => bench.get().step)
-  const slow = bench.call({ kind: 'get', tag: 'slow', key: 'slow' })
+  const slow = bench.begin({ kind: 'get', tag: 'slow', key: 'slow' })
   expect(questions(slow.step)).toEqual([])
   for (let i = 0; i < 3_000; i++) {
     bench.get()
@@ -354,7 +309,7 @@ test('a call that has left the queue, and waits while many others pass through i
     )
     if (i === 0) sent.push(...answerAll(sent.shift() as Step).filter(({ messages }) => messages.length > 0))
   }
-  const { replies } = bench.step((now, step) => bench.coordinator.cancel(slow.id, now, step))
+  const { replies } = bench.cancel(slow.id)
   expect(replies).toMatchObject([{ tag: 'slow', result: { code: 'QUORATE_ABORTED' } }])
 })
 
@@ -363,7 +318,7 @@ test('opening a keyspace: answers count for two seconds, since a replica could l
   const { definition } = bench.keyspace
   const { name } = definition
   let id = 0
-  bench.step((now, step) => {
+  bench.act((now, step) => {
     id = bench.coordinator.call({ kind: 'open', tag: 'open', name, definition, timeoutMs: 60_000 }, now, step)
   })
   const opened = (from: number, round: number): Step => {
@@ -393,7 +348,7 @@ test('a watcher that begins after a change of the quorums: names the present opt
   const revised = { number: 2, origin: keyspace.fingerprint, after: 0, former: 0 }
   const definition = { ...keyspace.definition, read: '1', write: '3', revised }
   bench.answer(0, { kind: 'opened', id: 0, round: 0, definition, confirmed: true })
-  const { messages } = bench.step((now, step) =>
+  const { messages } = bench.act((now, step) =>
     coordinator.listeners.open('watch', { keyspace, prefix: '', isKey: false }, now, step),
   )
   const named = messages.flatMap((message) => (message.kind === 'watch' ? [message.keyspace] : []))
@@ -402,14 +357,8 @@ test('a watcher that begins after a change of the quorums: names the present opt
 
 test('a call that finds no leader: asks the replicas for its keyspace, and ends if that was dropped', () => {
   const bench = new Bench()
-  const { coordinator } = bench
-  const options = { mode: 'cp', leader: true } as const
-  const keyspace = coordinator.keyspace(
-    resolveKeyspace('jobs', options, membershipOf(['a', 'b', 'c'].map((id) => ({ id, zone: '' })))),
-  )
-  bench.step((now, step) =>
-    coordinator.call({ kind: 'register-get', tag: 'register-get', keyspace, key: 'k', stale: false }, now, step),
-  )
+  const keyspace = bench.keyspaceOf('jobs', { mode: 'cp', leader: true })
+  bench.call({ kind: 'register-get', tag: 'register-get', keyspace, key: 'k', stale: false })
   bench.monoMs += HEARTBEAT
   expect(bench.tick().messages).toContainEqual(expect.objectContaining({ kind: 'open', name: 'jobs' }))
   const { replies } = bench.answer(0, { kind: 'dropped', id: 0, round: 0, name: 'jobs', drops: 1 })
@@ -433,7 +382,7 @@ describe('a keyspace with a leader that the replica of the process has registere
   ])('after $drops drops that others have told of: its election is joined: $isLookedFor', ({ drops, isLookedFor }) => {
     const bench = new Bench()
     const { coordinator } = bench
-    const { messages } = bench.step((now, step) => {
+    const { messages } = bench.act((now, step) => {
       coordinator.receive({ kind: 'dropped', id: 0, round: 0, name: 'jobs', drops }, 1, now, step)
       coordinator.receive({ kind: 'led', id: 0, round: 0, definition }, 0, now, step)
       coordinator.tick(now, step)
@@ -445,7 +394,7 @@ describe('a keyspace with a leader that the replica of the process has registere
 
 test('a removal whose request for a dot finds it merged into a later change: reports what that change has seen', () => {
   const bench = new Bench({ w: 1 })
-  const { step } = bench.call({ kind: 'put', tag: 'put', key: 'k', value: null, replaces: 'merges' })
+  const { step } = bench.begin({ kind: 'put', tag: 'put', key: 'k', value: null, replaces: 'merges' })
   const [{ id }, to] = [step.messages[0] as Assign, step.to[0] as number]
   const context = { vector: [7, 1, 100 + to, 1], cloud: [] }
   const record = deltaOf({ op: 2, at: 2, value: null, context }, { actor: 100 + to, counter: 2 })
@@ -478,16 +427,16 @@ describe('a write that is refused', () => {
 
   test.for(['siblings', 'lww'] as const)('%s, forbidden: is in doubt only if it was sent before', (conflicts) => {
     const bench = new Bench({ conflicts, w: 1 })
-    expect(forbid(bench, bench.call(put).step)).toMatchObject({ code: 'QUORATE_FORBIDDEN', outcome: 'none' })
-    bench.call(put)
+    expect(forbid(bench, bench.begin(put).step)).toMatchObject({ code: 'QUORATE_FORBIDDEN', outcome: 'none' })
+    bench.begin(put)
     bench.monoMs += HEARTBEAT
-    for (const replica of [0, 1, 2]) bench.pong(replica)
+    for (const replica of [0, 1, 2]) bench.heartbeat(replica)
     expect(forbid(bench, bench.tick())).toMatchObject({ code: 'QUORATE_FORBIDDEN', outcome: 'unknown' })
   })
 
   test('when it restarts, after a change of the options or members: is in doubt', () => {
     const bench = new Bench()
-    const { step } = bench.call({ ...put, level: 4, operation: bench.operation('k'), wasSent: true })
+    const { step } = bench.begin({ ...put, level: 4, operation: bench.operation('k'), wasSent: true })
     expect(step.replies).toMatchObject([{ result: { code: 'QUORATE_INVALID_OPTION', outcome: 'unknown' } }])
   })
 })

@@ -4,13 +4,10 @@ import { expect, test } from 'vitest'
 import { BATCH_IDS } from '../../../src/core/protocol/request-ids.ts'
 import { NO_BALLOT } from '../../../src/core/base/ballot.ts'
 import { QuorateError } from '../../../src/core/base/errors.ts'
-import { Random } from '../../../src/core/base/random.ts'
 import { clockContext, EMPTY_CONTEXT, withDot } from '../../../src/core/model/records/causal-context.ts'
 import { deltaOf, mergeDotted } from '../../../src/core/model/records/dotted-record.ts'
 import { digestLww } from '../../../src/core/model/records/lww-record.ts'
 import { ABSENT } from '../../../src/core/model/records/merge.ts'
-import { membershipOf } from '../../../src/core/model/membership/membership.ts'
-import { Coordinator } from '../../../src/core/coordinator/coordinator.ts'
 import { PendingGet } from '../../../src/core/fast-path/get-batch.ts'
 import { PendingPut } from '../../../src/core/fast-path/put-batch.ts'
 import { PendingRegisterRead } from '../../../src/core/fast-path/register-batch.ts'
@@ -25,12 +22,12 @@ import type {
   Replaces,
   Write,
 } from '../../../src/core/protocol/message.ts'
-import { resolveCore, resolveKeyspace } from '../../../src/core/model/options/options.ts'
 import type { LwwRecord, RegisterState } from '../../../src/core/model/records/record.ts'
 import { UNWRITTEN } from '../../../src/core/model/paxos/register-state.ts'
 import type { Keyspace } from '../../../src/core/requests/keyspace.ts'
-import { Step } from '../../../src/core/protocol/step.ts'
+import type { Now, Step } from '../../../src/core/protocol/step.ts'
 import { holds } from '../../property.ts'
+import { HostedCoordinator } from '../host.ts'
 
 const IDS = ['a', 'b', 'c']
 const WALL = 1_700_000_000_000
@@ -103,7 +100,7 @@ function isAsked(message: Message): message is Asked {
   return ASKED.has(message.kind)
 }
 
-class Bench {
+class Bench extends HostedCoordinator {
   /** What the last event led to. */
   sent: string[] = []
   ended: string[] = []
@@ -111,25 +108,19 @@ class Bench {
   quick = 0
   /** Whether several calls acted in one tick. They do so in an order of their own, which changes whom the next one asks. */
   isMixed = false
-  readonly coordinator: Coordinator
   readonly #values: Keyspace
   readonly #siblings: Keyspace
   readonly #registers: Keyspace
-  readonly #now = { monoMs: 1_000, wallMs: WALL }
   /** By replica: requests without an answer. */
   readonly #asked: Asked[][] = IDS.map(() => [])
   readonly #ids: number[] = []
 
   constructor(batches: boolean, n = IDS.length) {
-    const membership = membershipOf(IDS.map((id) => ({ id, zone: '' })))
-    const place = { name: 'client', membership, local: -1, boot: undefined, zone: '' }
-    this.coordinator = new Coordinator({ ...place, options: resolveCore({}), random: new Random(1), batches })
-    const keyspaceOf = (conflicts: 'lww' | 'siblings'): Keyspace =>
-      this.coordinator.keyspace(resolveKeyspace(conflicts, { mode: 'ap', conflicts, n }, membership))
-    this.#values = keyspaceOf('lww')
-    this.#siblings = keyspaceOf('siblings')
-    this.#registers = this.coordinator.keyspace(resolveKeyspace('registers', { mode: 'cp' }, membership))
-    for (const index of IDS.keys()) this.#find(index)
+    super({ monoMs: 1_000, wallMs: WALL, batches, unbatches: true })
+    this.#values = this.keyspaceOf('lww', { mode: 'ap', conflicts: 'lww', n })
+    this.#siblings = this.keyspaceOf('siblings', { mode: 'ap', conflicts: 'siblings', n })
+    this.#registers = this.keyspaceOf('registers', { mode: 'cp' })
+    for (const index of IDS.keys()) this.meet(index, { clock: 7 })
   }
 
   run(event: Event): void {
@@ -142,33 +133,26 @@ class Bench {
     else if (event.kind === 'join') this.#join(event.replica)
     else if (event.kind === 'lose') {
       this.#asked[event.replica] = []
-      this.#act((step) => this.coordinator.linked(event.replica, false, this.#now, step))
-    } else if (event.kind === 'find') this.#find(event.replica)
+      this.link(event.replica, false)
+    } else if (event.kind === 'find') this.meet(event.replica, { clock: 7 })
     else if (event.kind === 'cancel' && this.#ids[event.call] !== undefined) {
-      this.#act((step) => this.coordinator.cancel(this.#ids[event.call] as number, this.#now, step))
+      this.cancel(this.#ids[event.call])
     }
   }
 
   /** Time passes without a tick, and then each replica answers the first call, and what that asks next. */
   answerAfter(ms: number, what: Says): void {
-    this.#now.monoMs += ms
+    this.monoMs += ms
     for (const index of [...IDS.keys(), ...IDS.keys()])
       this.#answer({ kind: 'answer', call: 0, replica: index, says: what })
   }
 
   #pass(ms: number): void {
-    this.#now.monoMs += ms
-    this.#now.wallMs += ms
+    this.wallMs = this.now.wallMs + ms
     const before = this.sent.length
-    this.#act((step) => this.coordinator.tick(this.#now, step))
+    this.tick(ms)
     const keys = this.sent.slice(before).flatMap((message) => /"key":"\w+"/.exec(message)?.[0] ?? [])
     this.isMixed ||= new Set(keys).size > 1
-  }
-
-  #find(index: number): void {
-    const pong: Answer = { kind: 'pong', sentAt: this.#now.monoMs, clock: 7, incarnation: index + 1, run: 1 }
-    this.#act((step) => this.coordinator.linked(index, true, this.#now, step))
-    this.#act((step) => this.coordinator.receive(pong, index, this.#now, step))
   }
 
   #call({ kind, timeoutMs, level, replaces }: Extract<Event, { readonly level?: unknown }>): void {
@@ -176,14 +160,13 @@ class Bench {
     const tag = this.#ids.length
     const keyspace = kind === 'assign' ? this.#siblings : kind === 'register-get' ? this.#registers : this.#values
     const about = { tag, keyspace, key: `k${tag}`, timeoutMs, level }
-    this.#act((step) => {
-      const value = Uint8Array.of(tag)
-      const orderer = replaces === 'current' ? this.coordinator.ordererOf(keyspace, about.key) : undefined
-      const put = { ...about, kind: 'put', value, replaces, orderer } as const
-      const looked = { ...about, kind: 'register-get', stale: false } as const
-      const asked = kind === 'get' ? { ...about, kind } : kind === 'register-get' ? looked : put
-      this.#ids.push(this.coordinator.call(asked, this.#now, step))
-    })
+    const value = Uint8Array.of(tag)
+    const orderer = replaces === 'current' ? this.coordinator.ordererOf(keyspace, about.key) : undefined
+    const put = { ...about, kind: 'put', value, replaces, orderer } as const
+    const looked = { ...about, kind: 'register-get', stale: false } as const
+    const asked = kind === 'get' ? { ...about, kind } : kind === 'register-get' ? looked : put
+    this.call(asked)
+    this.#ids.push(this.callId)
   }
 
   #answer({ call: number, replica: index, says: what }: Extract<Event, { kind: 'answer' }>): void {
@@ -191,9 +174,7 @@ class Bench {
     const at = asked.findIndex(({ key }) => key === `k${number}`)
     const [request] = at < 0 ? [] : asked.splice(at, 1)
     if (request === undefined) return
-    for (const answer of answersTo(request, what)) {
-      this.#act((step) => this.coordinator.receive(answer, index, this.#now, step))
-    }
+    for (const answer of answersTo(request, what)) this.receive(answer, index)
   }
 
   #join(index: number): void {
@@ -208,15 +189,12 @@ class Bench {
         }
       }
       const answer: Answer = { kind: 'written', id, round, ...(count > 1 && { count }) }
-      this.#act((step) => this.coordinator.receive(answer, index, this.#now, step))
+      this.receive(answer, index)
     }
   }
 
-  #act(run: (step: Step) => void): void {
-    const step = new Step()
-    run(step)
-    this.coordinator.flush(this.#now, step)
-    step.unbatch()
+  protected override endTurn(step: Step, now: Now): void {
+    super.endTurn(step, now)
     for (const [i, message] of (step.messages as Message[]).entries()) {
       const to = step.to[i] as number
       if (isAsked(message)) this.#asked[to]?.push(message)

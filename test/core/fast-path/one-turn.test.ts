@@ -1,13 +1,9 @@
 /** Calls that begin in one turn: which share a message, in which order they leave, and which answers end them. */
 import { describe, expect, test, vi } from 'vitest'
 import { NO_BALLOT } from '../../../src/core/base/ballot.ts'
-import { Random } from '../../../src/core/base/random.ts'
-import { Coordinator } from '../../../src/core/coordinator/coordinator.ts'
 import { BATCH_BYTES } from '../../../src/core/fast-path/batch.ts'
 import { Batcher } from '../../../src/core/fast-path/batcher.ts'
 import { PutBatch } from '../../../src/core/fast-path/put-batch.ts'
-import { membershipOf } from '../../../src/core/model/membership/membership.ts'
-import { resolveCore, resolveKeyspace } from '../../../src/core/model/options/options.ts'
 import { UNWRITTEN } from '../../../src/core/model/paxos/register-state.ts'
 import { EMPTY_CONTEXT } from '../../../src/core/model/records/causal-context.ts'
 import { deltaOf, mergeDotted } from '../../../src/core/model/records/dotted-record.ts'
@@ -20,6 +16,7 @@ import { BATCH_IDS } from '../../../src/core/protocol/request-ids.ts'
 import { Step } from '../../../src/core/protocol/step.ts'
 import type { Call, GetCall, PutCall } from '../../../src/core/requests/coordinator-calls.ts'
 import type { Operation } from '../../../src/core/requests/operation.ts'
+import { HostedCoordinator, WALL_MS } from '../host.ts'
 
 const [A, B, C] = [0, 1, 2]
 const VALUE = Uint8Array.of(1)
@@ -28,28 +25,16 @@ function recordOf(counter: number, value = VALUE, actor = 1): DottedRecord {
   return deltaOf({ op: counter, at: counter, value, context: EMPTY_CONTEXT }, { actor, counter })
 }
 
-/** The coordinator in the process of replica a. */
-class Turn {
-  readonly coordinator: Coordinator
-  readonly now = { monoMs: 1_000, wallMs: Date.UTC(2026, 0, 1) }
-  step = new Step()
-  readonly #siblings
-  readonly #registers
-  readonly #stamps
+/** The coordinator in the process of replica a. Inputs share one step, which is flushed when the test ends the turn. */
+class Turn extends HostedCoordinator {
+  readonly step = new Step()
+  readonly #siblings = this.keyspaceOf('siblings', { mode: 'ap' })
+  readonly #registers = this.keyspaceOf('registers', { mode: 'cp' })
+  readonly #stamps = this.keyspaceOf('stamps', { mode: 'ap', conflicts: 'lww' })
 
   constructor() {
-    const membership = membershipOf(['a', 'b', 'c'].map((id) => ({ id, zone: '' })))
-    const place = { name: 'a', membership, local: A, boot: { incarnation: 1, run: 1 }, zone: '' }
-    const coordinator = new Coordinator({ ...place, options: resolveCore({}), random: new Random(1) })
-    this.coordinator = coordinator
-    this.#siblings = coordinator.keyspace(resolveKeyspace('siblings', { mode: 'ap' }, membership))
-    this.#registers = coordinator.keyspace(resolveKeyspace('registers', { mode: 'cp' }, membership))
-    this.#stamps = coordinator.keyspace(resolveKeyspace('stamps', { mode: 'ap', conflicts: 'lww' }, membership))
-    for (const replica of [B, C]) {
-      const pong = { kind: 'pong', sentAt: 1_000 - replica, clock: 0, incarnation: replica + 1, run: 1 } as const
-      coordinator.linked(replica, true, this.now, new Step())
-      coordinator.receive(pong, replica, this.now, new Step())
-    }
+    super({ name: 'a', local: A, boot: { incarnation: 1, run: 1 }, monoMs: 1_000, wallMs: WALL_MS })
+    for (const replica of [B, C]) this.meet(replica, { sentAt: 1_000 - replica })
   }
 
   put(key: string, more: Partial<PutCall> = {}): number {
@@ -67,7 +52,7 @@ class Turn {
 
   /** Returns the requests to a replica that the time causes. */
   wait(ms: number, replica: number): string[] {
-    this.now.monoMs += ms
+    this.monoMs += ms
     this.coordinator.tick(this.now, this.step)
     return this.end(replica)
   }
@@ -279,7 +264,7 @@ describe('a write', () => {
     const handOver = vi.spyOn(PutBatch.prototype, 'handOver')
     const turn = new Turn()
     const id = turn.put('k')
-    turn.now.monoMs += 7
+    turn.monoMs += 7
     turn.end()
     turn.coordinator.cancel(id, turn.now, turn.step)
     expect((handOver.mock.results[0]?.value as Operation | undefined)?.waitedMs).toBe(7)
@@ -399,7 +384,7 @@ describe('a read', () => {
       const turn = new Turn()
       turn[kind]('k')
       turn.end()
-      const dueInMs = turn.step.wakeAt - turn.now.monoMs
+      const dueInMs = turn.step.wakeAt - turn.monoMs
       expect(turn.wait(dueInMs - 1, C)).toEqual([])
       expect(turn.wait(1, C)).toContain(kind === 'get' ? 'read k' : 'inquire k')
     },

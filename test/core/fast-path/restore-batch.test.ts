@@ -1,16 +1,14 @@
 /** Restores in batches, against replicas that merge what they get. */
 import { expect, test } from 'vitest'
 import type { GetResult } from '../../../src/core/ap/get.ts'
-import { Random } from '../../../src/core/base/random.ts'
-import { Coordinator } from '../../../src/core/coordinator/coordinator.ts'
-import { membershipOf } from '../../../src/core/model/membership/membership.ts'
-import { resolveCore, resolveKeyspace } from '../../../src/core/model/options/options.ts'
+import { resolveCore } from '../../../src/core/model/options/options.ts'
 import { EMPTY_CONTEXT } from '../../../src/core/model/records/causal-context.ts'
 import { deltaOf } from '../../../src/core/model/records/dotted-record.ts'
 import { digestOf, mergeRecords } from '../../../src/core/model/records/merge.ts'
 import type { DottedRecord, StoredRecord } from '../../../src/core/model/records/record.ts'
 import type { Answer, LocalMessage } from '../../../src/core/protocol/message.ts'
-import { Step } from '../../../src/core/protocol/step.ts'
+import type { Step } from '../../../src/core/protocol/step.ts'
+import { HostedCoordinator, sentBy, WALL_MS } from '../host.ts'
 
 const INCARNATIONS = [100_000, 200_000, 300_000]
 const recordOf = (actor: number, counter: number, context = EMPTY_CONTEXT): DottedRecord =>
@@ -26,68 +24,44 @@ class Cluster {
   readonly messages = INCARNATIONS.map(() => 0)
   isLost: (message: LocalMessage) => boolean = () => false
   isRefused: (message: LocalMessage) => boolean = () => false
-  readonly #coordinator: Coordinator
-  readonly #keyspace
+  readonly #host = new HostedCoordinator({ options: resolveCore({ heartbeatMs: 1_000 }), wallMs: WALL_MS })
+  readonly #keyspace = this.#host.keyspaceOf('carts', { mode: 'ap' })
   #lastId = 0
-  readonly #now = { monoMs: 100, wallMs: Date.UTC(2026, 0, 1) }
 
   constructor(met = [0, 1, 2]) {
-    const membership = membershipOf(['a', 'b', 'c'].map((id) => ({ id, zone: '' })))
-    const place = { name: 'client', membership, local: -1, boot: undefined, zone: '' }
-    const options = resolveCore({ heartbeatMs: 1_000 })
-    const coordinator = (this.#coordinator = new Coordinator({ ...place, options, random: new Random(1) }))
-    this.#keyspace = coordinator.keyspace(resolveKeyspace('carts', { mode: 'ap' }, membership))
     for (const replica of met) {
-      const pong = {
-        kind: 'pong',
-        sentAt: 99 - replica,
-        clock: 0,
-        incarnation: INCARNATIONS[replica] as number,
-        run: 1,
-      } as const
-      coordinator.linked(replica, true, this.#now, new Step())
-      coordinator.receive(pong, replica, this.#now, new Step())
+      this.#host.meet(replica, { sentAt: 99 - replica, incarnation: INCARNATIONS[replica] as number })
     }
   }
 
   restore(keys: readonly string[], record: DottedRecord): void {
-    const step = new Step()
-    for (const key of keys) {
-      this.#lastId = this.#coordinator.call(
-        { kind: 'restore', tag: key, keyspace: this.#keyspace, key, record },
-        this.#now,
-        step,
-      )
-    }
-    this.#deliver(step)
+    const call = { kind: 'restore', keyspace: this.#keyspace, record } as const
+    const begun = this.#host.act((now, step) => {
+      for (const key of keys) this.#lastId = this.#host.coordinator.call({ ...call, tag: key, key }, now, step)
+    })
+    this.#deliver(begun)
   }
 
   cancel(): void {
-    const step = new Step()
-    this.#coordinator.cancel(this.#lastId, this.#now, step)
-    this.#deliver(step)
+    this.#deliver(this.#host.cancel(this.#lastId))
   }
 
   wait(ms: number): void {
-    const step = new Step()
-    this.#now.monoMs += ms
-    this.#coordinator.tick(this.#now, step)
-    this.#deliver(step)
+    this.#deliver(this.#host.tick(ms))
   }
 
   #deliver(step: Step): void {
-    this.#coordinator.flush(this.#now, step)
     for (const { tag, result } of step.replies) this.results.set(tag, result)
     if (step.messages.length === 0) return
     for (const to of step.to) (this.messages[to] as number)++
     step.unbatch()
-    const next = new Step()
-    for (const [at, message] of step.messages.entries()) {
-      const from = step.to[at] as number
-      const answer = this.isLost(message) ? undefined : this.#serve(message, from)
-      if (answer !== undefined) this.#coordinator.receive(answer, from, this.#now, next)
-    }
-    this.#deliver(next)
+    const answered = this.#host.act((now, next) => {
+      for (const { to, message } of sentBy(step)) {
+        const answer = this.isLost(message) ? undefined : this.#serve(message, to)
+        if (answer !== undefined) this.#host.coordinator.receive(answer, to, now, next)
+      }
+    })
+    this.#deliver(answered)
   }
 
   #serve(message: LocalMessage, replica: number): Answer | undefined {

@@ -1,14 +1,12 @@
 /** An update of a keyspace with a leader, in the process that made it: which value it returns, and when it is in doubt. */
 import { expect, test } from 'vitest'
-import { Random } from '../../../src/core/base/random.ts'
-import { membershipOf } from '../../../src/core/model/membership/membership.ts'
-import { Coordinator } from '../../../src/core/coordinator/coordinator.ts'
 import { ForwardedOperation, type LeaderSearch } from '../../../src/core/leader/forwarded-operation.ts'
-import { resolveCore, resolveKeyspace } from '../../../src/core/model/options/options.ts'
+import { resolveCore } from '../../../src/core/model/options/options.ts'
 import { Step } from '../../../src/core/protocol/step.ts'
 import type { SubmitResult, LeaderVerdict } from '../../../src/core/protocol/submit-message.ts'
 import { Turn } from '../../../src/core/requests/turn.ts'
 import { WriteClock } from '../../../src/core/requests/write-clock.ts'
+import { HostedCoordinator } from '../host.ts'
 import { matching } from '../matching.ts'
 
 const NO_SEARCH: LeaderSearch = { enqueue: () => {}, left: () => true, answered: () => {} }
@@ -28,11 +26,8 @@ function addOne({ value }: { readonly value: Uint8Array | null }): Uint8Array {
 }
 
 function updateOf(change = addOne, isRetry = false): Update {
-  const membership = membershipOf(['a', 'b', 'c'].map((id) => ({ id, zone: '' })))
-  const options = resolveCore({})
-  const place = { name: 'client', membership, local: -1, boot: undefined, zone: '' }
-  const coordinator = new Coordinator({ ...place, options, random: new Random(1) })
-  const keyspace = coordinator.keyspace(resolveKeyspace('orders', { mode: 'cp', leader: true }, membership))
+  const host = new HostedCoordinator()
+  const keyspace = host.keyspaceOf('orders', { mode: 'cp', leader: true })
   const plan = {
     keyspace,
     key: 'k',
@@ -44,7 +39,7 @@ function updateOf(change = addOne, isRetry = false): Update {
     isRetry,
   } as const
   const operation = new ForwardedOperation(plan, NO_SEARCH)
-  const turn = new Turn({ peers: coordinator.peers, clock: new WriteClock(options) })
+  const turn = new Turn({ peers: host.coordinator.peers, clock: new WriteClock(resolveCore({})) })
   const step = new Step()
   const to = plan.list.replicas[TO] as number
   return {

@@ -1,83 +1,52 @@
 /** Calls on a keyspace with a leader, in one coordinator: where they go and when, and what the leader tells other processes. */
 import { describe, expect, test } from 'vitest'
 import { NO_BALLOT } from '../../../src/core/base/ballot.ts'
-import { Random } from '../../../src/core/base/random.ts'
-import { Coordinator } from '../../../src/core/coordinator/coordinator.ts'
 import type { Leader } from '../../../src/core/model/leases/group.ts'
-import { adopt, membershipFor, type Membership } from '../../../src/core/model/membership/membership.ts'
-import { resolveCore, resolveKeyspace, type CoreOptions } from '../../../src/core/model/options/options.ts'
+import { adopt, membershipFor } from '../../../src/core/model/membership/membership.ts'
+import { resolveCore, type CoreOptions } from '../../../src/core/model/options/options.ts'
 import { UNWRITTEN, withChange } from '../../../src/core/model/paxos/register-state.ts'
 import type { RegisterState } from '../../../src/core/model/records/record.ts'
-import type { LocalMessage, ToCoordinator } from '../../../src/core/protocol/message.ts'
-import { Step, type Now } from '../../../src/core/protocol/step.ts'
+import type { LocalMessage } from '../../../src/core/protocol/message.ts'
+import type { Step, Now } from '../../../src/core/protocol/step.ts'
 import type { Submit, SubmitResult } from '../../../src/core/protocol/submit-message.ts'
 import { LEADER_POLL_MS } from '../../../src/core/registers/retry.ts'
 import type { Keyspace } from '../../../src/core/requests/keyspace.ts'
+import { CLIENT, HostedCoordinator, sentBy, WALL_MS, type Sent } from '../host.ts'
 import { added, copying, bootstrapped, joint, moved, removed, switched } from '../layouts.ts'
 
 const [A, B, C, D] = [0, 1, 2, 3]
 const NONE = -1
-const CLIENT = 1_024
 const SET = { kind: 'set', value: Uint8Array.of(1), ifRevision: undefined, isUpdate: false } as const
 const FIRST: Leader = { id: 'a', generation: 1 }
 const SECOND: Leader = { id: 'b', generation: 2 }
 
-interface Sent {
-  readonly to: number
-  readonly message: LocalMessage
-}
-
 /** The coordinator of a client or of a member. The voters are a, b and c, and d can take the place of a. */
-class Bench {
-  readonly coordinator: Coordinator
-  readonly results: unknown[] = []
+class Bench extends HostedCoordinator {
   /** What was sent, and has no answer yet. */
   #sent: Sent[] = []
   readonly #keyspace: Keyspace
-  readonly #membership: Membership
-  #monoMs = 100
   #serial = 0
 
   constructor(local: number, core: CoreOptions = {}) {
     const membership = membershipFor(moved(added(bootstrapped('abc'), 'd'), { holders: [A, B, C, D] }))
-    const resolved = resolveKeyspace('orders', { mode: 'cp', leader: true }, membership)
-    this.#membership = membership
     const boot = local === NONE ? undefined : { incarnation: local + 1, run: 1 }
-    const place = { name: 'abcd'[local] ?? 'client', membership, local, boot, zone: '' }
-    this.coordinator = new Coordinator({ ...place, options: resolveCore(core), random: new Random(1) })
-    this.#keyspace = this.coordinator.keyspace(resolved)
-    this.meet()
+    super({ name: 'abcd'[local] ?? 'client', membership, local, boot, options: resolveCore(core), wallMs: WALL_MS })
+    this.#keyspace = this.keyspaceOf('orders', { mode: 'cp', leader: true })
+    this.meetAll()
   }
 
-  run(input: (now: Now, step: Step) => void): void {
-    const step = new Step()
-    const now = { monoMs: this.#monoMs, wallMs: Date.UTC(2026, 0, 1) }
-    input(now, step)
-    this.coordinator.flush(now, step)
-    this.results.push(...step.replies.map(({ result }) => result))
-    this.#sent.push(...step.messages.map((message, at) => ({ to: step.to[at] as number, message })))
+  protected override endTurn(step: Step, now: Now): void {
+    super.endTurn(step, now)
+    this.#sent.push(...sentBy(step))
   }
 
-  meet(): void {
-    for (const replica of [A, B, C, D]) {
-      const pong = { kind: 'pong', sentAt: this.#monoMs, clock: 1, incarnation: replica + 1, run: 1 } as const
-      this.run((now, step) => this.coordinator.linked(replica, true, now, step))
-      this.run((now, step) => this.coordinator.receive(pong, replica, now, step))
-    }
-  }
-
-  unlink(replica: number): void {
-    this.run((now, step) => this.coordinator.linked(replica, false, now, step))
-  }
-
-  later(ms: number): void {
-    this.#monoMs += ms
-    this.run((now, step) => this.coordinator.tick(now, step))
+  meetAll(): void {
+    for (const replica of [A, B, C, D]) this.meet(replica, { clock: 1 })
   }
 
   put(timeoutMs?: number): void {
     const call = { kind: 'change', tag: 1, keyspace: this.#keyspace, key: 'k', change: SET, timeoutMs } as const
-    this.run((now, step) => this.coordinator.call(call, now, step))
+    this.call(call)
   }
 
   take(kind: LocalMessage['kind']): readonly Sent[] {
@@ -88,11 +57,9 @@ class Bench {
 
   /** Answers all requests of this kind, and returns who was asked. */
   answer(kind: LocalMessage['kind'], answerTo: (request: LocalMessage) => object): readonly number[] {
-    return this.take(kind).map(({ to, message }) => {
-      const { id, round } = message as { readonly id: number; readonly round: number }
-      const answer = { id, round, ...answerTo(message) } as ToCoordinator
-      this.run((now, step) => this.coordinator.receive(answer, to, now, step))
-      return to
+    return this.take(kind).map((sent) => {
+      this.respond(sent, answerTo(sent.message))
+      return sent.to
     })
   }
 
@@ -125,7 +92,7 @@ class Bench {
     const serial = ++this.#serial
     const head = { kind: 'submit', id: serial, round: 0, keyspace: this.#keyspace.fingerprint, serial } as const
     const call = { key: 'k', generation: 1, op: serial, at: 5, isRetry: false, token: 0, operation: SET }
-    this.run((now, step) => this.coordinator.receive({ ...head, ...call, ...more }, CLIENT, now, step))
+    this.receive({ ...head, ...call, ...more }, CLIENT)
   }
 
   /** What such calls were told. */
@@ -149,10 +116,10 @@ class Bench {
   }
 
   removeFirstVoter(): void {
-    const begun = copying(this.#membership.layout, { holders: [B, C, D], voters: [D, B, C] })
+    const begun = copying(this.membership.layout, { holders: [B, C, D], voters: [D, B, C] })
     const over = switched(joint(begun))
     for (const layout of [begun, joint(begun), over, removed(over, A)])
-      this.run((now, step) => this.coordinator.reconfigured(adopt(this.#membership, layout), now, step))
+      this.act((now, step) => this.coordinator.reconfigured(adopt(this.membership, layout), now, step))
   }
 
   /** Who was sent a call. */
@@ -173,12 +140,12 @@ describe('a call of a client', () => {
   test('while links are being established: waits for them, and fails at once without any', () => {
     const [linking, alone] = [new Bench(NONE), new Bench(NONE)]
     for (const replica of [A, B, C]) {
-      for (const bench of [linking, alone]) bench.unlink(replica)
-      linking.run((now, step) => linking.coordinator.linking(replica, now, step))
+      for (const bench of [linking, alone]) bench.link(replica, false)
+      linking.act((now, step) => linking.coordinator.linking(replica, now, step))
     }
     for (const bench of [linking, alone]) bench.put()
     expect(alone.results).toMatchObject([{ code: 'QUORATE_UNAVAILABLE', outcome: 'none' }])
-    linking.meet()
+    linking.meetAll()
     linking.follow(FIRST)
     expect([linking.results, linking.submits()]).toEqual([[], [A]])
   })
@@ -189,7 +156,7 @@ describe('a call of a client', () => {
     bench.put()
     expect(bench.submitted({ kind: 'not-leader', isOver: true, mayLand: false, leader: SECOND })).toEqual([A])
     expect(bench.submits()).toEqual([B])
-    bench.unlink(A)
+    bench.link(A, false)
     expect(bench.submits()).toEqual([])
   })
 
@@ -198,9 +165,9 @@ describe('a call of a client', () => {
     bench.follow(FIRST)
     bench.put()
     bench.submitted({ kind: 'not-leader', isOver: false, mayLand: false, leader: undefined })
-    bench.later(LEADER_POLL_MS - 1)
+    bench.tick(LEADER_POLL_MS - 1)
     expect(bench.submits()).toEqual([])
-    bench.later(1)
+    bench.tick(1)
     expect(bench.submits()).toEqual([A])
   })
 
@@ -209,7 +176,7 @@ describe('a call of a client', () => {
     bench.follow(FIRST)
     bench.put(200)
     bench.removeFirstVoter()
-    bench.later(200)
+    bench.tick(200)
     expect(bench.results).toMatchObject([{ code: 'QUORATE_NOT_LEADER', outcome: 'unknown' }])
   })
 })
@@ -246,7 +213,7 @@ describe('the leader', () => {
     bench.submit(call)
     bench.readJournal()
     bench.promise(found)
-    for (const replica of [B, C]) bench.unlink(replica)
+    for (const replica of [B, C]) bench.link(replica, false)
     expect(bench.verdict()).toEqual([{ kind: 'unavailable', mayLand }])
   })
 

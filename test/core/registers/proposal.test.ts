@@ -1,63 +1,33 @@
 /** Rounds of a register, run by a coordinator: when they end, and what the next one does. */
 import { expect, test } from 'vitest'
 import { NO_BALLOT, type Ballot } from '../../../src/core/base/ballot.ts'
-import { Random } from '../../../src/core/base/random.ts'
-import { Coordinator } from '../../../src/core/coordinator/coordinator.ts'
-import type { Accept, Answer, Prepare } from '../../../src/core/protocol/message.ts'
-import { resolveCore, resolveKeyspace } from '../../../src/core/model/options/options.ts'
-import { membershipOf } from '../../../src/core/model/membership/membership.ts'
+import type { Accept, Prepare } from '../../../src/core/protocol/message.ts'
 import { erasedState, proposedBy, UNWRITTEN, withChange } from '../../../src/core/model/paxos/register-state.ts'
 import type { RegisterState } from '../../../src/core/model/records/record.ts'
-import { Step } from '../../../src/core/protocol/step.ts'
+import type { Step } from '../../../src/core/protocol/step.ts'
 import { Proposal } from '../../../src/core/registers/proposal.ts'
 import type { Turn } from '../../../src/core/requests/turn.ts'
 import type { RegisterChange } from '../../../src/core/model/paxos/change.ts'
+import { HostedCoordinator, sentBy } from '../host.ts'
 
 /** A coordinator of three reachable replicas, with answers written by hand. */
-class Bench {
-  readonly coordinator: Coordinator
-  readonly keyspace: ReturnType<Coordinator['keyspace']>
-  #nowMs = 100
+class Bench extends HostedCoordinator {
+  readonly keyspace = this.keyspaceOf('accounts', { mode: 'cp' })
 
   constructor() {
-    const membership = membershipOf(['a', 'b', 'c'].map((id) => ({ id, zone: '' })))
-    const place = { name: 'client', membership, local: -1, boot: undefined, zone: '' }
-    this.coordinator = new Coordinator({ ...place, options: resolveCore({}), random: new Random(1) })
-    this.keyspace = this.coordinator.keyspace(resolveKeyspace('accounts', { mode: 'cp' }, membership))
-    for (let replica = 0; replica < 3; replica++) {
-      this.#act((step) => this.coordinator.linked(replica, true, this.#now, step))
-      this.receive({ kind: 'pong', sentAt: 99, clock: 0, incarnation: replica + 1, run: 1 }, replica)
-    }
-  }
-
-  get #now(): { readonly monoMs: number; readonly wallMs: number } {
-    return { monoMs: this.#nowMs, wallMs: Date.UTC(2026, 0, 1) + this.#nowMs }
-  }
-
-  #act(run: (step: Step) => void): Step {
-    const step = new Step()
-    run(step)
-    this.coordinator.flush(this.#now, step)
-    return step
+    super()
+    for (const replica of [0, 1, 2]) this.meet(replica, { sentAt: 99 })
   }
 
   put(change: RegisterChange = { kind: 'set', value: new Uint8Array(1), ifRevision: undefined }): Step {
     const call = { kind: 'change', tag: 1, keyspace: this.keyspace, key: 'k', change } as const
-    return this.#act((step) => this.coordinator.call(call, this.#now, step))
+    return this.call(call)
   }
 
   /** The replica of the process has promised this for the key, and cannot take over what others have accepted. */
   stuck(promised: Ballot): Step {
     const stuck = { kind: 'stuck', id: 0, round: 0, definition: this.keyspace.definition, key: 'k', promised } as const
-    return this.#act((step) => this.coordinator.receive(stuck, 0, this.#now, step))
-  }
-
-  close(): Step {
-    return this.#act((step) => this.coordinator.close(this.#now, step))
-  }
-
-  receive(answer: Answer, replica: number): Step {
-    return this.#act((step) => this.coordinator.receive(answer, replica, this.#now, step))
+    return this.receive(stuck, 0)
   }
 
   /** Both phases of the round that this step begins. Returns what it has proposed, and the replies. */
@@ -74,22 +44,18 @@ class Bench {
 
   /** Ticks until the next `prepare`. Returns it with its receivers. */
   nextRound(): { readonly ballot: Ballot; readonly afterMs: number; readonly step: Step } {
-    const sinceMs = this.#nowMs
-    while (this.#nowMs < sinceMs + 60_000) {
-      this.#nowMs += 5
-      const step = this.#act((tick) => this.coordinator.tick(this.#now, tick))
+    const sinceMs = this.monoMs
+    while (this.monoMs < sinceMs + 60_000) {
+      const step = this.tick(5)
       const [round] = preparesIn(step)
-      if (round !== undefined) return { ballot: round.message.ballot, afterMs: this.#nowMs - sinceMs, step }
+      if (round !== undefined) return { ballot: round.message.ballot, afterMs: this.monoMs - sinceMs, step }
     }
     throw new Error('there was no other round within a minute')
   }
 }
 
 function preparesIn(step: Step): { readonly to: number; readonly message: Prepare }[] {
-  return step.messages.flatMap((message, at) => {
-    const to = step.to[at]
-    return message.kind === 'prepare' && typeof to === 'number' ? [{ to, message }] : []
-  })
+  return sentBy(step).flatMap(({ to, message }) => (message.kind === 'prepare' ? [{ to, message }] : []))
 }
 
 test('one replica promised a higher ballot and another is silent: the next round soon has a higher one', () => {

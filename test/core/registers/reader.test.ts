@@ -2,13 +2,11 @@
 import { expect, test } from 'vitest'
 import { floorAt } from '../../../src/core/base/ballot.ts'
 import { QuorateError } from '../../../src/core/base/errors.ts'
-import { Random } from '../../../src/core/base/random.ts'
-import { membershipOf } from '../../../src/core/model/membership/membership.ts'
-import { Coordinator } from '../../../src/core/coordinator/coordinator.ts'
-import type { LocalMessage, ToCoordinator } from '../../../src/core/protocol/message.ts'
-import { resolveCore, resolveKeyspace, type AnyKeyspaceOptions } from '../../../src/core/model/options/options.ts'
-import { Step } from '../../../src/core/protocol/step.ts'
+import type { LocalMessage } from '../../../src/core/protocol/message.ts'
+import type { AnyKeyspaceOptions } from '../../../src/core/model/options/options.ts'
+import type { Step } from '../../../src/core/protocol/step.ts'
 import type { Keyspace } from '../../../src/core/requests/keyspace.ts'
+import { HostedCoordinator, sentBy, WALL_MS, type Sent } from '../host.ts'
 import { matching } from '../matching.ts'
 
 const BALLOT = { counter: 5, proposer: 1, step: 0 }
@@ -16,54 +14,25 @@ const HIGHER = { ...BALLOT, counter: 6 }
 const STATE = { revision: 3, forgottenAt: 0, token: 0, operations: [], proposers: [], value: Uint8Array.of(7) }
 const FORBIDDEN = { kind: 'refused', code: 'forbidden', detail: 'client x lacks a right' } as const
 
-interface Sent {
-  readonly to: number
-  readonly message: LocalMessage
-}
+/** What is sent, without heartbeats. */
+const requestsIn = (step: Step): readonly Sent[] => sentBy(step).filter(({ message }) => message.kind !== 'ping')
 
-class Client {
-  readonly coordinator: Coordinator
+class Client extends HostedCoordinator {
   readonly keyspace: Keyspace
-  readonly results: unknown[] = []
-  #monoMs = 100
 
   constructor(options: AnyKeyspaceOptions) {
-    const membership = membershipOf(['a', 'b', 'c'].map((id) => ({ id, zone: '' })))
-    const place = { name: 'x', membership, local: -1, boot: undefined, zone: '' }
-    this.coordinator = new Coordinator({ ...place, options: resolveCore({}), random: new Random(1) })
-    this.keyspace = this.coordinator.keyspace(resolveKeyspace('ks', options, membership))
-    for (const replica of [0, 1, 2]) {
-      this.run((now, step) => this.coordinator.linked(replica, true, now, step))
-      this.receive(replica, { kind: 'pong', sentAt: this.#monoMs, clock: 1, incarnation: replica + 1, run: 1 })
-    }
-  }
-
-  /** Gives what is sent, without heartbeats. */
-  run(input: (now: { readonly monoMs: number; readonly wallMs: number }, step: Step) => void): readonly Sent[] {
-    const step = new Step()
-    const now = { monoMs: this.#monoMs, wallMs: Date.UTC(2026, 0, 1) }
-    input(now, step)
-    this.coordinator.flush(now, step)
-    this.results.push(...step.replies.map(({ result }) => result))
-    const sent = step.messages.map((message, index) => ({ to: step.to[index] as number, message }))
-    return sent.filter(({ message }) => message.kind !== 'ping')
-  }
-
-  receive(from: number, answer: ToCoordinator): readonly Sent[] {
-    return this.run((now, step) => this.coordinator.receive(answer, from, now, step))
+    super({ name: 'x', wallMs: WALL_MS })
+    this.keyspace = this.keyspaceOf('ks', options)
+    for (const replica of [0, 1, 2]) this.meet(replica, { clock: 1 })
   }
 
   /** Answers each of these with what `answerTo` makes of it, and gives what is sent then. */
   answer(sent: readonly Sent[], answerTo: (message: LocalMessage) => object): readonly Sent[] {
-    return sent.flatMap(({ to, message }) => {
-      const { id, round } = message as { readonly id: number; readonly round: number }
-      return this.receive(to, { id, round, ...answerTo(message) } as ToCoordinator)
-    })
+    return sent.flatMap((request) => requestsIn(this.respond(request, answerTo(request.message))))
   }
 
   later(ms: number): readonly Sent[] {
-    this.#monoMs += ms
-    return this.run((now, step) => this.coordinator.tick(now, step))
+    return requestsIn(this.tick(ms))
   }
 }
 
@@ -74,7 +43,7 @@ function delegated(): { readonly client: Client; readonly sent: readonly Sent[] 
   const client = new Client({ mode: 'cp' })
   const { keyspace } = client
   const call = { kind: 'register-get', tag: 1, keyspace, key: 'k', stale: false, isReader: true } as const
-  let sent = client.run((now, step) => client.coordinator.call(call, now, step))
+  let sent = requestsIn(client.call(call))
   const seen = new Set<string>()
   while (sent.length === 0 || sent[0]?.message.kind === 'read-register') {
     for (const kind of kindsOf(sent)) seen.add(kind)
@@ -118,7 +87,7 @@ test.for([
   const client = new Client(options)
   const { keyspace } = client
   const call = { kind, tag: 1, keyspace, key: 'k', value: Uint8Array.of(1) } as const
-  let sent = client.run((now, step) => client.coordinator.call(call, now, step))
+  let sent = requestsIn(client.call(call))
   while (sent.length > 0) sent = client.answer(sent, () => FORBIDDEN)
   expect(client.results).toHaveLength(1)
   const [error] = client.results as readonly QuorateError[]
@@ -136,7 +105,7 @@ test('no replica reads for it in time: the error says what it has waited for', (
 
 function look(client: Client, { stale = false } = {}): readonly Sent[] {
   const call = { kind: 'register-get', tag: 1, keyspace: client.keyspace, key: 'k', stale } as const
-  return client.run((now, step) => client.coordinator.call(call, now, step))
+  return requestsIn(client.call(call))
 }
 
 test('a read that learns of a newer recovery epoch twice: joins a round, and later reads know the epoch', () => {
@@ -211,7 +180,7 @@ test('an acceptor has the state only by recovery: a later answer does not end th
 test('a repair that is preempted again and again: ends after two rounds', () => {
   const client = new Client({ mode: 'cp' })
   const { definition } = client.keyspace
-  let sent = client.receive(0, { kind: 'stuck', id: 0, round: 0, definition, key: 'k', promised: HIGHER })
+  let sent = requestsIn(client.receive({ kind: 'stuck', id: 0, round: 0, definition, key: 'k', promised: HIGHER }, 0))
   const rounds = new Set<number>()
   for (let turn = 0; turn < 20; turn++) {
     for (const { message } of sent) if (message.kind === 'prepare') rounds.add(message.ballot.counter)

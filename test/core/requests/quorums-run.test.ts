@@ -2,65 +2,36 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { QuorateError } from '../../../src/core/base/errors.ts'
-import { Random } from '../../../src/core/base/random.ts'
 import { ABSENT } from '../../../src/core/model/records/merge.ts'
-import { Coordinator } from '../../../src/core/coordinator/coordinator.ts'
 import type { Answer, Message } from '../../../src/core/protocol/message.ts'
+import type { Keyspace } from '../../../src/core/requests/keyspace.ts'
 import type { Receipt } from '../../../src/core/requests/receipt.ts'
-import { resolveCore, resolveKeyspace, type KeyspaceOptions } from '../../../src/core/model/options/options.ts'
-import { membershipOf } from '../../../src/core/model/membership/membership.ts'
+import type { KeyspaceOptions } from '../../../src/core/model/options/options.ts'
 import { meets, type Expression } from '../../../src/core/model/quorum/expression.ts'
 import { printExpression } from '../../../src/core/model/quorum/print-expression.ts'
-import { Step, type Reply } from '../../../src/core/protocol/step.ts'
+import type { Step, Reply } from '../../../src/core/protocol/step.ts'
 import { holds } from '../../property.ts'
+import { HostedCoordinator, membersNamed } from '../host.ts'
 import { anyExpression, LETTERS } from '../model/quorum/any-quorum.ts'
 
 type Sides = Pick<KeyspaceOptions, 'read' | 'write' | 'strategy'>
 
 /** A coordinator of `n` replicas that are all reachable, the first letters nearest, and one keyspace on all of them. */
-class Bench {
-  readonly coordinator: Coordinator
-  readonly #keyspace: ReturnType<Coordinator['keyspace']>
-  readonly #now = { monoMs: 100, wallMs: 100 }
+class Bench extends HostedCoordinator {
+  readonly #keyspace: Keyspace
 
   constructor(n: number, sides: Sides) {
-    const membership = membershipOf(LETTERS.slice(0, n).map((id) => ({ id, zone: '' })))
-    const options = resolveCore({})
-    const place = { name: 'client', membership, local: -1, boot: undefined, zone: '' }
-    this.coordinator = new Coordinator({ ...place, options, random: new Random(1) })
-    const resolved = resolveKeyspace('carts', { mode: 'ap', conflicts: 'lww', ...sides }, membership)
-    this.#keyspace = this.coordinator.keyspace(resolved)
-    for (let replica = 0; replica < n; replica++) {
-      this.act((step) => this.coordinator.linked(replica, true, this.#now, step))
-      const pong: Answer = { kind: 'pong', sentAt: 99 - replica, clock: 0, incarnation: replica + 1, run: 1 }
-      this.receive(pong, replica)
-    }
-  }
-
-  act(run: (step: Step) => void): Step {
-    const step = new Step()
-    run(step)
-    this.coordinator.flush(this.#now, step)
-    step.unbatch()
-    return step
-  }
-
-  receive(answer: Answer, replica: number): Step {
-    return this.act((step) => this.coordinator.receive(answer, replica, this.#now, step))
-  }
-
-  lose(replica: number): Step {
-    return this.act((step) => this.coordinator.linked(replica, false, this.#now, step))
+    super({ membership: membersNamed(LETTERS.slice(0, n).join('')), wallMs: 100, unbatches: true })
+    this.#keyspace = this.keyspaceOf('carts', { mode: 'ap', conflicts: 'lww', ...sides })
+    for (let replica = 0; replica < n; replica++) this.meet(replica, { sentAt: 99 - replica })
   }
 
   put(): Step {
-    const call = { kind: 'put', tag: 1, keyspace: this.#keyspace, key: 'k', value: new Uint8Array(1) } as const
-    return this.act((step) => this.coordinator.call(call, this.#now, step))
+    return this.call({ kind: 'put', tag: 1, keyspace: this.#keyspace, key: 'k', value: new Uint8Array(1) })
   }
 
   get(): Step {
-    const call = { kind: 'get', tag: 1, keyspace: this.#keyspace, key: 'k' } as const
-    return this.act((step) => this.coordinator.call(call, this.#now, step))
+    return this.call({ kind: 'get', tag: 1, keyspace: this.#keyspace, key: 'k' })
   }
 }
 
@@ -106,7 +77,9 @@ test('any expression: a write ends with the answer that completes a quorum, or t
       const answered = new Set<number>()
       const lost = new Set<number>()
       for (const { replica, answers } of events) {
-        const end = endOf(answers ? bench.receive({ kind: 'written', id, round: 0 }, replica) : bench.lose(replica))
+        const end = endOf(
+          answers ? bench.receive({ kind: 'written', id, round: 0 }, replica) : bench.link(replica, false),
+        )
         ;(answers ? answered : lost).add(replica)
         const possible = new Set(Array.from({ length: n }, (_, one) => one).filter((one) => !lost.has(one)))
         if (isMet(expression, answered)) {
@@ -142,7 +115,7 @@ test('any expression: a read asks a quorum without a member to spare, replaces t
       for (const { replica, answers } of events) {
         if (answers && !asked.has(replica)) continue
         const absent: Answer = { kind: 'read-answer', id, round: 0, digest: ABSENT, record: undefined }
-        const step = answers ? bench.receive(absent, replica) : bench.lose(replica)
+        const step = answers ? bench.receive(absent, replica) : bench.link(replica, false)
         for (const to of step.to) asked.add(to)
         ;(answers ? answered : lost).add(replica)
         const possible = new Set(Array.from({ length: n }, (_, one) => one).filter((one) => !lost.has(one)))
@@ -167,6 +140,6 @@ test('a strategy: a read asks the set that it drew, and the nearest one when tha
   const reads = [{ quorum: ['c', 'd'], probability: 1 }]
   const bench = new Bench(4, { read: 'a and b or c and d', strategy: { reads } })
   expect(bench.get().to).toEqual([2, 3])
-  bench.lose(3)
+  bench.link(3, false)
   expect(bench.get().to).toEqual([0, 1])
 })

@@ -2,7 +2,6 @@
 import { describe, expect, test } from 'vitest'
 import { Random } from '../../../../src/core/base/random.ts'
 import { setOf } from '../../../../src/core/model/membership/member-set.ts'
-import { membershipOf } from '../../../../src/core/model/membership/membership.ts'
 import {
   objectionTo,
   ReplacementRequest,
@@ -14,14 +13,14 @@ import {
   ProcessReplacements,
   writeReplacement,
 } from '../../../../src/core/model/membership/process-replacements.ts'
-import { Coordinator } from '../../../../src/core/coordinator/coordinator.ts'
-import { resolveCore, resolveKeyspace } from '../../../../src/core/model/options/options.ts'
+import { resolveKeyspace } from '../../../../src/core/model/options/options.ts'
 import type { RecordWrite } from '../../../../src/core/model/records/record.ts'
 import { Step } from '../../../../src/core/protocol/step.ts'
 import { isReplacementKnown } from '../../../../src/core/reconfiguration/replacement-quorum.ts'
+import { HostedCoordinator, membersNamed } from '../../host.ts'
 
-const THREE = membershipOf(['a', 'b', 'c'].map((id) => ({ id, zone: '' })))
-const FIVE = membershipOf(['a', 'b', 'c', 'd', 'e'].map((id) => ({ id, zone: '' })))
+const THREE = membersNamed()
+const FIVE = membersNamed('abcde')
 const CALM: MemberState = { runs: false, recovering: undefined }
 const C = 2
 
@@ -132,19 +131,11 @@ test('a request: binds nobody before all agree, and is done once each member say
 })
 
 test('a read that the earlier process has answered: ends once another one has its place', () => {
-  const options = resolveCore({})
-  const random = new Random(1)
-  const config = { name: 'x', membership: THREE, local: -1, boot: undefined, zone: '', options, random }
-  const coordinator = new Coordinator(config)
+  const host = new HostedCoordinator({ name: 'x', membership: THREE, monoMs: 1_000, wallMs: 1_000 })
+  for (const replica of [0, 1, 2]) host.meet(replica, { clock: 1 })
+  const keyspace = host.keyspaceOf('k', { mode: 'ap', conflicts: 'lww' })
+  const { coordinator, now } = host
   const step = new Step()
-  const now = { monoMs: 1_000, wallMs: 1_000 }
-  for (const replica of [0, 1, 2]) {
-    coordinator.linked(replica, true, now, step)
-    const pong = { kind: 'pong', sentAt: now.monoMs, clock: 1, incarnation: replica + 1, run: 1 } as const
-    coordinator.receive(pong, replica, now, step)
-  }
-  const keyspace = coordinator.keyspace(resolveKeyspace('k', { mode: 'ap', conflicts: 'lww' }, THREE))
-  step.clear()
   const ids = ['one', 'other'].map((tag) =>
     coordinator.call({ kind: 'get', keyspace, key: 'k', tag, level: 'all' }, now, step),
   )
