@@ -4,26 +4,24 @@ import { NO_BALLOT, type Ballot } from '../../src/core/base/ballot.ts'
 import { Violation } from '../../src/core/base/invariant.ts'
 import { Random } from '../../src/core/base/random.ts'
 import { Voter } from '../../src/core/model/leases/voter.ts'
-import { adopt, membershipOf } from '../../src/core/model/membership/membership.ts'
+import { adopt } from '../../src/core/model/membership/membership.ts'
 import { definitionFingerprint, type KeyspaceDefinition } from '../../src/core/model/options/keyspace-definition.ts'
-import { resolveCore } from '../../src/core/model/options/options.ts'
 import { checkBallots, EMPTY_REGISTER } from '../../src/core/model/paxos/acceptor.ts'
 import { UNWRITTEN } from '../../src/core/model/paxos/register-state.ts'
 import { EMPTY_CONTEXT } from '../../src/core/model/records/causal-context.ts'
 import { EMPTY_RECORD, mergeDotted, assign } from '../../src/core/model/records/dotted-record.ts'
 import { numbersRecord, OWN_KEYSPACE } from '../../src/core/model/records/own-records.ts'
-import type { DottedRecord, RecordWrite, RegisterRecord, StoredRecord } from '../../src/core/model/records/record.ts'
+import type { DottedRecord, RegisterRecord, StoredRecord } from '../../src/core/model/records/record.ts'
 import type { LocalMessage, Assign, ToReplica } from '../../src/core/protocol/message.ts'
 import { Step } from '../../src/core/protocol/step.ts'
 import { successorOf } from '../../src/core/reconfiguration/plan.ts'
 import { AcceptorRecovery } from '../../src/core/recovery/acceptor-recovery.ts'
 import { Keyspaces } from '../../src/core/registry/registered-keyspaces.ts'
-import { Replica } from '../../src/core/replica/replica.ts'
 import { ErasedFloor } from '../../src/core/tombstones/erased-floor.ts'
 import { SimDisk } from '../../src/tools/sim/world/disk.ts'
+import { HostedReplica, WALL_MS, type ReplicaSetting } from './host.ts'
 
-const NOW = { monoMs: 5_000, wallMs: Date.UTC(2026, 0, 1) }
-const CLIENT = 1_024
+const NOW = { monoMs: 5_000, wallMs: WALL_MS }
 const HEAD = { id: 9, round: 0 } as const
 const carts: KeyspaceDefinition = { name: 'carts', mode: 'ap', n: 3, read: '2', write: '2', conflicts: 'siblings' }
 const seats: KeyspaceDefinition = { ...carts, name: 'seats', mode: 'cp', conflicts: 'registers' }
@@ -42,28 +40,21 @@ function violation(run: () => unknown): string {
   return 'none'
 }
 
-class Bench {
-  readonly disk = new SimDisk(new Random(1))
-  readonly boot = { incarnation: this.disk.incarnation, run: 1 }
-  readonly membership = membershipOf(['a', 'b', 'c'].map((id) => ({ id, zone: '' })))
-  readonly replica = this.start([])
+class Bench extends HostedReplica<SimDisk> {
+  readonly boot = this.replica.boot
 
-  start(own: readonly RecordWrite[], antiEntropy?: { random: Random; usable: () => true; asOf: () => 0 }): Replica {
-    const { boot, membership, disk: records } = this
-    const options = resolveCore({})
-    return new Replica({ index: 0, boot, membership, records, own, options, ...(antiEntropy && { antiEntropy }) })
+  constructor(setting: ReplicaSetting = {}) {
+    const disk = new SimDisk(new Random(1))
+    super(disk, { ...NOW, boot: { incarnation: disk.incarnation, run: 1 }, ...setting })
   }
 
   open(definition: KeyspaceDefinition, confirmed = true): this {
-    this.ask({ kind: 'open', ...HEAD, name: definition.name, definition, confirmed })
+    this.register(definition, confirmed)
     return this
   }
 
   ask(request: ToReplica): readonly LocalMessage[] {
-    const step = new Step()
-    this.replica.receive(request, CLIENT, NOW, step)
-    for (const change of step.writes) this.disk.stage(change)
-    return step.messages
+    return this.receive(request).messages
   }
 
   get assign(): Assign {
@@ -205,8 +196,8 @@ describe('keyspaces', () => {
 
 test('a boot counter that cannot rise: is a violation', () => {
   const own = [{ keyspace: OWN_KEYSPACE, key: '/self', record: numbersRecord(Number.NaN, [0]) }]
-  const replica = new Bench().start(own, { random: new Random(1), usable: () => true, asOf: () => 0 })
-  expect(violation(() => replica.tick(NOW, new Step()))).toBe('the boot counter never falls')
+  const bench = new Bench({ own, antiEntropy: { random: new Random(1), usable: () => true, asOf: () => 0 } })
+  expect(violation(() => bench.tick())).toBe('the boot counter never falls')
 })
 
 describe('the simulated disk', () => {

@@ -11,7 +11,7 @@ test.for(['after the save', 'before the first tick of the next run'] as const)(
     if (when !== 'after the save') cluster.restart(FIRST)
     const write = { keyspace: SEATS, key: 'k', record: { kind: 'lww', op: 1, at: 1, value: null } } as const
     const step = new Step()
-    cluster.replicas[FIRST]?.changes.change(write, undefined, step)
+    cluster.hosts[FIRST]?.replica.changes.change(write, undefined, step)
     expect(step.writes).toEqual([{ keyspace: 0, key: '/trees', record: undefined }, write])
   },
 )

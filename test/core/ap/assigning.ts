@@ -1,22 +1,20 @@
 /** A replica that assigns dots, on a disk that flushes when the test says so. */
 import { Random } from '../../../src/core/base/random.ts'
 import { encodeChange } from '../../../src/core/model/datatypes/datatype.ts'
-import { membershipOf } from '../../../src/core/model/membership/membership.ts'
 import { definitionFingerprint, type KeyspaceDefinition } from '../../../src/core/model/options/keyspace-definition.ts'
-import { resolveCore } from '../../../src/core/model/options/options.ts'
 import { actorOf } from '../../../src/core/model/records/actor.ts'
 import { EMPTY_CONTEXT } from '../../../src/core/model/records/causal-context.ts'
 import { EMPTY_RECORD } from '../../../src/core/model/records/dotted-record.ts'
 import { OWN_KEYSPACE } from '../../../src/core/model/records/own-records.ts'
 import type { DottedRecord } from '../../../src/core/model/records/record.ts'
-import type { LocalMessage, Assign, Assigned } from '../../../src/core/protocol/message.ts'
+import type { Assign, Assigned } from '../../../src/core/protocol/message.ts'
 import { BATCH_IDS } from '../../../src/core/protocol/request-ids.ts'
 import { Step } from '../../../src/core/protocol/step.ts'
-import { Replica } from '../../../src/core/replica/replica.ts'
 import { ErasedDots } from '../../../src/core/tombstones/erased-dots.ts'
 import { ErasedFloor } from '../../../src/core/tombstones/erased-floor.ts'
 import { removerOf, type Removal } from '../../../src/core/tombstones/record-remover.ts'
 import { SimDisk } from '../../../src/tools/sim/world/disk.ts'
+import { HostedReplica, WALL_MS } from '../host.ts'
 
 export const CARTS: KeyspaceDefinition = {
   name: 'carts',
@@ -28,35 +26,30 @@ export const CARTS: KeyspaceDefinition = {
 }
 export const HITS: KeyspaceDefinition = { ...CARTS, name: 'hits', type: 'counter' }
 const LOCAL = 0
-export const CLIENT = 1_024
 
-export class Bench {
-  readonly disk = new SimDisk(new Random(1))
-  readonly now = { monoMs: 50_000, wallMs: Date.UTC(2026, 0, 1) }
+export class Bench extends HostedReplica<SimDisk> {
   /** Of the last input. */
   step = new Step()
-  replica!: Replica
   #run = 0
   #op = 0
 
   constructor(prepare?: (disk: SimDisk) => void) {
+    super(new SimDisk(new Random(1)), { index: LOCAL, monoMs: 50_000, wallMs: WALL_MS })
     prepare?.(this.disk)
     this.flush().crash()
-    for (const definition of [CARTS, HITS]) {
-      const open = { kind: 'open', id: 1, round: 0, name: definition.name, definition, confirmed: true } as const
-      this.#act((step) => this.replica.receive(open, CLIENT, this.now, step))
-    }
+    for (const definition of [CARTS, HITS]) this.register(definition)
     this.flush()
+  }
+
+  protected override endTurn(step: Step): void {
+    super.endTurn(step)
+    this.step = step
   }
 
   /** What was not flushed is lost, and the replica starts again. */
   crash(): this {
-    const { disk } = this
-    disk.crash()
-    const membership = membershipOf(['a', 'b', 'c'].map((id) => ({ id, zone: '' })))
-    const boot = { incarnation: disk.incarnation, run: ++this.#run }
-    const options = resolveCore({})
-    this.replica = new Replica({ index: LOCAL, boot, membership, records: disk, own: disk.own(), options })
+    this.disk.crash()
+    this.restart({ boot: { incarnation: this.disk.incarnation, run: ++this.#run } })
     return this
   }
 
@@ -72,8 +65,7 @@ export class Bench {
   }
 
   wait(ms: number): this {
-    this.now.monoMs += ms
-    this.#act((step) => this.replica.tick(this.now, step))
+    this.tick(ms)
     return this
   }
 
@@ -90,7 +82,7 @@ export class Bench {
       replaces: 'held',
     } as const
     const request = { ...about, ...this.replica.boot, ...write, ...more }
-    return this.#act((step) => this.replica.receive(request, from, this.now, step))[0] as Assigned
+    return this.receive(request, from).messages[0] as Assigned
   }
 
   /** With `null` it deletes the counter. */
@@ -101,9 +93,9 @@ export class Bench {
 
   /** Merges a record from another replica. */
   write(key: string, record: DottedRecord, definition = CARTS): void {
-    const asOf = this.replica.boot.run + this.now.monoMs
+    const asOf = this.replica.boot.run + this.monoMs
     const about = { kind: 'write', id: 1, round: 0, keyspace: definitionFingerprint(definition), key } as const
-    this.#act((step) => this.replica.receive({ ...about, record, asOf, repairs: true }, CLIENT, this.now, step))
+    this.receive({ ...about, record, asOf, repairs: true })
   }
 
   /** Restarts with a floor from removed records, for the actor that it then has. */
@@ -117,17 +109,11 @@ export class Bench {
   removed(key: string, record: DottedRecord, cause: Removal): this {
     const dots = new ErasedDots({ incarnation: this.disk.incarnation, actor: this.actor(0) })
     const remove = removerOf({ floor: new ErasedFloor(), dots, isErasing: () => false, apply: () => {} })
-    this.#act((step) => remove([{ keyspace: definitionFingerprint(CARTS), key, record }], cause, step))
+    this.act((_, step) => remove([{ keyspace: definitionFingerprint(CARTS), key, record }], cause, step))
     return this.flush().crash()
   }
 
   actor(ordinal: number): number {
     return actorOf(this.disk.incarnation, ordinal)
-  }
-
-  #act(run: (step: Step) => void): readonly LocalMessage[] {
-    run((this.step = new Step()))
-    for (const change of this.step.writes) this.disk.stage(change)
-    return this.step.messages
   }
 }

@@ -8,8 +8,9 @@ import { deltaOf, EMPTY_RECORD, assign, REPLACED_MAX } from '../../../src/core/m
 import { rankOf } from '../../../src/core/model/records/rank.ts'
 import type { DottedRecord, Sibling } from '../../../src/core/model/records/record.ts'
 import { UNFLUSHED } from '../../../src/core/requests/operation-name.ts'
+import { CLIENT } from '../host.ts'
 import { bootstrapped } from '../layouts.ts'
-import { Bench, CARTS, CLIENT, HITS } from './assigning.ts'
+import { Bench, CARTS, HITS } from './assigning.ts'
 
 /** A write through another replica. */
 function other(at: number, context = EMPTY_CONTEXT): DottedRecord {

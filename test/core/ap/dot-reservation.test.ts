@@ -8,7 +8,8 @@ import { numbersRecord, OWN_KEYSPACE } from '../../../src/core/model/records/own
 import type { DottedRecord } from '../../../src/core/model/records/record.ts'
 import type { Assigned } from '../../../src/core/protocol/message.ts'
 import { UNFLUSHED } from '../../../src/core/requests/operation-name.ts'
-import { Bench, CLIENT } from './assigning.ts'
+import { CLIENT } from '../host.ts'
+import { Bench } from './assigning.ts'
 
 const IDLE_MS = 10_000
 

@@ -5,74 +5,39 @@ import { GENERATION_AHEAD_MAX } from '../../../src/core/model/leases/group.ts'
 import { definitionFingerprint, type KeyspaceDefinition } from '../../../src/core/model/options/keyspace-definition.ts'
 import type { LocalMessage, Request } from '../../../src/core/protocol/message.ts'
 import { resolveCore, type CoreOptions } from '../../../src/core/model/options/options.ts'
-import { membershipOf } from '../../../src/core/model/membership/membership.ts'
-import type { RecordWrite, StoredRecord } from '../../../src/core/model/records/record.ts'
+import type { StoredRecord } from '../../../src/core/model/records/record.ts'
 import { OWN_KEYSPACE } from '../../../src/core/model/records/own-records.ts'
-import { Replica } from '../../../src/core/replica/replica.ts'
-import { Step } from '../../../src/core/protocol/step.ts'
+import { CLIENT, HostedReplica, membersNamed, MemoryDisk, sentBy, type Sent } from '../host.ts'
 
-const CLIENT = 1_024
 const OTHER = 1_025
 const LEASE_MS = 1_000
 
-class Bench {
-  readonly stored = new Map<string, StoredRecord>()
-  readonly full: boolean
-  readonly #members: number
-  readonly #options: CoreOptions
-  replica: Replica
-  nowMs = 5_000
+class Bench extends HostedReplica {
+  /** Of the last request. */
   notices: unknown[] = []
 
   constructor(options: CoreOptions = {}, { full = false, members = 3 } = {}) {
-    this.full = full
-    this.#options = options
-    this.#members = members
-    this.replica = this.#start()
-  }
-
-  #start(): Replica {
-    const ids = 'abcdefg'.slice(0, this.#members).split('')
-    const own: RecordWrite[] = [...this.stored].map(([key, record]) => ({ keyspace: OWN_KEYSPACE, key, record }))
-    const membership = membershipOf(ids.map((id) => ({ id, zone: '' })))
+    const membership = membersNamed('abcdefg'.slice(0, members))
     const boot = { incarnation: 7, run: 1 }
-    return new Replica({ index: 0, boot, membership, records: this, own, options: resolveCore(this.#options) })
+    super(new MemoryDisk(), { boot, membership, options: resolveCore(options), monoMs: 5_000, wallMs: 0 })
+    this.disk.full = full
   }
 
-  /** Starts another process with the same records. Its clock starts anew. */
-  restart(): void {
-    this.nowMs = 100
-    this.replica = this.#start()
-  }
-
-  read(_: number, key: string): StoredRecord | undefined {
-    return this.stored.get(key)
+  /** The clock starts anew. */
+  override restart(): void {
+    this.monoMs = 100
+    super.restart()
   }
 
   /** Everything that is sent, and its receiver. */
-  sent(request: Request, from = CLIENT): { to: number; message: LocalMessage }[] {
-    const step = new Step()
-    this.replica.receive(request, from, { monoMs: this.nowMs, wallMs: 0 }, step)
-    this.#apply(step)
-    this.notices = [...step.notices]
-    return step.messages.map((message, at) => ({ to: step.to[at] as number, message }))
-  }
-
-  #apply({ writes }: Step): void {
-    for (const { key, record } of writes) {
-      if (record === undefined) this.stored.delete(key)
-      else this.stored.set(key, record)
-    }
-  }
-
-  wait(ms: number): void {
-    const step = new Step()
-    this.replica.tick({ monoMs: (this.nowMs += ms), wallMs: 0 }, step)
-    this.#apply(step)
+  sent(request: Request, from = CLIENT): Sent[] {
+    const step = this.receive(request, from)
+    this.notices = step.notices
+    return sentBy(step)
   }
 
   ping(): void {
-    this.replica.receive({ kind: 'ping', sentAt: 0 }, CLIENT, { monoMs: this.nowMs, wallMs: 0 }, new Step())
+    this.receive({ kind: 'ping', sentAt: 0 })
   }
 
   ask(request: Request, from = CLIENT): LocalMessage {
@@ -111,7 +76,7 @@ describe('a voter', () => {
     expect(bench.notices).toEqual([{ kind: 'vote', group: 'lock:x', generation: 3, holder: 'p1', leads: false }])
     bench.restart()
     bench.ping()
-    bench.nowMs += 10 * LEASE_MS
+    bench.monoMs += 10 * LEASE_MS
     expect(granted(bench.ask(vote(3, 2)))).toBe(false)
     expect(granted(bench.ask(vote(2, 2)))).toBe(false)
     expect(granted(bench.ask(vote(4, 2)))).toBe(true)
@@ -152,7 +117,7 @@ describe('a voter', () => {
     bench.ask(vote(1))
     bench.restart()
     expect(bench.ask(preVote(2))).toMatchObject({ kind: 'voter-response', granted: false, leftMs: 1.1 * LEASE_MS })
-    bench.nowMs += 1.1 * LEASE_MS
+    bench.monoMs += 1.1 * LEASE_MS
     expect(granted(bench.ask(preVote(2)))).toBe(true)
   })
 
@@ -235,13 +200,17 @@ describe('a voter', () => {
 describe('locks that are not in use', () => {
   const IDLE_MS = 120_000
   const names = (bench: Bench): string[] =>
-    [...bench.stored.keys()].filter((key) => key.startsWith('/group/')).toSorted()
+    bench.disk
+      .own()
+      .map(({ key }) => key)
+      .filter((key) => key.startsWith('/group/'))
+      .toSorted()
 
   test('are forgotten, and their terms are never given again, also after a restart', () => {
     const bench = new Bench()
     bench.ask(vote(7))
     bench.ask(vote(3, 1, { group: 'group:x' }))
-    bench.wait(IDLE_MS)
+    bench.tick(IDLE_MS)
     expect(names(bench)).toEqual(['/group/group:x', '/group/lock:*'])
     bench.restart()
     expect(bench.ask(preVote(2))).toMatchObject({ granted: true, generation: 7 })
@@ -268,13 +237,13 @@ describe('locks that are not in use', () => {
   test('an old vote beside the term of forgotten locks, as after a move: the next election lies above both', () => {
     const bench = new Bench()
     bench.ask(vote(2))
-    const old = bench.stored.get('/group/lock:x') as StoredRecord
+    const old = bench.disk.read(OWN_KEYSPACE, '/group/lock:x') as StoredRecord
     bench.ask(vote(9))
-    bench.wait(IDLE_MS)
-    bench.stored.set('/group/lock:x', old)
+    bench.tick(IDLE_MS)
+    bench.disk.stage({ keyspace: OWN_KEYSPACE, key: '/group/lock:x', record: old })
     bench.restart()
     bench.ping()
-    bench.nowMs += IDLE_MS
+    bench.monoMs += IDLE_MS
     expect([vote(9, 2), vote(10, 2)].map((request) => granted(bench.ask(request)))).toEqual([false, true])
   })
 })
@@ -291,7 +260,7 @@ describe('refusals', () => {
     const bench = new Bench()
     expect(granted(bench.ask(vote(GENERATION_AHEAD_MAX + 2)))).toBe('bad-generation')
     expect(granted(bench.ask(renew(GENERATION_AHEAD_MAX + 2)))).toBe('bad-generation')
-    expect(bench.stored.size).toBe(0)
+    expect(bench.disk.stored.size).toBe(0)
     expect(granted(bench.ask(vote(1)))).toBe(true)
   })
 
@@ -312,6 +281,6 @@ describe('refusals', () => {
   test('a full disk: refuses votes', () => {
     const bench = new Bench({}, { full: true })
     expect(granted(bench.ask(vote(1)))).toBe('storage-full')
-    expect(bench.stored.size).toBe(0)
+    expect(bench.disk.stored.size).toBe(0)
   })
 })

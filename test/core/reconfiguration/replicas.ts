@@ -13,30 +13,22 @@ import type { ChangeRequest } from '../../../src/core/protocol/layout-message.ts
 import { isToCoordinator, type LocalMessage, type ToReplica } from '../../../src/core/protocol/message.ts'
 import { Step, type LookupEffect, type Now } from '../../../src/core/protocol/step.ts'
 import { isSettled } from '../../../src/core/reconfiguration/plan.ts'
-import { Replica } from '../../../src/core/replica/replica.ts'
+import type { Replica } from '../../../src/core/replica/replica.ts'
 import { bootstrapped } from '../layouts.ts'
 import { isBatchRequest } from '../../../src/core/protocol/batch-message.ts'
+import { CLIENT, HostedReplica, MemoryDisk } from '../host.ts'
 
 export const LEASE_MS = 2_000
 /** Nothing here takes as long as the longest lease. */
 export const OPTIONS = resolveCore({ heartbeatMs: 200, leaseMsMax: 600_000 })
-const CLIENT = 1_024
 const TICK_MS = 20
 const SETTLE_MS_MAX = 20_000
 
-class Node {
-  readonly membership: Membership
-  readonly replica: Replica
-  readonly #disk = new Map<string, RecordWrite>()
-
+class Node extends HostedReplica {
   constructor(index: number, layout: ClusterLayout, world: Replicas) {
-    this.membership = membershipFor(layout)
-    this.replica = new Replica({
+    super(new MemoryDisk(), {
       index,
-      boot: { incarnation: index + 1, run: 1 },
-      membership: this.membership,
-      records: { read: (keyspace, key) => this.#disk.get(`${keyspace} ${key}`)?.record },
-      own: [],
+      membership: membershipFor(layout),
       options: OPTIONS,
       antiEntropy: {
         random: new Random(index + 1),
@@ -46,24 +38,15 @@ class Node {
     })
   }
 
-  keep({ writes }: Step): void {
-    for (const { keyspace, key, record } of writes) {
-      if (record === undefined) this.#disk.delete(`${keyspace} ${key}`)
-      else this.#disk.set(`${keyspace} ${key}`, { keyspace, key, record })
-    }
-  }
-
   recordsIn(keyspace: number): readonly RecordWrite[] {
-    return [...this.#disk.values()]
-      .filter((write) => write.keyspace === keyspace)
-      .toSorted((one, other) => compareKeys(one.key, other.key))
+    return this.disk.recordsIn(keyspace).toSorted((one, other) => compareKeys(one.key, other.key))
   }
 
   lookUp({ lookup, keyspaces }: LookupEffect): Found {
     if (lookup.kind !== 'named') return lookUpIn(indexOver(keyspaces.flatMap((one) => this.recordsIn(one))), lookup)
     return takeNamed(
       lookup,
-      lookup.names.map(({ keyspace, key }) => this.#disk.get(`${keyspace} ${key}`)?.record),
+      lookup.names.map(({ keyspace, key }) => this.disk.read(keyspace, key)),
     )
   }
 }
@@ -208,11 +191,10 @@ export class Replicas {
   }
 
   #act(index: number, act: (replica: Replica, step: Step) => void): readonly LocalMessage[] {
-    const [node, step] = [this.at(index), new Step()]
+    const node = this.at(index)
     const { layout } = node.membership
     if (this.down.has(index) || !isPresent(layout, index)) return []
-    act(node.replica, step)
-    node.keep(step)
+    const step = node.act((_, effects) => act(node.replica, effects))
     const later = (next: typeof act): number => this.#due.push(() => this.#act(index, next))
     for (const scan of step.scans) {
       const { keyspace, after } = scan.request

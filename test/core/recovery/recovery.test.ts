@@ -15,16 +15,22 @@ import {
 import type { Ballot } from '../../../src/core/base/ballot.ts'
 import { EMPTY_CONTEXT, type CausalContext } from '../../../src/core/model/records/causal-context.ts'
 import { NO_RECOVERY_EPOCHS } from '../../../src/core/model/membership/recovery-epochs.ts'
-import type { AcceptorReport, Announced, Announce, LocalMessage } from '../../../src/core/protocol/message.ts'
+import type {
+  AcceptorReport,
+  Announced,
+  Announce,
+  LocalMessage,
+  ToReplica,
+} from '../../../src/core/protocol/message.ts'
 import type { Notice } from '../../../src/core/protocol/notice.ts'
 import { resolveCore } from '../../../src/core/model/options/options.ts'
-import { adopt, membershipOf } from '../../../src/core/model/membership/membership.ts'
-import type { RecordChange, RecordWrite, Sibling, StoredRecord } from '../../../src/core/model/records/record.ts'
+import { adopt } from '../../../src/core/model/membership/membership.ts'
+import type { RecordWrite, Sibling, StoredRecord } from '../../../src/core/model/records/record.ts'
 import { numbersRecord, writeOwn, OWN_KEYSPACE } from '../../../src/core/model/records/own-records.ts'
-import { Replica } from '../../../src/core/replica/replica.ts'
 import type { Recovery } from '../../../src/core/recovery/recovery.ts'
-import { Step, type Now } from '../../../src/core/protocol/step.ts'
+import { Step } from '../../../src/core/protocol/step.ts'
 import { fingerprint } from '../../../src/core/base/hash.ts'
+import { HostedReplica, MemoryDisk, type Input } from '../host.ts'
 
 const BOOT = { incarnation: 11, run: 7 }
 const CARTS: KeyspaceDefinition = { name: 'carts', mode: 'ap', n: 3, read: '2', write: '2', conflicts: 'siblings' }
@@ -43,30 +49,28 @@ const NONE: BootRecord = { incarnation: 0, run: 0, bootCounter: 0 }
 const OPEN = { kind: 'open', id: 1, round: 0, name: 'carts', definition: CARTS } as const
 
 /** Replica a of three, at work on these records of its own. */
-class Bench {
-  readonly membership = membershipOf(['a', 'b', 'c'].map((id) => ({ id, zone: '' })))
-  readonly replica: Replica
+class Bench extends HostedReplica {
   readonly sent: LocalMessage[] = []
   readonly notices: Notice[] = []
-  readonly records = new Map<string, StoredRecord>()
-  #nowMs = 1_000
 
   constructor(own: readonly RecordWrite[] = []) {
-    for (const write of own) this.store(write)
-    this.replica = new Replica({
-      index: 0,
+    const disk = new MemoryDisk()
+    for (const write of own) disk.stage(write)
+    super(disk, {
       boot: BOOT,
-      membership: this.membership,
-      records: { read: (keyspace, key) => this.records.get(`${keyspace} ${key}`) },
       own,
       options: resolveCore({ heartbeatMs: 100, timeoutMs: 1_000 }),
       antiEntropy: { random: new Random(1), usable: () => true, asOf: () => 0 },
+      monoMs: 1_000,
+      wallMs: 1_000_000,
     })
     this.tick()
   }
 
-  get nowMs(): number {
-    return this.#nowMs
+  protected override endTurn(step: Step): void {
+    super.endTurn(step)
+    this.sent.push(...step.messages)
+    this.notices.push(...step.notices)
   }
 
   /** As it announced it last. */
@@ -84,34 +88,16 @@ class Bench {
   }
 
   get self(): SelfRecord | undefined {
-    const record = this.records.get(`${OWN_KEYSPACE} /self`)
+    const record = this.disk.read(OWN_KEYSPACE, '/self')
     return record && readSelf({ keyspace: OWN_KEYSPACE, key: '/self', record })
   }
 
-  /** Its own records, for another run over them. */
-  get own(): RecordWrite[] {
-    const prefix = `${OWN_KEYSPACE} `
-    const own = [...this.records].filter(([place]) => place.startsWith(prefix))
-    return own.map(([place, record]) => ({ keyspace: OWN_KEYSPACE, key: place.slice(prefix.length), record }))
+  answersTo(input: Input): readonly LocalMessage[] {
+    return this.act(input).messages
   }
 
-  store({ keyspace, key, record }: RecordChange): void {
-    if (record === undefined) this.records.delete(`${keyspace} ${key}`)
-    else this.records.set(`${keyspace} ${key}`, record)
-  }
-
-  act(run: (now: Now, step: Step) => void): readonly LocalMessage[] {
-    const step = new Step()
-    run({ monoMs: this.#nowMs, wallMs: 1_000_000 }, step)
-    for (const write of step.writes) this.store(write)
-    this.sent.push(...step.messages)
-    this.notices.push(...step.notices)
-    return [...step.messages]
-  }
-
-  tick(ms = 0): void {
-    this.#nowMs += ms
-    this.act((now, step) => this.replica.tick(now, step))
+  ask(request: ToReplica, from = 1_000): readonly LocalMessage[] {
+    return this.receive(request, from).messages
   }
 
   /** Peer 1 or 2 answers the last question that it was asked. */
@@ -132,42 +118,36 @@ class Bench {
   }
 
   refusal(kind: 'read' | 'write' | 'assign'): string | undefined {
-    const on = { id: Math.floor(this.#nowMs), round: 0, keyspace: ID, key: 'k' }
+    const on = { id: Math.floor(this.monoMs), round: 0, keyspace: ID, key: 'k' }
     const record: StoredRecord = { kind: 'dotted', context: { vector: [], cloud: [] }, siblings: [], replaced: [] }
     const assign = { ...BOOT, op: 1, at: 1, context: { vector: [], cloud: [] }, value: null, again: false }
-    const [answer] = this.act((now, step) => {
-      if (kind === 'read') this.replica.receive({ kind, ...on, digest: true }, 1_000, now, step)
-      else if (kind === 'write')
-        this.replica.receive(
-          { kind, ...on, record, asOf: this.replica.messageAge.clockAt(now), repairs: false },
-          1_000,
-          now,
-          step,
-        )
-      else this.replica.receive({ kind, ...on, ...assign }, 1_000, now, step)
-    })
+    const asOf = this.replica.messageAge.clockAt(this.now)
+    const requests = {
+      read: { kind: 'read', ...on, digest: true },
+      write: { kind: 'write', ...on, record, asOf, repairs: false },
+      assign: { kind: 'assign', ...on, ...assign },
+    } as const
+    const [answer] = this.ask(requests[kind])
     // A new replica does not answer at all: it is asked again.
     if (answer === undefined) return 'catching-up'
     return answer.kind === 'refused' ? answer.code : undefined
   }
 
   /** A coordinator writes a record with one sibling. */
-  receive(sibling: Sibling, context: CausalContext): readonly LocalMessage[] {
+  write(sibling: Sibling, context: CausalContext): readonly LocalMessage[] {
     const record: StoredRecord = { kind: 'dotted', context, siblings: [sibling], replaced: [] }
     const on = { id: 1, round: 0, keyspace: ID, key: 'k' }
-    return this.act((now, step) => {
-      const asOf = this.replica.messageAge.clockAt(now)
-      this.replica.receive({ kind: 'write', ...on, record, asOf, repairs: false }, 1_000, now, step)
-    })
+    const asOf = this.replica.messageAge.clockAt(this.now)
+    return this.ask({ kind: 'write', ...on, record, asOf, repairs: false })
   }
 
   vote(): void {
     const asked = { id: 1, round: 0, group: 'lock:x', generation: 1, proposer: 9, holder: 'p', leaseMs: 1_000 }
-    this.act((now, step) => this.replica.receive({ kind: 'vote', ...asked }, 1_000, now, step))
+    this.ask({ kind: 'vote', ...asked })
   }
 
   open(confirmed: boolean): void {
-    this.act((now, step) => this.replica.receive({ ...OPEN, confirmed }, 1_000, now, step))
+    this.ask({ ...OPEN, confirmed })
   }
 }
 
@@ -204,7 +184,7 @@ function dataOf(bootCounter: number): RecordWrite {
 
 function registers(bench: Bench, definition = CARTS): boolean {
   const request = { ...OPEN, name: definition.name, definition, confirmed: false }
-  const [answer] = bench.act((now, step) => bench.replica.receive(request, 9, now, step))
+  const [answer] = bench.ask(request, 9)
   return answer?.kind !== 'refused'
 }
 
@@ -225,7 +205,7 @@ describe('a replica without data', () => {
   test('one other replica knows no earlier incarnation, and may be empty as well: that is not enough with w = 3', () => {
     const bench = new Bench()
     const definition = { ...CARTS, read: '1', write: '3' }
-    bench.act((now, step) => bench.replica.receive({ ...OPEN, definition, confirmed: true }, 1_000, now, step))
+    bench.ask({ ...OPEN, definition, confirmed: true })
     bench.told(1, NONE)
     expect(bench.standing.stateOf(definition)).toBe('catching-up')
     bench.told(2, NONE)
@@ -247,7 +227,7 @@ describe('a replica without data', () => {
     const on = { id: 1, round: 0, keyspace: ID, key: 'k' }
     const context = { vector: [9, 1], cloud: [] }
     const record: StoredRecord = { kind: 'dotted', context, siblings: [siblingOf(1, 9)], replaced: [] }
-    const answers = bench.act((now, step) => {
+    const answers = bench.answersTo((now, step) => {
       const asOf = bench.replica.messageAge.clockAt(now)
       bench.replica.receive({ kind: 'write', ...on, record, asOf, repairs: false, asksBeside: true }, 1_000, now, step)
       const assign = { ...BOOT, op: 2, at: 2, context: EMPTY_CONTEXT, value: null, again: false }
@@ -298,7 +278,7 @@ describe('a replica without data', () => {
     bench.open(true)
     const exchange = (sequence: number): void => {
       for (const peer of [1, 2]) {
-        bench.standing.sessionEnded({ peer, sequence, beganAtMs: bench.nowMs, isDone: true })
+        bench.standing.sessionEnded({ peer, sequence, beganAtMs: bench.monoMs, isDone: true })
         bench.told(peer, before, { known: bench.replica.antiEntropy?.definitionsHash() ?? 0 })
       }
       bench.tick(100)
@@ -344,7 +324,7 @@ describe('options that a replica may have registered before it lost its data', (
       known,
       recoveryEpoch: 2,
     } as const
-    const answers = bench.act((now, step) => bench.replica.receive(announce, 1, now, step, 1))
+    const answers = bench.answersTo((now, step) => bench.replica.receive(announce, 1, now, step, 1))
     const { registrations = [] } = answers.at(-1) as Announced
     return { registrations }
   }
@@ -368,7 +348,7 @@ describe('options that a replica may have registered before it lost its data', (
 
   test('another replica has them unconfirmed: only these are registered, also after a restart', () => {
     const bench = recovered({}, holding(CARTS))
-    const restarted = new Bench(bench.own)
+    const restarted = new Bench(bench.disk.own())
     restarted.told(1, NONE)
     for (const one of [bench, restarted]) {
       const offered = [OTHER, { ...OTHER, name: 'orders' }, CARTS]
@@ -383,12 +363,12 @@ describe('options that a replica may have registered before it lost its data', (
     expect(bench.replica.registered('carts')).toEqual(CARTS)
     bench.tick(1_000)
     bench.told(1, NONE)
-    expect(bench.own.map(({ key }) => key)).not.toContain('/registrations')
+    expect(bench.disk.own().map(({ key }) => key)).not.toContain('/registrations')
   })
 
   test('the name is dropped: any options are registered for the next keyspace', () => {
     const bench = recovered(holding(CARTS))
-    bench.act((now, step) => bench.replica.receive({ ...OPEN, kind: 'drop', drops: 1 }, 9, now, step))
+    bench.ask({ ...OPEN, kind: 'drop', drops: 1 }, 9)
     expect(registers(bench, { ...OTHER, drops: 1 })).toBe(true)
   })
 
@@ -421,7 +401,7 @@ describe('an acceptor', () => {
   const ballot = { counter: 1, proposer: 9, step: 0 }
 
   function openTo(bench: Bench, confirmed: boolean): Bench {
-    bench.act((now, step) => bench.replica.receive({ ...open, confirmed }, 1_000, now, step))
+    bench.ask({ ...open, confirmed })
     return bench
   }
 
@@ -437,7 +417,7 @@ describe('an acceptor', () => {
     ] as const
     return requests.map((request) => {
       let walks = false
-      const [answer] = bench.act((now, step) => {
+      const [answer] = bench.answersTo((now, step) => {
         bench.replica.receive(request, 1_000, now, step)
         walks = step.scans.length > 0
       })
@@ -465,7 +445,7 @@ describe('an acceptor', () => {
     expect(answers(bench)).toEqual(YES)
     expect(bench.self).toMatchObject({ isFirst: true, past: [] })
 
-    const restarted = openTo(new Bench([...bench.own]), true)
+    const restarted = openTo(new Bench([...bench.disk.own()]), true)
     expect(answers(restarted)).toEqual(NO)
     restarted.told(1, { ...BOOT, bootCounter: 1 })
     expect(answers(restarted)).toEqual(YES)
@@ -485,7 +465,7 @@ describe('an acceptor', () => {
       )
     })
     const record = { kind: 'register', accepted: ballot, promised: ballot, state: UNWRITTEN } as const
-    const sent = bench.act((now, step) => {
+    const sent = bench.answersTo((now, step) => {
       const asOf = bench.replica.messageAge.clockAt(now)
       const offer = { copies: 3, offered: [{ keyspace, key: 'k', record }], wanted: [], skip: 0, asOf }
       bench.replica.receive({ kind: 'transfer', id: 2, ...offer }, 1, now, step, 1)
@@ -500,7 +480,7 @@ describe('an acceptor', () => {
     bench.tick(3_000)
     const exchange = {
       sequence: (bench.replica.antiEntropy?.sessionsBegun ?? 0) + 1,
-      beganAtMs: bench.nowMs,
+      beganAtMs: bench.monoMs,
       isDone: true,
     }
     for (const peer of [1, 2]) bench.standing.sessionEnded({ peer, ...exchange })
@@ -517,12 +497,12 @@ describe('an acceptor', () => {
     expect(answers(bench)).toEqual(NO)
     exchangeWithBoth(bench, bench.keeping({ bound: 40, boots: [1, 101, 3, 9, 0, 2, 102, 4, 8, 1] }))
     const { recoveryEpoch } = bench
-    expect([...bench.records.keys()].filter((key) => key.includes('/life/'))).toEqual(['0 /life/b', '0 /life/c'])
+    expect([...bench.disk.stored.keys()].filter((key) => key.includes('/life/'))).toEqual(['0 /life/b', '0 /life/c'])
     expect(answers(bench)).toEqual(['outdated', 'outdated', 'outdated', 'walks'])
     expect(answers(bench, [0, recoveryEpoch])).toEqual(['preempted', 'preempted', 'read-register-ok', 'walks'])
     expect(answers(bench, [0, recoveryEpoch], { ...ballot, counter: 42 })).toEqual(YES)
 
-    const restarted = openTo(new Bench([...bench.own]), true)
+    const restarted = openTo(new Bench([...bench.disk.own()]), true)
     restarted.told(1, { ...BOOT, bootCounter: 1 })
     expect(answers(restarted, [0, recoveryEpoch])).toEqual(['preempted', 'preempted', 'read-register-ok', 'walks'])
   })
@@ -533,7 +513,7 @@ describe('an acceptor', () => {
     exchangeWithBoth(openTo(bench, false), bench.keeping())
     const { recoveryEpoch } = bench
     const later = { ...open, name: 'later', definition: { ...accounts, name: 'later' } }
-    bench.act((now, step) => bench.replica.receive({ ...later, confirmed: true }, 1_000, now, step))
+    bench.ask({ ...later, confirmed: true })
     expect(answers(bench, [0, recoveryEpoch], { ...ballot, counter: 42 })).toEqual(YES)
     expect(bench.standing.mayVote(later.definition)).toBe(false)
     exchangeWithBoth(bench, { known: bench.replica.antiEntropy?.definitionsHash() ?? 0, ...bench.keeping() })
@@ -594,12 +574,12 @@ describe('a replica that starts over data', () => {
   test('and receives a write that it has assigned and does not know: its data is an older copy, and it takes nothing more', () => {
     const bench = serving()
     const context = { vector: [BOOT.incarnation, 1], cloud: [] }
-    bench.receive(siblingOf(1), context)
+    bench.write(siblingOf(1), context)
     expect(bench.notices.map(({ kind }) => kind)).not.toContain('older-copy')
-    const [answer] = bench.receive(siblingOf(2), { vector: [BOOT.incarnation, 2], cloud: [] })
+    const [answer] = bench.write(siblingOf(2), { vector: [BOOT.incarnation, 2], cloud: [] })
     expect(answer).toMatchObject({ kind: 'refused', code: 'catching-up' })
     expect(bench.notices).toContainEqual(expect.objectContaining({ kind: 'older-copy', replica: 'a' }))
-    expect(bench.records.get(`${ID} k`)).toMatchObject({ context })
+    expect(bench.disk.stored.get(`${ID} k`)).toMatchObject({ context })
     expect(['read', 'write', 'assign'].map((kind) => bench.refusal(kind as 'read'))).toEqual([
       'catching-up',
       'catching-up',
@@ -609,7 +589,7 @@ describe('a replica that starts over data', () => {
   })
 
   test.for([
-    { what: 'a write', change: (bench: Bench) => bench.receive(siblingOf(1, 9), { vector: [9, 1], cloud: [] }) },
+    { what: 'a write', change: (bench: Bench) => bench.write(siblingOf(1, 9), { vector: [9, 1], cloud: [] }) },
     { what: 'a write that it assigns', change: (bench: Bench) => bench.refusal('assign') },
     { what: 'a vote', change: (bench: Bench) => bench.vote() },
   ])('$what: raises the boot counter with the next heartbeat, so that a copy from before is noticed', ({ change }) => {
@@ -667,7 +647,7 @@ describe('what it remembers of others', () => {
       known: bench.replica.antiEntropy?.definitionsHash() ?? 0,
       recoveryEpoch: 0,
     } as const
-    const [answer] = bench.act((_, step) => bench.standing.announced(announce, { from: 1_000, peer: 1 }, step))
+    const [answer] = bench.answersTo((_, step) => bench.standing.announced(announce, { from: 1_000, peer: 1 }, step))
     return answer as Announced
   }
 
@@ -680,7 +660,7 @@ describe('what it remembers of others', () => {
       run: 2,
       bootCounter: 9,
     })
-    expect([...bench.records.keys()].filter((key) => key.includes('/life/'))).toEqual(['0 /life/b'])
+    expect([...bench.disk.stored.keys()].filter((key) => key.includes('/life/'))).toEqual(['0 /life/b'])
     const stranger = {
       kind: 'announce',
       id: 1,
@@ -690,7 +670,9 @@ describe('what it remembers of others', () => {
       known: 0,
       recoveryEpoch: 0,
     } as const
-    expect(bench.act((_, step) => bench.standing.announced(stranger, { from: 1_000, peer: -1 }, step))).toEqual([])
+    expect(bench.answersTo((_, step) => bench.standing.announced(stranger, { from: 1_000, peer: -1 }, step))).toEqual(
+      [],
+    )
   })
 })
 
@@ -699,7 +681,7 @@ describe('an elector without data', () => {
   const where = { id: 1, round: 0, group: 'lock:x' }
   const vote = (bench: Bench, generation: number): LocalMessage | undefined => {
     const asked = { kind: 'vote', ...where, generation, proposer: 9, holder: 'p', leaseMs: 1_000 } as const
-    return bench.act((now, step) => bench.replica.receive(asked, 1_000, now, step))[0]
+    return bench.ask(asked)[0]
   }
   const isRefused = (bench: Bench): boolean => {
     const renewal = {
@@ -712,9 +694,7 @@ describe('an elector without data', () => {
       acts: true,
     } as const
     const asked = [{ kind: 'pre-vote', ...where, proposer: 9 } as const, renewal]
-    const answers = asked.flatMap((request) =>
-      bench.act((now, step) => bench.replica.receive(request, 1_000, now, step)),
-    )
+    const answers = asked.flatMap((request) => bench.ask(request))
     const codes = [...answers, vote(bench, 1)].map((answer) => answer?.kind === 'refused' && answer.code)
     expect(new Set(codes).size).toBe(1)
     return codes[0] === 'catching-up'
@@ -727,7 +707,7 @@ describe('an elector without data', () => {
     expect(isRefused(bench)).toBe(true)
     bench.told(2, NONE, { recalls: false, remembers: false })
     expect(vote(bench, 1)).toMatchObject({ granted: true, generation: 1 })
-    const own = [...bench.records].map(([place, record]) => ({ keyspace: OWN_KEYSPACE, key: place.slice(2), record }))
+    const own = bench.disk.own()
     const again = new Bench(own)
     again.told(1, NONE)
     expect(vote(again, 2)).toMatchObject({ kind: 'voter-response' })
@@ -753,7 +733,7 @@ describe('an elector without data', () => {
   test('meanwhile: it can be looked at, and tells others that it recalls nothing', () => {
     const bench = new Bench()
     bench.told(1, EARLIER)
-    const [seen] = bench.act((now, step) => bench.replica.receive({ kind: 'ask-leader', ...where }, 1_000, now, step))
+    const [seen] = bench.ask({ kind: 'ask-leader', ...where })
     expect(seen).toMatchObject({ kind: 'voter-response', generation: 0, leftMs: 0 })
     const announce = {
       kind: 'announce',
@@ -764,7 +744,7 @@ describe('an elector without data', () => {
       known: 0,
       recoveryEpoch: 0,
     } as const
-    const [answer] = bench.act((_, step) => bench.standing.announced(announce, { from: 1_000, peer: 1 }, step))
+    const [answer] = bench.answersTo((_, step) => bench.standing.announced(announce, { from: 1_000, peer: 1 }, step))
     expect(answer).toMatchObject({ recalls: false, voted: 0, hadAnother: false })
   })
 
@@ -780,12 +760,12 @@ describe('an elector without data', () => {
         known: 0,
         recoveryEpoch: 0,
       } as const
-      return bench.act((_, step) => bench.standing.announced(announce, { from: 1_000, peer: 1 }, step))[0]
+      return bench.answersTo((_, step) => bench.standing.announced(announce, { from: 1_000, peer: 1 }, step))[0]
     }
     expect(told(3)).toMatchObject({ hadAnother: true })
     expect(told(9)).toMatchObject({ hadAnother: true })
     expect(told(10)).toMatchObject({ hadAnother: true, before: { incarnation: 6 } })
-    const own = [...bench.records].map(([place, record]) => ({ keyspace: OWN_KEYSPACE, key: place.slice(2), record }))
+    const own = bench.disk.own()
     const again = new Bench(own)
     const announce = {
       kind: 'announce',
@@ -796,7 +776,7 @@ describe('an elector without data', () => {
       known: 0,
       recoveryEpoch: 0,
     } as const
-    const [answer] = again.act((_, step) => again.standing.announced(announce, { from: 1_000, peer: 1 }, step))
+    const [answer] = again.answersTo((_, step) => again.standing.announced(announce, { from: 1_000, peer: 1 }, step))
     expect(answer).toMatchObject({ hadAnother: true })
   })
 })

@@ -12,7 +12,8 @@ import {
 } from '../../../src/core/model/paxos/register-state.ts'
 import type { LocalMessage } from '../../../src/core/protocol/message.ts'
 import type { RegisterRecord, RegisterState } from '../../../src/core/model/records/record.ts'
-import { Cluster, FIRST, HORIZON_MS, LIST, LOCKS, OTHERS, SECOND, WALL_MS } from '../tombstones/collecting.ts'
+import { WALL_MS } from '../host.ts'
+import { Cluster, FIRST, HORIZON_MS, LIST, LOCKS, OTHERS, SECOND } from '../tombstones/collecting.ts'
 
 const ballot = (counter: number, proposer = 9): Ballot => ({ counter, proposer, step: 0 })
 const AT = stampOf(WALL_MS)

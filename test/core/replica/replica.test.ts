@@ -13,7 +13,6 @@ import {
 import { HINTS_KEYSPACE, parseHintKey } from '../../../src/core/hints/hint.ts'
 import type { Errand, Boot, LocalMessage, Assign, Request, Scan } from '../../../src/core/protocol/message.ts'
 import { resolveCore, type CoreOptions } from '../../../src/core/model/options/options.ts'
-import { membershipOf } from '../../../src/core/model/membership/membership.ts'
 import { Placement } from '../../../src/core/model/membership/placement.ts'
 import type {
   DottedRecord,
@@ -23,11 +22,10 @@ import type {
   StoredRecord,
 } from '../../../src/core/model/records/record.ts'
 import { OWN_KEYSPACE } from '../../../src/core/model/records/own-records.ts'
-import { Replica } from '../../../src/core/replica/replica.ts'
 import { Step } from '../../../src/core/protocol/step.ts'
+import { CLIENT, HostedReplica, membersNamed, MemoryDisk, WALL_MS } from '../host.ts'
 
-const NOW = { monoMs: 5_000, wallMs: Date.UTC(2026, 0, 1) }
-const CLIENT = 1_024
+const NOW = { monoMs: 5_000, wallMs: WALL_MS }
 const INCARNATION = 77
 const BOOT: Boot = { incarnation: INCARNATION, run: 1 }
 
@@ -36,46 +34,22 @@ const seats: KeyspaceDefinition = { ...carts, name: 'seats', conflicts: 'lww' }
 const CARTS = definitionFingerprint(carts)
 const SEATS = definitionFingerprint(seats)
 
-const MEMBERSHIP = membershipOf(['a', 'b', 'c'].map((id) => ({ id, zone: '' })))
+const MEMBERSHIP = membersNamed()
 
-class Bench {
-  readonly stored = new Map<string, StoredRecord>()
-  full = false
-  replica: Replica
-
+class Bench extends HostedReplica {
   constructor(options: CoreOptions = {}, own: readonly RecordWrite[] = []) {
-    this.replica = new Replica({
-      index: 0,
-      boot: BOOT,
-      membership: MEMBERSHIP,
-      records: this,
-      own,
-      options: resolveCore(options),
-    })
+    super(new MemoryDisk(), { ...NOW, boot: BOOT, membership: MEMBERSHIP, own, options: resolveCore(options) })
   }
 
   /** The process ends, and another begins with the same records; or, with another incarnation, with none. */
-  restart(boot: Boot): void {
-    if (boot.incarnation !== INCARNATION) this.stored.clear()
-    this.replica = new Replica({
-      index: 0,
-      boot,
-      membership: MEMBERSHIP,
-      records: this,
-      own: [],
-      options: resolveCore({}),
-    })
+  restartAs(boot: Boot): void {
+    if (boot.incarnation !== INCARNATION) this.disk.stored.clear()
+    this.restart({ boot, own: [], options: resolveCore({}) })
     this.#register()
   }
 
   #register(): void {
-    for (const definition of [carts, seats]) {
-      this.ask({ kind: 'open', id: 1, round: 0, name: definition.name, definition, confirmed: true })
-    }
-  }
-
-  read(keyspace: number, key: string): StoredRecord | undefined {
-    return this.stored.get(`${keyspace} ${key}`)
+    for (const definition of [carts, seats]) this.register(definition)
   }
 
   /** Both keyspaces are registered. */
@@ -90,12 +64,7 @@ class Bench {
     request: Request | Errand,
     from = CLIENT,
   ): { answers: readonly LocalMessage[]; writes: readonly RecordChange[]; step: Step } {
-    const step = new Step()
-    this.replica.receive(request, from, NOW, step)
-    for (const { keyspace, key, record } of step.writes) {
-      if (record === undefined) this.stored.delete(`${keyspace} ${key}`)
-      else this.stored.set(`${keyspace} ${key}`, record)
-    }
+    const step = this.receive(request, from)
     if (step.to.some((to) => to !== from)) throw new Error('an answer went to somebody else')
     return { answers: step.messages, writes: step.writes, step }
   }
@@ -130,7 +99,8 @@ describe('reading', () => {
   })
 
   test('the digest of a last write, from a storage that can tell its stamp alone: is that of the record', () => {
-    const bench = Object.assign(Bench.ready(), {
+    const bench = Bench.ready()
+    Object.assign(bench.disk, {
       readStamp: (_: number, key: string) => (key === 'k' ? stamp : undefined),
     })
     const stamp = latest(50)
@@ -243,7 +213,7 @@ describe('assigning', () => {
     const request = assignOf(1)
     bench.ask(request)
     bench.ask(assignOf(2))
-    const record = bench.read(CARTS, 'k')
+    const record = bench.disk.read(CARTS, 'k')
     for (const again of [request, assignOf(1, { again: true }), assignOf(1, { again: true, context: seen(2) })]) {
       const { answers, writes } = bench.ask(again)
       const dot = { actor: INCARNATION, counter: 1 }
@@ -257,7 +227,7 @@ describe('assigning', () => {
     const request = assignOf(1)
     bench.ask(request)
     bench.ask(assignOf(2, { at: 5, context: seen(1) }))
-    const record = bench.read(CARTS, 'k')
+    const record = bench.disk.read(CARTS, 'k')
     expect(record).toMatchObject({ siblings: [{ op: 2 }] })
     for (const again of [request, assignOf(1, { again: true })]) {
       const { answers, writes } = bench.ask(again)
@@ -271,7 +241,7 @@ describe('assigning', () => {
     const bench = Bench.ready()
     bench.ask(assignOf(1))
     bench.ask({ kind: 'write', ...head, ...SENT, keyspace: CARTS, key: 'k', record: sibling(2, seen(1)) })
-    expect(bench.read(CARTS, 'k')).toMatchObject({ siblings: [{ op: 2, actor: 5 }], replaced: [4, 1, 1] })
+    expect(bench.disk.read(CARTS, 'k')).toMatchObject({ siblings: [{ op: 2, actor: 5 }], replaced: [4, 1, 1] })
     expect(bench.ask(assignOf(1, { again: true }))).toMatchObject({
       answers: [{ kind: 'assigned', actor: INCARNATION, counter: 1, record: { siblings: [{ op: 2 }] } }],
       writes: [],
@@ -282,7 +252,7 @@ describe('assigning', () => {
     const bench = Bench.ready()
     const record = { ...sibling(2), replaced: [4, 1, 9] }
     bench.ask({ kind: 'write', ...head, ...SENT, keyspace: CARTS, key: 'k', record })
-    expect(bench.read(CARTS, 'k')).toMatchObject({ replaced: [] })
+    expect(bench.disk.read(CARTS, 'k')).toMatchObject({ replaced: [] })
     expect(bench.ask(assignOf(1)).answers).toMatchObject([{ kind: 'assigned', counter: 1, record: undefined }])
   })
 
@@ -311,7 +281,7 @@ describe('assigning', () => {
       const request = assignOf(1)
       bench.ask(request)
       bench.ask(assignOf(2, { at: 5, context: seen(1) }))
-      bench.restart({ ...BOOT, run: 2 })
+      bench.restartAs({ ...BOOT, run: 2 })
       expect(bench.ask(request)).toMatchObject(refusedFor('other-life', request))
       expect(bench.ask(assignOf(1, { run: 2, again: true })).answers).toMatchObject([{ kind: 'assigned', counter: 1 }])
       expect(bench.ask(assignOf(3, { run: 2 })).answers).toMatchObject([{ kind: 'assigned', counter: 3 }])
@@ -322,7 +292,7 @@ describe('assigning', () => {
       const request = assignOf(1)
       bench.ask(request)
       const boot = { incarnation: 78, run: 2 }
-      bench.restart(boot)
+      bench.restartAs(boot)
       expect(bench.ask(request)).toMatchObject(refusedFor('other-life', request))
       expect(bench.ask(assignOf(2, boot)).answers).toMatchObject([{ kind: 'assigned', actor: 78, counter: 1 }])
     })
@@ -332,8 +302,8 @@ describe('assigning', () => {
     test.for([
       [
         'a full disk',
-        (bench: Bench): void => void (bench.full = true),
-        (bench: Bench): void => void (bench.full = false),
+        (bench: Bench): void => void (bench.disk.full = true),
+        (bench: Bench): void => void (bench.disk.full = false),
         'storage-full',
       ],
       [
@@ -354,10 +324,10 @@ describe('assigning', () => {
 
     test('for another sender, the same number is another request', () => {
       const bench = Bench.ready()
-      bench.full = true
+      bench.disk.full = true
       const request = assignOf(1)
       bench.ask(request)
-      bench.full = false
+      bench.disk.full = false
       const step = new Step()
       bench.replica.receive(request, CLIENT + 1, NOW, step)
       expect(step.messages).toMatchObject([{ kind: 'assigned' }])
@@ -498,7 +468,7 @@ describe('refusing', () => {
 
   test('a full disk: writes and mints are refused, reads and scans are not', () => {
     const bench = Bench.ready()
-    bench.full = true
+    bench.disk.full = true
     for (const request of [dotted, lww, assignCarts]) {
       expect(bench.ask(request)).toMatchObject({ answers: [{ kind: 'refused', code: 'storage-full' }], writes: [] })
     }
@@ -590,7 +560,7 @@ describe('opening', () => {
     const own: RecordWrite[] = ['carts', 'seats'].map((key) => ({
       keyspace: OWN_KEYSPACE,
       key,
-      record: bench.read(OWN_KEYSPACE, key) as StoredRecord,
+      record: bench.disk.read(OWN_KEYSPACE, key) as StoredRecord,
     }))
     const strange: RecordWrite[] = [
       { keyspace: OWN_KEYSPACE, key: 'x', record: { kind: 'lww', op: 1, at: 1, value: null } },
@@ -672,12 +642,12 @@ describe('hints', () => {
   test('dropped: only with the digest of what is there, and then nothing is left', () => {
     const bench = loosely()
     bench.ask(hint(one, 1))
-    const digest = digestOf(bench.read(LOOSE, one))
+    const digest = digestOf(bench.disk.read(LOOSE, one))
     expect(bench.ask(drop(one, 1, digest + 1), HERE).writes).toEqual([])
     bench.ask(drop(one, 1, digest), HERE)
-    expect(bench.read(LOOSE, one)).toBeUndefined()
+    expect(bench.disk.read(LOOSE, one)).toBeUndefined()
     expect(owners(bench)).toMatchObject({ owners: setOf([]) })
-    expect([...bench.stored.keys()].filter((key) => key.includes('/'))).toEqual([])
+    expect([...bench.disk.stored.keys()].filter((key) => key.includes('/'))).toEqual([])
     expect(bench.ask(drop(one, 1, undefined), HERE).writes).toEqual([])
   })
 
@@ -686,10 +656,10 @@ describe('hints', () => {
     bench.ask(hint(one, 1))
     bench.ask(hint(one, 2))
     bench.ask(drop(one, 1, undefined), HERE)
-    expect(bench.read(LOOSE, one)).toBeDefined()
+    expect(bench.disk.read(LOOSE, one)).toBeDefined()
     expect(owners(bench)).toMatchObject({ owners: setOf([2]) })
     bench.ask(drop(one, 2, undefined), HERE)
-    expect(bench.read(LOOSE, one)).toBeUndefined()
+    expect(bench.disk.read(LOOSE, one)).toBeUndefined()
   })
 
   test('dropped where the record is at home: it stays', () => {
@@ -698,7 +668,7 @@ describe('hints', () => {
       Array.from({ length: 200 }, (_, i) => `k${i}`).find((key) => placement.listOf(key).replicas[0] === 0) ?? ''
     bench.ask(hint(own, 1))
     bench.ask(drop(own, 1, undefined), HERE)
-    expect(bench.read(LOOSE, own)).toBeDefined()
+    expect(bench.disk.read(LOOSE, own)).toBeDefined()
   })
 
   test('dropped where the record names a dot of this replica: it goes too, and leaves a floor for later dots', () => {
@@ -711,10 +681,10 @@ describe('hints', () => {
       bench.ask({ kind: 'drop-hint', ...head, owner: 1, keyspace, key: one, digest: undefined }, HERE)
     }
     keep(assign(EMPTY_RECORD, 5, { op: 1, at: stamp, value: null, context: EMPTY_CONTEXT }))
-    expect(bench.read(keyspace, one)).toBeUndefined()
+    expect(bench.disk.read(keyspace, one)).toBeUndefined()
     keep(assign(EMPTY_RECORD, INCARNATION, { op: 2, at: stamp, value: null, context: EMPTY_CONTEXT }))
-    expect(bench.read(keyspace, one)).toBeUndefined()
-    expect(bench.read(OWN_KEYSPACE, `/erased/dots/${keyspace}`)).toBeDefined()
+    expect(bench.disk.read(keyspace, one)).toBeUndefined()
+    expect(bench.disk.read(OWN_KEYSPACE, `/erased/dots/${keyspace}`)).toBeDefined()
   })
 
   test.for([
@@ -736,9 +706,7 @@ describe('hints', () => {
     expect(kept.length).toBeLessThan(10)
     expect(bench.ask(hint(one, 1, 100, stamp + 1)).answers).toMatchObject([{ kind: 'written' }])
     expect(bench.ask(hint(two, 2)).answers).toMatchObject([{ kind: 'written' }])
-    const own = [...bench.stored].flatMap(([place, record]) =>
-      place.startsWith('0 ') ? [{ keyspace: OWN_KEYSPACE, key: place.slice(2), record }] : [],
-    )
+    const own = bench.disk.own()
     const next = new Bench({ hintBytesMax: 1_000 }, own)
     expect(next.ask(hint('another', 1)).answers).toMatchObject([{ kind: 'refused', code: 'hints-full' }])
     expect(owners(next)).toMatchObject({ owners: setOf([1, 2]) })

@@ -1,22 +1,20 @@
 /** Four replicas that erase what is deleted, in virtual time, without a network. */
 import { Random } from '../../../src/core/base/random.ts'
 import { definitionFingerprint, type KeyspaceDefinition } from '../../../src/core/model/options/keyspace-definition.ts'
-import type { LocalMessage, Request, Scan } from '../../../src/core/protocol/message.ts'
+import type { LocalMessage, Request } from '../../../src/core/protocol/message.ts'
 import { resolveCore } from '../../../src/core/model/options/options.ts'
 import type { ClusterLayout } from '../../../src/core/model/membership/layout.ts'
-import { membershipFor, membershipOf } from '../../../src/core/model/membership/membership.ts'
+import { membershipFor } from '../../../src/core/model/membership/membership.ts'
 import { Placement } from '../../../src/core/model/membership/placement.ts'
-import type { RecordWrite, StoredRecord } from '../../../src/core/model/records/record.ts'
-import { OWN_KEYSPACE } from '../../../src/core/model/records/own-records.ts'
-import { Replica } from '../../../src/core/replica/replica.ts'
+import type { StoredRecord } from '../../../src/core/model/records/record.ts'
+import type { Replica } from '../../../src/core/replica/replica.ts'
 import { TOMBSTONE_SCAN } from '../../../src/core/tombstones/sweep.ts'
-import { Step, type Now } from '../../../src/core/protocol/step.ts'
+import type { Step, Now } from '../../../src/core/protocol/step.ts'
+import { CLIENT, HostedReplica, membersNamed, MemoryDisk, sentBy, WALL_MS, type ReplicaSetting } from '../host.ts'
 
 export const HORIZON_MS = 1_000
 const OPTIONS = resolveCore({ horizonMs: HORIZON_MS, heartbeatMs: 100, hintAgeMsMax: 500, exchangeMs: 0 })
-const MEMBERSHIP = membershipOf(['a', 'b', 'c', 'd'].map((id) => ({ id, zone: '' })))
-export const CLIENT = 1_024
-export const WALL_MS = Date.UTC(2026, 0, 1)
+const MEMBERSHIP = membersNamed('abcd')
 
 /** Of the keyspace with registers. */
 const locks: KeyspaceDefinition = { name: 'locks', mode: 'cp', n: 3, read: '2', write: '2', conflicts: 'registers' }
@@ -41,6 +39,7 @@ export const OTHER = LIST.fallbacks[0] as number
 
 /** Four replicas and what they say to each other, with clocks of their own. */
 export class Cluster {
+  readonly hosts: readonly HostedReplica[]
   readonly stored = MEMBERSHIP.members.map(() => new Map<string, StoredRecord>())
   readonly away = new Set<number>()
   /** Replicas that are said to run the previous release. */
@@ -48,7 +47,6 @@ export class Cluster {
   /** Kinds of messages that are lost. */
   readonly lost = new Set<string>()
   readonly said: string[] = []
-  replicas: Replica[]
   monoMs = 0
   wallAheadMs = MEMBERSHIP.members.map(() => 0)
 
@@ -57,21 +55,16 @@ export class Cluster {
   /** @param layout one with the same four members */
   constructor(layout: ClusterLayout = MEMBERSHIP.layout) {
     this.#layout = layout
-    this.replicas = MEMBERSHIP.members.map((_, index) => this.#start(index, 1))
+    this.hosts = this.stored.map(
+      (stored, index) => new HostedReplica(new MemoryDisk(stored), this.#settingOf(index, 1)),
+    )
   }
 
-  #start(index: number, run: number): Replica {
-    const stored = this.stored[index] as Map<string, StoredRecord>
-    const own = [...stored].flatMap(([place, record]): RecordWrite[] => {
-      const [keyspace = '', key = ''] = place.split(' ')
-      return Number(keyspace) === OWN_KEYSPACE ? [{ keyspace: OWN_KEYSPACE, key, record }] : []
-    })
-    const replica = new Replica({
+  #settingOf(index: number, run: number): ReplicaSetting {
+    return {
       index,
       boot: { incarnation: 100 + index, run },
       membership: membershipFor(this.#layout),
-      records: { read: (keyspace, key) => stored.get(`${keyspace} ${key}`) },
-      own,
       options: OPTIONS,
       antiEntropy: {
         random: new Random(index + 1),
@@ -79,12 +72,11 @@ export class Cluster {
         isOlder: (peer) => this.older.has(peer),
         asOf: () => 0,
       },
-    })
-    return replica
+    }
   }
 
   register(): this {
-    for (const [index] of this.replicas.entries()) {
+    for (const index of this.hosts.keys()) {
       for (const definition of DEFINITIONS) {
         this.ask(index, { kind: 'open', id: 1, round: 0, name: definition.name, definition, confirmed: true })
       }
@@ -93,7 +85,7 @@ export class Cluster {
   }
 
   restart(index: number): void {
-    this.replicas[index] = this.#start(index, 2)
+    this.hosts[index]?.restart(this.#settingOf(index, 2))
   }
 
   now(index: number): Now {
@@ -102,33 +94,19 @@ export class Cluster {
 
   /** What a replica does, and what comes of it. Answers to clients are given back. */
   act(index: number, run: (replica: Replica, now: Now, step: Step) => void): LocalMessage[] {
-    const step = new Step()
-    const replica = this.replicas[index] as Replica
-    run(replica, this.now(index), step)
-    const stored = this.stored[index] as Map<string, StoredRecord>
-    for (const { keyspace, key, record } of step.writes) {
-      if (record === undefined) stored.delete(`${keyspace} ${key}`)
-      else stored.set(`${keyspace} ${key}`, record)
-    }
+    const host = this.hosts[index] as HostedReplica
+    const step = host.act((now, effects) => run(host.replica, now, effects), this.now(index))
     for (const scan of step.scans) {
-      if (scan.to === TOMBSTONE_SCAN)
-        this.act(index, (it, now, next) => it.ownScanned(scan, this.#page(index, scan.request), now, next))
+      if (scan.to !== TOMBSTONE_SCAN) continue
+      const page = { entries: host.disk.recordsIn(scan.request.keyspace), done: true }
+      this.act(index, (replica, now, next) => replica.ownScanned(scan, page, now, next))
     }
     const answers: LocalMessage[] = []
-    for (const [i, message] of step.messages.entries()) {
-      const to = step.to[i] as number
+    for (const { to, message } of sentBy(step)) {
       if (to >= CLIENT) answers.push(message)
       else this.#deliver(index, to, message)
     }
     return answers
-  }
-
-  #page(index: number, { keyspace }: Pick<Scan, 'keyspace'>): { entries: RecordWrite[]; done: boolean } {
-    const entries = [...(this.stored[index] as Map<string, StoredRecord>)].flatMap(([place, record]): RecordWrite[] => {
-      const [of = '', key = ''] = place.split(' ')
-      return Number(of) === keyspace ? [{ keyspace, key, record }] : []
-    })
-    return { entries, done: true }
   }
 
   #deliver(from: number, to: number, message: LocalMessage): void {
@@ -142,7 +120,7 @@ export class Cluster {
   /** The replicas get to know each other, as acceptors have to. */
   meet(): this {
     this.monoMs += 200
-    for (const [index] of this.replicas.entries()) this.act(index, (replica, now, step) => replica.tick(now, step))
+    for (const index of this.hosts.keys()) this.act(index, (replica, now, step) => replica.tick(now, step))
     return this
   }
 
@@ -166,7 +144,7 @@ export class Cluster {
   wait(ms: number): void {
     for (const endMs = this.monoMs + ms; this.monoMs < endMs;) {
       this.monoMs += 25
-      for (const [index] of this.replicas.entries()) {
+      for (const index of this.hosts.keys()) {
         if (!this.away.has(index)) this.act(index, ({ tombstoneGc }, now, step) => tombstoneGc?.tick(now, step))
       }
     }

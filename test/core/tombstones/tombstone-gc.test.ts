@@ -6,20 +6,8 @@ import { stampOf } from '../../../src/core/model/records/hybrid-time.ts'
 import { digestOf } from '../../../src/core/model/records/merge.ts'
 import type { LocalMessage, Assign } from '../../../src/core/protocol/message.ts'
 import type { DottedRecord, LwwRecord, StoredRecord } from '../../../src/core/model/records/record.ts'
-import {
-  CARTS,
-  CLIENT,
-  Cluster,
-  FIRST,
-  HORIZON_MS,
-  LIST,
-  LOOSE,
-  OTHER,
-  SEATS,
-  SECOND,
-  THIRD,
-  WALL_MS,
-} from './collecting.ts'
+import { CLIENT, WALL_MS } from '../host.ts'
+import { CARTS, Cluster, FIRST, HORIZON_MS, LIST, LOOSE, OTHER, SEATS, SECOND, THIRD } from './collecting.ts'
 import { added, copying, bootstrapped, moved } from '../layouts.ts'
 
 const value = (op: number, context = EMPTY_CONTEXT, actor = 100 + FIRST): DottedRecord => {
@@ -79,7 +67,7 @@ describe('who agrees', () => {
       new Set([`${FIRST} reap ${SECOND}`, `${FIRST} reap ${THIRD}`]),
     )
     expect(cluster.said.some((line) => line.includes(String(OTHER)))).toBe(false)
-    expect(cluster.replicas[FIRST]?.tombstoneGc?.progress).toEqual({ waiting: 0, erased: 1 })
+    expect(cluster.hosts[FIRST]?.replica.tombstoneGc?.progress).toEqual({ waiting: 0, erased: 1 })
   })
 
   test('a value: is never erased, nor a delete beside a value', () => {
