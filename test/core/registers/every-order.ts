@@ -10,14 +10,11 @@
  */
 import { Random } from '../../../src/core/base/random.ts'
 import { checkSettled, type RegisterLine, type RegisterValue } from '../../../src/tools/check/index.ts'
-import { Coordinator } from '../../../src/core/coordinator/coordinator.ts'
-import { membershipOf } from '../../../src/core/model/membership/membership.ts'
 import type { Answer, LocalMessage, Request } from '../../../src/core/protocol/message.ts'
-import { resolveCore, resolveKeyspace } from '../../../src/core/model/options/options.ts'
-import type { RecordWrite, StoredRecord } from '../../../src/core/model/records/record.ts'
-import { Step, type Now } from '../../../src/core/protocol/step.ts'
-import { Replica } from '../../../src/core/replica/replica.ts'
+import { resolveKeyspace } from '../../../src/core/model/options/options.ts'
+import type { Step, Now } from '../../../src/core/protocol/step.ts'
 import type { Call } from '../../../src/core/requests/coordinator-calls.ts'
+import { HostedCoordinator, HostedReplica, membersNamed, MemoryDisk } from '../host.ts'
 
 /** What a process does, one after the other: writes of these values, and reads. */
 export type Program = readonly (number | 'read')[]
@@ -53,8 +50,7 @@ interface Letter {
   readonly isAnswer: boolean
 }
 
-const MEMBERSHIP = membershipOf(['a', 'b', 'c'].map((id) => ({ id, zone: '' })))
-const OPTIONS = resolveCore({})
+const MEMBERSHIP = membersNamed()
 const KEYSPACE = resolveKeyspace('accounts', { mode: 'cp' }, MEMBERSHIP)
 const ACCEPTORS = [0, 1, 2]
 const PROPOSERS = [0, 1]
@@ -74,95 +70,63 @@ class Names {
   }
 }
 
-/** What a replica stores, by keyspace and key. */
-type Stored = Map<string, StoredRecord>
-
-/** Replicas keep nothing in memory that a register depends on, so all plays share them until one starts again. */
-class SharedReplica {
-  stored: Stored = new Map()
-  readonly machine: Replica
-
-  constructor(index: number, run: number, own: readonly RecordWrite[]) {
-    this.machine = new Replica({
-      index,
-      boot: { incarnation: index + 1, run },
-      membership: MEMBERSHIP,
-      records: { read: (keyspace, key) => this.stored.get(`${keyspace} ${key}`) },
-      own,
-      options: OPTIONS,
-    })
-  }
-
-  receive(request: Request, now: Now, from: number): Step {
-    const step = new Step()
-    this.machine.receive(request, from, now, step)
-    return step
-  }
+function startReplica(index: number, run: number, disk: MemoryDisk): HostedReplica {
+  const boot = { incarnation: index + 1, run }
+  return new HostedReplica(disk, { index, boot, membership: MEMBERSHIP, monoMs: 0, wallMs: 0 })
 }
 
-/** Replicas that know the keyspace, and what they store after that. */
+/**
+ * Replicas that know the keyspace, and what they store after that. They keep nothing in memory that a register depends
+ * on, so all plays share them until one starts again.
+ */
 const FRESH = ACCEPTORS.map((index) => {
-  const replica = new SharedReplica(index, 1, [])
-  const { definition } = KEYSPACE
-  const open = { kind: 'open', id: 0, round: 0, name: definition.name, definition, confirmed: true } as const
-  const { writes } = replica.receive(open, { monoMs: 0, wallMs: 0 }, 0)
-  return { replica, own: writes as readonly RecordWrite[] }
+  const host = startReplica(index, 1, new MemoryDisk())
+  host.register(KEYSPACE.definition)
+  return { host, stored: host.disk.stored }
 })
 
 class Acceptor {
   state = 0
   readonly #index: number
-  readonly #stored: Stored
+  readonly #stored: MemoryDisk['stored']
   readonly #names: Names
-  #replica: SharedReplica
+  #host: HostedReplica
 
   constructor(index: number, names: Names) {
-    const { replica, own } = FRESH[index] as (typeof FRESH)[number]
+    const { host, stored } = FRESH[index] as (typeof FRESH)[number]
     this.#index = index
     this.#names = names
-    this.#replica = replica
-    this.#stored = new Map(own.map(({ keyspace, key, record }) => [`${keyspace} ${key}`, record]))
+    this.#host = host
+    this.#stored = new Map(stored)
   }
 
   /** Another process over the same records. */
   restart(): void {
-    const own = [...this.#stored].flatMap(([place, record]): RecordWrite[] => {
-      const [keyspace, key = ''] = place.split(' ')
-      return keyspace === '0' ? [{ keyspace: 0, key, record }] : []
-    })
-    this.#replica = new SharedReplica(this.#index, 2, own)
+    this.#host = startReplica(this.#index, 2, new MemoryDisk(this.#stored))
   }
 
   receive(request: Request, now: Now, from: number): readonly LocalMessage[] {
-    this.#replica.stored = this.#stored
-    const { writes, messages } = this.#replica.receive(request, now, from)
-    for (const { keyspace, key, record } of writes) {
-      if (record === undefined) continue
-      this.#stored.set(`${keyspace} ${key}`, record)
+    this.#host.disk.stored = this.#stored
+    const { writes, messages } = this.#host.receive(request, from, now)
+    for (const { keyspace, record } of writes) {
       // Of its own records a replica writes more or less, depending on earlier plays.
-      if (keyspace !== 0) this.state = this.#names.of(JSON.stringify(record))
+      if (record !== undefined && keyspace !== 0) this.state = this.#names.of(JSON.stringify(record))
     }
     return messages
   }
 }
 
-const KEYSPACE_HANDLE = newCoordinator(0).keyspace(KEYSPACE)
+const KEYSPACE_HANDLE = new HostedCoordinator({ name: 'p0', membership: MEMBERSHIP }).coordinator.keyspace(KEYSPACE)
 
-function newCoordinator(index: number, reservesEagerly = false): Coordinator {
-  const place = { name: `p${index}`, membership: MEMBERSHIP, local: -1, boot: undefined, zone: '' }
-  return new Coordinator({ ...place, options: OPTIONS, random: new Random(index + 1), reservesEagerly })
-}
-
-class Proposer {
+class Proposer extends HostedCoordinator {
   state = 0
   isUp = true
   isBusy = false
-  readonly coordinator: Coordinator
   readonly program: Program
   done = 0
 
-  constructor(index: number, { programs, reservesEagerly }: Setting) {
-    this.coordinator = newCoordinator(index, reservesEagerly)
+  constructor(index: number, { programs, reservesEagerly = false }: Setting) {
+    super({ name: `p${index}`, membership: MEMBERSHIP, random: new Random(index + 1), reservesEagerly })
     this.program = programs[index] ?? []
   }
 
@@ -294,9 +258,7 @@ class Play {
     const proposer = this.#proposers[index] as Proposer
     // What comes after the last call changes nothing.
     if (!proposer.isUp || (!proposer.isBusy && proposer.next === undefined)) return
-    const step = new Step()
-    run(proposer, step)
-    proposer.coordinator.flush(this.#now, step)
+    const step = proposer.act((_, effects) => run(proposer, effects), this.#now)
     proposer.state = this.#names.of(`proposer ${proposer.state} ${input}`)
     this.#wakeAtMs = Math.min(this.#wakeAtMs, step.wakeAt)
     const pinged: number[] = []

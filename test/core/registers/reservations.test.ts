@@ -2,64 +2,38 @@
 import { describe, expect, test } from 'vitest'
 import { BALLOT_COUNTER_MAX, isSameBallot, NO_BALLOT } from '../../../src/core/base/ballot.ts'
 import { Random } from '../../../src/core/base/random.ts'
-import { Coordinator } from '../../../src/core/coordinator/coordinator.ts'
-import { membershipOf } from '../../../src/core/model/membership/membership.ts'
 import { definitionFingerprint } from '../../../src/core/model/options/keyspace-definition.ts'
-import { resolveCore, resolveKeyspace } from '../../../src/core/model/options/options.ts'
+import { resolveKeyspace } from '../../../src/core/model/options/options.ts'
 import { takeOver } from '../../../src/core/model/paxos/acceptor.ts'
 import { BallotSource } from '../../../src/core/model/paxos/ballot-source.ts'
 import type { RegisterChange } from '../../../src/core/model/paxos/change.ts'
 import { UNWRITTEN } from '../../../src/core/model/paxos/register-state.ts'
 import { stampOf } from '../../../src/core/model/records/hybrid-time.ts'
-import type { RegisterRecord, StoredRecord } from '../../../src/core/model/records/record.ts'
+import type { RegisterRecord } from '../../../src/core/model/records/record.ts'
 import { isDead } from '../../../src/core/model/records/tombstone.ts'
 import type { Answer, Request } from '../../../src/core/protocol/message.ts'
-import { Step, type Now } from '../../../src/core/protocol/step.ts'
+import type { Step, Now } from '../../../src/core/protocol/step.ts'
 import { RESERVATION_MS, RESERVED_BYTES_MAX } from '../../../src/core/registers/reservations.ts'
-import { Replica } from '../../../src/core/replica/replica.ts'
 import type { Call, ChangeCall } from '../../../src/core/requests/coordinator-calls.ts'
 import type { Keyspace } from '../../../src/core/requests/keyspace.ts'
+import { HostedCoordinator, HostedReplica, membersNamed, MemoryDisk, sentBy, WALL_MS } from '../host.ts'
 
-const MEMBERSHIP = membershipOf(['a', 'b', 'c'].map((id) => ({ id, zone: '' })))
-const OPTIONS = resolveCore({})
+const MEMBERSHIP = membersNamed()
 const [A, B, C] = [0, 1, 2]
 const ALL = [A, B, C]
-const STARTED_AT_MS = Date.UTC(2026, 0, 1)
 const CLIENT_ADDRESS = 1_000
 
-class Acceptor {
-  full = false
-  readonly records = new Map<string, StoredRecord>()
-  readonly #machine: Replica
-
-  constructor(index: number) {
-    const boot = { incarnation: index + 1, run: 1 }
-    this.#machine = new Replica({ index, boot, membership: MEMBERSHIP, records: this, own: [], options: OPTIONS })
-  }
-
-  read(keyspace: number, key: string): StoredRecord | undefined {
-    return this.records.get(`${keyspace} ${key}`)
-  }
-
-  receive(request: Request, now: Now): readonly Answer[] {
-    const step = new Step()
-    this.#machine.receive(request, CLIENT_ADDRESS, now, step)
-    for (const { keyspace, key, record } of step.writes) if (record) this.records.set(`${keyspace} ${key}`, record)
-    return step.messages as Answer[]
-  }
-}
-
 class Cluster {
-  readonly acceptors = ALL.map((index) => new Acceptor(index))
+  readonly acceptors = ALL.map(
+    (index) => new HostedReplica(new MemoryDisk(), { index, membership: MEMBERSHIP, monoMs: 0, wallMs: 0 }),
+  )
   readonly clients: Client[] = []
   readonly keyspace: ReturnType<typeof resolveKeyspace>
   nowMs = 1_000
 
   constructor(quorums: { readonly phase1?: number; readonly phase2?: number } = {}) {
     this.keyspace = resolveKeyspace('accounts', { mode: 'cp', ...quorums }, MEMBERSHIP)
-    const { definition } = this.keyspace
-    const open = { kind: 'open', id: 0, round: 0, name: definition.name, definition, confirmed: true } as const
-    for (const acceptor of this.acceptors) acceptor.receive(open, { monoMs: 0, wallMs: 0 })
+    for (const acceptor of this.acceptors) acceptor.register(this.keyspace.definition)
   }
 
   client(aheadMs = 0, reservesEagerly = false): Client {
@@ -79,7 +53,7 @@ class Cluster {
   wait(ms: number): void {
     for (const untilMs = this.nowMs + ms; this.nowMs < untilMs;) {
       this.nowMs = Math.min(untilMs, this.nowMs + 100)
-      for (const client of this.clients) client.act((machine, now, step) => machine.tick(now, step))
+      for (const client of this.clients) client.tick()
     }
   }
 
@@ -88,7 +62,7 @@ class Cluster {
   }
 
   record(at: number, key = 'k'): RegisterRecord {
-    return this.acceptors[at]?.records.get(this.placeOf(key)) as RegisterRecord
+    return this.acceptors[at]?.disk.stored.get(this.placeOf(key)) as RegisterRecord
   }
 
   /** The acceptors that have promised more than they have accepted. */
@@ -103,49 +77,43 @@ interface Ended {
   readonly error?: Error
 }
 
-class Client {
-  readonly coordinator: Coordinator
+class Client extends HostedCoordinator {
   /** Requests that have not been delivered. */
   outbox: { readonly to: number; readonly request: Request }[] = []
   result: unknown
   readonly #cluster: Cluster
   readonly #keyspace: Keyspace
   readonly #aheadMs: number
-  #id = 0
 
   constructor(cluster: Cluster, aheadMs: number, reservesEagerly: boolean) {
+    super({ membership: MEMBERSHIP, random: new Random(cluster.clients.length + 1), reservesEagerly })
     this.#cluster = cluster
     this.#aheadMs = aheadMs
-    const place = { name: 'client', membership: MEMBERSHIP, local: -1, boot: undefined, zone: '', reservesEagerly }
-    this.coordinator = new Coordinator({ ...place, options: OPTIONS, random: new Random(cluster.clients.length + 1) })
     this.#keyspace = this.coordinator.keyspace(cluster.keyspace)
-    this.link(ALL, true)
+    this.linkAll(ALL, true)
   }
 
-  get #now(): Now {
-    return { monoMs: this.#cluster.nowMs, wallMs: STARTED_AT_MS + this.#cluster.nowMs + this.#aheadMs }
+  override get now(): Now {
+    return { monoMs: this.#cluster.nowMs, wallMs: WALL_MS + this.#cluster.nowMs + this.#aheadMs }
   }
 
-  link(replicas: readonly number[], isUp: boolean): void {
-    for (const replica of replicas) this.act((machine, now, step) => machine.linked(replica, isUp, now, step))
+  linkAll(replicas: readonly number[], isUp: boolean): void {
+    for (const replica of replicas) this.link(replica, isUp)
   }
 
-  act(run: (machine: Coordinator, now: Now, step: Step) => void): void {
-    const step = new Step()
-    run(this.coordinator, this.#now, step)
-    this.coordinator.flush(this.#now, step)
+  protected override endTurn(step: Step, now: Now): void {
+    super.endTurn(step, now)
     for (const { result } of step.replies) this.result = result
-    for (const [at, request] of (step.messages as Request[]).entries()) {
-      const to = step.to[at] as number
-      if (request.kind === 'ping') this.deliver({ to, request })
-      else this.outbox.push({ to, request })
+    for (const { to, message } of sentBy(step)) {
+      const letter = { to, request: message as Request }
+      if (message.kind === 'ping') this.deliver(letter)
+      else this.outbox.push(letter)
     }
   }
 
   deliver({ to, request }: Client['outbox'][number]): void {
-    for (const answer of this.#cluster.acceptors[to]?.receive(request, this.#now) ?? []) {
-      this.act((machine, now, step) => machine.receive(answer, to, now, step))
-    }
+    const answers = this.#cluster.acceptors[to]?.receive(request, CLIENT_ADDRESS, this.now).messages ?? []
+    for (const answer of answers) this.receive(answer as Answer, to)
   }
 
   /** One round trip. Requests to other acceptors are lost. */
@@ -159,11 +127,7 @@ class Client {
     const call: Call =
       change === 'read' ? { kind: 'register-get', stale: false, ...on } : { kind: 'change', change, ...on, ...more }
     this.result = undefined
-    this.act((machine, now, step) => (this.#id = machine.call(call, now, step)))
-  }
-
-  abort(): void {
-    this.act((machine, now, step) => machine.cancel(this.#id, now, step))
+    this.call(call)
   }
 
   finish(reached: readonly number[] = ALL): Ended {
@@ -275,17 +239,17 @@ describe('late answers', () => {
     client.trip()
     const { id, round } = (client.outbox[0] as Client['outbox'][number]).request as { id: number; round: number }
     const promised = { kind: 'promised', id, round, accepted: NO_BALLOT, state: UNWRITTEN } as const
-    for (const { to } of prepares) client.act((machine, now, step) => machine.receive(promised, to, now, step))
+    for (const { to } of prepares) client.receive(promised, to)
     expect(client.finish()).toEqual({ trips: 1, value: 1 })
   })
 
   test('an acceptance and a refusal with a promise: the next round builds on the accepted state, and adds once', () => {
     const cluster = new Cluster()
     const [writer, other] = [cluster.writer(), cluster.client(1)]
-    other.link([A], false)
+    other.linkAll([A], false)
     other.begin(set(7))
     other.trip([B])
-    other.abort()
+    other.cancel()
     writer.begin(INCREMENT)
     expect(writer.finish([A, B]).value).toBe(3)
     expect(cluster.client().run('read').value).toBe(3)
@@ -338,7 +302,7 @@ describe('a kept state that is out of date', () => {
   test('a retry that another proposer has applied: is not applied again, and reports no value made from it', () => {
     const cluster = new Cluster()
     const [writer, other] = [cluster.writer(), cluster.client()]
-    const operation = { op: 77, at: stampOf(STARTED_AT_MS + 2_000), coordinatingIncarnation: 0 }
+    const operation = { op: 77, at: stampOf(WALL_MS + 2_000), coordinatingIncarnation: 0 }
     other.run(set(7))
     other.run(INCREMENT, { operation })
     expect(writer.run(INCREMENT, { operation })).toEqual({ trips: 2, value: undefined })
@@ -363,12 +327,12 @@ describe('partial writes', () => {
       const writer = cluster.writer()
       writer.begin(set(3))
       writer.trip([A])
-      writer.abort()
+      writer.cancel()
       const reader = who === 'the writer' ? writer : cluster.client()
-      reader.link([A], false)
+      reader.linkAll([A], false)
       expect(reader.run('read').value).toBe(2)
       const later = cluster.client()
-      later.link([C], false)
+      later.linkAll([C], false)
       expect(later.run('read').value).toBe(2)
     },
   )
@@ -376,12 +340,12 @@ describe('partial writes', () => {
   test('an abandoned one of another process, beside a reservation: is not ignored by the holder', () => {
     const cluster = new Cluster()
     const [writer, other] = [cluster.writer(), cluster.client()]
-    other.link([C], false)
+    other.linkAll([C], false)
     other.begin(set(7))
     other.trip()
     other.trip([A])
-    other.abort()
-    writer.link([A], false)
+    other.cancel()
+    writer.linkAll([A], false)
     expect(writer.run('read').value).toBe(2)
     expect(other.run('read').value).toBe(2)
   })
@@ -391,7 +355,7 @@ describe('partial writes', () => {
     const writer = cluster.writer()
     writer.begin(set(3))
     writer.trip([A])
-    writer.abort()
+    writer.cancel()
     const abandoned = cluster.record(A).accepted
     writer.run(set(4))
     expect(cluster.record(B).accepted.counter).toBeGreaterThan(abandoned.counter)
@@ -403,7 +367,7 @@ describe('partial writes', () => {
     writer.begin(INCREMENT)
     const late = writer.outbox.filter(({ to }) => to !== A)
     writer.trip([A])
-    other.link([C], false)
+    other.linkAll([C], false)
     expect(other.run(INCREMENT).value).toBe(4)
     writer.outbox.push(...late)
     expect(writer.finish().value).toBe(3)
@@ -413,10 +377,10 @@ describe('partial writes', () => {
   test('one refusal with a promise, and no other answer: is no quorum for the next round', () => {
     const cluster = new Cluster()
     const [writer, other] = [cluster.writer(), cluster.client()]
-    other.link([C], false)
+    other.linkAll([C], false)
     other.begin(set(7))
     other.trip([A])
-    other.abort()
+    other.cancel()
     writer.begin(INCREMENT)
     writer.trip([A])
     expect(writer.outbox).toEqual([])
@@ -428,7 +392,7 @@ describe('partial writes', () => {
     writer.begin(set(3))
     const late = writer.outbox.filter(({ to }) => to === B)
     writer.trip([A])
-    cluster.acceptors[B]?.records.set(cluster.placeOf(), takeOver(cluster.record(B), cluster.record(A)))
+    cluster.acceptors[B]?.disk.stored.set(cluster.placeOf(), takeOver(cluster.record(B), cluster.record(A)))
     writer.outbox.push(...late)
     expect(writer.finish().value).toBe(3)
     expect(cluster.record(B)).toEqual(cluster.record(A))
@@ -452,7 +416,7 @@ describe('the end of a reservation', () => {
     cluster.wait(RESERVATION_MS - 1_000)
     expect(writer.outbox).toEqual([])
     if (how === 'time') cluster.wait(2_000)
-    else writer.act((machine, now, step) => machine.close(now, step))
+    else writer.close()
     writer.trip()
     expect(cluster.client().run('read')).toEqual({ trips: 1, value: 2 })
   })
@@ -501,14 +465,14 @@ describe('the end of a reservation', () => {
     const writer = cluster.writer()
     cluster.wait(10_000)
     writer.run(set(3))
-    const bound = cluster.acceptors[A]?.read(0, '/promised') as { readonly at: number }
+    const bound = cluster.acceptors[A]?.disk.read(0, '/promised') as { readonly at: number }
     expect(bound.at).toBeGreaterThanOrEqual(cluster.record(A).promised.counter)
   })
 
   test('full disks: refuse its write, and the key can still be read', () => {
     const cluster = new Cluster()
     const writer = cluster.writer()
-    for (const acceptor of cluster.acceptors) acceptor.full = true
+    for (const acceptor of cluster.acceptors) acceptor.disk.full = true
     expect(writer.run(set(3)).error).toMatchObject({ code: 'QUORATE_UNAVAILABLE' })
     expect(cluster.client().run('read').value).toBe(2)
     expect(writer.run(set(3)).error).toMatchObject({ outcome: 'none' })
@@ -527,7 +491,7 @@ describe('the end of a reservation', () => {
 
 test('a clock that jumps back and forth, also by millennia: ballots rise, and stay in their range', () => {
   const source = new BallotSource(1)
-  const counters = [STARTED_AT_MS, 0, 8e15, -5, STARTED_AT_MS, 8e15].map((wallMs) => {
+  const counters = [WALL_MS, 0, 8e15, -5, WALL_MS, 8e15].map((wallMs) => {
     source.setClock(wallMs)
     const ballot = source.next(1_000)
     source.observe(ballot)
