@@ -187,3 +187,19 @@ test.for([
   bench.learn(COPYING)
   expect(bench.learn(JOINT).messages.map(({ kind }) => kind)).toEqual(sends)
 })
+
+test('a write that the replica of this process has not answered: may still get its dot there after a move', () => {
+  const host = new HostedCoordinator({ name: 'a', local: 0, boot: { incarnation: 1, run: 1 }, unbatches: true })
+  const learn = (layout: ClusterLayout): Step =>
+    host.act((now, step) => host.coordinator.reconfigured(adopt(host.membership, layout), now, step))
+  learn(KNOWN)
+  for (const replica of [1, 2, ADDED]) host.meet(replica)
+  const keyspace = host.keyspaceOf('notes', { mode: 'ap' })
+  const assignsIn = ({ messages }: Step): Assign[] => messages.filter((message) => message.kind === 'assign')
+  const first = KEYS.flatMap((key) => assignsIn(host.call({ kind: 'put', tag: key, keyspace, key, value: null })))
+  learn(COPYING)
+  const again = assignsIn(learn(JOINT))
+  expect(again.length).toBeGreaterThan(0)
+  // A mark for a dot that may be lost would make the replica refuse a write that it does not know.
+  for (const { key, op } of again) expect(op).toBe(first.find((one) => one.key === key)?.op)
+})
