@@ -1,5 +1,5 @@
 /**
- * Minting, merging and joining: what causality costs a put and a read.
+ * Assigning dots, merging and joining: what causality costs a put and a read.
  */
 import { joinContexts, withDot } from '../../src/core/model/records/causal-context.ts'
 import { deltaOf, EMPTY_RECORD, mergeAt, mergeDotted, assign } from '../../src/core/model/records/dotted-record.ts'
@@ -17,8 +17,8 @@ const NEXT_DOT = { actor: ACTOR, counter: 41 }
 const NEWER_LWW = { ...LWW, at: AT + 1 }
 
 export const causalityTasks: readonly Task[] = [
-  { name: 'mint, first write of a key', run: () => assign(EMPTY_RECORD, ACTOR, BLIND) },
-  { name: 'mint, overwriting one sibling', run: () => assign(SETTLED, ACTOR, INFORMED) },
+  { name: 'assign, first write of a key', run: () => assign(EMPTY_RECORD, ACTOR, BLIND) },
+  { name: 'assign, overwriting one sibling', run: () => assign(SETTLED, ACTOR, INFORMED) },
   { name: 'delta of a known dot', run: () => deltaOf(INFORMED, NEXT_DOT) },
   { name: 'merge a delta that overwrites', run: () => mergeDotted(SETTLED, DELTA) },
   {

@@ -24,7 +24,7 @@ const BY = CLIENT_ID
 
 export const LWW: StoredRecord = { kind: 'lww', op: OP, at: AT, by: BY, value: VALUE }
 
-/** A key that three replicas have minted for, as its context and one sibling. */
+/** A key that three replicas have assigned dots in, as its context and one sibling. */
 export const SETTLED = {
   kind: 'dotted',
   context: { vector: [ACTORS[0], 40, ACTORS[1], 17, ACTORS[2], 25], cloud: [] },

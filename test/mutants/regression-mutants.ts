@@ -174,7 +174,7 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     name: 'declined-offer-repeated',
     file: 'core/anti-entropy/missed-writes.ts',
     before: 'const { copies } = lane.offer\n    lane.offer = undefined',
-    after: "const { copies } = lane.offer\n    if (answer.kind === 'traded') lane.offer = undefined",
+    after: "const { copies } = lane.offer\n    if (answer.kind === 'transferred') lane.offer = undefined",
     breaks: 'missed writes that have become too old are read again',
     tests: MISSED,
   },

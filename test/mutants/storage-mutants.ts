@@ -60,7 +60,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     tests: UNFLUSHED,
   },
   {
-    name: 'lost-write-minted-again',
+    name: 'lost-write-assigned-again',
     file: 'core/ap/put.ts',
     before: 'this.#mayBeLost ? op + UNFLUSHED : op',
     after: 'op',

@@ -610,7 +610,7 @@ const step = fc.record({
   look,
   /** One key has its dots from here, the other is mostly written by others. */
   what: fc.constantFrom(
-    ...(['mint a', 'mint a', 'mint a', 'mint b', 'write a', 'write b', 'write b', 'write b'] as const),
+    ...(['assign a', 'assign a', 'assign a', 'assign b', 'write a', 'write b', 'write b', 'write b'] as const),
   ),
   /** Operations and ids that came before are rare. */
   op: fc.oneof({ weight: 8, arbitrary: fc.integer({ min: 100, max: 2 ** 40 }) }, fc.integer({ min: 1, max: 4 })),
@@ -924,11 +924,11 @@ test.for(['value', 'sibling', 'assign'] as const)(
 )
 
 test.for<readonly [string, Plain, object]>([
-  ['a mint for another run', 'assign', { run: BOOT.run + 1 }],
-  ['a mint for another incarnation', 'assign', { incarnation: BOOT.incarnation + 1 }],
-  ['a mint that deletes', 'assign', { value: null }],
-  ['a mint that has expired', 'assign', { expires: START_MS }],
-  ['a mint of a value beyond the limit', 'assign', { value: Buffer.alloc(201) }],
+  ['an assign for another run', 'assign', { run: BOOT.run + 1 }],
+  ['an assign for another incarnation', 'assign', { incarnation: BOOT.incarnation + 1 }],
+  ['an assign that deletes', 'assign', { value: null }],
+  ['an assign that has expired', 'assign', { expires: START_MS }],
+  ['an assign of a value beyond the limit', 'assign', { value: Buffer.alloc(201) }],
   ['a sibling that repairs', 'sibling', { repairs: true }],
 ])('%s, of a key that has a value: takes the general path', async ([, kind, more]) => {
   const sent = [nthWrite(kind, 1), nthWrite(kind, 2, more)].map((message) => ({ bytes: frameOf([message]), atMs: 1 }))
@@ -951,7 +951,7 @@ test.for(['value', 'sibling', 'assign'] as const)(
   },
 )
 
-test.for([1, 2, 9, 20])('a mint that lacks its last %i bytes: takes the general path', async (cut) => {
+test.for([1, 2, 9, 20])('an assign that lacks its last %i bytes: takes the general path', async (cut) => {
   const [first, second] = [1, 2].map((n) => frameOf([nthWrite('assign', n)])) as [Buffer, Buffer]
   const sent = [first, second.subarray(0, -cut)].map((bytes) => ({ bytes, atMs: 1 }))
   expect(await compare(sent)).toBe(await compare(sent.slice(0, 1)))

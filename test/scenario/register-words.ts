@@ -44,7 +44,7 @@ export class RegisterWords {
       case 'preempted':
         return `preempted by ${this.ballot(message.promised)}`
       case 'read-register':
-        return `inquire ${key}${message.digest ? ', ballots alone' : ''}`
+        return `read-register ${key}${message.digest ? ', ballots alone' : ''}`
       case 'read-register-ok':
         return `accepted ${this.#accepted(message.accepted, message.state)}, promised ${this.ballot(message.promised)}`
     }

@@ -506,7 +506,7 @@ export class Stage {
 }
 
 const REQUESTS = new Set(
-  'read write mint scan scan-live read-keys open ping drop-hint look pre-vote vote renew resign prepare accept amend inquire'.split(
+  'read write assign scan scan-live read-keys open ping drop-hint ask-leader pre-vote vote renew resign prepare accept amend read-register'.split(
     ' ',
   ),
 )

@@ -9,7 +9,7 @@ const SCRIPT = `# first: a story of two scenes
 cluster replicas=a
 put k v1
 ----
-to a: mint
+to a: assign
 
 answer a
 ----
@@ -28,7 +28,7 @@ describe('stories', () => {
         title: 'first: a story of two scenes',
         comment: ['with a further line'],
         scenes: [
-          { commands: ['cluster replicas=a', 'put k v1'], expected: ['to a: mint'], line: 3 },
+          { commands: ['cluster replicas=a', 'put k v1'], expected: ['to a: assign'], line: 3 },
           { commands: ['answer a'], expected: ['done'], line: 8 },
         ],
       },
@@ -54,7 +54,7 @@ describe('the player', () => {
 
   test('an expectation that does not come true: is seen', () => {
     const player = new Player()
-    expect(player.play([cluster, 'key k primaries=a,b,c', 'put k v1'])).toEqual(['to a: mint k v1 #1 after nothing'])
+    expect(player.play([cluster, 'key k primaries=a,b,c', 'put k v1'])).toEqual(['to a: assign k v1 #1 after nothing'])
     expect(player.play(['wait 1'])).toEqual(['(nothing)'])
     expect(player.play(['answer a'])).not.toEqual(['(nothing)'])
   })

@@ -141,7 +141,7 @@ export class Words {
         const { key, op, value, context } = message
         const what = `${this.key(key)} ${this.value(value)} ${this.operation(op)} after ${this.context(context)}`
         const replaces = message.replaces === undefined ? '' : `, replaces what is ${message.replaces}`
-        return `mint ${what}${this.#boot(message)}${message.again ? ', again' : ''}${replaces}`
+        return `assign ${what}${this.#boot(message)}${message.again ? ', again' : ''}${replaces}`
       }
       case 'scan': {
         const { prefix, after, limit, keyspace } = message
@@ -231,7 +231,7 @@ export class Words {
 
   #assigned(message: Extract<LocalMessage, { kind: 'assigned' }>): string {
     const { record } = message
-    return `minted ${this.dot(message)}${record === undefined ? '' : `, now ${this.record(record)}`}`
+    return `assigned ${this.dot(message)}${record === undefined ? '' : `, now ${this.record(record)}`}`
   }
 
   /** Nothing for the first run of a replica over its first data. */

@@ -25,7 +25,7 @@ import {
   mergeAt,
   nextDot,
   type Dot,
-  type UnmintedWrite,
+  type UnassignedWrite,
 } from '../model/records/dotted-record.ts'
 import { assignChange, type Datatype } from '../model/datatypes/datatype.ts'
 import { isConditional, type Boot, type Assign } from '../protocol/message.ts'
@@ -169,7 +169,7 @@ export class DotAssigner {
 
   /** The write with its dot. `undefined` if the result of a change is too large. */
   #deltaOf(
-    write: UnmintedWrite,
+    write: UnassignedWrite,
     current: DottedRecord,
     { type, floor }: { readonly type: Datatype | undefined; readonly floor: number },
   ): DottedRecord | undefined {

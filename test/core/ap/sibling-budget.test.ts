@@ -6,7 +6,7 @@ import type { DottedRecord } from '../../../src/core/model/records/record.ts'
 
 const limits = resolveCore({ siblingsMax: 3, siblingBytesMax: 100 })
 
-/** A record with siblings of these sizes, minted by actor 1 in this order; `null` is a tombstone. */
+/** A record with siblings of these sizes, with dots of actor 1 in this order; `null` is a tombstone. */
 function recordOf(...sizes: (number | null)[]): DottedRecord {
   const siblings = sizes.map((size, i) => {
     return { actor: 1, counter: i + 1, op: i + 1, at: 0, value: size === null ? null : new Uint8Array(size) }

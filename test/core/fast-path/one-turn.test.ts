@@ -113,7 +113,7 @@ describe('the order of requests', () => {
     for (const key of 'pqrs') turn.put(key, { replaces: key === 'r' ? 'held' : undefined })
     turn.get('t')
     expect([turn.sentTo(A), turn.coordinator.hasUnsent]).toEqual([[], true])
-    expect(turn.end()).toEqual(['mint-many p,q,s', 'mint-many r', 'read-many t'])
+    expect(turn.end()).toEqual(['assign-many p,q,s', 'assign-many r', 'read-many t'])
     expect(turn.coordinator.hasUnsent).toBe(false)
   })
 
@@ -123,7 +123,7 @@ describe('the order of requests', () => {
     turn.coordinator.readLocal = () => undefined
     turn.get('k')
     turn.put('k')
-    expect(turn.end()).toEqual(['mint-many k', 'read-many k', 'mint-many k'])
+    expect(turn.end()).toEqual(['assign-many k', 'read-many k', 'assign-many k'])
   })
 
   test('calls for one key that nothing has to part: share their messages', () => {
@@ -133,14 +133,14 @@ describe('the order of requests', () => {
     turn.get('k', turn.lww)
     turn.get('q')
     turn.put('k')
-    expect(turn.end()).toEqual(['read-many p,q', 'mint-many k,k', 'read-many k'])
+    expect(turn.end()).toEqual(['read-many p,q', 'assign-many k,k', 'read-many k'])
   })
 
   test('an operation in another keyspace: does not make a batch leave early', () => {
     const turn = new Turn()
     turn.get('p', turn.lww)
     turn.put('k', { operation: { op: 5, at: 5, coordinatingIncarnation: 1 } })
-    expect(turn.sentTo(A)).toEqual(['mint k'])
+    expect(turn.sentTo(A)).toEqual(['assign k'])
   })
 
   test.for<readonly [string, Partial<PutCall>]>([
@@ -162,7 +162,7 @@ describe('the order of requests', () => {
     const id = turn.put('p')
     turn.put('q')
     turn.coordinator.cancel(id, turn.now, turn.step)
-    expect([turn.ended, turn.end()]).toEqual([['p'], ['mint-many p,q']])
+    expect([turn.ended, turn.end()]).toEqual([['p'], ['assign-many p,q']])
   })
 })
 
@@ -177,7 +177,7 @@ describe('the size of messages', () => {
   // An entry counts for 64 bytes, and three for each character of its key.
   test.for([
     [BATCH_BYTES - 68, []],
-    [BATCH_BYTES - 67, ['mint-many k']],
+    [BATCH_BYTES - 67, ['assign-many k']],
   ] as const)('a batch with a value of %d bytes: leaves at once if that fills it', ([bytes, sent]) => {
     const turn = new Turn()
     turn.put('k', { value: new Uint8Array(bytes) })
@@ -187,7 +187,7 @@ describe('the size of messages', () => {
   test('a large value: travels alone', () => {
     const turn = new Turn()
     for (const key of 'pqr') turn.put(key, key === 'q' ? { value: new Uint8Array(BATCH_BYTES) } : {})
-    expect(turn.end()).toEqual(['mint-many p', 'mint-many q', 'mint-many r'])
+    expect(turn.end()).toEqual(['assign-many p', 'assign-many q', 'assign-many r'])
   })
 
   test('small changes that lead to large records: leave in several messages', () => {
@@ -386,7 +386,7 @@ describe('a read', () => {
       turn.end()
       const dueInMs = turn.step.wakeAt - turn.monoMs
       expect(turn.wait(dueInMs - 1, C)).toEqual([])
-      expect(turn.wait(1, C)).toContain(kind === 'get' ? 'read k' : 'inquire k')
+      expect(turn.wait(1, C)).toContain(kind === 'get' ? 'read k' : 'read-register k')
     },
   )
 

@@ -58,7 +58,7 @@ function updateOf(change = addOne, isRetry = false): Update {
   }
 }
 
-function verdict(what: LeaderVerdict): SubmitResult {
+function resultOf(what: LeaderVerdict): SubmitResult {
   return { kind: 'verdict', verdict: what, by: 0 }
 }
 
@@ -69,12 +69,12 @@ function now(value: number): { readonly value: Uint8Array; readonly revision: nu
 test('an update whose first answer was lost: returns the value that was written, not one computed after it', () => {
   const { turn, submitted, answer } = updateOf()
   expect(submitted()).toMatchObject({ kind: 'read' })
-  answer(verdict({ kind: 'read', now: now(5) }))
+  answer(resultOf({ kind: 'read', now: now(5) }))
   expect(submitted()).toMatchObject({ kind: 'set', value: Uint8Array.of(6), ifRevision: 5 })
   // The leader applied it, and its answer was lost. A copy of the request finds the revision that it has made.
-  answer(verdict({ kind: 'condition-failed', now: now(6) }))
+  answer(resultOf({ kind: 'condition-failed', now: now(6) }))
   expect(submitted()).toMatchObject({ kind: 'set', value: Uint8Array.of(7), ifRevision: 6 })
-  answer(verdict({ kind: 'repeated', revision: 6 }))
+  answer(resultOf({ kind: 'repeated', revision: 6 }))
   expect(turn.result).toMatchObject({ value: Uint8Array.of(6), revision: 6 })
 })
 
@@ -96,7 +96,7 @@ test.for([
     const { turn, submitted, answer } = updateOf()
     for (const kind of ['read', 'condition-failed'] as const) {
       submitted()
-      answer(verdict({ kind, now: now(5) }))
+      answer(resultOf({ kind, now: now(5) }))
     }
     submitted()
     answer({ kind: 'unavailable', mayLand })
@@ -111,7 +111,7 @@ test.for([
 test('an attempt without an answer, and one that is turned down twice: the first can still take effect', () => {
   const { operation, turn, submitted, answer } = updateOf()
   submitted()
-  answer(verdict({ kind: 'read', now: now(5) }))
+  answer(resultOf({ kind: 'read', now: now(5) }))
   submitted()
   submitted()
   answer({ kind: 'not-leader', isOver: true, mayLand: false, leader: undefined })
@@ -135,10 +135,10 @@ test.for([
 test('a repeated attempt of which the leader cannot tell whether it was applied: is in doubt', () => {
   const { turn, submitted, answer } = updateOf()
   submitted()
-  answer(verdict({ kind: 'read', now: now(5) }))
+  answer(resultOf({ kind: 'read', now: now(5) }))
   submitted()
   submitted()
-  answer(verdict({ kind: 'forgotten' }))
+  answer(resultOf({ kind: 'forgotten' }))
   expect(turn.result).toMatchObject({ code: 'QUORATE_UNAVAILABLE', outcome: 'unknown', retry: 'same-operation' })
 })
 
@@ -147,13 +147,13 @@ const MISSING = { value: null, revision: 0 }
 /** The result of an update that finds the key missing twice, and then learns that one of its attempts was applied. */
 function createdTwice({ turn, submitted, answer }: Update): unknown {
   submitted()
-  answer(verdict({ kind: 'read', now: MISSING }))
+  answer(resultOf({ kind: 'read', now: MISSING }))
   for (const found of [now(5), MISSING]) {
     submitted()
-    answer(verdict({ kind: 'condition-failed', now: found }))
+    answer(resultOf({ kind: 'condition-failed', now: found }))
   }
   submitted()
-  answer(verdict({ kind: 'repeated', revision: 8 }))
+  answer(resultOf({ kind: 'repeated', revision: 8 }))
   return turn.result
 }
 
@@ -177,9 +177,9 @@ test('a retried update that an earlier call may have applied: returns the revisi
 test('a retried update whose own attempt has no answer, and was applied: returns its value', () => {
   const { turn, submitted, answer } = updateOf(addOne, true)
   submitted()
-  answer(verdict({ kind: 'condition-failed', now: now(5) }))
+  answer(resultOf({ kind: 'condition-failed', now: now(5) }))
   submitted()
   submitted()
-  answer(verdict({ kind: 'repeated', revision: 6 }))
+  answer(resultOf({ kind: 'repeated', revision: 6 }))
   expect(turn.result).toMatchObject({ value: Uint8Array.of(6), revision: 6 })
 })

@@ -114,7 +114,7 @@ class World {
 
 const SIZES = [1, 2, 3, 5]
 
-test('founding: at no time do two clusters have a majority', SEARCH, () => {
+test('bootstrap: at no time do two clusters have a majority', SEARCH, () => {
   let bootstrapped = 0
   for (let seed = 1; seed <= 60; seed++) {
     const size = SIZES[seed % SIZES.length] as number
@@ -131,7 +131,7 @@ test('founding: at no time do two clusters have a majority', SEARCH, () => {
   expect(bootstrapped).toBeGreaterThan(2_000)
 })
 
-test('founding: once all hear each other it takes a few heartbeats, and a surplus process is left over', () => {
+test('bootstrap: once all hear each other it takes a few heartbeats, and a surplus process is left over', () => {
   for (let seed = 1; seed <= 60; seed++) {
     const size = 2 + (seed % 4)
     const world = new World({ size, count: size + 1, seed })
@@ -141,7 +141,7 @@ test('founding: once all hear each other it takes a few heartbeats, and a surplu
   }
 })
 
-test('founding: after all faults have ended there is a cluster, or one that lost its majority', () => {
+test('bootstrap: after all faults have ended there is a cluster, or one that lost its majority', () => {
   for (let seed = 1; seed <= 40; seed++) {
     const size = SIZES[seed % SIZES.length] as number
     const world = new World({ size, count: size + Math.floor(size / 2), seed })
@@ -156,7 +156,7 @@ test('founding: after all faults have ended there is a cluster, or one that lost
   }
 })
 
-test('founding: a process that has declined a plan grants no other one while the first can still succeed', () => {
+test('bootstrap: a process that has declined a plan grants no other one while the first can still succeed', () => {
   const said = (name: string, more: Partial<BootstrapState>): BootstrapState => {
     return { name, url: `ws://${name}`, turn: 1, hears: [], plan: undefined, choice: undefined, declined: [], ...more }
   }

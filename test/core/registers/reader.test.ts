@@ -60,7 +60,7 @@ test('a change is under way: the reader proposes nothing, and one replica reads 
   const now = { value: STATE.value, revision: 3 }
   client.answer(sent, () => ({
     kind: 'submitted',
-    result: { kind: 'read-register-ok', by: 3, told: { kind: 'read', now } },
+    result: { kind: 'verdict', by: 3, verdict: { kind: 'read', now } },
   }))
   expect(client.results).toEqual([expect.objectContaining({ kind: 'register', value: STATE.value, revision: 3 })])
 })

@@ -182,7 +182,7 @@ describe('writing', () => {
 describe('assigning', () => {
   let ids = 100
 
-  /** A mint with an id that no other has. */
+  /** An assign with an id that no other has. */
   function assignOf(op: number, other: Partial<Assign> = {}): Assign {
     const question = { kind: 'assign', id: ++ids, round: 3, keyspace: CARTS, key: 'k', at: 4, again: false } as const
     return { ...question, ...BOOT, op, context: EMPTY_CONTEXT, value: null, ...other }
@@ -256,7 +256,7 @@ describe('assigning', () => {
     expect(bench.ask(assignOf(1)).answers).toMatchObject([{ kind: 'assigned', counter: 1, record: undefined }])
   })
 
-  describe('a mint that was meant for another life', () => {
+  describe('an assign that was meant for another boot', () => {
     test.for([
       ['another run', { run: 2 }, 'the replica was restarted'],
       ['another incarnation', { incarnation: 78 }, 'the replica has lost its data'],
@@ -276,7 +276,7 @@ describe('assigning', () => {
       expect(bench.ask(request)).toMatchObject(refusedFor('other-life', request))
     })
 
-    test('started again: the old run is refused, and the new one knows what the old one minted', () => {
+    test('started again: the old run is refused, and the new one knows what the old one assigned', () => {
       const bench = Bench.ready()
       const request = assignOf(1)
       bench.ask(request)
@@ -409,7 +409,7 @@ describe('assigning', () => {
     })
   })
 
-  test('a first request that arrives after its retry was overwritten and forgotten: mints nothing', () => {
+  test('a first request that arrives after its retry was overwritten and forgotten: gets no dot', () => {
     const bench = Bench.ready()
     bench.ask(assignOf(1, { again: true }))
     for (let n = 0; n <= REPLACED_MAX + 1; n++) bench.ask(assignOf(100 + n, { at: 100 + n, context: seen(n + 1) }))
@@ -417,7 +417,7 @@ describe('assigning', () => {
     expect(bench.ask(first, CLIENT + 1)).toMatchObject(refusedFor('too-late', first))
   })
 
-  test('a copy of a request, after its write was overwritten and forgotten: mints nothing', () => {
+  test('a copy of a request, after its write was overwritten and forgotten: gets no dot', () => {
     const bench = Bench.ready()
     const copied = assignOf(1)
     bench.ask(copied)
@@ -458,7 +458,7 @@ describe('refusing', () => {
   test.for([
     ['siblings to a keyspace of lww', { ...dotted, keyspace: SEATS }, 'the keyspace keeps lww'],
     ['lww to a keyspace of siblings', { ...lww, keyspace: CARTS }, 'the keyspace keeps siblings'],
-    ['a mint in a keyspace of lww', { ...assignCarts, keyspace: SEATS }, 'the keyspace keeps lww'],
+    ['an assign in a keyspace of lww', { ...assignCarts, keyspace: SEATS }, 'the keyspace keeps lww'],
   ] as const)('%s: is of the wrong kind', ([, request, detail]) => {
     expect(Bench.ready().ask(request as Request)).toMatchObject({
       answers: [{ kind: 'refused', ...head, code: 'wrong-kind', detail }],
@@ -466,7 +466,7 @@ describe('refusing', () => {
     })
   })
 
-  test('a full disk: writes and mints are refused, reads and scans are not', () => {
+  test('a full disk: writes and assigns are refused, reads and scans are not', () => {
     const bench = Bench.ready()
     bench.disk.full = true
     for (const request of [dotted, lww, assignCarts]) {

@@ -64,7 +64,7 @@ describe('who agrees', () => {
     cluster.wait(HORIZON_MS / 2)
     expect(cluster.held()).toEqual(GONE)
     expect(new Set(cluster.said.filter((line) => line.includes('collect')))).toEqual(
-      new Set([`${FIRST} reap ${SECOND}`, `${FIRST} reap ${THIRD}`]),
+      new Set([`${FIRST} collect ${SECOND}`, `${FIRST} collect ${THIRD}`]),
     )
     expect(cluster.said.some((line) => line.includes(String(OTHER)))).toBe(false)
     expect(cluster.hosts[FIRST]?.replica.tombstoneGc?.progress).toEqual({ waiting: 0, erased: 1 })
@@ -277,7 +277,7 @@ describe('who agrees', () => {
     expect(cluster.held()).toEqual(GONE)
   })
 
-  test('`reap` for a tombstone not held for the grace period, or from a process that is no member: removes nothing', () => {
+  test('`collect` for a tombstone not held for the grace period, or from a process that is no member: removes nothing', () => {
     const cluster = new Cluster().register()
     cluster.put(DELETED)
     const entries = [{ keyspace: CARTS, key: 'k', digest: digestOf(DELETED) }]

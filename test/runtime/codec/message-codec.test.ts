@@ -278,7 +278,7 @@ describe('limits', () => {
     ['a page of 65 records asked for', scan('', 65), 'a page of 65 records'],
     ['a page of 65 records', page(countUp.slice(0, 65).map(String)), 'a page of 65 records'],
     ['a value of 65 bytes', write({ ...record, value: new Uint8Array(65) }), '65 bytes are over the limit of 64'],
-    ['a value of 65 bytes to mint', assign(context, new Uint8Array(65)), '65 bytes are over the limit of 64'],
+    ['a value of 65 bytes in an assign', assign(context, new Uint8Array(65)), '65 bytes are over the limit of 64'],
     ['33 siblings', dotted({ siblings }), '33 siblings'],
     ['33 actors', assign({ vector: countUp, cloud: [] }), 'a list of 66 numbers'],
     ['33 single dots', assign({ vector: [], cloud: countUp }), 'a list of 66 numbers'],
@@ -355,8 +355,8 @@ describe('what no quorate writes', () => {
     ['too much held', { kind: 'agreed', id: 1, heldMs: Array.from({ length: 513 }, () => 1) }],
     ['a pong of no incarnation', { ...pong, incarnation: NaN }],
     ['a pong of a negative run', { ...pong, run: -1 }],
-    ['a mint for half an incarnation', { ...assign, incarnation: 0.5 }],
-    ['a mint for a run beyond what is exact', { ...assign, run: 2 ** 53 }],
+    ['an assign for half an incarnation', { ...assign, incarnation: 0.5 }],
+    ['an assign for a run beyond what is exact', { ...assign, run: 2 ** 53 }],
   ] as const)('%s: is malformed', ([, message]) => {
     expect(() => parse(bytesOf(message), sideOf(message))).toThrow(Malformed)
   })

@@ -10,7 +10,7 @@
  * to see more than the coordinating replica may hold, such as a delete, carries the states and context of a read.
  */
 import { renamedPairs, withAllUpTo } from '../records/causal-context.ts'
-import { byDot, deltaOf, nextDot, type Dot, type UnmintedWrite } from '../records/dotted-record.ts'
+import { byDot, deltaOf, nextDot, type Dot, type UnassignedWrite } from '../records/dotted-record.ts'
 import type { DottedRecord, Version } from '../records/record.ts'
 import {
   addTo,
@@ -121,7 +121,7 @@ export function assignChange(
   type: Datatype,
   record: DottedRecord,
   actor: number,
-  write: UnmintedWrite & { readonly value: Uint8Array; readonly bytesMax?: number },
+  write: UnassignedWrite & { readonly value: Uint8Array; readonly bytesMax?: number },
 ): DottedRecord | undefined {
   const first = nextDot(record, actor, write.context)
   const { change, states } = decodeChange(write.value)

@@ -36,7 +36,7 @@ export interface Dot {
 }
 
 /** A write before it has a dot. */
-export interface UnmintedWrite {
+export interface UnassignedWrite {
   readonly op: number
   readonly at: number
   readonly by?: string | undefined
@@ -111,7 +111,7 @@ function isNear(known: CausalContext, pairs: readonly number[], floor: number): 
  * replica can merge. Only the replica of this actor may call this, and the merged record must be on disk before the dot
  * leaves the process, unless the dot is reserved (ap/dot-reservation.ts). So no dot is assigned twice.
  */
-export function assign(record: DottedRecord, actor: number, write: UnmintedWrite): DottedRecord {
+export function assign(record: DottedRecord, actor: number, write: UnassignedWrite): DottedRecord {
   return deltaOf(write, nextDot(record, actor, write.context))
 }
 
@@ -125,7 +125,7 @@ export function checkCounter(counter: number, highest: number): void {
   invariant(counter > highest, 'a dot is above all that its actor has assigned for the key')
 }
 
-export function deltaOf(write: UnmintedWrite, { actor, counter }: Dot): DottedRecord {
+export function deltaOf(write: UnassignedWrite, { actor, counter }: Dot): DottedRecord {
   const { op, at, by, value, expires, context } = write
   const sibling: Sibling = { actor, counter, op, at, by, value, expires }
   return { kind: 'dotted', context: withDot(context, sibling), siblings: [sibling], replaced: NONE }

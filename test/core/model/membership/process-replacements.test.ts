@@ -43,7 +43,7 @@ test('two successors of one process: all members end with the same one, in whate
   expect(members[1].learn([one, other, later])).toEqual([])
 })
 
-test('a succession: comes back from the disk as it was written', () => {
+test('a replacement: comes back from the disk as it was written', () => {
   const known = new ProcessReplacements(THREE)
   known.learn([next(known, 'd')])
   known.learn([next(known, 'e')])

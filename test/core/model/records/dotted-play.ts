@@ -1,9 +1,9 @@
 /**
  * Random histories of one key, played on dotted records and on the model side by side.
  *
- * Replicas mint writes whose contexts are whatever a client may hold: nothing, a read, a put, several of them joined, or
- * single dots. What they mint travels as deltas that arrive anywhere, in any order, any number of times; an operation
- * comes again to the replica that minted it, with the context of the first time or with a newer one; replicas also
+ * Replicas assign dots to writes whose contexts are whatever a client may hold: nothing, a read, a put, several of them joined, or
+ * single dots. These travel as deltas that arrive anywhere, in any order, any number of times; an operation
+ * comes again to the replica that assigned its dot, with the context of the first time or with a newer one; replicas also
  * exchange whole copies. Clocks are not in step: times come in any order.
  */
 import fc from 'fast-check'

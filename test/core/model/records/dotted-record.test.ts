@@ -12,7 +12,7 @@ import {
   mergeDotted,
   assign,
   REPLACED_MAX,
-  type UnmintedWrite,
+  type UnassignedWrite,
 } from '../../../../src/core/model/records/dotted-record.ts'
 import type { DottedRecord } from '../../../../src/core/model/records/record.ts'
 import { holds } from '../../../property.ts'
@@ -125,7 +125,7 @@ describe('dotted records and causal histories', () => {
     )
   })
 
-  test('random histories: no dot is minted for two operations, and no operation has two dots', () => {
+  test('random histories: no dot is assigned to two operations, and no operation has two dots', () => {
     holds(
       fc.property(anyMoves, (moves) => {
         const play = new Play()
@@ -238,7 +238,7 @@ describe('merging dotted records', () => {
 })
 
 describe('assigning', () => {
-  const write = (op: number, context = EMPTY_CONTEXT): UnmintedWrite => ({ op, at: op, value: null, context })
+  const write = (op: number, context = EMPTY_CONTEXT): UnassignedWrite => ({ op, at: op, value: null, context })
 
   test('a blind write: gets the next dot of the actor and claims nothing else', () => {
     const first = assign(EMPTY_RECORD, 7, write(1))
