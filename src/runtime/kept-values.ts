@@ -49,7 +49,7 @@ function copierOf(value: unknown, left: { containers: number }): Copier | undefi
     if (copier === undefined) return undefined
     nested.push([name, copier])
   }
-  const shallow: () => object = Array.isArray(value) ? () => value.slice() : () => ({ ...value })
+  const shallow: () => object = Array.isArray(value) ? () => (value as unknown[]).slice() : () => ({ ...value })
   if (nested.length === 0) return shallow
   return () => {
     const copy = shallow() as Record<string, unknown>
