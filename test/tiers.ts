@@ -6,8 +6,10 @@
 const files = (...names: readonly string[]): string[] => names.map((name) => `test/${name}.test.ts`)
 
 export const TIERS = {
-  /** A third party's suite, in virtual time. */
-  conformance: files('adapters/level-conformance'),
+  /** As `virtual`, but too slow for `npm test`: a third party's suite, and stores that run for many grace periods. */
+  slowVirtual: files('adapters/level-conformance', 'api/growth'),
+  /** As `computing`, but ten seconds or more each. */
+  slowComputing: files('platform/folders', 'cli/transfer/law', 'testing/power'),
   /** Searches over many seeds or orders. */
   searches: files(
     'sim/!(transactions|watching|altering|dropping|false-alarms|parts|wrong-approaches)',
@@ -40,7 +42,7 @@ export const TIERS = {
     'predict/!(live)',
     'runtime/codec/*',
     'runtime/storage/{commit-log-format,crc32c,group-commit,key-table,live-pages,record-arena,record-table,sorted-keys}',
-    'cli/transfer/{csv,json,law}',
+    'cli/transfer/{csv,json}',
     'cli/output',
     'virtual/{world,cluster}',
     'api/{unflushed-dots,batches,own-replica}',

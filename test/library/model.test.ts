@@ -4,7 +4,7 @@ import { withWorlds, type RunWorld } from '../../src/tools/virtual/world.ts'
 import { effort } from '../effort.ts'
 import { judgeSeed } from './model.ts'
 
-const SEEDS = Array.from({ length: effort({ quick: 50, long: 2_000 }) }, (_, at) => at + 1)
+const SEEDS = Array.from({ length: effort({ quick: 40, long: 2_000 }) }, (_, at) => at + 1)
 
 let runWorld: RunWorld
 
