@@ -52,6 +52,8 @@ export class FailureDetector {
   readonly #provenAt: number[] = []
   readonly #answeredAt: number[] = []
   readonly #heardAt: number[] = []
+  /** Those from which nothing has arrived since their link was lost, as after a crash. */
+  readonly #unheard = new Set<number>()
   readonly #latencyMs: number[] = []
   /** How long an unreachable replica is expected; -Infinity if it is not. */
   readonly #expectedUntil: number[] = []
@@ -92,6 +94,7 @@ export class FailureDetector {
   linked(replica: number, up: boolean, nowMs: number): void {
     this.#linked[replica] = up
     if (!up) this.#reachedAt[replica] = this.#answeredAt[replica] = -Infinity
+    if (!up) this.#unheard.add(replica)
     this.#expectedUntil[replica] = up ? nowMs + 2 * this.heartbeatMs : -Infinity
   }
 
@@ -104,6 +107,7 @@ export class FailureDetector {
     const isBack = nowMs - (this.#heardAt[replica] as number) >= this.silenceMsMax
     if (isBack) this.expect(replica, Math.max(this.#expectedUntil[replica] as number, nowMs + 2 * this.heartbeatMs))
     this.#heardAt[replica] = nowMs
+    if (this.#unheard.size > 0) this.#unheard.delete(replica)
   }
 
   /** The replica answered a message that was sent at `sentAtMs`. */
@@ -186,7 +190,8 @@ export class FailureDetector {
     if (this.usable(replica, nowMs)) {
       return nowMs - (this.#reachedAt[replica] as number) < 1.5 * this.heartbeatMs + this.#restMs ? 'reachable' : 'late'
     }
-    return nowMs - (this.#heardAt[replica] as number) < this.silenceMsMax ? 'one-way' : 'unreachable'
+    const isHeard = nowMs - (this.#heardAt[replica] as number) < this.silenceMsMax && !this.#unheard.has(replica)
+    return isHeard ? 'one-way' : 'unreachable'
   }
 }
 

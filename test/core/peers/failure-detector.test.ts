@@ -68,6 +68,15 @@ describe('evidence', () => {
     ])
   })
 
+  test('a lost link: is one way only if the replica is heard afterwards', () => {
+    const subject = detector()
+    subject.heard(0, 1_000)
+    subject.linked(0, false, 1_010)
+    expect(subject.state(0, 1_010)).toBe('unreachable')
+    subject.heard(0, 1_020)
+    expect(subject.state(0, 1_020)).toBe('one-way')
+  })
+
   test('a lost link: is believed at once, and a new one has to prove itself', () => {
     const subject = detector()
     subject.answered(0, 1_000, 1_010)

@@ -229,7 +229,7 @@ describe('what observers are told', () => {
     ponged(subject, 1, { sentAtMs: 1_442, nowMs: 1_443 }, step)
     expect(told()).toEqual(['b unreachable -> reachable'])
     subject.linked(1, false, 1_444, step)
-    expect(told()).toEqual(['b reachable -> one-way'])
+    expect(told()).toEqual(['b reachable -> unreachable'])
   })
 
   test('the local replica: is reachable from the start, whatever time it is', () => {
