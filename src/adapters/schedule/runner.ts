@@ -55,6 +55,8 @@ const LOCK_WAIT_MS = 10_000
 const KEPT_MS = 2_592_000_000
 /** A settled time this far ahead comes from a wrong clock. */
 const AHEAD_MS = 3_600_000
+/** A settled time this far ahead is reported if due times are skipped for it. */
+const SKEW_MS = 60_000
 /** Errors that a prompt retry cannot fix. */
 const PERMANENT: ReadonlySet<unknown> = new Set<ErrorCode>([
   'QUORATE_INVALID_OPTION',
@@ -86,6 +88,8 @@ export class Runner {
   /** The current error and its number of repeats, so that it is reported once. */
   #failing: string | undefined
   #failures = 0
+  /** The settled time that was last reported as lying ahead. */
+  #reportedDue: number | undefined
 
   constructor(plan: Plan, host: Surroundings, stop: AbortSignal) {
     this.#plan = plan
@@ -115,12 +119,23 @@ export class Runner {
     const seen = this.#seen
     if (seen === undefined) return
     if (this.#dueNow(seen) === undefined) {
+      this.#reportSkipped(seen)
       const waitMs = this.#plan.next(Math.max(seen.due, nowMs())) - nowMs()
       return sleep(Math.min(Math.max(waitMs, 1), SLEEP_MS_MAX), this.#stop)
     }
     const { leaseMs } = this.#plan
     const options = { timeoutMs: LOCK_WAIT_MS, signal: this.#stop, ...(leaseMs !== undefined && { leaseMs }) }
     await withLock((lock) => this.#hold(lock), options)
+  }
+
+  /** A run that a wrong clock started early has spent all due times before its own. */
+  #reportSkipped({ due }: Settled): void {
+    const { name, next, failed } = this.#plan
+    const now = this.#host.nowMs()
+    if (due <= now + SKEW_MS || due <= next(now) || due === this.#reportedDue) return
+    this.#reportedDue = due
+    const message = `job ${name}: has run up to ${new Date(due).toISOString()}, so this process skips all runs until then. A clock is or was wrong`
+    failed(new QuorateError('QUORATE_LIMIT', message))
   }
 
   /** The due time to start now, as far as this process knows. */

@@ -171,3 +171,17 @@ test('a clock that is ahead: others say so, and go on once the register is delet
   expect(world.runs.length).toBeGreaterThan(before + 1)
   expect(dueTwice(world.runs)).toEqual([])
 })
+
+test('a clock that was ahead by less than an hour: each process says once that runs are skipped, and they resume', async () => {
+  const world = new World({ ...CALM, processes: 2 })
+  await world.until(START + EVERY_MS)
+  const [before, due] = [world.runs.length, START + 1_200_000]
+  world.store({ due, by: 'ahead' })
+  await world.until(due)
+  expect(world.runs.length).toBe(before)
+  expect(world.told.map(String)).toEqual(
+    [0, 1].map(() => expect.stringContaining('skips all runs until then') as string),
+  )
+  await world.until(due + 3 * EVERY_MS)
+  expect(world.runs.length).toBeGreaterThan(before)
+})
