@@ -139,3 +139,20 @@ test.for([
   expect(await listOf(map.keys({ limit }))).toEqual(['k'])
   expect(Math.min(pages.mock.calls.length, 3)).toBe(isHedged ? 3 : 2)
 })
+
+test('a CP scan for one key behind many expired ones: takes about as many round trips as a scan of all', async () => {
+  await using cluster = await startLocalCluster({ replicas: 3 })
+  const msOf = async (name: string, limit: number): Promise<number> => {
+    const map = cluster.store.map<number>(name, { mode: 'cp' })
+    await map.setMany(
+      KEYS.slice(0, 500).map((key) => [key, 1] as const),
+      { ttlMs: 1_000 },
+    )
+    await map.set('z', 1)
+    await sleep(2_000)
+    const startedAtMs = performance.now()
+    expect(await listOf(map.keys({ limit }))).toEqual(['z'])
+    return performance.now() - startedAtMs
+  }
+  expect(await msOf('one', 1)).toBeLessThan(4 * (await msOf('all', 1_000)))
+})

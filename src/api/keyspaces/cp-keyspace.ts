@@ -299,15 +299,20 @@ export class CpKeyspace<V = unknown> {
     const read = { ...(signal && { signal }), ...(timeoutMs !== undefined && { timeoutMs }) }
     await this.#finishTransactions(read)
     let left = range.limit
+    // Expired values look live in a page. Each one that was read in vain widens the next step.
+    let missed = 0
     for await (const page of pagesOf(this.#config, { ...range, omitsValues: true }, options)) {
       for (let at = 0; at < page.length && left > 0;) {
-        const keys = likelyToHold(page.slice(at), left)
+        const keys = likelyToHold(page.slice(at), left + missed)
         at += keys.length
         const { results, errors } = await this.#readMany(keys, read, true)
         for (const key of keys) {
           const entry = results.get(key)
           if (entry === undefined) throw errors.get(key) as QuorateError
-          if (!entry.found) continue
+          if (!entry.found) {
+            missed++
+            continue
+          }
           yield { key, entry }
           if (--left === 0) return
         }
