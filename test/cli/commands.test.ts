@@ -305,6 +305,7 @@ describe('keys', () => {
       expect(code).toBe(0)
       expect(stdout).toMatch(/a {2}reachable/)
       expect(stdout).toMatch(/b {2}unreachable .*connection refused: nothing listens on 127\.0\.0\.1:1/)
+      expect(stdout).toContain('warning: no majority can be reached')
     } finally {
       await node.close()
     }

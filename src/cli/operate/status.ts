@@ -16,6 +16,8 @@ const STYLES: Readonly<Record<ReplicaStatus['state'], Style>> = {
   'one-way': 'red',
 }
 
+const NO_MAJORITY = 'no majority can be reached from here, so calls at the default levels can fail'
+
 export const statusCommand: Command = {
   name: 'status',
   summary: 'Show which replicas can be reached from this process.',
@@ -35,6 +37,7 @@ ${CLIENT_NOTES}`,
       const head = `cluster ${status.clusterId}: ${up} of ${replicas.length} replicas reachable`
       const rows = replicas.map(([id, replica]) => rowOf(id, replica, output))
       const warnings = [
+        ...(2 * up > replicas.length ? [] : [NO_MAJORITY]),
         ...warningsOf(client),
         ...fleetWarnings(client.memberChanges.layout),
         ...(await copiesWarnings(client)),
