@@ -13,7 +13,7 @@ import { checkSignal, onAbort } from '../../runtime/system/abort-signals.ts'
 export interface CallOptions {
   /** Cancels the call. What was already sent can still take effect; the error's `outcome` says so. */
   readonly signal?: AbortSignal
-  /** How long the call can take, in milliseconds. The keyspace's `timeoutMs` by default, 1 to 3,600,000. */
+  /** How long the call, or each page of a scan, can take, in milliseconds. The keyspace's `timeoutMs` by default, 1 to 3,600,000. */
   readonly timeoutMs?: number
 }
 

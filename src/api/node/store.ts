@@ -122,7 +122,7 @@ export abstract class Store {
   }
 
   /** Opens a keyspace of counters. */
-  map(
+  map<_V extends number = number>(
     name: string,
     options: TypedKeyspaceOptions<'counter'> & Pick<GetOptions, 'level' | 'maxStaleMs'>,
   ): CounterKeyspace
