@@ -145,5 +145,3 @@ export const once: readonly [Promise<boolean>, Promise<string | undefined>, Prom
 ]
 
 export const ifUnchanged = [map.set('k', 'v', { ifRevision: 1 }), map.delete('k', { ifRevision: 1 })]
-
-export const likes: Promise<number> = store.map<number>('likes', { type: 'counter' }).get('k')

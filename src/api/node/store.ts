@@ -122,7 +122,7 @@ export abstract class Store {
   }
 
   /** Opens a keyspace of counters. */
-  map<_V extends number = number>(
+  map(
     name: string,
     options: TypedKeyspaceOptions<'counter'> & Pick<GetOptions, 'level' | 'maxStaleMs'>,
   ): CounterKeyspace
