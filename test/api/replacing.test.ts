@@ -1,5 +1,6 @@
 /** A new process takes the place of a replica that will not return. */
-import { afterEach, expect, test } from 'vitest'
+import { afterEach, expect, test, vi } from 'vitest'
+import { AntiEntropy } from '../../src/core/anti-entropy/anti-entropy.ts'
 import { connect, openNode, type Client, type Node, type NodeOptions, type QuorateError } from '../../src/index.ts'
 import { until } from '../patience.ts'
 import { freePorts } from '../process/ports.ts'
@@ -173,8 +174,9 @@ test.for([
     const { nodes } = cluster
     const client = await cluster.client()
     await stop(nodes.pop())
-    // It recovers for twice its longest call.
-    if (starts) await cluster.start('c', { process: 'c-2', at: 3, timeoutMs: 600_000 })
+    // With anti-entropy it could recover within milliseconds, before b has stopped.
+    using _ = vi.spyOn(AntiEntropy.prototype, 'tick').mockReturnValue()
+    if (starts) await cluster.start('c', { process: 'c-2', at: 3 })
     else await client.replaceMember('c', { process: 'c-2', url: cluster.urlAt(3) })
     await stop(nodes.pop())
     expect(await errorOf(client.replaceMember('b', { process: 'b-2', url: cluster.urlAt(4) }))).toMatchObject({
