@@ -21,6 +21,11 @@ interface Block {
 
 let block: Block | undefined
 
+/** A virtual world draws its own block, so that its run does not depend on the files that the thread ran before. */
+export function forgetPorts(): void {
+  block = undefined
+}
+
 async function newBlock(): Promise<Block> {
   for (;;) {
     const first = FIRST + BLOCK * Math.floor(Math.random() * BLOCKS)

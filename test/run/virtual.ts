@@ -5,6 +5,7 @@
 import path from 'node:path'
 import { aroundAll, beforeEach, vi } from 'vitest'
 import { runVirtual } from '../../src/tools/virtual/world.ts'
+import { forgetPorts } from '../process/ports.ts'
 import { enter } from '../virtual-world.ts'
 
 const SEED = Number(process.env['VIRTUAL_SEED'] ?? 1)
@@ -12,6 +13,7 @@ const SEED = Number(process.env['VIRTUAL_SEED'] ?? 1)
 aroundAll(async (runFile) => {
   await runVirtual({ seed: SEED }, (world) => {
     enter(world)
+    forgetPorts()
     return runFile()
   })
 })
