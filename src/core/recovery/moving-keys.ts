@@ -68,7 +68,7 @@ export class MovingKeys {
         const [had, have] = [former.holdersOf(partition), later.holdersOf(partition)]
         if (had === have && !isForced) continue
         if (definition.conflicts === 'siblings' && definition.type === undefined) {
-          const [from = -1, to = -1] = [former, later].map((placement) => placement.listAt(partition).replicas[0])
+          const [from = -1, to = -1] = [former.firstOf(partition), later.firstOf(partition)]
           if (from !== to) this.#orderersBefore.set(to, this.orderersBefore(to) | only(from))
         }
         const name = `${definition.name} ${had} ${have}`

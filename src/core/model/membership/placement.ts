@@ -133,6 +133,7 @@ export class Placement {
   /** The layout for which the lists are valid. */
   #layout: ClusterLayout
   #lists: (PreferenceList | undefined)[] = []
+  readonly #sets = new WeakMap<Roles, readonly MemberSet[]>()
   readonly #orders = new Map<string, readonly number[]>()
 
   constructor(
@@ -154,21 +155,46 @@ export class Placement {
   /** One list for each distinct set of replicas. */
   get distinct(): readonly PreferenceList[] {
     const areAll = (roles: Roles): boolean => this.#copiesIn(roles) >= roles[this.#among].length
-    if (rolesInUse(this.#membership.layout).every(areAll)) return [this.listAt(0)]
-    const seen = new Map<string, PreferenceList>()
-    for (const list of this.lists) {
-      const name = String(partsOf(list).map(({ replicas }) => setOf(replicas)))
-      if (!seen.has(name)) seen.set(name, list)
-    }
-    return [...seen.values()]
+    const inUse = rolesInUse(this.#membership.layout)
+    if (inUse.every(areAll)) return [this.listAt(0)]
+    const [now = [], next = now] = inUse.map((roles) => this.#setsIn(roles))
+    const seen = new Map<MemberSet, Set<MemberSet>>()
+    const lists: PreferenceList[] = []
+    now.forEach((before, partition) => {
+      const afters = seen.get(before) ?? new Set()
+      if (afters.has(next[partition] as MemberSet)) return
+      seen.set(before, afters.add(next[partition] as MemberSet))
+      lists.push(this.listAt(partition))
+    })
+    return lists
   }
 
   /** The members that hold a partition or are copying it. Cheaper than building the list. */
   holdersOf(partition: number): MemberSet {
     const { now, next = now } = this.#membership.layout
-    const holdersIn = (roles: Roles): MemberSet =>
-      setOf(this.#ranking(roles, partition).slice(0, this.#copiesIn(roles)))
-    return next === now ? holdersIn(now) : holdersIn(now) | holdersIn(next)
+    return (this.#setsIn(now)[partition] as MemberSet) | (this.#setsIn(next)[partition] as MemberSet)
+  }
+
+  /** The first replica of a partition before any move. Cheaper than building the list. */
+  firstOf(partition: number): number | undefined {
+    return this.#ranking(this.#membership.layout.now, partition)[0]
+  }
+
+  /** The replicas of each partition. A deploy has many layouts with the same roles. */
+  #setsIn(roles: Roles): readonly MemberSet[] {
+    let sets = this.#sets.get(roles)
+    if (sets !== undefined) return sets
+    const { founders, members } = this.#membership.layout
+    const n = this.#copiesIn(roles)
+    const ranked = this.#among === 'holders' ? roles.holders.map((holder) => members[holder] as Member) : founders
+    const text = `${n} of ${this.#among} ${String(roles[this.#among])} ${textOf(ranked)}`
+    sets =
+      SETS_BY_TEXT.get(text) ??
+      Array.from({ length: PARTITIONS }, (_, partition) => setOf(this.#ranking(roles, partition).slice(0, n)))
+    if (SETS_BY_TEXT.size >= RANKINGS_MAX) SETS_BY_TEXT.clear()
+    SETS_BY_TEXT.set(text, sets)
+    this.#sets.set(roles, sets)
+    return sets
   }
 
   listOf(key: string): PreferenceList {
@@ -223,13 +249,19 @@ type Rankings = (partition: number) => readonly number[]
 /** Rankings are the same for every keyspace, and for all layouts with the same holders. */
 const RANKINGS = new WeakMap<object, Rankings>()
 const RANKINGS_BY_TEXT = new Map<string, Rankings>()
+const SETS_BY_TEXT = new Map<string, readonly MemberSet[]>()
 const RANKINGS_MAX = 64
+
+/** All that a ranking depends on. */
+function textOf(members: readonly Member[]): string {
+  return JSON.stringify(members.map(({ id, zone }) => [id, zone]))
+}
 
 function rankingsOf(owner: object, membersOf: () => readonly Member[]): Rankings {
   let rankings = RANKINGS.get(owner)
   if (rankings !== undefined) return rankings
   const members = membersOf()
-  const text = JSON.stringify(members.map(({ id, zone }) => [id, zone]))
+  const text = textOf(members)
   const known: (readonly number[] | undefined)[] = []
   rankings = RANKINGS_BY_TEXT.get(text) ?? ((partition) => (known[partition] ??= rank(members, partition)))
   if (RANKINGS_BY_TEXT.size >= RANKINGS_MAX) RANKINGS_BY_TEXT.clear()
