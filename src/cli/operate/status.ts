@@ -3,6 +3,7 @@ import type { Client } from '../../api/node/client.ts'
 import { environment, secretIn } from '../../api/service/environment.ts'
 import { fewCopies, fleetWarnings, RIVAL_WARNING } from '../../api/status/few-copies.ts'
 import type { ReplicaStatus } from '../../api/status/store-monitor.ts'
+import { majorityOf } from '../../core/model/quorum/quorum.ts'
 import { secretWarning } from '../../runtime/access/short-secret.ts'
 import { until } from '../../runtime/system/until.ts'
 import { openHttpWarning, CLIENT_NOTES, CLIENT_OPTIONS, withClient } from '../connection/cluster-client.ts'
@@ -37,7 +38,7 @@ ${CLIENT_NOTES}`,
       const head = `cluster ${status.clusterId}: ${up} of ${replicas.length} replicas reachable`
       const rows = replicas.map(([id, replica]) => rowOf(id, replica, output))
       const warnings = [
-        ...(2 * up > replicas.length ? [] : [NO_MAJORITY]),
+        ...(up >= majorityOf(replicas.length) ? [] : [NO_MAJORITY]),
         ...warningsOf(client),
         ...fleetWarnings(client.memberChanges.layout),
         ...(await copiesWarnings(client)),
