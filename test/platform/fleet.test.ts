@@ -278,7 +278,7 @@ test('the only process, with few keys: hands them over within a tenth of a secon
     await platform.until(() => (pods.live[1]?.node === undefined ? 'it does not open' : undefined))
     await sleep(2_000)
     controller.isHeld = true
-    const { error } = await platform.call(first(platform), (node) => node.drain({ othersWithinMs: 100 }))
+    const { error } = await platform.call(first(platform), (node) => node.drain({ othersWithinMs: 100, withinMs: 1 }))
     expect(error).toBeUndefined()
   }))
 
@@ -332,4 +332,19 @@ test('answers that take seconds on a slow link: a later call waits behind them, 
       sleep(4_000).then(() => carts.get('key-0', { ...patient, level: 'all' })),
     ])
     expect([later, alarms]).toEqual([1, []])
+  }))
+
+test('the only process, whose time ends between two steps of its handover: takes the last steps, and the keys are kept', () =>
+  holds({ storage: 'ephemeral', pods: 1 }, async (platform) => {
+    const { controller, pods, world } = platform
+    const old = first(platform)
+    await platform.call(old, (node) => node.map('carts').set('alice', 'milk'))
+    controller.count = 2
+    await platform.until(() => (controller.isDone ? undefined : 'the second pod is not ready'))
+    world.network.setLatency({ minMs: 30, maxMs: 30 })
+    const beganAtMs = pods.nowMs
+    const { error } = await platform.call(old, (node) => node.drain({ othersWithinMs: 200 }))
+    expect(error).toBeUndefined()
+    expect(pods.nowMs - beganAtMs).toBeGreaterThan(400)
+    expect(await platform.call(pods.live[1] as Pod, (node) => node.map('carts').get('alice'))).toBe('milk')
   }))

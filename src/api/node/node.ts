@@ -153,9 +153,9 @@ export class Node extends Store {
    * With `othersWithinMs` it first waits up to that long for all other replicas to serve, and works as usual meanwhile: a
    * recovering replica may need data that only this one still has.
    *
-   * A process with `discover` hands its keys to those that stay, unless they can do without it for a while. If they still need it
-   * when the time is over, the result has an `error`. A node in memory emits a process warning if it has to close while other
-   * replicas do not serve.
+   * A process with `discover` hands its keys to those that stay, unless they can do without it for a while. The last steps of that
+   * may use half of `withinMs` as well. If they still need it when the time is over, the result has an `error`. A node in memory
+   * emits a process warning if it has to close while other replicas do not serve.
    */
   async drain(options: { readonly withinMs?: number; readonly othersWithinMs?: number } = {}): Promise<DrainLeft> {
     const { withinMs, othersWithinMs } = checked(() => {
@@ -169,8 +169,10 @@ export class Node extends Store {
     const plan = {
       heartbeatMs: wiring.limits.heartbeatMs,
       withinMs: othersWithinMs || withinMs,
+      overtimeMs: withinMs / 2,
       awaitsOthers: othersWithinMs > 0,
     }
+    const endsAtMs = performance.now() + plan.withinMs + withinMs
     const waits = !lifecycle.isClosing && (plan.awaitsOthers || this.#parts.slot?.onRefused !== undefined)
     const { problem, isLoss = false } = (waits ? await this.#supervisor.leave(plan) : undefined) ?? {}
     const error = isLoss ? handoverError(wiring, problem ?? '') : undefined
@@ -178,7 +180,8 @@ export class Node extends Store {
     if (danger) warn(danger, { id: this.id, logger })
     else if (problem !== undefined)
       log(logger, 'warn', `quorate ${this.id}: closes before others have taken its keys: ${problem}`)
-    const left = lifecycle.isClosing ? remainingWork(wiring) : await drain(wiring, withinMs)
+    const leftMs = Math.min(withinMs, Math.max(withinMs - plan.overtimeMs, endsAtMs - performance.now()))
+    const left = lifecycle.isClosing ? remainingWork(wiring) : await drain(wiring, leftMs)
     await lifecycle.close()
     return { ...left, ...(error && { error }) }
   }

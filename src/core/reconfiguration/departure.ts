@@ -13,6 +13,8 @@ export interface DeparturePlan {
   readonly heartbeatMs: number
   /** The time limit. */
   readonly withinMs: number
+  /** A handover that the others need may take so much longer, as long as its steps follow each other within a heartbeat. */
+  readonly overtimeMs: number
   /** Whether it also waits for processes that have yet to start or recover. */
   readonly awaitsOthers: boolean
 }
@@ -35,6 +37,8 @@ export class Departure {
   readonly #beganAtMs: number
   #servingSinceMs: number
   #majorityAtMs: number
+  /** The latest layout, and when it was first seen. */
+  #step = { number: -1, atMs: 0 }
   /** Whether another process was about to take its keys, and since when that one has been silent. */
   #hadSuccessor = false
   #stalled: { readonly why: string; readonly sinceMs: number; readonly isSure: boolean } | undefined
@@ -48,6 +52,7 @@ export class Departure {
     const { isFleet, awaitsOthers, heartbeatMs, withinMs } = this.#plan
     const { layout, index } = view
     const steadyMs = STEADY_BEATS * heartbeatMs
+    if (layout.number !== this.#step.number) this.#step = { number: layout.number, atMs: nowMs }
     const isLate = nowMs - this.#beganAtMs >= withinMs
     if (notServing(view).some((member) => member !== index)) this.#servingSinceMs = nowMs
     const areServing = nowMs - this.#servingSinceMs >= steadyMs
@@ -68,7 +73,15 @@ export class Departure {
     const isLeftBehind =
       isLate && layout.fleet?.size === undefined && staying.some((other) => !isIn(view.stopped & ~view.reached, other))
     const isLoss = (this.#hadSuccessor || isLeftBehind) && layout.now.holders.includes(index) && isNeeded
+    if (isLoss && this.#isAdvancing(view, nowMs)) return undefined
     return { kind: 'close', isOut: false, problem: obstacleTo(view, staying), isLoss }
+  }
+
+  /** A long copy takes no steps, so its failure is still reported on time, before the platform kills the process. */
+  #isAdvancing({ layout: { next }, reached }: ReplicaView, nowMs: number): boolean {
+    const { withinMs, overtimeMs, heartbeatMs } = this.#plan
+    const hasTime = nowMs - this.#beganAtMs < withinMs + overtimeMs && nowMs - this.#step.atMs < heartbeatMs
+    return hasTime && next?.holders.every((holder) => isIn(reached, holder)) === true
   }
 
   /** Returns the members that stay. */
