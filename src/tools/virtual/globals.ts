@@ -7,6 +7,7 @@
  */
 import crypto from 'node:crypto'
 import dns from 'node:dns/promises'
+import fs from 'node:fs'
 import http from 'node:http'
 import { syncBuiltinESMExports } from 'node:module'
 import net from 'node:net'
@@ -98,6 +99,7 @@ export function replaceGlobals(): () => void {
   replaceRandomness(replacements)
   replaceSockets(replacements)
   replaceResolver(replacements)
+  awaitFiles(replacements)
   syncBuiltinESMExports()
   supplySystems(currentProcess)
   return () => {
@@ -297,4 +299,29 @@ function replaceResolver(replacements: Replacements): void {
     return options?.all === true ? found : found[0]
   })
   replacements.route(dns, 'resolveSrv', (_, name: string) => Promise.reject(systemError('querySrv', 'ENOTFOUND', name)))
+}
+
+/** Node.js 26 does not list these among its active requests, by which the scheduler knows that time has to stand still. */
+function awaitFiles(replacements: Replacements): void {
+  for (const name of ['readFile', 'writeFile', 'appendFile', 'cp']) {
+    replacements.route(fs.promises, name, ({ owner, real }, ...given: unknown[]) => {
+      const ended = Promise.resolve(real())
+      return given.some(mayNeedTime) ? ended : ended.finally(owner.hardware.scheduler.hold())
+    })
+    replacements.route(fs, name, ({ owner, real }, ...given: unknown[]) => {
+      const done = callbackIn(given)
+      if (done === undefined || given.some(mayNeedTime)) return real()
+      // It may throw, or call back at once.
+      let end = (): void => {}
+      const ended = new Promise<void>((resolve) => (end = resolve))
+      real([...given.slice(0, -1), (...results: unknown[]) => (end(), done(...results))])
+      return void ended.then(owner.hardware.scheduler.hold())
+    })
+  }
+}
+
+/** A stream of data, or the filter of a copy, can wait for a timer. */
+function mayNeedTime(given: unknown): boolean {
+  if (typeof given !== 'object' || given === null || ArrayBuffer.isView(given)) return false
+  return Symbol.asyncIterator in given || Symbol.iterator in given || 'filter' in given
 }
