@@ -6,7 +6,7 @@ import { Proposal } from '../../src/core/registers/proposal.ts'
 import { connect, openNode, type Node, type QuorateError, type Store } from '../../src/index.ts'
 import { SoleSibling } from '../../src/runtime/fast-path/sole-sibling.ts'
 import { StateInPlace } from '../../src/runtime/fast-path/state-in-place.ts'
-import { Known } from '../../src/runtime/storage/disk/record-cache.ts'
+import { RecordTable } from '../../src/runtime/storage/disk/record-cache.ts'
 import { VirtualStorage } from '../../src/tools/virtual/storage.ts'
 import { matching } from '../core/matching.ts'
 
@@ -124,7 +124,7 @@ test('such a record on the fast path: stops it too', async () => {
   const map = one.node.map('m')
   await map.set('k', 1)
   await map.set('k', 2)
-  vi.spyOn(Known.prototype, 'record', 'get').mockReturnValue(EMPTY_RECORD)
+  vi.spyOn(RecordTable.prototype, 'peek').mockReturnValue(EMPTY_RECORD)
   await expect(map.set('k', 3)).rejects.toMatchObject({ code: 'QUORATE_CLOSED' })
   expect(await stored(one, 'covers the one that it replaces', 'fast-audit', 'ap')).toBe(2)
 })

@@ -310,7 +310,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   {
     name: 'staged-counts-as-durable',
     file: 'runtime/storage/disk/level-storage.ts',
-    before: 'this.#touchedStaged = there !== undefined && there.waiting > 0',
+    before: 'this.#touchedStaged = entry !== undefined && !this.#table.isDurable(entry)',
     after: 'this.#touchedStaged = false',
     breaks: 'a read says whether its record is on disk',
     tests: LEVEL,
@@ -318,15 +318,15 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   {
     name: 'older-batch-settles-newer-write',
     file: 'runtime/storage/disk/record-cache.ts',
-    before: 'known.waiting--\n',
-    after: 'known.waiting = 0\n',
+    before: 'this.#get(entry, field) - 1',
+    after: '0',
     breaks: 'a record counts as durable once its latest write is',
     tests: LEVEL,
   },
   {
     name: 'staged-record-evicted',
     file: 'runtime/storage/disk/record-cache.ts',
-    before: 'if (isNeeded(known)) continue\n',
+    before: 'if (this.#isNeeded(entry)) continue\n',
     after: '',
     breaks: 'a record that is not on disk yet is not dropped from memory',
     tests: ['runtime/storage/record-table.test.ts'],

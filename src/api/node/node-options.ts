@@ -79,8 +79,7 @@ export interface NodeOptions extends CoreOptions {
   /**
    * The memory for records of `dataDir` that were used lately, in bytes. 24 MiB by default, and at least 1 MiB.
    *
-   * Reading any other record blocks the process until the disk answers. Under many writes the process grows by a multiple of
-   * this size, since the garbage collector frees evicted records late. Without a data directory it has no effect.
+   * Reading any other record blocks the process until the disk answers. Without a data directory it has no effect.
    */
   readonly cacheBytesMax?: number
   /**

@@ -11,14 +11,8 @@ const BLOCK_BYTES = 1024
 const SHARED_BYTES_MAX = 256
 
 export class ValueCopier {
-  readonly #allocate: (sizeBytes: number) => Uint8Array
-  #block: Uint8Array
+  #block = new Uint8Array(0)
   #used = 0
-
-  constructor(allocate: (sizeBytes: number) => Uint8Array = (sizeBytes) => new Uint8Array(sizeBytes)) {
-    this.#allocate = allocate
-    this.#block = allocate(0)
-  }
 
   copy(value: Uint8Array): Uint8Array {
     const room = this.#roomFor(value.length)
@@ -27,9 +21,9 @@ export class ValueCopier {
   }
 
   #roomFor(size: number): Uint8Array {
-    if (size > SHARED_BYTES_MAX) return this.#allocate(size)
+    if (size > SHARED_BYTES_MAX) return new Uint8Array(size)
     if (this.#used + size > this.#block.length) {
-      this.#block = this.#allocate(BLOCK_BYTES)
+      this.#block = new Uint8Array(BLOCK_BYTES)
       this.#used = 0
     }
     this.#used += size

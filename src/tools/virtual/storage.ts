@@ -15,8 +15,7 @@ import { DeadRuns } from '../../runtime/storage/dead-runs.ts'
 import type { LogBatch } from '../../runtime/storage/disk/commit-log.ts'
 import { GroupCommit } from '../../runtime/storage/disk/group-commit.ts'
 import { PackedRecords } from '../../runtime/storage/disk/packed-records.ts'
-import { RecordTable, type Known } from '../../runtime/storage/disk/record-cache.ts'
-import { RecordCopier } from '../../runtime/storage/disk/record-copier.ts'
+import { RecordTable } from '../../runtime/storage/disk/record-cache.ts'
 import { scanLive } from '../../runtime/storage/live-pages.ts'
 import { startOf } from '../../runtime/storage/scan-start.ts'
 import type {
@@ -50,9 +49,8 @@ export class VirtualStorage implements Storage {
   touchedStaged = false
   readonly #parts: VirtualStorageParts
   readonly #table = new RecordTable(CACHE_BYTES)
-  readonly #commits: GroupCommit<Known, LogBatch>
+  readonly #commits: GroupCommit<number, LogBatch>
   readonly #deadRuns = new DeadRuns()
-  readonly #copier = new RecordCopier()
   readonly #own: readonly RecordWrite[]
   #closing: Promise<void> | undefined
   #isAbandoned = false
@@ -62,12 +60,7 @@ export class VirtualStorage implements Storage {
     this.identity = parts.identity
     this.#own = parts.disk.own()
     const table = this.#table
-    const batch: LogBatch = {
-      put: (_change, known) => this.#put(known),
-      putEncoded: (_write, known) => this.#put(known),
-      putWritten: (_written, known) => this.#put(known),
-      write: () => this.#flush(),
-    }
+    const batch: LogBatch = { put: (entry) => this.#put(entry), write: () => this.#flush() }
     this.#commits = new GroupCommit({ begin: () => batch, durable: (changes) => table.settled(changes) })
     this.encoded = new PackedRecords({
       table,
@@ -83,12 +76,11 @@ export class VirtualStorage implements Storage {
   }
 
   read(keyspace: number, key: string): StoredRecord | undefined {
-    const keys = this.#table.keysOf(keyspace)
-    const known = this.#table.get(keys, key)
-    this.touchedStaged = known !== undefined && known.waiting > 0
-    if (known !== undefined) return known.record
+    const entry = this.#table.find(keyspace, key)
+    this.touchedStaged = entry !== undefined && !this.#table.isDurable(entry)
+    if (entry !== undefined) return this.#table.read(entry)
     const record = this.#parts.disk.read(keyspace, key)
-    this.#table.found(keys, key, record)
+    this.#table.found({ keyspace, key, record })
     return record
   }
 
@@ -96,8 +88,8 @@ export class VirtualStorage implements Storage {
     this.#assertOpen()
     const { keyspace, key, record } = change
     if (record !== undefined) this.#deadRuns.wrote(keyspace, key, diesAt(record))
-    const known = this.#table.stage(this.#table.keysOf(keyspace), key, record && this.#copier.copy(record))
-    this.#commits.add(known).put(change, known)
+    const entry = this.#table.stage(change)
+    this.#commits.add(entry).put(entry)
   }
 
   commit(done: (error?: Error) => void): void {
@@ -148,12 +140,11 @@ export class VirtualStorage implements Storage {
     this.#isAbandoned = true
   }
 
-  /** A packed record is changed in place, so the disk gets a copy. */
-  #put({ among, key, record, packed }: Known): void {
+  #put(entry: number): void {
     if (this.#isAbandoned) return
-    const kept = record !== undefined && packed >= 0 ? this.#copier.copy(record) : record
+    const table = this.#table
     const { disk, isAudited } = this.#parts
-    const change = { keyspace: among.keyspace, key, record: kept }
+    const change = { keyspace: table.amongOf(entry).keyspace, key: table.arena.text(entry), record: table.peek(entry) }
     if (isAudited) disk.stageAudited(change)
     else disk.stage(change)
   }

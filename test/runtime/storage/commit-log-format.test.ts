@@ -1,17 +1,19 @@
 import { describe, expect, it } from 'vitest'
 import { Malformed } from '../../../src/runtime/codec/bytes.ts'
 import { Frame, framesOf, MARK_BYTES } from '../../../src/runtime/storage/disk/commit-log-format.ts'
+import { RecordTable } from '../../../src/runtime/storage/disk/record-cache.ts'
 import { KEYSPACE, lww } from '../../contract/storage-model.ts'
 
 const MARK = Buffer.from('mark one')
 const OLDER = Buffer.from('mark two')
+const table = new RecordTable(1)
 
 /** A group of changes as text: `key=value`, or `key` alone where it is erased. */
 function frame(changes: readonly string[], mark: Uint8Array = MARK): Buffer {
   const filled = new Frame()
   for (const change of changes) {
     const [key = '', value] = change.split('=')
-    filled.put({ keyspace: KEYSPACE, key, record: value === undefined ? undefined : lww(1, value) })
+    filled.put(table, table.stage({ keyspace: KEYSPACE, key, record: value === undefined ? undefined : lww(1, value) }))
   }
   return Buffer.from(filled.seal(mark))
 }
@@ -42,10 +44,10 @@ describe('the frames of a commit log', () => {
     expect(read(LOG)).toEqual(GROUPS)
     expect(read(LOG, false)).toEqual(GROUPS)
     const filled = new Frame()
-    filled.put({ keyspace: 1, key: 'old', record: lww(1, 'x'.repeat(2 ** 21)) })
+    filled.put(table, table.stage({ keyspace: 1, key: 'old', record: lww(1, 'x'.repeat(2 ** 21)) }))
     filled.seal(OLDER)
     filled.reset()
-    filled.put({ keyspace: KEYSPACE, key: 'a', record: undefined })
+    filled.put(table, table.stage({ keyspace: KEYSPACE, key: 'a', record: undefined }))
     expect(read(Buffer.concat([frame([]), filled.seal(MARK)]))).toEqual([['a']])
   })
 

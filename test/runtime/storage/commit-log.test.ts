@@ -155,7 +155,7 @@ describe('commit log', () => {
 
   it('more changes than a log takes: LevelDB gets them meanwhile, and reads, scans and a crash show the latest', async () => {
     const directory = await newDirectory()
-    const storage = await openIn(directory, { cacheBytesMax: 200_000 })
+    const storage = await openIn(directory, { cacheBytesMax: 50_000 })
     let logs = 0
     for (let at = 1; at <= 60; at++) {
       for (let i = 0; i < 50; i++) {

@@ -1,5 +1,7 @@
 /** How many of LevelDB's rows a page of a scan reads. */
 import { expect, test, vi } from 'vitest'
+import { ByteWriter } from '../../../src/runtime/codec/bytes.ts'
+import { writeKept } from '../../../src/runtime/codec/record-codec.ts'
 import { diskKey, keyspacePrefix } from '../../../src/runtime/storage/disk/level-format.ts'
 import { scanLevel } from '../../../src/runtime/storage/disk/level-scan.ts'
 import { lww, range } from '../../contract/storage-model.ts'
@@ -26,7 +28,11 @@ test.for([2, 3, 10])(
       const prefix = keyspacePrefix(page.keyspace)
       const keys = Array.from({ length: 3_000 }, (_, at) => `k${1_000 + at}`)
       const record = lww(1, 'one')
-      const dirty = keys.filter((_, at) => at % every === 0).map((key) => ({ key, record, sizeBytes: 16 }))
+      const encoded = new ByteWriter()
+      writeKept(encoded, record)
+      const dirty = keys
+        .filter((_, at) => at % every === 0)
+        .map((key) => ({ key, record: encoded.view(), sizeBytes: 16 }))
       const saved = keys.filter((_, at) => at % every !== 0)
       await database.batch(saved.map((key) => ({ type: 'put', key: diskKey(prefix, key), value: Buffer.alloc(16) })))
       const iterators = vi.spyOn(database, 'iterator')

@@ -1,45 +1,48 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import type { StoredRecord } from '../../../src/core/model/records/record.ts'
-import { RecordCopier } from '../../../src/runtime/storage/disk/record-copier.ts'
-import { RecordTable, type Known } from '../../../src/runtime/storage/disk/record-cache.ts'
+import { lastPositionHash, positionHash } from '../../../src/core/model/hash-tree/hash-tree.ts'
+import type { RecordChange, StoredRecord } from '../../../src/core/model/records/record.ts'
+import { RecordTable } from '../../../src/runtime/storage/disk/record-cache.ts'
 import { holds } from '../../property.ts'
 
-function lww(value: Uint8Array | null): StoredRecord {
+function lww(value: Uint8Array): StoredRecord {
   return { kind: 'lww', op: 1, at: 1, value }
 }
 
-function dotted(value: Uint8Array | null): StoredRecord {
+function dotted(value: Uint8Array): StoredRecord {
   const sibling = { actor: 1, counter: 1, op: 1, at: 1, value }
   return { kind: 'dotted', context: { vector: [1, 1], cloud: [] }, siblings: [sibling], replaced: [] }
 }
 
-function bytesOf(record: StoredRecord): Uint8Array | null {
-  if (record.kind === 'register') return record.state.value
-  return record.kind === 'lww' ? record.value : (record.siblings[0]?.value ?? null)
+function change(key: string, text?: string, make = lww): RecordChange {
+  return { keyspace: 1, key, record: text === undefined ? undefined : make(Buffer.from(text)) }
+}
+
+function textOf(record: StoredRecord | undefined): string {
+  const version = record?.kind === 'dotted' ? record.siblings[0] : record?.kind === 'lww' ? record : undefined
+  return Buffer.from(version?.value ?? 'absent').toString()
+}
+
+function read(table: RecordTable, key: string): string {
+  const entry = table.find(1, key)
+  return entry === undefined ? 'unknown' : textOf(table.read(entry))
 }
 
 describe('record table', () => {
   it('a full table in which all entries were used: an eviction passes over 1,024 of them', () => {
-    const table = new RecordTable(1_000_000)
-    const keys = table.keysOf(1)
-    for (let at = 10_000; at < 20_000; at++) table.found(keys, String(at), undefined)
-    const entries = [...keys.all.keys()].map((key) => table.get(keys, key) as Known)
-    table.found(keys, '20000', undefined)
-    expect([keys.all.size, entries.filter(({ isUsed }) => !isUsed).length]).toEqual([entries.length, 1_024])
+    const table = new RecordTable(500_000)
+    const keys = Array.from({ length: 10_000 }, (_, at) => String(10_000 + at))
+    for (const key of keys) table.found(change(key))
+    const used = keys.filter((key) => read(table, key) === 'absent')
+    table.found(change('20000'))
+    expect(used.filter((key) => table.find(1, key) === undefined)).toEqual([used[1_024]])
   })
 
-  it('what is absent, what is there, and what nobody asked for: are three answers', () => {
+  it('a key with a record, an absent one, and one that was never read: are three answers', () => {
     const table = new RecordTable(10_000)
-    const keys = table.keysOf(1)
-    const record = lww(Buffer.from('value'))
-    table.found(keys, 'there', record)
-    table.found(keys, 'absent', undefined)
-    expect(table.get(keys, 'there')?.record).toBe(record)
-    expect(table.get(keys, 'absent')).toMatchObject({ record: undefined })
-    expect(table.get(keys, 'unknown')).toBeUndefined()
-    table.found(keys, 'absent', record)
-    expect(table.get(keys, 'absent')?.record).toBe(record)
+    table.found(change('a', 'value'))
+    table.found(change('b'))
+    expect(['a', 'b', 'c'].map((key) => read(table, key))).toEqual(['value', 'absent', 'unknown'])
   })
 
   it.each([
@@ -47,99 +50,99 @@ describe('record table', () => {
     ['dotted', dotted],
   ])('more %s records than it has room for: keep what is used, within the bound', (_, make) => {
     const table = new RecordTable(100_000)
-    const keys = table.keysOf(1)
-    const record = make(Buffer.alloc(1000))
-    table.found(keys, 'hot', record)
+    const text = 'x'.repeat(1_000)
+    table.found(change('hot', text, make))
     for (let i = 0; i < 1000; i++) {
-      table.found(keys, `cold ${i}`, record)
-      expect(table.get(keys, 'hot')?.record).toBe(record)
+      table.found(change(`cold ${i}`, text, make))
+      expect(read(table, 'hot')).toBe(text)
       expect(table.sizeBytes).toBeLessThanOrEqual(100_000)
     }
-    expect(table.get(keys, 'cold 999')?.record).toBe(record)
-    expect(table.get(keys, 'cold 1')).toBeUndefined()
+    expect([read(table, 'cold 999'), read(table, 'cold 1')]).toEqual([text, 'unknown'])
     expect(table.sizeBytes).toBeGreaterThan(90_000)
   })
 
   it('a record larger than the whole table: is not kept, and does not leave an older one in its place', () => {
     const table = new RecordTable(10_000)
-    const keys = table.keysOf(1)
-    table.found(keys, 'key', lww(Buffer.from('old')))
-    table.found(keys, 'key', lww(Buffer.alloc(20_000)))
-    expect(table.get(keys, 'key')).toBeUndefined()
-    expect(table.sizeBytes).toBe(0)
+    table.found(change('key', 'old'))
+    table.settled([table.stage(change('key', 'x'.repeat(20_000)))])
+    expect([read(table, 'key'), table.sizeBytes]).toEqual(['unknown', 0])
   })
 
   it('a record that waits for the disk: stays whatever the bound, until its last change is durable', () => {
     const table = new RecordTable(1)
-    const keys = table.keysOf(1)
-    const first = table.stage(keys, 'key', lww(Buffer.from('1')))
-    table.found(keys, 'other', lww(Buffer.from('other')))
-    const second = table.stage(keys, 'key', undefined)
-    expect(second).toBe(first)
-    table.settled([first])
-    expect(table.get(keys, 'key')).toMatchObject({ waiting: 1, record: undefined })
-    table.settled([second])
-    expect(keys.all.size).toBe(0)
-    expect(table.sizeBytes).toBe(0)
+    const entry = table.stage(change('key', '1'))
+    table.found(change('other', 'other'))
+    expect(table.stage(change('key'))).toBe(entry)
+    table.settled([entry])
+    expect([read(table, 'key'), table.isDurable(entry)]).toEqual(['absent', false])
+    table.settled([entry])
+    expect([read(table, 'key'), table.sizeBytes]).toEqual(['unknown', 0])
+  })
+
+  it('a record that two logs list: stays until LevelDB has taken over both', () => {
+    const table = new RecordTable(1)
+    const entry = table.stage(change('key', 'new'))
+    for (const log of [1, 2]) table.pin(entry, { log })
+    table.settled([entry])
+    table.unpin([entry])
+    expect([read(table, 'key'), table.logOf(entry)]).toEqual(['new', 2])
+    table.unpin([entry])
+    expect(read(table, 'key')).toBe('unknown')
+    expect(table.logOf(table.stage(change('next')))).toBe(0)
   })
 
   it('a record that is changed when it is about to go: stays until the change is durable', () => {
     const table = new RecordTable(1_000)
-    const keys = table.keysOf(1)
-    table.found(keys, 'key', lww(Buffer.from('old')))
-    const changed = table.stage(keys, 'key', lww(Buffer.from('new')))
-    table.found(keys, 'other', lww(Buffer.alloc(900)))
-    expect(table.get(keys, 'key')).toBe(changed)
+    table.found(change('key', 'old'))
+    table.stage(change('key', 'new'))
+    table.found(change('other', 'x'.repeat(900)))
+    expect(read(table, 'key')).toBe('new')
+  })
+
+  it('a record that was read: changes neither with its frame nor with later writes', () => {
+    const table = new RecordTable(10_000)
+    const frame = Buffer.from('old')
+    const before = table.read(table.stage({ keyspace: 1, key: 'key', record: lww(frame) }))
+    frame.fill(0)
+    table.stage(change('key', 'new'))
+    expect([textOf(before), read(table, 'key')]).toEqual(['old', 'new'])
+  })
+
+  it('a key that evicts another: is still the one that was hashed last', () => {
+    const table = new RecordTable(150)
+    const hash = positionHash(1, 'second')
+    for (const key of ['first', 'second']) table.found(change(key))
+    expect([lastPositionHash(), read(table, 'first')]).toEqual([hash, 'unknown'])
   })
 
   it('any changes and reads: what waits is there, what is there is the latest, and the bound holds for the rest', () => {
-    const change = fc.record({
+    const step = fc.record({
       kind: fc.constantFrom('stage', 'found', 'get', 'settle'),
-      key: fc.nat(20),
+      number: fc.nat(20),
       size: fc.nat(900),
     })
     holds(
-      fc.property(fc.array(change, { maxLength: 300, size: 'max' }), (changes) => {
+      fc.property(fc.array(step, { maxLength: 300, size: 'max' }), (steps) => {
         const table = new RecordTable(5_000)
-        const keys = table.keysOf(1)
-        const waiting: Known[] = []
-        const latest = new Map<string, StoredRecord>()
-        for (const { kind, key: number, size } of changes) {
-          const key = String(number)
-          const there = keys.all.get(key)
-          const record = lww(Buffer.alloc(size))
-          if (kind === 'get') table.get(keys, key)
-          else if (kind === 'settle') table.settled(waiting.splice(0, number))
-          else if (kind === 'stage') waiting.push(table.stage(keys, key, record))
-          else if (there === undefined) table.found(keys, key, record)
+        const waiting: { readonly key: string; readonly entry: number }[] = []
+        const latest = new Map<string, string>()
+        for (const [at, { kind, number, size }] of steps.entries()) {
+          const [key, text] = [String(number), String(at).padEnd(size)]
+          if (kind === 'get') expect(read(table, key)).toBe(read(table, key))
+          else if (kind === 'settle') table.settled(waiting.splice(0, number).map(({ entry }) => entry))
+          else if (kind === 'stage') waiting.push({ key, entry: table.stage(change(key, text)) })
+          else if (table.find(1, key) === undefined) table.found(change(key, text))
           else continue
-          if (kind === 'stage' || kind === 'found') latest.set(key, record)
-          for (const [name, known] of keys.all) expect(known.record).toBe(latest.get(name))
-          for (const known of waiting) expect(keys.all.get(known.key)).toBe(known)
-          const all = [...keys.all.values()]
-          expect(table.sizeBytes).toBe(all.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0))
-          const rest = all.filter((known) => known.waiting === 0)
-          if (kind === 'found' || kind === 'settle') expect(rest.length === 0 || table.sizeBytes <= 5_000).toBe(true)
+          if (kind === 'stage' || kind === 'found') latest.set(key, text)
+          const entries = [...latest.keys()].flatMap((name) => table.find(1, name) ?? [])
+          expect(entries.filter((entry) => textOf(table.peek(entry)) !== latest.get(table.arena.text(entry)))).toEqual(
+            [],
+          )
+          expect(waiting.filter((one) => table.find(1, one.key) !== one.entry)).toEqual([])
+          const hasClean = entries.some((entry) => table.isDurable(entry))
+          if (hasClean && (kind === 'found' || kind === 'settle')) expect(table.sizeBytes).toBeLessThanOrEqual(5_000)
         }
       }),
     )
-  })
-})
-
-describe('record copier', () => {
-  it.each([
-    ['lww', lww],
-    ['dotted', dotted],
-  ])('%s records of any size: share no memory with the original, and little with each other', (_, make) => {
-    const copier = new RecordCopier()
-    const frame = Buffer.alloc(64 * 1024)
-    for (let size = 0; size < 3000; size += 7) {
-      frame.fill(size & 255)
-      const copy = bytesOf(copier.copy(make(frame.subarray(0, size)))) as Uint8Array
-      frame.fill(255 - (size & 255))
-      expect(Buffer.from(copy).equals(Buffer.alloc(size, size & 255))).toBe(true)
-      expect(copy.buffer.byteLength).toBeLessThanOrEqual(Math.max(size, 1024))
-    }
-    expect(bytesOf(copier.copy(make(null)))).toBeNull()
   })
 })

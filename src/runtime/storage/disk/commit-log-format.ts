@@ -13,10 +13,9 @@
  */
 import type { RecordChange } from '../../../core/model/records/record.ts'
 import { ByteReader, ByteWriter, Malformed } from '../../codec/bytes.ts'
-import { readKept, RECORD_LIMITS, writeKept } from '../../codec/record-codec.ts'
+import { readKept, RECORD_LIMITS } from '../../codec/record-codec.ts'
 import { crc32c, isOneByteOff, masked } from './crc32c.ts'
-import { TEXT_LENGTH_BYTES } from '../memory/record-arena.ts'
-import type { EncodedRequest } from '../storage.ts'
+import type { RecordTable } from './record-cache.ts'
 import { hasBlankSector } from './sectors.ts'
 
 export const MARK_BYTES = 8
@@ -42,34 +41,11 @@ export class Frame {
     this.reset()
   }
 
-  /** Returns the size of key and record. */
-  put({ keyspace, key, record }: RecordChange): number {
-    const writer = this.#writer
-    writer.float64(keyspace)
-    writer.uint8(record === undefined ? 0 : 1)
-    const start = writer.length
-    writer.text(key)
-    if (record !== undefined) writeKept(writer, record)
-    return writer.length - start - TEXT_LENGTH_BYTES
-  }
-
-  /** `put` for an `lww` write, as encoded in its request. */
-  putEncoded(keyspace: number, { bytes, view, keyStart, keyEnd, recordStart, recordEnd }: EncodedRequest): number {
-    const writer = this.#writer
-    writer.float64(keyspace)
-    writer.uint8(1)
-    writer.rawFrom(bytes, view, { start: keyStart - TEXT_LENGTH_BYTES, end: keyEnd })
-    writer.rawFrom(bytes, view, { start: recordStart, end: recordEnd })
-    return keyEnd - keyStart + recordEnd - recordStart
-  }
-
-  /** `put` for a key and a record that are already encoded back to back. */
-  putWritten(keyspace: number, written: ByteWriter): number {
-    const writer = this.#writer
-    writer.float64(keyspace)
-    writer.uint8(1)
-    writer.rawOf(written, 0)
-    return written.length - TEXT_LENGTH_BYTES
+  /** Appends the present state of an entry. */
+  put(table: RecordTable, entry: number): void {
+    this.#writer.float64(table.amongOf(entry).keyspace)
+    this.#writer.uint8(table.hasRecord(entry) ? 1 : 0)
+    table.arena.copyRest(entry, 0, this.#writer)
   }
 
   /** The whole frame: valid until the next change. */

@@ -13,15 +13,15 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { RecordChange } from '../../../core/model/records/record.ts'
-import { Malformed, type ByteWriter } from '../../codec/bytes.ts'
+import { Malformed } from '../../codec/bytes.ts'
 import { CommitLogFile, logName, logsIn, removeLogs } from './commit-log-file.ts'
 import { Frame, framesOf } from './commit-log-format.ts'
 import { DirtyKeys, type DirtyRecord } from './dirty-keys.ts'
 import type { CommitBatch } from './group-commit.ts'
 import { keyspacePrefix, withLog, type Database, type Meta } from './level-format.ts'
 import { saveChanges, type DiskChange } from './level-save.ts'
-import type { Known, KnownKeys, RecordTable } from './record-cache.ts'
-import type { EncodedRequest, ScanRange } from '../storage.ts'
+import type { KnownKeys, RecordTable } from './record-cache.ts'
+import type { ScanRange } from '../storage.ts'
 
 /**
  * A log grows to this size, or to twice as much while LevelDB is behind. Values overwritten meanwhile never reach
@@ -34,11 +34,8 @@ const SETTLE_KEYS = 1_000
 
 /** The changes of one group commit. */
 export interface LogBatch extends CommitBatch {
-  put(change: RecordChange, known: Known): void
-  /** `put` for a write as encoded in its request. */
-  putEncoded(write: EncodedRequest, known: Known): void
-  /** `put` for a key and a record that are already encoded back to back. */
-  putWritten(written: ByteWriter, known: Known): void
+  /** Takes the change that was just staged in this entry of the table. */
+  put(entry: number): void
 }
 
 export interface CommitLogOptions {
@@ -72,7 +69,7 @@ export class CommitLog {
   constructor(options: CommitLogOptions) {
     this.#options = options
     this.#file = options.file
-    this.#dirty = new DirtyKeys(options.file.number)
+    this.#dirty = new DirtyKeys(options.file.number, options.table)
   }
 
   /** Begins a batch. The previous batch may be in flight; the one before that is written. */
@@ -80,23 +77,15 @@ export class CommitLog {
     if (this.#older === undefined && (this.#isCheckpointDue || this.#isFull(1))) {
       this.#isCheckpointDue = false
       this.#older = this.#dirty
-      this.#dirty = new DirtyKeys(this.#older.log + 1)
+      this.#dirty = new DirtyKeys(this.#older.log + 1, this.#options.table)
     }
     const frame = this.#frames[this.#begun++ % 2] as Frame
     const dirty = this.#dirty
     frame.reset()
     return {
-      put: (change, known) => {
-        known.diskBytes = frame.put(change)
-        dirty.add(known)
-      },
-      putEncoded: (write, known) => {
-        known.diskBytes = frame.putEncoded(known.among.keyspace, write)
-        dirty.add(known)
-      },
-      putWritten: (written, known) => {
-        known.diskBytes = frame.putWritten(known.among.keyspace, written)
-        dirty.add(known)
+      put: (entry) => {
+        frame.put(this.#options.table, entry)
+        dirty.add(entry)
       },
       write: () => this.#write(frame, dirty),
     }
@@ -176,7 +165,7 @@ export class CommitLog {
   }
 
   async #runCheckpoint(older: DirtyKeys): Promise<void> {
-    const { database, directory, meta, table, flush } = this.#options
+    const { database, directory, meta, flush } = this.#options
     try {
       this.#olderSaved = saveChanges(database, older.changes())
       await this.#olderSaved
@@ -186,10 +175,7 @@ export class CommitLog {
       this.#failure ??= error as Error
       return
     }
-    for (const part of older.parts()) {
-      table.saved(part)
-      await nextTurn()
-    }
+    for (const _ of older.release()) await nextTurn()
     this.#older = undefined
     await removeLogs(directory, [older.log])
   }

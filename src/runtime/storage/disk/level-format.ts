@@ -58,7 +58,10 @@ export function keyspacePrefix(keyspace: number): Buffer {
 
 /** The key of a record, in a new buffer. */
 export function diskKey(prefix: Buffer, key: string): Buffer {
-  return Buffer.concat([prefix, Buffer.from(key)])
+  const bytes = Buffer.allocUnsafe(PREFIX_BYTES + Buffer.byteLength(key))
+  bytes.set(prefix)
+  bytes.write(key, PREFIX_BYTES)
+  return bytes
 }
 
 /** Above every key of the keyspace that starts with `keyPrefix`, below all others. */

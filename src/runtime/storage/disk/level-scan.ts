@@ -9,9 +9,10 @@ import type { Iterator } from 'classic-level'
 import { QuorateError } from '../../../core/base/errors.ts'
 import { compareKeys } from '../../../core/base/key-order.ts'
 import type { RecordWrite, StoredRecord } from '../../../core/model/records/record.ts'
+import { ByteReader } from '../../codec/bytes.ts'
+import { readKept, RECORD_LIMITS } from '../../codec/record-codec.ts'
 import type { DirtyRecord } from './dirty-keys.ts'
 import { diskKey, keyOf, sizeOnDisk, upperBound, type Database } from './level-format.ts'
-import { recordIn } from './record-cache.ts'
 import { startOf } from '../scan-start.ts'
 import type { ScanRange, StoragePage } from '../storage.ts'
 
@@ -65,7 +66,8 @@ async function mergePage(range: ScanRange, { rows, dirty, decode }: PageSources)
     const isFull = room <= 0 || sizeBytes > sizeBytesMax
     if (!isErased && isFull) return { entries, damaged, done: false }
     if (order >= 0 && fresh !== undefined) {
-      if (fresh.record !== undefined) entries.push({ keyspace, key: fresh.key, record: recordIn(fresh.record) })
+      if (fresh.record !== undefined)
+        entries.push({ keyspace, key: fresh.key, record: readKept(new ByteReader(fresh.record), RECORD_LIMITS) })
       sizeBytes += fresh.sizeBytes
       next++
     } else if (row !== undefined) {

@@ -1,20 +1,16 @@
-/**
- * The fast path of disk storage (`EncodedRecords`). A record with one version is packed, and the next write of its key
- * replaces it in place.
- */
-import { ByteWriter } from '../../codec/bytes.ts'
+/** The fast path of disk storage (`EncodedRecords`): reads and replaces the records of the cache in place. */
+import type { ByteWriter } from '../../codec/bytes.ts'
 import type { LogBatch } from './commit-log.ts'
 import { copyLww, copyRegister, recordAt, replaceOlder } from '../memory/encoded-records.ts'
 import type { GroupCommit } from './group-commit.ts'
-import { TEXT_LENGTH_BYTES } from '../memory/record-arena.ts'
-import type { Known, RecordTable } from './record-cache.ts'
+import type { RecordTable } from './record-cache.ts'
 import { NO_RECORD, type EncodedRecords, type EncodedRequest, type RecordView } from '../storage.ts'
 
 export interface PackedRecordsParts {
   readonly table: RecordTable
-  readonly commits: GroupCommit<Known, LogBatch>
+  readonly commits: GroupCommit<number, LogBatch>
   readonly deadRuns: EncodedRecords['deadRuns']
-  /** Loads a key from disk into the table. Throws for a corrupt record. */
+  /** Loads a key from disk, unless the table has it. Throws for a corrupt record. */
   readonly load: (keyspace: number, key: string) => void
   /** Called when a key gets its first record. */
   readonly added: (keyspace: number, key: string) => void
@@ -22,10 +18,11 @@ export interface PackedRecordsParts {
 
 export class PackedRecords implements EncodedRecords {
   readonly #parts: PackedRecordsParts
-  readonly #writer = new ByteWriter()
+  readonly #table: RecordTable
 
   constructor(parts: PackedRecordsParts) {
     this.#parts = parts
+    this.#table = parts.table
   }
 
   get deadRuns(): EncodedRecords['deadRuns'] {
@@ -33,15 +30,14 @@ export class PackedRecords implements EncodedRecords {
   }
 
   touch(id: number, places: Int32Array, count: number): number {
-    const { table } = this.#parts
-    return table.touch(table.keysOf(id), places, count)
+    return this.#table.keysOf(id).index.touch(places, count)
   }
 
   replaceOlder(id: number, write: EncodedRequest): number {
-    const known = this.#packedOf(id, write)
-    if (known === undefined) return -1
-    const before = replaceOlder(known.among.arena, known.packed, write, this.deadRuns.judgedAtMs)
-    if (before >= 0) this.#replaced(known, write)
+    const entry = this.#cached(id, write)
+    if (entry === undefined) return -1
+    const before = replaceOlder(this.#table.arena, entry, write, this.deadRuns.judgedAtMs)
+    if (before >= 0) this.#stage(entry)
     return before
   }
 
@@ -50,8 +46,8 @@ export class PackedRecords implements EncodedRecords {
     read: EncodedRequest,
     to: { readonly writer: ByteWriter; readonly digestOnly: boolean },
   ): boolean {
-    const known = this.#packedOf(id, read)
-    return known?.waiting === 0 && copyLww(known.among.arena, known.packed, read, to)
+    const entry = this.#cached(id, read)
+    return entry !== undefined && this.isStored(entry) && copyLww(this.#table.arena, entry, read, to)
   }
 
   copyRegister(
@@ -59,78 +55,65 @@ export class PackedRecords implements EncodedRecords {
     read: EncodedRequest,
     to: { readonly writer: ByteWriter; readonly digestOnly: boolean; readonly counterMin: number },
   ): boolean {
-    const known = this.#packedOf(id, read)
-    return known?.waiting === 0 && copyRegister(known.among.arena, known.packed, read, to)
+    const entry = this.#cached(id, read)
+    return entry !== undefined && this.isStored(entry) && copyRegister(this.#table.arena, entry, read, to)
   }
 
   addNew(id: number, write: EncodedRequest): boolean {
-    const known = this.#loaded(id, write)
-    if (known === undefined || known.hasRecord) return false
-    const { bytes, view, keyStart, keyEnd, recordStart, recordEnd } = write
-    this.#writer.reset()
-    this.#writer.rawFrom(bytes, view, { start: keyStart - TEXT_LENGTH_BYTES, end: keyEnd })
-    this.#writer.rawFrom(bytes, view, { start: recordStart, end: recordEnd })
-    this.#parts.table.stagePacked(known, this.#writer)
-    this.#parts.added(id, known.key)
-    this.#parts.commits.add(known).putEncoded(write, known)
+    const entry = this.#loaded(id, write)
+    if (entry === undefined || this.#table.hasRecord(entry)) return false
+    this.#parts.added(id, keyOf(write))
+    this.replaceInPlace(entry, write)
     return true
   }
 
   findInPlace(id: number, request: EncodedRequest, into: RecordView): number {
-    const known = this.#packedOf(id, request) ?? this.#loaded(id, request)
-    if (known?.hasRecord === false) return NO_RECORD
-    if (known === undefined || !this.#parts.table.pack(known)) return -1
-    return known.among.arena.readInPlace(known.packed, recordAt(request), into) ? known.packed : -1
+    const entry = this.#loaded(id, request)
+    if (entry === undefined) return -1
+    if (!this.#table.hasRecord(entry)) return NO_RECORD
+    this.#table.use(entry)
+    return this.#table.arena.readInPlace(entry, recordAt(request), into) ? entry : -1
   }
 
-  isStored(record: number): boolean {
-    return this.#parts.table.owner(record).waiting === 0
+  isStored(entry: number): boolean {
+    return this.#table.isDurable(entry)
   }
 
-  replaceInPlace(record: number, write: EncodedRequest): void {
-    const known = this.#parts.table.owner(record)
-    known.among.arena.replaceFrom(record, write)
-    this.#replaced(known, write)
+  replaceInPlace(entry: number, write: EncodedRequest): void {
+    this.#table.arena.replaceFrom(entry, write)
+    this.#stage(entry)
   }
 
-  rewriteInPlace(record: number, written: ByteWriter): void {
-    const known = this.#parts.table.owner(record)
-    known.among.arena.replace(record, written)
-    this.#parts.table.stagedPacked(known)
-    this.#parts.commits.add(known).putWritten(written, known)
+  rewriteInPlace(entry: number, written: ByteWriter): void {
+    this.#table.arena.replace(entry, written)
+    this.#stage(entry)
   }
 
-  #replaced(known: Known, write: EncodedRequest): void {
-    this.#parts.table.stagedPacked(known)
-    this.#parts.commits.add(known).putEncoded(write, known)
+  #stage(entry: number): void {
+    this.#table.staged(entry)
+    this.#parts.commits.add(entry).put(entry)
   }
 
-  /** The key of a request, if its record is in memory and has one version. */
-  #packedOf(id: number, request: EncodedRequest): Known | undefined {
-    const { table } = this.#parts
-    const packed = table.getPacked(table.keysOf(id), request)
-    if (packed !== undefined) return packed
-    const known = this.#knownOf(id, request)
-    return known !== undefined && table.pack(known) ? known : undefined
+  /** The entry for the key of a request, if it has a record in memory. */
+  #cached(id: number, request: EncodedRequest): number | undefined {
+    const entry = this.#table.keysOf(id).index.findEncoded(request)
+    if (entry === undefined || !this.#table.hasRecord(entry)) return undefined
+    this.#table.use(entry)
+    return entry
   }
 
-  /** The entry for the key of a request, loaded from disk if needed. `undefined` for a corrupt record. */
-  #loaded(id: number, request: EncodedRequest): Known | undefined {
-    const known = this.#knownOf(id, request)
-    if (known !== undefined) return known
+  /** The entry for the key of a request, loaded from disk if needed. `undefined` if it is corrupt, or the table has no room. */
+  #loaded(id: number, request: EncodedRequest): number | undefined {
+    const entry = this.#table.keysOf(id).index.findEncoded(request)
+    if (entry !== undefined) return entry
+    const key = keyOf(request)
     try {
-      // Loading may evict other keys. This key's hash position is then recomputed when its record is packed.
-      this.#parts.load(id, keyOf(request))
+      this.#parts.load(id, key)
     } catch {
       // The general path hits the error again, and reports it.
       return undefined
     }
-    return this.#knownOf(id, request)
-  }
-
-  #knownOf(id: number, request: EncodedRequest): Known | undefined {
-    const { table } = this.#parts
-    return table.get(table.keysOf(id), keyOf(request))
+    return this.#table.find(id, key)
   }
 }
 

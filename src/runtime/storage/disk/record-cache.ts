@@ -1,334 +1,247 @@
 /**
  * The record cache of disk storage, which also holds the changes that are not in LevelDB yet.
  *
- * One entry per key serves both purposes, and stays the same object however often the key is written: a dirty record is
- * never evicted, and once it is durable reads find it there. Absent keys are cached too: a replica reads before it
- * writes, so a new key's read would otherwise go to the disk every time.
+ * One entry per key serves both purposes: a dirty record is pinned, and once it is durable reads find it there. Absent keys are
+ * cached too, since a replica reads before it writes.
  *
- * Clean records are bounded by their memory. Eviction is first in, first out, with a second chance for entries that
- * were used meanwhile (CLOCK; Corbató, "A Paging Experiment with the Multics System", 1968).
+ * An entry is a number in an arena, which has its key and its record in the disk format. It owns no JavaScript object: objects
+ * that live as long as a cached record would be copied twice by the garbage collector, on the application's thread, and freed
+ * long after their eviction. The number of an entry that is not pinned is valid until the next `found`, `settled` or `unpin`.
  *
- * A record with one version can be packed into an arena in its disk format, where the fast path finds it without
- * allocating an object for it or its key.
- *
- * `lru-cache` with a separate map for dirty records took 1.2 times as long per call, at the same hit rate.
+ * Eviction is first in, first out, with a second chance for entries that were used meanwhile (CLOCK; Corbató, "A Paging
+ * Experiment with the Multics System", 1968).
  */
-import type { StoredRecord, Version } from '../../../core/model/records/record.ts'
-import { ByteReader, ByteWriter } from '../../codec/bytes.ts'
-import { readKept, RECORD_LIMITS, writeKept } from '../../codec/record-codec.ts'
+import { lastPositionHash } from '../../../core/model/hash-tree/hash-tree.ts'
+import type { RecordChange, StoredRecord } from '../../../core/model/records/record.ts'
+import { ByteWriter } from '../../codec/bytes.ts'
+import { writeKept } from '../../codec/record-codec.ts'
+import { DecodedRecords } from '../memory/decoded-records.ts'
 import { KeyTable } from '../memory/key-table.ts'
-import { keyspacePrefix } from './level-format.ts'
 import { RecordArena } from '../memory/record-arena.ts'
-import type { EncodedRequest } from '../storage.ts'
+import { keyspacePrefix } from './level-format.ts'
 
-/** The overhead of an entry: the key, and its slots in map and queue. */
-const ENTRY_BYTES = 200
-/** Measured on Node 20, including boxed numbers. */
-const LWW_BYTES = 100
-const DOTTED_BYTES = 350
-const REGISTER_BYTES = 450
-const SIBLING_BYTES = 120
-const NUMBER_BYTES = 16
-/** The view object, and its share of the underlying block. */
-const VALUE_BYTES = 250
-/** The overhead of a packed record: its slots in arena and table. */
-const PACKED_BYTES = 60
+/** The memory of an entry beside its bytes: its fields, its address, and its slot in the index. */
+const ENTRY_BYTES = 70
 /** The factor on its bytes, for fragmentation of the arena. */
-const PACKED_SHARE = 1.5
+const ARENA_SHARE = 1.5
+/** One record is also kept decoded for so many bytes of the limit, up to a number that the garbage collector hardly notices. */
+const BYTES_PER_DECODED = 4_096
+const DECODED_MAX = 16_384
 /** An eviction passes over at most this many entries that were used, so that it never walks the whole table. */
 const CHANCES_MAX = 1_024
 
+/** The fields of an entry. `WAITING` counts its changes that are not durable yet, and `PINS` the commit logs that list it. */
+const WAITING = 0
+const PINS = 1
+const LOG = 2
+const HASH = 3
+const IS_USED = 4
+const NEXT = 5
+const FIELDS = 6
+/** In `NEXT`. */
+const NONE = -1
+const NOT_QUEUED = -2
+
 /** The cached keys of one keyspace. */
-export class KnownKeys {
+export interface KnownKeys {
   readonly keyspace: number
   /** The key prefix on disk. */
   readonly prefix: Buffer
-  readonly all: Map<string, Known> = new Map()
-  readonly arena: RecordArena
-  /** The index of the packed records. */
-  readonly packed: KeyTable
-
-  constructor(keyspace: number, arena: RecordArena) {
-    this.keyspace = keyspace
-    this.prefix = keyspacePrefix(keyspace)
-    this.arena = arena
-    this.packed = new KeyTable(keyspace, arena)
-  }
+  /** Finds an entry without counting as its use. */
+  readonly index: KeyTable
 }
-
-/** A record, or its bytes in the disk format. Later writes change neither. */
-export type RecordSnapshot = StoredRecord | Buffer
-
-export function recordIn(snapshot: RecordSnapshot): StoredRecord {
-  return Buffer.isBuffer(snapshot) ? readKept(new ByteReader(snapshot), RECORD_LIMITS) : snapshot
-}
-
-/** The cache entry of one key: its record, or its absence. */
-export class Known {
-  readonly key: string
-  /** Its keyspace. */
-  readonly among: KnownKeys
-  /** The number of its record in the arena, if it is packed; else -1. */
-  packed = -1
-  /** The record, if it is not packed. */
-  unpacked: StoredRecord | undefined = undefined
-  /** The number of its changes that are not durable yet. */
-  waiting = 0
-  /** The number of the commit log that has its latest change, until LevelDB has it as well; 0 then. */
-  log = 0
-  /** The size on disk of key and record, as of the latest change. */
-  diskBytes = 0
-  /** This and the following fields belong to the table. */
-  sizeBytes = 0
-  isUsed = false
-  isQueued = false
-  next: Known | undefined = undefined
-
-  constructor(among: KnownKeys, key: string) {
-    this.among = among
-    this.key = key
-  }
-
-  get record(): StoredRecord | undefined {
-    const snapshot = this.snapshot()
-    return snapshot && recordIn(snapshot)
-  }
-
-  /** The present record, at less than the cost of decoding it. */
-  snapshot(): RecordSnapshot | undefined {
-    if (this.packed < 0) return this.unpacked
-    const { arena } = this.among
-    return arena.view(this.packed, arena.textBytes(this.packed))
-  }
-
-  get hasRecord(): boolean {
-    return this.packed >= 0 || this.unpacked !== undefined
-  }
-
-  /** Writes the record as the disk has it. */
-  writeTo(writer: ByteWriter): void {
-    const { arena } = this.among
-    if (this.packed >= 0) arena.copyRest(this.packed, arena.textBytes(this.packed), writer)
-    else if (this.unpacked !== undefined) writeKept(writer, this.unpacked)
-  }
-}
-
-/** Scratch space for prefetched records. */
-const TOUCHED = new Int32Array(64)
 
 export class RecordTable {
+  readonly arena: RecordArena = new RecordArena((entry) => this.#decoded.forget(entry))
+  readonly #decoded: DecodedRecords
   readonly #sizeBytesMax: number
-  #sizeBytes = 0
+  #count = 0
+  #fields = new Int32Array(256 * FIELDS)
+  /** By entry. */
+  readonly #among: KnownKeys[] = []
   /** The eviction queue, oldest first. */
-  #first: Known | undefined
-  #last: Known | undefined
+  #first = NONE
+  #last = NONE
   readonly #keyspaces = new Map<number, KnownKeys>()
   /** The last result of `keysOf`, which is usually the next one too. */
   #lastKeys: KnownKeys | undefined
-  readonly #arena = new RecordArena(() => {})
-  /** The entry of each packed record, by its number in the arena. */
-  readonly #owners: (Known | undefined)[] = []
   readonly #writer = new ByteWriter()
 
   constructor(sizeBytesMax: number) {
+    const decoded = Math.min(DECODED_MAX, Math.ceil(sizeBytesMax / BYTES_PER_DECODED) || 1)
     this.#sizeBytesMax = sizeBytesMax
+    this.#decoded = new DecodedRecords(this.arena, 2 ** Math.floor(Math.log2(decoded)))
   }
 
   /** The estimated bytes in use. */
   get sizeBytes(): number {
-    return this.#sizeBytes
+    return ENTRY_BYTES * this.#count + ARENA_SHARE * this.arena.liveBytes
+  }
+
+  /** About what the entry adds to that. */
+  sizeOf(entry: number): number {
+    return ENTRY_BYTES + ARENA_SHARE * this.arena.sizeBytes(entry)
   }
 
   keysOf(keyspace: number): KnownKeys {
     if (this.#lastKeys?.keyspace === keyspace) return this.#lastKeys
     let keys = this.#keyspaces.get(keyspace)
-    if (keys === undefined) this.#keyspaces.set(keyspace, (keys = new KnownKeys(keyspace, this.#arena)))
+    if (keys === undefined) {
+      keys = { keyspace, prefix: keyspacePrefix(keyspace), index: new KeyTable(keyspace, this.arena) }
+      this.#keyspaces.set(keyspace, keys)
+    }
     return (this.#lastKeys = keys)
   }
 
   /** The entry of a key; `undefined` if it is not cached. */
-  get(among: KnownKeys, key: string): Known | undefined {
-    const known = among.all.get(key)
-    if (known !== undefined) known.isUsed = true
-    return known
+  find(keyspace: number, key: string): number | undefined {
+    return this.keysOf(keyspace).index.find(key)
   }
 
-  /** `get` for the key of a request, if its record is packed. */
-  getPacked(among: KnownKeys, request: EncodedRequest): Known | undefined {
-    const record = among.packed.findEncoded(request)
-    const known = record === undefined ? undefined : this.owner(record)
-    if (known !== undefined) known.isUsed = true
-    return known
+  /** Gives the entry a second chance. */
+  use(entry: number): void {
+    this.#set(entry, IS_USED, 1)
   }
 
-  /** The entry of a packed record. */
-  owner(record: number): Known {
-    return this.#owners[record] as Known
+  /** Uses the entry, and returns its record. */
+  read(entry: number): StoredRecord | undefined {
+    this.use(entry)
+    return this.hasRecord(entry) ? this.#decoded.read(entry) : undefined
   }
 
-  /** Prefetches the packed records at these hash positions, and their entries. */
-  touch({ packed }: KnownKeys, places: Int32Array, count: number): number {
-    let sum = packed.touch(places, count, TOUCHED)
-    for (let i = 0; i < count; i++) {
-      const record = TOUCHED[i] as number
-      if (record >= 0) sum += this.owner(record).waiting
-    }
-    return sum
+  /** As `read`, without counting as a use. Later writes do not change the result. */
+  peek(entry: number): StoredRecord | undefined {
+    return this.hasRecord(entry) ? this.#decoded.peek(entry) : undefined
   }
 
-  /** Caches the result of a disk read. */
-  found(among: KnownKeys, key: string, record: StoredRecord | undefined): void {
-    this.#store(this.#entry(among, key), record)
+  hasRecord(entry: number): boolean {
+    return this.arena.sizeBytes(entry) > this.arena.textBytes(entry)
+  }
+
+  isDurable(entry: number): boolean {
+    return this.#get(entry, WAITING) === 0
+  }
+
+  amongOf(entry: number): KnownKeys {
+    return this.#among[entry] as KnownKeys
+  }
+
+  /** The number of the commit log that has pinned it last; 0 if none has. */
+  logOf(entry: number): number {
+    return this.#get(entry, LOG)
+  }
+
+  /** Caches the result of a disk read, for a key without an entry. */
+  found(read: RecordChange): void {
+    this.#queue(this.#add(read))
     this.#trim()
   }
 
-  /** Stages a change. Call `settled` once it is durable. */
-  stage(among: KnownKeys, key: string, record: StoredRecord | undefined): Known {
-    const known = this.#entry(among, key)
-    known.waiting++
-    this.#store(known, record)
-    return known
+  /** Stages a change, and returns its entry. Call `settled` once it is durable. */
+  stage(change: RecordChange): number {
+    const known = this.find(change.keyspace, change.key)
+    if (known !== undefined) this.arena.replace(known, this.#encoded(change))
+    const entry = known ?? this.#add(change)
+    this.staged(entry)
+    return entry
   }
 
-  /** Stages a packed record that was changed in place. */
-  stagedPacked(known: Known): void {
-    known.waiting++
-    this.#countPacked(known)
+  /** As `stage`, for a record that the caller has changed in the arena. */
+  staged(entry: number): void {
+    this.#decoded.forget(entry)
+    this.#set(entry, WAITING, this.#get(entry, WAITING) + 1)
   }
 
-  /** Stages the first record of a key, packed: key and record are encoded back to back. */
-  stagePacked(known: Known, written: ByteWriter): void {
-    known.waiting++
-    // The lookup that found it absent is no use of the record.
-    known.isUsed = false
-    this.#add(known, written)
+  /** One change of each of these is durable. */
+  settled(entries: readonly number[]): void {
+    this.#release(entries, WAITING)
   }
 
-  /** Packs the record of a key, if it has one version. Returns whether it is packed now. */
-  pack(known: Known): boolean {
-    const { packed, unpacked, key } = known
-    if (packed >= 0) return true
-    if (unpacked === undefined || (unpacked.kind === 'dotted' && unpacked.siblings.length !== 1)) return false
+  /** A commit log has the entry's latest change. */
+  pin(entry: number, { log }: { readonly log: number }): void {
+    this.#set(entry, LOG, log)
+    this.#set(entry, PINS, this.#get(entry, PINS) + 1)
+  }
+
+  /** LevelDB has taken over a log that has pinned these. */
+  unpin(entries: readonly number[]): void {
+    this.#release(entries, PINS)
+  }
+
+  #release(entries: readonly number[], field: typeof WAITING | typeof PINS): void {
+    for (const entry of entries) {
+      this.#set(entry, field, this.#get(entry, field) - 1)
+      if (!this.#isNeeded(entry)) this.#queue(entry)
+    }
+    this.#trim()
+  }
+
+  #get(entry: number, field: number): number {
+    return this.#fields[FIELDS * entry + field] as number
+  }
+
+  #set(entry: number, field: number, value: number): void {
+    this.#fields[FIELDS * entry + field] = value
+  }
+
+  /** Whether LevelDB may have an older record. */
+  #isNeeded(entry: number): boolean {
+    return this.#get(entry, WAITING) > 0 || this.#get(entry, PINS) > 0
+  }
+
+  #encoded({ key, record }: RecordChange): ByteWriter {
     this.#writer.reset()
     this.#writer.text(key)
-    writeKept(this.#writer, unpacked)
-    this.#add(known, this.#writer)
-    return true
+    if (record !== undefined) writeKept(this.#writer, record)
+    return this.#writer
   }
 
-  /** These changes are durable. */
-  settled(changes: readonly Known[]): void {
-    for (const known of changes) {
-      known.waiting--
-      if (!isNeeded(known)) this.#queue(known)
+  #add(change: RecordChange): number {
+    const among = this.keysOf(change.keyspace)
+    const entry = this.arena.add(this.#encoded(change))
+    if (FIELDS * entry === this.#fields.length) {
+      const larger = new Int32Array(2 * this.#fields.length)
+      larger.set(this.#fields)
+      this.#fields = larger
     }
-    this.#trim()
+    among.index.add(change.key, entry)
+    this.#among[entry] = among
+    this.#set(entry, HASH, lastPositionHash())
+    this.#set(entry, LOG, 0)
+    this.#set(entry, IS_USED, 0)
+    this.#set(entry, NEXT, NOT_QUEUED)
+    this.#count++
+    return entry
   }
 
-  /** LevelDB has the latest change of these. */
-  saved(keys: readonly Known[]): void {
-    for (const known of keys) {
-      known.log = 0
-      if (!isNeeded(known)) this.#queue(known)
-    }
-    this.#trim()
+  #queue(entry: number): void {
+    if (this.#get(entry, NEXT) !== NOT_QUEUED) return
+    this.#set(entry, NEXT, NONE)
+    if (this.#last === NONE) this.#first = entry
+    else this.#set(this.#last, NEXT, entry)
+    this.#last = entry
   }
 
-  #entry(among: KnownKeys, key: string): Known {
-    const there = among.all.get(key)
-    if (there !== undefined) return there
-    const known = new Known(among, key)
-    among.all.set(key, known)
-    return known
-  }
-
-  #add(known: Known, written: ByteWriter): void {
-    const record = this.#arena.add(written)
-    known.among.packed.add(known.key, record)
-    this.#owners[record] = known
-    known.packed = record
-    known.unpacked = undefined
-    this.#countPacked(known)
-  }
-
-  #countPacked(known: Known): void {
-    const bytes = this.#arena.sizeBytes(known.packed)
-    this.#count(known, ENTRY_BYTES + known.key.length + PACKED_BYTES + Math.ceil(PACKED_SHARE * bytes))
-  }
-
-  #removePacked(known: Known): void {
-    const { packed, among, key } = known
-    if (packed < 0) return
-    among.packed.remove(key, packed)
-    this.#arena.remove(packed)
-    this.#owners[packed] = undefined
-    known.packed = -1
-  }
-
-  #store(known: Known, record: StoredRecord | undefined): void {
-    this.#removePacked(known)
-    known.unpacked = record
-    this.#count(known, sizeOfEntry(known.key, record))
-  }
-
-  #count(known: Known, sizeBytes: number): void {
-    this.#sizeBytes += sizeBytes - known.sizeBytes
-    known.sizeBytes = sizeBytes
-    if (!isNeeded(known)) this.#queue(known)
-  }
-
-  #queue(known: Known): void {
-    if (known.isQueued) return
-    known.isQueued = true
-    if (this.#last === undefined) this.#first = known
-    else this.#last.next = known
-    this.#last = known
-  }
-
+  /** Hashes no key, since the fast path relies on the position that was computed last. */
   #trim(): void {
     let chances = CHANCES_MAX
-    while (this.#sizeBytes > this.#sizeBytesMax && this.#first !== undefined) {
-      const known = this.#first
-      this.#first = known.next
-      if (known.next === undefined) this.#last = undefined
-      known.next = undefined
-      known.isQueued = false
+    while (this.sizeBytes > this.#sizeBytesMax && this.#first !== NONE) {
+      const entry = this.#first
+      this.#first = this.#get(entry, NEXT)
+      if (this.#first === NONE) this.#last = NONE
+      this.#set(entry, NEXT, NOT_QUEUED)
       // It is queued again once it can be evicted.
-      if (isNeeded(known)) continue
-      if (known.isUsed && chances-- > 0) {
-        known.isUsed = false
-        this.#queue(known)
+      if (this.#isNeeded(entry)) continue
+      if (this.#get(entry, IS_USED) === 1 && chances-- > 0) {
+        this.#set(entry, IS_USED, 0)
+        this.#queue(entry)
         continue
       }
       chances = CHANCES_MAX
-      known.among.all.delete(known.key)
-      this.#removePacked(known)
-      this.#sizeBytes -= known.sizeBytes
+      this.amongOf(entry).index.removeHashed(entry, { hash: this.#get(entry, HASH) })
+      this.#decoded.forget(entry)
+      this.arena.remove(entry)
+      this.#count--
     }
   }
-}
-
-/** Whether the entry is dirty: LevelDB may have an older record. */
-function isNeeded({ waiting, log }: Known): boolean {
-  return waiting > 0 || log > 0
-}
-
-function sizeOfEntry(key: string, record: StoredRecord | undefined): number {
-  const sizeBytes = ENTRY_BYTES + key.length
-  if (record === undefined) return sizeBytes
-  if (record.kind === 'lww') return sizeBytes + LWW_BYTES + sizeOfValue(record)
-  if (record.kind === 'register') {
-    const { state } = record
-    const numbers = state.operations.length + state.proposers.length
-    return sizeBytes + REGISTER_BYTES + Float64Array.BYTES_PER_ELEMENT * numbers + sizeOfValue(state)
-  }
-  const { context, siblings, replaced } = record
-  const numbers = context.vector.length + context.cloud.length + replaced.length
-  let total = sizeBytes + DOTTED_BYTES + NUMBER_BYTES * numbers
-  for (const sibling of siblings) total += SIBLING_BYTES + sizeOfValue(sibling)
-  return total
-}
-
-function sizeOfValue(version: Pick<Version, 'value'>): number {
-  return version.value === null ? 0 : VALUE_BYTES + version.value.length
 }

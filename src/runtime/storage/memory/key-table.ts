@@ -70,15 +70,15 @@ export class KeyTable {
     return this.#overflowCount === 0 ? undefined : this.#overflow.get(hash >>> BLOCK_SHIFT)?.get(key)
   }
 
-  /** Prefetches the slots of these hash positions (`hashPositionIn`) and the records, whose numbers it stores. */
-  touch(positions: Int32Array, count: number, records: Int32Array = TOUCHED): number {
+  /** Prefetches the slots of these hash positions (`hashPositionIn`) and their records. */
+  touch(positions: Int32Array, count: number): number {
     const slots = this.#slots
     const shift = 32 - this.#bits
     for (let i = 0; i < count; i++) {
       const hash = positionHashOf(positions[2 * i] as number, positions[2 * i + 1] as number)
-      records[i] = (slots[2 * (hash >>> shift) + 1] as number) - 1
+      TOUCHED[i] = (slots[2 * (hash >>> shift) + 1] as number) - 1
     }
-    return this.#arena.touch(records, count)
+    return this.#arena.touch(TOUCHED, count)
   }
 
   /** The record number of a key in a frame. Overflowed keys are not found. */
@@ -118,8 +118,15 @@ export class KeyTable {
 
   /** The key must be in the table, with this record. */
   remove(key: string, record: number): void {
-    const hash = positionHash(this.#keyspace, key)
-    if (this.#overflowCount > 0 && this.#overflow.get(hash >>> BLOCK_SHIFT)?.delete(key) === true) {
+    this.removeHashed(record, { hash: positionHash(this.#keyspace, key) })
+  }
+
+  /** As `remove`, given the key's `positionHash`. The arena must still have the record. */
+  removeHashed(record: number, { hash }: { readonly hash: number }): void {
+    if (
+      this.#overflowCount > 0 &&
+      this.#overflow.get(hash >>> BLOCK_SHIFT)?.delete(this.#arena.text(record)) === true
+    ) {
       this.#overflowCount--
       return
     }

@@ -12,9 +12,10 @@ import type { Stamp } from '../../../core/model/records/lww-record.ts'
 import { diesAt } from '../../../core/model/records/tombstone.ts'
 import type { RecordChange, RecordWrite, StoredRecord } from '../../../core/model/records/record.ts'
 import { lookUpIn, takeNamed, type Found, type RecordIndex } from '../../../core/model/hash-tree/record-lookup.ts'
-import { ByteReader, ByteWriter } from '../../codec/bytes.ts'
-import { LWW_LAYOUT, readKept, RECORD_LIMITS, writeKept } from '../../codec/record-codec.ts'
+import { ByteWriter } from '../../codec/bytes.ts'
+import { LWW_LAYOUT, writeKept } from '../../codec/record-codec.ts'
 import { DeadRuns } from '../dead-runs.ts'
+import { DecodedRecords } from './decoded-records.ts'
 import { copyLww, copyRegister, recordAt, replaceOlder } from './encoded-records.ts'
 import { KeyTable, merged } from './key-table.ts'
 import { scanLive } from '../live-pages.ts'
@@ -53,8 +54,8 @@ export class MemoryStorage implements Storage, EncodedRecords {
   readonly #keyspaces = new Map<number, Keyspace>()
   readonly deadRuns: DeadRuns = new DeadRuns()
   readonly #writer = new ByteWriter()
-  readonly #decoded = new DecodedRecords()
-  readonly #arena = new RecordArena((record) => this.#decoded.forget(record))
+  readonly #arena: RecordArena = new RecordArena((record) => this.#decoded.forget(record))
+  readonly #decoded = new DecodedRecords(this.#arena, DECODED_MAX)
   /** The keyspace of the last call, which the next one usually needs as well. */
   #lastId = -1
   #last: Keyspace | undefined
@@ -134,12 +135,7 @@ export class MemoryStorage implements Storage, EncodedRecords {
 
   read(keyspace: number, key: string): StoredRecord | undefined {
     const record = this.#find(keyspace, key)
-    if (record === undefined) return undefined
-    const known = this.#decoded.get(record)
-    if (known !== undefined) return known
-    const decoded = this.#decode(record)
-    this.#decoded.offer(record, decoded)
-    return decoded
+    return record === undefined ? undefined : this.#decoded.read(record)
   }
 
   readStamp(keyspace: number, key: string): Stamp | undefined {
@@ -247,7 +243,7 @@ export class MemoryStorage implements Storage, EncodedRecords {
         return false
       }
       sizeBytes += arena.sizeBytes(record) - TEXT_LENGTH_BYTES
-      entries.push({ keyspace, key, record: this.#recordAt(record) })
+      entries.push({ keyspace, key, record: this.#decoded.peek(record) })
       return true
     })
     return { entries, done }
@@ -258,18 +254,10 @@ export class MemoryStorage implements Storage, EncodedRecords {
       walk: (_copies, range, visit): void => {
         const lists = keyspaces.flatMap((keyspace) => this.#keyspaces.get(keyspace)?.table.within(range) ?? [])
         for (const { position, keyspace, key, record } of merged(lists)) {
-          if (!visit(position, { keyspace, key, record: this.#recordAt(record) })) return
+          if (!visit(position, { keyspace, key, record: this.#decoded.peek(record) })) return
         }
       },
     }
-  }
-
-  #recordAt(record: number): StoredRecord {
-    return this.#decoded.get(record) ?? this.#decode(record)
-  }
-
-  #decode(record: number): StoredRecord {
-    return readKept(new ByteReader(this.#arena.view(record, this.#arena.textBytes(record))), RECORD_LIMITS)
   }
 
   /** Caches the last result, since a write looks up the key that its read has just found. */
@@ -303,35 +291,5 @@ export class MemoryStorage implements Storage, EncodedRecords {
 
   #assertOpen(): void {
     if (this.#closed) throw new QuorateError('QUORATE_CLOSED', 'the storage is closed')
-  }
-}
-
-/**
- * A direct-mapped cache of decoded records. A lookup is two loads, and up to `DECODED_MAX` keys are all cached. A
- * record evicts another only when it misses that slot twice in a row, so a scan evicts nothing.
- */
-class DecodedRecords {
-  readonly #owners = new Int32Array(DECODED_MAX).fill(-1)
-  readonly #challengers = new Int32Array(DECODED_MAX).fill(-1)
-  readonly #records = Array.from<StoredRecord | undefined>({ length: DECODED_MAX })
-
-  get(record: number): StoredRecord | undefined {
-    const slot = record & (DECODED_MAX - 1)
-    return this.#owners[slot] === record ? this.#records[slot] : undefined
-  }
-
-  offer(record: number, decoded: StoredRecord): void {
-    const slot = record & (DECODED_MAX - 1)
-    if (this.#owners[slot] !== record && this.#challengers[slot] !== record) {
-      this.#challengers[slot] = record
-      return
-    }
-    this.#owners[slot] = record
-    this.#records[slot] = decoded
-  }
-
-  forget(record: number): void {
-    const slot = record & (DECODED_MAX - 1)
-    if (this.#owners[slot] === record) this.#records[slot] = undefined
   }
 }

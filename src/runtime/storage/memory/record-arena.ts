@@ -9,7 +9,7 @@
  * The caller must not use a removed number. It must keep views only while they are needed, since each pins its whole
  * block, and drop cached views when `moved` names their record.
  */
-import { copy, type ByteWriter } from '../../codec/bytes.ts'
+import { ByteReader, copy, type ByteWriter } from '../../codec/bytes.ts'
 import type { EncodedRequest, RecordView } from '../storage.ts'
 
 /** Large enough for little overhead, and small enough to compact without a noticeable pause. A power of two. */
@@ -44,6 +44,7 @@ interface Block {
   readonly bytes: Buffer
   /** Views the same memory. Its loads and stores compile to single instructions. */
   readonly view: DataView
+  readonly reader: ByteReader
   /** The offset of the next record. */
   used: number
   /** The bytes of live records, headers included. */
@@ -73,6 +74,11 @@ export class RecordArena {
   /** The size of all blocks, garbage included. */
   get heldBytes(): number {
     return this.#heldBytes
+  }
+
+  /** The size of all records, with their headers. */
+  get liveBytes(): number {
+    return this.#liveBytes
   }
 
   /** Copies the writer's contents into a new record. Returns a freed number, or else the next one, counted from 0. */
@@ -115,7 +121,8 @@ export class RecordArena {
       })
       return
     }
-    const { block: next, at } = this.#claim(record, textSize + size, sizeAt(block, start) !== textSize + size)
+    const before = sizeAt(block, start) - textSize
+    const { block: next, at } = this.#claim(record, textSize + size, before !== size && before > 0)
     copy(bytes, view, keyStart - TEXT_LENGTH_BYTES, { bytes: next.bytes, view: next.view, at, size: textSize })
     copy(bytes, view, recordStart, { bytes: next.bytes, view: next.view, at: at + textSize, size })
     this.#release(address)
@@ -152,10 +159,17 @@ export class RecordArena {
     const address = this.#addresses[record] as number
     const block = this.#blockAt(address)
     const start = offsetOf(address)
-    const size = sizeAt(block, start)
-    block.view.setUint32(start + SIZE_AT, size | VIEWED, true)
-    block.isViewed = true
-    return block.bytes.subarray(start + HEADER_BYTES + from, start + HEADER_BYTES + size)
+    markViewed(block, start)
+    return block.bytes.subarray(start + HEADER_BYTES + from, start + HEADER_BYTES + sizeAt(block, start))
+  }
+
+  /** A reader at the bytes after the key, valid until the next call. It does not know where the record ends. */
+  readerOf(record: number): ByteReader {
+    const address = this.#addresses[record] as number
+    const block = this.#blockAt(address)
+    markViewed(block, offsetOf(address))
+    block.reader.at = offsetOf(address) + HEADER_BYTES + this.textBytes(record)
+    return block.reader
   }
 
   /** Prefetches the first cache lines of these records. Negative numbers are skipped. */
@@ -217,8 +231,8 @@ export class RecordArena {
 
   /** The size of that text, with its length prefix. */
   textBytes(record: number): number {
-    const { start, end } = this.#textOf(record)
-    return TEXT_LENGTH_BYTES + end - start
+    const address = this.#addresses[record] as number
+    return TEXT_LENGTH_BYTES + this.#blockAt(address).view.getUint16(offsetOf(address) + HEADER_BYTES, true)
   }
 
   /** Compares the texts with which two records begin, by code points, which is the order of UTF-8. */
@@ -296,7 +310,8 @@ export class RecordArena {
   #open(sizeBytes: number): number {
     const number = this.#freeBlocks.pop() ?? this.#blocks.length
     const bytes = (sizeBytes === BLOCK_BYTES ? this.#spares.pop() : undefined) ?? Buffer.allocUnsafeSlow(sizeBytes)
-    this.#blocks[number] = { bytes, view: new DataView(bytes.buffer), used: 0, live: 0, isViewed: false }
+    const reader = new ByteReader(bytes)
+    this.#blocks[number] = { bytes, view: reader.view, reader, used: 0, live: 0, isViewed: false }
     this.#heldBytes += sizeBytes
     return number
   }
@@ -377,6 +392,11 @@ function offsetOf(address: number): number {
 /** The size of the record whose header begins at `start`. */
 function sizeAt({ view }: Block, start: number): number {
   return view.getUint32(start + SIZE_AT, true) & SIZE
+}
+
+function markViewed(block: Block, start: number): void {
+  block.view.setUint32(start + SIZE_AT, sizeAt(block, start) | VIEWED, true)
+  block.isViewed = true
 }
 
 function isPaddedAt({ view }: Block, start: number): boolean {
