@@ -207,3 +207,24 @@ test('a process to which discover does not lead: founds nothing, and says so', (
     const starting = fleet.start([0], { discover: discover.slice(1), joinMs: 20_000 })
     await expect(starting).rejects.toThrow(/does not list this process/)
   }))
+
+test.for([0, 1_300])(
+  'three that stop in turn, of which the first starts %d ms after the others: it joins within seconds, and suspects no partition',
+  (lateMs) =>
+    inFleet(async (fleet) => {
+      const warnings: string[] = []
+      const warn = (line: string): void => void warnings.push(line)
+      await fleet.start([0, 1, 2])
+      await sleep(5_000)
+      await fleet.check()
+      for (const at of [0, 1, 2]) await fleet.stop([at])
+      const others = fleet.start([2, 1])
+      await sleep(lateMs)
+      const beganAtMs = performance.now()
+      await fleet.start([0], { logger: { info: () => {}, warn, error: warn } })
+      expect(performance.now() - beganAtMs).toBeLessThan(8_000)
+      expect(warnings.filter((line) => /majority lost|partition/.test(line))).toEqual([])
+      await others
+      await fleet.check()
+    }),
+)

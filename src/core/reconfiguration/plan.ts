@@ -60,7 +60,7 @@ export function plan(layout: ClusterLayout, facts: PlanFacts): PlanStep {
     // From the seal on the new replicas order updates. Only a further move hands that back without losing one.
     const isCommitted = layout.jointSince !== undefined && next.holders.every(ready)
     const stays = layout.isForced === true || (fits && (isWantedStill || isCommitted))
-    if (stays) return advance(layout, next, facts)
+    if (stays) return removalWhileCopying(layout, facts) ?? advance(layout, next, facts)
     // Before the seal no call uses `next`, so other roles can take its place. A fleet then keeps what it has copied.
     const isRetargeted = layout.fleet !== undefined && layout.jointSince === undefined && missing === undefined
     const roles = isRetargeted && setOf(holders) !== setOf(now.holders) ? rolesFor(layout, holders, facts) : undefined
@@ -139,6 +139,12 @@ function planRemoval(layout: ClusterLayout, { reports, isCalm }: PlanFacts): Pla
   const out = presentIn(layout).filter(isOut)
   if (out.length === 0) return undefined
   return isCalm ? withRemoved(layout, out) : 'calls that began before keys moved may still end'
+}
+
+/** A process of a fleet joins again only once it is removed, and a copy or a trial can take long. */
+function removalWhileCopying(layout: ClusterLayout, facts: PlanFacts): PlanStep | undefined {
+  const isCopying = layout.fleet !== undefined && layout.jointSince === undefined && layout.isForced !== true
+  return isCopying && facts.isCalm ? planRemoval(layout, facts) : undefined
 }
 
 export function withRemoved(layout: ClusterLayout, out: readonly number[]): ClusterLayout {

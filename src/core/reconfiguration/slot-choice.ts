@@ -151,7 +151,10 @@ export function slotOfData(held: Slot, clusters: readonly FoundCluster[], facts:
   if (held.isOut === true) {
     if (other !== undefined) return { kind: 'discard', isObsolete: other === own && isSuperseded(held, own.layout) }
     const remedy = `Start them, or delete ${folder} to begin without their keys`
-    return { kind: 'wait', why: `${held.id} has handed its keys to others, and none of them runs. ${remedy}` }
+    return {
+      kind: 'wait',
+      why: `it gave its keys to the processes that stopped after it, and none of them runs. ${remedy}`,
+    }
   }
   if (own?.wasReplaced(held) === true) return { kind: 'discard', isObsolete: isSuperseded(held, own.layout) }
   if (own === undefined && other !== undefined && (size === undefined || held.size === 1)) {
