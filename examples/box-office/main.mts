@@ -48,8 +48,8 @@ const [folder, secret] = [mkdtempSync(path.join(tmpdir(), 'box-office-')), rando
 process.on('exit', () => rmSync(folder, { recursive: true, force: true, maxRetries: 3 }))
 for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit())
 
-/** Resolves once the process listens, with a function that has it open its store. */
-async function start(id: string): Promise<{ ready: () => Promise<unknown> }> {
+/** Resolves once the process listens, with a function that has it take the next step of its start. */
+async function start(id: string): Promise<() => Promise<unknown>> {
   const peers = await Promise.all(IDS.filter((other) => other !== id).map((other) => relay(id, other)))
   const cluster = {
     QUORATE_ID: id,
@@ -62,19 +62,26 @@ async function start(id: string): Promise<{ ready: () => Promise<unknown> }> {
   process.prependListener('exit', () => child.kill('SIGKILL'))
   const [address] = await once(child, 'message')
   ports.set(id, address.port)
-  return { ready: () => (child.send('open'), once(child, 'message')) }
+  return () => (child.send('next'), once(child, 'message'))
 }
 
 console.error('starting three processes …')
-const started = await Promise.all(IDS.map(start))
-await Promise.all(started.map(({ ready }) => ready()))
-
+const opened = Promise.all(IDS.map(start)).then(async (processes) => {
+  // First all open their stores, and then their shops.
+  await Promise.all(processes.map((next) => next()))
+  return Promise.all(processes.map((next) => next()))
+})
 const page = readFileSync(new URL('index.html', import.meta.url))
-front.on('request', ({ method, url }, response) => {
+
+function answer({ method, url }: http.IncomingMessage, response: http.ServerResponse): void {
   if (url === '/') return void response.writeHead(200, { 'content-type': 'text/html; charset=utf-8' }).end(page)
   if (method === 'POST') isCut = url === '/cut'
   if (isCut) for (const socket of cable) socket.destroy()
   response.end(JSON.stringify({ isCut, ports: Object.fromEntries(ports) }))
-})
+}
+
+// A browser that comes early waits for the shop.
+front.on('request', (request, response) => void opened.then(() => answer(request, response)))
+await opened
 const url = `http://127.0.0.1:${frontPort}`
 console.log(process.argv.includes('--json') ? JSON.stringify({ url }) : `The box office is open at ${url}`)

@@ -7,13 +7,16 @@ import { SEATS, Shop, type Mode } from './shop.mts'
 
 const PAGE = readFileSync(new URL('customer.html', import.meta.url))
 
-const server = createServer().listen(0, '127.0.0.1')
+const notYet = (_: unknown, response: ServerResponse) => send(response, 503, { reason: 'the shop is starting' })
+const server = createServer(notYet).listen(0, '127.0.0.1')
 await once(server, 'listening')
 // Under main.mts it waits until all three listen.
 if (process.send?.(server.address())) await once(process, 'message')
 process.on('disconnect', () => process.exit())
 
 const store = await open({ server })
+// A new cluster with fixed ids serves CP maps once all its members have met.
+if (process.send?.('opened')) await once(process, 'message')
 const shop = new Shop(store).setMaxListeners(0)
 await shop.prepare()
 Promise.all([shop.follow('ap'), shop.follow('cp')]).catch((error: unknown) => {
@@ -56,7 +59,7 @@ function streamViews(response: ServerResponse, customer: string, mode: Mode): vo
   update()
 }
 
-server.on('request', (request, response) => {
+server.off('request', notYet).on('request', (request, response) => {
   answer(request, response).catch((error: unknown) => {
     if (!(error instanceof QuorateError)) return send(response, 500, { reason: String(error) })
     send(response, error.code === 'QUORATE_INVALID_OPTION' ? 400 : 503, {

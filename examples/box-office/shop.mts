@@ -35,7 +35,9 @@ export class Shop extends EventEmitter<{ change: [] }> {
   /** The first call of a map needs a majority, so each gets one before customers come. */
   async prepare(): Promise<void> {
     await this.#prices.update('seat', (euros = 40) => euros)
-    await Promise.all([this.view('nobody', 'ap'), this.#seats.ap.has('1A'), this.#seats.cp.has('1A')])
+    await Promise.all([this.view('nobody', 'ap'), this.#seats.ap.has('1A')])
+    // A watcher waits where a read would be refused, as it is while the members of a new cluster meet.
+    for await (const _ of this.#seats.cp.watch({ key: '1A' })) break
   }
 
   /** Runs until the store closes. Every process makes double sales good, which is safe since refunds are a set. */

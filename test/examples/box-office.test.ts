@@ -1,5 +1,5 @@
 /** The example app, copied out of the repository: its own tests, and both stories in a browser. */
-import { execFile, spawn } from 'node:child_process'
+import { execFile, fork, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { cpSync } from 'node:fs'
 import { createRequire } from 'node:module'
@@ -9,6 +9,7 @@ import { chromium, type FrameLocator } from 'playwright-core'
 import { beforeAll, expect, onTestFinished, test } from 'vitest'
 import { ARGS, chromiumPath } from '../explorer/browser.ts'
 import { compiledFile } from '../process/built-cli.ts'
+import { freePorts } from '../process/ports.ts'
 
 /** Within the shared build, where `quorate` is that package. */
 const FOLDER = compiledFile('../box-office')
@@ -35,6 +36,24 @@ async function buy(customer: FrameLocator, seat: string): Promise<void> {
 test('its tests: pass', async () => {
   const { stdout } = await promisify(execFile)(process.execPath, [...TSX, 'shop.test.mts'], { cwd: FOLDER })
   expect(stdout).toContain('pass 2')
+})
+
+test('a request that comes while it starts: is answered once the three processes are there', async () => {
+  const [port] = await freePorts(1)
+  const child = spawn(process.execPath, [...TSX, 'main.mts'], { cwd: FOLDER, env: { ...process.env, PORT: `${port}` } })
+  onTestFinished(() => void child.kill())
+  let logged = ''
+  child.stderr.on('data', (chunk: Buffer) => (logged += chunk.toString()))
+  await once(child.stderr, 'data')
+  const state = await fetch(`http://127.0.0.1:${port}/state`).then((response) => response.text(), String)
+  expect(state, logged).toMatch(/^\{"isCut":false,"ports":\{("[abc]":\d+,?){3}\}\}$/)
+})
+
+test('a request to a process whose store has yet to open: gets 503', async () => {
+  const child = fork('server.mts', { cwd: FOLDER, execArgv: TSX })
+  onTestFinished(() => void child.kill())
+  const [{ port }] = (await once(child, 'message')) as [{ port: number }]
+  expect((await fetch(`http://127.0.0.1:${port}/`)).status).toBe(503)
 })
 
 test.skipIf(chromiumPath === undefined).for([1280, 390])(
