@@ -12,8 +12,8 @@ import { invalid, QuorateError } from '../core/base/errors.ts'
 import { Violation } from '../core/base/invariant.ts'
 import { errorFrom } from '../core/base/shape.ts'
 import type { Coordinator } from '../core/coordinator/coordinator.ts'
-import { isBounded } from '../core/requests/bounded-reads.ts'
-import type { Call } from '../core/requests/coordinator-calls.ts'
+import { isBounded, type BoundedCall } from '../core/requests/bounded-reads.ts'
+import type { Call, GetCall } from '../core/requests/coordinator-calls.ts'
 import { isToCoordinator, type LocalMessage, type ToCoordinator, type ToReplica } from '../core/protocol/message.ts'
 import type { RequestedSessions } from '../core/anti-entropy/anti-entropy.ts'
 import { type LayoutChosen, type ChangeResponse } from '../core/protocol/layout-message.ts'
@@ -26,6 +26,7 @@ import { Step, type Address, type Now } from '../core/protocol/step.ts'
 import { ClientRequests } from './links/client-requests.ts'
 import type { KnownClient } from './access/client-table.ts'
 import { GrantedRights } from './access/granted-rights.ts'
+import type { KeptGet } from './kept-read.ts'
 import { ReadCache } from './read-cache.ts'
 import { wallClockMs } from './system/wall-clock.ts'
 import { ByteReader } from './codec/bytes.ts'
@@ -317,6 +318,12 @@ export class Engine {
     this.#cache ??= this.#newCache()
     this.#cache.read(call)
     return 0
+  }
+
+  /** The remembered result of a bounded get, if `call` would answer with it at once. */
+  recall(call: BoundedCall & GetCall): KeptGet | undefined {
+    const isAllowed = this.takesCalls && !this.#uninterrupted && this.granted.refusalOf(call) === undefined
+    return isAllowed ? this.#cache?.recall(call) : undefined
   }
 
   /** A call has ended, and its caller is about to learn of that. */

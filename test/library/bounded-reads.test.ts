@@ -153,6 +153,40 @@ test('a session, a counter and a transaction: are seen at once', () =>
     expect((await counts.details('k')).receipt.ms).toBe(0)
   }))
 
+test('a read from memory: heeds its signal, is counted, and leaves turns to timers', () =>
+  runVirtual({ seed: 1 }, async () => {
+    const node = await openNode({ id: 'a' })
+    const flags = node.map('flags', { maxStaleMs: 60_000 })
+    await flags.set('k', 1)
+    let hasTurned = false
+    for (let read = 0; read < 5_000; read++) {
+      if (read === 2) setImmediate(() => (hasTurned = true))
+      await flags.get('k')
+    }
+    expect(hasTurned).toBe(true)
+    const gets = node.wiring.engine.telemetry.times.series.filter(({ operation }) => operation === 'get')
+    expect(gets.map(({ times }) => times.count)).toEqual([5_000])
+    await expect(flags.get('k', { signal: AbortSignal.abort() })).rejects.toMatchObject({ code: 'QUORATE_ABORTED' })
+  }))
+
+test('more values than the cache takes: the key in use stays, and the same key of another map is another one', () =>
+  runVirtual({ seed: 1 }, async () => {
+    const node = await openNode({ id: 'a' })
+    const [files, flags] = [node.map('files', { maxStaleMs: 60_000 }), node.map('flags', { maxStaleMs: 60_000 })]
+    await flags.set('0', 'flag')
+    await flags.get('0')
+    await sleep(1_000)
+    for (let at = 0; at < 40; at++) {
+      await files.set(`${at}`, Buffer.alloc(1_000_000))
+      await files.get(`${at}`)
+      expect(await flags.get('0')).toBe('flag')
+    }
+    await sleep(10)
+    expect((await flags.details('0')).receipt.staleMs).toBeGreaterThan(1_000)
+    expect((await files.details('39')).receipt.staleMs).toBeGreaterThan(0)
+    expect((await files.details('0')).receipt.staleMs).toBe(0)
+  }))
+
 test('a client that is removed: no longer answers from memory', () =>
   runVirtual({ seed: 1 }, async () => {
     const secret = 'the secret of the reader'

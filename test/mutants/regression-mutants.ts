@@ -439,8 +439,8 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
   {
     name: 'bound-counts-from-the-end',
     file: 'core/requests/bounded-reads.ts',
-    before: 'remembered.set(name, { beganAtMs,',
-    after: 'remembered.set(name, { beganAtMs: monoMs,',
+    before: 'remembered.set(at, { beganAtMs,',
+    after: 'remembered.set(at, { beganAtMs: monoMs,',
     breaks: 'a bounded read sees what was acknowledged before its bound',
     tests: ['library/bounded-reads.test.ts'],
   },

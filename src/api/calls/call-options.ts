@@ -228,10 +228,24 @@ export function optionsOf<Options extends CallOptions>(
     const value = (options as Record<string, unknown>)[field]
     if (value !== undefined) taken[field] = value
   }
-  checkSignal(taken['signal'])
-  if (taken['timeoutMs'] !== undefined) checkTimeout(taken['timeoutMs'])
-  checkBound(taken['maxStaleMs'])
+  checkTaken(taken)
   return taken as Options
+}
+
+/** `optionsOf` for a get. It names the fields, since reading them in a loop would be a tenth of a read from memory. */
+export function getOptionsOf(options: GetOptions): GetOptions {
+  if (options === NOTHING) return options
+  checkFields(options, GET_FIELDS, 'a get')
+  const { signal, timeoutMs, level, r, read, repair, maxStaleMs } = options
+  const taken = { signal, timeoutMs, level, r, read, repair, maxStaleMs } satisfies Record<keyof GetOptions, unknown>
+  checkTaken(taken)
+  return taken as GetOptions
+}
+
+function checkTaken({ signal, timeoutMs, maxStaleMs }: Readonly<Record<string, unknown>>): void {
+  checkSignal(signal)
+  if (timeoutMs !== undefined) checkTimeout(timeoutMs)
+  checkBound(maxStaleMs)
 }
 
 export function checkBound(maxStaleMs: unknown): void {

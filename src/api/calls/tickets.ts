@@ -185,6 +185,18 @@ export function start<Out>(engine: Engine, call: Started<Out>, signal: AbortSign
   return promise
 }
 
+const ANSWERED: Pick<Finisher<unknown>, 'name'> = { name: undefined }
+
+/** In place of `start`, for a call whose result is known. */
+export function answered<Out>(out: Out): Promise<Out> {
+  const promise = Promise.resolve(out)
+  if (isCalling) {
+    lastStep = ANSWERED
+    lastPromise = promise
+  }
+  return promise
+}
+
 /** As `start`, for one key of many. */
 export function startAmong<Out>(
   engine: Engine,

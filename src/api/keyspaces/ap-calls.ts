@@ -13,7 +13,7 @@ import type { Level } from '../../core/model/quorum/level.ts'
 import type { GetCall, PutCall } from '../../core/requests/coordinator-calls.ts'
 import type { Keyspace } from '../../core/requests/keyspace.ts'
 import type { OperationId } from '../../core/requests/operation-name.ts'
-import { Entry, Put, soleValueOf } from './entry.ts'
+import { Entry, Put, liveValueOf } from './entry.ts'
 import type { Session } from './session.ts'
 import { Finisher } from '../calls/tickets.ts'
 import { decodeValue } from '../values/value-codec.ts'
@@ -81,13 +81,13 @@ export function asEntry<V>(result: GetResult, call: ApGet<V, Entry<V>>): Entry<V
 
 /** The encoded value where that says all, and otherwise the entry. */
 export function asBytesOrEntry<V>(result: GetResult, call: ApGet<V, Uint8Array | Entry<V>>): Uint8Array | Entry<V> {
-  return soleValueOf(result.record) ?? call.entryOf(result)
+  return liveValueOf(result.record) ?? call.entryOf(result)
 }
 
 /** `Entry.newest`, usually without building an entry. Not for a keyspace with `resolve`: this runs in the engine's turn. */
 export function asNewest<V>(result: GetResult, call: ApGet<V, V | undefined>): V | undefined {
   if (result.record === undefined) return undefined
-  const value = soleValueOf(result.record)
+  const value = liveValueOf(result.record)
   return value === undefined ? call.entryOf(result).newest : (decodeValue(value) as V)
 }
 

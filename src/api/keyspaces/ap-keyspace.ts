@@ -15,7 +15,7 @@ import {
   asAttempt,
   checkChange,
   checked,
-  GET_FIELDS,
+  getOptionsOf,
   keeping,
   levelIn,
   readLevelOf,
@@ -33,12 +33,12 @@ import {
 } from '../calls/call-options.ts'
 import { parseContextToken } from './context-token.ts'
 import { Entry, type Put } from './entry.ts'
-import { ApGet, ApPut, asEntry, type Reading } from './ap-calls.ts'
+import { ApGet, ApPut, asEntry, asNewest, type Reading } from './ap-calls.ts'
 import { checkKey } from '../calls/key-text.ts'
 import { AnswerSizes, distinctKeys, gathered, runAll, type Many } from '../calls/many.ts'
 import { checkSession, type Session } from './session.ts'
-import { called, start, startAmong } from '../calls/tickets.ts'
-import { encodeValue } from '../values/value-codec.ts'
+import { answered, called, isObserved, start, startAmong } from '../calls/tickets.ts'
+import { decodeValue, encodeValue } from '../values/value-codec.ts'
 import { newOperation, pagesOf, whenOpen, writeMany, type KeyspaceConfig } from './keyspace-calls.ts'
 import {
   changes,
@@ -92,13 +92,29 @@ export class ApKeyspace<V = unknown> {
   read<Out>(key: string, given: GetOptions, reading: Reading<V, Out>): Promise<Out> {
     try {
       checkKey(key, this.#config.limits)
-      const options = optionsOf(given, GET_FIELDS, 'a get')
+      const options = getOptionsOf(given)
       const keyspace = this.#config.opened()
       if (keyspace === undefined) return this.#readOnceOpen(key, options, reading)
+      const remembered = (reading as unknown) === asNewest ? this.#recall(keyspace, key, options) : undefined
+      if (remembered !== undefined) return answered(remembered as Out)
       return start(this.#config.engine, this.#getOf(keyspace, key, options, reading), options.signal)
     } catch (error) {
       return refused(error)
     }
+  }
+
+  /** The value of a bounded read from memory, unless anything needs its ticket or its receipt. */
+  #recall(keyspace: Keyspace, key: string, options: GetOptions): unknown {
+    const { engine, session } = this.#config
+    const { maxStaleMs, signal } = options
+    if (maxStaleMs === undefined || session !== undefined || signal?.aborted === true || isObserved(engine))
+      return undefined
+    const level = this.#checkRead(key, options)
+    const result = engine.recall({ kind: 'get', tag: undefined, keyspace, key, level, maxStaleMs })
+    if (result === undefined) return undefined
+    const value = result.soleValue(decodeValue)
+    if (value !== undefined) engine.telemetry.times.took(this.name, 'get', result.receipt.level, 0)
+    return value
   }
 
   #readOnceOpen<Out>(key: string, options: GetOptions, reading: Reading<V, Out>): Promise<Out> {
@@ -190,7 +206,7 @@ export class ApKeyspace<V = unknown> {
     reading: Reading<V, Out>,
   ): Promise<(Out | QuorateError)[]> {
     const { engine, limits, opened } = this.#config
-    const options = checked(() => optionsOf(given, GET_FIELDS, 'a get'))
+    const options = checked(() => getOptionsOf(given))
     const sizes = (this.#sizes = new AnswerSizes(this.#sizes))
     const measuring: Reading<V, Out> = (result, call) => {
       const out = reading(result, call)

@@ -202,11 +202,22 @@ export class Entry<V> {
   }
 }
 
-/** The bytes of the record's value, if it has exactly one version and that does not expire, as most records do. */
-export function soleValueOf(record: StoredRecord | undefined): Uint8Array | undefined {
+function soleVersionOf(record: StoredRecord | undefined): Version | undefined {
   const isSole = record?.kind === 'dotted' && record.siblings.length === 1
-  const version = isSole ? record.siblings[0] : record?.kind === 'lww' ? record : undefined
+  return isSole ? record.siblings[0] : record?.kind === 'lww' ? record : undefined
+}
+
+/** The bytes of the record's value, if it has exactly one version and that does not expire, as most records do. */
+function soleValueOf(record: StoredRecord | undefined): Uint8Array | undefined {
+  const version = soleVersionOf(record)
   return version === undefined || version.expires !== undefined ? undefined : (version.value ?? undefined)
+}
+
+/** The same, also of a value that has yet to expire, such as a login. */
+export function liveValueOf(record: StoredRecord | undefined): Uint8Array | undefined {
+  const version = soleVersionOf(record)
+  const hasExpired = version?.expires !== undefined && isGone(version, wallClockMs())
+  return hasExpired ? undefined : (version?.value ?? undefined)
 }
 
 function originOf(version: Version, readAtMs: number): VersionOrigin {

@@ -397,6 +397,8 @@ export class ReplicatedMap<V = unknown> {
     const bound = call === 'read' ? this.#settings.maxStaleMs : undefined
     if ((level ?? bound) === undefined || (call !== 'read' && (level === 'stale' || level === 'linearizable')))
       return options
+    if (options === undefined && bound !== undefined)
+      return { level: readLevelOf(level), maxStaleMs: bound } as Options & GetOptions
     if (options !== undefined && (typeof options !== 'object' || options === null)) return options
     try {
       if (levelIn((options ?? NOTHING) as GetOptions) !== undefined) return options

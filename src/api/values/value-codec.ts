@@ -5,7 +5,6 @@
 import { Packr } from 'msgpackr'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { errorFrom } from '../../core/base/shape.ts'
-import { decodedOnce } from '../../runtime/kept-values.ts'
 import { isLeaf } from './value-kinds.ts'
 import { hasNotes, readWithNotes } from './value-notes.ts'
 import { ValueWriter } from './value-writer.ts'
@@ -88,7 +87,7 @@ export function decodeValue(bytes: Uint8Array): unknown {
   // Given a plain `Uint8Array`, the codec would decode buffers as `Uint8Array`.
   const buffer = Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
   const start = startOfText(buffer)
-  return start > 0 ? buffer.toString('utf8', start) : decodedOnce(buffer, unpacked)
+  return start > 0 ? buffer.toString('utf8', start) : unpacked(buffer)
 }
 
 function unpacked(buffer: Buffer): unknown {

@@ -57,14 +57,21 @@ interface Flight extends StrictRead {
   isOutdated: boolean
 }
 
+export interface KeyOfRead {
+  readonly keyspace: { readonly name: string }
+  readonly key: string
+}
+
+/** It may forget any entry at any time. */
+export interface ReadMemory {
+  readonly size: number
+  get(at: KeyOfRead): Remembered | undefined
+  set(at: KeyOfRead, read: Remembered): void
+  delete(at: KeyOfRead): void
+}
+
 export interface BoundedReadsHost {
-  /** It may forget any entry at any time. */
-  readonly remembered: {
-    readonly size: number
-    get(name: string): Remembered | undefined
-    set(name: string, read: Remembered): unknown
-    delete(name: string): unknown
-  }
+  readonly remembered: ReadMemory
   readonly coordinator: { present(keyspace: Keyspace): Keyspace; hasDropped(keyspace: Keyspace): boolean }
   /** Makes the call under a tag of the host. Calls back later, never at once, with a result that may be kept. */
   readonly begin: (call: ReadCall, ended: (result: ReadResult | Error, now: Now) => void) => void
@@ -88,17 +95,23 @@ export class BoundedReads {
 
   /** Throws `QUORATE_INVALID_OPTION` for a level that is not strict. */
   read(call: BoundedCall, now: Now): void {
+    const known = this.recall(call, now)
+    if (known === undefined) this.#miss(call, now.monoMs)
+    else this.#host.reply(call, aged(known.result, now.monoMs - known.beganAtMs, 0))
+  }
+
+  /** The remembered read that answers the call, if there is one. It is renewed ahead of time. */
+  recall(call: BoundedCall, now: Now): Remembered | undefined {
     const { monoMs } = now
-    const name = nameOf(call.keyspace, call.key)
-    const known = this.#host.remembered.get(name)
+    const known = this.#host.remembered.get(call)
     if (known === undefined || !this.#serves(known, call, monoMs) || !suffices(known.result, call, now))
-      return this.#miss(name, call, monoMs)
+      return undefined
     const isDue = monoMs - known.askedAtMs >= call.maxStaleMs / 2
-    if (isDue && !this.#flights.has(name) && this.#flights.size < this.#host.aheadMax) {
+    if (isDue && !this.#flights.has(nameOfRead(call)) && this.#flights.size < this.#host.aheadMax) {
       known.askedAtMs = monoMs
-      this.#begin(name, call, [], monoMs)
+      this.#begin(call, [], monoMs)
     }
-    this.#host.reply(call, aged(known.result, monoMs - known.beganAtMs, 0))
+    return known
   }
 
   /** A call of this process has ended. A failed condition has no effect, but shows that the key has changed. */
@@ -107,8 +120,8 @@ export class BoundedReads {
     if (call.kind !== 'put' && call.kind !== 'change' && call.kind !== 'restore') return
     if (result instanceof QuorateError && result.outcome === 'none' && result.code !== 'QUORATE_CONDITION_FAILED')
       return
-    this.#outdate(nameOf(call.keyspace, call.key))
-    if (call.kind === 'change') for (const key of call.others ?? []) this.#outdate(nameOf(call.keyspace, key))
+    this.#outdate(call)
+    if (call.kind === 'change') for (const key of call.others ?? []) this.#outdate({ keyspace: call.keyspace, key })
   }
 
   /** Ends the calls whose time is over before that of the read which they wait for. */
@@ -142,18 +155,18 @@ export class BoundedReads {
     return coordinator.hasDropped(keyspace) ? Number.NaN : coordinator.present(keyspace).fingerprint
   }
 
-  #miss(name: string, call: BoundedCall, nowMs: number): void {
+  #miss(call: BoundedCall, nowMs: number): void {
     checkStrict(call, this.#host.coordinator.present(call.keyspace))
     const waiter = { call, atMs: nowMs, deadlineMs: nowMs + (call.timeoutMs ?? call.keyspace.timeoutMs) }
-    const flight = this.#flights.get(name)
-    if (flight === undefined) return this.#begin(name, call, [waiter], nowMs)
+    const flight = this.#flights.get(nameOfRead(call))
+    if (flight === undefined) return this.#begin(call, [waiter], nowMs)
     const queue = !flight.isOutdated && this.#serves(flight, call, nowMs) ? flight.served : flight.later
     queue.add(waiter)
     this.#watch(waiter, flight, nowMs)
   }
 
   /** Reads the key as `call` asks, for the waiters that ask the same, and for as long as the most patient one waits. */
-  #begin(name: string, call: BoundedCall, waiters: readonly Waiter[], nowMs: number): void {
+  #begin(call: BoundedCall, waiters: readonly Waiter[], nowMs: number): void {
     const [fingerprint, level] = [this.#fingerprintOf(call), levelOf(call)]
     const [served, later] = [new Set<Waiter>(), new Set<Waiter>()]
     let deadlineMs = waiters.length === 0 ? nowMs + call.keyspace.timeoutMs : nowMs
@@ -164,19 +177,19 @@ export class BoundedReads {
       queue.add(waiter)
     }
     const flight = { beganAtMs: nowMs, deadlineMs, fingerprint, level, served, later, isOutdated: false }
-    this.#flights.set(name, flight)
+    this.#flights.set(nameOfRead(call), flight)
     for (const waiter of waiters) this.#watch(waiter, flight, nowMs)
-    this.#host.begin(strictReadOf(call, deadlineMs - nowMs), (result, now) => this.#ended(name, flight, result, now))
+    const read = strictReadOf(call, deadlineMs - nowMs)
+    this.#host.begin(read, (result, now) => this.#ended(read, flight, result, now))
   }
 
-  #ended(name: string, flight: Flight, result: ReadResult | Error, now: Now): void {
+  #ended(at: KeyOfRead, flight: Flight, result: ReadResult | Error, now: Now): void {
     const { remembered, reply } = this.#host
     const { beganAtMs, fingerprint, level, served, later } = flight
     const { monoMs } = now
-    this.#flights.delete(name)
+    this.#flights.delete(nameOfRead(at))
     if (!(result instanceof Error) && !flight.isOutdated) {
-      remembered.delete(name)
-      remembered.set(name, { beganAtMs, fingerprint, level, result, askedAtMs: beganAtMs })
+      remembered.set(at, { beganAtMs, fingerprint, level, result, askedAtMs: beganAtMs })
     }
     // One that has come later may have time left, or may have come after the value has expired.
     const isUnanswered = ({ atMs, deadlineMs }: Waiter): boolean =>
@@ -185,36 +198,36 @@ export class BoundedReads {
         : atMs > beganAtMs && hasExpired(result, now)
     const waiting = [...[...served].filter(isUnanswered), ...later]
     const next = waiting.filter(({ deadlineMs }) => deadlineMs > monoMs)
-    if (next[0] !== undefined) this.#begin(name, next[0].call, next, monoMs)
+    if (next[0] !== undefined) this.#begin(next[0].call, next, monoMs)
     for (const waiter of waiting) if (waiter.deadlineMs <= monoMs) reply(waiter.call, timedOut(waiter))
     for (const waiter of served) {
       const { call, atMs } = waiter
       if (isUnanswered(waiter)) continue
       if (result instanceof Error) reply(call, result)
       else if (hasSeen(result, call)) reply(call, aged(result, Math.max(0, atMs - beganAtMs), monoMs - atMs))
-      else this.#readForSession(name, waiter, monoMs)
+      else this.#readForSession(waiter, monoMs)
     }
   }
 
   /** A session may have seen what no quorum has. Other callers do not wait for that, but must not fall behind it. */
-  #readForSession(name: string, { call, atMs, deadlineMs }: Waiter, nowMs: number): void {
+  #readForSession({ call, atMs, deadlineMs }: Waiter, nowMs: number): void {
     const read = { ...strictReadOf(call, deadlineMs - nowMs), atLeast: (call as GetCall).atLeast }
     this.#host.begin(read, (result, { monoMs }) => {
-      this.#outdate(name)
+      this.#outdate(call)
       this.#host.reply(call, result instanceof Error ? result : aged(result, 0, monoMs - atMs))
     })
   }
 
-  #outdate(name: string): void {
-    this.#host.remembered.delete(name)
-    const flight = this.#flights.get(name)
+  #outdate(at: KeyOfRead): void {
+    this.#host.remembered.delete(at)
+    const flight = this.#flights.get(nameOfRead(at))
     if (flight !== undefined) flight.isOutdated = true
   }
 }
 
 /** Keyspace names contain no slash. */
-function nameOf({ name }: Keyspace, key: string): string {
-  return `${name}/${key}`
+export function nameOfRead({ keyspace, key }: KeyOfRead): string {
+  return `${keyspace.name}/${key}`
 }
 
 function levelOf(call: ReadCall): GetCall['level'] {
@@ -230,10 +243,11 @@ function checkStrict(call: BoundedCall, keyspace: Keyspace): void {
 }
 
 function strictReadOf(call: BoundedCall, leftMs: number): ReadCall {
-  const asked = { tag: undefined, keyspace: call.keyspace, key: call.key, timeoutMs: Math.max(1, Math.round(leftMs)) }
+  const { keyspace, key } = call
+  const timeoutMs = Math.max(1, Math.round(leftMs))
   return call.kind === 'register-get'
-    ? { kind: 'register-get', ...asked, stale: false }
-    : { kind: 'get', ...asked, level: call.level, repair: 'blocking' }
+    ? { kind: 'register-get', tag: undefined, keyspace, key, timeoutMs, stale: false }
+    : { kind: 'get', tag: undefined, keyspace, key, timeoutMs, level: call.level, repair: 'blocking' }
 }
 
 function suffices(result: ReadResult, call: BoundedCall, now: Now): boolean {

@@ -6,7 +6,13 @@
  * contract of core/protocol/step.ts also allows. Each run draws one of the two.
  */
 import { Coordinator } from '../../../core/coordinator/coordinator.ts'
-import { BoundedReads, isBounded, type ReadResult } from '../../../core/requests/bounded-reads.ts'
+import {
+  BoundedReads,
+  isBounded,
+  nameOfRead,
+  type Remembered,
+  type ReadResult,
+} from '../../../core/requests/bounded-reads.ts'
 import type { Call } from '../../../core/requests/coordinator-calls.ts'
 import { isPresent, readLayout, type ClusterLayout } from '../../../core/model/membership/layout.ts'
 import type { ChangeRequest } from '../../../core/protocol/layout-message.ts'
@@ -311,8 +317,16 @@ export class Process {
       this.#atNextTick.push(work)
       this.wakeAtMs = 0
     }
+    const reads = new Map<string, Remembered>()
     return new BoundedReads({
-      remembered: new Map(),
+      remembered: {
+        get size() {
+          return reads.size
+        },
+        get: (at) => reads.get(nameOfRead(at)),
+        set: (at, read) => void reads.set(nameOfRead(at), read),
+        delete: (at) => void reads.delete(nameOfRead(at)),
+      },
       coordinator: this.coordinator,
       aheadMax: Infinity,
       reply: ({ tag }, result) => this.#reply({ tag, result }),
