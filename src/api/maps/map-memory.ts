@@ -6,6 +6,7 @@ import type { CausalContext } from '../../core/model/records/causal-context.ts'
 
 const CONTEXTS_MAX = 10_000
 const CONTEXT_BYTES_MAX = 4 * 1024 * 1024
+const FULL_BYTES = 0.99 * CONTEXT_BYTES_MAX
 /** An entry of the cache and the two arrays of a context. */
 const OVERHEAD_BYTES = 200
 
@@ -29,6 +30,15 @@ export class MapMemory {
   /** Records the context of a finished write. */
   see(key: string, context: CausalContext): void {
     this.#seen.set(key, context)
+  }
+
+  /**
+   * As `see`, for one key of many that a quorum has. A full cache takes no further one: a large import would push out the keys in
+   * use, and leave an entry for each of its own to the garbage collector.
+   */
+  seeIfRoom(key: string, context: CausalContext): void {
+    const hasRoom = this.#seen.size < CONTEXTS_MAX && this.#seen.calculatedSize < FULL_BYTES
+    if (hasRoom || this.#seen.has(key)) this.see(key, context)
   }
 
   /**
