@@ -12,7 +12,7 @@ import { invalid, QuorateError } from '../core/base/errors.ts'
 import { Violation } from '../core/base/invariant.ts'
 import { errorFrom } from '../core/base/shape.ts'
 import type { Coordinator } from '../core/coordinator/coordinator.ts'
-import { isBounded, type BoundedCall } from '../core/requests/bounded-reads.ts'
+import { isBounded, type BoundedCall, type EmptiedKeys } from '../core/requests/bounded-reads.ts'
 import type { Call, GetCall } from '../core/requests/coordinator-calls.ts'
 import { isToCoordinator, type LocalMessage, type ToCoordinator, type ToReplica } from '../core/protocol/message.ts'
 import type { RequestedSessions } from '../core/anti-entropy/anti-entropy.ts'
@@ -329,6 +329,11 @@ export class Engine {
   /** A call has ended, and its caller is about to learn of that. */
   ended(call: Call, result: unknown): void {
     this.#cache?.wrote(call, result)
+  }
+
+  /** As `BoundedReads.emptied`. */
+  emptied(keys: EmptiedKeys): void {
+    this.#cache?.emptied(keys)
   }
 
   #newCache(): ReadCache {

@@ -6,6 +6,7 @@ import {
   BoundedReads,
   type BoundedCall,
   type BoundedReadsHost,
+  type EmptiedKeys,
   type ReadResult,
 } from '../core/requests/bounded-reads.ts'
 import type { Call, GetCall } from '../core/requests/coordinator-calls.ts'
@@ -28,11 +29,25 @@ interface ReadCacheConfig {
   readonly reply: BoundedReadsHost['reply']
 }
 
+/** The wall clock is read only for values that expire. */
+class Clocks implements Now {
+  monoMs = 0
+  readonly #system: System
+
+  constructor(system: System) {
+    this.#system = system
+  }
+
+  get wallMs(): number {
+    return this.#system.run(wallClockMs)
+  }
+}
+
 export class ReadCache {
   readonly #config: ReadCacheConfig
   readonly #reads: BoundedReads
   readonly #remembered = new RememberedReads()
-  readonly #clocks = { monoMs: 0, wallMs: 0 }
+  readonly #clocks: Clocks
   #readsInTurn = 0
   readonly #nextTurn: BoundedCall[] = []
   #timer: NodeJS.Timeout | undefined
@@ -42,6 +57,7 @@ export class ReadCache {
     const { coordinator, reply } = config
     const aheadMax = AHEAD_SHARE * coordinator.inFlightMax
     this.#config = config
+    this.#clocks = new Clocks(config.system)
     this.#reads = new BoundedReads({ remembered: this.#remembered, coordinator, reply, aheadMax, begin: this.#begin })
   }
 
@@ -54,7 +70,6 @@ export class ReadCache {
 
   read(call: BoundedCall): void {
     if (!this.#fitsTurn()) return void this.#nextTurn.push(call)
-    if (call.kind === 'register-get') this.#config.system.run(this.#readWallClock)
     try {
       this.#reads.read(call, this.#now)
     } catch (error) {
@@ -78,11 +93,13 @@ export class ReadCache {
     this.#reads.wrote(call, result)
   }
 
+  emptied(keys: EmptiedKeys): void {
+    this.#reads.emptied(keys)
+  }
+
   clear(): void {
     this.#remembered.clear()
   }
-
-  readonly #readWallClock = (): void => void (this.#clocks.wallMs = wallClockMs())
 
   readonly #endTurn = (): void => {
     this.#readsInTurn = 0
@@ -95,7 +112,6 @@ export class ReadCache {
     const done = (result: ReadResult | Error): void => {
       const kept = result instanceof Error ? result : keptResultOf(result)
       const end = (): void => {
-        this.#readWallClock()
         ended(kept, this.#now)
         this.#arm()
       }

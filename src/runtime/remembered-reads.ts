@@ -45,6 +45,10 @@ export class RememberedReads implements ReadMemory {
     if (read !== undefined) this.#byUse.delete(read)
   }
 
+  keysIn({ name }: KeyOfRead['keyspace']): Iterable<string> {
+    return this.#index.get(name)?.keys() ?? []
+  }
+
   clear(): void {
     this.#byUse.clear()
   }

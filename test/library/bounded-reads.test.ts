@@ -127,6 +127,26 @@ describe.for([
       await expect(again.get('stays')).rejects.toMatchObject({ code: 'QUORATE_CLOSED' })
     }))
 
+  test('a login that another process renews: is never missing', () =>
+    explore(ONCE, async ({ nodes: [a, b] }) => {
+      await at(b).set('k', 'alice', { ttlMs: 300 })
+      await at(a).get('k', SECOND)
+      await at(b).set('k', 'alice', { ttlMs: 60_000 })
+      await sleep(350)
+      expect(await at(a).get('k', SECOND)).toBe('alice')
+    }))
+
+  test('keys that another process has deleted first: are gone after the own clear or getAndDelete', () =>
+    explore(ONCE, async ({ nodes: [a, b] }) => {
+      await at(b).setMany({ 'user:1': 1, taken: 1, other: 1 })
+      const left = async () => [...(await at(a).getMany(['user:1', 'taken', 'other'], SECOND)).keys()]
+      await left()
+      await at(b).clear()
+      expect(await at(a).clear({ prefix: 'user:' })).toBe(0)
+      await (isCp ? at(a).getAndDelete('taken') : at(a).delete('taken'))
+      expect(await left()).toEqual(['other'])
+    }))
+
   test('a bad bound, and a level that is not strict: are refused', () =>
     explore(ONCE, async ({ nodes: [a] }) => {
       await at(a).get('k', SECOND)

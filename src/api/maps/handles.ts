@@ -157,7 +157,7 @@ export class KeyspaceHandles {
     const backend = this.#backendFor(request, (others as KeyspaceOptions<V>).resolve)
     const copierUntilOpen = (): Copier | undefined =>
       backend.isKnown() ? undefined : (value) => copyOfValue(value, valueBytesMax)
-    const settings = { inFlightMax, level, maxStaleMs, copierUntilOpen }
+    const settings = { inFlightMax, level, maxStaleMs, copierUntilOpen, engine: this.#parts.engine }
     return new ReplicatedMap(name, backend.get, request.local.timeoutMs ?? timeoutMs, settings)
   }
 

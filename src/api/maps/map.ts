@@ -7,6 +7,7 @@
  * later write has seen them.
  */
 // oxlint-disable typescript/no-unnecessary-type-parameters -- programs for 0.3.0 can name `_L`, as in get<'all'>(key)
+import type { Engine } from '../../runtime/engine.ts'
 import type { Receipt } from '../../core/requests/receipt.ts'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import type { CpKeyspaceOptions, KeyspaceOptions } from '../../core/model/options/options.ts'
@@ -123,6 +124,8 @@ export interface MapSettings {
    * caller may change those as soon as the call has returned.
    */
   readonly copierUntilOpen?: () => Copier | undefined
+  /** @internal Ends the bounded reads from before a call that has emptied keys. */
+  readonly engine?: Pick<Engine, 'emptied'>
 }
 
 export type Copier = <T>(value: T) => T
@@ -221,7 +224,10 @@ export class ReplicatedMap<V = unknown> {
     options: Pick<MapSetOptions, 'fence' | 'timeoutMs' | 'signal'> = NOTHING,
   ): Promise<V | undefined> {
     return called('getAndDelete', this, key, () =>
-      this.#run(options, (backend) => backend.getAndDelete?.(key, options) ?? needsCp()),
+      this.#run(options, (backend) => backend.getAndDelete?.(key, options) ?? needsCp()).then((value) => {
+        this.#settings.engine?.emptied({ keyspace: this, key, isPrefix: false })
+        return value
+      }),
     )
   }
 
@@ -230,11 +236,13 @@ export class ReplicatedMap<V = unknown> {
    * `timeoutMs` applies to each delete; after an error, another call deletes the rest.
    */
   clear(options: ClearOptions = NOTHING): Promise<number> {
-    return called('clear', this, undefined, () => {
+    return called('clear', this, undefined, async () => {
       const { prefix, call, fence, onProgress } = checked(() => clearingOf(options))
       const keys = this.keys({ prefix, ...call })
       const deleting = fence === undefined ? call : { ...call, fence }
-      return clearKeys(keys, (key) => this.delete(key, deleting), { onProgress, ...this.#settings })
+      const deleted = await clearKeys(keys, (key) => this.delete(key, deleting), { onProgress, ...this.#settings })
+      this.#settings.engine?.emptied({ keyspace: this, key: prefix, isPrefix: true })
+      return deleted
     })
   }
 

@@ -85,11 +85,13 @@ export abstract class TypedKeyspace<Value> {
    * `timeoutMs` applies to each delete; after an error, another call deletes the rest.
    */
   clear(options: ClearOptions = NOTHING): Promise<number> {
-    return called('clear', this, undefined, () => {
+    return called('clear', this, undefined, async () => {
       const { prefix, call, fence, onProgress } = checked(() => clearingOf(options))
       if (fence !== undefined) throw invalid(`${this.name} has mode ap: a fence needs a keyspace with { mode: 'cp' }`)
       const keys = this.#keys({ prefix, ...call })
-      return clearKeys(keys, (key) => this.delete(key, call), { onProgress, ...this.config.limits })
+      const deleted = await clearKeys(keys, (key) => this.delete(key, call), { onProgress, ...this.config.limits })
+      this.config.engine.emptied({ keyspace: this, key: prefix, isPrefix: true })
+      return deleted
     })
   }
 

@@ -9,7 +9,7 @@
  */
 import { invalid, QuorateError } from '../base/errors.ts'
 import { covers } from '../model/records/causal-context.ts'
-import { contextOf } from '../model/records/merge.ts'
+import { contextOf, versionsOf } from '../model/records/merge.ts'
 import type { StoredRecord } from '../model/records/record.ts'
 import type { Now } from '../protocol/step.ts'
 import type { Call, GetCall, RegisterReadCall } from './coordinator-calls.ts'
@@ -38,6 +38,8 @@ interface StrictRead {
 
 export interface Remembered extends StrictRead {
   readonly result: ReadResult
+  /** In Unix milliseconds. The key is read again from then on, since another process may have renewed its value. */
+  readonly expires: number | undefined
   /** When the key was last read ahead, also in vain. */
   askedAtMs: number
 }
@@ -62,12 +64,15 @@ export interface KeyOfRead {
   readonly key: string
 }
 
+export type EmptiedKeys = KeyOfRead & { readonly isPrefix: boolean }
+
 /** It may forget any entry at any time. */
 export interface ReadMemory {
   readonly size: number
   get(at: KeyOfRead): Remembered | undefined
   set(at: KeyOfRead, read: Remembered): void
   delete(at: KeyOfRead): void
+  keysIn(keyspace: KeyOfRead['keyspace']): Iterable<string>
 }
 
 export interface BoundedReadsHost {
@@ -104,8 +109,7 @@ export class BoundedReads {
   recall(call: BoundedCall, now: Now): Remembered | undefined {
     const { monoMs } = now
     const known = this.#host.remembered.get(call)
-    if (known === undefined || !this.#serves(known, call, monoMs) || !suffices(known.result, call, now))
-      return undefined
+    if (known === undefined || !this.#serves(known, call, monoMs) || !suffices(known, call, now)) return undefined
     const isDue = monoMs - known.askedAtMs >= call.maxStaleMs / 2
     if (isDue && !this.#flights.has(nameOfRead(call)) && this.#flights.size < this.#host.aheadMax) {
       known.askedAtMs = monoMs
@@ -122,6 +126,15 @@ export class BoundedReads {
       return
     this.#outdate(call)
     if (call.kind === 'change') for (const key of call.others ?? []) this.#outdate({ keyspace: call.keyspace, key })
+  }
+
+  /** A call of this process has left these keys without a value. It has not written those that were gone already. */
+  emptied(at: EmptiedKeys): void {
+    if (!at.isPrefix) return this.#outdate(at)
+    const { keyspace } = at
+    for (const key of this.#host.remembered.keysIn(keyspace))
+      if (key.startsWith(at.key)) this.#outdate({ keyspace, key })
+    for (const [name, flight] of this.#flights) flight.isOutdated ||= name.startsWith(nameOfRead(at))
   }
 
   /** Ends the calls whose time is over before that of the read which they wait for. */
@@ -189,7 +202,8 @@ export class BoundedReads {
     const { monoMs } = now
     this.#flights.delete(nameOfRead(at))
     if (!(result instanceof Error) && !flight.isOutdated) {
-      remembered.set(at, { beganAtMs, fingerprint, level, result, askedAtMs: beganAtMs })
+      const expires = nextExpiryOf(result, now)
+      remembered.set(at, { beganAtMs, fingerprint, level, result, expires, askedAtMs: beganAtMs })
     }
     // One that has come later may have time left, or may have come after the value has expired.
     const isUnanswered = ({ atMs, deadlineMs }: Waiter): boolean =>
@@ -250,8 +264,16 @@ function strictReadOf(call: BoundedCall, leftMs: number): ReadCall {
     : { kind: 'get', tag: undefined, keyspace, key, timeoutMs, level: call.level, repair: 'blocking' }
 }
 
-function suffices(result: ReadResult, call: BoundedCall, now: Now): boolean {
-  return hasSeen(result, call) && !hasExpired(result, now)
+function suffices({ result, expires }: Remembered, call: BoundedCall, now: Now): boolean {
+  return hasSeen(result, call) && (expires === undefined || expires > now.wallMs)
+}
+
+function nextExpiryOf(result: ReadResult, now: Now): number | undefined {
+  if (result.kind === 'register') return result.expires
+  const times = versionsOf(result.record).flatMap(({ expires }) =>
+    expires !== undefined && expires > now.wallMs ? [expires] : [],
+  )
+  return times.length === 0 ? undefined : Math.min(...times)
 }
 
 function hasSeen(result: ReadResult, call: BoundedCall): boolean {
@@ -260,8 +282,8 @@ function hasSeen(result: ReadResult, call: BoundedCall): boolean {
 }
 
 /** The replicas decide that a register has expired. The values of other records are judged by each reader. */
-function hasExpired(result: ReadResult, { wallMs }: Now): boolean {
-  return result.kind === 'register' && (result.expires ?? Infinity) <= wallMs
+function hasExpired(result: ReadResult, now: Now): boolean {
+  return result.kind === 'register' && (result.expires ?? Infinity) <= now.wallMs
 }
 
 function aged(result: ReadResult, staleMs: number, waitedMs: number): ReadResult {

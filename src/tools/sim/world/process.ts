@@ -325,6 +325,8 @@ export class Process {
         },
         get: (at) => reads.get(nameOfRead(at)),
         set: (at, read) => void reads.set(nameOfRead(at), read),
+        keysIn: ({ name }) =>
+          [...reads.keys()].flatMap((at) => (at.startsWith(`${name}/`) ? at.slice(name.length + 1) : [])),
         delete: (at) => void reads.delete(nameOfRead(at)),
       },
       coordinator: this.coordinator,
