@@ -68,8 +68,8 @@ async function start(id: string): Promise<() => Promise<unknown>> {
 console.error('starting three processes …')
 const opened = Promise.all(IDS.map(start)).then(async (processes) => {
   // First all open their stores, and then their shops.
-  await Promise.all(processes.map((next) => next()))
-  return Promise.all(processes.map((next) => next()))
+  await Promise.all(processes.map((proceed) => proceed()))
+  return Promise.all(processes.map((proceed) => proceed()))
 })
 const page = readFileSync(new URL('index.html', import.meta.url))
 
