@@ -81,17 +81,20 @@ export class KeyTable {
     return this.#arena.touch(TOUCHED, count)
   }
 
-  /** The record number of a key in a frame. Overflowed keys are not found. */
+  /** The record number of an ASCII key in a frame. */
   findEncoded(request: EncodedRequest): number | undefined {
     const hash = lastPositionHash()
     const slots = this.#slots
     const first = 2 * (hash >>> (32 - this.#bits))
     for (let at = first; at < first + 2 * PROBES_MAX; at += 2) {
       const record = (slots[at + 1] as number) - 1
-      if (record < 0) return undefined
+      if (record < 0) break
       if (slots[at] === hash && this.#arena.hasTextOf(record, request)) return record
     }
-    return undefined
+    if (this.#overflowCount === 0) return undefined
+    return this.#overflow
+      .get(hash >>> BLOCK_SHIFT)
+      ?.get(request.bytes.toString('latin1', request.keyStart, request.keyEnd))
   }
 
   /** The key must not be in the table. */
