@@ -51,6 +51,7 @@ import { LinkTable } from './links/link-table.ts'
 import { OwnRequests, type OwnRequest } from './links/own-requests.ts'
 import { isMemberRequest, MemberLinks, type MemberLinksConfig } from './membership/member-links.ts'
 import { inBackground } from './async-context.ts'
+import { WriteBacklog, type WaitingWrites } from './write-backlog.ts'
 
 /** Receives the outcome of a call: the `tag` of every call is one of these. An exception in `done` affects no other call. */
 export interface Ticket {
@@ -103,6 +104,7 @@ export class Engine {
   /** The kinds of requests that replicas report to refuse. */
   readonly refusals: ReplicaRefusals
   readonly #localRequests = new OwnRequests(() => this.system.monotonicMs())
+  readonly #backlog = new WriteBacklog(() => this.system.monotonicMs())
   readonly #localAnswers: (ToCoordinator | ChangeResponse | LayoutChosen)[] = []
   /** Made for the first bounded read. */
   #cache: ReadCache | undefined
@@ -257,6 +259,7 @@ export class Engine {
   /** Hands over what this process leads, and takes no more calls. Those in flight continue. */
   drain(): void {
     if (this.#stopped || this.#draining) return
+    this.#backlog.startAll()
     this.#draining = true
     this.#feed(({ seats }, now, step) => seats.closeAll(now, step))
     this.#host?.keep((step) => this.#replica?.drain(this.#frameNow, step))
@@ -314,15 +317,27 @@ export class Engine {
       ;(call.tag as Ticket).done(refusal)
       return 0
     }
+    this.#backlog.precede(call)
     if (!isBounded(call)) return this.#begin(call)
     this.#cache ??= this.#newCache()
     this.#cache.read(call)
     return 0
   }
 
+  /** Whether `call` would not refuse every call now. */
+  get isCallable(): boolean {
+    return this.takesCalls && !this.#uninterrupted
+  }
+
+  /** Starts these writes over the next turns. */
+  startSoon(writes: WaitingWrites): void {
+    this.#backlog.add(writes)
+    void this.now
+  }
+
   /** The remembered result of a bounded get, if `call` would answer with it at once. */
   recall(call: BoundedCall & GetCall): KeptGet | undefined {
-    const isAllowed = this.takesCalls && !this.#uninterrupted && this.granted.refusalOf(call) === undefined
+    const isAllowed = this.isCallable && this.granted.refusalOf(call) === undefined
     return isAllowed ? this.#cache?.recall(call) : undefined
   }
 
@@ -565,6 +580,7 @@ export class Engine {
       queueMicrotask(() => this.stop({ isCrash, why }))
       return
     }
+    if (!isCrash) this.#backlog.startAll()
     this.#whyStopped = why
     if (isCrash) this.#localRequests.clear()
     else this.#localRequests.hurry()
@@ -584,14 +600,15 @@ export class Engine {
   readonly #endTurn = (): void => {
     const { coordinator } = this.#config
     if (this.#hasSlept) this.#resume()
+    this.#backlog.endTurn()
     do this.#feed(flushBatches)
     while (coordinator.hasUnsent && !this.#stopped)
     this.#turnOpen = false
-    if (this.#stopped) return
+    if (this.#stopped) return this.#backlog.startAll()
     this.#localRequests.endTurn()
     this.#host?.endTurn()
     this.#links.flush()
-    if (!this.#localRequests.isEmpty) void this.now
+    if (!this.#localRequests.isEmpty || !this.#backlog.isEmpty) void this.now
   }
 
   /** Carries out the coordinator's effects, and those that follow from them within this process. */

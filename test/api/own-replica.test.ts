@@ -1,6 +1,8 @@
 /** A lone node and its own replica: bursts of writes are spread over turns, and keep their order and their durability. */
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
-import { afterEach, expect, test, vi } from 'vitest'
+import { afterEach, describe, expect, test, vi } from 'vitest'
+import { Coordinator } from '../../src/core/coordinator/coordinator.ts'
+import { positionHash } from '../../src/core/model/hash-tree/hash-tree.ts'
 import { Changes } from '../../src/core/replica/changes.ts'
 import { openNode, type Node, type ReplicatedMap } from '../../src/index.ts'
 import { runVirtual } from '../../src/tools/virtual/world.ts'
@@ -30,7 +32,7 @@ function alone(
 test.for([OPTIONS, ON_DISK])('a burst of sets, %j: takes the fast path, a part in each turn', (options) =>
   alone(options, async (map) => {
     const wrote = vi.spyOn(Changes.prototype, 'wroteInPlace')
-    const written = map.setMany(PAIRS)
+    const written = Promise.all(KEYS.map((key) => map.set(key, 1)))
     await nextTurn()
     expect(wrote.mock.calls.length).toBeLessThanOrEqual(512)
     await written
@@ -58,6 +60,84 @@ test('a close behind a burst: stores all of it', () =>
     const again = await openNode(ON_DISK)
     expect((await again.map('things').getMany(KEYS)).size).toBe(KEYS.length)
   }))
+
+describe.for([{ mode: 'ap' }, { mode: 'ap', conflicts: 'lww' }, { mode: 'cp' }] as const)(
+  'a large setMany, %j',
+  (kind) => {
+    const opened = async <V>(node: Node): Promise<ReplicatedMap<V>> => {
+      const map = node.map<V>('large', kind)
+      await map.get('none')
+      return map
+    }
+
+    test('beside calls of other keys: starts a part in each turn, with the values that it was given', () =>
+      alone(OPTIONS, async (_, node) => {
+        const map = await opened<number[]>(node)
+        const calls = vi.spyOn(Coordinator.prototype, 'call')
+        const value = [1]
+        const written = Promise.all([map.setMany(KEYS.map((key) => [key, value])), map.get('other')])
+        value.push(2)
+        for (let turn = 0; turn < 4; turn++) await nextTurn()
+        expect(calls.mock.calls.length).toBeGreaterThan(1)
+        expect(calls.mock.calls.length).toBeLessThan(KEYS.length / 4)
+        await written
+        expect([...(await map.getMany(KEYS)).values()]).toEqual(KEYS.map(() => [1]))
+      }))
+
+    test.for([true, false])('with the keyspace open, %s: comes before later writes of its keys', (isOpen) =>
+      alone(OPTIONS, async (_, node) => {
+        const map = isOpen ? await opened<number>(node) : node.map<number>('large', kind)
+        const again = KEYS.slice(800).map((key) => [key, 2] as const)
+        await Promise.all([map.setMany(PAIRS.slice(500)), map.setMany(again), map.set('k999', 3)])
+        expect([...(await map.getMany(['k799', 'k998', 'k999'])).values()]).toEqual([1, 2, 3])
+      }),
+    )
+
+    test('before a drain: succeeds, and is refused after it', () =>
+      alone(ON_DISK, async (_, node) => {
+        const map = await opened<number>(node)
+        const [{ results }] = await Promise.all([map.setMany(PAIRS), node.drain()])
+        expect(results.size).toBe(KEYS.length)
+        await expect(map.setMany(PAIRS)).rejects.toMatchObject({ code: 'QUORATE_CLOSED', outcome: 'none' })
+      }))
+
+    test('aborted before its start: writes nothing', () =>
+      alone(OPTIONS, async (_, node) => {
+        const map = await opened<number>(node)
+        const stop = new AbortController()
+        const written = map.setMany(PAIRS, { signal: stop.signal })
+        stop.abort()
+        await expect(written).rejects.toMatchObject({ code: 'QUORATE_ABORTED', outcome: 'none' })
+        expect((await map.getMany(KEYS)).size).toBe(0)
+      }))
+  },
+)
+
+test('a scan right behind a large setMany: finds its last key', () =>
+  alone(OPTIONS, async (map) => {
+    const [, listed] = await Promise.all([map.setMany(PAIRS), map.keys({ prefix: 'k999' }).next()])
+    expect(listed.value).toBe('k999')
+  }))
+
+test('a large setMany in a keyspace that cannot be opened: has the error of a set', () =>
+  alone(OPTIONS, async (_, node) => {
+    const map = node.map('things', { mode: 'cp' })
+    const [one] = await Promise.allSettled([map.set('k', 1)])
+    const { code } = (one as PromiseRejectedResult).reason as { readonly code: string }
+    await expect(map.setMany(PAIRS)).rejects.toMatchObject({ code, outcome: 'none' })
+  }))
+
+test.for([OPTIONS, ON_DISK])('keys whose hashes lie close together, %j: can be set twice', (options) =>
+  alone(options, async (map) => {
+    const wrote = vi.spyOn(Changes.prototype, 'wroteInPlace')
+    await map.set('first', 0)
+    const keyspace = wrote.mock.calls[0]?.[0] as number
+    const keys: string[] = []
+    for (let at = 0; keys.length < 400; at++) if (positionHash(keyspace, `k${at}`) >>> 24 === 0) keys.push(`k${at}`)
+    for (const value of [1, 2]) await map.setMany(keys.map((key) => [key, value]))
+    expect([...(await map.getMany(keys)).values()]).toEqual(keys.map(() => 2))
+  }),
+)
 
 test('a read of very many keys that needs no message: lets the event loop turn', () =>
   alone(OPTIONS, async (map) => {

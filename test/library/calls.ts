@@ -4,7 +4,15 @@ import { QuorateRateLimit, type Hits } from '../../src/adapters/express-rate-lim
 import { KeyvQuorate } from '../../src/adapters/keyv.ts'
 import { quorateDriver } from '../../src/adapters/unstorage.ts'
 import type { MapOptions, ReplicatedMap, Store } from '../../src/index.ts'
-import { MAPS, type HandleOptions, type MapName, type PlainCall, type Program, type Way } from './programs.ts'
+import {
+  MAPS,
+  type HandleOptions,
+  type Call,
+  type MapName,
+  type PlainCall,
+  type Program,
+  type Way,
+} from './programs.ts'
 import { BackupKeyspace, keyspaceToRestore, type KeyCopy } from '../../src/api/backup/backup.ts'
 import { originOf } from '../../src/api/backup/restore-options.ts'
 import { afterDrops, type KeyspaceDefinition } from '../../src/core/model/options/keyspace-definition.ts'
@@ -56,8 +64,13 @@ function get(map: ReplicatedMap, way: Way, key: string): Promise<unknown> {
     .then((value) => value ?? undefined)
 }
 
+/** The further keys of some `setMany`, with which its writes wait for later turns (runtime/write-backlog.ts). */
+export function fillersOf(call: Call, name: string): readonly string[] {
+  const isLarge = call.kind === 'set' && call.way === 'many' && /[37]$/.test(name)
+  return Array.from({ length: isLarge ? 128 : 0 }, (_, at) => `~${at}`)
+}
+
 function set(map: ReplicatedMap, way: Way, [key, value]: readonly [string, string]): Promise<unknown> {
-  if (way === 'many') return map.setMany([[key, value]])
   if (way === 'keyv') return new KeyvQuorate(map).setMany([{ key, value }])
   return way === 'map' ? map.set(key, value) : quorateDriver(map).setItem(key, value)
 }
@@ -81,6 +94,7 @@ function onMap(
     case 'bounded-get':
       return map.get(key, { maxStaleMs: call.maxStaleMs })
     case 'set':
+      if (call.way === 'many') return map.setMany([...fillersOf(call, name), key].map((one) => [one, name]))
       return set(untyped, call.way, [key, name])
     case 'delete':
       return call.way === 'map' ? map.delete(key) : quorateDriver(untyped).removeItem(key)

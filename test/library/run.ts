@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { once } from '../../src/adapters/schedule.ts'
 import { QuorateError, type MapOptions } from '../../src/index.ts'
 import type { VirtualWorld } from '../../src/tools/virtual/world.ts'
-import { accountsIn, BRIEF_MS, carryOut, mapIn, mergedIn, processOf, type Process } from './calls.ts'
+import { accountsIn, BRIEF_MS, carryOut, fillersOf, mapIn, mergedIn, processOf, type Process } from './calls.ts'
 import { Fleet, REPLICAS, type MachineName, type ReplicaId } from './fleet.ts'
 import { hasCode, isOpen, type Happening, type Line, type Observed, type Recorded } from './history.ts'
 import { carryOutLate, isDropped, isLate, keyspaceOf, KEYSPACES, PATIENTLY } from './late-calls.ts'
@@ -296,8 +296,11 @@ class Run {
     await this.#fleet.whole()
     await sleep(this.#has('set-brief') ? BRIEF_MS + 500 : 500)
     // Writes that failed below their level are settled by a read of all replicas.
+    const fillers = this.#program.steps.flatMap((step) => ('call' in step ? fillersOf(step.call, step.name) : []))
     for (const name of [...this.#mirrors.keys()].filter((one) => !('mode' in MAPS[one]))) {
-      await mapIn(this.#fleet.store('client'), name).get(this.#program.keys[0], { level: 'all' })
+      const map = mapIn(this.#fleet.store('client'), name)
+      await map.get(this.#program.keys[0], { level: 'all' })
+      if (fillers.length > 0) await map.getMany(fillers, { level: 'all' })
     }
   }
 

@@ -232,7 +232,7 @@ export function optionsOf<Options extends CallOptions>(
   return taken as Options
 }
 
-/** `optionsOf` for a get. It names the fields, since reading them in a loop would be a tenth of a read from memory. */
+/** `optionsOf` for a get. It names the fields, since reading them in a loop would be a twentieth of a read from memory. */
 export function getOptionsOf(options: GetOptions): GetOptions {
   if (options === NOTHING) return options
   checkFields(options, GET_FIELDS, 'a get')

@@ -1,7 +1,7 @@
 /**
  * Calls on many keys at once. Each key succeeds or fails by itself.
  *
- * The calls begin in one turn, so the coordinator sends them as batches (core/fast-path/batcher.ts). Only so many run at a time
+ * The calls begin together, so the coordinator sends them as batches (core/fast-path/batcher.ts). Only so many run at a time
  * that the rest of the application still finds room among the calls in flight, and in the send buffers.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises'
@@ -49,8 +49,10 @@ export async function many<T>({ keys, inFlightMax, prepare }: ManyCalls<T>): Pro
 }
 
 /** Refuses a key that is given twice, since only one of two writes could be reported. */
-export function checkDistinct(keys: readonly string[]): void {
-  if (new Set(keys).size !== keys.length) throw invalid('a key is listed twice: name each key once')
+export function checkDistinct(keys: readonly string[]): ReadonlySet<string> {
+  const distinct = new Set(keys)
+  if (distinct.size !== keys.length) throw invalid('a key is listed twice: name each key once')
+  return distinct
 }
 
 /** Begins the call of one key, and returns about what it makes a link carry. Throws a `QuorateError` for a key that cannot be. */

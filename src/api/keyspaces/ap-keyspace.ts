@@ -39,7 +39,8 @@ import { AnswerSizes, distinctKeys, gathered, runAll, type Many } from '../calls
 import { checkSession, type Session } from './session.ts'
 import { answered, called, isObserved, start, startAmong } from '../calls/tickets.ts'
 import { decodeValue, encodeValue } from '../values/value-codec.ts'
-import { newOperation, pagesOf, whenOpen, writeMany, type KeyspaceConfig } from './keyspace-calls.ts'
+import { newOperation, pagesOf, whenOpen, type KeyspaceConfig } from './keyspace-calls.ts'
+import { writeMany } from './write-many.ts'
 import {
   changes,
   watch,
@@ -233,9 +234,11 @@ export class ApKeyspace<V = unknown> {
   ): Promise<Many<Put>> {
     return called('putMany', this, undefined, () => {
       const options = checked(() => optionsOf(given, PUT_FIELDS, 'a put'))
-      return writeMany(entries, this.#config.limits, (key, value, ends, index) =>
-        ends.resolve(this.#write(key, value, options), index),
-      )
+      return writeMany(entries, {
+        config: this.#config,
+        options,
+        write: (key, value, ends, index) => ends.resolve(this.#write(key, value, options), index),
+      })
     })
   }
 

@@ -15,9 +15,7 @@ import {
 } from '../calls/call-options.ts'
 import type { Engine } from '../../runtime/engine.ts'
 import { checkKey } from '../calls/key-text.ts'
-import { checkDistinct, checkPairs, gathered, runAll, type Many } from '../calls/many.ts'
-import { called, PassThrough, start, type Ends } from '../calls/tickets.ts'
-import { encodeValue } from '../values/value-codec.ts'
+import { called, PassThrough, start } from '../calls/tickets.ts'
 import type { Feeds } from './watch-feed.ts'
 
 export interface KeyspaceConfig {
@@ -81,23 +79,4 @@ export async function* pagesOf(
     after = page.next
     limit = Math.min(2 * limit, SCAN_PAGE_MAX)
   }
-}
-
-/** Writes many keys. `check` refuses a key before its value is encoded, and `write` reports to `ends`. */
-export async function writeMany<T>(
-  entries: unknown,
-  { inFlightMax, valueBytesMax }: Pick<ResolvedCore, 'inFlightMax' | 'valueBytesMax'>,
-  write: (key: string, value: Uint8Array, ends: Ends<T>, index: number) => void,
-  check?: (key: string) => void,
-): Promise<Many<T>> {
-  const { keys, values } = checked(() => checkPairs(entries))
-  checkDistinct(keys)
-  const outcomes = await runAll<T>({ count: keys.length, inFlightMax }, (index, ends) => {
-    const key = keys[index] as string
-    check?.(key)
-    const value = encodeValue(values[index], valueBytesMax)
-    write(key, value, ends, index)
-    return value.length
-  })
-  return gathered(keys, outcomes)
 }

@@ -1,10 +1,10 @@
 /** A map over a CP keyspace. Register writes already replace the value, so this only unwraps the results. */
 import { QuorateError } from '../../core/base/errors.ts'
 import type { Receipt } from '../../core/requests/receipt.ts'
-import type { ResolvedCore } from '../../core/model/options/options.ts'
 import { errorOfKey } from '../calls/call-errors.ts'
 import {
   Allowance,
+  CHANGE_FIELDS,
   checkBound,
   checked,
   NOTHING,
@@ -19,26 +19,22 @@ import type { MapBackend, MapChange, MapDetails, MapEntry, MapSetOptions } from 
 import type { TransactionChange } from '../values/transaction-values.ts'
 import type { MapFound } from './watch-values.ts'
 import { allOf, MapValues, type Many } from '../calls/many.ts'
-import { writeMany } from '../keyspaces/keyspace-calls.ts'
+import { writeMany } from '../keyspaces/write-many.ts'
 import type { FollowSource } from '../keyspaces/watch.ts'
-
-type MapLimits = Pick<ResolvedCore, 'inFlightMax' | 'valueBytesMax'>
 
 const DELETE_FIELDS = ['fence', 'timeoutMs', 'signal']
 
 export class CpMap<V> implements MapBackend<V> {
   readonly #keyspace: CpKeyspace<V>
-  readonly #limits: MapLimits
   #hasSession = false
 
-  constructor(keyspace: CpKeyspace<V>, limits: MapLimits) {
+  constructor(keyspace: CpKeyspace<V>) {
     this.#keyspace = keyspace
-    this.#limits = limits
   }
 
   /** Linearizable reads see every acknowledged write, so a session records nothing, and allows no older answer. */
   with(): CpMap<V> {
-    const map = new CpMap(this.#keyspace, this.#limits)
+    const map = new CpMap(this.#keyspace)
     map.#hasSession = true
     return map
   }
@@ -103,10 +99,14 @@ export class CpMap<V> implements MapBackend<V> {
     )
   }
 
-  async setMany(entries: Iterable<readonly [string, V]>, options: MapSetOptions | undefined): Promise<Many<Receipt>> {
-    const written = writeMany<Receipt>(entries, this.#limits, (key, value, ends, index) => {
-      const write = async (): Promise<Receipt> => (await this.#keyspace.write(key, value, options ?? NOTHING)).receipt
-      ends.resolve(write(), index)
+  async setMany(entries: Iterable<readonly [string, V]>, given: MapSetOptions = NOTHING): Promise<Many<Receipt>> {
+    const options = checked(() => optionsOf(given, CHANGE_FIELDS, 'a change'))
+    const write = async (key: string, value: Uint8Array): Promise<Receipt> =>
+      (await this.#keyspace.write(key, value, options)).receipt
+    const written = writeMany<Receipt>(entries, {
+      config: this.#keyspace.source.config,
+      options,
+      write: (key, value, ends, index) => ends.resolve(write(key, value), index),
     })
     return allOf(await written)
   }

@@ -164,7 +164,7 @@ export class KeyspaceHandles {
   /** A map that names no mode learns it with its first call, and tries again with the next if that fails. */
   #backendFor<V>(request: Request, resolve: KeyspaceOptions<V>['resolve']): LazyBackend<V> {
     const backendIn = (mode: NamedOptions['mode'], config: CpKeyspaceConfig): MapBackend<V> =>
-      mode === 'cp' ? new CpMap(new CpKeyspace<V>(config), this.#parts.limits) : this.#apMap(config, resolve)
+      mode === 'cp' ? new CpMap(new CpKeyspace<V>(config)) : this.#apMap(config, resolve)
     const { named, adopts = false } = request
     let known = named.mode === undefined ? undefined : backendIn(named.mode, this.#config(request))
     let asked: Promise<MapBackend<V>> | undefined

@@ -1,0 +1,88 @@
+/**
+ * The writes of large calls on many keys, between their encoding and their start.
+ *
+ * To start a thousand writes at once would hold the application's event loop, so each turn starts only some. They still come
+ * before later calls: the engine starts them all before a call that could tell the difference, and before it drains or stops.
+ */
+import type { Call } from '../core/requests/coordinator-calls.ts'
+
+/** The writes of one call. */
+export interface WaitingWrites {
+  readonly keyspace: string
+  /** All keys of the call. */
+  readonly keys: ReadonlySet<string>
+  /** How many wait. */
+  readonly size: number
+  /** Starts the oldest ones. Never throws. */
+  start(count: number): void
+}
+
+/** A turn starts writes for this long, and at most so many. The clock is read after each step. */
+const TURN_MS = 6
+const TURN_WRITES = 512
+const STEP_WRITES = 16
+/** A turn leaves no more than these, so that a program that outruns the store meets admission control. */
+const WAITING_MAX = 4_096
+
+export class WriteBacklog {
+  readonly #calls: WaitingWrites[] = []
+  readonly #clockMs: () => number
+  /** The writes of a turn. They grow step by step, since the first ones of a process take ten times as long. */
+  #share = 0
+  #isNew = false
+  #isStarting = false
+
+  constructor(clockMs: () => number) {
+    this.#clockMs = clockMs
+  }
+
+  get isEmpty(): boolean {
+    return this.#calls.length === 0
+  }
+
+  /** It stays until its size is 0, and may grow meanwhile. */
+  add(writes: WaitingWrites): void {
+    this.#isNew ||= this.isEmpty
+    this.#calls.push(writes)
+  }
+
+  /** Starts the writes that this call must not overtake. */
+  precede(call: Call): void {
+    if (this.isEmpty || this.#isStarting) return
+    const last = this.#calls.findLast((writes) => mayMeet(call, writes))
+    if (last !== undefined) this.#startWhile(() => last.size > 0)
+  }
+
+  startAll(): void {
+    this.#startWhile(() => true)
+  }
+
+  /** Starts the share of this turn. The first one has spent it on encoding. */
+  endTurn(): void {
+    if (this.isEmpty) return
+    const excess = this.#calls.reduce((sum, { size }) => sum + size, -WAITING_MAX)
+    const share = this.#isNew ? 0 : (this.#share = Math.min(TURN_WRITES, this.#share + STEP_WRITES))
+    const endsAtMs = this.#clockMs() + TURN_MS
+    this.#isNew = false
+    this.#startWhile((started) => started < excess || (started < share && this.#clockMs() < endsAtMs))
+  }
+
+  #startWhile(continues: (started: number) => boolean): void {
+    if (this.#isStarting) return
+    this.#isStarting = true
+    for (let started = 0; !this.isEmpty && continues(started);) {
+      const first = this.#calls[0] as WaitingWrites
+      const count = Math.min(first.size, STEP_WRITES)
+      first.start(count)
+      started += count
+      if (first.size === 0) this.#calls.shift()
+    }
+    this.#isStarting = false
+  }
+}
+
+function mayMeet(call: Call, { keyspace, keys }: WaitingWrites): boolean {
+  if (!('keyspace' in call)) return call.kind === 'drop' || call.kind === 'alter'
+  if (call.keyspace.name !== keyspace) return false
+  return !('key' in call) || keys.has(call.key) || (call.kind === 'change' && call.others !== undefined)
+}
