@@ -92,7 +92,8 @@ export class Follower {
   readonly #awaited = new Map<string, AwaitedRevision>()
   /** Oldest first. */
   readonly #owed = new Map<string, MissedRevision>()
-  #changed = new Set<string>()
+  /** Keys to read, each with the version that all its reports name; `NaN` if there is any other reason. */
+  #changed = new Map<string, number>()
   #batch: string[] = []
   /** Keys that were handed out for reading and have not passed yet. */
   #left = 0
@@ -165,7 +166,7 @@ export class Follower {
     for (const { key, version } of changes) {
       if (this.#isSilent || this.#untold.has(key)) this.#owedChanges.set(key, version)
       else if (this.#emitted.get(key) === version) continue
-      this.#changed.add(key)
+      this.#changed.set(key, (this.#changed.get(key) ?? version) === version ? version : NaN)
       if (this.#plan.hasRevisions) this.#awaited.set(key, { version, afterMs: REREAD_MS })
     }
     if (this.#changed.size > CHANGED_MAX) this.gap()
@@ -188,7 +189,7 @@ export class Follower {
         continue
       }
       this.#due.delete(key)
-      this.#changed.add(key)
+      this.#changed.set(key, NaN)
     }
   }
 
@@ -215,8 +216,8 @@ export class Follower {
       return { kind: 'synced' }
     }
     if (this.#changed.size === 0) return undefined
-    this.#batch = [...this.#changed]
-    this.#changed = new Set()
+    this.#batch = [...this.#changed.keys()]
+    this.#changed = new Map()
     this.#sealed = this.#plan.positions()
     return this.#read()
   }
@@ -231,7 +232,7 @@ export class Follower {
   #readAll(positions: readonly LogPosition[], after: string): void {
     const { isKey, prefix, remembers } = this.#plan
     // Keys up to `after` may be among those that have changed.
-    if (after === '') this.#changed = new Set()
+    if (after === '') this.#changed = new Map()
     this.#batch = isKey ? [prefix] : []
     this.#scanAfter = isKey ? undefined : after
     this.#passedKey = after
@@ -244,7 +245,7 @@ export class Follower {
   scanned(next: string | undefined): void {
     this.#scanAfter = this.#passedKey = next
     if (next !== undefined) return
-    for (const key of this.#unseen) this.#changed.add(key)
+    for (const key of this.#unseen) this.#changed.set(key, NaN)
     this.#unseen.clear()
   }
 
@@ -269,7 +270,10 @@ export class Follower {
     }
     const isNew = this.#isNew(key, version)
     if (this.#isSilent) this.#untold.add(key)
-    return !this.#isSilent && this.#isEmitted(key, version, isNew)
+    if (this.#isSilent || !this.#isEmitted(key, version, isNew)) return false
+    // The other replicas report a change while it is being read.
+    if (version !== 0 && this.#changed.get(key) === version) this.#changed.delete(key)
+    return true
   }
 
   #isEmitted(key: string, version: number, isNew: boolean): boolean {

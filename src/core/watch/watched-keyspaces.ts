@@ -9,13 +9,15 @@
  * costs one check of `isActive`.
  */
 import type { ChangeLog, KeyRange } from '../base/change-log.ts'
-import type { KeyChange, WatchRequest } from '../protocol/message.ts'
+import type { KeyChange, Watched, WatchRequest } from '../protocol/message.ts'
 import type { Address, Now, Step } from '../protocol/step.ts'
 import { RangeIndex } from './range-index.ts'
 
 /** The shortest time between two rounds of answers. */
 const PACE_MS = 10
-/** The interval grows with the work of a round, so that watchers take little of a busy replica's time. */
+/** It counts once for each key of a round, up to so many: a stream of changes then wakes the processes less often. */
+const PACED_KEYS_MAX = 3
+/** The interval also grows with the work of a round, so that watchers take little of a busy replica's time. */
 const PACE_MS_PER_KEY = 0.04
 const PACE_MS_PER_ENTRY = 0.0002
 /** A watcher repeats its request much more often than this, so an older request is abandoned. */
@@ -24,6 +26,8 @@ const HELD_MS = 120_000
 const SWEEP_MS = 1_000
 /** Logging continues for this long, for watchers that may return. */
 const KEPT_MS = 3_600_000
+/** A request stands for so many further answers. That bounds what can queue for a watcher that has stopped reading. */
+const CREDIT = 3
 /** Keys in one answer. */
 const KEYS_MAX = 1_024
 /** After other keys have filled this share of the log, a watcher is sent a new position, before its own is evicted. */
@@ -44,10 +48,13 @@ export interface WatchedKeyspacesConfig {
 interface Held {
   /** The address and the id of the request. */
   readonly name: string
-  readonly request: WatchRequest
+  /** Its position advances with each answer. */
+  request: WatchRequest
   readonly range: KeyRange
   readonly from: Address
   atMs: number
+  /** How many answers may follow the next one. */
+  credit: number
 }
 
 interface WatchedKeyspace {
@@ -107,6 +114,7 @@ export class WatchedKeyspaces {
     // What is known about a request also holds for its repetition, so the log is not read again.
     if (known !== undefined && isRepeated(known.request, request)) {
       known.atMs = held.atMs
+      known.credit = held.credit
       return
     }
     this.#drop(name)
@@ -137,7 +145,7 @@ export class WatchedKeyspaces {
       return this.#answer({ request, from }, { changes: [], position: this.#config.log.last, isGap: true }, step)
     }
     if (!waits) return this.#answer({ request, from }, this.#changesIn(range, since), step)
-    this.#hold({ name, request, range, from, atMs: now.monoMs })
+    this.#hold({ name, request, range, from, atMs: now.monoMs, credit: CREDIT })
     step.wakeAt = Math.min(step.wakeAt, this.wakeAtMs)
   }
 
@@ -174,6 +182,7 @@ export class WatchedKeyspaces {
     let workMs = this.#index.hasPrefixes ? Math.min(log.last - checkedUpTo, this.#lagMax) * PACE_MS_PER_ENTRY : 0
     /** Many watchers ask for the same range. */
     const known = new Map<string, Found>()
+    const keys = new Set<string>()
     for (const held of new Set([...this.#index.takeChanged(log, checkedUpTo), ...this.#behind])) {
       const { request, range } = held
       const upTo = this.#behind.has(held) ? request.since : Math.max(request.since, checkedUpTo)
@@ -185,12 +194,15 @@ export class WatchedKeyspaces {
       }
       if (found.changes.length === 0) continue
       workMs += (1 + found.changes.length) * PACE_MS_PER_KEY
-      this.#drop(held.name)
-      this.#answer(held, found, step)
+      for (const { key } of found.changes.slice(0, PACED_KEYS_MAX - keys.size)) keys.add(key)
+      const credit = found.changes.length < KEYS_MAX ? held.credit-- : 0
+      this.#answer(held, { ...found, round: credit }, step)
+      if (credit === 0) this.#drop(held.name)
+      else held.request = { ...request, since: found.position }
     }
     this.#behind.clear()
     if (log.last >= this.#lagsAt) this.#answerLagging(step)
-    this.#nextAtMs = now.monoMs + Math.max(PACE_MS, workMs)
+    this.#nextAtMs = now.monoMs + Math.max(PACE_MS, PACE_MS * keys.size, workMs)
   }
 
   /** Sends the present position to watchers that are far behind it. None of the held requests has changes. */
@@ -225,11 +237,11 @@ export class WatchedKeyspaces {
 
   #answer(
     { request, from }: Pick<Held, 'request' | 'from'>,
-    found: Found & { readonly isGap?: boolean },
+    found: Found & Partial<Pick<Watched, 'isGap' | 'round'>>,
     step: Step,
   ): void {
-    const { id, round, since } = request
-    step.send(from, { kind: 'watched', id, round, run: this.#config.run, since, isGap: false, ...found })
+    const { id, since } = request
+    step.send(from, { kind: 'watched', id, round: 0, run: this.#config.run, since, isGap: false, ...found })
     // The versions may be of records that are not on disk yet.
     step.dependsOnAll = true
   }
@@ -247,5 +259,5 @@ export class WatchedKeyspaces {
 
 function isRepeated(a: WatchRequest, b: WatchRequest): boolean {
   const isSameRange = a.keyspace === b.keyspace && a.prefix === b.prefix && a.isKey === b.isKey
-  return isSameRange && a.since === b.since && a.round === b.round
+  return isSameRange && a.since === b.since
 }

@@ -92,3 +92,17 @@ test('more than 65,536 keys: the oldest 1,025 are forgotten, and the others are 
   for (let key = 0; key <= 65_536; key++) of.acceptRead(String(key), { version: 1 })
   expect(['1025', '1024'].map((key) => of.acceptRead(key, { version: 1 }))).toEqual([false, true])
 })
+
+test.for([
+  [[7, 7], false],
+  [[8], true],
+  [[8, 7], true],
+  [[7, 8], true],
+] as const)('versions %j are reported during a read that finds 7: the key is read again, %s', ([versions, isRead]) => {
+  const { of, tell } = follower()
+  tell('tea', 7, 1)
+  of.next()
+  for (const version of versions) tell('tea', version, 2)
+  expect(of.acceptRead('tea', { version: 7 })).toBe(true)
+  expect(of.next()).toEqual(isRead ? { kind: 'read', keys: ['tea'] } : undefined)
+})

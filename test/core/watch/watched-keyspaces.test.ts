@@ -159,7 +159,50 @@ describe('a replica that is watched', () => {
     expect(bench.tick().map(({ id }) => id)).toEqual([2])
     bench.nowMs += 100
     bench.change('a')
-    expect(bench.tick().map((answer) => [answer.id, keysOf(answer)])).toEqual([[1, ['a']]])
+    expect(bench.tick().map((answer) => [answer.id, keysOf(answer)])).toEqual([
+      [1, ['a']],
+      [2, ['a']],
+    ])
+  })
+
+  test('one request: gets four answers that continue each other, and later changes wait for the next', () => {
+    const bench = new Bench()
+    bench.ask({ run: 0 })
+    bench.ask()
+    const answers = ['a', 'b', 'c', 'd', 'e', 'f'].flatMap((key) => {
+      bench.change(key)
+      const told = bench.tick()
+      bench.nowMs += 100
+      return told.map((answer) => `${keysOf(answer).join()} since ${answer.since}, ${answer.round} left`)
+    })
+    expect(answers).toEqual(['a since 0, 3 left', 'b since 1, 2 left', 'c since 2, 1 left', 'd since 3, 0 left'])
+    bench.ask({ since: 4 })
+    expect(bench.tick().map(keysOf)).toEqual([['e', 'f']])
+  })
+
+  test('an answer that was lost: comes again when the request is repeated', () => {
+    const bench = new Bench()
+    bench.ask({ run: 0 })
+    bench.ask()
+    bench.change('a')
+    bench.tick()
+    bench.nowMs += 100
+    bench.ask()
+    expect(bench.tick().map(keysOf)).toEqual([['a']])
+  })
+
+  test.for([
+    [1, 10],
+    [2, 20],
+    [7, 30],
+  ] as const)('a round with %i keys: is followed by a pause of %i ms', ([length, pauseMs]) => {
+    const bench = new Bench()
+    bench.ask({ run: 0 })
+    for (const id of [1, 2]) bench.ask({ id })
+    bench.change(...Array.from({ length }, (_, at) => `k${at}`))
+    bench.tick()
+    bench.change('next')
+    expect(bench.watched.wakeAtMs - bench.nowMs).toBe(pauseMs)
   })
 
   test('a key that changed before its watcher asked again: is told, beside watchers that were there', () => {
