@@ -112,6 +112,8 @@ const TRANSFERS_QUEUED_MAX = 4_096
  * Nodes per message while clients are served. Both replicas compare a message's nodes in one go, which delays calls.
  */
 const NODES_SERVING = 128
+/** The root of a partition counts as so many of them, since its children are summed from all its leaves. */
+const ROOT_NODES = 4
 
 export class AntiEntropySession {
   readonly progress: SessionProgress = {
@@ -261,7 +263,10 @@ export class AntiEntropySession {
       const { copies, all } = lastOf(this.#ranges, this.#nodesAt(nowMs))
       this.#ask({ kind: 'list', id: this.#config.nextId(), copies, ranges: all }, nowMs, step)
     } else if (this.#nodes.length > 0) {
-      const { copies, all } = lastOf(this.#nodes, this.#nodesAt(nowMs))
+      const isServing = this.#config.isServing?.(nowMs) === true
+      const { copies, all } = lastOf(this.#nodes, this.#nodesAt(nowMs), (node) =>
+        isServing && node === partitionNode(rangeOf(node).partition) ? ROOT_NODES : 1,
+      )
       const tree = this.#config.hashTrees.treeOf(copies)
       const id = this.#config.nextId()
       const hashes = all.flatMap((node) => tree.childSums(node).map((sum) => shortHash(sum, id)))
@@ -351,11 +356,19 @@ export class AntiEntropySession {
   }
 }
 
-/** Removes up to `countMax` entries with the same n from the end of a list. */
-function lastOf<Of>(list: Pending<Of>[], countMax: number): { readonly copies: number; readonly all: Of[] } {
+/** Removes entries with the same n from the end of a list, until they count as `countMax`. */
+function lastOf<Of>(
+  list: Pending<Of>[],
+  countMax: number,
+  countOf: (of: Of) => number = () => 1,
+): { readonly copies: number; readonly all: Of[] } {
   const copies = (list.at(-1) as Pending<Of>).copies
   const all: Of[] = []
-  while (all.length < countMax && list.at(-1)?.copies === copies) all.push((list.pop() as Pending<Of>).of)
+  for (let count = 0; count < countMax && list.at(-1)?.copies === copies;) {
+    const { of } = list.pop() as Pending<Of>
+    all.push(of)
+    count += countOf(of)
+  }
   return { copies, all }
 }
 

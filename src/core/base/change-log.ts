@@ -15,8 +15,10 @@ const KEY_BYTES = 16
 const KEY_BYTES_MAX = 128
 /** Entries are indexed in batches of this size, so that their cache misses overlap. */
 const INDEX_BATCH = 64
-/** After the log has grown or was compacted, each batch also rebuilds a part of the index. */
-const INDEX_STEP_MAX = 1_024
+/** Each batch also indexes so many entries after the log has grown, or compacts so many. All at once would hold the event loop. */
+const STEP_ENTRIES = 1_024
+/** A compaction begins at this share of the capacity, and so ends before the log is full. */
+const NEARLY_FULL = 7 / 8
 /** Upper bound for a string in UTF-8. */
 const BYTES_PER_CHARACTER = 3
 const ASCII_MAX = 0x7f
@@ -39,6 +41,12 @@ export class ChangeLog {
   #count = 0
   /** The length of the indexed prefix. Later entries may duplicate a key. */
   #indexed = 0
+  /** The entries that are not superseded, and the bytes of their keys. */
+  #live = 0
+  #liveBytes = 0
+  /** A compaction moves this range of unused entries from the start of the log to its end. Both are 0 without one. */
+  #holeStart = 0
+  #holeEnd = 0
   #keyspaces = new Float64Array(0)
   #positions = new Float64Array(0)
   #hashes = new Int32Array(0)
@@ -85,7 +93,7 @@ export class ChangeLog {
 
   clear(): void {
     if (this.#bytes.length === 0) return
-    this.#count = this.#indexed = 0
+    this.#count = this.#indexed = this.#live = this.#liveBytes = this.#holeStart = this.#holeEnd = 0
     this.#floor = this.#last
     this.#keyspaces = this.#positions = new Float64Array(0)
     this.#hashes = this.#ends = this.#slots = new Int32Array(0)
@@ -138,7 +146,10 @@ export class ChangeLog {
   #growOrCompact(): void {
     this.#indexPending()
     const { length } = this.#keyspaces
-    if (length === this.entriesMax || this.#count < length) return this.#compact()
+    if (length === this.entriesMax || this.#count < length) {
+      if (this.#holeEnd > 0) this.#compact(Infinity)
+      return this.#compact(Infinity)
+    }
     const larger = Math.min(this.entriesMax, Math.max(ENTRIES_MIN, GROWTH * length))
     this.#keyspaces = copyInto(new Float64Array(larger), this.#keyspaces)
     this.#positions = copyInto(new Float64Array(larger), this.#positions)
@@ -155,8 +166,23 @@ export class ChangeLog {
     this.#keyspaces[i] = keyspace
     this.#hashes[i] = hash
     this.#positions[i] = ++this.#last
-    if (this.#count % INDEX_BATCH === 0) this.#indexPending(Math.min(this.#count, this.#indexed + INDEX_STEP_MAX))
+    this.#live++
+    this.#liveBytes += end - this.#startOf(i)
+    if (this.#count % INDEX_BATCH === 0) this.#step()
     return hash
+  }
+
+  #step(): void {
+    const count = this.#count
+    this.#indexPending(Math.min(count, this.#indexed + STEP_ENTRIES))
+    const isDue = count >= NEARLY_FULL * this.entriesMax && count < this.entriesMax
+    if (isDue && this.#indexed === count) this.#compact(STEP_ENTRIES)
+  }
+
+  #drop(i: number): void {
+    this.#keyspaces[i] = 0
+    this.#live--
+    this.#liveBytes -= (this.#ends[i] as number) - this.#startOf(i)
   }
 
   /** Indexes new entries, and marks the entries that they supersede. */
@@ -165,7 +191,7 @@ export class ChangeLog {
       if (this.#keyspaces[i] === 0) continue
       const slot = this.#slotOf(i)
       const before = (this.#slots[slot] as number) - 1
-      if (before >= 0) this.#keyspaces[before] = 0
+      if (before >= 0) this.#drop(before)
       this.#slots[slot] = i + 1
     }
     this.#indexed = end
@@ -189,8 +215,9 @@ export class ChangeLog {
   }
 
   #indexAfter(since: number): number {
-    let low = 0
-    let high = this.#count
+    const isBeforeHole = this.#holeStart > 0 && (this.#positions[this.#holeStart - 1] as number) > since
+    let low = isBeforeHole ? 0 : this.#holeEnd
+    let high = isBeforeHole ? this.#holeStart : this.#count
     while (low < high) {
       const middle = (low + high) >> 1
       if ((this.#positions[middle] as number) <= since) low = middle + 1
@@ -199,34 +226,58 @@ export class ChangeLog {
     return low
   }
 
-  /** Drops superseded entries and the oldest keys until half of the capacity is free, in entries and in bytes. */
-  #compact(): void {
-    const [count, keyspaces, ends, bytes] = [this.#count, this.#keyspaces, this.#ends, this.#bytes]
-    let [excess, excessBytes] = [-this.entriesMax / 2, (-KEY_BYTES_MAX * this.entriesMax) / 2]
-    for (let i = 0; i < count; i++) {
-      if (keyspaces[i] === 0) continue
-      excess++
-      excessBytes += (ends[i] as number) - this.#startOf(i)
+  /**
+   * Continues the compaction over so many entries, all of which are indexed. It drops superseded entries, and the oldest keys
+   * until half of the capacity is free, in entries and in bytes.
+   */
+  #compact(entries: number): void {
+    const stop = Math.min(this.#count, this.#holeEnd + entries)
+    for (let i = this.#holeEnd; i < stop; i++) {
+      if (this.#keyspaces[i] === 0) continue
+      const hasExcess = 2 * this.#live > this.entriesMax || 2 * this.#liveBytes > KEY_BYTES_MAX * this.entriesMax
+      if (hasExcess && this.#holeStart === 0) this.#evict(i)
+      else this.#move(i, this.#holeStart++)
     }
-    let [kept, keptEnd, start] = [0, 0, 0]
-    this.#slots.fill(0)
-    for (let i = 0; i < count; i++) {
-      const end = ends[i] as number
-      if (keyspaces[i] !== 0 && (excess > 0 || excessBytes > 0)) {
-        excess--
-        excessBytes -= end - start
-        this.#floor = this.#positions[i] as number
-      } else if (keyspaces[i] !== 0) {
-        for (let at = start; at < end; at++) bytes[keptEnd++] = bytes[at] as number
-        keyspaces[kept] = keyspaces[i] as number
-        this.#positions[kept] = this.#positions[i] as number
-        this.#hashes[kept] = this.#hashes[i] as number
-        ends[kept++] = keptEnd
-      }
-      start = end
+    this.#holeEnd = stop
+    if (stop < this.#count) return
+    this.#count = this.#indexed = this.#holeStart
+    this.#holeStart = this.#holeEnd = 0
+  }
+
+  #evict(i: number): void {
+    const slots = this.#slots
+    const mask = slots.length - 1
+    let free = this.#slotHolding(i)
+    // Backward shift: entries that have probed past the free slot move up.
+    for (let slot = (free + 1) & mask; slots[slot] !== 0; slot = (slot + 1) & mask) {
+      const hash = this.#hashes[(slots[slot] as number) - 1] as number
+      if (((slot - hash) & mask) < ((slot - free) & mask)) continue
+      slots[free] = slots[slot] as number
+      free = slot
     }
-    this.#count = kept
-    this.#indexed = 0
+    slots[free] = 0
+    this.#floor = this.#positions[i] as number
+    this.#drop(i)
+  }
+
+  #move(from: number, to: number): void {
+    if (from === to) return
+    const bytes = this.#bytes
+    let end = this.#startOf(to)
+    for (let at = this.#startOf(from); at < (this.#ends[from] as number); at++) bytes[end++] = bytes[at] as number
+    this.#slots[this.#slotHolding(from)] = to + 1
+    this.#ends[to] = end
+    this.#keyspaces[to] = this.#keyspaces[from] as number
+    this.#positions[to] = this.#positions[from] as number
+    this.#hashes[to] = this.#hashes[from] as number
+    this.#keyspaces[from] = 0
+  }
+
+  #slotHolding(i: number): number {
+    const mask = this.#slots.length - 1
+    let slot = (this.#hashes[i] as number) & mask
+    while (this.#slots[slot] !== i + 1) slot = (slot + 1) & mask
+    return slot
   }
 }
 

@@ -2,6 +2,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { ChangeLog } from '../../../src/core/base/change-log.ts'
+import { Random } from '../../../src/core/base/random.ts'
 import { holds } from '../../property.ts'
 
 test('a log that grows: tells each key once, at its last change', () => {
@@ -39,6 +40,29 @@ test('a log that forgets, read at any time: tells each key that changed since th
     { numRuns: 60 },
   )
 })
+
+test.for([50, 3_000, 6_000, 1_000_000])(
+  'a log of %i keys, read while it compacts: tells the same, and forgets in steps',
+  (keys) => {
+    const [log, random, last] = [new ChangeLog(8_192), new Random(keys), new Map<string, number>()]
+    let known = 0
+    for (let read = 0; read < 400; read++) {
+      for (let note = 0; note < 61; note++) {
+        const key = `k${random.below(keys)}`
+        log.note(1, key)
+        last.delete(key)
+        last.set(key, log.last)
+      }
+      for (const [key, position] of last) if (position <= log.floor) last.delete(key)
+      expect(last.size).toBeGreaterThanOrEqual(Math.max(known - 1_024, log.floor > 0 ? 4_096 : 0))
+      known = last.size
+      const since = log.floor + random.below(log.last - log.floor)
+      const told: number[] = []
+      log.eachKey(since, (_, key, position) => told.push(last.get(key) === position ? position : -1) > 0)
+      expect(told.join()).toBe([...last.values()].filter((position) => position > since).join())
+    }
+  },
+)
 
 test('a key that begins with a byte-order mark: is told under its own name', () => {
   const log = new ChangeLog()

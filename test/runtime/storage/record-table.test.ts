@@ -79,6 +79,12 @@ describe('record table', () => {
     expect([read(table, 'key'), table.sizeBytes]).toEqual(['unknown', 0])
   })
 
+  it('absent keys in a table without room: only the last stays, for the write that follows', () => {
+    const table = new RecordTable(1)
+    for (const key of ['first', 'last']) table.found(change(key))
+    expect([read(table, 'first'), read(table, 'last')]).toEqual(['unknown', 'absent'])
+  })
+
   it('a record that two logs list: stays until LevelDB has taken over both', () => {
     const table = new RecordTable(1)
     const entry = table.stage(change('key', 'new'))

@@ -25,8 +25,10 @@ interface ReusableBatch extends ChainedBatch<Database, Buffer, Buffer> {
 const idleBatches = new WeakMap<Database, ReusableBatch>()
 
 const BATCH_BYTES = 1024 * 1024
-/** Records encoded between yields: less than a millisecond of work. */
-const TURN_RECORDS = 256
+/** A turn encodes so many records, or stops after this time, since code that is not compiled yet takes ten times as long. */
+const TURN_RECORDS = 512
+const TURN_MS = 2
+const STEP_RECORDS = 16
 
 /**
  * Writes changes in batches, with the identity record, if given, in the last one. Everything is durable when this
@@ -38,6 +40,7 @@ export async function saveChanges(database: Database, changes: Iterable<DiskChan
   idleBatches.delete(database)
   let sizeBytes = 0
   let count = 0
+  let endsAtMs = performance.now() + TURN_MS
   for (const { prefix, key, record } of changes) {
     if (record === undefined) {
       batch.del(diskKey(prefix, key))
@@ -50,7 +53,11 @@ export async function saveChanges(database: Database, changes: Iterable<DiskChan
     if (sizeBytes >= BATCH_BYTES) {
       await flush(batch)
       sizeBytes = 0
-    } else if (++count % TURN_RECORDS === 0) await nextTurn()
+    } else if (++count === TURN_RECORDS || (count % STEP_RECORDS === 0 && performance.now() >= endsAtMs)) {
+      await nextTurn()
+    } else continue
+    count = 0
+    endsAtMs = performance.now() + TURN_MS
   }
   if (meta !== undefined) batch.put(META_KEY, metaValue(meta))
   await flush(batch)

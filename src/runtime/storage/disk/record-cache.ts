@@ -133,8 +133,12 @@ export class RecordTable {
 
   /** Caches the result of a disk read, for a key without an entry. */
   found(read: RecordChange): void {
-    this.#queue(this.#add(read))
+    const entry = this.#add(read)
+    // Among pinned entries it would be the first to go, and its write would have to read the disk again.
+    const isKept = read.record === undefined
+    if (!isKept) this.#queue(entry)
     this.#trim()
+    if (isKept) this.#queue(entry)
   }
 
   /** Stages a change, and returns its entry. Call `settled` once it is durable. */
