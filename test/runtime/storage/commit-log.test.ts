@@ -3,7 +3,11 @@ import { cpSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { rm, writeFile } from 'node:fs/promises'
 import path from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { META_KEY, metaValue, openMeta } from '../../../src/runtime/storage/disk/level-format.ts'
+import { CommitLog } from '../../../src/runtime/storage/disk/commit-log.ts'
+import { openDirectory } from '../../../src/runtime/storage/disk/level-directory.ts'
+import { RecordTable } from '../../../src/runtime/storage/disk/record-cache.ts'
+import { until } from '../../patience.ts'
+import { keyOf, META_KEY, metaValue, openMeta } from '../../../src/runtime/storage/disk/level-format.ts'
 import { openLevelStorage } from '../../../src/runtime/storage/disk/level-storage.ts'
 import type { Storage } from '../../../src/runtime/storage/storage.ts'
 import { committed, KEYSPACE, lww, plain, range } from '../../contract/storage-model.ts'
@@ -42,6 +46,35 @@ async function identityIn(directory: string): Promise<Buffer> {
 }
 
 describe('commit log', () => {
+  it('a checkpoint while its keys are listed: each is listed, or is in LevelDB', async () => {
+    const directory = await newDirectory()
+    const {
+      database,
+      meta,
+      log: file,
+      lock,
+    } = await openDirectory({ directory, ...CHILD_OWNER, randomIdentity: () => 1 })
+    const table = new RecordTable(1)
+    const log = new CommitLog({ directory, database, meta, file, table, dirtyBytesMax: 1, flush: async () => {} })
+    const write = async (...keys: readonly string[]): Promise<void> => {
+      const batch = log.begin()
+      const entries = keys.map((key) => table.stage({ keyspace: KEYSPACE, key, record: lww(1, key) }))
+      for (const entry of entries) batch.put(entry)
+      await batch.write()
+      table.settled(entries)
+    }
+    await write('a', 'b', 'c')
+    const listing = log.keysIn(table.keysOf(KEYSPACE))
+    expect(listing.next().value).toBe('a')
+    await write('c')
+    await until(() => logsOf(directory).length === 1)
+    expect([...listing]).toEqual(['c'])
+    expect((await database.keys({ gt: META_KEY }).all()).map(keyOf)).toEqual(['a', 'b'])
+    await log.close()
+    await database.close()
+    await lock.release()
+  })
+
   it('a directory that was closed: has no log', async () => {
     const directory = await newDirectory()
     const storage = await openIn(directory, { randomIdentity: () => 4711 })

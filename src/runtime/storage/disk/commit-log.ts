@@ -103,9 +103,14 @@ export class CommitLog {
     await this.#checkpoint
   }
 
-  /** The keys of a keyspace with a record that LevelDB may not have. */
-  keysIn(keyspace: KnownKeys): string[] {
-    return this.#lists().flatMap((dirty) => dirty.in(keyspace))
+  /** May be read over many turns. Every key that has a record throughout is listed, or is in LevelDB when the list ends. */
+  *keysIn(keyspace: KnownKeys): Generator<string, void> {
+    for (let log = (this.#older ?? this.#dirty).log, last = this.#dirty.log; log <= last; log++) {
+      const dirty = this.#lists().find((list) => list.log === log)
+      const isWhole = dirty !== undefined && (yield* dirty.in(keyspace))
+      // Its checkpoint has left keys that changed again to the next log.
+      if (!isWhole) last = this.#dirty.log
+    }
   }
 
   /** Prepares `page`. The caller repeats it until it returns true, and yields in between. */

@@ -40,6 +40,7 @@ export class DirtyKeys {
   sizeBytes = 0
   readonly #table: RecordTable
   readonly #keyspaces = new Map<KnownKeys, Listed>()
+  #isReleased = false
 
   constructor(log: number, table: RecordTable) {
     this.log = log
@@ -64,6 +65,7 @@ export class DirtyKeys {
   *release(): Generator<void, void> {
     const lists = [...this.#keyspaces.values()]
     this.#keyspaces.clear()
+    this.#isReleased = true
     for (const { entries } of lists) {
       for (let at = 0; at < entries.length; at += PART_KEYS) yield this.#table.unpin(entries.slice(at, at + PART_KEYS))
     }
@@ -81,11 +83,13 @@ export class DirtyKeys {
     }
   }
 
-  /** The keys of a keyspace that have a record, in no order. */
-  in(keyspace: KnownKeys): string[] {
-    const { entries = [] } = this.#keyspaces.get(keyspace) ?? {}
-    const present = entries.filter((entry) => this.#counts(entry) && this.#table.hasRecord(entry))
-    return present.map((entry) => this.#table.arena.text(entry))
+  /** The keys of a keyspace that have a record, in no order. Returns false if some may be missing, since they were released. */
+  *in(keyspace: KnownKeys): Generator<string, boolean> {
+    for (const entry of this.#keyspaces.get(keyspace)?.entries.slice() ?? []) {
+      if (this.#isReleased) break
+      if (this.#table.hasRecord(entry)) yield this.#table.arena.text(entry)
+    }
+    return !this.#isReleased
   }
 
   /** Sorts at most `keysMax` new keys of a keyspace. Returns whether all are sorted. */

@@ -18,12 +18,13 @@ export interface LookupSources {
   readonly database: Database
   readonly places: PositionIndex
   /** A keyspace's key prefix, and its keys that LevelDB may not have. */
-  readonly keysOf: (keyspace: number) => { readonly prefix: Buffer; readonly dirty: readonly string[] }
+  readonly keysOf: (keyspace: number) => { readonly prefix: Buffer; readonly dirty: Iterable<string> }
   /** The records of these keys, in order; `undefined` for missing or corrupt ones. `forDigests` as in `ScanRange`. */
   readonly load: (names: readonly KeyName[], forDigests: boolean) => Promise<readonly (StoredRecord | undefined)[]>
 }
 
 const PAGE_KEYS = 512
+const TURN_KEYS = 256
 /** Records that are held at once beside those that the answer takes. */
 const LOAD_RECORDS = 64
 
@@ -63,28 +64,25 @@ async function lookUpNames(lookup: NamedLookup, { load }: LookupSources): Promis
 async function walk(range: LookupRange, { database, places, keysOf }: LookupSources): Promise<NameCollector> {
   const collector = new NameCollector(range.lookup)
   await places.fill(range, async (keep) => {
-    const offer = (keyspace: number, key: string): void => {
-      collector.offer({ keyspace, key }, hashPositionOf({ keyspace, key }))
-      keep(keyspace, key)
-    }
-    // One consistent snapshot of all keyspaces.
-    const walks = range.keyspaces.map((keyspace) => {
-      const { prefix, dirty } = keysOf(keyspace)
-      return { keyspace, dirty, keys: database.keys({ gte: prefix, lt: upperBound(prefix, '') }) }
-    })
-    try {
-      for (const { keyspace, dirty, keys } of walks) {
-        for (const [i, key] of dirty.entries()) {
-          offer(keyspace, key)
-          if (i % PAGE_KEYS === PAGE_KEYS - 1) await nextTurn()
-        }
-        for (let page = await keys.nextv(PAGE_KEYS); page.length > 0; page = await keys.nextv(PAGE_KEYS)) {
-          for (const bytes of page) offer(keyspace, keyOf(bytes))
-          await nextTurn()
-        }
+    const offerAll = async (keyspace: number, keys: Iterable<string>): Promise<void> => {
+      let count = 0
+      for (const key of keys) {
+        if (count++ % TURN_KEYS === 0) await nextTurn()
+        collector.offer({ keyspace, key }, hashPositionOf({ keyspace, key }))
+        keep(keyspace, key)
       }
-    } finally {
-      await Promise.all(walks.map(({ keys }) => keys.close()))
+    }
+    for (const keyspace of range.keyspaces) {
+      const { prefix, dirty } = keysOf(keyspace)
+      await offerAll(keyspace, dirty)
+      // Only now, so that it sees what checkpoints have saved meanwhile.
+      const keys = database.keys({ gte: prefix, lt: upperBound(prefix, '') })
+      try {
+        for (let page = await keys.nextv(PAGE_KEYS); page.length > 0; page = await keys.nextv(PAGE_KEYS))
+          await offerAll(keyspace, page.map(keyOf))
+      } finally {
+        await keys.close()
+      }
     }
   })
   return collector

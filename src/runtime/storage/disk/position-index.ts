@@ -20,6 +20,8 @@ import { RecordArena } from '../memory/record-arena.ts'
 import type { LookupRange } from '../storage.ts'
 
 const KEYS_MAX = 2 ** 21
+/** Above that of the record cache, which often has the same keys, so that the two tables do not double in one turn. */
+const LOAD_MAX = 0.65
 const IDLE_MS = 60_000
 const POSITIONS = 2 ** 32
 
@@ -81,7 +83,7 @@ export class PositionIndex {
     this.#step = (partitions.at(-1) ?? 0) >= this.#first ? 1 : -1
     this.#reach = PARTITIONS
     for (const keyspace of keyspaces) {
-      if (!this.#tables.has(keyspace)) this.#tables.set(keyspace, new KeyTable(keyspace, this.#arena))
+      if (!this.#tables.has(keyspace)) this.#tables.set(keyspace, new KeyTable(keyspace, this.#arena, LOAD_MAX))
     }
     clearTimeout(this.#idle)
     const walking = walk((keyspace, key) => this.#add(keyspace, key))

@@ -44,6 +44,7 @@ export interface PositionedRecord {
 export class KeyTable {
   readonly #keyspace: number
   readonly #arena: RecordArena
+  readonly #loadMax: number
   /** The table has 2 to this power home slots, followed by `PROBES_MAX` more. */
   #bits = BITS_MIN
   /** Two numbers for each slot: the hash, and the record number plus 1, which is 0 in a free slot. */
@@ -52,7 +53,8 @@ export class KeyTable {
   #overflow = new Map<number, Map<string, number>>()
   #overflowCount = 0
 
-  constructor(keyspace: number, arena: RecordArena) {
+  constructor(keyspace: number, arena: RecordArena, loadMax: number = LOAD_MAX) {
+    this.#loadMax = loadMax
     this.#keyspace = keyspace
     this.#arena = arena
   }
@@ -106,7 +108,7 @@ export class KeyTable {
 
   get #isTight(): boolean {
     const slots = 2 ** this.#bits
-    if (this.#taken >= LOAD_MAX * slots) return true
+    if (this.#taken >= this.#loadMax * slots) return true
     const keys = this.#taken + this.#overflowCount
     return this.#overflowCount > OVERFLOW_MAX * keys && slots < SLOTS_PER_KEY_MAX * keys
   }
@@ -242,7 +244,8 @@ function byKeyspace(a: PositionedRecord, b: PositionedRecord): number {
 
 /** One slot more than keys can take, so that a free slot ends each run. */
 function slotsFor(bits: number): Int32Array {
-  return new Int32Array(2 * (2 ** bits + PROBES_MAX))
+  // A new page that is read before it is written faults twice.
+  return new Int32Array(2 * (2 ** bits + PROBES_MAX)).fill(0)
 }
 
 /** The `positionHash` of a position, unsigned. */
