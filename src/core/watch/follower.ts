@@ -165,7 +165,11 @@ export class Follower {
   changed(changes: readonly KeyChange[]): void {
     for (const { key, version } of changes) {
       if (this.#isSilent || this.#untold.has(key)) this.#owedChanges.set(key, version)
-      else if (this.#emitted.get(key) === version) continue
+      else if (this.#emitted.get(key) === version) {
+        // Every delete has version 0, so this may be a new one, of a value that is about to be emitted.
+        if (version === 0) this.#changed.set(key, NaN)
+        continue
+      }
       this.#changed.set(key, (this.#changed.get(key) ?? version) === version ? version : NaN)
       if (this.#plan.hasRevisions) this.#awaited.set(key, { version, afterMs: REREAD_MS })
     }

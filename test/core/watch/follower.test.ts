@@ -106,3 +106,16 @@ test.for([
   expect(of.acceptRead('tea', { version: 7 })).toBe(true)
   expect(of.next()).toEqual(isRead ? { kind: 'read', keys: ['tea'] } : undefined)
 })
+
+test('a key that was absent, and is deleted again while its new value is read: is read once more', () => {
+  const { of, tell } = follower()
+  tell('tea', 0, 1)
+  of.next()
+  of.acceptRead('tea', { version: 0 })
+  tell('tea', 5, 2)
+  of.next()
+  tell('tea', 0, 3)
+  expect(of.acceptRead('tea', { version: 5 })).toBe(true)
+  expect(of.next()).toEqual({ kind: 'read', keys: ['tea'] })
+  expect(of.acceptRead('tea', { version: 0 })).toBe(true)
+})
