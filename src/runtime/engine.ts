@@ -317,7 +317,8 @@ export class Engine {
       ;(call.tag as Ticket).done(refusal)
       return 0
     }
-    this.#backlog.precede(call)
+    const { coordinator } = this.#config
+    if (!this.#backlog.isEmpty) this.#backlog.precede(call, coordinator.inFlightMax - coordinator.inFlight)
     if (!isBounded(call)) return this.#begin(call)
     this.#cache ??= this.#newCache()
     this.#cache.read(call)
@@ -410,6 +411,7 @@ export class Engine {
       throw this.#closed()
     }
     if (this.#uninterrupted) throw interrupting()
+    this.#backlog.startAll()
     try {
       return run(this.#config.coordinator.seats, this.#frameNow, this.#step)
     } finally {
@@ -434,6 +436,7 @@ export class Engine {
 
   /** Closes a campaign or an observer: at once, or after the input that is under way. */
   leave(campaign: Seat | Watch): void {
+    if (!this.#uninterrupted) this.#backlog.startAll()
     // Closing the store has closed all of them.
     if (!this.#stopped) this.#feed(({ seats }, now, step) => seats.close(campaign, now, step))
   }

@@ -1,8 +1,9 @@
 /**
  * The writes of large calls on many keys, between their encoding and their start.
  *
- * To start a thousand writes at once would hold the application's event loop, so each turn starts only some. They still come
- * before later calls: the engine starts them all before a call that could tell the difference, and before it drains or stops.
+ * To start a thousand writes at once would hold the application's event loop, so each turn starts only some. Calls of other
+ * keys can overtake them. They start before a later call of their keys, before a lock or leadership is given up, and before the
+ * engine drains or stops.
  */
 import type { Call } from '../core/requests/coordinator-calls.ts'
 
@@ -13,6 +14,8 @@ export interface WaitingWrites {
   readonly keys: ReadonlySet<string>
   /** How many wait. */
   readonly size: number
+  /** The oldest one starts by this time, however long that turn gets. */
+  readonly dueAtMs: number
   /** Starts the oldest ones. Never throws. */
   start(count: number): void
 }
@@ -40,15 +43,20 @@ export class WriteBacklog {
     return this.#calls.length === 0
   }
 
+  get #size(): number {
+    return this.#calls.reduce((sum, { size }) => sum + size, 0)
+  }
+
   /** It stays until its size is 0, and may grow meanwhile. */
   add(writes: WaitingWrites): void {
     this.#isNew ||= this.isEmpty
     this.#calls.push(writes)
   }
 
-  /** Starts the writes that this call must not overtake. */
-  precede(call: Call): void {
-    if (this.isEmpty || this.#isStarting) return
+  /** Starts the writes that this call must not overtake. `room` is the number of further calls that the coordinator takes. */
+  precede(call: Call, room: number): void {
+    if (this.#isStarting) return
+    if (this.#size >= room) return this.startAll()
     const last = this.#calls.findLast((writes) => mayMeet(call, writes))
     if (last !== undefined) this.#startWhile(() => last.size > 0)
   }
@@ -60,11 +68,12 @@ export class WriteBacklog {
   /** Starts the share of this turn. The first one has spent it on encoding. */
   endTurn(): void {
     if (this.isEmpty) return
-    const excess = this.#calls.reduce((sum, { size }) => sum + size, -WAITING_MAX)
+    const excess = this.#size - WAITING_MAX
     const share = this.#isNew ? 0 : (this.#share = Math.min(TURN_WRITES, this.#share + STEP_WRITES))
-    const endsAtMs = this.#clockMs() + TURN_MS
+    const nowMs = this.#clockMs()
     this.#isNew = false
-    this.#startWhile((started) => started < excess || (started < share && this.#clockMs() < endsAtMs))
+    this.#startWhile((started) => started < excess || (started < share && this.#clockMs() < nowMs + TURN_MS))
+    this.#startWhile(() => this.#calls.some(({ dueAtMs }) => dueAtMs <= nowMs))
   }
 
   #startWhile(continues: (started: number) => boolean): void {

@@ -5,6 +5,7 @@ import { Coordinator } from '../../src/core/coordinator/coordinator.ts'
 import { positionHash } from '../../src/core/model/hash-tree/hash-tree.ts'
 import { Changes } from '../../src/core/replica/changes.ts'
 import { openNode, type Node, type ReplicatedMap } from '../../src/index.ts'
+import { currentSystem } from '../../src/runtime/host-system.ts'
 import { runVirtual } from '../../src/tools/virtual/world.ts'
 
 const OPTIONS = { id: 'a', listen: { port: 7001 } } as const
@@ -15,7 +16,7 @@ const PAIRS = KEYS.map((key) => [key, 1] as const)
 afterEach(() => void vi.restoreAllMocks())
 
 function alone(
-  options: typeof OPTIONS,
+  options: typeof OPTIONS & { readonly inFlightMax?: number },
   program: (map: ReplicatedMap<number>, node: Node) => Promise<void>,
 ): Promise<void> {
   return runVirtual({ seed: 1 }, (world) =>
@@ -112,6 +113,34 @@ describe.for([{ mode: 'ap' }, { mode: 'ap', conflicts: 'lww' }, { mode: 'cp' }] 
       }))
   },
 )
+
+test('too many calls behind a large setMany: do not take its places', () =>
+  alone({ ...ON_DISK, inFlightMax: 400 }, async (map) => {
+    const written = map.setMany(PAIRS.slice(0, 200))
+    const later = await Promise.allSettled(KEYS.slice(600).map((key) => map.set(key, 1)))
+    expect((await written).results.size).toBe(200)
+    expect(later.filter(({ status }) => status === 'rejected')).toHaveLength(200)
+  }))
+
+test('the release of a lock behind a large setMany: comes after the start of its writes', () =>
+  alone(OPTIONS, async (map, node) => {
+    const calls = vi.spyOn(Coordinator.prototype, 'call')
+    const [written] = await node.withLock('job', async () => [map.setMany(PAIRS)])
+    expect(calls.mock.calls.filter(([{ kind }]) => kind === 'put')).toHaveLength(KEYS.length)
+    await written
+  }))
+
+test('writes of a large setMany: wait for a tenth of their timeout at most', () =>
+  alone(OPTIONS, async (map) => {
+    const calls = vi.spyOn(Coordinator.prototype, 'call')
+    const written = map.setMany(PAIRS, { timeoutMs: 200 })
+    const system = currentSystem()
+    const late = vi.spyOn(system, 'monotonicMs').mockReturnValue(system.monotonicMs() + 21)
+    await nextTurn()
+    late.mockRestore()
+    expect(calls).toHaveBeenCalledTimes(KEYS.length)
+    await written
+  }))
 
 test('a scan right behind a large setMany: finds its last key', () =>
   alone(OPTIONS, async (map) => {

@@ -66,7 +66,7 @@ function get(map: ReplicatedMap, way: Way, key: string): Promise<unknown> {
 
 /** The further keys of some `setMany`, with which its writes wait for later turns (runtime/write-backlog.ts). */
 export function fillersOf(call: Call, name: string): readonly string[] {
-  const isLarge = call.kind === 'set' && call.way === 'many' && /[37]$/.test(name)
+  const isLarge = call.kind === 'set' && call.way === 'many' && /[1357]$/.test(name)
   return Array.from({ length: isLarge ? 128 : 0 }, (_, at) => `~${at}`)
 }
 

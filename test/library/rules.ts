@@ -1,5 +1,6 @@
 /** Which returned values the manual allows. Each rule gives what it has found, as sentences. */
 import { isDeepStrictEqual } from 'node:util'
+import { fillersOf } from './calls.ts'
 import { QuorateError } from '../../src/index.ts'
 import { BRIEF_MS } from './calls.ts'
 import { hasCode, withoutRetries, type Observed, type Recorded } from './history.ts'
@@ -52,7 +53,7 @@ function boundsHold(observed: Observed): readonly string[] {
   })
 }
 
-/** The key is the only one in its map that does not expire. */
+/** No other key of its map begins like this. */
 function lastOf({ maps }: Observed, map: MapName): Value {
   return Object.entries(maps.get(map)?.['client'] ?? {}).find(([key]) => key.startsWith('key'))?.[1]
 }
@@ -232,7 +233,15 @@ function tokensRise({ calls }: Observed): readonly string[] {
 function allAgree(observed: Observed, { keys: [key] }: Program): readonly string[] {
   return [...observed.maps].flatMap(([map, views]) => {
     const value = lastOf(observed, map)
-    const expected = value === undefined ? {} : { [key]: value }
+    // Nothing deletes the further keys of a setMany, so those of one that succeeded have to be there.
+    const written = callsOn(observed, map).flatMap(({ call, name, outcome }) =>
+      outcome === 'ok' ? fillersOf(call, name) : [],
+    )
+    const fillers = Object.entries(views['client'] ?? {}).filter(([other]) => other.startsWith('~'))
+    const expected = {
+      ...Object.fromEntries([...written.map((other) => [other, 'any value'] as const), ...fillers]),
+      ...(value !== undefined && { [key]: value }),
+    }
     const wrong = Object.entries(views).filter(([, view]) => !isDeepStrictEqual(view, expected))
     return wrong.map(
       ([who, view]) => `${map} has ${JSON.stringify(expected)}, and the ${who} view ${JSON.stringify(view)}`,

@@ -9,6 +9,8 @@ import { whenOpen, type KeyspaceConfig } from './keyspace-calls.ts'
 
 /** A call with no more keys starts their writes itself. */
 const FEW_KEYS = 128
+/** The timeout of a write counts from its start, so it waits for only this share of it. */
+const WAIT_TIMEOUTS = 0.1
 
 export interface ManyWrites<T> {
   readonly config: KeyspaceConfig
@@ -44,6 +46,7 @@ class EncodedWrite<T> {
   readonly value: Uint8Array
   readonly ends: Ends<T>
   readonly index: number
+  dueAtMs = Infinity
 
   constructor(key: string, value: Uint8Array, ends: Ends<T>, index: number) {
     this.key = key
@@ -70,9 +73,15 @@ class EncodedWrites<T> implements WaitingWrites {
     return this.#waiting.length
   }
 
+  get dueAtMs(): number {
+    return this.#waiting[0]?.dueAtMs ?? Infinity
+  }
+
   add(write: EncodedWrite<T>): void {
-    if (this.#waiting.push(write) > 1) return
     const { config, options } = this.#writes
+    const timeoutMs = options.timeoutMs ?? (config.opened() ?? config.limits).timeoutMs
+    write.dueAtMs = config.engine.now.monoMs + WAIT_TIMEOUTS * timeoutMs
+    if (this.#waiting.push(write) > 1) return
     whenOpen(config, options, async () => config.engine.startSoon(this)).catch((error: unknown) => {
       for (const { ends, index } of this.#waiting.splice(0)) ends.reject(error, index)
     })
