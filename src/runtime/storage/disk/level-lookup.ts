@@ -24,7 +24,10 @@ export interface LookupSources {
 }
 
 const PAGE_KEYS = 512
-const TURN_KEYS = 256
+/** A walk takes more keys in a turn than a checkpoint does, so it does not chase them from one commit log to the next. */
+const TURN_KEYS = 2_048
+const TURN_MS = 2
+const STEP_KEYS = 64
 /** Records that are held at once beside those that the answer takes. */
 const LOAD_RECORDS = 64
 
@@ -65,9 +68,13 @@ async function walk(range: LookupRange, { database, places, keysOf }: LookupSour
   const collector = new NameCollector(range.lookup)
   await places.fill(range, async (keep) => {
     const offerAll = async (keyspace: number, keys: Iterable<string>): Promise<void> => {
-      let count = 0
+      let [count, endsAtMs] = [0, 0]
       for (const key of keys) {
-        if (count++ % TURN_KEYS === 0) await nextTurn()
+        if (count % TURN_KEYS === 0 || (count % STEP_KEYS === 0 && performance.now() >= endsAtMs)) {
+          await nextTurn()
+          endsAtMs = performance.now() + TURN_MS
+        }
+        count++
         collector.offer({ keyspace, key }, hashPositionOf({ keyspace, key }))
         keep(keyspace, key)
       }
