@@ -304,7 +304,7 @@ export class Engine {
   }
 
   call(call: Call): number {
-    if (this.#stopped || this.#draining) {
+    if (this.#stopped || (this.#draining && !this.#backlog.isStarting)) {
       ;(call.tag as Ticket).done(this.#closed())
       return 0
     }
@@ -318,7 +318,7 @@ export class Engine {
       return 0
     }
     const { coordinator } = this.#config
-    if (!this.#backlog.isEmpty) this.#backlog.precede(call, coordinator.inFlightMax - coordinator.inFlight)
+    if (this.#backlog.calls > 0) this.#backlog.precede(call, coordinator.inFlightMax - coordinator.inFlight)
     if (!isBounded(call)) return this.#begin(call)
     this.#cache ??= this.#newCache()
     this.#cache.read(call)
@@ -328,6 +328,11 @@ export class Engine {
   /** Whether `call` would not refuse every call now. */
   get isCallable(): boolean {
     return this.takesCalls && !this.#uninterrupted
+  }
+
+  /** Calls on many keys with writes that have yet to start. They do so also during a drain. */
+  get unstarted(): number {
+    return this.#backlog.calls
   }
 
   /** Starts these writes over the next turns. */
@@ -611,7 +616,7 @@ export class Engine {
     this.#localRequests.endTurn()
     this.#host?.endTurn()
     this.#links.flush()
-    if (!this.#localRequests.isEmpty || !this.#backlog.isEmpty) void this.now
+    if (!this.#localRequests.isEmpty || this.#backlog.size > 0) void this.now
   }
 
   /** Carries out the coordinator's effects, and those that follow from them within this process. */

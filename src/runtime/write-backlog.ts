@@ -1,23 +1,27 @@
 /**
- * The writes of large calls on many keys, between their encoding and their start.
+ * The writes of calls on many keys that have not started yet.
  *
- * To start a thousand writes at once would hold the application's event loop, so each turn starts only some. Calls of other
- * keys can overtake them. They start before a later call of their keys, before a lock or leadership is given up, and before the
- * engine drains or stops.
+ * To start a thousand writes at once would hold the application's event loop, so each turn starts only some of those that are
+ * ready. Further ones get ready as earlier ones end (api/calls/many.ts). Calls of other keys can overtake them, but no later call
+ * of their own key. The ready ones also start before a scan, before a lock is given up, and before the engine stops.
  */
 import type { Call } from '../core/requests/coordinator-calls.ts'
 
-/** The writes of one call. */
+/** The writes of one call. Its methods never throw. */
 export interface WaitingWrites {
   readonly keyspace: string
   /** All keys of the call. */
   readonly keys: ReadonlySet<string>
-  /** How many wait. */
+  /** How many are ready. */
   readonly size: number
-  /** The oldest one starts by this time, however long that turn gets. */
+  /** The oldest of them starts by this time, however long that turn gets. */
   readonly dueAtMs: number
-  /** Starts the oldest ones. Never throws. */
+  /** Whether none is left to start. */
+  readonly isOver: boolean
+  /** Starts the oldest ones. */
   start(count: number): void
+  /** Starts the write of one of its keys, unless it has started. */
+  hasten(key: string): void
 }
 
 /** A turn starts writes for this long, and at most so many. The clock is read after each step. */
@@ -28,70 +32,89 @@ const STEP_WRITES = 16
 const WAITING_MAX = 4_096
 
 export class WriteBacklog {
-  readonly #calls: WaitingWrites[] = []
+  /** Oldest first. */
+  readonly #calls = new Set<WaitingWrites>()
   readonly #clockMs: () => number
   /** The writes of a turn. They grow step by step, since the first ones of a process take ten times as long. */
   #share = 0
   #isNew = false
-  #isStarting = false
+  #starting: WaitingWrites | undefined
 
   constructor(clockMs: () => number) {
     this.#clockMs = clockMs
   }
 
-  get isEmpty(): boolean {
-    return this.#calls.length === 0
+  get calls(): number {
+    return this.#calls.size
   }
 
-  get #size(): number {
-    return this.#calls.reduce((sum, { size }) => sum + size, 0)
+  /** The number of writes that are ready. */
+  get size(): number {
+    let sum = 0
+    for (const { size } of this.#calls) sum += size
+    return sum
   }
 
-  /** It stays until its size is 0, and may grow meanwhile. */
+  /** Whether the call that the engine gets now is one of these writes. */
+  get isStarting(): boolean {
+    return this.#starting !== undefined
+  }
+
   add(writes: WaitingWrites): void {
-    this.#isNew ||= this.isEmpty
-    this.#calls.push(writes)
+    this.#isNew ||= this.calls === 0
+    this.#calls.add(writes)
   }
 
   /** Starts the writes that this call must not overtake. `room` is the number of further calls that the coordinator takes. */
   precede(call: Call, room: number): void {
-    if (this.#isStarting) return
-    if (this.#size >= room) return this.startAll()
-    const last = this.#calls.findLast((writes) => mayMeet(call, writes))
-    if (last !== undefined) this.#startWhile(() => last.size > 0)
+    if (call.kind === 'drop' || call.kind === 'alter' || (!this.isStarting && this.size >= room)) this.startAll()
+    if (!('keyspace' in call)) return
+    for (const writes of this.#calls) {
+      if (writes === this.#starting) return
+      if (writes.keyspace !== call.keyspace.name) continue
+      if (!('key' in call)) return this.startAll()
+      this.#hasten(writes, call.key)
+      if (call.kind === 'change') for (const key of call.others ?? []) this.#hasten(writes, key)
+    }
   }
 
+  /** Starts all that are ready. */
   startAll(): void {
     this.#startWhile(() => true)
   }
 
   /** Starts the share of this turn. The first one has spent it on encoding. */
   endTurn(): void {
-    if (this.isEmpty) return
-    const excess = this.#size - WAITING_MAX
+    if (this.calls === 0) return
+    const excess = this.size - WAITING_MAX
     const share = this.#isNew ? 0 : (this.#share = Math.min(TURN_WRITES, this.#share + STEP_WRITES))
     const nowMs = this.#clockMs()
     this.#isNew = false
-    this.#startWhile((started) => started < excess || (started < share && this.#clockMs() < nowMs + TURN_MS))
-    this.#startWhile(() => this.#calls.some(({ dueAtMs }) => dueAtMs <= nowMs))
+    this.#startWhile(
+      ({ dueAtMs }, started) =>
+        started < excess || dueAtMs <= nowMs || (started < share && this.#clockMs() < nowMs + TURN_MS),
+    )
   }
 
-  #startWhile(continues: (started: number) => boolean): void {
-    if (this.#isStarting) return
-    this.#isStarting = true
-    for (let started = 0; !this.isEmpty && continues(started);) {
-      const first = this.#calls[0] as WaitingWrites
-      const count = Math.min(first.size, STEP_WRITES)
-      first.start(count)
-      started += count
-      if (first.size === 0) this.#calls.shift()
+  #hasten(writes: WaitingWrites, key: string): void {
+    if (!writes.keys.has(key)) return
+    const later = this.#starting
+    this.#starting = writes
+    writes.hasten(key)
+    this.#starting = later
+  }
+
+  #startWhile(continues: (writes: WaitingWrites, started: number) => boolean): void {
+    if (this.isStarting) return
+    let started = 0
+    for (const writes of this.#calls) {
+      this.#starting = writes
+      while (writes.size > 0 && continues(writes, started)) {
+        started += Math.min(writes.size, STEP_WRITES)
+        writes.start(STEP_WRITES)
+      }
+      if (writes.isOver) this.#calls.delete(writes)
     }
-    this.#isStarting = false
+    this.#starting = undefined
   }
-}
-
-function mayMeet(call: Call, { keyspace, keys }: WaitingWrites): boolean {
-  if (!('keyspace' in call)) return call.kind === 'drop' || call.kind === 'alter'
-  if (call.keyspace.name !== keyspace) return false
-  return !('key' in call) || keys.has(call.key) || (call.kind === 'change' && call.others !== undefined)
 }

@@ -94,8 +94,24 @@ describe.for([{ mode: 'ap' }, { mode: 'ap', conflicts: 'lww' }, { mode: 'cp' }] 
       }),
     )
 
+    test('of more keys than run at a time: comes before later calls of its last keys', () =>
+      alone({ ...OPTIONS, inFlightMax: 800 }, async (_, node) => {
+        const map = await opened<number>(node)
+        const again = KEYS.slice(700, 900).map((key) => [key, 2] as const)
+        const [{ results }, read] = await Promise.all([
+          map.setMany(PAIRS),
+          map.get('k997'),
+          map.setMany(again.toReversed()),
+          map.delete('k999'),
+          map.update('k998', (value = 0) => value + 10),
+          map.set('k700', 3),
+        ])
+        const last = await Promise.all(['k700', 'k899', 'k998', 'k999'].map((key) => map.get(key)))
+        expect([results.size, read, ...last]).toEqual([KEYS.length, 1, 3, 2, 11, undefined])
+      }))
+
     test('before a drain: succeeds, and is refused after it', () =>
-      alone(ON_DISK, async (_, node) => {
+      alone({ ...ON_DISK, inFlightMax: 400 }, async (_, node) => {
         const map = await opened<number>(node)
         const [{ results }] = await Promise.all([map.setMany(PAIRS), node.drain()])
         expect(results.size).toBe(KEYS.length)
@@ -140,6 +156,17 @@ test('writes of a large setMany: wait for a tenth of their timeout at most', () 
     late.mockRestore()
     expect(calls).toHaveBeenCalledTimes(KEYS.length)
     await written
+  }))
+
+test('a setMany of few large values: comes before a later delete of its last key', () =>
+  alone(OPTIONS, async (_, node) => {
+    const map = node.map('things')
+    await map.get('none')
+    await Promise.all([
+      map.setMany(KEYS.slice(0, 30).map((key) => [key, Buffer.alloc(200_000)] as const)),
+      map.delete('k29'),
+    ])
+    expect([await map.has('k28'), await map.has('k29')]).toEqual([true, false])
   }))
 
 test('a scan right behind a large setMany: finds its last key', () =>

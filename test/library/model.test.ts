@@ -15,6 +15,12 @@ aroundAll((runFile) =>
   }),
 )
 
-test.for(SEEDS)('the program of seed %i: returns only what the manual allows', async (seed) => {
-  expect(await judgeSeed(seed, runWorld), `npm run sim -- --profile library --seed ${seed}`).toBeUndefined()
-})
+/** Programs with a large `setMany`. */
+const WITH_FILLERS = [60, 117, 182]
+
+test.for([...new Set([...SEEDS, ...WITH_FILLERS])])(
+  'the program of seed %i: returns only what the manual allows',
+  async (seed) => {
+    expect(await judgeSeed(seed, runWorld), `npm run sim -- --profile library --seed ${seed}`).toBeUndefined()
+  },
+)

@@ -1,4 +1,9 @@
-/** Writes many keys. A call encodes its first values before it returns; a large one leaves their start to runtime/write-backlog.ts. */
+/**
+ * Writes many keys. A call encodes its first values before it returns, and leaves the writes that it has not started by then to
+ * runtime/write-backlog.ts.
+ */
+import type { QuorateError } from '../../core/base/errors.ts'
+import { errorFrom } from '../../core/base/shape.ts'
 import { CallContext } from '../../runtime/async-context.ts'
 import type { WaitingWrites } from '../../runtime/write-backlog.ts'
 import { checked, type PutManyOptions } from '../calls/call-options.ts'
@@ -22,22 +27,8 @@ export interface ManyWrites<T> {
 }
 
 export async function writeMany<T>(entries: unknown, writes: ManyWrites<T>): Promise<Many<T>> {
-  const { config, options, check, write } = writes
-  const { inFlightMax, valueBytesMax } = config.limits
-  const { keys, values } = checked(() => checkPairs(entries))
-  const distinct = checkDistinct(keys)
-  // Writes that keep the expiry time are updates, which take their places in the queues of their keys as they start.
-  const mayWait = keys.length > FEW_KEYS && options.ttlMs !== 'keep' && config.engine.isCallable
-  const waiting = mayWait ? new EncodedWrites(writes, distinct) : undefined
-  const outcomes = await runAll<T>({ count: keys.length, inFlightMax }, (index, ends) => {
-    const key = keys[index] as string
-    check?.(key)
-    const value = encodeValue(values[index], valueBytesMax)
-    if (waiting === undefined) write(key, value, ends, index)
-    else waiting.add(new EncodedWrite(key, value, ends, index))
-    return value.length
-  })
-  return gathered(keys, outcomes)
+  const pairs = checked(() => checkPairs(entries))
+  return gathered(pairs.keys, await new ManyWriter(writes, pairs).run())
 }
 
 /** No literal, like all that lives as long as a call (ap-calls.ts). */
@@ -56,46 +47,111 @@ class EncodedWrite<T> {
   }
 }
 
-class EncodedWrites<T> implements WaitingWrites {
+class ManyWriter<T> implements WaitingWrites {
   readonly keyspace: string
   readonly keys: ReadonlySet<string>
   readonly #writes: ManyWrites<T>
-  readonly #waiting: EncodedWrite<T>[] = []
+  readonly #pairs: ReturnType<typeof checkPairs>
   readonly #context = new CallContext()
+  readonly #ready: EncodedWrite<T>[] = []
+  /** The index of the next key to get ready. */
+  #next = 0
+  /** By index: the writes that have started before that. */
+  readonly #hastened = new Map<number, Promise<T>>()
+  #indexes: ReadonlyMap<string, number> | undefined
+  #waits = false
+  /** Why the keyspace could not be opened. */
+  #failure: Error | undefined
 
-  constructor(writes: ManyWrites<T>, keys: ReadonlySet<string>) {
+  constructor(writes: ManyWrites<T>, pairs: ReturnType<typeof checkPairs>) {
     this.keyspace = writes.config.name
-    this.keys = keys
+    this.keys = checkDistinct(pairs.keys)
     this.#writes = writes
+    this.#pairs = pairs
   }
 
   get size(): number {
-    return this.#waiting.length
+    return this.#ready.length
   }
 
   get dueAtMs(): number {
-    return this.#waiting[0]?.dueAtMs ?? Infinity
+    return this.#ready[0]?.dueAtMs ?? Infinity
   }
 
-  add(write: EncodedWrite<T>): void {
+  get isOver(): boolean {
+    return this.size === 0 && this.#next === this.keys.size
+  }
+
+  run(): Promise<(T | QuorateError)[]> {
     const { config, options } = this.#writes
-    const timeoutMs = options.timeoutMs ?? (config.opened() ?? config.limits).timeoutMs
-    write.dueAtMs = config.engine.now.monoMs + WAIT_TIMEOUTS * timeoutMs
-    if (this.#waiting.push(write) > 1) return
-    whenOpen(config, options, async () => config.engine.startSoon(this)).catch((error: unknown) => {
-      for (const { ends, index } of this.#waiting.splice(0)) ends.reject(error, index)
+    const { engine, limits } = config
+    const count = this.keys.size
+    // Writes that keep the expiry time are updates, which take their places in the queues of their keys as they start.
+    this.#waits = count > FEW_KEYS && options.ttlMs !== 'keep' && engine.isCallable
+    const outcomes = runAll<T>({ count, inFlightMax: limits.inFlightMax }, (index, ends) => this.#prepare(index, ends))
+    if (this.isOver || (!this.#waits && !engine.isCallable)) return outcomes
+    this.#waits = true
+    whenOpen(config, options, async () => engine.startSoon(this)).catch((error: unknown) => {
+      this.#failure = errorFrom(error)
+      for (const { ends, index } of this.#ready.splice(0)) ends.reject(error, index)
     })
+    return outcomes
   }
 
   start(count: number): void {
     this.#context.run(() => {
-      for (const { key, value, ends, index } of this.#waiting.splice(0, count)) {
-        try {
-          this.#writes.write(key, value, ends, index)
-        } catch (error) {
-          ends.reject(error, index)
-        }
-      }
+      for (const write of this.#ready.splice(0, count)) this.#start(write)
     })
+  }
+
+  hasten(key: string): void {
+    this.#indexes ??= new Map(this.#pairs.keys.map((one, index) => [one, index]))
+    const index = this.#indexes.get(key) as number
+    if (index < this.#next) return this.start(this.#ready.findIndex((write) => write.index === index) + 1)
+    if (this.#hastened.has(index)) return
+    const written = this.#context.run(
+      () => new Promise<T>((resolve, reject) => this.#start(this.#encoded(index, { resolve, reject }))),
+    )
+    // Its error is reported when its turn comes.
+    written.catch(() => {})
+    this.#hastened.set(index, written)
+  }
+
+  /** Returns the size of the value. */
+  #prepare(index: number, ends: Ends<T>): number {
+    this.#next = index + 1
+    if (this.#failure !== undefined) throw this.#failure
+    const hastened = this.#hastened.get(index)
+    if (hastened !== undefined) {
+      ends.resolve(hastened, index)
+      return 0
+    }
+    const write = this.#encoded(index, ends)
+    if (this.#waits) this.#queue(write)
+    else this.#start(write)
+    return write.value.length
+  }
+
+  #queue(write: EncodedWrite<T>): void {
+    const { config, options } = this.#writes
+    const timeoutMs = options.timeoutMs ?? (config.opened() ?? config.limits).timeoutMs
+    // To read the engine's clock begins a turn, at whose end the backlog finds this write.
+    write.dueAtMs = config.engine.now.monoMs + WAIT_TIMEOUTS * timeoutMs
+    this.#ready.push(write)
+  }
+
+  #encoded(index: number, ends: Ends<T>): EncodedWrite<T> {
+    const { check, config } = this.#writes
+    const key = this.#pairs.keys[index] as string
+    check?.(key)
+    return new EncodedWrite(key, encodeValue(this.#pairs.values[index], config.limits.valueBytesMax), ends, index)
+  }
+
+  #start({ key, value, ends, index }: EncodedWrite<T>): void {
+    try {
+      this.#writes.write(key, value, ends, index)
+    } catch (error) {
+      ends.reject(error, index)
+    }
   }
 }

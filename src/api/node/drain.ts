@@ -42,7 +42,7 @@ export function remainingWork({ engine, coordinator, replica }: Wiring): DrainLe
   const { monoMs } = engine.now
   const deliverable = (replica?.hintBytes ?? []).filter((_, owner) => coordinator.peers.usable(owner, monoMs))
   return {
-    calls: coordinator.inFlight,
+    calls: coordinator.inFlight + engine.unstarted,
     held: engine.held,
     hintBytes: deliverable.reduce((sum, bytes) => sum + bytes, 0),
   }
