@@ -102,7 +102,7 @@ export class SourceFile {
   code({ start, end }: Span): string {
     const text = this.#text.slice(start, end)
     const short = text.replaceAll(/\b(?:readonly (?!\S*\[\])|override |async |abstract )/g, '')
-    const optional = short.replaceAll(/\w+: (\{[^{}]*\}|\w+) = (?:\{\}|NOTHING)/g, 'options?: $1')
+    const optional = short.replaceAll(/\w+: (\{[^{}]*\}|\w+(?:<[^<>]*>)?) = (?:\{\}|NOTHING)/g, 'options?: $1')
     return optional.replace(/(options: \w+,\s+)options\?/, '$1callOptions?').trim()
   }
 
