@@ -230,7 +230,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   {
     name: 'log-name-unsynced',
     file: 'runtime/storage/disk/commit-log-file.ts',
-    before: 'keepName(path)\n',
+    before: 'await keepName(path)\n',
     after: '',
     breaks: 'the name of a new commit log is flushed before the log is used',
     tests: POWER_CUT,
@@ -374,7 +374,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   {
     name: 'new-directory-unsynced',
     file: 'runtime/system/make-directory.ts',
-    before: 'await mkdir(directory)\n    keepName(directory)',
+    before: 'await mkdir(directory)\n    await keepName(directory)',
     after: 'await mkdir(directory)',
     breaks: 'the name of a new data directory is flushed',
     tests: ['runtime/storage/level-sync.test.ts'],

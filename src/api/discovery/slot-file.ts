@@ -93,7 +93,7 @@ export class SlotFolder {
       await makeDirectory(path.resolve(this.#dataDir))
       await writeFile(`${file}.new`, `${JSON.stringify(stored, undefined, 2)}\n`, { flush: true })
       await rename(`${file}.new`, file)
-      keepName(file)
+      await keepName(file)
     } catch (thrown) {
       const cause = errorFrom(thrown)
       const message = `The data directory ${this.#dataDir} cannot be used (${cause.message}).`

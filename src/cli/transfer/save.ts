@@ -46,7 +46,7 @@ async function replace(
       await handle.close()
     }
     await rename(part, file)
-    keepName(file)
+    await keepName(file)
   } catch (error) {
     await rm(part, { force: true }).catch(() => {})
     throw error

@@ -20,7 +20,7 @@ export async function makeDirectory(directory: string): Promise<void> {
 async function makeOne(directory: string): Promise<void> {
   try {
     await mkdir(directory)
-    keepName(directory)
+    await keepName(directory)
   } catch (error) {
     const isThere = (error as NodeJS.ErrnoException).code === 'EEXIST' && (await stat(directory)).isDirectory()
     if (!isThere) throw error

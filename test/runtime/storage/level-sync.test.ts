@@ -26,8 +26,8 @@ const folders = vi.hoisted((): string[] => [])
 const disk = vi.hoisted(() => ({ isFull: false }))
 
 vi.mock('../../../src/runtime/system/sync-folder.ts', async (original) => {
-  const { syncFolder } = await original<typeof import('../../../src/runtime/system/sync-folder.ts')>()
-  return { syncFolder: (folder: string) => (folders.push(folder), syncFolder(folder)) }
+  const { syncFolderAsync } = await original<typeof import('../../../src/runtime/system/sync-folder.ts')>()
+  return { syncFolderAsync: (folder: string) => (folders.push(folder), syncFolderAsync(folder)) }
 })
 
 /** Notes with which options a method is called. A batch without operations is filled first, and then written. */

@@ -88,7 +88,8 @@ vi.mock('node:fs/promises', async (original) => {
 })
 
 vi.mock('../../../src/runtime/system/sync-folder.ts', () => ({
-  syncFolder: (folder: string) => {
+  syncFolderAsync: async (folder: string) => {
+    await nextTurn()
     if (folder !== disk.directory) return
     for (const log of disk.logs.values()) log.isNamed = true
     disk.step()

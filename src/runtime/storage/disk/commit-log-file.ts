@@ -41,7 +41,7 @@ export async function logsIn(directory: string): Promise<readonly number[]> {
 export async function removeLogs(directory: string, numbers: readonly number[]): Promise<void> {
   const remove = async (file: string): Promise<void> => {
     // LevelDB's own flush has left its copy in the drive's cache.
-    if (process.platform === 'darwin') keepName(file)
+    if (process.platform === 'darwin') await keepName(file)
     await rm(file)
   }
   await Promise.allSettled(numbers.map((number) => remove(join(directory, logName(number)))))
@@ -67,7 +67,7 @@ export class CommitLogFile {
     const file = new CommitLogFile(number, await openFile(path, FLAGS))
     try {
       await file.append(new Frame())
-      keepName(path)
+      await keepName(path)
       return file
     } catch (error) {
       await file.close()
