@@ -42,6 +42,14 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     tests: REPLICA,
   },
   {
+    name: 'too-late-overtakes',
+    file: 'core/ap/dot-assigner.ts',
+    before: 'step.dependsOnAll = true',
+    after: 'step.dependsOnAll = false',
+    breaks: 'an update that loses a race runs again, also while a disk stalls',
+    tests: ['library/slow-disks.test.ts'],
+  },
+  {
     name: 'copy-of-request-assigned',
     file: 'core/ap/dot-assigner.ts',
     before: '!isNew || isLost',

@@ -123,6 +123,8 @@ export class DotAssigner {
       return undefined
     }
     const reason = this.#whyNot(request, from, current, state) ?? whyNotYet(request, state)
+    // The answer to an earlier copy may wait for the disk. It tells what happened, so this one must not overtake it.
+    if (reason?.code === 'too-late') step.dependsOnAll = true
     if (reason !== undefined) return reason
     const held = replacesUnseen(request, current)
     const seen = held ? joinContexts(request.context, current.context) : request.context

@@ -74,7 +74,7 @@ export class Step {
   readonly lookups: LookupEffect[] = []
   readonly replies: Reply[] = []
   readonly notices: Notice[] = []
-  /** Whether the messages may depend on any earlier write, as hashes of many records do. */
+  /** Whether the messages may depend on any earlier write, as hashes of many records do, or must follow held answers. */
   dependsOnAll: boolean = false
   /** The latest time for the next `tick`, in monotonic milliseconds. `Infinity` if no timer is needed. */
   wakeAt: number = Infinity
