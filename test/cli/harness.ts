@@ -139,10 +139,10 @@ export interface Place {
   readonly remove: () => void
 }
 
-/** A directory of its own, and ports that nobody else has, the two below the first among them. */
+/** A directory of its own, and ports that nobody else has: also the two below the first, and those of three added replicas. */
 export async function freePlace(): Promise<Place> {
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-cli-'))
-  const [, , port = 0] = await freePorts(6)
+  const [, , port = 0] = await freePorts(9)
   const ports = [port, port + 1, port + 2, port + 3, port + 101, port + 102, port + 103]
   const data = path.join(folder, 'data')
   const remove = (): void => rmSync(folder, { recursive: true, force: true })
