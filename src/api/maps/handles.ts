@@ -100,7 +100,7 @@ export class KeyspaceHandles {
   /** Looks a name up in the registry. Registers nothing. */
   registered(name: string): Promise<KeyspaceDefinition | undefined> {
     checked(() => checkName(name))
-    return this.#register({ name, named: {} }, undefined)
+    return this.#register({ name, named: {}, local: NO_LOCAL_OPTIONS }, undefined)
   }
 
   keyspace<V>(
@@ -284,11 +284,13 @@ export class KeyspaceHandles {
   }
 
   #register(
-    { name, named }: Pick<Request, 'name' | 'named'>,
+    { name, named, local }: Pick<Request, 'name' | 'named' | 'local'>,
     definition: KeyspaceDefinition | undefined,
   ): Promise<KeyspaceDefinition | undefined> {
     const tag = new PassThrough<OpenResult>()
-    const opened = start(this.#parts.engine, { kind: 'open', tag, name, definition, named }, undefined)
+    // A short timeout of the handle is meant for calls, which take fewer round trips than a registration.
+    const timeoutMs = Math.max(local.timeoutMs ?? 0, this.#parts.limits.timeoutMs)
+    const opened = start(this.#parts.engine, { kind: 'open', tag, timeoutMs, name, definition, named }, undefined)
     return opened.then((result) => result.definition)
   }
 }
