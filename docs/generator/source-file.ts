@@ -30,6 +30,9 @@ interface Specifier {
   readonly exported?: { readonly name: string }
 }
 
+/** A field on one line, with its comment. The published types lack it. */
+const INTERNAL_FIELD = /^ *\/\*\*[\s*]*@internal\b[^]*?\*\/\n.*\n/gm
+
 /** One source file: what it declares, and what it exports from others. */
 export class SourceFile {
   static readonly #files = new Map<string, SourceFile>()
@@ -100,7 +103,7 @@ export class SourceFile {
 
   /** Source text without the words that say nothing to users. */
   code({ start, end }: Span): string {
-    const text = this.#text.slice(start, end)
+    const text = this.#text.slice(start, end).replaceAll(INTERNAL_FIELD, '')
     const short = text.replaceAll(/\b(?:readonly (?!\S*\[\])|override |async |abstract )/g, '')
     const optional = short.replaceAll(/\w+: (\{[^{}]*\}|\w+(?:<[^<>]*>)?) = (?:\{\}|NOTHING)/g, 'options?: $1')
     return optional.replace(/(options: \w+,\s+)options\?/, '$1callOptions?').trim()
