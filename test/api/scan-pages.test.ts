@@ -1,6 +1,7 @@
 /** How many questions a scan takes: pages of one size, however few entries are wanted. */
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { expect, test } from 'vitest'
+import { startLocalCluster } from '../../src/index.ts'
 import { until } from '../patience.ts'
 import { listOf, sharedCluster } from './clusters.ts'
 
@@ -55,6 +56,20 @@ test('ap: replicas that have met many deleted keys pass over them in one page', 
   // The first scans of each replica read the deleted keys, in as many pages as the machine needs.
   await until(async () => (await scanned(keyspace, 1)).pages === 1)
   expect((await scanned(keyspace, 1)).keys).toEqual([nameOf(9_999)])
+})
+
+test('ap: a lone member lists its live keys in order, over several pages', async () => {
+  await using cluster = await startLocalCluster({ replicas: 1 })
+  const keyspace = cluster.store.keyspace<number>('lone', { mode: 'ap' }).with(cluster.store.session())
+  const keys = Array.from({ length: 1_800 }, (_, i) => nameOf(i))
+  await Promise.all(keys.map((key, i) => keyspace.put(key, i, i % 6 === 0 ? { ttlMs: 1_000 } : {})))
+  await Promise.all(keys.filter((_, i) => i % 6 === 1).map((key) => keyspace.delete(key)))
+  await new Promise((resolve) => setTimeout(resolve, 2_000))
+  const live = keys.filter((_, i) => i % 6 > 1)
+  const all = await scanned(keyspace)
+  expect(all.keys).toEqual(live)
+  expect(all.pages).toBeGreaterThan(1)
+  expect((await scanned(keyspace, 1_100)).keys).toEqual(live.slice(0, 1_100))
 })
 
 test('cp: a scan for few entries reads no more registers than it has to', async () => {
