@@ -39,8 +39,10 @@ type SingleAnswer = Exclude<BatchAnswer, { kind: 'read-answers' }>
 export interface BatcherHost extends BatchHost {
   /** Whether the incarnations of all members with keys are known (ap/restore.ts). */
   readonly knowsHolders: () => boolean
-  /** An operation has taken over a call. Its requests are out. */
+  /** An operation has taken over a call. Its requests are out, and it gets its id. */
   readonly tookOver: (operation: Operation) => void
+  /** The operation in flight with this id. */
+  readonly operation: (id: number) => Operation | undefined
   /** An answer for such an operation. */
   readonly answered: (operation: Operation, answer: SingleAnswer, from: number, now: Now, step: Step) => void
 }
@@ -56,8 +58,11 @@ export class Batcher {
   readonly #counts: BatchCounts = { calls: 0, answers: 0 }
   /** By number. */
   readonly #batches = new Map<number, Batch>()
-  /** Operations that have taken over, by the id of the call. */
-  readonly #operations = new Map<number, Operation>()
+  /**
+   * The ids of operations that have taken over, by the id of the call. The tables that a `Map` discards keep their entries, so
+   * operations in it would live until a full collection.
+   */
+  readonly #operations = new Map<number, number>()
   /** By the replicas of a preference list. */
   readonly #lanes = new Map<readonly number[], Lane[]>()
   /** Batches that calls can still join, in the order in which they began. */
@@ -219,14 +224,18 @@ export class Batcher {
   operationOf(id: number, now: Now, step: Step): Operation | undefined {
     const batch = this.#batches.get(numberOf(id))
     const pending = batch?.calls[id - batch.id]
-    if (batch === undefined || pending?.call === undefined) return this.#operations.get(id)
+    if (batch === undefined || pending?.call === undefined) {
+      const operationId = this.#operations.get(id)
+      return operationId === undefined ? undefined : this.#host.operation(operationId)
+    }
     if (batch.sentAtMs < 0) this.#seal(now, step)
     else if (batch.hasUnsent) batch.send(now, step)
     const operation = batch.handOver(pending)
+    // Its list of calls stays as it is: a message of this step may refer to it.
     if (batch.size === 0) this.#batches.delete(numberOf(id))
     operation.batchId = id
-    this.#operations.set(id, operation)
     this.#host.tookOver(operation)
+    this.#operations.set(id, operation.id)
     return operation
   }
 

@@ -113,6 +113,7 @@ export class RegisterBatch extends Batch<PendingRegisterRead> {
     const read = new RegisterRead(plan, this.host.rounds())
     read.asked = route.asked
     read.goesOn(this.#recoveryEpochs, fact && { position: 31 - Math.clz32(answered), fact })
+    pending.first = undefined
     return read
   }
 
