@@ -79,7 +79,8 @@ export interface Link {
   send(frame: Uint8Array): boolean
   /**
    * Closes the link with a valid WebSocket close code: 1000 to 1014 except 1004 to 1006, or 3000 to 4999. No more
-   * frames are delivered, and `down` is called once the socket has closed, never synchronously.
+   * frames are delivered, and `down` is called once the socket has closed, never synchronously. If the peer has closed
+   * first, `down` gets the reason of the peer.
    */
   close(code: number, reason: string): void
 }

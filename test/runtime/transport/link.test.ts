@@ -1,7 +1,7 @@
 /** Links over real sockets: frames there and back, limits, ends, and that trouble on one link stays on that link. */
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import type { AddressInfo } from 'node:net'
-import { WebSocketServer } from 'ws'
+import { WebSocket, WebSocketServer } from 'ws'
 import { withChecksum } from '../../../src/runtime/transport/checksum.ts'
 import { CLOSE } from '../../../src/runtime/transport/close-codes.ts'
 import type { Link } from '../../../src/runtime/transport/transport.ts'
@@ -163,6 +163,38 @@ describe('link', () => {
     await until(() => counts.frame > seen + 3)
     clearInterval(timer)
     expect(counts.down).toBe(0)
+  })
+})
+
+describe('a link that both sides close', () => {
+  test('after the close frame of the peer: ends with the reason of the peer', async () => {
+    const listener = await startListener()
+    const { ws } = await member(listener.subject)
+    const link = await listener.watcher.next('up')
+    ws.pause()
+    ws.close(CLOSE.drained, 'goodbye')
+    await until(() => !link.send(new Uint8Array(1)))
+    expect(listener.watcher.counts.down).toBe(0)
+    link.close(CLOSE.tryLater, 'a frame was not sent')
+    ws.resume()
+    expect((await listener.watcher.next('down')).end).toEqual({ code: CLOSE.drained, reason: 'goodbye' })
+  })
+
+  test('with frames left in a broken socket: ends with its own reason, since they are lost', async () => {
+    const listener = await startListener()
+    const { ws } = await member(listener.subject)
+    const link = await listener.watcher.next('up')
+    const sent = vi.spyOn(WebSocket.prototype, 'send')
+    link.send(new Uint8Array(1))
+    const socket = rawSocket(sent.mock.contexts[0] as WebSocket).pause()
+    sent.mockRestore()
+    listener.watcher.onFrame = vi.fn<() => void>(() => link.close(CLOSE.tryLater, 'a frame was not sent'))
+    for (const size of [1, 2]) ws.send(withChecksum(new Uint8Array(size)))
+    ws.close(CLOSE.drained, 'goodbye')
+    await until(() => socket.bytesRead === rawSocket(ws).bytesWritten)
+    socket.destroy()
+    expect((await listener.watcher.next('down')).end.code).toBe(CLOSE.tryLater)
+    expect(listener.watcher.onFrame).toHaveBeenCalledOnce()
   })
 })
 
