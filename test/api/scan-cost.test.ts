@@ -4,7 +4,6 @@ import { LiveScan } from '../../src/core/ap/live-scan.ts'
 import { ScanOperation } from '../../src/core/ap/scan.ts'
 import { versionsOf } from '../../src/core/model/records/merge.ts'
 import type { RecordWrite } from '../../src/core/model/records/record.ts'
-import { Peers } from '../../src/core/peers/peers.ts'
 import { connect, openNode, startLocalCluster, type Client, type Node } from '../../src/index.ts'
 import { MemoryStorage } from '../../src/runtime/storage/memory/memory-storage.ts'
 import { scanLive } from '../../src/runtime/storage/live-pages.ts'
@@ -111,16 +110,6 @@ test.for([{ conflicts: 'siblings' }, { conflicts: 'lww' }, { mode: 'cp' }] as co
     expect(await listOf(map.values())).toEqual(['text', 'text'])
   },
 )
-
-test('replicas of the previous release: are asked for whole records', async () => {
-  await using cluster = await startLocalCluster({ replicas: 3 })
-  const map = cluster.store.map<string>('notes')
-  await map.set('kept', 'text', { level: 'all' })
-  vi.spyOn(Peers.prototype, 'isOlder').mockImplementation((replica) => replica === 1)
-  const sent = received()
-  expect(await listOf(map.keys({ level: 'all' }))).toEqual(['kept'])
-  expect(sent().filter((entry) => valueBytesIn([entry]) > 0)).toMatchObject([{ position: 1 }])
-})
 
 test.for([
   { limit: 256, takesMs: 50, isHedged: false },

@@ -5,7 +5,7 @@
  * that the other dialed. Both are always up: nothing here can tell a cut from a slow network, and the nodes find out by
  * their own pings. Who sent a frame is what Maelstrom says.
  */
-import { ALL_FEATURES } from '../../src/core/protocol/features.ts'
+import { REVISION } from '../../src/core/protocol/features.ts'
 import type { Body } from './messages.ts'
 import type {
   Dialer,
@@ -74,7 +74,7 @@ export class MessageNetwork implements Network {
     const { send, log } = this.#options
     const link: Link = {
       remote: { ...local, id: peer },
-      features: ALL_FEATURES,
+      revision: REVISION,
       bufferedBytes: 0,
       frameBytesMax: FRAME_BYTES_MAX,
       send: (frame) => {

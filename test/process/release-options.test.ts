@@ -20,9 +20,9 @@ function kept<Opened extends Store>(store: Opened): Opened {
 }
 
 test.for([
-  { replicas: 'previous', first: 'this', single: 3 },
-  { replicas: 'this', first: 'this', single: 1 },
-  { replicas: 'this', first: 'previous', single: 3 },
+  { replicas: 'previous', first: 'this' },
+  { replicas: 'this', first: 'this' },
+  { replicas: 'this', first: 'previous' },
 ] as const)('replicas of $replicas release, registered by $first release: both can use them', async (setting) => {
   const libraries: Record<'this' | 'previous', Library> = {
     this: { connect, openNode },
@@ -50,5 +50,5 @@ test.for([
   await a.setMembers(['a', 'b', 'c'])
   await readByBoth()
   const copies = Object.fromEntries((await a.listKeyspaces()).map(({ name, n }) => [name, n]))
-  expect(copies).toEqual({ expiring: 3, registers: 3, led: 3, single: setting.single })
+  expect(copies).toEqual({ expiring: 3, registers: 3, led: 3, single: 1 })
 })

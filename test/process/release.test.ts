@@ -80,7 +80,7 @@ describe('data directories', () => {
     expect(await incarnations()).toEqual(before)
   })
 
-  test.for(RELEASES)('that this release has used, new or of %s: are refused by it, and stay whole', async (version) => {
+  test.for(DISTANT)('that this release has used, new or of %s: are refused by it, and stay whole', async (version) => {
     const release = await unpacked(version)
     for (const first of [sharedCli(), release.main]) {
       const cluster = await started(first, ['a'])
@@ -101,10 +101,20 @@ describe('data directories', () => {
       await expectFilled(await cluster.client('later'))
     }
   })
+
+  test(`of this release, closed or after a crash: are opened whole by ${PREVIOUS}`, async () => {
+    const release = await unpacked(PREVIOUS)
+    const cluster = await started(sharedCli())
+    await fill(await cluster.client('new'))
+    await Promise.all([cluster.replica('a').kill('SIGTERM'), cluster.kill('b', 'c')])
+    for (const id of IDS) cluster.runs(id, release.main)
+    await cluster.up(...IDS)
+    await expectFilled(await cluster.client('old', {}, release.connect))
+  })
 })
 
 describe('backups', () => {
-  test.for(['0.2.0', PREVIOUS] as const)(
+  test.for(['0.2.0', '0.3.0'] as const)(
     'of %s: are restored, and it refuses those of this release',
     async (version) => {
       const release = await unpacked(version)
@@ -120,14 +130,21 @@ describe('backups', () => {
     },
   )
 
-  test(`of this release: its command restores them into a cluster of ${PREVIOUS}`, async () => {
-    const release = await unpacked(PREVIOUS)
-    const [old, present] = await Promise.all([started(release.main, ['a']), started(sharedCli(), ['a'])])
-    await fill(await present.client('new'))
-    await quorate(sharedCli(), present, 'backup', present.file('backup'))
-    await quorate(sharedCli(), old, 'restore', present.file('backup'))
-    await expectFilled(await old.client('old', {}, release.connect))
-  })
+  test.for([
+    { from: 'previous', by: 'this', into: 'this' },
+    { from: 'this', by: 'this', into: 'previous' },
+    { from: 'this', by: 'previous', into: 'previous' },
+  ] as const)(
+    'of $from release: the command of $by release restores them into $into release',
+    async ({ from, by, into }) => {
+      const mains = { this: sharedCli(), previous: (await unpacked(PREVIOUS)).main }
+      const [source, target] = await Promise.all([started(mains[from], ['a']), started(mains[into], ['a'])])
+      await fill(await source.client('writer'))
+      await quorate(mains[from], source, 'backup', source.file('backup'))
+      await quorate(mains[by], target, 'restore', source.file('backup'))
+      await expectFilled(await target.client('reader'))
+    },
+  )
 })
 
 describe.for(DISTANT)('processes of %s', (version) => {
@@ -135,23 +152,25 @@ describe.for(DISTANT)('processes of %s', (version) => {
   const alone = (port: number): NodeOptions => ({ id: 'a', listen: { port }, peers: {} })
   const REFUSAL = { code: 'QUORATE_PROTOCOL', message: PASS_THROUGH }
 
-  test(`upgraded one by one to ${PREVIOUS}, and then to this release: serve all keys after each step`, async () => {
-    const [first, previous] = await Promise.all([unpacked(version), unpacked(PREVIOUS)])
+  test('upgraded one by one through each release from 0.3.0 on: serve all keys after each step', async () => {
+    const first = await unpacked(version)
+    const between = RELEASES.slice(RELEASES.indexOf('0.3.0')).filter((other) => other !== version)
     const cluster = await started(first.main)
-    const client = await cluster.client('between', { timeoutMs: 60_000 }, previous.connect)
     const writer = await cluster.client('old', {}, first.connect)
     await fill(writer)
     await writer.close()
-    for (const main of [previous.main, sharedCli()]) {
+    const releases = [...(await Promise.all(between.map(unpacked))), { main: sharedCli(), connect }]
+    for (const [at, release] of releases.entries()) {
+      const client = await cluster.client(`reader-${at}`, { timeoutMs: 60_000 }, release.connect)
       for (const id of IDS) {
         await cluster.replica(id).kill('SIGTERM')
-        cluster.runs(id, main)
+        cluster.runs(id, release.main)
         await cluster.up(id)
         await until(() => client.status().replicas[id]?.state === 'reachable')
         await expectFilled(client)
       }
+      await client.close()
     }
-    await expectFilled(await cluster.client('new'))
   })
 
   test('a client: is told the release to pass through', async () => {

@@ -131,7 +131,6 @@ test(`a rolling upgrade from ${PREVIOUS} under load, with a client that stays: n
   const load = new Load(clients)
   const restart = async (id: string, main: string): Promise<void> => {
     expect(await cluster.replica(id).kill('SIGTERM')).toMatchObject({ code: 0 })
-    if (main === previous.main) cluster.wipe(id)
     cluster.runs(id, main, { advertises: true })
     await cluster.up(id)
     await until(() => clients.every((client) => client.status().replicas[id]?.state === 'reachable'))

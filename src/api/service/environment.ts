@@ -77,7 +77,7 @@ export function secretIn(env: Environment, variable: string): string | undefined
   return unquoted(env[variable] ?? '') || undefined
 }
 
-/** Each secret is followed by its text with quotes and line ends, which is what 0.3.0 takes for the secret. Throws `UsageError`. */
+/** Each secret is followed by its text with quotes and line ends, as a program has it that reads the variable itself. Throws `UsageError`. */
 export function secretOf(env: Environment): Secret | undefined {
   const [used = [], other = []] = ['QUORATE_SECRET', 'QUORATE_OTHER_SECRET'].map((variable) => {
     const secret = secretIn(env, variable)

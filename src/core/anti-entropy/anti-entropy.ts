@@ -37,6 +37,7 @@ import { isPresent, presentIn, rolesInUse } from '../model/membership/layout.ts'
 import type { LayoutChange, Membership } from '../model/membership/membership.ts'
 import type { RecordWrite } from '../model/records/record.ts'
 import type { MessageAge } from '../tombstones/message-age.ts'
+import type { Capability } from '../protocol/features.ts'
 import type { Address, LookupEffect, Now, Step } from '../protocol/step.ts'
 
 /** The dependencies of anti-entropy on the host. */
@@ -44,8 +45,8 @@ export interface AntiEntropySetting {
   readonly random: Random
   /** Whether the failure detector considers the replica reachable. */
   readonly usable: (replica: number, nowMs: number) => boolean
-  /** Whether the replica runs the previous release. */
-  readonly isOlder?: (replica: number) => boolean
+  /** Whether the replica has the capability. Omitted if all replicas run this release. */
+  readonly supports?: (replica: number, capability: Capability) => boolean
   /** The number of times that the link to the replica has broken. */
   readonly breaksOf?: (replica: number) => number
   /** A lower bound of the other replica's clock at `sinceMs`; 0 if unknown. */

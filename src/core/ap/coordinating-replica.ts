@@ -42,8 +42,7 @@ export function ordererOf(list: PreferenceList): number {
  */
 export function commonCoordinating(list: PreferenceList, view: View, refused = 0): number {
   const able = ableOf(list, view) & ~refused
-  // The previous release keeps to the old orderer until the switch.
-  const orderer = list.joint === undefined || view.older !== 0 ? 0 : list.replicas.indexOf(ordererOf(list))
+  const orderer = list.joint === undefined ? 0 : list.replicas.indexOf(ordererOf(list))
   return able & (1 << orderer) ? orderer : 31 - Math.clz32(lowest(able))
 }
 

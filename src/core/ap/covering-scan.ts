@@ -41,11 +41,10 @@ export abstract class CoveringScan extends WideOperation {
   protected abstract ask(position: number, turn: Turn): void
 
   /** These members are about to be asked first, and together have a quorum of every key. */
-  protected divide(_members: MemberSet, _turn: Turn): void {}
+  protected divide(_members: MemberSet): void {}
 
-  /** A replica of the previous release always sends the values. */
   protected requestPage(position: number, request: Scan | ScanLive, turn: Turn): void {
-    const omitsValues = this.plan.omitsValues === true && !turn.isOlder(position)
+    const omitsValues = this.plan.omitsValues === true
     this.members.asked |= this.at(position)
     turn.sendTo(position, omitsValues ? { ...request, omitsValues } : request)
   }
@@ -107,7 +106,7 @@ export abstract class CoveringScan extends WideOperation {
       sure,
     )
     if (more === undefined) return this.outOfReach('too few replicas can be reached', turn)
-    if (asked === NO_MEMBERS && this.round === 0) this.divide(more, turn)
+    if (asked === NO_MEMBERS && this.round === 0) this.divide(more)
     this.#askEach(more, turn)
   }
 }

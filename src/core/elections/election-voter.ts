@@ -55,8 +55,6 @@ export interface ElectionVoterConfig {
   readonly read: (key: string) => StoredRecord | undefined
   /** Whether it asks other members for lost votes. A replica without others cannot. */
   readonly asksOthers: boolean
-  /** Whether a member runs the previous release, which would not heed the term of forgotten locks. */
-  readonly hasOlderPeer: () => boolean
   /** Whether the storage is full. */
   readonly isFull: () => boolean
 }
@@ -355,11 +353,11 @@ export class ElectionVoter {
 
   /** Forgets locks without a lease that have had no request for this long. Returns their number. */
   #forgetLocks(idleMs: number, nowMs: number, step: Step): number {
-    const { options, hasOlderPeer, isFull } = this.#config
+    const { options, isFull } = this.#config
     const isRecalled = nowMs - this.#recalledAtMs < RECALL_HEARTBEATS * options.heartbeatMs
     const before = this.#soundRecordOf(FORGOTTEN_LOCKS)
     const isDamaged = before === undefined && this.#recorded.has(FORGOTTEN_LOCKS)
-    if (isRecalled || isDamaged || !this.hasRecoveredVotes || isFull() || hasOlderPeer()) return 0
+    if (isRecalled || isDamaged || !this.hasRecoveredVotes || isFull()) return 0
     const unused: string[] = []
     let generation = before?.generation ?? 0
     for (const name of this.#recorded) {

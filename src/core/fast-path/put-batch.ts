@@ -98,7 +98,7 @@ export class PutBatch extends WriteBatch<PendingPut> {
     const { incarnation, run } = this.#boot as Boot
     const entries = calls.map(({ plan }) => plan as PutPlan)
     const { replaces: asked } = entries[0] as PutPlan
-    const replaces = asked === 'current' && !(route.view.older & (1 << route.first)) ? 'ordered' : asked
+    const replaces = asked === 'current' ? 'ordered' : asked
     const keyspace = route.keyspace.fingerprint
     const isLocal = route.first === route.view.local
     step.send(route.replicas[0] as number, {

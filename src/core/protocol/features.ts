@@ -1,24 +1,44 @@
 /**
- * The protocol features of a process, as 32 bits that it announces when a link is established.
+ * What a process can do: the 32 feature bits and the protocol revision that it announces when a link is established.
  *
  * Only neighbouring releases share a cluster. The handshake refuses a process that lacks a feature of the previous release, so
- * no other code asks for those. A newer form of a message needs a bit of its own, and is sent only on links that announce it.
+ * no other code asks for those. A newer form of a message needs a line in `CAPABILITIES`, and goes only to peers that support it.
  */
 
 /** The earliest release that this one shares a cluster with. */
-export const PREVIOUS_RELEASE = '0.3.0'
+export const PREVIOUS_RELEASE = '0.4.0'
 
-/** The features of that release: bits 0 to 29, without `WANTS_ENCRYPTION`. It tests each of them before it uses it. */
-export const REQUIRED_FEATURES = 0x3fff_f7ff
+/** The protocol revision of each release that the handshake accepts. A process that announces none has revision 0. */
+const REVISIONS = { '0.4.0': 0, '0.5.0': 1 } as const
 
-/**
- * `assign` and `assign-many` with `replaces: 'ordered'`, and the order of updates during a move (ap/coordinating-replica.ts).
- * Every release that has them also takes scans with `omitsValues` or `skipped`.
- */
-export const ORDERS_UPDATES = 0x4000_0000
+/** The protocol revision that this release announces. */
+export const REVISION: number = Math.max(...Object.values(REVISIONS))
 
-/** The features that this release announces. Bit 31 is the next free one. */
-export const ALL_FEATURES: number = REQUIRED_FEATURES | ORDERS_UPDATES
+/** The first release of each capability. Those of 0.4.0 share bit 30, which the handshake requires. */
+const CAPABILITIES = {
+  'ordered-updates': '0.4.0',
+  'scans-without-values': '0.4.0',
+  'skipped-partitions': '0.4.0',
+  'forgotten-locks': '0.4.0',
+  'short-tombstone-hold': '0.4.0',
+  'drained-close-code': '0.4.0',
+} as const
+
+export type Capability = keyof typeof CAPABILITIES
+
+/** Whether a process of this protocol revision has the capability. */
+export function hasCapability(revision: number, capability: Capability): boolean {
+  return revision >= REVISIONS[CAPABILITIES[capability]]
+}
+
+/** The features of the previous release: bits 0 to 30, without `WANTS_ENCRYPTION`. */
+export const REQUIRED_FEATURES = 0x7fff_f7ff
+
+/** The last bit says that a protocol revision follows the features (runtime/transport/handshake-frame.ts). */
+export const HAS_REVISION: number = 1 << 31
+
+/** The features that this release announces. */
+export const ALL_FEATURES: number = REQUIRED_FEATURES | HAS_REVISION
 
 /**
  * Announced with the features if the link is unencrypted but should not be. Two processes that both announce it do not

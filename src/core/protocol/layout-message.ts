@@ -20,7 +20,7 @@ export type ChangeRequest =
       readonly urls: readonly string[]
     }
   | { readonly kind: 'remove'; readonly id: string }
-  /** A spare member replaces it in the target. Only the previous release sends this. */
+  /** Only 0.3.0 sent this request. It keeps its place, since the kinds are numbered on the wire. */
   | { readonly kind: 'hand-over'; readonly id: string }
   | { readonly kind: 'set'; readonly ids: readonly string[] }
   | { readonly kind: 'copies'; readonly keyspace: number; readonly n: number }

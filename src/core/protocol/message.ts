@@ -260,7 +260,7 @@ export interface KeyChange {
 /** The keys that have changed between two positions, each once. */
 export interface Watched extends Numbered {
   readonly kind: 'watched'
-  /** How many more answers the request can get, each from the position of the last. Always 0 from release 0.3.0. */
+  /** How many more answers the request can get, each from the position of the last. */
   readonly round: number
   readonly run: number
   readonly since: number

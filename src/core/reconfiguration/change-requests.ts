@@ -2,14 +2,7 @@
  * Applies a change request to a layout. A request changes the target or the member list, never the roles,
  * which plan.ts derives. Only `recover` begins a move itself.
  */
-import {
-  withPlannedMoves,
-  hasRole,
-  isSpare,
-  presentIn,
-  type ClusterLayout,
-  type Member,
-} from '../model/membership/layout.ts'
+import { withPlannedMoves, hasRole, presentIn, type ClusterLayout, type Member } from '../model/membership/layout.ts'
 import { isIn, MEMBERS_MAX, setOf, type MemberSet } from '../model/membership/member-set.ts'
 import { indexOf } from '../model/membership/membership.ts'
 import type { ChangeRequest, ChangeResponse } from '../protocol/layout-message.ts'
@@ -40,7 +33,7 @@ export function applyRequest(layout: ClusterLayout, request: ChangeRequest, fact
     case 'remove':
       return setTarget(layout, { target: layout.target.filter((id) => id !== request.id), out: [request.id] }, facts)
     case 'hand-over':
-      return handOver(layout, request.id, facts)
+      return refused('no accepted release sends this request')
     case 'set': {
       const target = [...new Set(request.ids)]
       return setTarget(layout, { target, out: layout.target.filter((id) => !target.includes(id)) }, facts)
@@ -119,15 +112,6 @@ export function setTarget(layout: ClusterLayout, { target, out }: TargetChange, 
   const later = withRemoved({ ...layout, members, target }, unused)
   const hasHolder = (index: number): boolean => members[index]?.isLeaving === true && hasRole(layout, index)
   return checkTarget(present.some(hasHolder) ? withPlannedMoves(later) : later, facts)
-}
-
-/** Removes a member. If it is in the target, a reachable spare is required, which takes its place there. */
-function handOver(layout: ClusterLayout, id: string, facts: RequestFacts): Outcome {
-  if (!layout.target.includes(id)) return setTarget(layout, { target: layout.target, out: [id] }, facts)
-  const spare = presentIn(layout).find((member) => isIn(facts.reached, member) && isSpare(layout, member))
-  if (spare === undefined) return { verdict: 'later', why: 'no other process is there to take its keys' }
-  const target = layout.target.map((other) => (other === id ? (layout.members[spare] as Member).id : other))
-  return setTarget(layout, { target, out: [id] }, facts)
 }
 
 /** Requires a member whose process has not been replaced since. A first incarnation must not have a role yet. */

@@ -46,8 +46,6 @@ export interface TombstoneGcOwner {
   readonly placements: Placements
   /** Whether the failure detector considers the replica reachable. */
   readonly usable: (replica: number, nowMs: number) => boolean
-  /** Whether the replica runs the previous release. */
-  readonly isOlder: (replica: number) => boolean
   readonly read: (keyspace: number, key: string) => StoredRecord | undefined
   readonly isFull: () => boolean
   /** The hints that this replica has. */
@@ -270,13 +268,9 @@ export class TombstoneGc {
 
   /** Ends a round: removes the tombstones that all have held for long enough. The next walk finds the others again. */
   #close(round: CollectionRound, step: Step): void {
-    const { options, isOlder } = this.#owner
     this.#round = undefined
     const results = round.results()
-    const agreed = results.filter(({ candidate: { replicas, others }, heldMs }) => {
-      // The previous release takes messages that are up to a quarter of the grace period old.
-      return heldMs >= (replicas.some(isOlder) || others.some(isOlder) ? options.horizonMs : this.#grace.holdMs)
-    })
+    const agreed = results.filter(({ heldMs }) => heldMs >= this.#grace.holdMs)
     const erased = this.#erase(
       agreed.map(({ candidate }) => candidate),
       step,

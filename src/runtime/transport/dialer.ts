@@ -180,7 +180,7 @@ class WebSocketDialer implements Dialer {
     return this.#redial()
   }
 
-  /** Redials at once with the secret as 0.3.0 reads it, unless that was just tried. Returns whether it did. */
+  /** Redials at once with the untrimmed text of the secret, unless that was just tried. Returns whether it did. */
   #redialUntrimmed(): boolean {
     if (this.#closed || this.#untrimmed !== undefined) return false
     this.#untrimmed = untrimmedOf(this.#options.secret)

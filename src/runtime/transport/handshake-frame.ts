@@ -6,6 +6,7 @@
  */
 import { randomFillSync } from 'node:crypto'
 import { Packr, Unpackr } from 'msgpackr'
+import { HAS_REVISION, REVISION } from '../../core/protocol/features.ts'
 import { KEY_ID_BYTES } from './key-id.ts'
 import type { LinkIdentity, ReplicaSettings } from './transport.ts'
 
@@ -22,7 +23,7 @@ const NONCE_BYTES_MIN = 16
 const NONCE_BYTES_MAX = 64
 /**
  * The random part of a nonce. It is followed by the first 16 feature bits, the replacement number, the bootstrap
- * number, the dialer's key id, and the remaining feature bits. Absent fields are zero.
+ * number, the dialer's key id, the remaining feature bits, and the protocol revision. Absent fields are zero.
  */
 const RANDOM_BYTES = 32
 const FEATURE_BYTES = 2
@@ -30,6 +31,8 @@ const REPLACEMENT_AT = RANDOM_BYTES + FEATURE_BYTES
 const BOOTSTRAP_AT = REPLACEMENT_AT + 8
 const KEY_ID_AT = BOOTSTRAP_AT + 8
 const MORE_FEATURES_AT = KEY_ID_AT + KEY_ID_BYTES
+const REVISION_AT = MORE_FEATURES_AT + FEATURE_BYTES
+const REVISION_BYTES = 4
 const NO_KEY_ID = '00'.repeat(KEY_ID_BYTES)
 const TEXT_LENGTH_MAX = 256
 
@@ -68,10 +71,11 @@ export function drawNonce(
   { replacementNumber = 0, bootstrapNumber = 0 }: Pick<LinkIdentity, 'replacementNumber' | 'bootstrapNumber'> = {},
   keyId = '',
 ): Uint8Array {
-  const nonce = Buffer.alloc(MORE_FEATURES_AT + FEATURE_BYTES)
+  const nonce = Buffer.alloc(REVISION_AT + REVISION_BYTES)
   randomFillSync(nonce, 0, RANDOM_BYTES)
   nonce.writeUInt16LE(features & 0xffff, RANDOM_BYTES)
   nonce.writeUInt16LE(features >>> 16, MORE_FEATURES_AT)
+  if (features & HAS_REVISION) nonce.writeUInt32LE(REVISION, REVISION_AT)
   if (replacementNumber !== 0) nonce.writeDoubleLE(replacementNumber, REPLACEMENT_AT)
   if (bootstrapNumber !== 0) nonce.writeDoubleLE(bootstrapNumber, BOOTSTRAP_AT)
   if (keyId !== '') nonce.write(keyId, KEY_ID_AT, 'hex')
@@ -93,6 +97,13 @@ function numberAt(offset: number, nonce: Uint8Array): number {
 export function featuresOf({ nonce }: Introduction): number {
   const offsets = [RANDOM_BYTES, RANDOM_BYTES + 1, MORE_FEATURES_AT, MORE_FEATURES_AT + 1]
   return offsets.reduce((features, offset, at) => features | ((nonce[offset] ?? 0) << (8 * at)), 0)
+}
+
+/** The protocol revision that an introduction announces. It is 0 for 0.4.0, which announces none. */
+export function revisionOf(frame: Introduction): number {
+  const { nonce } = frame
+  if (!(featuresOf(frame) & HAS_REVISION) || nonce.length < REVISION_AT + REVISION_BYTES) return 0
+  return new DataView(nonce.buffer, nonce.byteOffset).getUint32(REVISION_AT, true)
 }
 
 export function writeIntroduction({ kind, identity, secured, nonce }: Introduction): Uint8Array {

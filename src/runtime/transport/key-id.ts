@@ -30,7 +30,7 @@ export function allOf(secret: Secret | undefined): readonly string[] {
   return secret === undefined || secret === null ? [] : [secret].flat()
 }
 
-/** The second secret, if it is the first with the quotes or the line end of a variable. Processes of 0.3.0 know only that one. */
+/** The second secret, if it is the first with the quotes or the line end of a variable. A program that reads the variable itself has that one. */
 export function untrimmedOf(secret: Secret | undefined): string | undefined {
   const [first = '', second] = allOf(secret)
   return second !== undefined && /^[\s"'`]+$/.test(second.replace(first, '')) ? second : undefined

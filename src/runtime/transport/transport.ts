@@ -62,8 +62,8 @@ export interface LinkEnd {
 export interface Link {
   /** The peer, as authenticated by the handshake. */
   readonly remote: LinkIdentity
-  /** The features that the peer has announced (core/protocol/features.ts). */
-  readonly features: number
+  /** The protocol revision that the peer has announced (core/protocol/features.ts). */
+  readonly revision: number
   /** The client whose secret the other side has proved. Omitted for the secret of the cluster. */
   readonly client?: string | undefined
   /** Bytes that were sent but have not left the process. */

@@ -1,11 +1,10 @@
 /**
- * What links to 0.3.0 need.
+ * The messages that carry the member list of 0.2.0.
  *
- * Some messages carry the member list of 0.2.0. In a cluster that grew under 0.2.0 and has not chosen a layout since, they
- * take the place of layout 0 on a link, as they do in 0.3.0.
+ * In a cluster that grew under 0.2.0 and has not chosen a layout since, they
+ * take the place of layout 0 on a link, as they do in 0.4.0.
  */
 import type { ClusterLayout } from '../../core/model/membership/layout.ts'
-import { ORDERS_UPDATES } from '../../core/protocol/features.ts'
 import { transitionsIn, type MemberTransition } from './member-transitions.ts'
 
 /** The member list, sent by a dialer ahead of all other messages. */
@@ -27,11 +26,4 @@ export type OlderAnswer = KnownMembers
 export function transitionsFor(layout: ClusterLayout, isDialed: boolean): InformMembers | KnownMembers | undefined {
   const additions = transitionsIn(layout) ?? []
   return additions.length === 0 ? undefined : { kind: isDialed ? 'inform-members' : 'members', additions }
-}
-
-/** 0.3.0 has no close code for a replica that has drained. It sends and expects exactly these bytes in the close frame. */
-export const DRAINED_IN_0_3 = 'the replica has drained'
-
-export function isOlder({ features }: { readonly features: number }): boolean {
-  return (features & ORDERS_UPDATES) === 0
 }

@@ -15,7 +15,7 @@ function known(...replicas: number[]): (Boot | undefined)[] {
 }
 
 function view(other: Partial<View>): View {
-  const nothing = { expected: 0, order: [], slow: 0, local: -1, older: 0, names: [], recoveryEpochs: [], nowMs: 0 }
+  const nothing = { expected: 0, order: [], slow: 0, local: -1, names: [], recoveryEpochs: [], nowMs: 0 }
   return { ...nothing, usable: 0b111, boots: everybody, ...other }
 }
 

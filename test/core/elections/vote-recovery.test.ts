@@ -127,7 +127,7 @@ describe('a voter of three that has lost its votes, beside an added member', () 
   /** It has waited, and has then asked with id 2. */
   function asking(): { readonly voter: ElectionVoter; readonly hear: (member: number) => boolean } {
     const membership = membershipFor(moved(added(bootstrapped('abc'), 'd'), { holders: [0, 1, 2, 3] }))
-    const storage = { read: () => undefined, isFull: () => false, hasOlderPeer: () => false }
+    const storage = { read: () => undefined, isFull: () => false }
     const options = resolveCore({})
     const voter = new ElectionVoter({ index: 0, run: 1, membership, options, asksOthers: true, ...storage })
     voter.noteRequest(1, 0)

@@ -385,8 +385,8 @@ describe('members', () => {
     const cluster = new Cluster('abc', { definitions: [] })
     const ids = ['b', 'c', ...Array.from({ length: MEMBERS_MAX + 20 }, (_, at) => `m${at}`)]
     for (const [at, id] of ids.slice(2).entries()) {
-      const oldest = ids[at] as string
-      expect([cluster.start(id), cluster.request({ kind: 'hand-over', id: oldest }), cluster.go()]).toEqual([
+      const target = ['a', ...ids.slice(at + 1, at + 3)]
+      expect([cluster.start(id), cluster.request({ kind: 'set', ids: target }), cluster.go()]).toEqual([
         'granted',
         'granted',
         'settled',

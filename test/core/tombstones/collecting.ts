@@ -42,8 +42,6 @@ export class Cluster {
   readonly hosts: readonly HostedReplica[]
   readonly stored = MEMBERSHIP.members.map(() => new Map<string, StoredRecord>())
   readonly away = new Set<number>()
-  /** Replicas that are said to run the previous release. */
-  readonly older = new Set<number>()
   /** Kinds of messages that are lost. */
   readonly lost = new Set<string>()
   readonly said: string[] = []
@@ -69,7 +67,6 @@ export class Cluster {
       antiEntropy: {
         random: new Random(index + 1),
         usable: (peer) => !this.away.has(peer),
-        isOlder: (peer) => this.older.has(peer),
         asOf: () => 0,
       },
     }

@@ -140,17 +140,6 @@ describe('who agrees', () => {
     },
   )
 
-  test('beside a replica of the previous release, which takes older messages: is held for a whole grace period', () => {
-    const cluster = new Cluster().register()
-    cluster.older.add(SECOND)
-    cluster.wait(3 * HORIZON_MS)
-    cluster.put(DELETED)
-    cluster.wait(HORIZON_MS)
-    expect(cluster.held()).toEqual(THERE)
-    cluster.wait(HOLD_MS)
-    expect(cluster.held()).toEqual(GONE)
-  })
-
   test('a clock that is an hour behind: keeps the delete everywhere for that hour', () => {
     const cluster = new Cluster().register()
     cluster.put(DELETED)

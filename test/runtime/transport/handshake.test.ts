@@ -69,26 +69,26 @@ describe('handshake', () => {
     expect(listener.remoteId).toBe('shell-1')
   })
 
-  test('features: each side has all those of the other, beside what else it announces', () => {
-    const features = REQUIRED_FEATURES + 2 ** 30
+  test('revisions: each side learns that of the other, which is 0 for 0.4.0', () => {
     const client = identity('shell-1', { role: 'client', epoch: 0 })
     const node = identity('b', { epoch: 0, replacementNumber: 5, bootstrapNumber: 6 })
     const { dialer, listener } = sides({
-      dialer: { local: client, features },
+      dialer: { local: client },
       listener: { local: node, features: REQUIRED_FEATURES, clients: () => undefined },
     })
     const { atDialer, atListener } = converse({ dialer, listener })
-    expect(atListener).toMatchObject({ kind: 'done', remote: client, features })
-    expect(atDialer).toMatchObject({ kind: 'done', remote: node, features: REQUIRED_FEATURES })
+    expect(atListener).toMatchObject({ kind: 'done', remote: client, revision: 1 })
+    expect(atDialer).toMatchObject({ kind: 'done', remote: node, revision: 0 })
   })
 
   test.for([
     ['0.1.0', 0],
     ['0.2.0', 0x7f_f7ff],
+    ['0.3.0', 0x3fff_f7ff],
     ['a build that lacks one feature', REQUIRED_FEATURES - 2 ** 29],
-  ] as const)('%s, as dialer or listener: is refused, and told to pass through 0.3.0', ([, features]) => {
+  ] as const)('%s, as dialer or listener: is refused, and told to pass through 0.4.0', ([, features]) => {
     const refusal = refusalFor(CLOSE.tooOld)
-    expect(refusal).toMatchObject({ errorCode: 'QUORATE_PROTOCOL', reason: expect.stringContaining('0.3.0') as string })
+    expect(refusal).toMatchObject({ errorCode: 'QUORATE_PROTOCOL', reason: expect.stringContaining('0.4.0') as string })
     expect(Buffer.byteLength(refusal.reason)).toBeLessThanOrEqual(123)
     const [old, present] = [{ local: identity('a'), features }, { local: identity('b') }]
     const hello = new DialerHandshake(old, { remoteId: 'b' }).opening

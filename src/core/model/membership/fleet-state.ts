@@ -1,4 +1,4 @@
-/** The part of a layout that only clusters with discovery have. The previous release passes it on without reading it. */
+/** The part of a layout that only clusters with discovery have. */
 
 export interface FleetState {
   /** The wall clock of the first member that recorded anything here. */

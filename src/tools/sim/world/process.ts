@@ -15,6 +15,7 @@ import {
 } from '../../../core/requests/bounded-reads.ts'
 import type { Call } from '../../../core/requests/coordinator-calls.ts'
 import { isPresent, readLayout, type ClusterLayout } from '../../../core/model/membership/layout.ts'
+import { REVISION } from '../../../core/protocol/features.ts'
 import type { ChangeRequest } from '../../../core/protocol/layout-message.ts'
 import { adopt, membershipFor, type Membership } from '../../../core/model/membership/membership.ts'
 import {
@@ -169,7 +170,7 @@ export class Process {
     const antiEntropy = {
       random: random.fork(),
       usable: (replica: number, nowMs: number) => peers.usable(replica, nowMs),
-      isOlder: (replica: number) => peers.isOlder(replica),
+      supports: peers.supports.bind(peers),
       breaksOf: (replica: number) => peers.breaksOf(replica),
       asOf: (replica: number, sinceMs: number, nowMs: number) => peers.asOf(replica, sinceMs, nowMs),
       // Some replicas keep no log of changes, so their differences are found through the hash trees.
@@ -292,6 +293,8 @@ export class Process {
     if (message.kind === 'layout-chosen') return this.learn(message.layout, now)
     if (isBatchRequest(message)) return
     if (isToCoordinator(message)) {
+      // Simulated links have no handshake, and all processes run this release.
+      if (message.kind === 'pong') this.coordinator.peers.announced(from, REVISION)
       this.coordinator.receive(message, from, now, this.#step)
       this.#absorb()
       return
