@@ -46,6 +46,7 @@ export const TIERS = {
     'cli/output',
     'virtual/{world,cluster,files}',
     'api/{unflushed-dots,batches,own-replica}',
+    'kept/*',
     'bench/counts',
     '{library,platform}/*',
     'testing/*',

@@ -174,16 +174,16 @@ export class RecordMerger {
     return addsTo(current, merged) ? merged : undefined
   }
 
-  /** Merges a record from anti-entropy. Refused records remain a difference. Returns false for a refused register. */
+  /** Merges a record from anti-entropy. Refused records remain a difference. Returns false if it was refused. */
   mergeOffered(write: RecordWrite, now: Now, step: Step): boolean {
     const definition = this.#config.definitions.get(write.keyspace)
     if (definition === undefined) return true
     try {
-      return this.merge(write, definition, now, step) === undefined || definition.mode !== 'cp'
+      return this.merge(write, definition, now, step) === undefined
     } catch (error) {
       // A record that is damaged on this disk must not prevent the merge of the others.
       if (!(error instanceof QuorateError)) throw error
-      return definition.mode !== 'cp'
+      return false
     }
   }
 

@@ -1,0 +1,152 @@
+/** Machines in virtual time for directed stories. Each machine has one disk, and runs one process at a time. */
+import assert from 'node:assert/strict'
+import { cpSync, existsSync, mkdtempSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import path from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { openNode, type FleetOptions, type Node } from '../../src/index.ts'
+import { runVirtual, type Machine, type VirtualWorld } from '../../src/tools/virtual/world.ts'
+
+const NAMES = 'abcdefgh'.split('')
+
+type Settings = Partial<Pick<FleetOptions, 'horizonMs' | 'hintAgeMsMax' | 'exchangeMs' | 'leaseMsMax' | 'size'>> & {
+  readonly isInMemory?: boolean
+}
+
+/** Methods take the names of several machines as one text, such as `'abc'`. */
+export class Rack {
+  readonly log: string[] = []
+  readonly #world: VirtualWorld
+  readonly #settings: Settings
+  readonly #nodes = new Map<string, Node>()
+  readonly #folder = mkdtempSync(path.join(tmpdir(), 'quorate-rack-'))
+
+  constructor(world: VirtualWorld, settings: Settings) {
+    this.#world = world
+    this.#settings = settings
+  }
+
+  node(name: string): Node {
+    return this.#nodes.get(name) ?? assert.fail(`${name} has not opened`)
+  }
+
+  isOpen(name: string): boolean {
+    return this.#nodes.has(name)
+  }
+
+  machine(name: string): Machine {
+    return this.#world.machine(name)
+  }
+
+  /** Starts processes with discovery. */
+  async fleet(names: string, settings: Settings = {}): Promise<void> {
+    await this.#open(names, settings, () => ({ discover: NAMES.map(urlOf) }))
+  }
+
+  /** Starts replicas with ids. Those that are not among the founders join. */
+  async named(names: string, founders = names, settings: Settings = {}): Promise<void> {
+    await this.#open(names, settings, (id) => {
+      const others = founders.split('').filter((other) => other !== id)
+      const peers = Object.fromEntries(others.map((other) => [other, urlOf(other)]))
+      return founders.includes(id) ? { id, peers } : { id, join: Object.values(peers) }
+    })
+  }
+
+  async #open(
+    names: string,
+    settings: Settings,
+    identityOf: (name: string) => { readonly id: string } | { readonly discover: readonly string[] },
+  ): Promise<void> {
+    const { isInMemory = false, ...rest } = { ...this.#settings, ...settings }
+    const opening = names.split('').map(async (name) => {
+      const note = (line: string): void => {
+        this.log.push(`${Math.round(this.#world.elapsedMs)} ${name}: ${line}`)
+      }
+      const options = {
+        ...rest,
+        ...identityOf(name),
+        ...(!isInMemory && { dataDir: path.join(this.#folder, name) }),
+        listen: { port: portOf(name) },
+        logger: { info: note, warn: note, error: note },
+      }
+      this.#nodes.set(name, await this.machine(name).run(() => openNode(options as FleetOptions)))
+    })
+    await Promise.all(opening)
+  }
+
+  /** Stops a process as SIGTERM does. */
+  async stop(name: string): ReturnType<Node['drain']> {
+    const left = await this.machine(name).run(() => this.node(name).drain({ othersWithinMs: 25_000 }))
+    this.#nodes.delete(name)
+    return left
+  }
+
+  crash(names: string): void {
+    for (const name of names) {
+      this.machine(name).crash()
+      this.#nodes.delete(name)
+    }
+  }
+
+  cutOff(names: string): void {
+    this.#world.network.partition(
+      names.split(''),
+      NAMES.filter((name) => !names.includes(name)),
+    )
+  }
+
+  heal(): void {
+    this.#world.network.heal()
+  }
+
+  /** Whether the folder of a process with discovery has this directory. */
+  has(name: string, directory: string): boolean {
+    return this.machine(name).disk.has(path.join(this.#folder, name, directory))
+  }
+
+  /** Takes a snapshot of a volume, and returns the function that puts it back. */
+  snapshot(name: string): () => void {
+    const copy = (from: string, to: string): void => {
+      const replica = existsSync(path.join(from, 'place.json')) ? 'replica' : ''
+      if (replica !== '') cpSync(from, to, { recursive: true })
+      this.machine(name).disk.copy({ from: path.join(from, replica), to: path.join(to, replica) })
+    }
+    const [live, saved] = [path.join(this.#folder, name), path.join(this.#folder, `snapshot-${name}`)]
+    copy(live, saved)
+    return () => copy(saved, live)
+  }
+}
+
+function portOf(name: string): number {
+  return 7_100 + NAMES.indexOf(name)
+}
+
+function urlOf(name: string): string {
+  return `ws://127.0.0.1:${portOf(name)}`
+}
+
+/** Runs a story. If it fails, the error has the log of all processes. */
+export function inRack(settings: Settings, story: (rack: Rack) => Promise<void>): Promise<void> {
+  return runVirtual({ seed: Number(process.env['VIRTUAL_SEED'] ?? 1) }, async (world) => {
+    world.network.isTraced = false
+    const rack = new Rack(world, settings)
+    await story(rack).catch((error: Error) => {
+      error.message += `\n${rack.log.filter((line) => !/reachable|being added/.test(line)).join('\n')}`
+      throw error
+    })
+  })
+}
+
+/** Starts a fleet, and lets the trial of its processes end. */
+export async function settledFleet(rack: Rack, names: string): Promise<void> {
+  await rack.fleet(names)
+  await sleep(32_000)
+}
+
+export const KEYS: readonly string[] = Array.from({ length: 30 }, (_, at) => `key-${at}`)
+
+/** The keys of `KEYS` that a map has. */
+export async function keysIn(node: Node, map: string): Promise<readonly string[]> {
+  const values = await Promise.all(KEYS.map((key) => node.map(map).get(key)))
+  return KEYS.filter((_, at) => values[at] !== undefined)
+}
