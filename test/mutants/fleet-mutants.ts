@@ -14,7 +14,7 @@ export const FLEET_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'refused-connection-is-an-answer',
-    file: 'core/reconfiguration/sighting.ts',
+    file: 'core/fleet/sighting.ts',
     before: "return answer === 'silence' || nowMs - sinceMs < EXPECTED_BEATS * heartbeatMs",
     after: "return answer === 'silence'",
     breaks: 'a process whose network comes late creates no cluster',
@@ -22,7 +22,7 @@ export const FLEET_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'rivals-are-ignored',
-    file: 'core/reconfiguration/rivals.ts',
+    file: 'core/fleet/rivals.ts',
     before: 'if (live.length === 0 ||',
     after: 'if (live.length >= 0 ||',
     breaks: 'of two clusters that meet, one stops',
@@ -30,7 +30,7 @@ export const FLEET_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'newcomer-without-a-trial',
-    file: 'core/reconfiguration/fleet-steward.ts',
+    file: 'core/fleet/fleet-steward.ts',
     before: 'const isHeld = coming.length > 0 &&',
     after: 'const isHeld = coming.length < 0 &&',
     breaks: 'a release that crashes takes no quorum with it',
@@ -38,7 +38,7 @@ export const FLEET_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'ready-before-the-copy',
-    file: 'core/reconfiguration/replica-view.ts',
+    file: 'core/fleet/replica-view.ts',
     before: 'if (!isNewcomer) return isNews',
     after: 'if (index >= 0) return isNews',
     breaks: 'a rollout does not outrun the copy of the keys',
@@ -46,7 +46,7 @@ export const FLEET_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'leaver-rests-unconditionally',
-    file: 'core/reconfiguration/departure.ts',
+    file: 'core/fleet/departure.ts',
     before: "if (layout.fleet?.size === undefined) return intent === 'rests'",
     after: 'if (layout.fleet?.size === undefined) return true',
     breaks: 'the voters decide whether a stopping process may close with its keys',

@@ -1,12 +1,12 @@
 /** Two clusters of one name never begin side by side. */
 import type { Mutant } from './mutant.ts'
 
-const FOUNDING = ['core/reconfiguration/bootstrap.test.ts']
+const FOUNDING = ['core/fleet/bootstrap.test.ts']
 
 export const FOUNDING_MUTANTS: readonly Mutant[] = [
   {
     name: 'founded-by-a-majority',
-    file: 'core/reconfiguration/bootstrap.ts',
+    file: 'core/fleet/bootstrap.ts',
     before: "this.#count('granted') + 1 === plan.fellows.length",
     after: "this.#isMajority(this.#count('granted') + 1)",
     breaks: 'a place is taken only after every process of the plan has granted it',
@@ -14,7 +14,7 @@ export const FOUNDING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'grant-withdrawn-alone',
-    file: 'core/reconfiguration/bootstrap.ts',
+    file: 'core/fleet/bootstrap.ts',
     before: "this.#isMajority(this.#count('declined'))",
     after: "this.#count('declined') > 0",
     breaks: 'a process that has declined a plan is bound to it until a majority has declined it',
@@ -22,7 +22,7 @@ export const FOUNDING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'two-plans-granted',
-    file: 'core/reconfiguration/bootstrap.ts',
+    file: 'core/fleet/bootstrap.ts',
     before: 'if (this.#plan === undefined) this.#grant(nowMs)',
     after: "if (this.#choice !== 'taken') this.#grant(nowMs)",
     breaks: 'a process grants one plan at a time',

@@ -1,6 +1,6 @@
 /** The store of a folder without discovery. */
 import { invalid } from '../../core/base/errors.ts'
-import { initialLayout, type Slot } from '../../core/reconfiguration/slot-choice.ts'
+import { initialLayout, type Slot } from '../../core/fleet/slot-choice.ts'
 import { randomId } from '../../runtime/membership/temporary-link.ts'
 import type { Node } from '../node/node.ts'
 import { openNamed } from '../node/open-node.ts'

@@ -1,7 +1,7 @@
 /** Connects a client by discovery: finds the replicas first, and again whenever it has lost all of them. */
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { resolveCore } from '../../core/model/options/options.ts'
-import { ClientSearch, type Discovered } from '../../core/reconfiguration/client-search.ts'
+import { ClientSearch, type Discovered } from '../../core/fleet/client-search.ts'
 import { linkOptionsOf } from '../../runtime/membership/temporary-link.ts'
 import { decided } from '../../runtime/system/until.ts'
 import { askingFor, checkCertificates } from '../../runtime/transport/certificates.ts'

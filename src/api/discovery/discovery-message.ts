@@ -3,7 +3,7 @@
  * add some. Senders have proved the secret, but every field is still validated.
  */
 import { checkId } from '../../core/model/membership/membership.ts'
-import type { BootstrapPeer, BootstrapPlan, BootstrapState } from '../../core/reconfiguration/bootstrap.ts'
+import type { BootstrapPeer, BootstrapPlan, BootstrapState } from '../../core/fleet/bootstrap.ts'
 import { addressProblem } from '../../runtime/transport/address.ts'
 
 /** The replica slot that a process with data had before its restart. */

@@ -1,9 +1,9 @@
 /** What a process with discovery tells its operator: log lines, notices, and the warnings of `health()`. */
 import { QuorateError } from '../../core/base/errors.ts'
 import { redact } from '../../core/base/redact.ts'
-import { OPEN_BEATS, type Participation } from '../../core/reconfiguration/participation.ts'
-import type { Sighting } from '../../core/reconfiguration/sighting.ts'
-import type { Slot } from '../../core/reconfiguration/slot-choice.ts'
+import { OPEN_BEATS, type Participation } from '../../core/fleet/participation.ts'
+import type { Sighting } from '../../core/fleet/sighting.ts'
+import type { Slot } from '../../core/fleet/slot-choice.ts'
 import { log, textOf } from '../../runtime/telemetry/log.ts'
 import type { Wiring } from '../node/wiring.ts'
 import type { JoinPlan } from './fleet-options.ts'

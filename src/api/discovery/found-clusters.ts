@@ -2,7 +2,7 @@
 import { presentIn, type ClusterLayout } from '../../core/model/membership/layout.ts'
 import { adopt, indexOf, membershipFor, type Membership } from '../../core/model/membership/membership.ts'
 import { ProcessReplacements } from '../../core/model/membership/process-replacements.ts'
-import type { FoundCluster } from '../../core/reconfiguration/sighting.ts'
+import type { FoundCluster } from '../../core/fleet/sighting.ts'
 import type { AnswerMessage } from '../../runtime/codec/message-codec.ts'
 import type { LinkIdentity } from '../../runtime/transport/transport.ts'
 

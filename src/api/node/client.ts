@@ -7,12 +7,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { checkId, membershipFor, membershipOf } from '../../core/model/membership/membership.ts'
 import { checkFields, CORE_FIELDS, resolveCore, type CoreOptions } from '../../core/model/options/options.ts'
-import {
-  connectionOutcome,
-  matchingLayout,
-  relationTo,
-  type Discovered,
-} from '../../core/reconfiguration/client-search.ts'
+import { connectionOutcome, matchingLayout, relationTo, type Discovered } from '../../core/fleet/client-search.ts'
 import type { ReportedLayout } from '../../core/reconfiguration/entry.ts'
 import type { Mesh } from '../../runtime/mesh.ts'
 import { decided } from '../../runtime/system/until.ts'

@@ -1,13 +1,13 @@
 /**
- * Drives the state machine of a process (core/reconfiguration/participation.ts): observes, asks it for the next action, and has
+ * Drives the state machine of a process (core/fleet/participation.ts): observes, asks it for the next action, and has
  * that carried out. It decides nothing itself.
  */
 import { presentIn } from '../../core/model/membership/layout.ts'
 import { setOf } from '../../core/model/membership/member-set.ts'
 import { indexOf } from '../../core/model/membership/membership.ts'
-import type { Departed, DeparturePlan } from '../../core/reconfiguration/departure.ts'
-import type { Action, Observation, Participation } from '../../core/reconfiguration/participation.ts'
-import type { ReplicaView } from '../../core/reconfiguration/replica-view.ts'
+import type { Departed, DeparturePlan } from '../../core/fleet/departure.ts'
+import type { Action, Observation, Participation } from '../../core/fleet/participation.ts'
+import type { ReplicaView } from '../../core/fleet/replica-view.ts'
 import { POLL_MS } from '../../runtime/system/until.ts'
 import type { Wiring } from './wiring.ts'
 

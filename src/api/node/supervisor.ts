@@ -1,9 +1,9 @@
 /** What a node needs from the code that runs its state machine. With discovery that is `FleetProcess`. */
 import { QuorateError } from '../../core/base/errors.ts'
 import { hasRole } from '../../core/model/membership/layout.ts'
-import type { Departed, DeparturePlan } from '../../core/reconfiguration/departure.ts'
-import { Participation } from '../../core/reconfiguration/participation.ts'
-import { namesOf, notServing } from '../../core/reconfiguration/replica-view.ts'
+import type { Departed, DeparturePlan } from '../../core/fleet/departure.ts'
+import { Participation } from '../../core/fleet/participation.ts'
+import { namesOf, notServing } from '../../core/fleet/replica-view.ts'
 import type { Obstacle } from '../status/readiness.ts'
 import { Driver, viewOf } from './driver.ts'
 import type { Wiring } from './wiring.ts'

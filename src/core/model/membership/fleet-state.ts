@@ -9,7 +9,7 @@ export interface FleetState {
   readonly size?: number
   /** The DNS name by which the members discover each other. Omitted for a list. */
   readonly service?: string
-  /** Set while the cluster meets another one of its name (reconfiguration/rivals.ts). */
+  /** Set while the cluster meets another one of its name (fleet/rivals.ts). */
   readonly claim?: Claim
   /** The bootstrap numbers of the clusters that have to give way to this one. */
   readonly beaten?: readonly number[]

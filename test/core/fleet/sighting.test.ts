@@ -1,11 +1,6 @@
 /** The evidence on which a process creates a cluster. */
 import { expect, test } from 'vitest'
-import {
-  whyNotCreate,
-  type CreationRules,
-  type Probe,
-  type Sighting,
-} from '../../../src/core/reconfiguration/sighting.ts'
+import { whyNotCreate, type CreationRules, type Probe, type Sighting } from '../../../src/core/fleet/sighting.ts'
 
 const RULES: CreationRules = {
   heartbeatMs: 1_000,

@@ -1,7 +1,7 @@
 /** The decisions of a client: which cluster it connects to, when it is open or gives up, and whether it follows a cluster that it finds later. */
 import { QuorateError } from '../base/errors.ts'
 import { indexOf, membershipFor } from '../model/membership/membership.ts'
-import type { ReportedLayout } from './entry.ts'
+import type { ReportedLayout } from '../reconfiguration/entry.ts'
 import { largestFirst, reasonsOf, refusalOfAll, type Sighting } from './sighting.ts'
 import { holderIds } from './slot-choice.ts'
 

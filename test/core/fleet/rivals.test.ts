@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { Random } from '../../../src/core/base/random.ts'
 import type { Claim, FleetState } from '../../../src/core/model/membership/fleet-state.ts'
-import { afterMeeting } from '../../../src/core/reconfiguration/rivals.ts'
+import { afterMeeting } from '../../../src/core/fleet/rivals.ts'
 
 const CLAIM: Claim = { isWritten: true, isEstablished: false, members: 1, term: 7 }
 

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import type { ClusterLayout } from '../../../src/core/model/membership/layout.ts'
 import { NO_MEMBERS, setOf } from '../../../src/core/model/membership/member-set.ts'
 import { membershipOf } from '../../../src/core/model/membership/membership.ts'
-import { FleetSteward } from '../../../src/core/reconfiguration/fleet-steward.ts'
+import { FleetSteward } from '../../../src/core/fleet/fleet-steward.ts'
 
 const OLD = ['a', 'b', 'c', 'd', 'e']
 const AT_REST = { ...membershipOf(OLD.map((id) => ({ id, zone: '' }))).layout, fleet: { createdAt: 0 } }

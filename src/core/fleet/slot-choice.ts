@@ -6,7 +6,7 @@ import { indexOf } from '../model/membership/membership.ts'
 import { freeIds, placesOf } from '../model/membership/places.ts'
 import { majorityOf } from '../model/quorum/quorum.ts'
 import type { BootstrapPlan } from './bootstrap.ts'
-import { FORCED_GAP } from './change-requests.ts'
+import { FORCED_GAP } from '../reconfiguration/change-requests.ts'
 import { STABLE_BEATS, type FoundCluster, type Sighting, type Urls } from './sighting.ts'
 
 /** The replica that a process is, as it is stored beside the data. */

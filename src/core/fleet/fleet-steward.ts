@@ -10,11 +10,12 @@ import { hasRole, presentIn, type ClusterLayout, type Member } from '../model/me
 import { setOf } from '../model/membership/member-set.ts'
 import { USUAL_COPIES } from '../model/options/quorum-options.ts'
 import type { Now } from '../protocol/step.ts'
-import type { Outcome, RequestFacts } from './change-requests.ts'
+import type { Outcome, RequestFacts } from '../reconfiguration/change-requests.ts'
 import { withFleetTarget, type Attendance } from './fleet-target.ts'
-import type { MoveConfig } from './move.ts'
-import { isSettled } from './plan.ts'
+import type { MoveConfig } from '../reconfiguration/move.ts'
+import { isSettled } from '../reconfiguration/plan.ts'
 import { afterMeeting, type Rival } from './rivals.ts'
+import type { Steward } from '../reconfiguration/reconfiguration.ts'
 
 /** The state of this process that the other members have to know. */
 export interface Presence {
@@ -37,7 +38,11 @@ export interface FleetInputs {
   readonly isRefusing: (member: number, nowMs: number) => boolean
 }
 
-interface StewardConfig extends Omit<MoveConfig, 'antiEntropy'> {
+interface StewardConfig extends Pick<MoveConfig, 'index' | 'definitions'> {
+  readonly membership: { readonly layout: ClusterLayout }
+  readonly options: { readonly heartbeatMs: number }
+  readonly recovery: { readonly isWhole: boolean }
+  readonly voter: { readonly voted: number }
   readonly usable: (member: number, nowMs: number) => boolean
 }
 
@@ -60,7 +65,7 @@ const CLAIM_BEATS = 60
 /** A disk has room again once its keys have left, so they return only after this time. */
 const FULL_BEATS = 600
 
-export class FleetSteward {
+export class FleetSteward implements Steward {
   /** Whether this replica has seen a deploy that a crashing release would not have survived. */
   hasSkippedTrial = false
   readonly #config: StewardConfig
@@ -86,6 +91,10 @@ export class FleetSteward {
     const { number, members, now } = config.membership.layout
     const { since = 0 } = members[config.index] ?? {}
     this.#firstNumber = now.holders.includes(config.index) ? number : since - 1
+  }
+
+  get zone(): string {
+    return this.#inputs.presence().zone
   }
 
   get #layout(): ClusterLayout {

@@ -4,7 +4,7 @@
  */
 import { expect, test } from 'vitest'
 import { Random } from '../../../src/core/base/random.ts'
-import { Bootstrap, type BootstrapPlan, type BootstrapState } from '../../../src/core/reconfiguration/bootstrap.ts'
+import { Bootstrap, type BootstrapPlan, type BootstrapState } from '../../../src/core/fleet/bootstrap.ts'
 import { SEARCH } from '../../effort.ts'
 
 const HEARTBEAT_MS = 100

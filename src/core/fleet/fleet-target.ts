@@ -10,8 +10,8 @@ import { isIn, only, type MemberSet } from '../model/membership/member-set.ts'
 import { indexOf } from '../model/membership/membership.ts'
 import { USUAL_COPIES } from '../model/options/quorum-options.ts'
 import { MovingKeys } from '../recovery/moving-keys.ts'
-import { setTarget, type Outcome, type RequestFacts } from './change-requests.ts'
-import { rolesFor } from './roles.ts'
+import { setTarget, type Outcome, type RequestFacts } from '../reconfiguration/change-requests.ts'
+import { rolesFor } from '../reconfiguration/roles.ts'
 
 /**
  * For how long a member has been away. `late`: for two heartbeats. `closed`: it has said goodbye. `silent`: for `silentMs`.
