@@ -1,46 +1,131 @@
-/** When a handover may count on newcomers that have had no trial. */
+/** What the members decide: rules 4 and 6 of docs/internals/discovery.md. */
 import { expect, test } from 'vitest'
-import type { ClusterLayout } from '../../../src/core/model/membership/layout.ts'
-import { NO_MEMBERS, setOf } from '../../../src/core/model/membership/member-set.ts'
-import { membershipOf } from '../../../src/core/model/membership/membership.ts'
-import { FleetSteward } from '../../../src/core/fleet/fleet-steward.ts'
+import type { ClusterLayout, Member } from '../../../src/core/model/membership/layout.ts'
+import { NO_MEMBERS } from '../../../src/core/model/membership/member-set.ts'
+import { CARTS } from '../reconfiguration/planning.ts'
+import { membersIn, stewardOf, viewOf, type Watched } from './fleets.ts'
 
-const OLD = ['a', 'b', 'c', 'd', 'e']
-const AT_REST = { ...membershipOf(OLD.map((id) => ({ id, zone: '' }))).layout, fleet: { createdAt: 0 } }
-
-/** These members stop, while two newcomers copy. */
-function deploying(...stopping: readonly string[]): ClusterLayout {
-  const old = AT_REST.members.map((one) => (stopping.includes(one.id) ? { ...one, intent: 'stops' as const } : one))
-  const coming = ['x', 'y'].map((id) => ({ id, zone: '', since: 1 }))
-  return { ...AT_REST, members: [...old, ...coming], target: [...OLD, 'x', 'y'] }
+interface Case extends Watched {
+  readonly write?: string
+  readonly isCalm?: boolean
 }
 
-test.each([
-  ['one stop in five says nothing of the release', [deploying('e')], 'abcd'],
-  ['a second shows that the platform has accepted it', [deploying('d'), deploying('e')], 'abcdxy'],
-  ['stops before a rest belong to an earlier deploy', [deploying('c', 'd'), AT_REST, deploying('e')], 'abcd'],
-])('the target: %s', (_, layouts, target) => {
-  const membership: { layout: ClusterLayout } = { layout: AT_REST }
-  const config = { index: 0, membership, options: { heartbeatMs: 1_000 }, usable: () => true }
-  const inputs = { isFull: () => false, isRefusing: () => false }
-  const steward = new FleetSteward(config as never, inputs as never)
-  for (const [second, layout] of [AT_REST, ...layouts].entries()) {
-    membership.layout = layout
-    steward.tick({ monoMs: 1_000 * second, wallMs: 600_000 })
-  }
-  const facts = { definitions: [], reached: setOf([0, 1, 2, 3, 4, 5, 6]), unseen: NO_MEMBERS, isCalm: true }
-  expect(steward.withTarget(facts)).toMatchObject({ target: target.split('') })
+function decided(given: Case): ClusterLayout | string {
+  const { silentMs = {}, write = '2', isCalm = true } = given
+  const reached = viewOf(given).reached & ~membersIn(Object.keys(silentMs).join(' '))
+  const facts = { definitions: [{ ...CARTS, write }], reached, unseen: NO_MEMBERS, isCalm }
+  const outcome = stewardOf(given).withTarget(facts)
+  return 'verdict' in outcome ? outcome.verdict : outcome
+}
+
+/** The target, with the members that rest in brackets. */
+function targetOf(given: Case): string {
+  const layout = decided(given)
+  if (typeof layout === 'string') return layout
+  const rests = (id: string): boolean => layout.members.some((one) => one.id === id && one.intent === 'rests')
+  return layout.target
+    .toSorted()
+    .map((id) => (rests(id) ? `(${id})` : id))
+    .join(' ')
+}
+
+const FOUR = { holders: 'a b c d' }
+const DEPLOY = { holders: 'a b c d e', spares: 'f g', young: 'f g', layout: { target: 'abcdefg'.split('') } }
+
+test.for<[string, Case, string]>([
+  ['every process holds keys', { spares: 'd e' }, 'a b c d e'],
+  ['a spare that is away gets none', { spares: 'd', silentMs: { d: 1_000 } }, 'a b c'],
+  ['a newcomer that falls silent while it copies', { spares: 'd', next: 'a b c d', silentMs: { d: 3_000 } }, 'a b c'],
+  ['a full disk among four', { ...FOUR, unfit: 'd' }, 'a b c'],
+  ['a full disk among three', { unfit: 'c' }, 'a b c'],
+  ['one of four is silent for 119 s', { ...FOUR, silentMs: { d: 119_000 } }, 'a b c d'],
+  ['one of four is silent for 121 s', { ...FOUR, silentMs: { d: 121_000 } }, 'a b c'],
+  ['one of three is silent for 121 s', { silentMs: { c: 121_000 } }, 'a b'],
+  ['silent for 9 s while a successor waits', { spares: 'd', silentMs: { c: 9_000 } }, 'a b c'],
+  ['silent for 11 s while a successor waits', { spares: 'd', silentMs: { c: 11_000 } }, 'a b d'],
+  ['silence without a majority', { spares: 'd', silentMs: { b: 200_000, c: 200_000 } }, 'a b c'],
+  ['a silent member that alone is a write quorum', { ...FOUR, silentMs: { d: 121_000 }, write: '1' }, 'refused'],
+  ['one of four stops', { ...FOUR, stops: 'd' }, 'a b c'],
+  ['one of four has said goodbye', { ...FOUR, closed: 'd' }, 'a b c'],
+  ['one of three has said goodbye', { closed: 'c' }, 'a b c'],
+  ['one of three stops while a successor waits', { spares: 'd', stops: 'c' }, 'a b d'],
+  ['one of three stops', { stops: 'c' }, 'a b (c)'],
+  ['it stops, and may have the only copy', { stops: 'c', write: '1' }, 'a b'],
+  ['it stops while another recovers', { stops: 'c', refusing: 'b' }, 'a b'],
+  ['it stops while another has just fallen silent', { stops: 'c', silentMs: { b: 1_000 } }, 'a b c'],
+  ['it rests, and a successor comes', { spares: 'd', rests: 'c', closed: 'c' }, 'a b d'],
+  ['it has rested for 119 s', { rests: 'c', silentMs: { c: 119_000 } }, 'a b (c)'],
+  ['it has rested for 121 s', { rests: 'c', silentMs: { c: 121_000 } }, 'a b'],
+  ['it rests, and the next one stops', { rests: 'c', closed: 'c', stops: 'b' }, 'a'],
+  ['two of three stop', { stops: 'b c' }, 'a'],
+  ['two of three have only just stopped', { stops: 'b c', isCalm: false }, 'a b c'],
+  ['one of two stops', { holders: 'a b', stops: 'b' }, 'a'],
+  ['all stop', { stops: 'a b c' }, '(a) (b) (c)'],
+  ['a spare comes during a handover', { ...FOUR, spares: 'e', leaving: 'd', stops: 'd' }, 'a b c'],
+  ['the only successor has gone', { holders: 'a', spares: 'b', next: 'b', leaving: 'a', closed: 'b' }, 'a'],
+  ['one stop in five says nothing of the release', { ...DEPLOY, stops: 'e' }, 'a b c d'],
+  ['a second stop accepts it', { ...DEPLOY, stops: 'e', after: [{ ...DEPLOY, stops: 'd' }] }, 'a b c d f g'],
+  [
+    'stops before a rest belong to an earlier deploy',
+    { ...DEPLOY, stops: 'e', after: [{ ...DEPLOY, stops: 'c d' }, { holders: DEPLOY.holders }] },
+    'a b c d',
+  ],
+  ['a size leaves spares', { size: 3, spares: 'd' }, 'a b c'],
+  ['a size never shrinks', { size: 3, silentMs: { c: 200_000 } }, 'a b c'],
+  ['a size exchanges a stopping member', { size: 3, spares: 'd', stops: 'c' }, 'a b d'],
+  ['a size replaces a silent member first', { size: 3, spares: 'd', stops: 'c', silentMs: { b: 11_000 } }, 'a c d'],
+  ['a size lets one member rest at a time', { size: 3, stops: 'b c' }, 'a (b) c'],
+  ['a size takes back a leaver whose spare has gone', { size: 3, stops: 'c', leaving: 'c' }, 'a b c'],
+])('the target: %s', ([, given, target]) => {
+  expect(targetOf(given)).toBe(target)
 })
 
-test.each([
-  ['a third holder has none, also beside a young one', [0, 5], false],
-  ['a fourth beside a young one has', [0, 1, 5], true],
-])('the trial: %s', (_, holders, isOnTrial) => {
-  const membership: { layout: ClusterLayout } = { layout: AT_REST }
-  const config = { index: 0, membership, options: { heartbeatMs: 1_000 }, usable: () => true }
-  const steward = new FleetSteward(config as never, { isFull: () => false } as never)
-  const { now } = AT_REST
-  membership.layout = { ...deploying(), now: { ...now, holders }, next: { ...now, holders: [...holders, 6] } }
-  steward.tick({ monoMs: 0, wallMs: 600_000 })
-  expect(steward.trial !== undefined).toBe(isOnTrial)
+test.for<[string, Watched, boolean]>([
+  ['a second process', { holders: 'a', spares: 'b', young: 'b', next: 'a b' }, true],
+  ['a second process that has run for a while', { holders: 'a', spares: 'b', next: 'a b' }, false],
+  ['a second process with a size', { holders: 'a', spares: 'b', young: 'b', next: 'a b', size: 2 }, false],
+  [
+    'a third holder',
+    { holders: 'a b', spares: 'c', young: 'b c', next: 'a b c', members: { b: { since: 10 } } },
+    false,
+  ],
+  ['a fourth holder', { spares: 'd', young: 'd', next: 'a b c d' }, false],
+  ['a fourth beside a young one', { spares: 'd', young: 'c d', next: 'a b c d', members: { c: { since: 10 } } }, true],
+  ['two newcomers', { spares: 'd e', young: 'd e', next: 'a b c d e' }, true],
+  ['two in a new cluster', { spares: 'd e', young: 'd e', next: 'a b c d e', fleet: { createdAt: 590_000 } }, false],
+  ['two in a handover', { spares: 'd e', young: 'd e', next: 'a d e' }, false],
+  ['no move', {}, false],
+])('the trial: %s', ([, given, isOnTrial]) => {
+  expect(stewardOf(given).trial !== undefined).toBe(isOnTrial)
+})
+
+test('the start of a cluster: ends when four holders are at rest', () => {
+  const fleet = { createdAt: 590_000 }
+  expect(decided({ ...FOUR, fleet })).toHaveProperty('fleet.startedIn', 9)
+  expect(decided({ fleet })).not.toHaveProperty('fleet.startedIn')
+})
+
+test.for<[string, Watched, Partial<Member>]>([
+  ['nothing has changed', {}, {}],
+  ['it stops', { presence: { isStopping: true } }, { intent: 'stops' }],
+  ['it may rest', { rests: 'a', presence: { isStopping: true } }, { intent: 'rests' }],
+  ['it is back', { rests: 'a' }, {}],
+  ['it is back before its keys have moved', { stops: 'a', leaving: 'a' }, {}],
+  ['it is back, and recovers', { rests: 'a', refusing: 'a' }, { intent: 'rests' }],
+  ['an operator removes it', { leaving: 'a' }, { isLeaving: true }],
+  ['its disk is full', { isDiskFull: true }, { isUnfit: true }],
+  ['a holder has another zone', { presence: { zone: 'east' } }, { isUnfit: true }],
+  ['the only holder has another zone', { holders: 'a', presence: { zone: 'east' } }, { zone: 'east' }],
+])('the record of its own process: %s', ([, given, member]) => {
+  expect(stewardOf(given).withPresence().members[0]).toEqual({ id: 'a', zone: '', ...member })
+})
+
+test('the settings of a process that has just started: replace those of the layout', () => {
+  const { fleet } = stewardOf({ size: 3, presence: { settings: { service: 'shop' } } }).withPresence()
+  expect(fleet).toEqual({ createdAt: 0, service: 'shop' })
+})
+
+test('a claim without a rival in sight: ends', () => {
+  const claim = { isWritten: true, isEstablished: true, members: 3, term: 1 }
+  expect(stewardOf({ fleet: { claim }, presence: { settings: {} } }).withPresence().fleet).toEqual({ createdAt: 0 })
 })
