@@ -1,13 +1,14 @@
 /** What a process with discovery tells its operator: log lines, notices, and the warnings of `health()`. */
 import { QuorateError } from '../../core/base/errors.ts'
 import { redact } from '../../core/base/redact.ts'
-import { OPEN_BEATS, type Participation } from '../../core/fleet/participation.ts'
+import type { Participation } from '../../core/fleet/participation.ts'
 import type { Sighting } from '../../core/fleet/sighting.ts'
 import type { Slot } from '../../core/fleet/slot-choice.ts'
 import { log, textOf } from '../../runtime/telemetry/log.ts'
 import type { Wiring } from '../node/wiring.ts'
 import type { JoinPlan } from './fleet-options.ts'
 import type { SlotFolder } from './slot-file.ts'
+import { OPEN_BEATS } from '../../core/fleet/timing.ts'
 
 /** A reason for waiting is reported once it has lasted for this long, which is longer than an ordinary start. */
 const WAITING_BEATS = 4

@@ -23,10 +23,10 @@ export interface ListenAddress {
   readonly url: string
 }
 
-/** `isFull` if all addresses belong to this machine and are in use. */
+/** `areAllTaken` if all addresses belong to this machine and are in use. */
 type Binding =
   | { readonly listener: Listener; readonly site: ListenAddress }
-  | { readonly why: string; readonly isFull: boolean }
+  | { readonly why: string; readonly areAllTaken: boolean }
 
 const LOOPBACK = '127.0.0.1'
 /** Without a limit, an application that listens only after opening its node would deadlock. */
@@ -39,7 +39,7 @@ export async function bindAddress(plan: BindPlan, found: FoundAddresses | undefi
   if (shared === undefined && listen === undefined && found !== undefined) return atListedAddress(plan, found)
   const { host = LOOPBACK, port = 0 } = shared === undefined ? (listen ?? {}) : await addressOf(shared)
   // Which of its addresses the others use shows only in the list.
-  if (problem !== undefined && advertise === undefined && isWildcard(host)) return { why: problem, isFull: false }
+  if (problem !== undefined && advertise === undefined && isWildcard(host)) return { why: problem, areAllTaken: false }
   return listenAt({ host, port, shared }, plan, (url) => advertise ?? discoveredAs(url, urls))
 }
 
@@ -58,10 +58,10 @@ async function atListedAddress(plan: BindPlan, { urls, problem }: FoundAddresses
       if (code === 'EADDRINUSE') inUse++
     }
   }
-  if (problem !== undefined) return { why: problem, isFull: false }
-  const isFull = inUse > 0 && inUse === urls.length
-  const what = isFull ? 'all addresses are in use' : 'none of the addresses belongs to this machine, or is free'
-  return { why: `${what}: ${urls.join(', ')}. Give \`listen\` for another one, or connect as a client`, isFull }
+  if (problem !== undefined) return { why: problem, areAllTaken: false }
+  const areAllTaken = inUse > 0 && inUse === urls.length
+  const what = areAllTaken ? 'all addresses are in use' : 'none of the addresses belongs to this machine, or is free'
+  return { why: `${what}: ${urls.join(', ')}. Give \`listen\` for another one, or connect as a client`, areAllTaken }
 }
 
 async function addressOf({ server }: SharedServer): Promise<Pick<ListenAddress, 'host' | 'port'>> {

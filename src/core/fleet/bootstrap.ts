@@ -16,6 +16,7 @@
  * The host broadcasts the result of `stateAt` whenever it changes, and on every heartbeat.
  */
 import type { Random } from '../base/random.ts'
+import { BOUND_BEATS, GRANT_BEATS, PRESENT_BEATS } from './timing.ts'
 
 /** A process that has no replica slot yet. */
 export interface BootstrapPeer {
@@ -56,12 +57,6 @@ export interface BootstrapConfig {
   readonly random: Random
 }
 
-/** A process counts as present for this many heartbeats after its last broadcast. */
-const PRESENT_BEATS = 3
-/** The timeout for collecting all grants. */
-const GRANT_BEATS = 5
-/** After this many heartbeats without a majority for either choice, the others are presumed gone. */
-const BOUND_BEATS = 20
 const DECLINED_MAX = 32
 
 export class Bootstrap {

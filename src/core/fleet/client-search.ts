@@ -4,6 +4,7 @@ import { indexOf, membershipFor } from '../model/membership/membership.ts'
 import type { ReportedLayout } from '../reconfiguration/entry.ts'
 import { largestFirst, reasonsOf, refusalOfAll, type Sighting } from './sighting.ts'
 import { holderIds } from './slot-choice.ts'
+import { CLIENT_LINKS_MS, CLIENT_SEARCH_BEATS } from './timing.ts'
 
 /** A cluster as discovery has found it, with its bootstrap number. */
 export interface Discovered extends ReportedLayout {
@@ -11,11 +12,6 @@ export interface Discovered extends ReportedLayout {
 }
 
 type Times = Readonly<Record<'heartbeatMs' | 'timeoutMs', number>>
-
-/** Heartbeats to wait for the other replicas once a majority is found. */
-const GRACE_BEATS = 1
-/** The wait for the links to the other replicas once a majority answers. */
-const GRACE_MS = 100
 
 export class ClientSearch {
   readonly #times: Times
@@ -38,7 +34,7 @@ export class ClientSearch {
     if (2 * count > ids.length) this.#majorityAtMs = Math.min(this.#majorityAtMs, nowMs)
     // The first answer may come from a stray cluster at a reused address.
     const isEarly = elapsedMs < heartbeatMs / 2 && sighting.probes.some(({ answer }) => answer === 'silence')
-    const isEnough = count === ids.length || nowMs - this.#majorityAtMs >= GRACE_BEATS * heartbeatMs
+    const isEnough = count === ids.length || nowMs - this.#majorityAtMs >= CLIENT_SEARCH_BEATS * heartbeatMs
     if (cluster !== undefined && !isEarly && isEnough) {
       const { layout, bootstrapNumber } = cluster
       const [anywhere = ''] = Object.values(peers)
@@ -93,7 +89,7 @@ interface Connecting {
 /** `ask`: the client has to learn the layout first. `undefined` to wait. */
 export function connectionOutcome(facts: Connecting): 'open' | 'ask' | 'failed' | undefined {
   const { holders, reached, refusing, mayAsk, waitedMs, timeoutMs } = facts
-  if (reached === holders || (2 * reached > holders && waitedMs > GRACE_MS)) return 'open'
+  if (reached === holders || (2 * reached > holders && waitedMs > CLIENT_LINKS_MS)) return 'open'
   if (mayAsk && reached === 0) return 'ask'
   if (waitedMs <= timeoutMs && reached + refusing !== holders) return undefined
   return reached > 0 ? 'open' : 'failed'

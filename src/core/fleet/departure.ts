@@ -7,6 +7,7 @@
 import { hasRole, presentIn, type Member } from '../model/membership/layout.ts'
 import { isIn } from '../model/membership/member-set.ts'
 import { hasMajority, namesOf, notServing, type ReplicaView } from './replica-view.ts'
+import { STEADY_BEATS } from './timing.ts'
 
 export interface DeparturePlan {
   readonly isFleet: boolean
@@ -29,8 +30,24 @@ export interface Departed {
   readonly isLoss?: boolean
 }
 
-/** A replica reports its refusals only with a heartbeat, so a state counts once it has lasted for two. */
-const STEADY_BEATS = 2
+/** What a stopping process knows at one moment. */
+interface Facts {
+  readonly plan: DeparturePlan
+  readonly view: ReplicaView
+  /** The other members that do not stop. */
+  readonly staying: readonly number[]
+  readonly hasHandedOver: boolean
+  /** True if the other holders have served for a while. */
+  readonly areOthersServing: boolean
+  /** True unless so many voters have ended that none can decide anything. */
+  readonly mayHaveMajority: boolean
+  readonly isLate: boolean
+  /** True if the handover has just taken a step, and may still use its overtime. */
+  readonly isAdvancing: boolean
+  readonly hadSuccessor: boolean
+  /** Names the successors that have been silent for a heartbeat. */
+  readonly stall: string | undefined
+}
 
 export class Departure {
   readonly #plan: DeparturePlan
@@ -49,32 +66,36 @@ export class Departure {
   }
 
   next(view: ReplicaView, nowMs: number): Departed | undefined {
-    const { isFleet, awaitsOthers, heartbeatMs, withinMs } = this.#plan
+    const facts = this.#observe(view, nowMs)
+    if (!facts.plan.isFleet) return mayCloseWithId(facts) ? { kind: 'close', isOut: false } : undefined
+    if (facts.hasHandedOver) return { kind: 'close', isOut: true }
+    if (mayCloseWithKeys(facts)) return closeWithKeys(facts)
+    if (shouldKeepWaiting(facts)) return undefined
+    return gaveUp(facts)
+  }
+
+  #observe(view: ReplicaView, nowMs: number): Facts {
+    const plan = this.#plan
     const { layout, index } = view
-    const steadyMs = STEADY_BEATS * heartbeatMs
-    if (layout.number !== this.#step.number) this.#step = { number: layout.number, atMs: nowMs }
-    const isLate = nowMs - this.#beganAtMs >= withinMs
-    if (notServing(view).some((member) => member !== index)) this.#servingSinceMs = nowMs
-    const areServing = nowMs - this.#servingSinceMs >= steadyMs
-    if (!isFleet) return !awaitsOthers || areServing || isLate ? { kind: 'close', isOut: false } : undefined
     const own = layout.members[index]
-    if (own === undefined || (own.isLeaving === true && !hasRole(layout, index))) return { kind: 'close', isOut: true }
+    const steadyMs = STEADY_BEATS * plan.heartbeatMs
+    if (layout.number !== this.#step.number) this.#step = { number: layout.number, atMs: nowMs }
+    if (notServing(view).some((member) => member !== index)) this.#servingSinceMs = nowMs
     // Voters that are only silent may be busy, or this process may have been.
     if (hasMajority({ layout, reached: view.reached | ~view.stopped })) this.#majorityAtMs = nowMs
     const staying = this.#watchSuccessors(view, nowMs)
-    const isAlone = presentIn(layout).length === 1 && layout.fleet?.size === undefined
-    if (isAlone || this.#mayRest(view, { staying, areServing })) {
-      const problem = this.#stalled?.isSure === true && layout.now.holders.length === 1 && this.#stalled.why
-      return { kind: 'close', isOut: false, ...(problem && { problem, isLoss: true }) }
+    return {
+      plan,
+      view,
+      staying,
+      hasHandedOver: own === undefined || (own.isLeaving === true && !hasRole(layout, index)),
+      areOthersServing: nowMs - this.#servingSinceMs >= steadyMs,
+      mayHaveMajority: nowMs - this.#majorityAtMs < steadyMs,
+      isLate: nowMs - this.#beganAtMs >= plan.withinMs,
+      isAdvancing: this.#isAdvancing(view, nowMs),
+      hadSuccessor: this.#hadSuccessor,
+      stall: this.#stalled?.isSure === true ? this.#stalled.why : undefined,
     }
-    if (!isLate && nowMs - this.#majorityAtMs < steadyMs) return undefined
-    const others = layout.now.holders.filter((holder) => holder !== index)
-    const isNeeded = others.length < 2 || others.some((other) => !isIn(view.reached, other) || !staying.includes(other))
-    const isLeftBehind =
-      isLate && layout.fleet?.size === undefined && staying.some((other) => !isIn(view.stopped & ~view.reached, other))
-    const isLoss = (this.#hadSuccessor || isLeftBehind) && layout.now.holders.includes(index) && isNeeded
-    if (isLoss && this.#isAdvancing(view, nowMs)) return undefined
-    return { kind: 'close', isOut: false, problem: obstacleTo(view, staying), isLoss }
   }
 
   /** A long copy takes no steps, so its failure is still reported on time, before the platform kills the process. */
@@ -99,17 +120,43 @@ export class Departure {
     }
     return staying
   }
+}
 
-  /** With a size, a successor may be about to start. In memory it is the only way to keep the keys if none stays. */
-  #mayRest(view: ReplicaView, { staying, areServing }: { staying: readonly number[]; areServing: boolean }): boolean {
-    const { layout, index, isDurable } = view
-    const { intent, isLeaving = false } = layout.members[index] as Member
-    if (isLeaving && staying.length > 0) return false
-    if (layout.fleet?.size === undefined) return intent === 'rests'
-    const hasSpare = staying.some((member) => !layout.now.holders.includes(member))
-    if (!this.#plan.awaitsOthers) return intent === 'rests' || (intent === 'stops' && !hasSpare)
-    return intent === 'rests' && (staying.length > 0 ? areServing : isDurable)
-  }
+function mayCloseWithId({ plan, areOthersServing, isLate }: Facts): boolean {
+  return !plan.awaitsOthers || areOthersServing || isLate
+}
+
+/** With a size, a successor may be about to start. In memory it is the only way to keep the keys if none stays. */
+function mayCloseWithKeys({ plan, view, staying, areOthersServing }: Facts): boolean {
+  const { layout, index, isDurable } = view
+  const { intent, isLeaving = false } = layout.members[index] as Member
+  if (isLeaving && staying.length > 0) return false
+  if (layout.fleet?.size === undefined) return intent === 'rests' || presentIn(layout).length === 1
+  const hasSpare = staying.some((member) => !layout.now.holders.includes(member))
+  if (!plan.awaitsOthers) return intent === 'rests' || (intent === 'stops' && !hasSpare)
+  return intent === 'rests' && (staying.length > 0 ? areOthersServing : isDurable)
+}
+
+function closeWithKeys({ view, stall }: Facts): Departed {
+  const isMissed = stall !== undefined && view.layout.now.holders.length === 1
+  return { kind: 'close', isOut: false, ...(isMissed && { problem: stall, isLoss: true }) }
+}
+
+function shouldKeepWaiting(facts: Facts): boolean {
+  return (!facts.isLate && facts.mayHaveMajority) || (facts.isAdvancing && isStillNeeded(facts))
+}
+
+function gaveUp(facts: Facts): Departed {
+  return { kind: 'close', isOut: false, problem: obstacleTo(facts.view, facts.staying), isLoss: isStillNeeded(facts) }
+}
+
+/** Whether processes stay that lack keys or a quorum without this one. */
+function isStillNeeded({ view: { layout, index, reached, stopped }, staying, isLate, hadSuccessor }: Facts): boolean {
+  const others = layout.now.holders.filter((holder) => holder !== index)
+  const areTooFew = others.length < 2 || others.some((other) => !isIn(reached, other) || !staying.includes(other))
+  const leavesSomeBehind =
+    isLate && layout.fleet?.size === undefined && staying.some((other) => !isIn(stopped & ~reached, other))
+  return (hadSuccessor || leavesSomeBehind) && layout.now.holders.includes(index) && areTooFew
 }
 
 function silenceOf(layout: ReplicaView['layout'], members: readonly number[]): string {

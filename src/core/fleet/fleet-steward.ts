@@ -11,11 +11,21 @@ import { setOf } from '../model/membership/member-set.ts'
 import { USUAL_COPIES } from '../model/options/quorum-options.ts'
 import type { Now } from '../protocol/step.ts'
 import type { Outcome, RequestFacts } from '../reconfiguration/change-requests.ts'
-import { withFleetTarget, type Attendance } from './fleet-target.ts'
+import { withFleetTarget } from './fleet-target.ts'
+import type { Attendance } from './roster.ts'
 import type { MoveConfig } from '../reconfiguration/move.ts'
 import { isSettled } from '../reconfiguration/plan.ts'
 import { afterMeeting, type Rival } from './rivals.ts'
 import type { Steward } from '../reconfiguration/reconfiguration.ts'
+import {
+  CLAIM_BEATS,
+  ESTABLISHED_BEATS,
+  FULL_BEATS,
+  GONE_BEATS,
+  LATE_BEATS,
+  STARTED_BEATS,
+  TRIAL_BEATS,
+} from './timing.ts'
 
 /** The state of this process that the other members have to know. */
 export interface Presence {
@@ -33,7 +43,7 @@ export interface FleetInputs {
   /** The time after which a successor may replace a silent member. */
   readonly silentMs: number
   readonly presence: () => Presence
-  readonly isFull: () => boolean
+  readonly isDiskFull: () => boolean
   readonly hasSaidGoodbye: (member: number) => boolean
   readonly isRefusing: (member: number, nowMs: number) => boolean
 }
@@ -46,24 +56,10 @@ interface StewardConfig extends Pick<MoveConfig, 'index' | 'definitions'> {
   readonly usable: (member: number, nowMs: number) => boolean
 }
 
-/** A member that is away for this long is left out even without a successor. */
-const GONE_BEATS = 120
-const LATE_BEATS = 2
-/** Newcomers that could take a quorum with them count in none until they have run for this long. */
-const TRIAL_BEATS = 20
-/**
- * The start of a cluster, in which newcomers need no trial, ends at this age. It ends sooner if the cluster comes to rest with so
- * many holders that Kubernetes would replace several at once.
- */
-const STARTED_BEATS = 30
+/** Kubernetes replaces several of so many holders at once. */
 const STARTED_HOLDERS = 4
-const ESTABLISHED_BEATS = 300
 /** By default Kubernetes stops this share of the processes before any new one is ready. The stops within one trial count together. */
 const UNAVAILABLE_SHARE = 0.25
-/** The time for which a claim outlasts the sight of a rival. */
-const CLAIM_BEATS = 60
-/** A disk has room again once its keys have left, so they return only after this time. */
-const FULL_BEATS = 600
 
 export class FleetSteward implements Steward {
   /** Whether this replica has seen a deploy that a crashing release would not have survived. */
@@ -121,7 +117,7 @@ export class FleetSteward implements Steward {
     }
     this.#noteStops(monoMs)
     this.hasSkippedTrial ||= this.#isHasty
-    if (this.#inputs.isFull()) this.#fullAtMs = monoMs
+    if (this.#inputs.isDiskFull()) this.#fullAtMs = monoMs
     const isRivalled = fleet?.claim === undefined || this.#inputs.presence().rivals.length > 0
     this.#unrivalledMs = isRivalled ? 0 : this.#unrivalledMs + passedMs
   }

@@ -15,13 +15,13 @@ import {
   largestFirst,
   reasonsOf,
   refusalOfAll,
-  STABLE_BEATS,
   whyNotCreate,
   type CreationRules,
   type FoundCluster,
   type Sighting,
 } from './sighting.ts'
 import { slotInCluster, slotInPlan, slotOfData, type SlotChoice, type ChoiceFacts, type Slot } from './slot-choice.ts'
+import { LAST_FOUNDER_BEATS, LISTING_BEATS, NEW_SPARE_BEATS, OPEN_BEATS, ORPHAN_BEATS, STABLE_BEATS } from './timing.ts'
 
 /** How a process with discovery takes part. A replica with an id needs none of it: it begins in the state `serving`. */
 export interface Policy extends CreationRules {
@@ -84,17 +84,6 @@ type State =
 
 type Discard = Extract<SlotChoice, { kind: 'discard' }>
 type Start = Extract<SlotChoice, { kind: 'start' }>
-
-/** `open()` waits no longer for readiness, or a liveness probe would kill the copy. A new cluster gets as long for a majority. */
-export const OPEN_BEATS = 20
-/** A new cluster with a majority waits this long for its last process, so that all calls work right away. */
-const GRACE_BEATS = 5
-/** DNS may take this long to list a new process, and the members of a cluster to notice it. */
-const LISTING_BEATS = 10
-/** A store without a replica gives its cluster up once it has seen only another one for this long. */
-const ORPHAN_BEATS = 60
-/** Longer than a `preStop` delay. */
-const NEW_SPARE_BEATS = 30
 
 export class Participation {
   /** Why a platform must not count on this process yet; `undefined` once it may. */
@@ -203,8 +192,8 @@ export class Participation {
     if (action?.kind !== 'wait') return action
     this.obstacle = redact(action.why)
     if (this.#opened !== undefined) return action
-    if (action.isFull === true && !waits) return unavailable(action.why)
-    if (action.isFull === true) this.#deadlineMs = nowMs + joinMs
+    if (action.needsVacancy === true && !waits) return unavailable(action.why)
+    if (action.needsVacancy === true) this.#deadlineMs = nowMs + joinMs
     return nowMs < this.#deadlineMs ? action : unavailable(`${action.why}. Gave up after ${joinMs} ms`)
   }
 
@@ -219,7 +208,7 @@ export class Participation {
     const orphaned = this.#orphaned(sighting, clusters, facts)
     if (orphaned !== undefined) return orphaned
     if (this.#held === undefined) return this.#searchWithoutData(clusters, facts)
-    if (typeof site !== 'string') return { kind: 'wait', ...site }
+    if (typeof site !== 'string') return { kind: 'wait', why: site.why, needsVacancy: site.areAllTaken }
     const choice = slotOfData(
       this.#held,
       clusters.filter((cluster) => !this.#isForeign(cluster)),
@@ -251,11 +240,10 @@ export class Participation {
   #searchWithoutData(clusters: readonly FoundCluster[], facts: ChoiceFacts): Action {
     const { sighting, nowMs, searchedMs, heartbeatMs } = facts
     const { site, isListed, probes } = sighting
-    const isFull = typeof site !== 'string' && site.isFull
     const isUnlisted =
       typeof site !== 'string' || (!isListed && this.#policy.service !== undefined && !this.#policy.hasOwnAddress)
     const [cluster, second] = isUnlisted ? clusters : clusters.filter((one) => !this.#isForeign(one))
-    if (isFull) return { kind: 'wait', ...site }
+    if (typeof site !== 'string' && site.areAllTaken) return { kind: 'wait', why: site.why, needsVacancy: true }
     if (cluster === undefined) return this.#awaitCluster(clusters, facts)
     if (second !== undefined && Object.keys(second.answering).length === Object.keys(cluster.answering).length)
       return { kind: 'wait', why: 'the addresses lead to two clusters of this name: stop one of them' }
@@ -339,7 +327,7 @@ export class Participation {
     const { layout, index } = replica
     const [all, missing] = [layout.now.holders.length, notServing(replica).length]
     const isFounder = held.processName === held.id && layout.members[index]?.since === undefined
-    if (!isFounder || missing === 0 || (2 * missing < all && beats >= GRACE_BEATS)) {
+    if (!isFounder || missing === 0 || (2 * missing < all && beats >= LAST_FOUNDER_BEATS)) {
       this.#held = { ...held, isSettled: true }
       return { kind: 'settle', slot: this.#held }
     }

@@ -6,6 +6,7 @@
 import type { ErrorCode } from '../base/errors.ts'
 import type { ClusterLayout } from '../model/membership/layout.ts'
 import type { BootstrapPlan } from './bootstrap.ts'
+import { EXPECTED_BEATS, REFUSED_BEATS, STABLE_BEATS } from './timing.ts'
 
 /** Addresses of replicas by id. */
 export type Urls = Readonly<Record<string, string>>
@@ -41,8 +42,8 @@ export interface FoundCluster {
 }
 
 export interface Sighting {
-  /** The address of this process, or why it has none. `isFull`: all addresses of this machine are in use. */
-  readonly site: string | { readonly why: string; readonly isFull: boolean }
+  /** The address of this process, or why it has none. `areAllTaken`: all addresses of this machine are in use. */
+  readonly site: string | { readonly why: string; readonly areAllTaken: boolean }
   /** Whether discovery lists this process. */
   readonly isListed: boolean
   /** When the list last got a new address; `Infinity` before the first. */
@@ -71,13 +72,6 @@ export interface CreationRules {
   /** Whether its options give it an address, which DNS then does not have to list. */
   readonly hasOwnAddress: boolean
 }
-
-/** The list has to be stable for this long, so that processes with data can appear. */
-export const STABLE_BEATS = 3
-/** After this time an address that refuses connections belongs to a program without a store, such as its previous release. */
-const EXPECTED_BEATS = 60
-/** A refusing process may be replaced by one that accepts. */
-const REFUSED_BEATS = 5
 
 /** Why this process must not propose a new cluster now; `undefined` if it may. */
 export function whyNotCreate(sighting: Sighting, rules: CreationRules, nowMs: number): string | undefined {

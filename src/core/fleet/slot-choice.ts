@@ -7,7 +7,8 @@ import { freeIds, placesOf } from '../model/membership/places.ts'
 import { majorityOf } from '../model/quorum/quorum.ts'
 import type { BootstrapPlan } from './bootstrap.ts'
 import { FORCED_GAP } from '../reconfiguration/change-requests.ts'
-import { STABLE_BEATS, type FoundCluster, type Sighting, type Urls } from './sighting.ts'
+import type { FoundCluster, Sighting, Urls } from './sighting.ts'
+import { STABLE_BEATS } from './timing.ts'
 
 /** The replica that a process is, as it is stored beside the data. */
 export interface Slot {
@@ -39,7 +40,7 @@ export type SlotChoice =
     }
   /** Gives up the slot. Its data is `obsolete` if the members have all of it, and is otherwise kept under another name. */
   | { readonly kind: 'discard'; readonly isObsolete: boolean; readonly warning?: string }
-  | { readonly kind: 'wait'; readonly why: string; readonly isFull?: boolean }
+  | { readonly kind: 'wait'; readonly why: string; readonly needsVacancy?: boolean }
   | { readonly kind: 'fail'; readonly code: ErrorCode; readonly why: string }
 
 /** A process without data has nothing to discard. */
@@ -97,7 +98,7 @@ function joining({ layout, bootstrapNumber, answering, reported }: FoundCluster,
   ])
   const id = freeIds(layout)[sighting.searchers.ahead.filter((url) => !taken.has(url)).length]
   if (id === undefined || presentIn(layout).length >= MEMBERS_MAX)
-    return { kind: 'wait', why: `the cluster has ${MEMBERS_MAX} members, which is the most`, isFull: true }
+    return { kind: 'wait', why: `the cluster has ${MEMBERS_MAX} members, which is the most`, needsVacancy: true }
   // A removed process may still claim this id.
   const { [id]: _former, ...peers } = { ...reported, ...answering }
   const slot = { id, bootstrapNumber, size: layout.founders.length, processName: id, peers, isSettled: false }

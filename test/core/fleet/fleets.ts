@@ -126,7 +126,7 @@ export function stewardOf(given: Watched): FleetSteward {
       bootstrapNumber: 1,
       silentMs: SILENT_MS,
       presence: () => ({ zone: '', settings: undefined, isStopping: false, rivals: [], ...given.presence }),
-      isFull: () => given.isDiskFull === true,
+      isDiskFull: () => given.isDiskFull === true,
       hasSaidGoodbye: (member) => closed.includes(IDS.charAt(member)),
       isRefusing: (member) => refusing.includes(IDS.charAt(member)),
     },

@@ -52,7 +52,7 @@ const MEMBER = { held: slotOf(), 0: { clusters: [clusterOf({ away: 'c' })], repl
 const SERVES = 'return 0, open 1, ready 2'
 const REMOVED = { setback: { why: 'removed', isOut: true } }
 const YIELDED = { fleet: { hasYielded: true } } as const
-const CROWDED = { site: { why: 'no address is free', isFull: true } }
+const CROWDED = { site: { why: 'no address is free', areAllTaken: true } }
 const FOREIGN = { clusters: [clusterOf({ fleet: { service: 'other' } }, { hasGreeted: false })] }
 const fellows = ['a', 'b', 'c'].map((name) => ({ name, url: `ws://${name}` }))
 const FOUNDS = { 0: { bootstrap: { plan: { number: 1, fellows }, position: 0 } } }

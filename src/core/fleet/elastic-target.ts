@@ -1,0 +1,50 @@
+/** The target of a fleet without a `size`. Every fit member holds keys, and the fleet shrinks to those that stay. */
+import { isIn, only } from '../model/membership/member-set.ts'
+import { USUAL_COPIES } from '../model/options/quorum-options.ts'
+import { rolesFor } from '../reconfiguration/roles.ts'
+import { MovingKeys } from '../recovery/moving-keys.ts'
+import type { Roster, TargetRules } from './roster.ts'
+
+export const ELASTIC: TargetRules = { holders, canSpare }
+
+function holders(roster: Roster): readonly number[] {
+  const { fit, unfit, lostHolders: lost } = roster
+  const kept = [...fit, ...unfit].slice(0, Math.max(fit.length, USUAL_COPIES))
+  if (kept.length === 0) return lost
+  const hasSuccessor = kept.some((member) => !roster.holds(member) && roster.is(member, 'up'))
+  const isDue = (member: number): boolean => {
+    const { intent } = roster.at(member)
+    if (roster.is(member, 'gone')) return true
+    if (intent === 'rests' || (intent === undefined && !roster.is(member, 'closed')))
+      return hasSuccessor && !roster.is(member, 'up')
+    if (hasSuccessor || kept.length >= USUAL_COPIES) return true
+    const isSure = roster.facts.isCalm && kept.every((other) => roster.is(other, 'up'))
+    return intent === 'stops' && isSure && !canSpare(roster, member) && roster.layout.next === undefined
+  }
+  // Members that rest go with the next one, whose departure would otherwise cost a quorum.
+  if (lost.some(isDue)) return withoutUntried(roster, kept)
+  return [...kept, ...lost]
+}
+
+/**
+ * A move that takes keys from a member cannot wait for the trial of newcomers, so it includes only those that it needs,
+ * and in a rollout those that are copying.
+ */
+function withoutUntried(roster: Roster, kept: readonly number[]): readonly number[] {
+  const { young, isRollout } = roster.facts
+  const isTried = (member: number): boolean =>
+    roster.holds(member) || !isIn(young, member) || (isRollout && roster.isWanted(member))
+  const tried = kept.filter(isTried)
+  return [...tried, ...kept.filter((member) => !isTried(member))].slice(0, Math.max(tried.length, USUAL_COPIES))
+}
+
+/** Whether all other holders serve, and could give the member's keys to a successor if it never returned. */
+function canSpare(roster: Roster, member: number): boolean {
+  const { layout, facts } = roster
+  const others = layout.now.holders.filter((holder) => holder !== member)
+  if (!roster.othersServe(member)) return false
+  // Members that stop together all stay for the move that this takes.
+  if (others.length < USUAL_COPIES - 1 || others.some((other) => roster.at(other).intent === 'stops')) return false
+  const next = rolesFor(layout, others, facts)
+  return new MovingKeys(facts.definitions, { ...layout, next }).findOldQuorumGap(~only(member)) === undefined
+}

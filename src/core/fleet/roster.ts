@@ -1,0 +1,102 @@
+/** Sorts the members of a fleet by what can be expected of them. The rules for the target read the result. */
+import { hasRole, presentIn, type ClusterLayout, type Member } from '../model/membership/layout.ts'
+import { isIn, type MemberSet } from '../model/membership/member-set.ts'
+import { USUAL_COPIES } from '../model/options/quorum-options.ts'
+import type { RequestFacts } from '../reconfiguration/change-requests.ts'
+
+/**
+ * For how long a member has been away. `late`: for two heartbeats. `closed`: it has said goodbye. `silent`: for `silentMs`.
+ * `gone`: for minutes.
+ */
+export type Attendance = 'up' | 'missed' | 'late' | 'closed' | 'silent' | 'gone'
+
+export interface FleetFacts extends RequestFacts {
+  /** By member. */
+  readonly attendance: readonly Attendance[]
+  /** The members that refuse some requests. */
+  readonly refusing: MemberSet
+  /** The members that have just joined a running cluster, and may belong to a release that crashes. */
+  readonly young: MemberSet
+  /** Whether the platform has evidently accepted a new release, since it stops more members than it does unconditionally. */
+  readonly isRollout: boolean
+  /** Whether members that were stopped together have had time to say so. */
+  readonly isCalm: boolean
+}
+
+/** The rules that differ between fleets with and without a size. */
+export interface TargetRules {
+  /** The members that should hold keys. */
+  holders(roster: Roster): readonly number[]
+  /** Whether the others can do without a member for a while. */
+  canSpare(roster: Roster, member: number): boolean
+}
+
+export class Roster {
+  readonly layout: ClusterLayout
+  readonly facts: FleetFacts
+  /** The members that have not begun to leave, split into those that can be counted on and the others. */
+  readonly staying: readonly number[]
+  readonly lost: readonly number[]
+
+  constructor(layout: ClusterLayout, facts: FleetFacts) {
+    this.layout = layout
+    this.facts = facts
+    const members = presentIn(layout).filter((member) => this.at(member).isLeaving !== true)
+    const stays = (member: number): boolean =>
+      this.at(member).intent === undefined && this.is(member, 'up', 'missed', 'late')
+    this.staying = members.filter(stays)
+    this.lost = members.filter((member) => !stays(member))
+  }
+
+  at(member: number): Member {
+    return this.layout.members[member] as Member
+  }
+
+  is(member: number, ...states: readonly Attendance[]): boolean {
+    return states.includes(this.facts.attendance[member] as Attendance)
+  }
+
+  holds(member: number): boolean {
+    return this.layout.now.holders.includes(member)
+  }
+
+  isWanted(member: number): boolean {
+    return this.layout.target.includes(this.at(member).id)
+  }
+
+  /** The staying members that hold keys or can get some now, the former first. */
+  get fit(): readonly number[] {
+    const { fleet, now } = this.layout
+    const fit = this.staying.filter((member) => this.at(member).isUnfit !== true)
+    const wanted = fit.filter((member) => this.isWanted(member) && (this.holds(member) || !this.is(member, 'late')))
+    const isHandingOver =
+      wanted.length >= (fleet?.size ?? USUAL_COPIES) && now.holders.some((member) => !this.isWanted(member))
+    // A holder that has just fallen silent may have to be replaced, which would be a second move.
+    const isUndecided = wanted.some((member) => this.holds(member) && !this.is(member, 'up'))
+    const isAwaited = this.lost.some((member) => this.at(member).intent === 'stops' && this.holds(member))
+    const admits = wanted.length === 0 || isAwaited || (!isHandingOver && !isUndecided)
+    const spares = admits ? fit.filter((member) => !this.isWanted(member) && this.is(member, 'up')) : []
+    return [
+      ...wanted.filter((member) => this.holds(member)),
+      ...wanted.filter((member) => !this.holds(member)),
+      ...spares,
+    ]
+  }
+
+  /** The members of the target that run, and should give their keys away. */
+  get unfit(): readonly number[] {
+    return this.staying.filter((member) => this.at(member).isUnfit === true && this.isWanted(member))
+  }
+
+  /** The holders of the target that stop or are away. */
+  get lostHolders(): readonly number[] {
+    return this.lost.filter((member) => this.isWanted(member) && this.holds(member))
+  }
+
+  /** Whether the member has keys, and all other holders serve. */
+  othersServe(member: number): boolean {
+    const serves = (other: number): boolean =>
+      this.is(other, 'up') && this.at(other).intent !== 'rests' && !isIn(this.facts.refusing, other)
+    return hasRole(this.layout, member) && this.layout.now.holders.every((other) => other === member || serves(other))
+  }
+}
