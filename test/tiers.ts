@@ -48,7 +48,7 @@ export const TIERS = {
     'api/{unflushed-dots,batches,own-replica}',
     'kept/*',
     'bench/counts',
-    '{library,platform}/*',
+    '{library,platform,search}/*',
     'testing/*',
     '{source,errors}',
   ),

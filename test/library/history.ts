@@ -112,10 +112,10 @@ function textOf(line: Line): string {
 }
 
 /** The setting, and a line for each call and step. Of the many updates of a busy program only those in `findings` are shown. */
-export function story(program: Program, lines: readonly Line[], findings: readonly string[]): string {
+export function story(program: Program, lines: readonly Line[], findings: readonly string[]): readonly string[] {
   const { steps: _steps, seed: _seed, ...setting } = program
   const named = new Set(findings.join(' ').split(/[\s,:]+/))
   const shown = lines.filter((line) => 'step' in line || line.call.kind !== 'push' || named.has(line.name))
   const texts = shown.map((line) => `${line.beganAtMs.toFixed(1).padStart(10)} ms  ${textOf(line)}`)
-  return [...findings, `  ${wordsOf({ kind: 'with', ...setting })}`, ...texts].join('\n')
+  return [`  ${wordsOf({ kind: 'with', ...setting })}`, ...texts]
 }

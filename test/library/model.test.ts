@@ -1,8 +1,9 @@
-/** The model test of the public API. `npm run sim -- --profile library --runs 1000` tries more programs. */
+/** The model test of the public API. `npm run search -- --style program --runs 1000` tries more programs. */
 import { aroundAll, expect, test } from 'vitest'
 import { withWorlds, type RunWorld } from '../../src/tools/virtual/world.ts'
 import { effort } from '../effort.ts'
-import { judgeSeed } from './model.ts'
+import { drawPlan } from '../search/draw.ts'
+import { examine } from '../search/search.ts'
 
 const SEEDS = Array.from({ length: effort({ quick: 40, long: 2_000 }) }, (_, at) => at + 1)
 
@@ -21,6 +22,6 @@ const WITH_FILLERS = [60, 117, 182]
 test.for([...new Set([...SEEDS, ...WITH_FILLERS])])(
   'the program of seed %i: returns only what the manual allows',
   async (seed) => {
-    expect(await judgeSeed(seed, runWorld), `npm run sim -- --profile library --seed ${seed}`).toBeUndefined()
+    expect((await examine(drawPlan(seed, 'program'), runWorld)).story).toBeUndefined()
   },
 )

@@ -10,6 +10,10 @@ export class Controller {
   /** While set, it neither creates nor deletes pods. */
   isHeld = false
   minReadyMs: number
+  /** The slots of a StatefulSet whose pods cannot be scheduled for now. */
+  readonly blocked = new Set<number>()
+  /** The slots whose fixed ids have left the cluster for good. */
+  readonly retired = new Set<number>()
   /** Called for the next pod that is created. */
   onCreated: ((pod: Pod) => void) | undefined
   #isStarting: boolean
@@ -28,7 +32,10 @@ export class Controller {
   /** Whether all pods run the release and are ready. Terminating pods do not count. */
   get isDone(): boolean {
     const { live } = this.#pods
-    return live.length === this.count && live.every((pod) => pod.release === this.release && this.#isAvailable(pod))
+    return (
+      live.length === this.count - this.retired.size &&
+      live.every((pod) => pod.release === this.release && this.#isAvailable(pod))
+    )
   }
 
   /** The defaults of a Deployment. Where a copy outlasts the grace period, those of the manifests. */
@@ -66,14 +73,16 @@ export class Controller {
 
   #syncStatefulSet(): void {
     const pods = this.#pods
-    for (const pod of pods.live) if (pod.slot >= this.count) void pods.delete(pod)
+    for (const pod of pods.live) if (pod.slot >= this.count || this.retired.has(pod.slot)) void pods.delete(pod)
     for (let slot = 0; slot < this.count; slot++) {
+      if (this.blocked.has(slot) || this.retired.has(slot)) continue
       if (pods.all.some((pod) => pod.slot === slot && !pod.isGone)) continue
       this.create(slot)
       if (this.#isStarting) return
     }
     const old = pods.live.filter(({ release }) => release !== this.release).toSorted((a, b) => b.slot - a.slot)
-    const isWhole = pods.live.length === this.count && pods.live.every((pod) => this.#isAvailable(pod))
+    const isWhole =
+      pods.live.length === this.count - this.retired.size && pods.live.every((pod) => this.#isAvailable(pod))
     // A pod of a release that was rolled back has to be deleted by hand.
     const next = old.find(({ release }) => release.number > this.release.number) ?? (isWhole ? old[0] : undefined)
     if (next !== undefined) void pods.delete(next)

@@ -1,4 +1,4 @@
-/** What the manual promises of a fleet, each on a platform in virtual time. `npm run sim -- --profile platform` draws more. */
+/** What the manual promises of a fleet, each on a platform in virtual time. `npm run search` draws more. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { connect, openNode, type Node, type Notice } from '../../src/index.ts'

@@ -12,9 +12,9 @@ import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connect, type Node } from '../../src/index.ts'
-import { runVirtual, type VirtualWorld } from '../../src/tools/virtual/world.ts'
+import { runVirtual, type RunWorld, type VirtualWorld } from '../../src/tools/virtual/world.ts'
 import { Controller } from './controller.ts'
-import { simplerThan, type Event, type Plan, type Setting } from './plan.ts'
+import type { Event, Plan, Setting } from './plan.ts'
 import { Pods, SECRET, ZONES, type Pod } from './pods.ts'
 
 export interface Finding {
@@ -51,8 +51,8 @@ export class Platform {
     world.network.setLatency({ minMs: 0.2, maxMs: 2 })
     this.pods = new Pods(world, setting, folder)
     this.controller = new Controller(this.pods, setting)
-    this.pods.onEnded = (pod, why) => {
-      if (this.pods.nowMs >= this.#splitUntilMs) this.#report('alive', `${pod.name} ends: ${why}`)
+    this.pods.onEnded = (pod, { message }) => {
+      if (this.pods.nowMs >= this.#splitUntilMs) this.#report('alive', `${pod.name} ends: ${message}`)
     }
     setInterval(() => this.#use(), WRITE_MS)
   }
@@ -353,37 +353,37 @@ export class Platform {
   }
 }
 
-/** Runs a program on a platform that has started. Returns the first law that is broken meanwhile. */
-export async function onPlatform(
-  { seed, setting }: Pick<Plan, 'seed' | 'setting'>,
-  program: (platform: Platform) => Promise<void>,
-): Promise<Finding | undefined> {
+/** Gives the pods of one run a folder for their real files. */
+export async function inFolder<Result>(work: (folder: string) => Promise<Result>): Promise<Result> {
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-platform-'))
   try {
-    return await runVirtual({ seed }, (world) => {
-      const platform = new Platform(world, setting, folder)
-      const played = platform.start().then(() => program(platform))
-      return Promise.race([platform.broken, played.then(() => undefined)])
-    })
+    return await work(folder)
   } finally {
     rmSync(folder, { recursive: true, force: true })
   }
 }
 
-export function runPlan(plan: Plan): Promise<Finding | undefined> {
-  return onPlatform(plan, async (platform) => {
-    for (const event of plan.events) await platform.play(event)
-    await platform.finish()
-  })
+/** Runs a program on a platform that has started. Returns the first law that is broken meanwhile. */
+export function onPlatform(
+  { seed, setting }: Pick<Plan, 'seed' | 'setting'>,
+  program: (platform: Platform) => Promise<void>,
+  runWorld: RunWorld = (_, work) => runVirtual({ seed }, work),
+): Promise<Finding | undefined> {
+  return inFolder((folder) =>
+    runWorld(seed, (world) => {
+      const platform = new Platform(world, setting, folder)
+      const played = platform.start().then(() => program(platform))
+      return Promise.race([platform.broken, played.then(() => undefined)])
+    }),
+  )
 }
 
-/** The simplest plan that breaks the same law. */
-export async function shrink(plan: Plan, finding: Finding): Promise<readonly [Plan, Finding]> {
-  for (const simpler of simplerThan(plan)) {
-    const found = await runPlan(simpler)
-    if (found?.law === finding.law) return shrink(simpler, found)
+export function runPlan(plan: Plan, runWorld?: RunWorld): Promise<Finding | undefined> {
+  const program = async (platform: Platform): Promise<void> => {
+    for (const event of plan.events) await platform.play(event)
+    await platform.finish()
   }
-  return [plan, finding]
+  return onPlatform(plan, program, runWorld)
 }
 
 export function storyOf({ setting, events }: Plan, { law, what, timeline }: Finding): string {

@@ -4,7 +4,7 @@
  */
 import path from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { openNode, type FleetOptions, type Node } from '../../src/index.ts'
+import { openNode, type FleetOptions, type Node, type NodeOptions } from '../../src/index.ts'
 import type { Machine, VirtualWorld } from '../../src/tools/virtual/world.ts'
 import type { Setting } from './plan.ts'
 
@@ -15,10 +15,20 @@ const PROBE_MS = 500
 /** The address of a pod outlasts its process, and refuses connections meanwhile. Afterwards it is silent. */
 const SANDBOX_MS = 150
 
+export const SHORT_GRACE = { horizonMs: 8_000, hintAgeMsMax: 4_000 }
+
+/** The id and the address of a slot, where those are fixed. */
+export const idOf = (slot: number): string => String.fromCodePoint(97 + slot)
+const hostOf = (slot: number): string => `127.6.0.${slot + 1}`
+export const urlOf = (slot: number): string => `ws://${hostOf(slot)}:${PORT}`
+export const zoneOf = (slot: number): string => ZONES[slot % ZONES.length] as string
+
 /** What the pods of one rollout run. */
 export interface Release {
   readonly number: number
   readonly crashes?: boolean
+  /** Whether it names no data directory, though its pods have disks. */
+  readonly isDiskless?: boolean
   /** In place of that of the setting. */
   readonly size?: number | undefined
   readonly options?: Partial<FleetOptions>
@@ -61,7 +71,17 @@ export class Pods {
   /** The lines that stores have logged as warnings or errors. */
   readonly warnings: string[] = []
   /** Called when a process ends whose store had opened, unless the platform has ended it. */
-  onEnded: (pod: Pod, why: string) => void = () => {}
+  onEnded: (pod: Pod, error: Error) => void = () => {}
+  onCreated: (pod: Pod) => void = () => {}
+  onOpened: (pod: Pod) => void = () => {}
+  onNotOpened: (pod: Pod, error: Error) => void = () => {}
+  /** Called just before a process ends, for any reason. */
+  onKilling: (pod: Pod) => void = () => {}
+  onGone: (pod: Pod) => void = () => {}
+  /** While set, the name resolves to nothing. */
+  isDnsDown = false
+  /** Whether any pod was told to stop. */
+  hasSignalled = false
   /** The pod that DNS hides from the others, and the others from it. */
   hidden: Pod | undefined
   /** A pod that DNS lists for no one. */
@@ -74,7 +94,8 @@ export class Pods {
     this.#world = world
     this.#setting = setting
     this.#folder = folder
-    world.ports.resolve = (name, machine) => (name.startsWith('shop') ? this.#listedFor(machine) : [])
+    world.ports.resolve = (name, machine) =>
+      name.startsWith('shop') ? this.listedFor(machine).map(({ address }) => address) : []
     setInterval(() => this.#probe(), PROBE_MS)
   }
 
@@ -91,8 +112,10 @@ export class Pods {
     return this.#setting.isLarge === true ? 3_000 : 30_000
   }
 
-  note(pod: Pod | undefined, what: string): void {
-    this.timeline.push(`${(this.nowMs / 1_000).toFixed(1).padStart(7)} s  ${(pod?.name ?? '').padEnd(7)} ${what}`)
+  note(pod: Pick<Pod, 'name'> | undefined, what: string): void {
+    this.timeline.push(
+      `${(this.nowMs / 1_000).toFixed(1).padStart(7)} s  ${(pod?.name ?? '').padEnd(7)} ${what.replaceAll(this.#folder + path.sep, '')}`,
+    )
   }
 
   dataOf({ machine }: Pod): string {
@@ -103,7 +126,7 @@ export class Pods {
     const count = this.all.length + 1
     const name = `pod-${count}`
     const machine = this.#world.machine(this.#setting.storage === 'volume' ? `volume-${slot}` : name)
-    const address = `127.7.${count >> 8}.${count & 255}`
+    const address = this.#setting.hasIds === true ? hostOf(slot) : `127.7.${count >> 8}.${count & 255}`
     const pod = new Pod({ name, address, machine, release, slot, createdAtMs: this.nowMs })
     machine.disk.isAudited = false
     this.#world.ports.assign(address, machine)
@@ -112,6 +135,7 @@ export class Pods {
       pod,
       `is created, with release ${release.number}${this.#setting.storage === 'volume' ? ` on ${machine.name}` : ''}`,
     )
+    this.onCreated(pod)
     void this.#start(pod, 200 + 600 * Math.random())
     return pod
   }
@@ -120,6 +144,7 @@ export class Pods {
   delete(pod: Pod): Promise<void> {
     pod.deleted ??= (async (): Promise<void> => {
       this.note(pod, 'is deleted')
+      this.hasSignalled = true
       await sleep(this.#setting.preStopMs ?? 0)
       const { node } = pod
       const othersWithinMs = this.graceMs - Math.min(5_000, this.graceMs / 3)
@@ -133,8 +158,13 @@ export class Pods {
   /** Its machine fails without a word, and its disk is lost. */
   lose(pod: Pod): void {
     this.#world.network.partition([pod.machine.name], this.othersThan([pod]))
-    pod.deleted = Promise.resolve()
-    this.#end(pod, 'is lost')
+    this.remove(pod, 'is lost')
+  }
+
+  /** The pod is gone at once, without a signal. */
+  remove(pod: Pod, why: string): void {
+    pod.deleted ??= Promise.resolve()
+    this.#end(pod, why)
   }
 
   othersThan(pods: readonly Pod[]): readonly string[] {
@@ -144,22 +174,27 @@ export class Pods {
   }
 
   /** Kills the process, and starts the next one after a backoff. */
-  crash(pod: Pod, why: string): void {
+  crash(pod: Pod, why: string, backoffMs = 1_000 * 2 ** Math.min(3, pod.restarts)): void {
+    pod.restarts++
     this.note(pod, why)
     this.#kill(pod)
     // The caller may run on the machine that has just crashed.
-    this.#world.machine().run(() => void this.#start(pod, 1_000 * 2 ** Math.min(3, pod.restarts++)))
+    this.#world.machine().run(() => void this.#start(pod, backoffMs))
   }
 
   #end(pod: Pod, how: string): void {
+    if (pod.isGone) return
     this.note(pod, how)
     this.#kill(pod)
     pod.isGone = true
     pod.goneAtMs = this.nowMs
-    setTimeout(() => this.#world.ports.assign(pod.address, undefined), SANDBOX_MS)
+    this.onGone(pod)
+    if (this.#setting.hasIds !== true) setTimeout(() => this.#world.ports.assign(pod.address, undefined), SANDBOX_MS)
   }
 
   #kill(pod: Pod): void {
+    this.onKilling(pod)
+    pod.isPaused = false
     pod.run++
     pod.node = pod.cluster = undefined
     pod.readySinceMs = Infinity
@@ -172,29 +207,50 @@ export class Pods {
     if (pod.run !== run || pod.deleted !== undefined) return
     const opened = await pod.machine.run(() => openNode(this.#optionsOf(pod))).catch((error: Error) => error)
     if (pod.run !== run) return
-    if (opened instanceof Error) return this.crash(pod, `fails to open: ${opened.message}`)
+    if (opened instanceof Error) {
+      this.onNotOpened(pod, opened)
+      return this.crash(pod, `fails to open: ${opened.message}`)
+    }
     pod.node = opened
     this.note(pod, `has opened as ${opened.id}`)
+    this.onOpened(pod)
     if (pod.release.crashes !== true) return
     await sleep(1_000 + 4_000 * Math.random())
     if (pod.run === run) this.crash(pod, 'crashes')
   }
 
-  #optionsOf(pod: Pod): FleetOptions {
-    const { storage, size, hasZones } = { ...this.#setting, ...pod.release }
+  hasDisk({ release }: Pod): boolean {
+    return this.#setting.storage !== 'memory' && release.isDiskless !== true
+  }
+
+  /** The first pods list each other, and later ones join. */
+  #identityOf({ slot, address }: Pod): NodeOptions {
+    const { pods, hasZones } = this.#setting
+    const own = { id: idOf(slot), listen: { host: address, port: PORT } }
+    const others = (slots: Iterable<number>): number[] => [...new Set(slots)].filter((other) => other !== slot)
+    if (slot >= pods) return { ...own, join: others(this.all.map((pod) => pod.slot)).map(urlOf) }
+    const peers = others(Array.from({ length: pods }).keys()).map(
+      (other) => [idOf(other), { url: urlOf(other), ...(hasZones === true && { zone: zoneOf(other) }) }] as const,
+    )
+    return { ...own, peers: Object.fromEntries(peers) }
+  }
+
+  #optionsOf(pod: Pod): FleetOptions | NodeOptions {
+    const { size, hasZones, hasIds, hasShortGrace } = { ...this.#setting, ...pod.release }
     const { run } = pod
     const noted = (line: string): void => void (pod.run === run && this.note(pod, `  ${line}`))
     const warn = (line: string): void => {
       this.warnings.push(line)
       noted(line)
     }
-    const onFatal = ({ message }: Error): void => {
+    const onFatal = (error: Error): void => {
       if (pod.run !== run) return
-      this.onEnded(pod, message)
+      this.onEnded(pod, error)
       this.crash(pod, 'ends')
     }
     return {
-      discover: `shop:${PORT}`,
+      ...(hasIds === true ? this.#identityOf(pod) : { discover: `shop:${PORT}` }),
+      ...(hasShortGrace === true && SHORT_GRACE),
       secret: SECRET,
       logger: {
         info: (line) => void (/leaving|removed|joined|replaced/.test(line) && pod === this.live[0] && noted(line)),
@@ -202,20 +258,22 @@ export class Pods {
         error: warn,
       },
       onFatal,
-      ...(storage !== 'memory' && { dataDir: this.dataOf(pod) }),
+      ...(this.hasDisk(pod) && { dataDir: this.dataOf(pod) }),
       ...(size !== undefined && { size }),
-      ...(hasZones === true && { zone: ZONES[pod.slot % ZONES.length] }),
+      ...(hasZones === true && { zone: zoneOf(pod.slot) }),
       ...pod.release.options,
     }
   }
 
-  #listedFor(machine: string): readonly string[] {
+  /** The pods whose addresses DNS gives to a machine. */
+  listedFor(machine: string): readonly Pod[] {
+    if (this.isDnsDown) return []
     const sinceMs = this.nowMs - (this.#setting.dnsLagMs ?? 0)
     const isApart = (name: string): boolean => name === this.hidden?.machine.name
     const listed = this.all.filter(
       (pod) => pod !== this.unlisted && pod.createdAtMs <= sinceMs && pod.goneAtMs > sinceMs,
     )
-    return listed.filter((pod) => isApart(pod.machine.name) === isApart(machine)).map(({ address }) => address)
+    return listed.filter((pod) => isApart(pod.machine.name) === isApart(machine))
   }
 
   #probe(): void {

@@ -4,7 +4,7 @@ import { invalid } from '../../core/base/errors.ts'
 import type { Random } from '../../core/base/random.ts'
 import { refuse } from '../../runtime/storage/disk/level-directory.ts'
 import type { Disk, Owner, Storage, StorageIdentity } from '../../runtime/storage/storage.ts'
-import { SimDisk } from '../sim/world/disk.ts'
+import { SimDisk, type DiskCopy } from '../sim/world/disk.ts'
 import { currentProcess, type VirtualProcess } from './process.ts'
 import { VirtualStorage } from './storage.ts'
 
@@ -19,6 +19,8 @@ export class VirtualDisk implements Disk {
   flushMs = 1
   /** Whether so little space is left that replicas refuse writes. */
   isFull = false
+  /** @internal The disk is also full for a directory that has taken more changes than this. */
+  changesMax = Infinity
   /** Whether each change is checked against the invariants of a replica (sim/world/audit.ts). */
   isAudited = true
   readonly #random: Random
@@ -30,6 +32,12 @@ export class VirtualDisk implements Disk {
 
   has(directory: string): boolean {
     return this.#directories.has(resolve(directory))
+  }
+
+  /** @internal The durable records of a directory and of those below it, by the path of each. */
+  contents(parent: string): ReadonlyMap<string, DiskCopy> {
+    const within = [...this.#directories].filter(([name]) => `${name}${sep}`.startsWith(`${resolve(parent)}${sep}`))
+    return new Map(within.map(([name, { records }]) => [name, records.copy()]))
   }
 
   /** Deletes a directory and those below it, as a lost disk would. */
@@ -72,7 +80,7 @@ export class VirtualDisk implements Disk {
     const storage = new VirtualStorage({
       identity: directory.identity,
       disk: directory.records,
-      isFull: () => this.isFull,
+      isFull: () => this.isFull || directory.records.staged > this.changesMax,
       isAudited: this.isAudited,
       flushed: () =>
         new Promise((done) =>

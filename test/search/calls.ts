@@ -1,0 +1,167 @@
+/** Makes the calls of a plan through the public API, and records what each caller sees. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { QuorateError, type MapOptions, type Store } from '../../src/index.ts'
+import type { Machine } from '../../src/tools/virtual/world.ts'
+import { valuesOf, type Operation, type Tenure } from './history.ts'
+import { DELETES, isAmong, READS, type Call, type Lock, type MapPlan } from './plan.ts'
+import type { Site } from './site.ts'
+
+export interface Caller {
+  readonly name: string
+  readonly machine: Machine
+  readonly store: Store
+}
+
+type Result = Partial<Pick<Operation, 'seen' | 'outcome' | 'isHinted'>>
+
+const stored = ({ sloppy }: { readonly sloppy: boolean }): Result => ({ isHinted: sloppy })
+const levelIn = ({ level }: Operation): object => (level === undefined ? {} : { level })
+
+async function onTyped(store: Store, options: MapPlan, operation: Operation): Promise<Result> {
+  const { map: name, key, value } = operation
+  const how = levelIn(operation)
+  const map = store.map(name, options as { type: 'counter' })
+  if (value === undefined) return { seen: valuesOf(key, await map.get(key, how)) }
+  if (value === null) return map.delete(key, how).then(() => ({}))
+  if (options.type === 'counter') return stored(await map.add(key, 1, how))
+  if (options.type === 'set')
+    return stored(await store.map<string>(name, options as { type: 'set' }).add(key, value, how))
+  return stored(await store.map<number>(name, options as { type: 'map' }).set(key, value, 1, how))
+}
+
+/** Returns a function that carries out the part of a call for one key. The keys of a bulk call share one call. */
+function onMap(
+  store: Store,
+  options: MapPlan,
+  { bytes = 0, keys, map: name }: Call,
+  all: readonly Operation[],
+): (operation: Operation) => Promise<Result> {
+  const padded = ({ value }: Operation): string => String(value).padEnd(bytes)
+  let written: Promise<unknown> | undefined
+  let read: Promise<{ get(key: string): unknown }> | undefined
+  return async (operation) => {
+    if (options.type !== undefined) return onTyped(store, options, operation)
+    const map = store.map<string>(name, options as MapOptions<string>)
+    const [{ key }, how, value] = [operation, levelIn(operation), padded(operation)]
+    const saw = (found: unknown): Result => ({ seen: valuesOf(key, found) })
+    let last: unknown
+    const change = (old: unknown): string => {
+      last = old
+      return value
+    }
+    switch (operation.kind) {
+      case 'set':
+        return stored(await map.set(key, value, how))
+      case 'setMany':
+        return (written ??= map.setMany(
+          all.map((one) => [one.key, padded(one)]),
+          how,
+        )).then(() => ({}))
+      case 'update':
+        return map.update(key, change, how).then(() => saw(last))
+      case 'transact':
+        return map.transact([key], ([old]) => [change(old)]).then(() => saw(last))
+      case 'setIfAbsent':
+        return (await map.setIfAbsent(key, value)) ? { seen: [] } : { outcome: 'declined' }
+      case 'delete':
+        return stored(await map.delete(key, how))
+      case 'clear':
+        return { outcome: (await map.clear({ prefix: key })) === 0 ? 'none' : 'ok' }
+      case 'getAndDelete':
+        return saw(await map.getAndDelete(key))
+      case 'get':
+        return saw((await map.details(key, how)).siblings)
+      case 'getMany':
+        return saw((await (read ??= map.getMany(keys, how))).get(key))
+      case 'bounded get':
+        return saw(await map.get(key, { maxStaleMs: 500 }))
+      case 'scan':
+        return saw((await map.values({ prefix: key, ...how }).next()).value)
+      case 'watch':
+        for await (const event of map.watch({ key, signal: AbortSignal.timeout(3_000) })) last = [last, event.value]
+        return saw(last)
+    }
+  }
+}
+
+export class Calls {
+  readonly operations: Operation[] = []
+  readonly #site: Site
+  #values = 0
+
+  constructor(site: Site) {
+    this.#site = site
+  }
+
+  /** Resolves when the call has ended, which it never does if its process is killed. */
+  async make(caller: Caller, call: Call, { isNoted = true } = {}): Promise<readonly Operation[]> {
+    const { pods, ledger, plan } = this.#site
+    const { kind, map, keys, level } = call
+    const options = plan.maps[map] as MapPlan
+    const operations = keys.map((key): Operation => ({
+      kind,
+      by: caller.name,
+      map,
+      key,
+      level,
+      value: this.#valueOf(call, key),
+      beganAtMs: pods.nowMs,
+      endedAtMs: Infinity,
+      outcome: 'unknown',
+    }))
+    this.operations.push(...operations)
+    const carryOut = onMap(caller.store, options, call, operations)
+    const ends = operations.map(async (operation) => {
+      const acknowledge = operation.value === undefined ? undefined : ledger.begin(operation)
+      try {
+        const result = await caller.machine.run(() => carryOut(operation))
+        Object.assign(operation, { outcome: 'ok', endedAtMs: pods.nowMs }, result)
+      } catch (error) {
+        // A bulk call that fails may have written its other keys.
+        if (error instanceof QuorateError && error.outcome === 'none' && kind !== 'setMany') operation.outcome = 'none'
+        return this.#codeOf(error)
+      }
+      if (operation.outcome !== 'ok') return operation.outcome
+      acknowledge?.()
+      const disks = [...(ledger.fates.get(operation)?.keepers ?? [])].join(' ')
+      return [operation.seen && `saw ${operation.seen.join(' ') || 'nothing'}`, acknowledge && `ok [${disks}]`]
+        .filter(Boolean)
+        .join(', ')
+    })
+    const given = [
+      ...operations.map(({ key, value }) => (value ? `${key}=${value}` : key)),
+      ...(level === undefined ? [] : [level]),
+    ]
+    const line = pods.timeline.length
+    if (isNoted) pods.note(caller, `${kind}(${given.join(', ')})`)
+    const results = new Set(await Promise.all(ends))
+    if (isNoted) pods.timeline[line] += ` -> ${[...results].join('; ')}`
+    return operations
+  }
+
+  async lock(caller: Caller, { forMs }: Lock): Promise<void> {
+    const { pods, tenures } = this.#site
+    const hold = async ({ token, signal }: { readonly token: number; readonly signal: AbortSignal }): Promise<void> => {
+      const tenure: Tenure = { by: caller.name, token, beganAtMs: pods.nowMs, endedAtMs: Infinity }
+      tenures.push(tenure)
+      pods.note(caller, `holds the lock with token ${token}`)
+      await Promise.allSettled([sleep(forMs, undefined, { signal })])
+      tenure.endedAtMs = Math.min(tenure.endedAtMs, pods.nowMs)
+    }
+    await caller.machine
+      .run(() => caller.store.withLock('job', hold))
+      .catch((error) => pods.note(caller, `withLock -> ${this.#codeOf(error)}`))
+  }
+
+  #valueOf({ kind, map }: Call, key: string): Operation['value'] {
+    if (isAmong(READS, kind)) return undefined
+    if (isAmong(DELETES, kind)) return null
+    return `<${this.#site.plan.maps[map]?.type === 'counter' ? key : String(++this.#values).padStart(4, '0')}>`
+  }
+
+  #codeOf(error: unknown): string {
+    if (error instanceof QuorateError && error.code !== 'QUORATE_INVARIANT') return `${error.code}, ${error.outcome}`
+    this.#site.report({ kind: 'alive/exception', what: `a call throws ${(error as Error).stack}` })
+    return String(error)
+  }
+}

@@ -1,0 +1,240 @@
+/** Draws the plan of a seed. Each plan leaves most kinds out, so that the others meet often (Groce et al., "Swarm Testing", 2012). */
+import { Random } from '../../src/core/base/random.ts'
+import { programOf } from '../library/draw.ts'
+import type { Event as TurnEvent, Plan as PlatformPlan } from '../platform/plan.ts'
+import {
+  DELETES,
+  EVENTS,
+  FLAWS,
+  isAmong,
+  READS,
+  SHAPES,
+  WRITES,
+  type Call,
+  type Event,
+  type Level,
+  type MapPlan,
+  type Overlapping,
+  type Plan,
+  type Setting,
+  type Step,
+  type Style,
+} from './plan.ts'
+
+class Dice extends Random {
+  one<const T>(...choices: readonly T[]): T {
+    return this.pick(choices)
+  }
+
+  oneIn(count: number): boolean {
+    return this.below(count) === 0
+  }
+}
+
+const times = <T>(length: number, make: (at: number) => T): T[] => Array.from({ length }, (_, at) => make(at))
+
+/** Of twenty seeds in a row, one is played in turn and two are programs. */
+function styleOf(seed: number): Style {
+  if (seed % 20 === 0) return 'in-turn'
+  return seed % 10 === 5 ? 'program' : 'overlapping'
+}
+
+export function drawPlan(seed: number, style: Style = styleOf(seed)): Plan {
+  if (style === 'program') return { style, ...programOf(seed) }
+  const dice = new Dice(seed)
+  return style === 'in-turn' ? { style, seed, ...inTurn(dice) } : { style, seed, ...overlapping(dice) }
+}
+
+function inTurn(dice: Dice): Omit<PlatformPlan, 'seed'> {
+  const isSized = dice.oneIn(4)
+  const count = (): number =>
+    dice.oneIn(40) ? dice.one(8, 8, 12) : isSized ? dice.one(3, 3, 4, 5) : dice.one(1, 1, 2, 3, 3, 3, 4, 5, 6)
+  const isLarge = dice.oneIn(12)
+  const setting: Setting = {
+    storage: dice.one('volume', 'volume', 'ephemeral', 'ephemeral', 'memory'),
+    pods: isLarge ? dice.one(3, isSized ? 3 : 1) : count(),
+    ...(isSized && { size: 3 }),
+    ...(dice.oneIn(4) && { hasZones: true }),
+    ...(!isSized && dice.oneIn(4) && { isOrdered: true }),
+    ...(isLarge ? { isLarge } : dice.oneIn(4) && { isUnprobed: true }),
+    ...(dice.oneIn(2) && { dnsLagMs: dice.one(500, 2_000, 5_000) }),
+    ...(dice.oneIn(4) && { preStopMs: 3_000 }),
+    ...(!isSized && !isLarge && dice.oneIn(12) && { isHidden: true }),
+  }
+  const events = times(1 + dice.below(3), () => {
+    const at = dice.below(12)
+    return dice.one<TurnEvent>(
+      { kind: 'rollout' },
+      { kind: 'rollout' },
+      { kind: 'rollout', lateMs: dice.one(6_000, 20_000) },
+      { kind: dice.one('bad release', 'bad release', 'wrong secret') },
+      { kind: 'scale', pods: count() },
+      { kind: 'scale', pods: count(), ...(!isLarge && { stallMs: 5_000 }) },
+      { kind: dice.one('recreate', 'blue and green', 'lost zone') },
+      { kind: dice.one('eviction', 'eviction', 'full disk'), at },
+      { kind: dice.one('crash', 'lost pod'), at },
+      { kind: dice.one('pause', 'cut'), at, forMs: dice.oneIn(8) ? 130_000 : dice.one(4_000, 15_000) },
+    )
+  })
+  return { setting: { ...setting, ...(dice.oneIn(3) && { hasClient: true }) }, events }
+}
+
+function overlapping(dice: Dice): Omit<Overlapping, 'seed'> {
+  const setting = settingOf(dice)
+  const maps = Object.fromEntries(times(dice.one(2, 2, 3, 4), (at) => ['pqrs'.charAt(at), mapOf(dice, setting)]))
+  const events = eventsOf(dice, setting)
+  const steps = [...events, ...callsOf(dice, { setting, maps, events })]
+  return { setting, maps, steps: steps.toSorted((a, b) => a.atMs - b.atMs) }
+}
+
+/** The cost of a run grows with the square of its processes, so large fleets are rare. */
+function settingOf(dice: Dice): Setting {
+  const pods = dice.oneIn(40) ? dice.one(6, 6, 7, 8, 9) : dice.one(1, 1, 2, 2, 2, 3, 3, 3, 3, 3, 3, 4, 4, 5)
+  const hasIds = dice.oneIn(5)
+  return {
+    storage: hasIds ? 'volume' : dice.one('volume', 'volume', 'volume', 'volume', 'ephemeral', 'ephemeral', 'memory'),
+    pods,
+    ...(hasIds ? { hasIds } : dice.oneIn(4) && { size: Math.min(pods, dice.one(1, 2, 3, 3, 3, 5)) }),
+    ...(dice.oneIn(3) && { hasZones: true, ...(dice.oneIn(2) && { regionMs: dice.one(10, 40, 120) }) }),
+    ...(dice.oneIn(8) && { bytesPerMs: dice.one(200, 2_000) }),
+    ...(dice.oneIn(4) && { isUnprobed: true }),
+    ...(!hasIds && dice.oneIn(4) && { dnsLagMs: dice.one(500, 2_000, 5_000) }),
+    ...(dice.oneIn(8) && { preStopMs: 3_000 }),
+    ...(dice.oneIn(6) && { hasClient: true }),
+    ...(dice.oneIn(5) && { hasShortGrace: true }),
+    ...(!hasIds && dice.oneIn(pods === 2 ? 2 : 8) && { ageMs: 32_000 }),
+  }
+}
+
+function levelOf(dice: Dice, { hasZones }: Setting): string {
+  if (hasZones === true && dice.oneIn(2)) return dice.one('local-one', 'local-quorum', 'local-quorum', 'each-quorum')
+  return dice.one('one', 'one', 'one', 'one', 'two', 'quorum', 'all')
+}
+
+function mapOf(dice: Dice, setting: Setting): MapPlan {
+  const holders = setting.size ?? setting.pods
+  const n = 1 + dice.below(Math.min(5, holders))
+  if (dice.oneIn(3)) return { mode: 'cp', ...dice.one({}, {}, {}, { n }, { leader: true }, { leader: true }) }
+  const numbers = { n, r: 1 + dice.below(n), w: 1 + dice.below(n) }
+  const named = { read: levelOf(dice, setting), write: levelOf(dice, setting) }
+  const expression = { write: holders < 3 ? 'all of (a)' : dice.one('2 of (a, b, c)', 'a and (b or c)') }
+  return {
+    mode: 'ap',
+    ...(dice.oneIn(3) && dice.one<object>({ n }, numbers, numbers, numbers, named, named, expression)),
+    ...dice.one({}, {}, { conflicts: 'lww' }, { type: dice.one('counter', 'set', 'map') }),
+    ...(dice.oneIn(5) && { sloppy: true }),
+    ...(dice.oneIn(4) && { level: levelOf(dice, setting) }),
+  }
+}
+
+type Timed = Event & Step
+
+/** A fleet gives a silent member up after two minutes, and the long events outlast that. */
+function durationOf(dice: Dice, kind: Event['kind'], { pods }: Setting): number {
+  if (kind === 'cut' && pods <= 3 && dice.oneIn(1_000)) return 3_700_000
+  if (isAmong(['cut', 'outage', 'pause'], kind) && dice.oneIn(pods <= 3 ? 10 : 40)) return 135_000
+  return kind === 'cut'
+    ? dice.one(3_000, 15_000, 25_000, 25_000, pods <= 2 ? 100_000 : 30_000)
+    : dice.one(500, 3_000, 8_000, 15_000, 25_000)
+}
+
+function eventOf(dice: Dice, kind: Event['kind'], setting: Setting): Event {
+  const event = { kind, at: dice.below(setting.pods + 1), forMs: durationOf(dice, kind, setting) }
+  if (kind === 'cut') return { ...event, shape: dice.one('pod', 'pod', 'halves', 'halves', ...SHAPES) }
+  if (kind === 'wrong clock') return { ...event, byMs: dice.one(-3_600_000, -30_000, -2_000, 2_000, 30_000) }
+  if (kind === 'slow moment' || kind === 'all snapshots') return { ...event, byMs: dice.one(0, 300, 2_000) }
+  if (kind === 'rollout') return { ...event, ...(dice.oneIn(2) && { flaw: dice.pick(FLAWS) }) }
+  if (kind !== 'scale') return event
+  const swap = setting.hasIds === true ? Math.min(3, setting.pods) : 0
+  const [adds, drops] = dice.one([1, 0], [2, 0], [2, swap], [swap || 1, swap], [0, 1], [0, 2])
+  return { ...event, adds, drops, ...(adds > 0 && dice.oneIn(3) && { flaw: dice.pick(FLAWS.slice(0, 3)) }) }
+}
+
+/** A wave takes all pods down, one after the other, and each returns in its own time. */
+function waveOf(dice: Dice, { pods }: Setting, atMs: number): Timed[] {
+  const [gapMs, isOrderly] = [dice.one(0, 1_000, 3_000, 3_000), dice.oneIn(2)]
+  return times(pods, (at) => ({
+    kind: isOrderly ? 'stop' : dice.one('stop', 'outage'),
+    at,
+    forMs: isOrderly ? pods * gapMs + 5_000 : dice.one(2_000, 6_000, 25_000, 25_000),
+    atMs: atMs + at * gapMs,
+  }))
+}
+
+function eventsOf(dice: Dice, setting: Setting): Timed[] {
+  const kinds = times(dice.one(2, 3, 4), () =>
+    dice.one(...EVENTS, 'cut', 'cut', 'cut', 'scale', 'rollout', 'wave', 'wave'),
+  )
+  const events: Timed[] = []
+  let atMs = 1_000
+  for (let left = dice.one(1, 2, 2, 3, 3, 4, 6); left > 0; left--) {
+    const kind = kinds[left % kinds.length] as (typeof kinds)[number]
+    events.push(...(kind === 'wave' ? waveOf(dice, setting, atMs) : [{ ...eventOf(dice, kind, setting), atMs }]))
+    atMs = (events.at(-1) as Timed).atMs + dice.below(dice.one(300, 3_000, 10_000))
+    // Trouble has consequences: pods that are not ready get company, and not every volume survives a shutdown.
+    if (kind === 'cut' && dice.oneIn(3)) events.push({ kind: 'scale', at: 0, forMs: 3_000, adds: dice.one(1, 2), atMs })
+    if (kind === 'wave' && dice.oneIn(3)) events.push({ ...eventOf(dice, 'lost disk', setting), atMs })
+  }
+  return events
+}
+
+function fits(kind: Call['kind'], { mode, type, leader }: MapPlan): boolean {
+  if (type !== undefined) return isAmong(['set', 'delete', 'get'], kind)
+  if (kind === 'transact') return leader === true
+  return mode === 'cp' || (kind !== 'setIfAbsent' && kind !== 'getAndDelete')
+}
+
+/** Calls come in rounds, in which several processes call at about the same time: as an event begins, within it, and around its end. */
+function callsOf(
+  dice: Dice,
+  { setting, maps, events }: Pick<Overlapping, 'setting' | 'maps'> & { readonly events: readonly Timed[] },
+): Step[] {
+  const kinds = [
+    'set',
+    'set',
+    'get',
+    ...[...WRITES, ...DELETES, 'delete' as const, ...READS].filter(() => dice.oneIn(2)),
+  ] as const
+  const [hasLocks, hasLevels, hasBusyKey, hasBursts, hasLarge] = [0.5, 0.7, 0.6, 0.2, 0.15].map((share) =>
+    dice.chance(share),
+  )
+  const used: string[] = []
+  const fresh = (map: string): string => used[used.push(`${map}${String(used.length).padStart(4, '0')}`) - 1] as string
+  const callOf = (map: string, by: number): Call => {
+    const options = maps[map] as MapPlan
+    const kind = dice.pick(kinds.filter((one) => fits(one, options)))
+    const isWrite = isAmong(WRITES, kind)
+    const keyOf = (): string => {
+      if (isWrite && options.type === 'counter') return fresh(map)
+      if (hasBusyKey && dice.oneIn(options.mode === 'cp' ? 2 : 5)) return `${map}-busy`
+      return isWrite && !dice.oneIn(5) ? fresh(map) : dice.pick(used.filter((key) => key.startsWith(map)))
+    }
+    const keys = [...new Set(times(hasBursts && dice.oneIn(12) ? 20 : kind.endsWith('Many') ? 3 : 1, keyOf))]
+    const level: Level = options.sloppy && kind === 'set' && dice.oneIn(2) ? 'any' : levelOf(dice, setting)
+    const namesLevel =
+      hasLevels && options.mode === 'ap' && !isAmong(['watch', 'bounded get', 'clear'], kind) && !dice.oneIn(3)
+    return {
+      kind,
+      by,
+      map,
+      keys,
+      ...(namesLevel && { level }),
+      ...(hasLarge && isWrite && dice.oneIn(10) && { bytes: 60_000 }),
+    }
+  }
+  const names = Object.keys(maps)
+  const steps = names.map((map): Step => ({ kind: 'set', by: 0, map, keys: times(8, () => fresh(map)), atMs: 0 }))
+  const rounds = events.flatMap(({ atMs, forMs }) =>
+    [dice.below(200) - 100, dice.below(forMs), 0.9 * forMs, forMs + dice.below(2_000)].map((afterMs) => atMs + afterMs),
+  )
+  for (const roundMs of rounds.filter(() => dice.chance(12 / rounds.length)).toSorted((a, b) => a - b)) {
+    const [first, spreadMs] = [dice.below(9), dice.one(3, 300)]
+    for (const map of [dice.pick(names), hasLocks && dice.oneIn(2) ? undefined : dice.pick(names)]) {
+      for (let by = first; by <= first + Math.min(3, setting.pods); by++) {
+        const call = map === undefined ? ({ kind: 'lock', by, forMs: dice.one(5, 500) } as const) : callOf(map, by)
+        steps.push({ ...call, atMs: roundMs + dice.below(spreadMs) })
+      }
+    }
+  }
+  return steps
+}

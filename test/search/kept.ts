@@ -1,0 +1,142 @@
+/** The law Kept: the store never destroys the last copy of an acknowledged write, brings no deleted key back, and absent means absent. */
+import { textOf, type Exception, type Finding, type Operation } from './history.ts'
+import type { Fate } from './ledger.ts'
+import type { Level, MapPlan, Overlapping } from './plan.ts'
+
+/** What the judge knows of a run. */
+export interface Evidence {
+  readonly plan: Pick<Overlapping, 'maps' | 'setting'>
+  readonly fates: ReadonlyMap<Operation, Fate>
+  readonly hasWrongClocks: boolean
+  /** The judge adds those that it needs. */
+  readonly exceptions: Set<Exception>
+}
+
+/** The fewest of `n` replicas that satisfy a level, wherever they are. */
+function countOf(level: Level, n: number): number {
+  if (typeof level === 'number') return level
+  const majority = Math.floor(n / 2) + 1
+  return { two: 2, quorum: majority, 'each-quorum': majority, all: n }[level] ?? 1
+}
+
+/** Whether a call as a read meets every write quorum of its map, and whether as a write it has one. The settings alone decide. */
+export function strengthOf(
+  map: MapPlan,
+  { kind, level = map.level, isHinted }: Pick<Operation, 'kind' | 'level' | 'isHinted'>,
+): { readonly reads: boolean; readonly writes: boolean } {
+  const isFresh = kind !== 'watch' && kind !== 'bounded get'
+  if (map.mode === 'cp') return { reads: isFresh, writes: true }
+  const { n = 3, r = map.read ?? 'quorum', w = map.write ?? 'quorum' } = map
+  const isDerived = map.write !== undefined && map.read === undefined
+  const isCounted = typeof w === 'number' || ['one', 'two', 'quorum'].includes(w)
+  const reads = isDerived ? level === undefined || level === 'all' : countOf(level ?? r, n) + countOf(w, n) > n
+  const writes = level === undefined || level === 'all' || (isCounted && countOf(level, n) >= countOf(w, n))
+  return { reads: isFresh && reads, writes: writes && (map.sloppy !== true || isHinted === false) }
+}
+
+/** The writes of one key, and what they allow a read to return. */
+export class KeyLaw {
+  readonly #evidence: Evidence
+  readonly #map: MapPlan
+  /** Those that may have taken effect. */
+  readonly #writes: readonly Operation[]
+
+  constructor(evidence: Evidence, { map, key }: Pick<Operation, 'map' | 'key'>) {
+    this.#evidence = evidence
+    this.#map = evidence.plan.maps[map] as MapPlan
+    this.#writes = [...evidence.fates.keys()].filter(
+      (write) => write.key === key && (write.outcome === 'ok' || write.outcome === 'unknown'),
+    )
+  }
+
+  /** Judges a read at any time of the run. */
+  judge(read: Operation): Finding | undefined {
+    const { seen = [], beganAtMs, endedAtMs } = read
+    const invented = seen.find((value) => this.#writes.every((write) => write.value !== value))
+    if (invented !== undefined)
+      return { kind: 'kept/invented', what: `${textOf(read)} returns ${invented}, which no call has stored there` }
+    if (seen.length > 0 || read.value !== undefined || !strengthOf(this.#map, read).reads) return undefined
+    const missed = this.#writes.find(
+      (write) =>
+        write.value !== null &&
+        write.endedAtMs < beganAtMs &&
+        strengthOf(this.#map, write).writes &&
+        !this.#successorsOf(write, endedAtMs).some(
+          (other) => other.value === null || this.#isShaken(other, endedAtMs),
+        ) &&
+        !this.#isShaken(write, endedAtMs),
+    )
+    return missed && { kind: 'kept/absent', what: `the strict ${textOf(read)} finds nothing after ${textOf(missed)}` }
+  }
+
+  /** The acknowledged writes that are not there in the end, though nothing that is there can have replaced them. */
+  missing(isThere: (write: Operation) => boolean): readonly Operation[] {
+    const explains = (write: Operation): boolean => write.value === null || isThere(write) || this.#isExcused(write)
+    return this.#writes.filter(
+      (write) => write.outcome === 'ok' && !explains(write) && !this.#successorsOf(write, Infinity).some(explains),
+    )
+  }
+
+  /** Judges a read of all replicas, after everything has healed. */
+  returned(read: Operation): Finding | undefined {
+    for (const write of this.#writes.filter(({ value }) => read.seen?.includes(value as string))) {
+      const removal = this.#writes.find(
+        (other) => other.value === null && this.#removes(other, write) && !this.#isExcused(other),
+      )
+      if (removal !== undefined)
+        return {
+          kind: 'kept/returned',
+          what: `${textOf(read)} returns ${write.value}, which ${textOf(removal)} had deleted`,
+        }
+    }
+    return undefined
+  }
+
+  /** The writes that may have replaced this one. Additions to a typed key replace nothing. */
+  #successorsOf(write: Operation, untilMs: number): readonly Operation[] {
+    const others = this.#writes.filter(
+      ({ beganAtMs, value }) => beganAtMs <= untilMs && (this.#map.type === undefined || value === null),
+    )
+    // Timestamps have whole milliseconds.
+    return others.filter((other) => other !== write && (other.endedAtMs + 1 >= write.beganAtMs || this.#isUnordered))
+  }
+
+  #removes(removal: Operation, write: Operation): boolean {
+    if (removal.outcome !== 'ok' || write.endedAtMs + 1 >= removal.beganAtMs) return false
+    // A write that meets another can be stored twice, and a delete that is not strict may see only one of the two.
+    const wasAlone = this.#writes.every((other) => other === write || other.beganAtMs > write.endedAtMs)
+    if (wasAlone && this.#fateOf(removal).replaced.includes(write)) return true
+    const { reads, writes } = strengthOf(this.#map, removal)
+    return (
+      reads &&
+      writes &&
+      strengthOf(this.#map, write).writes &&
+      !this.#isUnordered &&
+      !this.#isShaken(write, removal.endedAtMs)
+    )
+  }
+
+  get #isUnordered(): boolean {
+    return this.#applies('lww', this.#map.conflicts === 'lww' && this.#evidence.hasWrongClocks)
+  }
+
+  #isShaken(write: Operation, atMs: number): boolean {
+    const { destroyedAtMs, outvotedAtMs } = this.#fateOf(write)
+    return this.#applies('destroyed', destroyedAtMs <= atMs) || this.#applies('outvoted', outvotedAtMs <= atMs)
+  }
+
+  #isExcused(write: Operation): boolean {
+    const mayExpire =
+      this.#evidence.plan.setting.hasShortGrace === true && this.#map.sloppy === true && write.isHinted !== false
+    return this.#applies('destroyed', this.#fateOf(write).destroyedAtMs < Infinity) || this.#applies('hint', mayExpire)
+  }
+
+  #fateOf(write: Operation): Fate {
+    return this.#evidence.fates.get(write) as Fate
+  }
+
+  #applies(exception: Exception, applies: boolean): boolean {
+    if (applies) this.#evidence.exceptions.add(exception)
+    return applies
+  }
+}

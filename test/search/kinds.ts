@@ -1,0 +1,118 @@
+/** The kinds that the search draws, and the table of how often two of them met. */
+import {
+  DELETES,
+  EVENTS,
+  FLAWS,
+  READS,
+  SHAPES,
+  WRITES,
+  type Call,
+  type MapPlan,
+  type Overlapping,
+  type Setting,
+  type Step,
+} from './plan.ts'
+
+/** A step that has happened. */
+export interface Span {
+  readonly kinds: readonly string[]
+  readonly fromMs: number
+  readonly toMs: number
+}
+
+type Tests<Subject> = Readonly<Record<string, (subject: Subject) => unknown>>
+
+const DEPLOYMENTS: Tests<Setting> = {
+  alone: ({ pods }) => pods === 1,
+  '2 pods': ({ pods }) => pods === 2,
+  '3 pods': ({ pods }) => pods === 3,
+  '4 to 9 pods': ({ pods }) => pods > 3,
+  'fixed ids': ({ hasIds }) => hasIds,
+  fleet: ({ hasIds, size }) => hasIds !== true && size === undefined,
+  'fleet with size': ({ size }) => size,
+  volumes: ({ storage }) => storage === 'volume',
+  'ephemeral disks': ({ storage }) => storage === 'ephemeral',
+  memory: ({ storage }) => storage === 'memory',
+  zones: ({ hasZones }) => hasZones,
+  regions: ({ regionMs }) => regionMs,
+  bandwidth: ({ bytesPerMs }) => bytesPerMs,
+  'late DNS': ({ dnsLagMs }) => dnsLagMs,
+  client: ({ hasClient }) => hasClient,
+  'short grace': ({ hasShortGrace }) => hasShortGrace,
+}
+
+const MAPS: Tests<MapPlan> = {
+  'n, r, w': ({ n }) => n,
+  'level of map': ({ read }) => read,
+  expression: ({ read, write }) => read === undefined && write,
+  'level of handle': ({ level }) => level,
+  sloppy: ({ sloppy }) => sloppy,
+  lww: ({ conflicts }) => conflicts,
+  type: ({ type }) => type,
+  CP: ({ mode }) => mode === 'cp',
+  leader: ({ leader }) => leader,
+}
+
+const CALLS: Tests<Call> = {
+  'level of call': ({ level }) => level,
+  'busy key': ({ keys }) => keys.some((key) => key.endsWith('busy')),
+  burst: ({ keys }) => keys.length > 8,
+  'large value': ({ bytes }) => bytes,
+}
+
+const KINDS = [
+  ...[DEPLOYMENTS, MAPS, CALLS].flatMap((tests) => Object.keys(tests)),
+  ...WRITES,
+  ...DELETES,
+  ...READS,
+  'lock',
+  ...EVENTS,
+  ...SHAPES.map((shape) => `cut: ${shape}`),
+  ...FLAWS,
+  'over 2 minutes',
+]
+
+/** Steps that are this close meet. */
+const NEAR_MS = 300
+
+const passed = <Subject>(tests: Tests<Subject>, subject: Subject): string[] =>
+  Object.keys(tests).filter((name) => Boolean(tests[name]?.(subject)))
+
+export function kindsOf(step: Step, { maps, setting }: Overlapping): readonly string[] {
+  const kinds = [step.kind, ...passed(DEPLOYMENTS, setting)]
+  if ('map' in step) return [...kinds, ...passed(MAPS, maps[step.map] as MapPlan), ...passed(CALLS, step)]
+  if (step.kind === 'lock') return kinds
+  const more = [step.flaw, step.shape && `cut: ${step.shape}`, step.forMs > 120_000 ? 'over 2 minutes' : undefined]
+  return [...kinds, ...more.filter((kind) => kind !== undefined)]
+}
+
+const pairOf = (row: string, column: string): string => `${row} + ${column}`
+
+/** The pairs of kinds that were in effect at the same time. */
+export function pairsIn(spans: readonly Span[]): readonly string[] {
+  const met = new Map(KINDS.map((kind) => [kind, new Set<string>()]))
+  for (const span of spans) {
+    const near = spans.filter(({ fromMs, toMs }) => fromMs <= span.toMs + NEAR_MS && span.fromMs <= toMs + NEAR_MS)
+    for (const other of new Set(near.flatMap(({ kinds }) => kinds)))
+      for (const kind of span.kinds) met.get(kind)?.add(other)
+  }
+  return KINDS.flatMap((row, at) =>
+    KINDS.slice(0, at + 1)
+      .filter((column) => met.get(row)?.has(column))
+      .map((column) => pairOf(row, column)),
+  )
+}
+
+/** One character for each pair, so that the table fits a terminal. */
+export function tableOf(runs: Readonly<Record<string, number>>): string {
+  const cellOf = (count = 0): string => (count === 0 ? '.' : count < 10 ? String(count) : count < 100 ? 'x' : '#')
+  const rows = KINDS.map((row, at) => {
+    const cells = KINDS.slice(0, at).map((column) => cellOf(runs[pairOf(row, column)]))
+    return `${String(runs[pairOf(row, row)] ?? 0).padStart(6)}  ${cells.join('')}\\ ${row}`
+  })
+  return [
+    'Overlapping runs with each kind, and in which two kinds met: . never, 1 to 9, x from 10, # from 100.',
+    'A name labels the row to its left and the column below its backslash.',
+    ...rows,
+  ].join('\n')
+}

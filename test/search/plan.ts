@@ -1,0 +1,107 @@
+/** What one run of the search does. A plan is plain JSON, so that it can be printed, shrunk and replayed. */
+import type { Program } from '../library/programs.ts'
+import type { Plan as PlatformPlan, Setting as PlatformSetting } from '../platform/plan.ts'
+
+export interface Setting extends PlatformSetting {
+  /** The one-way delay between zones. Without it, all machines are in one rack. */
+  readonly regionMs?: number
+  readonly bytesPerMs?: number
+  /** The time for which the cluster has run before the first step. */
+  readonly ageMs?: number
+}
+
+export type Level = string | number
+
+/** The options of `store.map`. `level` is that of the handle. */
+export interface MapPlan {
+  readonly mode: 'ap' | 'cp'
+  readonly n?: number
+  readonly r?: number
+  readonly w?: number
+  readonly read?: string
+  readonly write?: string
+  readonly level?: Level
+  readonly sloppy?: true
+  readonly conflicts?: 'lww'
+  readonly type?: 'counter' | 'set' | 'map'
+  readonly leader?: true
+}
+
+export const WRITES = ['set', 'update', 'setMany', 'setIfAbsent', 'transact'] as const
+export const DELETES = ['delete', 'clear', 'getAndDelete'] as const
+export const READS = ['get', 'getMany', 'scan', 'watch', 'bounded get'] as const
+
+export interface Call {
+  readonly kind: (typeof WRITES | typeof DELETES | typeof READS)[number]
+  /** Chooses among the processes that are open. */
+  readonly by: number
+  readonly map: string
+  /** No two maps share a key, and no key is the prefix of another. Several keys make a burst, or one bulk call. */
+  readonly keys: readonly string[]
+  readonly level?: Level
+  readonly bytes?: number
+}
+
+export interface Lock {
+  readonly kind: 'lock'
+  readonly by: number
+  readonly forMs: number
+}
+
+export const FLAWS = ['small disk', 'slow clock', 'late network', 'no dataDir', 'bad release', 'wrong secret'] as const
+export const SHAPES = ['pod', 'zone', 'halves', 'one link', 'inbound', 'outbound'] as const
+export const EVENTS = [
+  'rollout',
+  'scale',
+  'stop',
+  'crash',
+  'outage',
+  'pause',
+  'lost disk',
+  'full disk',
+  'stalled disk',
+  'snapshot',
+  'all snapshots',
+  'wrong clock',
+  'no DNS',
+  'cut',
+  'slow moment',
+] as const
+
+/** events.ts says what each kind does. No event waits for another. */
+export interface Event {
+  readonly kind: (typeof EVENTS)[number]
+  /** Chooses among the pods. */
+  readonly at: number
+  readonly forMs: number
+  /** What is wrong with the pods that a rollout or scaling creates while the event lasts. */
+  readonly flaw?: (typeof FLAWS)[number]
+  readonly shape?: (typeof SHAPES)[number]
+  /** The pods that scaling adds and drops. With fixed ids both happen in one `setMembers`. */
+  readonly adds?: number
+  readonly drops?: number
+  /** The error of a clock, the delay of a slow moment, or the time between the snapshots of two volumes. */
+  readonly byMs?: number
+}
+
+export type Step = (Call | Lock | Event) & { readonly atMs: number }
+
+export interface Overlapping {
+  readonly seed: number
+  readonly setting: Setting
+  readonly maps: Readonly<Record<string, MapPlan>>
+  readonly steps: readonly Step[]
+}
+
+export const STYLES = ['overlapping', 'in-turn', 'program'] as const
+export type Style = (typeof STYLES)[number]
+
+/** The narrower styles allow stricter laws (docs/internals/search.md). */
+export type Plan =
+  | ({ readonly style: 'overlapping' } & Overlapping)
+  | ({ readonly style: 'in-turn' } & PlatformPlan)
+  | ({ readonly style: 'program' } & Program)
+
+export const isAmong = (kinds: readonly string[], kind: string): boolean => kinds.includes(kind)
+
+export const wordsOf = (fields: object): string => JSON.stringify(fields).replaceAll('"', '').replaceAll(',', ', ')

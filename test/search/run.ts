@@ -1,0 +1,283 @@
+/** Plays an overlapping plan, lets everything heal, and applies the laws. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { connect, type Node } from '../../src/index.ts'
+import { idOf, SECRET, SHORT_GRACE, urlOf, zoneOf, type Pod } from '../platform/pods.ts'
+import { Calls, type Caller } from './calls.ts'
+import { play, targetOf } from './events.ts'
+import { textOf, type Finding, type Operation } from './history.ts'
+import { KeyLaw, type Evidence } from './kept.ts'
+import { kindsOf, type Span } from './kinds.ts'
+import { judgeLock, judgeRegister } from './one.ts'
+import { wordsOf, type Step } from './plan.ts'
+import type { Site } from './site.ts'
+
+const WATCH_MS = 500
+/** The longest wait for rest. It covers the trial of a newcomer. A fleet that stays restless is judged as it is. */
+const REST_MS = 30_000
+/** The time that hints, offers and anti-entropy get to deliver a write after that. */
+const DELIVERY_MS = 60_000
+/** Calls time out sooner, unless their process is killed. */
+const CALL_MS = 12_000
+
+/** What the final reads show. */
+interface Audit {
+  readonly missing: readonly Operation[]
+  readonly returned: Finding | undefined
+  readonly isComplete: boolean
+}
+
+const callerOf = ({ name, machine, node }: Pod): Caller => ({ name, machine, store: node as Node })
+
+export class Run {
+  readonly spans: Span[] = []
+  readonly calls: Calls
+  readonly #site: Site
+  readonly #clients: Caller[] = []
+  readonly #greeted = new WeakSet<Node>()
+  readonly #sawThree = new WeakSet<Node>()
+
+  constructor(site: Site) {
+    this.#site = site
+    this.calls = new Calls(site)
+  }
+
+  async play(): Promise<void> {
+    const site = this.#site
+    const { pods, plan, controller } = site
+    if (!(await this.#until(() => controller.isDone, 120_000)))
+      return site.report({ kind: 'calm/start', what: 'the first pods do not become ready' })
+    if (plan.setting.hasClient === true) await this.#connect()
+    await sleep(plan.setting.ageMs ?? 1_000)
+    pods.timeline.length = 0
+    pods.note(undefined, `ready: ${pods.live.map(({ name, node }) => `${name} as ${node?.id}`).join(', ')}`)
+    setInterval(() => this.#watch(), WATCH_MS)
+    await Promise.all(plan.steps.map((step) => sleep(step.atMs).then(() => this.#take(step))))
+    await sleep(2_000)
+    await this.#finish()
+    this.#judgeHistory()
+  }
+
+  get #open(): readonly Pod[] {
+    return this.#site.pods.all.filter(({ node, isPaused }) => node !== undefined && !isPaused)
+  }
+
+  get #evidence(): Evidence {
+    const { plan, ledger, hasWrongClocks, exceptions } = this.#site
+    return { plan, fates: ledger.fates, hasWrongClocks, exceptions }
+  }
+
+  async #until(holds: () => boolean, withinMs: number): Promise<boolean> {
+    for (let waitedMs = 0; waitedMs < withinMs && !holds(); waitedMs += WATCH_MS) await sleep(WATCH_MS)
+    return holds()
+  }
+
+  async #connect(): Promise<void> {
+    const { machine, slot } = this.#site.client
+    const { hasIds, hasZones, hasShortGrace } = this.#site.plan.setting
+    const where =
+      hasIds === true
+        ? { replicas: { [idOf(0)]: urlOf(0) }, ...(hasZones === true && { zone: zoneOf(slot) }) }
+        : { discover: 'shop:7101' }
+    const store = await machine.run(() =>
+      connect({ ...where, secret: SECRET, ...(hasShortGrace === true && SHORT_GRACE) }),
+    )
+    this.#clients.push({ name: machine.name, machine, store })
+  }
+
+  /** Resolves when an event is over, or a call has begun. */
+  async #take(step: Step): Promise<void> {
+    const site = this.#site
+    const fromMs = site.pods.nowMs
+    if ('by' in step) {
+      const callers = [...this.#open.map(callerOf), ...this.#clients]
+      const caller = callers[step.by % callers.length]
+      if (caller === undefined) return
+      void (step.kind === 'lock' ? this.calls.lock(caller, step) : this.calls.make(caller, step))
+    } else {
+      const pod = targetOf(site, step)
+      if (pod === undefined) return
+      const { kind, at: _at, atMs: _atMs, ...details } = step
+      const named = ['rollout', 'scale', 'all snapshots', 'no DNS'].includes(kind) ? undefined : pod
+      site.pods.note(named, `* ${kind} ${wordsOf(details)}`)
+      await play(site, step, pod)
+      site.pods.note(named, `* end of ${kind}`)
+    }
+    this.spans.push({ kinds: kindsOf(step, site.plan), fromMs, toMs: site.pods.nowMs })
+  }
+
+  /** The keys of a map to which a write was acknowledged. */
+  #keysOf(map: string): readonly string[] {
+    const writes = [...this.#site.ledger.fates.keys()].filter((write) => write.map === map && write.outcome === 'ok')
+    return [...new Set(writes.map(({ key }) => key))]
+  }
+
+  /** A process reads the oldest keys as soon as it is ready, which shows an empty cluster beside surviving data. */
+  #watch(): void {
+    const site = this.#site
+    site.noteBlindness()
+    for (const pod of this.#open.filter(({ readySinceMs }) => readySinceMs < Infinity)) {
+      const node = pod.node as Node
+      this.#checkVisible(pod, node)
+      if (this.#greeted.has(node)) continue
+      this.#greeted.add(node)
+      for (const map of Object.keys(site.plan.maps))
+        void this.calls.make(
+          callerOf(pod),
+          { kind: 'get', by: 0, map, keys: this.#keysOf(map).slice(0, 2) },
+          { isNoted: false },
+        )
+    }
+  }
+
+  /** Silence does not shrink a fleet below three. Only a process that is told to stop, or an operator, does. */
+  #checkVisible({ name, machine }: Pod, node: Node): void {
+    const site = this.#site
+    if (site.plan.setting.hasIds === true || site.pods.hasSignalled) return
+    const members = machine.run(() => node.members())
+    if (members.filter(({ spare, joins }) => spare !== true && joins === undefined).length >= 3)
+      this.#sawThree.add(node)
+    if (members.length < 3 && this.#sawThree.has(node) && site.amnesiaAtMs === Infinity)
+      site.report({
+        kind: 'one/forgotten',
+        what: `${name} lists only ${members.length} members, though none of its three was told to stop`,
+      })
+  }
+
+  #isAtRest(): boolean {
+    const { controller, pods, blindAtMs } = this.#site
+    const rests = ({ node, machine, deleted }: Pod): boolean =>
+      node !== undefined &&
+      deleted === undefined &&
+      machine.run(() => node.members().every(({ joins }) => joins === undefined) && node.health().ready)
+    return blindAtMs < Infinity || (controller.isDone && pods.all.every((pod) => pod.isGone || rests(pod)))
+  }
+
+  /** Reads the keys of a map from all their replicas, or at the map's own level where that fails. */
+  async #readAll(pod: Pod, map: string): Promise<readonly Operation[]> {
+    const read = async (keys: readonly string[], how: object): Promise<readonly Operation[]> => {
+      if (pod.node === undefined) return []
+      const made = this.calls.make(callerOf(pod), { kind: 'get', by: 0, map, keys, ...how }, { isNoted: false })
+      return (await Promise.race([made, sleep(CALL_MS, [])])).filter(({ outcome }) => outcome === 'ok')
+    }
+    const keys = this.#keysOf(map)
+    const first = this.#site.plan.maps[map]?.mode === 'ap' ? await read(keys, { level: 'all' }) : []
+    return [
+      ...first,
+      ...(await read(
+        keys.filter((key) => first.every((one) => one.key !== key)),
+        {},
+      )),
+    ]
+  }
+
+  /** A key that cannot be read is looked for on the disks. */
+  async #audit(): Promise<Audit> {
+    const { plan, ledger, pods } = this.#site
+    const beganAtMs = pods.nowMs
+    const ready = this.#open.filter(({ readySinceMs }) => readySinceMs < Infinity)
+    const pod = ready[plan.seed % ready.length] ?? this.#open[0]
+    const maps = Object.keys(plan.maps)
+    const reads = pod === undefined ? [] : (await Promise.all(maps.map((map) => this.#readAll(pod, map)))).flat()
+    const places = ledger.places()
+    const keys = maps.flatMap((map) => this.#keysOf(map).map((key) => ({ map, key })))
+    const missing = keys.flatMap((about) => {
+      const seen = reads.find(({ key }) => key === about.key)?.seen
+      return new KeyLaw(this.#evidence, about).missing(
+        (write) => seen?.includes(write.value as string) ?? places.some(({ has }) => has(write) !== false),
+      )
+    })
+    const returned = reads.map((read) => new KeyLaw(this.#evidence, read).returned(read)).find(Boolean)
+    return {
+      missing: missing.filter(({ endedAtMs }) => endedAtMs < beganAtMs),
+      returned,
+      isComplete: reads.length === keys.length,
+    }
+  }
+
+  /** Waits for rest, and then for the writes that are still on their way. */
+  async #settle(): Promise<Audit> {
+    const site = this.#site
+    await this.#until(() => this.#isAtRest(), REST_MS)
+    const endsAtMs = site.pods.nowMs + DELIVERY_MS
+    for (let pauseMs = 2_000; ; pauseMs *= 2) {
+      const audit = await this.#audit()
+      const isRight = audit.missing.length === 0 && audit.returned === undefined
+      if (isRight || site.pods.nowMs >= endsAtMs || site.blindAtMs < Infinity) return audit
+      await sleep(pauseMs)
+    }
+  }
+
+  /** The operator starts a pod on each volume that scaling has left without one. Returns whether there was any. */
+  #bringVolumesBack(): boolean {
+    const { pods, controller, plan } = this.#site
+    const count = Math.max(...pods.all.map(({ slot }) => slot + 1))
+    if (plan.setting.storage !== 'volume' || count <= controller.count) return false
+    pods.note(undefined, `* the operator scales back to ${count}`)
+    controller.count = count
+    return true
+  }
+
+  /** The operator merges what was set aside, wherever `health()` warns. Returns whether there was any. */
+  async #merge(): Promise<boolean> {
+    const { pods, ledger } = this.#site
+    const owners = new Set(
+      ledger
+        .places()
+        .filter(({ isSetAside }) => isSetAside)
+        .map(({ pod }) => pod),
+    )
+    const warning = this.#open.filter(
+      (pod) => owners.has(pod) && pod.machine.run(() => pod.node?.health().warnings.length) !== 0,
+    )
+    const merges = warning.map(async (pod) => {
+      const node = pod.node as Node & { mergeSetAside?: () => Promise<unknown> }
+      const result = await pod.machine.run(() => node.mergeSetAside?.())?.catch(String)
+      pods.note(pod, `* mergeSetAside() -> ${JSON.stringify(result)}`)
+    })
+    await Promise.race([Promise.all(merges), sleep(DELIVERY_MS)])
+    return warning.length > 0
+  }
+
+  async #finish(): Promise<void> {
+    const site = this.#site
+    let audit = await this.#settle()
+    if ((audit.missing.length > 0 || audit.returned !== undefined) && this.#bringVolumesBack())
+      audit = await this.#settle()
+    const { returned } = audit
+    if ((audit.missing.length > 0 || !audit.isComplete) && (await this.#merge())) audit = await this.#settle()
+    if (site.blindAtMs < Infinity) return void site.exceptions.add('blind')
+    if (returned !== undefined) site.report(returned)
+    else if (audit.returned !== undefined) site.exceptions.add('merged')
+    if (!audit.isComplete) site.exceptions.add('unavailable')
+    const places = site.ledger.places()
+    for (const write of audit.missing) {
+      const where = places
+        .filter(({ has }) => has(write))
+        .map(({ disk, isSetAside }) => (isSetAside ? `${disk} (set aside)` : disk))
+      const what = `${audit.missing.length} acknowledged writes are missing. ${textOf(write)} is on ${where.join(', ') || 'no disk'}`
+      site.report({ kind: where.length === 0 ? 'kept/erased' : 'kept/stranded', what })
+    }
+  }
+
+  #judgeHistory(): void {
+    const site = this.#site
+    const { plan, ledger, blindAtMs, amnesiaAtMs, tenures } = site
+    const { operations } = this.calls
+    const untilMs = Math.min(blindAtMs, amnesiaAtMs)
+    if (amnesiaAtMs < Infinity) site.exceptions.add('amnesia')
+    const reads = operations.filter(({ seen, endedAtMs }) => seen !== undefined && endedAtMs < blindAtMs)
+    const registers = new Set(operations.filter(({ map }) => plan.maps[map]?.mode === 'cp').map(({ key }) => key))
+    const found = [
+      ...reads.map((read) => new KeyLaw(this.#evidence, read).judge(read)),
+      ...[...registers].map((key) => {
+        const own = operations.filter((one) => one.key === key)
+        const destroyed = own.map(
+          (one) => (one.value === null ? undefined : ledger.fates.get(one)?.destroyedAtMs) ?? Infinity,
+        )
+        return judgeRegister(own, Math.min(untilMs, ...destroyed))
+      }),
+      judgeLock(tenures.filter(({ beganAtMs }) => beganAtMs < untilMs)),
+    ]
+    for (const finding of found) if (finding !== undefined) site.report(finding)
+  }
+}
