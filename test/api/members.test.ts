@@ -13,6 +13,7 @@ import {
 import { until } from '../patience.ts'
 import { freePorts } from '../process/ports.ts'
 import { world } from '../virtual-world.ts'
+import { caughtWarnings } from '../warnings.ts'
 import { errorOf } from './clusters.ts'
 
 const IDS = 'abcdefgh'
@@ -262,9 +263,10 @@ test('a dead member: can be left out although a replica learns late of a keyspac
   expect(await valuesOf(returned)).toEqual([1])
 })
 
-test.for(['ap', 'ap with an operation', 'cp'] as const)(
+test.for(['ap', 'ap with an operation', 'cp', 'cp with a leader'] as const)(
   'the last member of a zone leaves, %s: local writes from there fail, and none that was applied is called undone',
   async (mode) => {
+    const warnings = caughtWarnings()
     ports = await freePorts(IDS.length)
     const zoneOf = (id: string): string => (id === 'c' ? 'us' : 'eu')
     const peers = (ids: string): Record<string, { url: string; zone: string }> =>
@@ -275,9 +277,14 @@ test.for(['ap', 'ap with an operation', 'cp'] as const)(
     const client = await connect({ replicas: peers('abc'), zone: 'us' })
     open.add(client)
     const seatsOf = (store: Store): Pick<ReturnType<typeof mapsOf>[number], 'get' | 'set'> =>
-      mode !== 'cp'
+      mode.startsWith('ap')
         ? store.map<number>('seats', { read: 'each-quorum', write: 'local-quorum' })
-        : store.map<number>('seats', { mode, phase1: 'each-quorum', phase2: 'local-quorum' })
+        : store.map<number>('seats', {
+            mode: 'cp',
+            leader: mode !== 'cp',
+            phase1: 'each-quorum',
+            phase2: 'local-quorum',
+          })
     const seats = seatsOf(client)
     await seats.set('first', 1)
     const put = async (key: string): Promise<unknown> => {
@@ -305,5 +312,6 @@ test.for(['ap', 'ap with an operation', 'cp'] as const)(
       ])
       expect([outcome, await seatsOf(a).get(key)]).not.toEqual(['none', 1])
     }
+    expect(warnings).toEqual([])
   },
 )

@@ -23,7 +23,7 @@ import type { Peers } from '../peers/peers.ts'
 import { majorityIn, type PreferenceList } from '../model/membership/placement.ts'
 import type { Proposal } from '../registers/proposal.ts'
 import { BothQuorums } from '../model/quorum/both-quorums.ts'
-import { phasesOf } from '../registers/register-operation.ts'
+import { findPhasesProblem, phasesOf } from '../registers/register-operation.ts'
 import { FRESH_READ, RegisterRepairs } from '../registers/register-repairs.ts'
 import { LEADER_POLL_MS } from '../registers/retry.ts'
 import type { ResolvedCore } from '../model/options/options.ts'
@@ -244,6 +244,18 @@ export class Leaders implements LeaderSearch {
     return sent.toSorted((one, other) => one.serial - other.serial)
   }
 
+  /** Ends the campaigns whose quorums this process can no longer form. Call it before the elections get the new voters. */
+  leaveWithoutQuorums(now: Now, step: Step): void {
+    for (const led of this.#led.values()) if (!hasQuorums(led.keyspace)) this.#endCampaign(led, now, step)
+  }
+
+  #endCampaign(led: LeaderRoute, now: Now, step: Step): void {
+    const { seat, lead } = led
+    led.seat = led.lead = undefined
+    if (seat !== undefined) this.#host.seats.close(seat, now, step)
+    lead?.close(now, step)
+  }
+
   /** Handles a change of voters: a former one resigns, a new one campaigns, and calls go to the next leader. */
   membersChanged(now: Now, step: Step): void {
     const { seats, campaigns } = this.#host
@@ -252,15 +264,11 @@ export class Leaders implements LeaderSearch {
       .filter((operation) => operation instanceof ForwardedOperation)
       .filter((operation) => operation.refreshVoters())
     for (const led of this.#led.values()) {
-      const { seat, lead, keyspace } = led
+      const { seat, keyspace } = led
       if (seat === undefined) {
         // If the limit on campaigns is reached, the other voters campaign.
         if (seats.hasRoom) Object.assign(led, this.#campaignFor(keyspace, now, step))
-      } else if (!campaigns()) {
-        led.seat = led.lead = undefined
-        seats.close(seat, now, step)
-        lead?.close(now, step)
-      }
+      } else if (!campaigns()) this.#endCampaign(led, now, step)
     }
     for (const operation of deserted) this.enqueue(operation, now, step)
   }
@@ -295,7 +303,7 @@ export class Leaders implements LeaderSearch {
 
   #campaignFor(keyspace: Keyspace, now: Now, step: Step): Pick<LeaderRoute, 'seat' | 'lead'> {
     const { seats, campaigns, membership, peers, options } = this.#host
-    if (!campaigns()) return { seat: undefined, lead: undefined }
+    if (!campaigns() || !hasQuorums(keyspace)) return { seat: undefined, lead: undefined }
     const group = groupName('keyspace', keyspace.name)
     const holder = nameIn(membership, peers.local)
     const leaseMs = Math.min(LEASE_HEARTBEATS * options.heartbeatMs, options.leaseMsMax)
@@ -333,6 +341,12 @@ export class Leaders implements LeaderSearch {
     const isHere = lead?.leads(now.monoMs) === true
     const leader = leaderOf(led, now.monoMs)
     const list = keyspace.listOf('')
+    const problem = findPhasesProblem(keyspace, list)
+    const operations = [...waiting]
+    if (problem !== undefined) {
+      for (const operation of operations) this.#host.turn(operation, (turn) => operation.fail(problem, turn), now, step)
+      return
+    }
     const to = leader === undefined ? -1 : this.#indexOf(leader, list)
     const isThere = to >= 0 && to !== peers.local && peers.usable(to, now.monoMs)
     const { phase1, phase2 } = phasesOf(keyspace, list)
@@ -340,7 +354,6 @@ export class Leaders implements LeaderSearch {
     const reaches = phase1.met(usable) && phase2.met(usable)
     const mayReach = phase1.met(usable | expected) && phase2.met(usable | expected)
     if (leader === undefined) this.#teach(led, now, step)
-    const operations = [...waiting]
     for (const operation of operations) {
       operation.leader = leader
       operation.reaches = reaches
@@ -411,6 +424,10 @@ function quorumsOf(keyspace: Keyspace): { readonly electing: BothQuorums; readon
   const { phase1, phase2 } = phasesOf(keyspace, list)
   const majority = majorityIn(list)
   return { electing: new BothQuorums(majority, phase1), granting: new BothQuorums(majority, phase2) }
+}
+
+function hasQuorums(keyspace: Keyspace): boolean {
+  return findPhasesProblem(keyspace, keyspace.listOf('')) === undefined
 }
 
 const NO_QUORUM = 'too few replicas can be reached; nothing was sent'

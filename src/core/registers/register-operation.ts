@@ -5,7 +5,7 @@
  * round proposes it any more, so the outcome that was reported stays true.
  */
 import type { Ballot } from '../base/ballot.ts'
-import type { Outcome, QuorateError } from '../base/errors.ts'
+import { QuorateError, type Outcome } from '../base/errors.ts'
 import type { Attempt, ProposedAs, Verdict } from '../model/paxos/change.ts'
 import type { PreferenceList } from '../model/membership/placement.ts'
 import { BothQuorums } from '../model/quorum/both-quorums.ts'
@@ -45,6 +45,17 @@ export function phasesOf(keyspace: Keyspace, list: PreferenceList): Phases {
     KNOWN.set(list, phases)
   }
   return phases
+}
+
+/** After a change of the members, a local level may find no replica in the zone of this process. */
+export function findPhasesProblem(keyspace: Keyspace, list: PreferenceList): Failure | undefined {
+  try {
+    phasesOf(keyspace, list)
+    return undefined
+  } catch (error) {
+    if (!(error instanceof QuorateError)) throw error
+    return { code: error.code, why: error.message }
+  }
 }
 
 /**
