@@ -34,6 +34,9 @@ test('a distributed task: runs once at each due time, and the others skip it', a
   }
   for (const task of tasks) await task.start()
   await until(() => runs.length >= 3 && skipped >= 4)
+  for (const task of tasks) await task.stop()
+  // A question that is under way has to end before its store closes.
+  await until(() => skipped === 2 * runs.length)
   expect(new Set(runs).size).toBe(runs.length)
 })
 

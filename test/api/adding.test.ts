@@ -2,6 +2,7 @@
 import { afterEach, expect, test } from 'vitest'
 import type { Client, Node } from '../../src/index.ts'
 import { PATIENTLY, until } from '../patience.ts'
+import { caughtWarnings } from '../warnings.ts'
 import { errorOf } from './clusters.ts'
 import { closeAll, Cluster, FIRST, isWhole, KEYS, pause, open, stopAll } from './growing-cluster.ts'
 
@@ -103,8 +104,11 @@ test('quorums that name replicas: their keys stay on these while a member is add
   const isOnAdded = (name: string): boolean => KEYS.some((key) => added.copy(name, key)?.values.length === 1)
   expect(names.filter(isOnAdded)).toEqual(['spread'])
 
+  const warnings = caughtWarnings()
   await client.removeMember('d', patiently)
   await writeAndRead(4)
+  await until(() => warnings.length > 0)
+  expect(warnings).toEqual(['replica d was removed from the cluster, and has stopped'])
 })
 
 test('an id that is used again elsewhere: is dialed there first, not where its earlier member was', async () => {

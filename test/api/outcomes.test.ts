@@ -5,6 +5,7 @@ import { describe, expect, test, vi } from 'vitest'
 import { Batches } from '../../src/cli/transfer/batches.ts'
 import { typedTarget } from '../../src/cli/transfer/typed-entries.ts'
 import { connect, QuorateError, type RegisterError } from '../../src/index.ts'
+import { caughtWarnings } from '../warnings.ts'
 import { cutOffSilently, errorOf, GONE, ownClusters, seen } from './clusters.ts'
 
 const start = ownClusters({ replicas: 3, heartbeatMs: 1_000, timeoutMs: 15_000 })
@@ -155,6 +156,7 @@ test.for([
 })
 
 test('a change of members that the caller stops waiting for: is in doubt, and happens', async () => {
+  const warnings = caughtWarnings()
   const cluster = await start({ replicas: 4 })
   const node = cluster.node('a')
   await node.map('m').set('k', 1)
@@ -162,6 +164,7 @@ test('a change of members that the caller stops waiting for: is in doubt, and ha
   expect(await errorOf(node.removeMember('d', { timeoutMs: 1 }))).toMatchObject({ outcome: 'unknown' })
   await pause(30_000)
   expect(Object.keys(node.status().replicas)).not.toContain('d')
+  expect(warnings).toEqual(['replica d was removed from the cluster, and has stopped'])
 })
 
 test('an alteration that is aborted after its first step: is in doubt', async () => {

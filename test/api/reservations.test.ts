@@ -4,6 +4,7 @@ import { afterEach, expect, test } from 'vitest'
 import type { Client, CpKeyspace, Node } from '../../src/index.ts'
 import { until } from '../patience.ts'
 import { world } from '../virtual-world.ts'
+import { caughtWarnings } from '../warnings.ts'
 import { ownClusters } from './clusters.ts'
 import { closeAll, Cluster, FIRST, isWhole } from './growing-cluster.ts'
 
@@ -69,6 +70,7 @@ test('every replica loses its disk in turn after a write of another process: tha
 test.for(['def', 'abcd'])(
   'the members become %s, and another process writes: the kept value is not used',
   async (target) => {
+    const warnings = caughtWarnings()
     const cluster = await Cluster.start()
     const [writer, other] = [await cluster.client(), await cluster.client()]
     const counts = await reserve(writer)
@@ -78,6 +80,11 @@ test.for(['def', 'abcd'])(
     await Promise.all([other.setMembers(ids), ...joining.map((id) => cluster.start(id, join))])
     await countsOf(other).put('k', 7, PATIENT)
     expect(await increment(counts)).toEqual([7])
+    const removed = FIRST.filter((id) => !ids.includes(id))
+    await until(() => warnings.length >= removed.length)
+    expect(warnings.toSorted()).toEqual(
+      removed.map((id) => `replica ${id} was removed from the cluster, and has stopped`),
+    )
   },
 )
 

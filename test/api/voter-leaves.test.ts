@@ -2,6 +2,7 @@
 import { afterEach, expect, test } from 'vitest'
 import type { Client, Node } from '../../src/index.ts'
 import { PATIENTLY, until } from '../patience.ts'
+import { caughtWarnings } from '../warnings.ts'
 import { errorOf } from './clusters.ts'
 import { closeAll, Cluster, FIRST, isWhole, KEYS, pause, stopAll } from './growing-cluster.ts'
 
@@ -53,7 +54,10 @@ function load(client: Client): () => Promise<{ readonly value: number; readonly 
   }
 }
 
+const removal = (id: string): string => `replica ${id} was removed from the cluster, and has stopped`
+
 test('all first members leave, one after the other: calls go on, tokens rise, and new processes find the cluster', async () => {
+  const warnings = caughtWarnings()
   const cluster = await Cluster.start()
   const client = await cluster.client()
   const tokens = [await tokenOf(client)]
@@ -83,6 +87,7 @@ test('all first members leave, one after the other: calls go on, tokens rise, an
   await later.map('new').set('k', 1)
   expect((await later.dropKeyspace('carts')).dropped).toBe(true)
   expect((await later.listKeyspaces()).map(({ name }) => name)).toEqual(['accounts', 'ledger', 'new'])
+  expect(warnings).toEqual(FIRST.map(removal))
 })
 
 test('a first member that is lost for good: the next voter has everything, also when another voter goes', async () => {
@@ -111,6 +116,7 @@ test('another voter is lost right after one has left: it can be replaced, and lo
   const client = await cluster.client()
   const newcomer = await add(cluster, client, 'd')
   const token = await tokenOf(client)
+  const warnings = caughtWarnings()
   await client.removeMember('a', PATIENT)
   await cluster.nodes.get('c')?.close()
   await until(() => newcomer.members().find(({ id }) => id === 'c')?.state !== 'reachable')
@@ -118,6 +124,8 @@ test('another voter is lost right after one has left: it can be replaced, and lo
   await until(() => isWhole(newcomer) && isWhole(successor))
   expect(await tokenOf(client)).toBeGreaterThan(token)
   expect(client.health().ready).toBe(true)
+  await until(() => warnings.length > 0)
+  expect(warnings).toEqual([removal('a')])
 })
 
 test('a voter that cannot leave: refused with the reason, and nothing changes', async () => {
@@ -133,8 +141,11 @@ test('a voter that cannot leave: refused with the reason, and nothing changes', 
   expect(idsOf(client)).toBe(`${FIRST.join('')}d`)
 
   await client.alterKeyspace('named', { r: 2, w: 2 }, PATIENT)
+  const warnings = caughtWarnings()
   await client.removeMember('a', PATIENT)
   await until(() => isWhole(newcomer))
   await client.alterKeyspace('named', { r: 3, w: 1 }, PATIENT)
   expect(await client.map('named').get('k')).toBe(1)
+  await until(() => warnings.length > 0)
+  expect(warnings).toEqual([removal('a')])
 })

@@ -170,7 +170,7 @@ describe('cursors', () => {
     const [a, b] = [freshName(), freshName()]
     const mark = await collect(cluster().store.map<number>(a).changes({ prefix: 'x' }), () => true)
     const since = mark[0]?.cursor as string
-    const other = await ownCluster({ secret: 'another', replicas: 1 })
+    const other = await ownCluster({ secret: 'the secret of another cluster', replicas: 1 })
     const errors = [
       await errorOf(cluster().store.map(b).changes({ prefix: 'x', since }).next()),
       await errorOf(cluster().store.map(a).changes({ prefix: 'y', since }).next()),
