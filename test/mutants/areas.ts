@@ -1,8 +1,8 @@
 /** The areas of the source from which mutants are drawn, and the tests that have to catch them. */
 
 export interface Source {
-  /** Below `src`. */
-  readonly files: RegExp
+  /** Files and folders below `src`. A path that does not exist fails the draw. */
+  readonly paths: readonly string[]
   /** Only places on such lines, where a file also has other jobs. */
   readonly lines?: RegExp
 }
@@ -19,46 +19,88 @@ export interface Area {
 export const AREAS: Readonly<Record<string, Area>> = {
   ballots: {
     sources: [
-      { files: /^core\/registers\/reservations\.ts$/ },
-      { files: /^core\/registers\/proposer\.ts$/, lines: /reserv|prepared|recoveryEpochs/i },
-      { files: /^core\/registers\/proposal\.ts$/, lines: /#next|onlyPromised|prepared/ },
-      { files: /^core\/registers\/acceptors\.ts$/, lines: /next/ },
+      { paths: ['core/registers/reservations.ts'] },
+      { paths: ['core/registers/proposer.ts'], lines: /reserv|prepared|recoveryEpochs/i },
+      { paths: ['core/registers/proposal.ts'], lines: /#next|onlyPromised|prepared/ },
+      { paths: ['core/registers/acceptors.ts'], lines: /next/ },
     ],
     count: 17,
     tests: /^core\/registers\//,
   },
   actors: {
-    sources: [{ files: /^core\/(ap\/(dot-reservation|dot-assigner)|model\/records\/actor)\.ts$/ }],
+    sources: [{ paths: ['core/ap/dot-assigner.ts', 'core/ap/dot-reservation.ts', 'core/model/records/actor.ts'] }],
     count: 17,
     tests: /^(core\/(ap|replica|model\/records)\/|core\/invariants|api\/unflushed-dots)/,
   },
   seal: {
-    sources: [{ files: /^core\/(recovery\/(moving-keys|range-catch-up)|reconfiguration\/(plan|move))\.ts$/ }],
+    sources: [
+      {
+        paths: [
+          'core/reconfiguration/move.ts',
+          'core/reconfiguration/plan.ts',
+          'core/recovery/moving-keys.ts',
+          'core/recovery/range-catch-up.ts',
+        ],
+      },
+    ],
     count: 17,
     tests: /^core\/(reconfiguration|recovery)\//,
   },
   eraser: {
     sources: [
-      { files: /^core\/(reconfiguration\/range-eraser|tombstones\/(erased-floor|erased-dots|record-remover))\.ts$/ },
+      {
+        paths: [
+          'core/reconfiguration/range-eraser.ts',
+          'core/tombstones/erased-dots.ts',
+          'core/tombstones/erased-floor.ts',
+          'core/tombstones/record-remover.ts',
+        ],
+      },
     ],
     count: 17,
     tests: /^core\/(tombstones\/|reconfiguration\/range-eraser|registers\/erased)/,
   },
   ranks: {
-    sources: [{ files: /^core\/(model\/records\/rank|ap\/(replacement|first-places))\.ts$/ }],
+    sources: [{ paths: ['core/ap/first-places.ts', 'core/ap/overwrite.ts', 'core/model/records/rank.ts'] }],
     count: 16,
     tests: /^core\/(ap|model\/records)\//,
   },
   batches: {
-    sources: [{ files: /^core\/fast-path\/(batcher|(\w+-)?batch)\.ts$/ }],
+    sources: [
+      {
+        paths: [
+          'core/fast-path/batch.ts',
+          'core/fast-path/batcher.ts',
+          'core/fast-path/get-batch.ts',
+          'core/fast-path/put-batch.ts',
+          'core/fast-path/register-batch.ts',
+          'core/fast-path/restore-batch.ts',
+          'core/fast-path/write-batch.ts',
+        ],
+      },
+    ],
     count: 16,
     tests: /^(core\/fast-path\/|api\/batches)/,
   },
   broad: {
     sources: [
       {
-        files:
-          /^(core\/(leader|registers|elections|watch|fast-path)\/|runtime\/(fast-path|access)\/|runtime\/storage\/disk\/(commit-log|group-commit|dirty-keys|level-save)|core\/model\/options\/rights).*\.ts$/,
+        paths: [
+          'core/leader',
+          'core/registers',
+          'core/elections',
+          'core/watch',
+          'core/fast-path',
+          'runtime/fast-path',
+          'runtime/access',
+          'core/model/options/rights.ts',
+          'runtime/storage/disk/commit-log-file.ts',
+          'runtime/storage/disk/commit-log-format.ts',
+          'runtime/storage/disk/commit-log.ts',
+          'runtime/storage/disk/dirty-keys.ts',
+          'runtime/storage/disk/group-commit.ts',
+          'runtime/storage/disk/level-save.ts',
+        ],
       },
     ],
     count: 200,

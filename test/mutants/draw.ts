@@ -3,7 +3,7 @@
  * and a sample of them. A place keeps its name, and so its chance, while its file changes around it.
  */
 import { createHash } from 'node:crypto'
-import { readdirSync, readFileSync } from 'node:fs'
+import { readdirSync, readFileSync, statSync } from 'node:fs'
 import path from 'node:path'
 import { parseSync, Visitor, type Expression, type Span } from 'oxc-parser'
 import type { Area } from './areas.ts'
@@ -69,17 +69,18 @@ function placesIn(file: string, text: string, mayUnsetFields: boolean): Drawn[] 
 }
 
 /** Every place of the area. A check of an invariant changes nothing while the rest is right, so it is none. */
-function placesOf(tree: string, { sources, isLenient }: Area): readonly Drawn[] {
+export function placesOf(tree: string, { sources, isLenient }: Area): readonly Drawn[] {
   const folder = path.join(tree, 'src')
-  const names = readdirSync(folder, { recursive: true, encoding: 'utf8' }).map((name) => name.replaceAll('\\', '/'))
-  return sources.flatMap(({ files, lines = /^/ }) =>
-    names
-      .filter((file) => files.test(file))
-      .flatMap((file) => {
-        const text = readFileSync(path.join(folder, file), 'utf8')
-        const textOfLines = text.split('\n')
-        return placesIn(file, text, isLenient === true).filter(({ line }) => lines.test(textOfLines[line - 1] ?? ''))
-      }),
+  const filesAt = (name: string): readonly string[] =>
+    statSync(path.join(folder, name)).isDirectory()
+      ? readdirSync(path.join(folder, name)).flatMap((inner) => filesAt(`${name}/${inner}`))
+      : [name].filter((file) => file.endsWith('.ts'))
+  return sources.flatMap(({ paths, lines = /^/ }) =>
+    paths.flatMap(filesAt).flatMap((file) => {
+      const text = readFileSync(path.join(folder, file), 'utf8')
+      const textOfLines = text.split('\n')
+      return placesIn(file, text, isLenient === true).filter(({ line }) => lines.test(textOfLines[line - 1] ?? ''))
+    }),
   )
 }
 

@@ -1,6 +1,5 @@
 /** Drawn mutants that change no result, by name, and why. */
 export const EQUIVALENT: Readonly<Record<string, string>> = {
-  '00190c22': 'only slower: it looks ahead for messages that go the general way, which uses nothing of that',
   '04c5c9a6': 'only slower: the route is worked out for each call, and is the same within a turn',
   '07367c4c': 'only slower: an operation takes the read over with both answers, and finds the key absent',
   '07b38c7f': 'a write that replaces what is held is refused in a keyspace with a type before it gets here',
@@ -11,21 +10,13 @@ export const EQUIVALENT: Readonly<Record<string, string>> = {
   '02460584': 'a listener that begins without positions never begins with a gap',
   '025dd58d':
     'the earlier record is used for its digest alone, and a register that has accepted nothing has that of a missing one',
-  '03d17497': 'a record is built behind its key, so it never begins at 0',
   '03d36a38': 'equal versions are decided by the comparison before it',
-  '042a82b5': 'clocks are whole numbers from 0 on, so at age 0 the formula gives the clock',
   '05c95598': 'an observer is not among the seats, so the second half of the condition is false for it',
-  '05cb251d': 'only slower: it lists all changes of the range, and the scan takes the same page from them',
-  '06129a14':
-    'only slower: looking ahead loses its way after one read, and the places of the next keys are computed one by one',
   '0740a12e': 'a mark at the end of the frame has no value behind it, so `endOfValue` refuses it in the next line',
   '09991b18': 'a state that ends with this count has no mark, and is refused two lines below',
   '09d83281':
     'only larger: the states of a leader name it as their proposer, which no call of such a keyspace looks up',
   '0a0704aa': 'a call that does not wait is not among those that wait, so deleting it there changes nothing',
-  '0b0b8060': 'only slower: looking ahead loses its way behind a request that goes the general way',
   '0b751f2b': 'a round is dropped with its queue and gets no more turns, so one that ends is always that of its queue',
-  '0bfb2b76': 'only slower: the replica is asked with each read whether it is plain, and gives the same answer',
-  '0cb61a39': 'only slower: reads have the memory of the hash trees fetched as well, and nothing uses it',
   '0d6a9b38': 'only more memory: the address of a link is not used again, so what is kept of it is never looked at',
 }

@@ -2,7 +2,8 @@
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import { AREAS } from './areas.ts'
-import { draw } from './draw.ts'
+import { draw, placesOf } from './draw.ts'
+import { EQUIVALENT } from './equivalent.ts'
 import { mutated } from './mutant.ts'
 import { MUTANTS } from './mutants.ts'
 
@@ -15,4 +16,10 @@ test('drawn mutants: the files of the areas have places for all 100', () => {
   const tree = fileURLToPath(new URL('../..', import.meta.url))
   const areas = Object.values(AREAS).filter(({ isLenient }) => isLenient !== true)
   expect(areas.flatMap((area) => draw(tree, area))).toHaveLength(100)
+})
+
+test('drawn mutants: every path of an area exists, and so does every place that is called equivalent', () => {
+  const tree = fileURLToPath(new URL('../..', import.meta.url))
+  const names = new Set(Object.values(AREAS).flatMap((area) => placesOf(tree, area).map(({ name }) => name)))
+  expect(Object.keys(EQUIVALENT).filter((name) => !names.has(name))).toEqual([])
 })
