@@ -1,4 +1,4 @@
-/** A fleet of the previous release is upgraded by an ordinary rollout, while a client of that release writes. */
+/** A fleet of the previous release is upgraded by an ordinary rollout and rolled back, while a client of that release writes. */
 import { mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
@@ -8,6 +8,7 @@ import { openNode, type Node } from '../../src/index.ts'
 import { until } from '../patience.ts'
 import { freePorts } from './ports.ts'
 import { PREVIOUS, unpacked } from './released.ts'
+import { SettingsLoad } from './upgrade-settings.ts'
 
 const previous = await unpacked(PREVIOUS)
 
@@ -18,9 +19,9 @@ test.for([
   ['on its volumes, with a size', 3, { size: 3 }],
   ['by surge, as one process', 1, {}],
 ] as const)(
-  'a fleet that is upgraded %s: loses no key, fails no call, and ends no process',
+  'a fleet that is upgraded and rolled back %s: loses no key, fails no call, and ends no process',
   async ([how, count, sized]) => {
-    const ports = await freePorts(2 * count)
+    const ports = await freePorts(3 * count)
     const folder = mkdtempSync(path.join(tmpdir(), 'quorate-fleet-upgrade-'))
     const where = { discover: ports.map((port) => `ws://127.0.0.1:${port}`), ...sized }
     const problems: string[] = []
@@ -51,18 +52,26 @@ test.for([
         await counts.update('k', (value = 0) => value + 1).then(() => load.acknowledged++, onFatal)
       }
     })()
-    const upgraded: Node[] = []
-    for (const [at, node] of old.entries()) {
-      if (how.startsWith('by surge')) upgraded.push(await start(openNode, count + at, count + at))
-      await node.drain({ othersWithinMs: 25_000 })
-      if (!how.startsWith('by surge')) upgraded.push(await start(openNode, count + at, at))
+    const settings = count === 1 ? undefined : new SettingsLoad()
+    let running = old
+    for (const [way, open] of [openNode, previous.openNode].entries()) {
+      await settings?.step(running[0] as Node)
+      const next: Node[] = []
+      for (const [at, node] of running.entries()) {
+        const place = (way + 1) * count + at
+        if (how.startsWith('by surge')) next.push(await start(open, place, place))
+        await node.drain({ othersWithinMs: 25_000 })
+        if (!how.startsWith('by surge')) next.push(await start(open, place, at))
+      }
+      await until(() => next.every(isAtRest))
+      await settings?.expectKept(next[0] as Node)
+      running = next
     }
-    await until(() => upgraded.every(isAtRest))
     load.isOver = true
     await writing
-    const [node] = upgraded as [Node]
+    const [node] = running as [Node]
     const values = await node.map('carts').getMany(Array.from({ length: 500 }, (_, at) => `key-${at}`))
     expect([problems, values.size, (await node.map('counts').get('k')) ?? 0]).toEqual([[], 500, load.acknowledged])
-    if ('size' in sized) expect(upgraded.map(({ id }) => id).toSorted()).toEqual(['a', 'b', 'c'])
+    if ('size' in sized) expect(running.map(({ id }) => id).toSorted()).toEqual(['a', 'b', 'c'])
   },
 )

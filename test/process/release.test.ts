@@ -185,12 +185,16 @@ describe.for(DISTANT)('processes of %s', (version) => {
     kept(await (await unpacked(version)).openNode(alone(port)))
     const url = urlOf(port)
     const dataDir = mkdtempSync(path.join(tmpdir(), 'quorate-joining-'))
+    const lines: string[] = []
+    const note = (line: string): void => void lines.push(line)
+    const logger = { info: note, warn: note, error: note }
     const ways = [
       () => connect({ replicas: { a: url } }),
       () => openNode({ id: 'b', listen: { port: own }, advertise: urlOf(own), join: [url], dataDir }),
-      () => open({ discover: [url], listen: { port: own } }),
+      () => open({ discover: [url], listen: { port: own }, logger }),
     ]
     for (const way of ways) await expect(way().then(kept), String(way)).rejects.toMatchObject(REFUSAL)
+    for (const line of lines) expect(line).toMatch('waiting for its cluster')
   })
 
   test('a replica of the same cluster: both sides give the release as the reason', async () => {

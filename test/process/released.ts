@@ -23,7 +23,15 @@ export interface Release {
 
 const MODULES = fileURLToPath(new URL('../../node_modules', import.meta.url))
 
-export async function unpacked(version: (typeof RELEASES)[number]): Promise<Release> {
+const known = new Map<string, Promise<Release>>()
+
+export function unpacked(version: (typeof RELEASES)[number]): Promise<Release> {
+  const release = known.get(version) ?? unpack(version)
+  known.set(version, release)
+  return release
+}
+
+async function unpack(version: string): Promise<Release> {
   const folder = mkdtempSync(path.join(tmpdir(), `quorate-${version}-`))
   symlinkSync(MODULES, path.join(folder, 'node_modules'), 'junction')
   execFileSync('tar', ['-xzf', fileURLToPath(new URL(`releases/${version}.tar.gz`, import.meta.url)), '-C', folder])

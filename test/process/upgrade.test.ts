@@ -1,8 +1,10 @@
 /**
  * A rolling upgrade from the previous release: three replicas are upgraded one by one over their data, while a client of each
- * release writes, counts and locks through replicas of both. Then one replica goes back.
+ * release writes, counts and locks through replicas of both. Then one replica goes back. A second cluster goes there and back
+ * whole, with maps of few copies and locks that its voters have forgotten.
  */
 import assert from 'node:assert/strict'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, expect, test } from 'vitest'
 import type { Client, QuorateError } from '../../src/index.ts'
 import { listOf } from '../api/clusters.ts'
@@ -12,12 +14,16 @@ import { sharedCli } from './built-cli.ts'
 import { Cluster } from './cluster.ts'
 import { PREVIOUS, unpacked } from './released.ts'
 import { killAll } from './replica.ts'
+import { SettingsLoad } from './upgrade-settings.ts'
 
 const IDS = ['a', 'b', 'c'] as const
 /** Calls that may be refused before anything of them is sent: a starved machine misses heartbeats. */
 const REFUSALS_MAX = 40
 /** What each kind of work has to get done between two restarts. */
 const TURNS = 20
+const HEARTBEAT_MS = 200
+/** Voters forget an idle lock within 75 heartbeats. A test cannot ask for that, since a question is a use. */
+const FORGOTTEN_MS = 80 * HEARTBEAT_MS
 
 const MAPS = {
   siblings: { mode: 'ap', conflicts: 'siblings' },
@@ -151,4 +157,37 @@ test(`a rolling upgrade from ${PREVIOUS} under load, with a client that stays: n
   process.stdout.write(`upgrade from ${PREVIOUS}: ${summary}\nacknowledged: ${done}\n`)
   expect({ failures, lost }).toEqual({ failures: [], lost: 0 })
   expect(tokens).toEqual([...new Set(tokens)].toSorted((one, other) => one - other))
+})
+
+test(`from ${PREVIOUS} and back, with few copies, weak levels and idle locks: keys stay, and tokens rise`, async (context) => {
+  const previous = await unpacked(PREVIOUS)
+  const cluster = await Cluster.start({
+    main: previous.main,
+    ids: IDS,
+    serve: ['--heartbeat-ms', String(HEARTBEAT_MS)],
+  })
+  context.onTestFinished(() => cluster.close())
+  const patient = { timeoutMs: 60_000 }
+  const clients = [
+    await cluster.client('old', patient, previous.connect),
+    await cluster.client('new', patient),
+  ] as const
+  const tokenOf = (lock: string): Promise<number> => clients[0].withLock(lock, ({ token }) => token)
+  const load = new SettingsLoad()
+  for (const [way, main] of [sharedCli(), previous.main].entries()) {
+    await tokenOf(`idle-${way}`)
+    const last = await tokenOf(`idle-${way}`)
+    await sleep(FORGOTTEN_MS)
+    for (const id of IDS) {
+      for (const client of clients) await load.step(client)
+      expect(await cluster.replica(id).kill('SIGTERM')).toMatchObject({ code: 0 })
+      cluster.runs(id, main)
+      await cluster.up(id)
+      await until(() => clients.every((client) => client.status().replicas[id]?.state === 'reachable'))
+      await cluster.settled()
+    }
+    expect(await tokenOf(`unused-${way}`), 'a new lock begins above the forgotten ones').toBeGreaterThan(last)
+    expect(await tokenOf(`idle-${way}`)).toBeGreaterThan(last)
+    for (const client of clients) await load.expectKept(client)
+  }
 })
