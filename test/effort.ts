@@ -3,5 +3,5 @@ export function effort<Amount>(amounts: { readonly quick: Amount; readonly long:
   return process.env['TEST_EFFORT'] === 'long' ? amounts.long : amounts.quick
 }
 
-/** The options of a test that searches for seconds, beside quicker ones of the same subject. It runs in `npm run test:long`. */
+/** The options of a test that searches for seconds, beside quicker ones of the same subject. `npm test` runs it only with `TEST_SEARCH=1`. */
 export const SEARCH = { tags: ['search'] }

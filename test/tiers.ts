@@ -10,6 +10,8 @@ export const TIERS = {
   slowVirtual: files('adapters/level-conformance', 'api/growth'),
   /** As `computing`, but ten seconds or more each. */
   slowComputing: files('platform/folders', 'cli/transfer/law', 'testing/power'),
+  /** The searches of the simulator that `.ci/run` includes. */
+  seeds: files('sim/{seeds,determinism}'),
   /** Searches over many seeds or orders. */
   searches: files(
     'sim/!(transactions|watching|altering|dropping|false-alarms|parts|wrong-approaches)',

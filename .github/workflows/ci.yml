@@ -12,7 +12,7 @@ jobs:
   whole:
     name: .ci/run on Node.js ${{ matrix.node }}
     runs-on: ubuntu-latest
-    timeout-minutes: 30
+    timeout-minutes: 90
     strategy:
       fail-fast: false
       matrix:
@@ -23,10 +23,9 @@ jobs:
       - uses: actions/setup-node@v4
         with:
           node-version: ${{ matrix.node }}
-      - name: Install promtool, and make sure of the browser
+      - name: Make sure of promtool and the browser
         run: |
-          sudo apt-get update
-          sudo apt-get install --yes --no-install-recommends prometheus
+          .ci/install-tools
           promtool --version
           chromium --version
       - run: .ci/run

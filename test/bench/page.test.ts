@@ -1,5 +1,4 @@
 /** The report's page in a real browser, where one is installed. */
-import { existsSync } from 'node:fs'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
@@ -11,8 +10,8 @@ import { distributionPlots, frontPlots, timelinePlots } from '../../src/tools/be
 import { play } from '../../src/tools/bench/matrix/run.ts'
 import { cellNamed } from '../../src/tools/bench/matrix/selection.ts'
 import { Tally, type CellResult } from '../../src/tools/bench/matrix/tally.ts'
+import { chromiumPath, needs } from '../machine.ts'
 
-const PROGRAM = ['/usr/bin/chromium', '/usr/bin/chromium-browser', '/usr/bin/google-chrome'].find(existsSync)
 const FLAGS = ['--no-sandbox', '--disable-gpu', '--disable-quic', '--no-first-run', '--disable-background-networking']
 const MORE_FLAGS = ['--disable-component-update', '--disable-sync']
 
@@ -23,7 +22,7 @@ function resultOf(setting: string): CellResult {
   return tally.result()
 }
 
-describe.skipIf(PROGRAM === undefined)('the page in a browser', () => {
+describe('the page in a browser', needs('Chromium'), () => {
   let browser: Browser
   let folder: string
   let url: string
@@ -43,7 +42,7 @@ describe.skipIf(PROGRAM === undefined)('the page in a browser', () => {
     const file = path.join(folder, 'page.html')
     await writeFile(file, htmlReport([section], { command: 'npm run bench', at: new Date(0), facts: [] }))
     url = `file://${file}`
-    browser = await chromium.launch({ executablePath: PROGRAM as string, args: [...FLAGS, ...MORE_FLAGS] })
+    browser = await chromium.launch({ executablePath: chromiumPath as string, args: [...FLAGS, ...MORE_FLAGS] })
   })
   afterAll(async () => {
     await browser.close()

@@ -11,6 +11,7 @@ import { isAlive } from '../process/replica.ts'
 import { freePlace, quorate, SOURCES, Started, type Place } from './harness.ts'
 import { until } from '../patience.ts'
 import { matching } from '../core/matching.ts'
+import { needs } from '../machine.ts'
 
 let place: Place
 const running: Started[] = []
@@ -153,13 +154,13 @@ describe('start refuses with one line, and leaves nothing running:', () => {
     expect(await refused(place.args)).toContain('QUORATE_STORAGE')
   })
 
-  test.skipIf(process.platform !== 'linux')('a data directory that cannot be made', async () => {
+  test('a data directory that cannot be made', needs('Linux'), async () => {
     const { args, remove } = await freePlace()
     remove()
     expect(await refused([...args, '--data', '/proc/quorate/data'])).toContain('/proc/quorate/data cannot be used')
   })
 
-  test.skipIf(process.getuid?.() !== 0)('a data directory without rights', async () => {
+  test('a data directory without rights', needs('the user root'), async () => {
     mkdirSync(place.data, { recursive: true })
     chmodSync(path.dirname(place.data), 0o755)
     expect(await refused(place.args, { uid: 65_534 })).toContain('this user is not allowed to write there')

@@ -11,6 +11,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { until } from '../patience.ts'
 import { sharedCli } from '../process/built-cli.ts'
 import { freePorts } from '../process/ports.ts'
+import { composeCommand, needs } from '../machine.ts'
 
 const FILES = fileURLToPath(new URL('../../examples/deploy/', import.meta.url))
 /** So that nobody waits for what takes ten seconds in production. */
@@ -184,12 +185,8 @@ test('a pod, a container and a machine: find each other, and are replaced and re
   expect(await (await fetch(`${surge.url}/map/stock/apples?timeoutMs=60000`, { headers })).json()).toBe(7)
 })
 
-const COMPOSE = [['docker', 'compose'], ['docker-compose']].find(
-  ([program = '', ...words]) => spawnSync(program, [...words, 'version']).status === 0,
-)
-
-test.skipIf(COMPOSE === undefined)('compose.yaml: is valid, and each replica has a named volume of its own', () => {
-  const [program = '', ...words] = COMPOSE ?? []
+test('compose.yaml: is valid, and each replica has a named volume of its own', needs('Docker Compose'), () => {
+  const [program = '', ...words] = composeCommand() ?? []
   const env = { ...process.env, QUORATE_SECRET: SECRET }
   const { stdout } = spawnSync(program, [...words, 'config', '--format', 'json'], { cwd: FILES, env, encoding: 'utf8' })
   const { services } = JSON.parse(stdout) as { services: Record<string, { volumes: { source: string }[] }> }

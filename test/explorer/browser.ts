@@ -1,19 +1,8 @@
 /**
  * A real Chromium for tests of the page, where one is installed; whatever it says on its console fails them.
  */
-import { existsSync } from 'node:fs'
 import { chromium, type Browser, type Page } from 'playwright-core'
-
-const PLACES = ['/usr/bin/chromium', '/usr/bin/chromium-browser', '/usr/bin/google-chrome', '/snap/bin/chromium']
-
-/** `CHROMIUM` names another one. Nothing where there is none. */
-export const chromiumPath: string | undefined = [process.env['CHROMIUM'] ?? '', ...PLACES].find((path) =>
-  existsSync(path),
-)
-
-if (chromiumPath === undefined) {
-  console.log('no chromium is installed: the tests of the page in a browser are skipped (apt-get install chromium)')
-}
+import { chromiumPath } from '../machine.ts'
 
 export const ARGS = [
   '--no-sandbox',

@@ -4,10 +4,12 @@ import { expect, onTestFinished, test } from 'vitest'
 import { startHttp } from '../../src/http/http-server.ts'
 import { startLocalCluster } from '../../src/index.ts'
 import { until } from '../patience.ts'
-import { ARGS, chromiumPath } from './browser.ts'
+import { ARGS } from './browser.ts'
+import { chromiumPath, needs } from '../machine.ts'
 
-test.skipIf(chromiumPath === undefined)(
+test(
   'a browser that watches a key: outlasts a missing map, a restart and a lost quorum',
+  needs('Chromium'),
   async () => {
     await using cluster = await startLocalCluster({ replicas: 3 })
     let http = await startHttp({ store: cluster.node('a') })

@@ -5,14 +5,15 @@ import { mkdirSync } from 'node:fs'
 import path from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { freePlace, Started, type Place } from '../cli/harness.ts'
-import { chromiumPath, openBrowser, type Window, type Windows } from './browser.ts'
+import { openBrowser, type Window, type Windows } from './browser.ts'
 import { OVERFLOWING, PALE } from './legible.ts'
 import { PATIENTLY, until } from '../patience.ts'
+import { needs } from '../machine.ts'
 
 /** Where pictures of the page go, for those who want to look; none by default. */
 const PICTURES = process.env['EXPLORER_PICTURES']
 
-describe.skipIf(chromiumPath === undefined)('explorer', () => {
+describe('explorer', needs('Chromium'), () => {
   let place: Place
   let started: Started
   let windows: Windows

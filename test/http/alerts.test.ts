@@ -5,11 +5,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished, test } from 'vitest'
+import { needs } from '../machine.ts'
 
 const RULES = fileURLToPath(new URL('../../docs/alerts.rules.yml', import.meta.url))
 const ALERTS = [...readFileSync(RULES, 'utf8').matchAll(/- alert: (\w+)/g)].map(([, name]) => name as string)
-const hasPromtool = spawnSync('promtool', ['--version']).status === 0
-if (!hasPromtool) console.log('promtool is not installed: alerts are not tested (apt-get install prometheus)')
 
 /** Values at every quarter of a minute, in promtool's notation: `1x3` is 1 four times, `stale` is a scrape that failed. */
 type Series = Readonly<Record<string, string>>
@@ -180,7 +179,7 @@ const STORIES: Readonly<Record<string, Story>> = {
   },
 }
 
-test.skipIf(!hasPromtool).for(Object.entries(STORIES))('alerts: %s', ([, { series, fires }]) => {
+test.for(Object.entries(STORIES))('alerts: %s', needs('promtool'), ([, { series, fires }]) => {
   const folder = mkdtempSync(join(tmpdir(), 'quorate-alerts-'))
   onTestFinished(() => rmSync(folder, { recursive: true }))
   copyFileSync(RULES, join(folder, 'alerts.rules.yml'))

@@ -10,10 +10,9 @@ import { FenceGate, MemoryFences, type CallMessage, type FencedMessage, type Not
 import { CallLatencies, Histogram } from '../../src/runtime/telemetry/call-times.ts'
 import { ask, put, serveCluster, type Served } from './harness.ts'
 import { until } from '../patience.ts'
+import { needs } from '../machine.ts'
 
 const RULES = fileURLToPath(new URL('../../docs/alerts.rules.yml', import.meta.url))
-const hasPromtool = spawnSync('promtool', ['--version']).status === 0
-if (!hasPromtool) console.log('promtool is not installed: its checks are skipped (apt-get install prometheus)')
 
 describe('metrics', () => {
   let served: Served
@@ -76,7 +75,7 @@ describe('metrics', () => {
     await until(async () => (await margin('carts', 'ap', 'write')) === 1)
   })
 
-  test.skipIf(!hasPromtool)('promtool finds nothing to say about the metrics', async () => {
+  test('promtool finds nothing to say about the metrics', needs('promtool'), async () => {
     const { status, stdout, stderr } = spawnSync('promtool', ['check', 'metrics'], { input: await scrape() })
     expect({ status, said: stdout.toString() + stderr.toString() }).toEqual({ status: 0, said: '' })
   })
@@ -122,7 +121,7 @@ describe('metrics', () => {
   })
 })
 
-test.skipIf(!hasPromtool)('alerts: promtool finds nothing to say about the rules', () => {
+test('alerts: promtool finds nothing to say about the rules', needs('promtool'), () => {
   const { status, stdout, stderr } = spawnSync('promtool', ['check', 'rules', RULES])
   expect({ status, said: stderr.toString() }).toEqual({ status: 0, said: '' })
   expect(stdout.toString()).toContain('SUCCESS')

@@ -7,6 +7,7 @@ import { ERROR, type Body } from './messages.ts'
 import { checkLinearizable, type RegisterLine } from '../../src/tools/check/index.ts'
 import { Random } from '../../src/core/base/random.ts'
 import { Router } from './router.ts'
+import { needs } from '../machine.ts'
 
 const NODES = ['n1', 'n2', 'n3'] as const
 const SEED = Number(process.env['MAELSTROM_SEED'] ?? 1)
@@ -40,7 +41,7 @@ async function eventually(node: string, body: Body, type: string): Promise<void>
 
 const ask = (node: string, body: Body): Promise<Body | undefined> => router.ask('c0', node, body, PATIENT_MS)
 
-describe.skipIf(process.platform === 'win32')('one request after the other', () => {
+describe('one request after the other', needs('a POSIX system'), () => {
   test('lin-kv: reads, writes and compares are answered as the workload asks, through any node', async () => {
     await started({ delayMs: 2, lossRate: 0 })
     expect(await ask('n1', { type: 'read', key: 7 })).toMatchObject({ type: 'error', code: ERROR.keyDoesNotExist })
@@ -140,7 +141,7 @@ const CUTS: readonly (readonly [name: string, isCut: (from: string, to: string) 
 const CUT_MS = 1_000
 const REQUESTS_A_CUT = 60
 
-describe.skipIf(process.platform === 'win32')('many clients at once', () => {
+describe('many clients at once', needs('a POSIX system'), () => {
   test('delays, losses, partitions: what clients see is linearizable, and afterwards all nodes serve', async () => {
     console.log(`MAELSTROM_SEED=${SEED}`)
     await started({ delayMs: 20, lossRate: 0.02 })

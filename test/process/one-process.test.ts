@@ -12,6 +12,7 @@ import { pathToFileURL } from 'node:url'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { sharedCli } from './built-cli.ts'
 import { freePorts } from './ports.ts'
+import { needs } from '../machine.ts'
 
 let folder: string
 
@@ -81,8 +82,9 @@ test.for([{ dataDir: undefined }, { dataDir: 'workers' }])(
   },
 )
 
-test.skipIf(process.platform === 'win32')(
+test(
   'a gate on a disk that refuses to grow: what it let pass is what it knows after a restart',
+  needs('a POSIX system'),
   async () => {
     const file = JSON.stringify(path.join(folder, 'full'))
     const limited = ['sh', '-c', 'ulimit -f 1 && exec "$0" "$@"']

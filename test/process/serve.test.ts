@@ -10,6 +10,7 @@ import { sharedCli } from './built-cli.ts'
 import { freePorts, isFree } from './ports.ts'
 import { allReachable, killAll, Replica, urlsOf } from './replica.ts'
 import { until } from '../patience.ts'
+import { needs } from '../machine.ts'
 
 const main = sharedCli()
 let folder: string
@@ -158,8 +159,9 @@ test.for(['SIGTERM', 'SIGINT', 'SIGHUP'] as const)(
   },
 )
 
-test.skipIf(process.platform === 'win32')(
+test(
   'serve: a disk that refuses a write ends the replica with one line and code 1, and the others work on',
+  needs('a POSIX system'),
   async () => {
     // The shell's limit on the size of a file, here 1 MB, stands for the disk: node ignores the signal, and the write fails.
     const broken = start('a', { through: ['sh', '-c', 'ulimit -f 2048; exec "$0" "$@"'] })

@@ -6,6 +6,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { SteadyClock, type SystemClocks } from '../../src/runtime/system/monotonic-clock.ts'
 import { holds } from '../property.ts'
 import { errorOf, ownClusters } from '../api/clusters.ts'
+import { needs } from '../machine.ts'
 
 const start = ownClusters({ heartbeatMs: 100 })
 
@@ -106,24 +107,21 @@ function sleepNow(): void {
   onTestFinished(() => void vi.restoreAllMocks())
 }
 
-test.runIf(process.platform === 'linux')(
-  'a leader that wakes: does not believe that it leads, and neither does a lock',
-  async () => {
-    const cluster = await start()
-    const seat = cluster.node('a').campaign('reports', { leaseMs: 20_000 })
-    await once(seat, 'elected')
-    const before = seat.generation as number
-    const work = cluster.node('b').withLock(
-      'nightly',
-      ({ remainingMs }) => {
-        expect([seat.isLeader, remainingMs() > 0]).toEqual([true, true])
-        sleepNow()
-        expect([seat.isLeader, seat.leaseLeftMs, seat.generation, remainingMs()]).toEqual([false, 0, undefined, 0])
-      },
-      { leaseMs: 20_000 },
-    )
-    expect(await errorOf(work)).toMatchObject({ code: 'QUORATE_FENCED', outcome: 'unknown' })
-    const [{ generation }] = (await once(seat, 'elected')) as [{ generation: number }]
-    expect(generation).toBeGreaterThan(before)
-  },
-)
+test('a leader that wakes: does not believe that it leads, and neither does a lock', needs('Linux'), async () => {
+  const cluster = await start()
+  const seat = cluster.node('a').campaign('reports', { leaseMs: 20_000 })
+  await once(seat, 'elected')
+  const before = seat.generation as number
+  const work = cluster.node('b').withLock(
+    'nightly',
+    ({ remainingMs }) => {
+      expect([seat.isLeader, remainingMs() > 0]).toEqual([true, true])
+      sleepNow()
+      expect([seat.isLeader, seat.leaseLeftMs, seat.generation, remainingMs()]).toEqual([false, 0, undefined, 0])
+    },
+    { leaseMs: 20_000 },
+  )
+  expect(await errorOf(work)).toMatchObject({ code: 'QUORATE_FENCED', outcome: 'unknown' })
+  const [{ generation }] = (await once(seat, 'elected')) as [{ generation: number }]
+  expect(generation).toBeGreaterThan(before)
+})

@@ -8,6 +8,7 @@ import { keyspacePrefix, META_KEY, metaValue, RecordWriter } from '../../../src/
 import type { Storage } from '../../../src/runtime/storage/storage.ts'
 import { lww, plain } from '../../contract/storage-model.ts'
 import { newDirectory, openIn, withDatabase } from './level-directories.ts'
+import { needs } from '../../machine.ts'
 
 const KEYSPACE = 77
 const OWNER = { clusterId: 'cluster', replicaId: 'replica' }
@@ -150,11 +151,11 @@ describe('a data directory that cannot be used', () => {
     await expect(openIn(join(file, 'below'))).rejects.toEqual(refusal(/is not a directory/))
   })
 
-  it.skipIf(process.platform !== 'linux')('a place where nobody can make one: is refused', async () => {
+  it('a place where nobody can make one: is refused', needs('Linux'), async () => {
     await expect(openIn('/proc/quorate')).rejects.toEqual(refusal(/\/proc\/quorate.*[Nn]ame another/))
   })
 
-  it.skipIf(process.platform === 'win32' || process.getuid?.() === 0)('no right to write: is refused', async () => {
+  it('no right to write: is refused', needs('a POSIX user other than root'), async () => {
     const directory = join(await newDirectory(), 'locked')
     await mkdir(directory, { mode: 0o500 })
     await expect(openIn(directory)).rejects.toEqual(refusal(/has no right to write.*Change its owner/))

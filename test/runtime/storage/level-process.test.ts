@@ -10,6 +10,7 @@ import { plain } from '../../contract/storage-model.ts'
 import { CHILD_KEYSPACE, CHILD_PATH, childKey, childRecord } from './level-child.ts'
 import { newDirectory, openIn } from './level-directories.ts'
 import { Random } from '../../../src/core/base/random.ts'
+import { needs } from '../../machine.ts'
 
 const random = new Random(1)
 
@@ -132,8 +133,9 @@ describe('level storage in processes', () => {
     }
   })
 
-  it.skipIf(process.platform === 'win32')(
+  it(
     'a disk that refuses to grow: the failed batch is final, and every acknowledged write is there',
+    needs('a POSIX system'),
     async () => {
       const directory = await newDirectory()
       const limited = ['-c', 'ulimit -f 1000 && exec "$0" "$@"', process.execPath]
