@@ -9,6 +9,8 @@ export interface Setting {
   readonly hasIds?: boolean
   /** Whether tombstones are collected after eight seconds, and not after a day. */
   readonly hasShortGrace?: boolean
+  /** Whether silent members are replaced sooner, leases are shorter and redials rarer than by default. */
+  readonly isTuned?: boolean
   readonly hasZones?: boolean
   /** Whether the first pods start one after the other. */
   readonly isOrdered?: boolean

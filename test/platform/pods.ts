@@ -15,7 +15,16 @@ const PROBE_MS = 500
 /** The address of a pod outlasts its process, and refuses connections meanwhile. Afterwards it is silent. */
 const SANDBOX_MS = 150
 
-export const SHORT_GRACE = { horizonMs: 8_000, hintAgeMsMax: 4_000 }
+/** The options that all nodes and clients of a setting share. */
+export function sharedOptionsOf({
+  hasShortGrace,
+  isTuned,
+}: Setting): Pick<NodeOptions, 'horizonMs' | 'hintAgeMsMax' | 'leaseMsMax' | 'transport'> {
+  return {
+    ...(hasShortGrace === true && { horizonMs: 8_000, hintAgeMsMax: 4_000 }),
+    ...(isTuned === true && { leaseMsMax: 4_000, transport: { backoffMsMin: 500 } }),
+  }
+}
 
 /** The id and the address of a slot, where those are fixed. */
 export const idOf = (slot: number): string => String.fromCodePoint(97 + slot)
@@ -236,7 +245,7 @@ export class Pods {
   }
 
   #optionsOf(pod: Pod): FleetOptions | NodeOptions {
-    const { size, hasZones, hasIds, hasShortGrace } = { ...this.#setting, ...pod.release }
+    const { size, hasZones, hasIds, isTuned } = { ...this.#setting, ...pod.release }
     const { run } = pod
     const noted = (line: string): void => void (pod.run === run && this.note(pod, `  ${line}`))
     const warn = (line: string): void => {
@@ -249,8 +258,10 @@ export class Pods {
       this.crash(pod, 'ends')
     }
     return {
-      ...(hasIds === true ? this.#identityOf(pod) : { discover: `shop:${PORT}` }),
-      ...(hasShortGrace === true && SHORT_GRACE),
+      ...(hasIds === true
+        ? this.#identityOf(pod)
+        : { discover: `shop:${PORT}`, ...(isTuned === true && { silentMs: 3_000 }) }),
+      ...sharedOptionsOf(this.#setting),
       secret: SECRET,
       logger: {
         info: (line) => void (/leaving|removed|joined|replaced/.test(line) && pod === this.live[0] && noted(line)),

@@ -89,7 +89,7 @@ function overlapping(dice: Dice): Omit<Overlapping, 'seed'> {
 
 /** The cost of a run grows with the square of its processes, so large fleets are rare. */
 function settingOf(dice: Dice): Setting {
-  const pods = dice.oneIn(40) ? dice.one(6, 6, 7, 8, 9) : dice.one(1, 1, 2, 2, 2, 3, 3, 3, 3, 3, 3, 4, 4, 5)
+  const pods = dice.oneIn(60) ? dice.one(6, 6, 7, 8, 9) : dice.one(1, 1, 1, 2, 2, 2, 2, 3, 3, 3, 3, 3, 3, 3, 3, 4, 4, 5)
   const hasIds = dice.oneIn(5)
   return {
     storage: hasIds ? 'volume' : dice.one('volume', 'volume', 'volume', 'volume', 'ephemeral', 'ephemeral', 'memory'),
@@ -102,7 +102,8 @@ function settingOf(dice: Dice): Setting {
     ...(dice.oneIn(8) && { preStopMs: 3_000 }),
     ...(dice.oneIn(6) && { hasClient: true }),
     ...(dice.oneIn(5) && { hasShortGrace: true }),
-    ...(!hasIds && dice.oneIn(pods === 2 ? 2 : 8) && { ageMs: 32_000 }),
+    ...(!dice.oneIn(5) && { isTuned: true }),
+    ...(!hasIds && dice.oneIn(pods === 2 ? 2 : 20) && { ageMs: 32_000 }),
   }
 }
 
@@ -130,24 +131,27 @@ function mapOf(dice: Dice, setting: Setting): MapPlan {
 type Timed = Event & Step
 
 /** A fleet gives a silent member up after two minutes, and the long events outlast that. */
-function durationOf(dice: Dice, kind: Event['kind'], { pods }: Setting): number {
+function durationOf(dice: Dice, kind: Event['kind'], { pods, isTuned }: Setting): number {
   if (kind === 'cut' && pods <= 3 && dice.oneIn(1_000)) return 3_700_000
-  if (isAmong(['cut', 'outage', 'pause'], kind) && dice.oneIn(pods <= 3 ? 10 : 40)) return 135_000
-  return kind === 'cut'
-    ? dice.one(3_000, 15_000, 25_000, 25_000, pods <= 2 ? 100_000 : 30_000)
-    : dice.one(500, 3_000, 8_000, 15_000, 25_000)
+  if (isAmong(['cut', 'outage', 'pause'], kind) && dice.oneIn(pods > 3 ? 60 : kind === 'outage' ? 4 : 20))
+    return 135_000
+  if (kind !== 'cut')
+    return isTuned === true ? dice.one(500, 2_000, 5_000, 10_000) : dice.one(500, 3_000, 15_000, 25_000)
+  if (isTuned === true) return pods === 2 ? dice.one(3_000, 30_000, 30_000) : dice.one(3_000, 12_000, 16_000)
+  return dice.one(3_000, 15_000, 25_000, pods <= 2 ? 100_000 : 30_000)
 }
 
 function eventOf(dice: Dice, kind: Event['kind'], setting: Setting): Event {
   const event = { kind, at: dice.below(setting.pods + 1), forMs: durationOf(dice, kind, setting) }
-  if (kind === 'cut') return { ...event, shape: dice.one('pod', 'pod', 'halves', 'halves', ...SHAPES) }
+  if (kind === 'cut')
+    return { ...event, shape: dice.one('pod', 'halves', 'halves', dice.pick(SHAPES), dice.pick(SHAPES)) }
   if (kind === 'wrong clock') return { ...event, byMs: dice.one(-3_600_000, -30_000, -2_000, 2_000, 30_000) }
   if (kind === 'slow moment' || kind === 'all snapshots') return { ...event, byMs: dice.one(0, 300, 2_000) }
   if (kind === 'rollout') return { ...event, ...(dice.oneIn(2) && { flaw: dice.pick(FLAWS) }) }
   if (kind !== 'scale') return event
   const swap = setting.hasIds === true ? Math.min(3, setting.pods) : 0
   const [adds, drops] = dice.one([1, 0], [2, 0], [2, swap], [swap || 1, swap], [0, 1], [0, 2])
-  return { ...event, adds, drops, ...(adds > 0 && dice.oneIn(3) && { flaw: dice.pick(FLAWS.slice(0, 3)) }) }
+  return { ...event, adds, drops, ...(adds > 0 && dice.oneIn(2) && { flaw: dice.pick(FLAWS.slice(0, 3)) }) }
 }
 
 /** A wave takes all pods down, one after the other, and each returns in its own time. */
@@ -156,23 +160,24 @@ function waveOf(dice: Dice, { pods }: Setting, atMs: number): Timed[] {
   return times(pods, (at) => ({
     kind: isOrderly ? 'stop' : dice.one('stop', 'outage'),
     at,
-    forMs: isOrderly ? pods * gapMs + 5_000 : dice.one(2_000, 6_000, 25_000, 25_000),
+    forMs: isOrderly ? (pods - at) * gapMs + 5_000 : dice.one(2_000, 16_000, 16_000),
     atMs: atMs + at * gapMs,
   }))
 }
 
 function eventsOf(dice: Dice, setting: Setting): Timed[] {
   const kinds = times(dice.one(2, 3, 4), () =>
-    dice.one(...EVENTS, 'cut', 'cut', 'cut', 'scale', 'rollout', 'wave', 'wave'),
+    dice.one(...EVENTS, 'cut', 'cut', 'cut', 'cut', 'outage', 'scale', 'rollout', 'wave', 'wave'),
   )
   const events: Timed[] = []
   let atMs = 1_000
   for (let left = dice.one(1, 2, 2, 3, 3, 4, 6); left > 0; left--) {
     const kind = kinds[left % kinds.length] as (typeof kinds)[number]
     events.push(...(kind === 'wave' ? waveOf(dice, setting, atMs) : [{ ...eventOf(dice, kind, setting), atMs }]))
-    atMs = (events.at(-1) as Timed).atMs + dice.below(dice.one(300, 3_000, 10_000))
+    atMs = (events.at(-1) as Timed).atMs + dice.below(dice.one(300, 3_000, 5_000))
     // Trouble has consequences: pods that are not ready get company, and not every volume survives a shutdown.
-    if (kind === 'cut' && dice.oneIn(3)) events.push({ kind: 'scale', at: 0, forMs: 3_000, adds: dice.one(1, 2), atMs })
+    if (kind === 'cut' && dice.oneIn(2))
+      events.push({ kind: 'scale', at: 0, forMs: 3_000, adds: setting.pods === 2 ? 2 : dice.one(1, 1, 2), atMs })
     if (kind === 'wave' && dice.oneIn(3)) events.push({ ...eventOf(dice, 'lost disk', setting), atMs })
   }
   return events
@@ -227,7 +232,7 @@ function callsOf(
   const rounds = events.flatMap(({ atMs, forMs }) =>
     [dice.below(200) - 100, dice.below(forMs), 0.9 * forMs, forMs + dice.below(2_000)].map((afterMs) => atMs + afterMs),
   )
-  for (const roundMs of rounds.filter(() => dice.chance(12 / rounds.length)).toSorted((a, b) => a - b)) {
+  for (const roundMs of rounds.filter(() => dice.chance(9 / rounds.length)).toSorted((a, b) => a - b)) {
     const [first, spreadMs] = [dice.below(9), dice.one(3, 300)]
     for (const map of [dice.pick(names), hasLocks && dice.oneIn(2) ? undefined : dice.pick(names)]) {
       for (let by = first; by <= first + Math.min(3, setting.pods); by++) {

@@ -38,6 +38,7 @@ const DEPLOYMENTS: Tests<Setting> = {
   bandwidth: ({ bytesPerMs }) => bytesPerMs,
   'late DNS': ({ dnsLagMs }) => dnsLagMs,
   client: ({ hasClient }) => hasClient,
+  'default timings': ({ isTuned }) => isTuned !== true,
   'short grace': ({ hasShortGrace }) => hasShortGrace,
 }
 
@@ -60,7 +61,7 @@ const CALLS: Tests<Call> = {
   'large value': ({ bytes }) => bytes,
 }
 
-const KINDS = [
+export const KINDS = [
   ...[DEPLOYMENTS, MAPS, CALLS].flatMap((tests) => Object.keys(tests)),
   ...WRITES,
   ...DELETES,

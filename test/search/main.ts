@@ -12,7 +12,7 @@ import { inFolder } from '../platform/platform.ts'
 import { runScript } from '../script.ts'
 import { drawPlan } from './draw.ts'
 import { EXCEPTIONS } from './history.ts'
-import { tableOf } from './kinds.ts'
+import { KINDS, kindsOf, tableOf } from './kinds.ts'
 import { isAmong, STYLES, type Plan, type Style } from './plan.ts'
 import { SHRINK_MS, type Verdict } from './search.ts'
 import type { Question } from './worker.ts'
@@ -20,6 +20,7 @@ import type { Question } from './worker.ts'
 const WHOLE = { min: 1, max: 10 ** 15 - 1 }
 /** Without a terminal, progress is a line after so many runs. */
 const PROGRESS_RUNS = 50
+const SKIPS_MAX = 20_000
 
 /** A run has no hot spot, so inlining costs V8 more time than it saves. */
 const NODE_OPTIONS = ['--no-turbo-inlining', '--min-semi-space-size=32']
@@ -35,6 +36,7 @@ const command: Command = {
     workers: { value: 'N', help: 'number of processes; one for each core by default' },
     style: { value: 'NAME', help: `one of ${STYLES.join(', ')}; by default the seed chooses` },
     'short-grace': { help: 'skip the seeds of runs with the default grace period of tombstones' },
+    with: { value: 'KINDS', help: 'skip the seeds of runs that lack one of these kinds of the table, as in cut+lww' },
     shrink: { value: 'SECONDS', help: `time for shrinking each finding, ${SHRINK_MS / 1_000} by default` },
     plan: { value: 'JSON', help: 'run this plan, as a finding has printed it' },
   },
@@ -61,11 +63,16 @@ function* plansOf(
   const [style, needsShortGrace] = [input.text('style'), input.flag('short-grace')]
   if (style !== undefined && !isAmong(STYLES, style))
     throw usage(command, `--style is ${style}: use ${STYLES.join(', ')}`)
-  if (style === 'in-turn' && needsShortGrace)
-    throw usage(command, 'no run of the style in-turn has a short grace period')
-  for (let [seed, left] = [first, runs]; left > 0; seed++) {
+  const wanted = input.text('with')?.split('+') ?? []
+  const unknown = wanted.find((kind) => !KINDS.includes(kind))
+  if (unknown !== undefined) throw usage(command, `--with names ${unknown}: use ${KINDS.join('; ')}`)
+  for (let [seed, last, left] = [first, first, runs]; left > 0; seed++) {
+    if (seed - last > SKIPS_MAX) throw usage(command, `none of ${SKIPS_MAX} seeds draws such a run: ask for less`)
     const plan = drawPlan(seed, style as Style | undefined)
     if (needsShortGrace && (plan.style === 'program' ? plan : plan.setting).hasShortGrace !== true) continue
+    const kinds = new Set(plan.style === 'overlapping' ? plan.steps.flatMap((step) => kindsOf(step, plan)) : [])
+    if (!wanted.every((kind) => kinds.has(kind))) continue
+    last = seed
     left--
     yield plan
   }
@@ -111,7 +118,7 @@ function deathOf({ seed, style }: Plan, { message }: Error): Verdict {
 
 async function search(input: Input, output: Output, folder: string): Promise<void> {
   const text = input.text('plan')
-  if (text !== undefined) input.rejectConflicts('plan', ['seed', 'runs', 'style', 'short-grace'])
+  if (text !== undefined) input.rejectConflicts('plan', ['seed', 'runs', 'style', 'short-grace', 'with'])
   const given = text === undefined ? undefined : parsePlan(text)
   const seed = given?.seed ?? input.number('seed', WHOLE) ?? randomInt(1, 2 ** 31)
   const runs = input.number('runs', WHOLE) ?? 1

@@ -1,7 +1,7 @@
 /** Plays an overlapping plan, lets everything heal, and applies the laws. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connect, type Node } from '../../src/index.ts'
-import { idOf, SECRET, SHORT_GRACE, urlOf, zoneOf, type Pod } from '../platform/pods.ts'
+import { idOf, SECRET, sharedOptionsOf, urlOf, zoneOf, type Pod } from '../platform/pods.ts'
 import { Calls, type Caller } from './calls.ts'
 import { play, targetOf } from './events.ts'
 import { textOf, type Finding, type Operation } from './history.ts'
@@ -15,7 +15,7 @@ const WATCH_MS = 500
 /** The longest wait for rest. It covers the trial of a newcomer. A fleet that stays restless is judged as it is. */
 const REST_MS = 30_000
 /** The time that hints, offers and anti-entropy get to deliver a write after that. */
-const DELIVERY_MS = 60_000
+const DELIVERY_MS = 30_000
 /** Calls time out sooner, unless their process is killed. */
 const CALL_MS = 12_000
 
@@ -73,13 +73,13 @@ export class Run {
 
   async #connect(): Promise<void> {
     const { machine, slot } = this.#site.client
-    const { hasIds, hasZones, hasShortGrace } = this.#site.plan.setting
+    const { hasIds, hasZones } = this.#site.plan.setting
     const where =
       hasIds === true
         ? { replicas: { [idOf(0)]: urlOf(0) }, ...(hasZones === true && { zone: zoneOf(slot) }) }
         : { discover: 'shop:7101' }
     const store = await machine.run(() =>
-      connect({ ...where, secret: SECRET, ...(hasShortGrace === true && SHORT_GRACE) }),
+      connect({ ...where, secret: SECRET, ...sharedOptionsOf(this.#site.plan.setting) }),
     )
     this.#clients.push({ name: machine.name, machine, store })
   }
@@ -123,7 +123,7 @@ export class Run {
       for (const map of Object.keys(site.plan.maps))
         void this.calls.make(
           callerOf(pod),
-          { kind: 'get', by: 0, map, keys: this.#keysOf(map).slice(0, 2) },
+          { kind: 'get', by: 0, map, keys: this.#keysOf(map).slice(0, 1) },
           { isNoted: false },
         )
     }
