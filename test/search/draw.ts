@@ -157,10 +157,20 @@ function eventOf(dice: Dice, kind: Event['kind'], setting: Setting): Event {
 /** A wave takes all pods down, one after the other, and each returns in its own time. */
 function waveOf(dice: Dice, { pods }: Setting, atMs: number): Timed[] {
   const [gapMs, isOrderly] = [dice.one(0, 1_000, 3_000, 3_000), dice.oneIn(2)]
+  // The machines of the others fail while the first pod restarts, and it meets only the last of them.
+  if (pods > 3 && !isOrderly && gapMs > 0 && !dice.oneIn(3)) {
+    const failure = (at: number): Timed => ({
+      kind: 'outage',
+      at,
+      forMs: 20_000,
+      atMs: atMs + gapMs + (at === 1 ? 5_000 : 0),
+    })
+    return [{ kind: 'stop', at: 0, forMs: gapMs, atMs }, ...times(pods - 1, (at) => failure(at + 1))]
+  }
   return times(pods, (at) => ({
     kind: isOrderly ? 'stop' : dice.one('stop', 'outage'),
     at,
-    forMs: isOrderly ? (pods - at) * gapMs + 5_000 : dice.one(2_000, 16_000, 16_000),
+    forMs: isOrderly ? (pods - at) * gapMs + 5_000 : dice.one(2_000, 7_000, 16_000, 16_000),
     atMs: atMs + at * gapMs,
   }))
 }
@@ -176,9 +186,10 @@ function eventsOf(dice: Dice, setting: Setting): Timed[] {
     events.push(...(kind === 'wave' ? waveOf(dice, setting, atMs) : [{ ...eventOf(dice, kind, setting), atMs }]))
     atMs = (events.at(-1) as Timed).atMs + dice.below(dice.one(300, 3_000, 5_000))
     // Trouble has consequences: pods that are not ready get company, and not every volume survives a shutdown.
-    if (kind === 'cut' && dice.oneIn(2))
+    if (kind === 'cut' && events.every(({ adds }) => adds === undefined) && dice.oneIn(2))
       events.push({ kind: 'scale', at: 0, forMs: 3_000, adds: setting.pods === 2 ? 2 : dice.one(1, 1, 2), atMs })
-    if (kind === 'wave' && dice.oneIn(3)) events.push({ ...eventOf(dice, 'lost disk', setting), atMs })
+    if (kind === 'wave' && dice.oneIn(3))
+      events.push({ ...eventOf(dice, 'lost disk', setting), ...(dice.oneIn(2) && { at: setting.pods - 1 }), atMs })
   }
   return events
 }
@@ -227,6 +238,11 @@ function callsOf(
       ...(hasLarge && isWrite && dice.oneIn(10) && { bytes: 60_000 }),
     }
   }
+  // All processes write at once: to one CP key, or to keys of their own at the level that a partition still serves.
+  const rivalOf = (map: string, by: number): Call =>
+    maps[map]?.mode === 'cp'
+      ? { kind: 'update', by, map, keys: [`${map}-busy`] }
+      : { kind: 'set', by, map, keys: [fresh(map)], level: 'one' }
   const names = Object.keys(maps)
   const steps = names.map((map): Step => ({ kind: 'set', by: 0, map, keys: times(8, () => fresh(map)), atMs: 0 }))
   const rounds = events.flatMap(({ atMs, forMs }) =>
@@ -235,8 +251,9 @@ function callsOf(
   for (const roundMs of rounds.filter(() => dice.chance(9 / rounds.length)).toSorted((a, b) => a - b)) {
     const [first, spreadMs] = [dice.below(9), dice.one(3, 300)]
     for (const map of [dice.pick(names), hasLocks && dice.oneIn(2) ? undefined : dice.pick(names)]) {
+      const make = dice.oneIn(3) ? rivalOf : callOf
       for (let by = first; by <= first + Math.min(3, setting.pods); by++) {
-        const call = map === undefined ? ({ kind: 'lock', by, forMs: dice.one(5, 500) } as const) : callOf(map, by)
+        const call = map === undefined ? ({ kind: 'lock', by, forMs: dice.one(5, 500) } as const) : make(map, by)
         steps.push({ ...call, atMs: roundMs + dice.below(spreadMs) })
       }
     }

@@ -70,7 +70,8 @@ async function judge(plan: Plan, runWorld: RunWorld): Promise<Verdict> {
 /** Runs a plan. If it breaks a law, smaller plans are tried for up to `shrinkMs` of real time. */
 export async function examine(plan: Plan, runWorld: RunWorld, shrinkMs = SHRINK_MS): Promise<Verdict> {
   const whole = await judge(plan, runWorld)
-  const [first] = whole.findings
+  // A second cluster also strands writes, so a finding of One is nearer to the cause.
+  const first = whole.findings.find(({ kind }) => kind.startsWith('one/')) ?? whole.findings[0]
   if (first === undefined) return whole
   const endsAtMs = performance.now() + shrinkMs
   let last = whole
