@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { openNode, type FleetOptions, type Node } from '../../src/index.ts'
 import { runVirtual, type Machine, type VirtualWorld } from '../../src/tools/virtual/world.ts'
 
-const NAMES = 'abcdefgh'.split('')
+const NAMES = 'abcdef'.split('')
 
 type Settings = Partial<Pick<FleetOptions, 'horizonMs' | 'hintAgeMsMax' | 'exchangeMs' | 'leaseMsMax' | 'size'>> & {
   readonly isInMemory?: boolean
@@ -24,6 +24,7 @@ export class Rack {
   constructor(world: VirtualWorld, settings: Settings) {
     this.#world = world
     this.#settings = settings
+    for (const name of NAMES) world.machine(name)
   }
 
   node(name: string): Node {

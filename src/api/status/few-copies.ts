@@ -2,6 +2,7 @@
 import type { ClusterLayout } from '../../core/model/membership/layout.ts'
 import { wasNamed, type KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
 import { USUAL_COPIES } from '../../core/model/options/quorum-options.ts'
+import { namesOf } from '../../core/fleet/replica-view.ts'
 
 /** One warning for each such keyspace. The definitions have the `n` that is in effect. */
 export function fewCopies(definitions: readonly KeyspaceDefinition[], { now }: ClusterLayout): readonly string[] {
@@ -18,15 +19,36 @@ export function fewCopies(definitions: readonly KeyspaceDefinition[], { now }: C
   return [...new Set(warnings)]
 }
 
-/** The warnings that every process of a fleet can read from its layout. */
-export function fleetWarnings({ fleet, now, next }: ClusterLayout): readonly string[] {
+/** The warnings of a fleet that follow from its layout, and from the ids of the members that cannot be reached. */
+export function fleetWarnings(layout: ClusterLayout, unreached: readonly string[]): readonly string[] {
+  const { fleet, now, next } = layout
   const isGrowing = fleet !== undefined && now.holders.length === 1 && next !== undefined
   return [
     ...(isGrowing
       ? ['the fleet has one copy of each key, until its new processes have copied them and run for a while']
       : []),
+    ...(fleet === undefined ? [] : missingMembers(layout, unreached)),
     ...(fleet?.claim === undefined ? [] : [RIVAL_WARNING]),
   ]
+}
+
+function missingMembers(layout: ClusterLayout, unreached: readonly string[]): readonly string[] {
+  const { members, now, next, fleet } = layout
+  const count = now.holders.length
+  const missing = now.holders.filter((holder) => {
+    const { id = '', intent } = members[holder] ?? {}
+    return unreached.includes(id) && intent === undefined
+  })
+  if (missing.length > 0) {
+    const remedy =
+      count === 2
+        ? 'One of two members is never replaced automatically: start it on its data, or give it up with quorate recover'
+        : 'Start each on its data, or start a new process in its place'
+    return [`the fleet misses ${missing.length} of its ${count} members: ${namesOf(layout, missing)}. ${remedy}`]
+  }
+  if (fleet?.hasShrunk !== true || fleet.size !== undefined || count >= USUAL_COPIES || next !== undefined) return []
+  const remedy = `Run three processes, or set QUORATE_SIZE to ${count} if that is intended`
+  return [`the fleet has shrunk to ${count === 1 ? 'one member' : 'two members'}, and survives no failure. ${remedy}`]
 }
 
 export const RIVAL_WARNING =

@@ -111,6 +111,8 @@ export class StoreMonitor {
     // Were the survivors not ready, no request would reach the keys that they still serve.
     const lacking = this.#servesSomeKeys(monoMs) ? all.filter(({ code }) => code === 'no-quorum') : []
     const obstacles = all.filter((obstacle) => !lacking.includes(obstacle))
+    const { peers } = this.#parts.coordinator
+    const unreached = layout.members.flatMap(({ id }, index) => (peers.usable(index, monoMs) ? [] : [id]))
     const counted = keyspaces.map(({ definition, margins }) => ({ definition: inEffect(definition, layout), margins }))
     return {
       ready: obstacles.length === 0,
@@ -120,7 +122,7 @@ export class StoreMonitor {
           counted.map(({ definition }) => definition),
           layout,
         ),
-        ...fleetWarnings(layout),
+        ...fleetWarnings(layout, unreached),
         ...lacking.map(({ message }) => message),
       ],
       keyspaces: counted,

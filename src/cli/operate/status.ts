@@ -40,7 +40,7 @@ ${CLIENT_NOTES}`,
       const warnings = [
         ...(up >= majorityOf(replicas.length) ? [] : [NO_MAJORITY]),
         ...warningsOf(client),
-        ...fleetWarnings(client.memberChanges.layout),
+        ...fleetWarnings(client.memberChanges.layout, client.memberChanges.unreached),
         ...(await copiesWarnings(client)),
       ]
       const lines = warnings.map((warning) => `${output.style('yellow', 'warning:')} ${warning}`)

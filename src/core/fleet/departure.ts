@@ -7,7 +7,7 @@
 import { hasRole, presentIn, type Member } from '../model/membership/layout.ts'
 import { isIn } from '../model/membership/member-set.ts'
 import { hasMajority, namesOf, notServing, type ReplicaView } from './replica-view.ts'
-import { STEADY_BEATS } from './timing.ts'
+import { LINGER_BEATS, STEADY_BEATS } from './timing.ts'
 
 export interface DeparturePlan {
   readonly isFleet: boolean
@@ -50,6 +50,8 @@ interface Facts {
 }
 
 export class Departure {
+  /** True while the process has the time to see whether the others stop too. */
+  lingers = true
   readonly #plan: DeparturePlan
   readonly #beganAtMs: number
   #servingSinceMs: number
@@ -83,6 +85,8 @@ export class Departure {
     if (notServing(view).some((member) => member !== index)) this.#servingSinceMs = nowMs
     // Voters that are only silent may be busy, or this process may have been.
     if (hasMajority({ layout, reached: view.reached | ~view.stopped })) this.#majorityAtMs = nowMs
+    const lingerMs = Math.min(LINGER_BEATS * plan.heartbeatMs, plan.withinMs / 3)
+    this.lingers = view.isDurable && nowMs - this.#beganAtMs < lingerMs
     const staying = this.#watchSuccessors(view, nowMs)
     return {
       plan,

@@ -33,6 +33,8 @@ export interface Presence {
   /** Omitted by a process without discovery, which leaves them as they are. */
   readonly settings: Pick<FleetState, 'size' | 'service'> | undefined
   readonly isStopping: boolean
+  /** True while a stopping process has the time to see whether the others stop too. */
+  readonly lingers?: boolean
   /** The other clusters of this name that it sees. */
   readonly rivals: readonly Rival[]
 }
@@ -151,18 +153,21 @@ export class FleetSteward implements Steward {
   }
 
   #own(before: Member): Member {
-    const { intent, isUnfit: _, isLeaving, ...member } = before
+    const { intent, isUnfit: _, lingers: hasLingered, isLeaving, ...member } = before
     const { index, recovery, options } = this.#config
     const layout = this.#layout
-    const { zone, isStopping } = this.#inputs.presence()
+    const { zone, isStopping, lingers = false } = this.#inputs.presence()
     // The zone of a holder decides where keys are, so it has to give them away first.
     const mayMove = !hasRole(layout, index) || (layout.next === undefined && layout.now.holders.length === 1)
     const isMisplaced = zone !== '' && zone !== member.zone
     const wasFull = this.#now.monoMs - this.#fullAtMs < FULL_BEATS * options.heartbeatMs
     const isBack = intent !== undefined && !isStopping && recovery.isWhole
     const stays = isBack && layout.now.holders.includes(index) && member.isGivenUp !== true
+    // The mark is set together with the intent, so that it takes no layout of its own.
+    const waits = lingers && (intent === undefined ? layout.now.holders.length <= USUAL_COPIES : hasLingered === true)
     return {
       ...member,
+      ...(waits && { lingers: true }),
       ...(isMisplaced && mayMove && { zone }),
       ...((wasFull || (isMisplaced && !mayMove)) && { isUnfit: true }),
       ...(isLeaving === true && !stays && { isLeaving }),
@@ -272,5 +277,5 @@ function isAtRest(layout: ClusterLayout): boolean {
 }
 
 function sameFields(one: Member, other: Member): boolean {
-  return (['zone', 'intent', 'isUnfit', 'isLeaving'] as const).every((field) => one[field] === other[field])
+  return (['zone', 'intent', 'lingers', 'isUnfit', 'isLeaving'] as const).every((field) => one[field] === other[field])
 }

@@ -85,11 +85,17 @@ type State =
 type Discard = Extract<SlotChoice, { kind: 'discard' }>
 type Start = Extract<SlotChoice, { kind: 'start' }>
 
+const VANISHED =
+  'no replica of the cluster that it has seen answers any more, so this process starts no other. Start them on their data. ' +
+  'If that is lost, start this process again'
+
 export class Participation {
   /** Why a platform must not count on this process yet; `undefined` once it may. */
   obstacle: string | undefined
   /** Whether the evidence allows a bootstrap. */
   mayCreate = false
+  /** The bootstrap number of a cluster that this process has seen, while none of its replicas answers. */
+  awaited: number | undefined
   /** The other clusters of this name and service. */
   rivals: readonly (Rival & FoundCluster)[] = []
   readonly #policy: Policy
@@ -97,6 +103,8 @@ export class Participation {
   #held: Slot | undefined
   /** The bootstrap number of the cluster that the application uses. Set once it has the store. */
   #opened: number | undefined
+  /** The bootstrap number of the last cluster that it has found. From then on this process creates none. */
+  #seen: number | undefined
   #deadlineMs: number
   #pausedUntilMs = -Infinity
   #lastSetback = 'looking for the others'
@@ -135,6 +143,11 @@ export class Participation {
 
   get state(): State['kind'] {
     return this.#state.kind
+  }
+
+  /** True while a stopping process has the time to see whether the others stop too. */
+  get lingers(): boolean {
+    return this.#state.kind === 'leaving' && this.#state.departure.lingers
   }
 
   /** The slot that the data of this process belongs to. */
@@ -201,10 +214,14 @@ export class Participation {
     const facts = { ...this.#policy, ...at, sighting }
     const { site, bootstrap } = sighting
     this.mayCreate = false
+    this.awaited = undefined
     if (at.nowMs < this.#pausedUntilMs) return { kind: 'wait', why: this.#lastSetback }
     if (bootstrap === 'stranded') return this.#restart({ why: 'the others have gone', isOut: false }, at.nowMs)
     if (bootstrap !== undefined) return slotInPlan(bootstrap.plan, bootstrap.position)
     const clusters = this.#clustersIn(sighting)
+    // A cluster without a fleet state has never had a majority, and its founders may abandon it.
+    const settled = clusters.find((cluster) => cluster.layout.fleet !== undefined && !this.#isForeign(cluster))
+    this.#seen = settled?.bootstrapNumber ?? this.#seen
     const orphaned = this.#orphaned(sighting, clusters, facts)
     if (orphaned !== undefined) return orphaned
     if (this.#held === undefined) return this.#searchWithoutData(clusters, facts)
@@ -261,6 +278,8 @@ export class Participation {
   #awaitCluster(foreign: readonly FoundCluster[], { sighting, nowMs, heartbeatMs, size = 1 }: ChoiceFacts): Action {
     const { probes, searchers, returning } = sighting
     if (this.#opened !== undefined) return { kind: 'wait', why: 'no replica of its cluster answers' }
+    this.awaited = this.#seen
+    if (this.#seen !== undefined) return { kind: 'wait', why: VANISHED }
     // A stale address leads to some of them. A service that was renamed lists all.
     const doubtful = foreign.find(({ layout, answering, sinceMs }) => {
       const isListed = (url: string): boolean => probes.some((probe) => probe.url === url && probe.isListed)

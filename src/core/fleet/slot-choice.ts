@@ -31,6 +31,9 @@ export interface Slot {
   readonly isOut?: boolean
 }
 
+/** The id that a process announces while it has no data, and waits for a cluster that it has seen. */
+export const NO_SLOT = 'waiting'
+
 export type SlotChoice =
   | {
       readonly kind: 'start'
@@ -81,7 +84,7 @@ export function initialLayout(size: number): ClusterLayout {
 /** A process without data joins under a new id, unless a slot is vacant and no spare could take it over. */
 export function slotInCluster(cluster: FoundCluster, facts: ChoiceFacts): Claimed {
   const { layout, answering } = cluster
-  // One of two holders is no majority, so it can add no member.
+  // One of two holders is no majority, so it can add no member. A successor can only take the slot of one that has stopped.
   const isStuck = layout.now.holders.length <= 2 && holderIds(layout).some((id) => !(id in answering))
   const members = isStuck ? holderIds(layout) : layout.target.filter((id) => indexOf(layout, id) >= 0)
   const vacant = members.filter((id) => !(id in answering))
@@ -114,16 +117,8 @@ function replacing(
     return (answer === 'silence' || (answer === 'closed' && hasAnswered)) && nowMs - sinceMs < silentMs
   })
   if (isUnsure) return { kind: 'wait', why: `checking whether the process of ${vacant.join(' or ')} is gone` }
-  // With fewer, the earlier process and those that are away could be a majority (replacement-quorum.ts).
-  const needed = members.length - majorityOf(members.length) + 1
-  const witnesses = Object.keys(answering).filter((id) => members.includes(id) || holderIds(layout).includes(id))
-  if (witnesses.length < needed) {
-    const taken = members.filter((id) => id in answering)
-    const there = `${taken.length === 0 ? 'none' : `only ${taken.join(', ')}`} of ${members.length} replicas can be reached`
-    const remedy =
-      'Start the others with their data, give them up with quorate recover, or stop all to start without it'
-    return { kind: 'wait', why: `${there}, and ${needed} are needed to replace one. ${remedy}` }
-  }
+  const why = whyNotReplace(layout, { members, answering: Object.keys(answering) })
+  if (why !== undefined) return { kind: 'wait', why }
   const id = vacant[sighting.searchers.ahead.length % vacant.length] as string
   const known = { ...reported, ...answering }
   const others = holderIds(layout).filter((other) => other !== id)
@@ -135,6 +130,27 @@ function replacing(
   const { [id]: _own, ...peers } = { ...Object.fromEntries(others.map((other) => [other, anywhere])), ...known }
   const slot = { id, bootstrapNumber, size: layout.founders.length, processName: name, peers, isSettled: false }
   return { kind: 'start', how: 'replace', slot: { ...slot, chosenIn: layout.number }, layout }
+}
+
+/**
+ * Half of the members cannot replace the other half, which could do the same behind a partition. A member that has recorded its
+ * own stop agrees to a successor. That does not count if the witnesses have stopped as well, since all may have started again.
+ */
+function whyNotReplace(
+  layout: ClusterLayout,
+  { members, answering }: Readonly<Record<'members' | 'answering', readonly string[]>>,
+): string | undefined {
+  const hasStopped = (id: string): boolean => layout.members[indexOf(layout, id)]?.intent !== undefined
+  const witnesses = answering.filter((id) => members.includes(id) || holderIds(layout).includes(id))
+  const voters = layout.now.voters.map((voter) => layout.members[voter]?.id ?? '')
+  const agreeing = voters.filter((id) => answering.includes(id) || (hasStopped(id) && !witnesses.some(hasStopped)))
+  // With fewer witnesses, the earlier process and those that are away could be a majority (replacement-quorum.ts).
+  if (2 * witnesses.length >= members.length && agreeing.length >= majorityOf(voters.length)) return undefined
+  const taken = members.filter((id) => answering.includes(id))
+  const there = `${taken.length === 0 ? 'none' : `only ${taken.join(', ')}`} of ${members.length} replicas can be reached`
+  const needed = Math.max(majorityOf(members.length), taken.length + 1)
+  const remedy = 'Start the others with their data, give them up with quorate recover, or stop all to start without it'
+  return `${there}, and ${needed} are needed to replace one. ${remedy}`
 }
 
 /**
@@ -151,7 +167,7 @@ export function slotOfData(held: Slot, clusters: readonly FoundCluster[], facts:
   }
   if (held.isOut === true) {
     if (other !== undefined) return { kind: 'discard', isObsolete: other === own && isSuperseded(held, own.layout) }
-    const remedy = `Start them, or delete ${folder} to begin without their keys`
+    const remedy = `Start them. If their data is lost, save what ${folder} still has with quorate recover FILE --data, and delete it`
     return {
       kind: 'wait',
       why: `it gave its keys to the processes that stopped after it, and none of them runs. ${remedy}`,
@@ -190,7 +206,9 @@ function besideTwin(held: Slot, { layout }: FoundCluster, folder: string): SlotC
 /** Waits for other restarting replicas, which may have new addresses, and for a cluster that this folder would rival. */
 function returning(held: Slot, own: FoundCluster | undefined, facts: ChoiceFacts): SlotChoice {
   const { sighting, searchedMs, heartbeatMs, silentMs } = facts
-  const restarting = sighting.returning.filter(({ bootstrapNumber }) => bootstrapNumber === held.bootstrapNumber)
+  const restarting = sighting.returning.filter(
+    ({ id, bootstrapNumber }) => bootstrapNumber === held.bootstrapNumber && id !== NO_SLOT,
+  )
   const found = {
     ...own?.reported,
     ...Object.fromEntries(restarting.map(({ id, url }) => [id, url])),

@@ -50,3 +50,8 @@ export const FULL_BEATS = 600
 
 /** A replica reports its refusals only with a heartbeat, so a state counts once it has lasted for two. */
 export const STEADY_BEATS = 2
+/**
+ * The second of three processes that stops waits this long for the last one to stop too, before that gets the only copy. It waits
+ * for at most a third of its time to leave.
+ */
+export const LINGER_BEATS = 10

@@ -60,6 +60,12 @@ const SPARE = { size: 3, self: 'd', spares: 'd' }
 
 test.for<[string, Life, string]>([
   ['nothing runs', {}, 'propose 3'],
+  [
+    'the cluster that it has seen vanishes',
+    { 0: { clusters: [clusterOf({ holders: 'a b', away: 'b' })] }, 5: {} },
+    'fail 120',
+  ],
+  ['its cluster vanishes after it has left', { held: slotOf({ isOut: true }), 0: RUNS, 1: {} }, 'discard 0, fail 120'],
   ['it only joins', { policy: { isJoinOnly: true } }, 'fail 120'],
   ['a process with data starts', { 0: { returning: [{ id: 'a', bootstrapNumber: 1, url: 'ws://a' }] } }, 'fail 120'],
   ['all refuse it', { 0: { probes: [probeOf('refusal', { code: 'QUORATE_UNAUTHORIZED' })] } }, 'fail 5'],

@@ -47,7 +47,11 @@ test.for<[string, Seen & Search & { readonly found?: Partial<FoundCluster> }, st
     'wait: looking for e',
   ],
   ['both of two answer', { holders: 'a b' }, 'join c'],
-  ['one of two is away', TWO, 'replace b'],
+  ['one of two is away', TWO, 'wait: only a of 2 replicas can be reached, and 2 are needed'],
+  ['a size, and one of two is away', { ...TWO, size: 2 }, 'wait: only a of 2'],
+  ['one of two has stopped', { ...TWO, size: 2, rests: 'b' }, 'replace b'],
+  ['both of two have stopped, and one is back', { ...TWO, size: 2, rests: 'a b' }, 'wait: only a of 2'],
+  ['two of four answer, and one of them votes', { holders: 'a b c d', size: 4, away: 'b c' }, 'wait: only a, d of 4'],
   ['the only holder is away', { holders: 'a', spares: 'b', away: 'a' }, 'wait: none of 1'],
 ])('a process without data: %s', ([, given, choice]) => {
   expect(textOf(slotInCluster(clusterOf(given, given.found), factsOf(given)))).toContain(choice)

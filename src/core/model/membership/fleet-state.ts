@@ -9,6 +9,8 @@ export interface FleetState {
   readonly size?: number
   /** The DNS name by which the members discover each other. Omitted for a list. */
   readonly service?: string
+  /** Set once the fleet has gone from three or more holders to fewer. */
+  readonly hasShrunk?: true
   /** Set while the cluster meets another one of its name (fleet/rivals.ts). */
   readonly claim?: Claim
   /** The bootstrap numbers of the clusters that have to give way to this one. */

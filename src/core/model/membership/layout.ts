@@ -30,6 +30,8 @@ export interface Member {
   readonly isLeaving?: true
   /** With discovery. `stops`: its process is shutting down. `rests`: it may close with its keys, and is expected back. */
   readonly intent?: 'stops' | 'rests'
+  /** With discovery: its process stops, and can still wait to see whether the others stop too. */
+  readonly lingers?: true
   /** With discovery: it holds keys only if too few others can, since its disk is full or its zone has changed. */
   readonly isUnfit?: true
   /** The name under which programs know it, if that is not its id (places.ts). */
