@@ -18,7 +18,7 @@ import { isToCoordinator, type LocalMessage, type ToCoordinator, type ToReplica 
 import type { RequestedSessions } from '../core/anti-entropy/anti-entropy.ts'
 import { type LayoutChosen, type ChangeResponse } from '../core/protocol/layout-message.ts'
 import type { Seat, Campaigns, Watch } from '../core/elections/campaigns.ts'
-import type { Notice } from '../core/protocol/notice.ts'
+import type { Notice, RecordsLog } from '../core/protocol/notice.ts'
 import type { ChangeListener, ListenPlan } from '../core/watch/listener.ts'
 import type { Absence } from '../core/peers/peers.ts'
 import type { Replica } from '../core/replica/replica.ts'
@@ -65,6 +65,7 @@ export interface EngineConfig extends MemberLinksConfig {
   readonly limits: MessageLimits
   readonly telemetry: Telemetry
   readonly onNotice: (notice: Notice) => void
+  readonly onRecords?: (entry: RecordsLog) => void
   /** The storage failed or an invariant was violated, so the process must not continue. */
   readonly onFatal: (error: QuorateError) => void
   /** Whether a replica whose link ends is about to be run by another process. */
@@ -181,7 +182,7 @@ export class Engine {
   }
 
   #serve({ replica, storage }: LocalReplica): void {
-    const { onNotice, onFatal, limits } = this.#config
+    const { onNotice, onRecords, onFatal, limits } = this.#config
     const resume = (): Now => this.now
     const deliver = (to: Address, message: LocalMessage): void => {
       if (to === this.#localIndex) this.#localAnswers.push(message as ToCoordinator)
@@ -190,7 +191,17 @@ export class Engine {
     this.#replica = replica
     this.refusals.local = { replica, storage }
     const fastPath = new FastRequests(replica, storage.encoded, limits)
-    this.#host = new ReplicaHost({ replica, storage, fastPath, deliver, resume, settle: this.#pump, onNotice, onFatal })
+    this.#host = new ReplicaHost({
+      replica,
+      storage,
+      fastPath,
+      deliver,
+      resume,
+      settle: this.#pump,
+      onNotice,
+      onRecords,
+      onFatal,
+    })
     const { readNow } = this.#host
     // A read must not overtake the writes of earlier calls.
     this.#config.coordinator.readLocal = (keyspace, key, now) =>
@@ -408,6 +419,13 @@ export class Engine {
     const demanded = inBackground(() => this.#host?.demand(this.now))
     this.#pump()
     return demanded ?? NOTHING_DEMANDED
+  }
+
+  /** Gives the replica here an input that is no message. Calls back once all its writes so far are on disk. */
+  toReplica(input: (now: Now, step: Step) => void, flushed?: () => void): void {
+    if (this.#stopped) return
+    inBackground(() => this.#host?.keep((step) => input(this.#frameNow, step), flushed))
+    this.#pump()
   }
 
   /** Runs a function on the campaigns of this process. Throws `QUORATE_CLOSED`, and whatever that throws. */

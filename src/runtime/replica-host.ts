@@ -21,7 +21,7 @@ import {
   type ToReplica,
 } from '../core/protocol/message.ts'
 import { requestsOf } from '../core/protocol/batch-message.ts'
-import type { Notice } from '../core/protocol/notice.ts'
+import type { Notice, RecordsLog } from '../core/protocol/notice.ts'
 import { isOwnScan } from '../core/replica/own-scans.ts'
 import type { Replica } from '../core/replica/replica.ts'
 import type { RefusalCode } from '../core/protocol/refusal.ts'
@@ -47,6 +47,7 @@ export interface ReplicaHostConfig {
   /** Called after such a delivery. */
   readonly settle: () => void
   readonly onNotice: (notice: Notice) => void
+  readonly onRecords?: ((entry: RecordsLog) => void) | undefined
   readonly onFatal: (error: QuorateError) => void
 }
 
@@ -273,9 +274,11 @@ export class ReplicaHost {
     for (const lookup of step.lookups) void this.#lookUp(lookup)
     this.#wakeAtMs = Math.min(this.#wakeAtMs, step.wakeAt)
     const notices = step.notices.length === 0 ? NO_NOTICES : step.notices.splice(0)
+    const logs = step.logs.length === 0 ? undefined : step.logs.splice(0)
     step.clear()
     // An observer may call back into this process.
     for (const notice of notices) this.#config.onNotice(notice)
+    if (logs !== undefined) for (const entry of logs) this.#config.onRecords?.(entry)
   }
 
   async #scan(effect: ScanEffect): Promise<void> {
@@ -393,6 +396,7 @@ const ALWAYS_TAKEN: ReadonlySet<string> = new Set<ToReplica['kind']>([
   'transferred',
   'declined',
   'agreed',
+  'offered',
   'announced',
 ])
 

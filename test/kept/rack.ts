@@ -105,6 +105,12 @@ export class Rack {
     return this.machine(name).disk.has(path.join(this.#folder, name, directory))
   }
 
+  /** The number of records that these replicas have of `KEYS` in a map. */
+  copiesOn(names: string, map: string): number {
+    const copies = names.split('').flatMap((name) => KEYS.map((key) => this.node(name).copy(map, key)))
+    return copies.filter((copy) => copy !== undefined && copy.values.length > 0).length
+  }
+
   /** Takes a snapshot of a volume, and returns the function that puts it back. */
   snapshot(name: string): () => void {
     const copy = (from: string, to: string): void => {
@@ -132,7 +138,7 @@ export function inRack(settings: Settings, story: (rack: Rack) => Promise<void>)
     world.network.isTraced = false
     const rack = new Rack(world, settings)
     await story(rack).catch((error: Error) => {
-      error.message += `\n${rack.log.filter((line) => !/reachable|being added/.test(line)).join('\n')}`
+      error.message += `\n${rack.log.filter((line) => !/reachable|being added|partition|majority/.test(line)).join('\n')}`
       throw error
     })
   })

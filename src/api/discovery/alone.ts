@@ -31,7 +31,12 @@ export async function openAlone(given: Partial<FleetOptions> & { readonly dataDi
       `${dataDir} has handed its keys to other processes: set QUORATE_DISCOVER, or delete it to begin without them`,
     )
   const presence = { zone: '', settings: undefined, isStopping: false, rivals: [] }
-  const slot = { bootstrapNumber, silentMs: policy.silentMs, presence: () => presence }
+  const slot = {
+    bootstrapNumber,
+    silentMs: policy.silentMs,
+    presence: () => presence,
+    formerOf: (incarnation: number) => folder.formerOf({ incarnation, bootstrapNumber }),
+  }
   const named = { ...node, id, process, peers, dataDir: replicaDirectory(dataDir) }
   const opened = await openNamed(named, { slot, reported: { layout: initialLayout(size), urls: {} } })
   const holders = opened.members().filter(({ spare, joins }) => spare !== true && joins !== 'copying')

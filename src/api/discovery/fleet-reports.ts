@@ -9,6 +9,7 @@ import type { Wiring } from '../node/wiring.ts'
 import type { JoinPlan } from './fleet-options.ts'
 import type { SlotFolder } from './slot-file.ts'
 import { OPEN_BEATS } from '../../core/fleet/timing.ts'
+import type { Departed } from '../../core/fleet/departure.ts'
 
 /** A reason for waiting is reported once it has lasted for this long, which is longer than an ordinary start. */
 const WAITING_BEATS = 4
@@ -91,6 +92,24 @@ export class FleetReports {
     this.#silentSinceMs = undefined
     if (copiedMs > OPEN_BEATS * this.#plan.policy.heartbeatMs)
       this.#outgrow(`copying its keys took ${Math.round(copiedMs / 1_000)} s`)
+  }
+
+  /** The process has closed after the members have taken its keys. */
+  vacated({ notices, replica }: Wiring, { data }: Departed): void {
+    const { folder } = this.#plan.policy
+    const handover = replica?.offers?.leftovers.handover
+    const count = handover && handover.safe + handover.left
+    if (data === 'needless')
+      return notices.logRecords({ state: 'erased', count, why: `the members have all of ${folder}` })
+    if (data === 'reserve') {
+      const why = `the fleet has fewer than three copies, so ${folder} stays for quorate recover`
+      return notices.logRecords({ state: 'kept-in-reserve', count, why })
+    }
+    const cause =
+      handover === undefined
+        ? 'the process has closed before the members confirmed them'
+        : `${handover.left} of them lack a receipt, since ${handover.why || 'not all replicas have them'}`
+    notices.logRecords({ state: 'kept', count, why: `${cause}. A process that starts on ${folder} offers them again` })
   }
 
   #outgrow(how: string): void {

@@ -2,15 +2,18 @@
  * The data directory of a process without an id: `place.json`, which names its slot, beside the directory of the replica.
  *
  * The file is written before the replica first opens, and becomes binding once the replica has reached a majority. Until then no
- * call relies on the data.
+ * call relies on the data. Once a process has been a member the file stays, so that its folder never starts another cluster.
  */
 import { existsSync } from 'node:fs'
 import { readFile, rename, rm, writeFile } from 'node:fs/promises'
 import path from 'node:path'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { errorFrom } from '../../core/base/shape.ts'
-import type { ClusterLayout } from '../../core/model/membership/layout.ts'
-import { isSuperseded, type Slot } from '../../core/fleet/slot-choice.ts'
+import type { Departed } from '../../core/fleet/departure.ts'
+import { registeredIn } from '../../core/registry/registered-keyspaces.ts'
+import type { FormerReplica } from '../../core/offers/earlier-data.ts'
+import { readSelf } from '../../core/recovery/boot-counter.ts'
+import type { Slot } from '../../core/fleet/slot-choice.ts'
 import { currentSystem } from '../../runtime/host-system.ts'
 import { randomId } from '../../runtime/membership/temporary-link.ts'
 import { fileSystem } from '../../runtime/storage/disk/file-system.ts'
@@ -23,14 +26,16 @@ interface StoredSlot extends Omit<Slot, 'processName' | 'bootstrapNumber'> {
   readonly process: string
   /** The bootstrap number. */
   readonly founding: number
-  /** The directories that were set aside, and are deleted once this process is ready. */
-  readonly obsolete?: readonly Obsolete[]
+  /** The replicas that this folder has had before. Omitted if it has never belonged to a cluster. */
+  readonly former?: readonly Former[]
+  /** 0.4.0 lists the directories here that it is about to delete. They are kept. */
+  readonly obsolete?: unknown
   /** Whether the replica's directory was there before this slot was chosen. */
   readonly hasOtherData?: boolean
 }
 
-interface Obsolete extends Pick<StoredSlot, 'founding' | 'chosenIn'> {
-  readonly name: string
+interface Former extends FormerReplica, Pick<StoredSlot, 'founding'> {
+  readonly incarnation: number
 }
 
 /** The directory of the records. */
@@ -44,7 +49,7 @@ export class SlotFolder {
   readonly #file: string
   readonly #replica: string
   readonly #disk: Disk
-  #obsolete: readonly Obsolete[] = []
+  #former: readonly Former[] | undefined
   #hasOtherData = false
 
   constructor({ dataDir, cluster }: Readonly<Record<'dataDir' | 'cluster', string>>) {
@@ -70,10 +75,10 @@ export class SlotFolder {
       const message = `${this.#file} cannot be read (${cause.message}). Move ${dataDir} away: the replica then begins without data, and recovers from the others.`
       throw new QuorateError('QUORATE_STORAGE', message, { cause })
     }
-    const { cluster, obsolete = [], hasOtherData = false, process: processName, founding, ...slot } = stored
+    const { cluster, former, obsolete: _, hasOtherData = false, process: processName, founding, ...slot } = stored
     if (cluster !== this.#cluster)
       throw invalid(`${dataDir} belongs to cluster ${cluster}, not to ${this.#cluster}: name another directory`)
-    this.#obsolete = obsolete
+    this.#former = former
     this.#hasOtherData = hasOtherData
     return { ...slot, processName, bootstrapNumber: founding }
   }
@@ -86,7 +91,7 @@ export class SlotFolder {
       process: processName,
       founding: bootstrapNumber,
       ...slot,
-      ...(this.#obsolete.length > 0 && { obsolete: this.#obsolete }),
+      ...(this.#former && { former: this.#former }),
       ...(this.#hasOtherData && !slot.isSettled && { hasOtherData: true }),
     }
     try {
@@ -102,47 +107,70 @@ export class SlotFolder {
   }
 
   /** Throws if another process uses the data. Containers that share a volume notice each other only through LevelDB's lock. */
-  async checkUnused({ id }: Slot): Promise<void> {
-    if (!this.#disk.has(this.#replica)) return
+  async checkUnused(slot: Slot): Promise<void> {
+    await this.#incarnationsIn(slot)
+  }
+
+  /** The incarnation of the replica's data, followed by its earlier ones. Empty if the data has no keyspace, and so no record. */
+  async #incarnationsIn({ id }: Slot): Promise<readonly number[]> {
+    if (!this.#disk.has(this.#replica)) return []
     const owner = { clusterId: this.#cluster, replicaId: id, randomIdentity: randomId }
-    await (await this.#disk.open({ directory: this.#replica, ...owner })).close()
+    const storage = await this.#disk.open({ directory: this.#replica, ...owner })
+    const own = storage.own()
+    await storage.close()
+    if (!own.some((write) => registeredIn(write) !== undefined)) return []
+    return [storage.identity.incarnation, ...own.flatMap((write) => readSelf(write)?.past ?? [])]
   }
 
-  /** Gives the slot up, and moves its data out of the way. Returns where that is now. */
-  async discard(obsolete?: Slot): Promise<string | undefined> {
-    const aside = this.#disk.has(this.#replica) ? await this.#disk.setAside(this.#replica) : undefined
-    if (aside !== undefined && obsolete !== undefined) {
-      const { bootstrapNumber, chosenIn = 0 } = obsolete
-      this.#obsolete = [...this.#obsolete, { name: path.basename(aside), founding: bootstrapNumber, chosenIn }]
-    }
-    this.#hasOtherData = false
+  /** What this folder has noted of its earlier data in the cluster with this bootstrap number. */
+  formerOf({
+    incarnation,
+    bootstrapNumber,
+  }: Readonly<Record<'incarnation' | 'bootstrapNumber', number>>): FormerReplica | undefined {
+    return this.#former?.find((one) => one.incarnation === incarnation && one.founding === bootstrapNumber)
+  }
+
+  /** Gives the slot up, and sets its data aside. Returns where that is now. Throws if another process uses the data. */
+  async discard(slot: Slot): Promise<string | undefined> {
+    const { bootstrapNumber: founding, chosenIn = 0, isHandedOver = false, isLocal = false } = slot
+    const incarnations = await this.#incarnationsIn(slot)
+    const earlier = this.#disk.setAsideFrom(this.#replica).length > 0 ? (this.#former ?? []) : []
+    const added = incarnations.map((incarnation, at) => ({
+      incarnation,
+      founding,
+      chosenIn,
+      isHandedOver: isHandedOver && at === 0,
+    }))
+    this.#former = isLocal ? earlier : [...earlier, ...added]
+    await this.write({ ...slot, isSettled: true, isOut: true })
+    if (incarnations.length === 0) await this.#disk.erase(this.#replica)
+    return this.#setAside()
+  }
+
+  /** Gives up a slot whose replica has not opened. It may have taken writes for a moment, so its records are set aside too. */
+  async abandon(slot: Slot): Promise<void> {
+    const wasMember = this.#former !== undefined
+    if (this.#hasOtherData) await this.#setAside()
+    const aside = await this.discard(slot)
+    if (!wasMember && aside === undefined) await this.forget()
+  }
+
+  /** The cluster of this folder has never had a majority, so the folder can start another. */
+  async forget(): Promise<void> {
+    await this.#setAside()
+    this.#former = undefined
     await rm(this.#file, { force: true })
-    return aside
   }
 
-  /** Gives up a slot whose replica has never served, and deletes what it has stored. */
-  async abandon(): Promise<void> {
-    const isOwn = !this.#hasOtherData
-    const aside = await this.discard()
-    if (aside !== undefined && isOwn) await this.#disk.erase(aside)
+  async #setAside(): Promise<string | undefined> {
+    this.#hasOtherData = false
+    return this.#disk.has(this.#replica) ? this.#disk.setAside(this.#replica) : undefined
   }
 
-  /** The members have taken all keys. Only the note stays that this folder must not start a cluster. */
-  async vacate(slot: Slot, layout: ClusterLayout): Promise<void> {
-    await this.write({ ...slot, isOut: true })
-    await this.#disk.erase(this.#replica)
-    await this.eraseObsolete({ ...slot, isOut: true }, layout)
-  }
-
-  /** Directories of another cluster stay, and so do those from before a forced recovery. */
-  async eraseObsolete(slot: Slot, layout: ClusterLayout): Promise<void> {
-    if (this.#obsolete.length === 0) return
-    for (const one of this.#obsolete) {
-      if (one.founding !== slot.bootstrapNumber || !isSuperseded(one, layout)) continue
-      await this.#disk.erase(path.join(this.#dataDir, path.basename(one.name)))
-    }
-    this.#obsolete = []
-    await this.write(slot)
+  /** The members have taken all keys. The note stays that this folder must not start a cluster. */
+  async vacate(slot: Slot, { data }: Departed): Promise<void> {
+    await this.write({ ...slot, isOut: true, isHandedOver: data !== undefined })
+    if (data === 'needless') await this.#disk.erase(this.#replica)
   }
 
   async sizeBytes(): Promise<number> {

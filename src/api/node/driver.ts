@@ -89,6 +89,8 @@ export function viewOf(wiring: Wiring): ReplicaView | undefined {
     announcedForMs: mesh.addresses.announcedForMs(nowMs),
     hasCopied: replica.reconfiguration?.hasCopied === true,
     impasse: replica.reconfiguration?.impasse ?? '',
+    refusal: replica.reconfiguration?.refusal ?? '',
+    handover: replica.offers?.leftovers.handover,
     isDurable,
   }
 }

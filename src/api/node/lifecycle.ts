@@ -105,7 +105,8 @@ export class Lifecycle {
         await this.#restarting
         const { storage } = this
         this.storage = noStorage(wiring)
-        await storage.close()
+        if (storage.durable) await storage.close()
+        else wiring.setAside.adopt(storage)
       }
       this.#detaching = Promise.all([stopped, release()])
     }

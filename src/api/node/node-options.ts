@@ -21,6 +21,7 @@ import { checkAdvertised } from '../../runtime/transport/advertised.ts'
 import { checkCertificates, type Certificates } from '../../runtime/transport/certificates.ts'
 import type { TransportLimits } from '../../runtime/transport/transport.ts'
 import type { Peer } from './first-layout.ts'
+import type { FormerReplica } from '../../core/offers/earlier-data.ts'
 
 export interface NodeOptions extends CoreOptions {
   /** This replica's name, the same at every start: letters, digits, dots, dashes, underscores. */
@@ -161,6 +162,8 @@ export const CLUSTER_ID = 'quorate'
 export interface ReplicaSlot extends Pick<FleetInputs, 'bootstrapNumber' | 'silentMs' | 'presence'> {
   /** Called if the members refuse its replica, which has then stopped. Without it the whole store stops. */
   readonly onRefused?: (error: QuorateError) => void
+  /** Tells whether this process has run a replica of this cluster over the data with this incarnation. */
+  readonly formerOf?: (incarnation: number) => FormerReplica | undefined
 }
 
 /** Throws `QUORATE_INVALID_OPTION` for invalid options. */

@@ -25,6 +25,7 @@ import { Store } from './store.ts'
 import { dataLossWarning, handoverError, namedSupervisor, type Supervisor } from './supervisor.ts'
 import { UnfinishedChanges } from './unfinished-alters.ts'
 import { Wiring } from './wiring.ts'
+import { until } from '../../runtime/system/until.ts'
 
 const ANY_LENGTH = { keyBytesMax: Infinity }
 
@@ -98,7 +99,11 @@ export class Node extends Store {
     )
     delete hintBytes[this.id]
     const health = super.health()
-    return { ...health, warnings: [...health.warnings, ...this.#supervisor.warnings], hintBytes }
+    return {
+      ...health,
+      warnings: [...health.warnings, ...this.#supervisor.warnings, ...this.#wiring.setAside.warnings],
+      hintBytes,
+    }
   }
 
   protected override obstacles(keyspaces: readonly KeyspaceHealth[], nowMs: number): readonly Obstacle[] {
@@ -165,14 +170,18 @@ export class Node extends Store {
     })
     const lifecycle = this.#lifecycle
     const { wiring, logger } = this.#parts
+    const leaveMs = othersWithinMs || withinMs
+    const endsAtMs = performance.now() + leaveMs + withinMs
+    // A process that has just returned may have the only copy of writes, on a disk that ends with it.
+    const hasOffered = (): boolean => lifecycle.isClosing || !wiring.setAside.hasUnoffered
+    if (!hasOffered()) await until(hasOffered, { withinMs: leaveMs / 2 })
     lifecycle.isDraining = true
     const plan = {
       heartbeatMs: wiring.limits.heartbeatMs,
-      withinMs: othersWithinMs || withinMs,
+      withinMs: endsAtMs - withinMs - performance.now(),
       overtimeMs: withinMs / 2,
       awaitsOthers: othersWithinMs > 0,
     }
-    const endsAtMs = performance.now() + plan.withinMs + withinMs
     const waits = !lifecycle.isClosing && (plan.awaitsOthers || this.#parts.slot?.onRefused !== undefined)
     const { problem, isLoss = false } = (waits ? await this.#supervisor.leave(plan) : undefined) ?? {}
     const error = isLoss ? handoverError(wiring, problem ?? '') : undefined

@@ -1,13 +1,16 @@
 /**
  * Passes the notices of one process on to its telemetry, its logger and its observers.
  */
-import type { Notice } from '../../core/protocol/notice.ts'
+import type { Notice, RecordsLog } from '../../core/protocol/notice.ts'
 import { reportUncaught } from '../../runtime/system/uncaught-errors.ts'
-import { logNotice, type Logger } from '../../runtime/telemetry/log.ts'
+import { logNotice, logRecords, type Logger } from '../../runtime/telemetry/log.ts'
 import { Telemetry } from '../../runtime/telemetry/telemetry.ts'
 import { bound, inBackground } from '../../runtime/async-context.ts'
 
 type Observer = (notice: Notice) => void
+
+/** So many entries are kept for a reader that comes after the store has opened. */
+const UNREAD_MAX = 32
 
 export class Notices {
   readonly telemetry: Telemetry
@@ -17,6 +20,8 @@ export class Notices {
   #observers: readonly Observer[] = []
   /** Notices that are held back while the store opens. */
   #early: Notice[] | undefined
+  readonly #unread: RecordsLog[] = []
+  #reader: ((entry: RecordsLog) => void) | undefined
 
   /** @param name the present name of the store, for log lines */
   constructor(id: string, logger: Logger | undefined, name: () => string = () => id) {
@@ -47,6 +52,18 @@ export class Notices {
         for (const notice of early) this.#deliver(notice)
       })
     }
+  }
+
+  logRecords(entry: RecordsLog): void {
+    logRecords(this.#logger, this.#name(), entry)
+    if (this.#reader !== undefined) this.#reader(entry)
+    else if (this.#unread.length < UNREAD_MAX) this.#unread.push(entry)
+  }
+
+  /** For a host that writes its own log. The reader gets the entries so far, and all later ones. */
+  readRecords(reader: (entry: RecordsLog) => void): void {
+    this.#reader = reader
+    for (const entry of this.#unread.splice(0)) reader(entry)
   }
 
   /** A notice belongs to no call, even if one has brought it to light. */

@@ -222,6 +222,7 @@ function assemble(
   }
   const wiring = new Wiring({
     ...parts,
+    dataDir: options.dataDir,
     advertise,
     logger,
     zone,

@@ -35,7 +35,7 @@ import { lockGroup, GroupObserver, Seat, type CampaignOptions, type SeatSetting 
 import { KeyspaceHandles, type AnyTyped } from '../maps/handles.ts'
 import { ReplicatedMap, type MapOptions } from '../maps/map.ts'
 import type { CounterKeyspace, MapKeyspace, SetKeyspace } from '../maps/typed-keyspace.ts'
-import type { AddOptions, MemberChanges } from '../members/member-changes.ts'
+import type { AddOptions, MemberChanges, SetAsideResult } from '../members/member-changes.ts'
 import { membersOf, type ClusterMember, type ReplaceOptions } from '../members/members.ts'
 import type { Health, KeyspaceHealth } from '../status/health.ts'
 import type { Obstacle } from '../status/readiness.ts'
@@ -358,6 +358,25 @@ export abstract class Store {
    */
   setMembers(ids: readonly string[], options: CallOptions = {}): Promise<void> {
     return this.#parts.changes.set(ids, options)
+  }
+
+  /**
+   * Has every member merge the data that it has set aside and that `health().warnings` names, and then erase it. **Keys that were
+   * deleted while that data was away can come back.** Later writes stay. Data of another cluster is never merged.
+   *
+   * If so many replicas had set their data aside that the rest cannot vote, as after volume snapshots, the call also ends that. It
+   * then takes `leaseMsMax`. The members go on after `QUORATE_TIMEOUT` (only with `timeoutMs`) and `QUORATE_ABORTED`.
+   */
+  mergeSetAside(options: CallOptions = {}): Promise<SetAsideResult> {
+    return this.#parts.changes.setAside('merge', options)
+  }
+
+  /**
+   * Has every member erase all data that it has set aside. **Writes that only this data has are lost.** Otherwise it works like
+   * `mergeSetAside`.
+   */
+  discardSetAside(options: CallOptions = {}): Promise<SetAsideResult> {
+    return this.#parts.changes.setAside('discard', options)
   }
 
   /**

@@ -10,6 +10,7 @@ import type { Output } from '../terminal/output.ts'
 import { backupText } from '../transfer/backup-file.ts'
 import { entryCount, Progress } from '../terminal/progress.ts'
 import { save } from '../transfer/save.ts'
+import { recoverSetAside } from './recover-set-aside.ts'
 
 export const recoverCommand: Command = {
   name: 'recover',
@@ -22,6 +23,7 @@ export const recoverCommand: Command = {
       multiple: true,
       help: 'with FILE: data directory of a stopped replica; list all that are left',
     },
+    'set-aside': { value: 'merge|discard', help: 'merge or discard the data that running members have set aside' },
     ...CLIENT_OPTIONS,
   },
   notes: `Without FILE, the members that run give up all that cannot be reached, and serve again. Writes that only those had are missing:
@@ -33,13 +35,18 @@ With FILE, it saves what stopped replicas have on their disks, and nothing chang
 restore merges it into a new cluster. Give that one another --cluster-id, and do not start the old replicas again.
 
 Either way, the last change of a register can be one that was never acknowledged.
+
+With --set-aside, no member is given up. Each one merges or discards the data that quorate status warns of, and then erases it. A
+merge can bring back keys that were deleted while that data was away. Discarding loses the writes that only that data has.
 ${CLIENT_NOTES}`,
   examples: [
     'quorate recover --replica ws://127.0.0.1:7101 --confirm b,c',
+    'quorate recover --set-aside merge',
     'quorate recover left.gz --data ./b',
     'quorate recover left.gz --data ./b --data ./d --json',
   ],
   run: (input, output) => {
+    if (input.text('set-aside') !== undefined) return recoverSetAside(recoverCommand, input, output)
     const file = input.optional(0)
     if (file !== undefined) return toFile(file, input, output)
     if (input.texts('data').length > 0) throw usage(recoverCommand, 'FILE is missing')
@@ -71,13 +78,15 @@ async function toFile(file: string, input: Input, output: Output): Promise<void>
   }
 }
 
-/** The folder of `open()` has its replica in a subfolder, and that of `quorate start` several. Copies that were set aside are older. */
+/** The folder of `open()` has its replica in a subfolder, and that of `quorate start` several. Copies that were set aside count only if there is no other. */
 function replicasIn(folder: string): readonly string[] {
   const isReplica = (directory: string): boolean => existsSync(path.join(directory, 'CURRENT'))
   if (isReplica(folder) || !existsSync(folder) || !statSync(folder).isDirectory()) return [folder]
-  const names = readdirSync(folder).filter((name) => !name.includes('.older-copy-'))
-  const found = names.map((name) => path.join(folder, name)).filter(isReplica)
-  return found.length > 0 ? found : [folder]
+  const found = readdirSync(folder)
+    .map((name) => path.join(folder, name))
+    .filter(isReplica)
+  const current = found.filter((directory) => !path.basename(directory).includes('.older-copy-'))
+  return [current, found].find(({ length }) => length > 0) ?? [folder]
 }
 
 function reportOf({ count, newestMs, damaged }: SurvivingKeyspace): object {

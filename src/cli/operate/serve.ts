@@ -20,7 +20,7 @@ import type { Notice } from '../../core/protocol/notice.ts'
 import { ClusterWatch, httpSource } from '../../http/dashboard/cluster-watch.ts'
 import type { HttpOptions, HttpSide } from '../../http/http-server.ts'
 import { reportOf } from '../../http/routes/report.ts'
-import { textOf } from '../../runtime/telemetry/log.ts'
+import { recordsText, textOf } from '../../runtime/telemetry/log.ts'
 import { usedOf, type Secret } from '../../runtime/transport/key-id.ts'
 import { httpCredentials, openHttpWarning, usesDiscovery } from '../connection/cluster-client.ts'
 import { usage, type Command, type Input } from '../terminal/command.ts'
@@ -103,7 +103,12 @@ async function serve(input: Input, output: Output): Promise<void> {
     if (supervised) {
       obeySupervisor(replica.node)
       await sendToSupervisor({ kind: 'ready', url: replica.node.url, http: replica.http?.url })
-    } else printReady(replica, input, output)
+    } else {
+      printReady(replica, input, output)
+      replica.node.wiring.notices.readRecords((entry) =>
+        output.print({ event: 'records', ...entry }, recordsText(entry)),
+      )
+    }
     const files = reloads ? new ReloadedFiles(usersOf(replica.node, input), output) : undefined
     const reason = await signals.first
     files?.close()

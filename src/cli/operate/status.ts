@@ -25,7 +25,7 @@ export const statusCommand: Command = {
   positionals: [],
   options: CLIENT_OPTIONS,
   notes: `The command fails if no replica can be reached, and for a minute after the cluster has met another one of its name.
-It warns of keyspaces with n below three in a cluster of more members.
+It warns of keyspaces with n below three in a cluster of more members, of missing members, and of data that was set aside.
 ${CLIENT_NOTES}`,
   examples: ['quorate status', 'quorate status --json'],
   run: (input, output) =>
@@ -41,7 +41,7 @@ ${CLIENT_NOTES}`,
         ...(up >= majorityOf(replicas.length) ? [] : [NO_MAJORITY]),
         ...warningsOf(client),
         ...fleetWarnings(client.memberChanges.layout, client.memberChanges.unreached),
-        ...(await copiesWarnings(client)),
+        ...(await Promise.all([copiesWarnings(client), setAsideWarnings(client)])).flat(),
       ]
       const lines = warnings.map((warning) => `${output.style('yellow', 'warning:')} ${warning}`)
       output.print({ ...status, urls, warnings }, [output.style('bold', head), ...rows, ...lines].join('\n'))
@@ -60,6 +60,14 @@ function warningsOf(client: Client): readonly string[] {
 async function copiesWarnings(client: Client): Promise<readonly string[]> {
   const keyspaces = await client.listKeyspaces({ timeoutMs: MEASURE_MS }).catch(() => [])
   return fewCopies(keyspaces, client.memberChanges.layout)
+}
+
+/** Empty if the members cannot be asked, for lack of the right or of time. */
+async function setAsideWarnings(client: Client): Promise<readonly string[]> {
+  const { copies } = await client.memberChanges
+    .setAside('list', { timeoutMs: MEASURE_MS })
+    .catch(() => ({ copies: [] }))
+  return copies.flatMap(({ replica, warning }) => (warning === '' ? [] : [`replica ${replica}: ${warning}`]))
 }
 
 function rowOf(

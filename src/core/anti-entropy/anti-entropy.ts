@@ -39,6 +39,7 @@ import type { RecordWrite } from '../model/records/record.ts'
 import type { MessageAge } from '../tombstones/message-age.ts'
 import type { Capability } from '../protocol/features.ts'
 import type { Address, LookupEffect, Now, Step } from '../protocol/step.ts'
+import type { Refusal } from '../protocol/refusal.ts'
 
 /** The dependencies of anti-entropy on the host. */
 export interface AntiEntropySetting {
@@ -75,11 +76,11 @@ export interface AntiEntropyOwner {
   /** Decides whether received records are too old. */
   readonly messageAge: MessageAge
   /** Recovery after data loss. It depends on completed sessions. */
-  readonly recovery: Pick<Recovery, 'sessionEnded'>
+  readonly recovery: Pick<Recovery, 'sessionEnded' | 'withholdsRecords'>
   /** The keys that have changed here, for peers that return. */
   readonly changes: ChangeLog
-  /** Merges a received record if it passes the checks of a write. Returns false if a register was refused. */
-  readonly merge: (write: RecordWrite, now: Now, step: Step) => boolean
+  /** Merges a received record if it passes the checks of a write. Returns the reason if it was refused. */
+  readonly merge: (write: RecordWrite, now: Now, step: Step) => Refusal | undefined
 }
 
 interface Running {
@@ -91,8 +92,8 @@ interface Running {
   wakeAtMs: number
   hasSentDefinitions: boolean
   readonly isRequested: boolean
-  /** Whether a register of the peer was refused here, so the session does not count for recovery. */
-  hasRefused: boolean
+  /** The reason why a record of the peer was refused here. The session then counts for no recovery and no move. */
+  refusal: Refusal | undefined
   /** The remainder of an answer whose records are merged in batches. */
   rest: SessionEffects | undefined
 }
@@ -115,6 +116,8 @@ export interface LastSession extends ExchangeSummary {
   readonly sequence: number
   /** On the monotonic clock. */
   readonly endedAtMs: number
+  /** The reason why this replica has refused a record of the peer. */
+  readonly refusal?: Refusal | undefined
 }
 
 /** The peers with which sessions were requested, and the first session number that counts. */
@@ -134,6 +137,8 @@ const SCAN_RETRY_MS = 5_000
 /** Attempts for one request. The failure detector ends the session earlier if the peer is unreachable. */
 const ATTEMPTS_MAX = 30
 const TIMEOUT_HEARTBEATS = 2
+/** The least pause before a session that the peer has declined is hastened again. */
+const DECLINED_HEARTBEATS = 0.05
 /** Clients count as being served for this long after a request. */
 const BUSY_MS = 100
 /** The rate limit while clients are being served. */
@@ -327,7 +332,13 @@ export class AntiEntropy {
 
   /** Begins sessions with these peers as soon as they can be reached. */
   hasten(peers: readonly number[], nowMs: number): void {
-    this.#schedule.hasten(peers, nowMs)
+    // A session that could not be carried out would fail again at once.
+    const hasRested = (peer: number): boolean => {
+      const { outcome, endedAtMs = -Infinity } = this.#last.get(peer) ?? {}
+      const restBeats = outcome === 'failed' ? 1 : outcome === 'declined' ? DECLINED_HEARTBEATS : 0
+      return nowMs >= endedAtMs + restBeats * this.#owner.options.heartbeatMs
+    }
+    this.#schedule.hasten(peers.filter(hasRested), nowMs)
   }
 
   /** The number of sessions begun. */
@@ -349,7 +360,8 @@ export class AntiEntropy {
   ): void {
     const { from, peer } = asker
     const isTooOld = question.kind === 'transfer' && this.#owner.messageAge.isTooOld(question.asOf, now)
-    const isReady = this.#isReady || (question.kind === 'transfer' && question.wanted.length === 0)
+    const hasAll = this.#isReady && !this.#owner.recovery.withholdsRecords
+    const isReady = hasAll || (question.kind === 'transfer' && question.wanted.length === 0)
     if (peer < 0 || peer === this.#owner.index || !isReady || isTooOld) {
       step.send(from, { kind: 'declined', id: question.id })
       return
@@ -502,7 +514,7 @@ export class AntiEntropy {
       out: new SessionStep(),
       hasSentDefinitions: false,
       isRequested,
-      hasRefused: false,
+      refusal: undefined,
       rest: undefined,
     }
   }
@@ -539,8 +551,10 @@ export class AntiEntropy {
   #proceed(running: Running, effects: SessionEffects, now: Now, step: Step): void {
     const { out, peer } = running
     const { question, lookup, wakeAt, outcome } = effects
-    const { rest, isTaken } = this.#mergeSome(effects.merges, now, step)
-    running.hasRefused ||= !isTaken
+    const { rest, refusal } = this.#mergeSome(effects.merges, now, step)
+    running.refusal ??= refusal
+    // A full disk would refuse all further records too.
+    if (refusal?.code === 'storage-full') return this.#end(running, 'failed', now, step)
     running.rest = rest.length > 0 ? { ...effects, merges: rest } : undefined
     running.wakeAtMs = rest.length > 0 ? now.monoMs : wakeAt
     if (rest.length > 0) {
@@ -563,17 +577,18 @@ export class AntiEntropy {
   }
 
   #end(
-    { session, peer, sequence, beganAtMs, isRequested, hasRefused }: Running,
-    outcome: ExchangeSummary['outcome'],
+    { session, peer, sequence, beganAtMs, isRequested, refusal }: Running,
+    ending: ExchangeSummary['outcome'],
     now: Now,
     step: Step,
   ): void {
     this.#running = undefined
+    const outcome = ending === 'done' && refusal !== undefined ? 'failed' : ending
     const { rounds, sentBytes, receivedBytes, differing, offered, received } = session.progress
     const summary = { outcome, rounds, bytes: sentBytes + receivedBytes, differing, offered, received }
-    this.#last.set(peer, { ...summary, sequence, endedAtMs: now.monoMs })
+    this.#last.set(peer, { ...summary, sequence, endedAtMs: now.monoMs, refusal })
     this.#schedule.ended(peer, { declined: outcome === 'declined', nowMs: now.monoMs })
-    this.#owner.recovery.sessionEnded({ peer, sequence, beganAtMs, isDone: outcome === 'done' && !hasRefused })
+    this.#owner.recovery.sessionEnded({ peer, sequence, beganAtMs, isDone: outcome === 'done' })
     // A session that found no difference is reported only if a user requested it.
     if (isRequested || outcome !== 'done' || differing > 0) {
       step.notices.push({ kind: 'exchange', replica: this.#owner.membership.members[peer]?.id ?? '', ...summary })
@@ -600,25 +615,25 @@ export class AntiEntropy {
     writes: readonly RecordWrite[],
     now: Now,
     step: Step,
-  ): { readonly rest: readonly RecordWrite[]; readonly isTaken: boolean } {
+  ): { readonly rest: readonly RecordWrite[]; readonly refusal: Refusal | undefined } {
     const count = this.#isServing(now.monoMs) ? MERGES_MAX : writes.length
-    return { isTaken: this.#merge(writes.slice(0, count), now, step), rest: writes.slice(count) }
+    return { refusal: this.#merge(writes.slice(0, count), now, step), rest: writes.slice(count) }
   }
 
   /**
-   * Merges one record for each key, since writes of this step become visible only after it. Returns false if a
-   * register was refused.
+   * Merges one record for each key, since writes of this step become visible only after it. Returns the reason
+   * if one was refused.
    */
-  #merge(writes: readonly RecordWrite[], now: Now, step: Step): boolean {
+  #merge(writes: readonly RecordWrite[], now: Now, step: Step): Refusal | undefined {
     const seen = new Set<string>()
-    let isTaken = true
+    let refusal: Refusal | undefined
     for (const write of writes) {
       const name = `${write.keyspace}/${write.key}`
       if (seen.has(name)) continue
       seen.add(name)
-      if (!this.#owner.merge(write, now, step)) isTaken = false
+      refusal = this.#owner.merge(write, now, step) ?? refusal
     }
-    return isTaken
+    return refusal
   }
 
   /** Whether both replicas hold common partitions. A replica without any keyspace asks every peer for definitions. */

@@ -24,8 +24,15 @@ import { besideChange, besideValue } from './concurrent-versions.ts'
 import { FirstPlaces, withoutValues } from './first-places.ts'
 import { highestOf } from '../model/records/rank.ts'
 import { HANDOFF_IDS } from '../protocol/request-ids.ts'
+import type { CollectionHistory } from '../tombstones/collection-history.ts'
 
-export type Mergeable = RecordWrite & Partial<Pick<Write, 'owner' | 'repairs' | 'id'>>
+export interface Mergeable extends RecordWrite, Partial<Pick<Write, 'owner' | 'repairs' | 'id'>> {
+  /**
+   * True if this replica takes the record over from one that has stored it. It is then accepted with any timestamp, or a single
+   * wrong clock would hold up every move.
+   */
+  readonly isHandedOver?: boolean
+}
 
 /** A timestamp too far in the future is accepted if it exceeds the stored one by at most this much. */
 const FOLLOWS_MS = 1_000
@@ -40,6 +47,7 @@ export interface RecordMergerConfig {
   readonly records: Records
   readonly floor: ErasedFloor
   readonly dots: ErasedDots
+  readonly history: Pick<CollectionHistory, 'newestIn'>
   readonly hints: HintStore
   readonly registers: ReplicaRegisters
   /** The registered definitions, by fingerprint. */
@@ -96,7 +104,7 @@ export class RecordMerger {
       return undefined
     }
     const before = record.kind === 'lww' ? this.stampOf(keyspace, key) : this.#config.records.read(keyspace, key)
-    if (before === undefined && write.repairs === false && this.#mayBeErased(record)) {
+    if (before === undefined && write.repairs === false && this.#mayBeErased(write)) {
       return { code: 'too-late', detail: 'newer writes were deleted, and their tombstones are collected' }
     }
     if (record.kind === 'lww' && this.#isOvertaken(write, before as Stamp | undefined, now)) {
@@ -123,8 +131,11 @@ export class RecordMerger {
    * Whether this may be a retry of a write whose tombstone was removed. Siblings need no check: each dot is assigned
    * once, and old messages are refused.
    */
-  #mayBeErased(record: StoredRecord): boolean {
-    return record.kind === 'lww' && this.#config.floor.mayHold('lww', record.at)
+  #mayBeErased({ keyspace, record, owner }: Mergeable): boolean {
+    const { floor, history } = this.#config
+    if (record.kind !== 'lww') return false
+    // A fallback replica has not held the tombstone itself.
+    return floor.mayHold('lww', record.at) || (owner !== undefined && record.at <= history.newestIn(keyspace))
   }
 
   /**
@@ -142,6 +153,7 @@ export class RecordMerger {
     const { record } = write
     if (KIND_OF[definition.conflicts] !== record.kind) return wrongKind(definition)
     if (this.#config.records.full === true) return { code: 'storage-full', detail: '' }
+    if (write.isHandedOver === true) return undefined
     const aheadMs = this.#config.options.driftMsMax
     if (record.kind === 'lww' && record.at > stampOf(now.wallMs + aheadMs) && !this.#followsFar(write, record, now)) {
       return { code: 'clock-ahead', detail: `by more than ${aheadMs} ms` }
@@ -174,16 +186,16 @@ export class RecordMerger {
     return addsTo(current, merged) ? merged : undefined
   }
 
-  /** Merges a record from anti-entropy. Refused records remain a difference. Returns false if it was refused. */
-  mergeOffered(write: RecordWrite, now: Now, step: Step): boolean {
+  /** Merges a record from anti-entropy or an offer. Returns the reason if it was refused. */
+  mergeOffered(write: Mergeable, now: Now, step: Step): Refusal | undefined {
     const definition = this.#config.definitions.get(write.keyspace)
-    if (definition === undefined) return true
+    if (definition === undefined) return { code: 'unknown-keyspace', detail: '' }
     try {
-      return this.merge(write, definition, now, step) === undefined
+      return this.merge(write, definition, now, step)
     } catch (error) {
       // A record that is damaged on this disk must not prevent the merge of the others.
       if (!(error instanceof QuorateError)) throw error
-      return false
+      return { code: 'storage-damaged', detail: '' }
     }
   }
 

@@ -8,6 +8,7 @@ import { hasRole, presentIn, type Member } from '../model/membership/layout.ts'
 import { isIn } from '../model/membership/member-set.ts'
 import { hasMajority, namesOf, notServing, type ReplicaView } from './replica-view.ts'
 import { LINGER_BEATS, STEADY_BEATS } from './timing.ts'
+import { USUAL_COPIES } from '../model/options/quorum-options.ts'
 
 export interface DeparturePlan {
   readonly isFleet: boolean
@@ -22,8 +23,13 @@ export interface DeparturePlan {
 
 export interface Departed {
   readonly kind: 'close'
-  /** Whether the members have its keys, and no longer need its data. */
+  /** True if the members have taken its keys. */
   readonly isOut: boolean
+  /**
+   * Set if they have given receipts for all its records. The data is then `needless`, or a `reserve` for `quorate recover` if the
+   * fleet is left with fewer than its usual copies.
+   */
+  readonly data?: 'needless' | 'reserve'
   /** What it has waited for in vain. */
   readonly problem?: string
   /** Whether the processes that stay lack keys or a quorum without this one. */
@@ -70,7 +76,7 @@ export class Departure {
   next(view: ReplicaView, nowMs: number): Departed | undefined {
     const facts = this.#observe(view, nowMs)
     if (!facts.plan.isFleet) return mayCloseWithId(facts) ? { kind: 'close', isOut: false } : undefined
-    if (facts.hasHandedOver) return { kind: 'close', isOut: true }
+    if (facts.hasHandedOver) return awaitsReceipts(facts) ? undefined : handedOver(facts)
     if (mayCloseWithKeys(facts)) return closeWithKeys(facts)
     if (shouldKeepWaiting(facts)) return undefined
     return gaveUp(facts)
@@ -126,6 +132,22 @@ export class Departure {
   }
 }
 
+function awaitsReceipts({ view: { index, handover }, isLate, mayHaveMajority }: Facts): boolean {
+  return index >= 0 && handover?.unplaced !== 0 && mayHaveMajority && !isLate
+}
+
+function handedOver({ view: { layout, handover }, isLate }: Facts): Departed {
+  const out = { kind: 'close', isOut: true } as const
+  const hasCopies = layout.now.holders.length >= Math.min(USUAL_COPIES, layout.fleet?.size ?? Infinity)
+  if (handover?.left === 0) return { ...out, data: hasCopies ? 'needless' : 'reserve' }
+  if (handover === undefined || handover.unplaced === 0) return out
+  return {
+    ...out,
+    problem: `no replica has confirmed ${handover.unplaced} of its records: ${handover.why}`,
+    isLoss: isLate,
+  }
+}
+
 function mayCloseWithId({ plan, areOthersServing, isLate }: Facts): boolean {
   return !plan.awaitsOthers || areOthersServing || isLate
 }
@@ -168,9 +190,9 @@ function silenceOf(layout: ReplicaView['layout'], members: readonly number[]): s
 }
 
 function obstacleTo(view: ReplicaView, staying: readonly number[]): string {
-  const { layout, reached, impasse } = view
+  const { layout, reached, impasse, refusal } = view
   const away = presentIn(layout).filter((member) => !isIn(reached, member))
-  if (impasse !== '') return impasse
+  if (impasse !== '' || refusal !== '') return impasse || refusal
   if (away.length > 0) return silenceOf(layout, away)
   if (layout.next !== undefined) return 'the others are still copying its keys'
   const canTakeOver = layout.fleet?.size === undefined && staying.length > 0

@@ -53,8 +53,8 @@ export type Action =
   | { readonly kind: 'settle'; readonly slot: Slot }
   /** The application gets the store. */
   | { readonly kind: 'open'; readonly slot: Slot }
-  /** The process has become ready, so the cluster has the keys of any data that it has set aside. */
-  | { readonly kind: 'ready'; readonly slot: Slot; readonly copiedMs: number }
+  /** The process has become ready. */
+  | { readonly kind: 'ready'; readonly copiedMs: number }
   /**
    * Stops the replica if there is one, and searches under a new name, which voids the promises of a bootstrap. `isAbandoned`: its
    * cluster never had a majority, so its data is set aside.
@@ -338,7 +338,7 @@ export class Participation {
     }
     if (why !== undefined) return { kind: 'wait', why }
     this.#state = { kind: 'serving', readySinceMs: nowMs }
-    return { kind: 'ready', slot: held, copiedMs: state.copiedMs }
+    return { kind: 'ready', copiedMs: state.copiedMs }
   }
 
   /** No call relies on a cluster that has never had a majority, so its founders can abandon it. */

@@ -21,6 +21,10 @@ export interface ReplicaView {
   readonly hasCopied: boolean
   /** Why the members cannot be changed; empty if there is no known reason. */
   readonly impasse: string
+  /** Why a member cannot store the keys of the current move; empty if there is no known reason. */
+  readonly refusal: string
+  /** What has become of its records since it has given up its keys; `undefined` until it has offered all (offers/leftovers.ts). */
+  readonly handover: (Readonly<Record<'safe' | 'left' | 'unplaced', number>> & { readonly why: string }) | undefined
   readonly isDurable: boolean
 }
 

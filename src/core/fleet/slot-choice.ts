@@ -6,7 +6,6 @@ import { indexOf } from '../model/membership/membership.ts'
 import { freeIds, placesOf } from '../model/membership/places.ts'
 import { majorityOf } from '../model/quorum/quorum.ts'
 import type { BootstrapPlan } from './bootstrap.ts'
-import { FORCED_GAP } from '../reconfiguration/change-requests.ts'
 import type { FoundCluster, Sighting, Urls } from './sighting.ts'
 import { STABLE_BEATS } from './timing.ts'
 
@@ -29,6 +28,8 @@ export interface Slot {
   readonly chosenIn?: number
   /** Whether the members have taken its keys. It then creates no cluster, which would lack them. */
   readonly isOut?: boolean
+  /** True if the members have given receipts for all its records. */
+  readonly isHandedOver?: boolean
 }
 
 /** The id that a process announces while it has no data, and waits for a cluster that it has seen. */
@@ -41,8 +42,8 @@ export type SlotChoice =
       readonly slot: Slot
       readonly layout: ClusterLayout
     }
-  /** Gives up the slot. Its data is `obsolete` if the members have all of it, and is otherwise kept under another name. */
-  | { readonly kind: 'discard'; readonly isObsolete: boolean; readonly warning?: string }
+  /** Gives up the slot. Its data is set aside, and offered to the cluster if it `isOwn`. */
+  | { readonly kind: 'discard'; readonly isOwn: boolean; readonly warning?: string }
   | { readonly kind: 'wait'; readonly why: string; readonly needsVacancy?: boolean }
   | { readonly kind: 'fail'; readonly code: ErrorCode; readonly why: string }
 
@@ -163,17 +164,19 @@ export function slotOfData(held: Slot, clusters: readonly FoundCluster[], facts:
   const other = clusters.find(({ layout }) => layout.fleet?.hasYielded !== true)
   if (other?.layout.fleet?.beaten?.includes(held.bootstrapNumber) === true && other !== own) {
     const warning = `the cluster of the data in ${folder} has given way to another one of its name`
-    return { kind: 'discard', isObsolete: false, warning }
+    return { kind: 'discard', isOwn: false, warning }
   }
+  // The folder of a laptop can have got further writes since a copy of it started the cluster.
+  const isOwn = held.isLocal !== true
   if (held.isOut === true) {
-    if (other !== undefined) return { kind: 'discard', isObsolete: other === own && isSuperseded(held, own.layout) }
+    if (other !== undefined) return { kind: 'discard', isOwn: other === own && isOwn }
     const remedy = `Start them. If their data is lost, save what ${folder} still has with quorate recover FILE --data, and delete it`
     return {
       kind: 'wait',
       why: `it gave its keys to the processes that stopped after it, and none of them runs. ${remedy}`,
     }
   }
-  if (own?.wasReplaced(held) === true) return { kind: 'discard', isObsolete: isSuperseded(held, own.layout) }
+  if (own?.wasReplaced(held) === true) return { kind: 'discard', isOwn }
   if (own === undefined && other !== undefined && (size === undefined || held.size === 1)) {
     const why =
       `the processes at ${Object.values(other.answering).join(', ')} have started a cluster without the data in ${folder}. ` +
@@ -187,18 +190,12 @@ export function slotOfData(held: Slot, clusters: readonly FoundCluster[], facts:
   return returning(held, own, facts)
 }
 
-/** Whether the members have all that this data had. They may not after a forced recovery. */
-export function isSuperseded({ chosenIn = 0 }: Pick<Slot, 'chosenIn'>, { number }: ClusterLayout): boolean {
-  return number - chosenIn < FORCED_GAP
-}
-
 function besideTwin(held: Slot, { layout }: FoundCluster, folder: string): SlotChoice {
   const member = layout.members[indexOf(layout, held.id)]
   // A later process has taken the id of this one, which was removed.
-  if (member === undefined || member.since !== undefined)
-    return { kind: 'discard', isObsolete: isSuperseded(held, layout) }
+  if (member === undefined || member.since !== undefined) return { kind: 'discard', isOwn: held.isLocal !== true }
   const copy = `another process runs as replica ${held.id}, on a copy of ${folder}`
-  if (held.isLocal === true) return { kind: 'discard', isObsolete: false, warning: copy }
+  if (held.isLocal === true) return { kind: 'discard', isOwn: false, warning: copy }
   const why = `${copy}, which may lack writes. Stop the processes that began with that copy, and delete their data`
   return { kind: 'fail', code: 'QUORATE_INVALID_OPTION', why }
 }

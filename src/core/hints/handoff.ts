@@ -4,8 +4,8 @@
  * Once per heartbeat the coordinator asks the replica which owners it stores hints for. It reads an owner's hints page
  * by page and sends each record as an ordinary write, as many at once as fit the window. It drops a hint only after the
  * owner has acknowledged the write. After a crash in between, the record is sent again; merging is idempotent. Hints
- * older than `hintAgeMsMax` are dropped even while their owner cannot be reached. Hints for a removed member go to a
- * current replica of the key.
+ * older than `hintAgeMsMax` are dropped even while their owner cannot be reached, and their records become leftovers
+ * (offers/leftovers.ts). Hints for a removed member go to a current replica of the key.
  */
 import { stampOf } from '../model/records/hybrid-time.ts'
 import { isIn, NO_MEMBERS, type MemberSet } from '../model/membership/member-set.ts'
@@ -294,7 +294,7 @@ export class Handoff {
     this.#endFlight(pass, id, flight)
     const isDropped = code === 'unknown-keyspace' && flight.record === undefined
     if (isDropped || (code === 'too-late' && flight.record !== undefined)) {
-      // The keyspace was dropped, or the key was deleted since, and its tombstone was collected.
+      // The keyspace was dropped, or the owner takes the hint for a late retry. It accepts the record as a leftover.
       this.#drop(pass, flight.hint, flight.digest, step)
       return this.#continue(pass, now, step)
     }

@@ -1,6 +1,5 @@
 /**
- * Hinted handoff, the replica's half: stores hints and their total size, and decides when the hinted record can be
- * removed.
+ * Hinted handoff, the replica's half: stores hints and their total size.
  *
  * The total for each owner is stored beside the hints, so no scan is needed after a start. It is written before the
  * hints that increase it and after those that decrease it. If a crash splits a step, the total is too high, never too
@@ -26,8 +25,8 @@ export interface HintStoreConfig {
   readonly membership: Membership
   readonly options: Pick<ResolvedCore, 'hintBytesMax' | 'hintAgeMsMax'>
   readonly read: (keyspace: number, key: string) => StoredRecord | undefined
-  /** Removes the record of a key that has other replicas. */
-  readonly remove: (write: RecordWrite, step: Step) => void
+  /** No hint needs this record any more, and its key has other replicas. */
+  readonly release: (name: Pick<RecordWrite, 'keyspace' | 'key'>, step: Step) => void
 }
 
 /** A write to be stored as a hint for its owner. */
@@ -106,8 +105,8 @@ export class HintStore {
   }
 
   /**
-   * Removes a hint after its delivery or expiry. The record goes with the last hint unless the replica needs it
-   * otherwise.
+   * Removes a hint after its delivery or expiry. The record may be the only copy of a write, so it stays until the
+   * replicas of its key have given receipts.
    */
   drop(request: DropHint, definition: KeyspaceDefinition | undefined, step: Step): void {
     const { owner, keyspace, key, digest } = request
@@ -117,7 +116,7 @@ export class HintStore {
     const record = this.#config.read(keyspace, key)
     if (digest !== undefined && digestOf(record) !== digest) return
     const isNeeded = definition === undefined || this.#isNeeded(request, definition)
-    if (record !== undefined && !isNeeded) this.#config.remove({ keyspace, key, record }, step)
+    if (record !== undefined && !isNeeded) this.#config.release({ keyspace, key }, step)
     step.writes.push({ keyspace: HINTS_KEYSPACE, key: marker, record: undefined })
     this.#setSum(owner, Math.max(0, (this.#sums[owner] as number) - bytes), step)
   }

@@ -95,7 +95,10 @@ export interface Surveyed {
   readonly isDone: boolean
   /** Whether it lacks no records and no votes that it had. */
   readonly isWhole: boolean
+  /** True if it has hints to deliver, or records to offer before it is removed. */
   readonly hasHints: boolean
+  /** The reason why it cannot store the records of the move. Omitted if it can, and by 0.4.0. */
+  readonly refusal?: string
 }
 
 /** Asks a voter for its votes, starting at this position in its list of groups. */

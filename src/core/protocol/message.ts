@@ -17,6 +17,7 @@ import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts
 import type { RecordWrite, RegisterState, StoredRecord } from '../model/records/record.ts'
 import type { SessionAnswer, SessionRequest } from '../model/hash-tree/session-message.ts'
 import type { Agree, Agreed, Collect } from './tombstone-message.ts'
+import type { CollectionMark, Offer, Offered } from './offer-message.ts'
 
 /** One run of a replica's process over one incarnation of its data. */
 export interface Boot {
@@ -500,6 +501,8 @@ export interface Announced extends Recollection {
    * (recovery/lost-registrations.ts). Omitted if there are none.
    */
   readonly registrations?: readonly number[]
+  /** The collections of tombstones that the sender knows of. 0.4.0 omits them. */
+  readonly collected?: readonly CollectionMark[]
 }
 
 /** Asks the local replica for which replicas it stores hints. */
@@ -531,8 +534,8 @@ export interface Hinted extends Numbered {
 }
 
 /**
- * Removes the hint for a key: its owner has the record, or the hint is too old. The record is removed as well if no
- * other hint needs it. There is no answer; hints that remain are found again.
+ * Removes the hint for a key: its owner has the record, or the hint is too old. The record stays until the replicas
+ * of its key have it (offers/leftovers.ts). There is no answer; hints that remain are found again.
  */
 export interface DropHint extends Numbered {
   readonly kind: 'drop-hint'
@@ -608,6 +611,8 @@ export type Message =
   | Agree
   | Agreed
   | Collect
+  | Offer
+  | Offered
   | Announce
   | Announced
   | LayoutRequest

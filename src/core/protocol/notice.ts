@@ -91,6 +91,18 @@ export type Notice =
   /** A keyspace was dropped. `drops` counts those of this name. */
   | { readonly kind: 'dropped'; readonly keyspace: string; readonly drops: number }
 
+/**
+ * Says in the log what a process has done with records that it no longer serves. `given-up` means that the cluster may lack them.
+ * This is no `Notice`, since programs that handle every kind of notice have to keep compiling.
+ */
+export interface RecordsLog {
+  readonly state: 'set-aside' | 'merged' | 'erased' | 'kept-in-reserve' | 'kept' | 'given-up'
+  /** `undefined` for all records of a directory that were not counted. */
+  readonly count: number | undefined
+  /** Names the records, and the reason. */
+  readonly why: string
+}
+
 /** Whether a replica takes part in reads. */
 export type Standing = 'serving' | 'catching-up'
 
@@ -108,7 +120,7 @@ export interface ExchangeSummary {
   /**
    * `done`: both replicas have the same records. `unreachable`, `silent`: the other replica did not answer. `declined`:
    * it refused, for example because it is still starting. `bad-answer`: its answer was invalid. `failed`: the local
-   * storage failed.
+   * storage failed, or refused a record.
    */
   readonly outcome: 'done' | 'unreachable' | 'silent' | 'declined' | 'bad-answer' | 'failed'
   readonly rounds: number

@@ -16,7 +16,7 @@
  */
 import type { LocalMessage, Scan, ScanLive } from './message.ts'
 import type { RecordChange } from '../model/records/record.ts'
-import type { Notice } from './notice.ts'
+import type { Notice, RecordsLog } from './notice.ts'
 import type { Lookup, NamedLookup } from '../model/hash-tree/record-lookup.ts'
 import { isBatchRequest, requestsOf } from './batch-message.ts'
 
@@ -74,6 +74,7 @@ export class Step {
   readonly lookups: LookupEffect[] = []
   readonly replies: Reply[] = []
   readonly notices: Notice[] = []
+  readonly logs: RecordsLog[] = []
   /** Whether the messages may depend on any earlier write, as hashes of many records do, or must follow held answers. */
   dependsOnAll: boolean = false
   /** The latest time for the next `tick`, in monotonic milliseconds. `Infinity` if no timer is needed. */
@@ -107,6 +108,7 @@ export class Step {
     empty(this.lookups)
     empty(this.replies)
     empty(this.notices)
+    empty(this.logs)
     this.dependsOnAll = false
     this.wakeAt = Infinity
   }

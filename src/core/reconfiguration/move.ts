@@ -16,6 +16,7 @@ import type { Now, Step } from '../protocol/step.ts'
 import { movingKeysOf, type MovingKeys } from '../recovery/moving-keys.ts'
 import type { Recovery } from '../recovery/recovery.ts'
 import { SessionRounds, type CopySessions } from './session-round.ts'
+import { refusalText } from '../protocol/refusal.ts'
 
 export interface MoveConfig {
   readonly index: number
@@ -33,6 +34,8 @@ export class MoveStep {
   readonly #config: MoveConfig
   readonly #layout: ClusterLayout
   readonly #copying: SessionRounds
+  /** The number of the last session that had ended before this step. */
+  readonly #earlierSessions: number
   #hasKeys = false
   #hasVotes = false
   #beganAtMs: number | undefined
@@ -41,10 +44,23 @@ export class MoveStep {
     this.#config = config
     this.#layout = config.membership.layout
     this.#copying = new SessionRounds(config, 'reachable')
+    this.#earlierSessions = Math.max(
+      0,
+      ...[...config.antiEntropy.lastSessions.values()].map(({ sequence }) => sequence),
+    )
   }
 
   get isDone(): boolean {
     return this.#hasKeys && this.#hasVotes
+  }
+
+  /** The reason why the replica cannot store the keys that it will hold; `undefined` if it can. */
+  get refusal(): string | undefined {
+    if (this.#hasKeys) return undefined
+    const sessions = [...this.#config.antiEntropy.lastSessions.values()]
+    const { refusal } =
+      sessions.find((last) => last.sequence > this.#earlierSessions && last.refusal !== undefined) ?? {}
+    return refusal && refusalText(refusal)
   }
 
   /** Whether the replica has caught up on the keys that it will hold. */

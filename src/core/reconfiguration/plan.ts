@@ -69,7 +69,7 @@ export function plan(layout: ClusterLayout, facts: PlanFacts): PlanStep {
       : withoutMove(layout)
   }
   if (setOf(holders) === setOf(now.holders) && layout.copies === undefined) {
-    return planRemoval(layout, facts) ?? missing ?? 'a member that leaves has hints to deliver'
+    return planRemoval(layout, facts) ?? missing ?? 'a member that leaves has records to deliver'
   }
   const roles = rolesFor(layout, holders, facts)
   return findRoleProblem(layout, roles, facts) ?? { ...withPlannedMoves(layout), next: roles }
@@ -107,10 +107,16 @@ function advance(layout: ClusterLayout, next: Roles, { definitions, reached, rep
   const where = (holds: (report: Surveyed) => boolean): MemberSet =>
     setOf([...reports].flatMap(([member, report]) => (holds(report) ? [member] : [])))
   const done = where(({ isDone }) => isDone)
-  const busy = next.holders.find((member) => isIn(reached & ~done, member))
   const isForced = layout.isForced === true
-  const unfit = isForced ? undefined : moving.findNewQuorumGap(reached)
+  const refusing = where(({ refusal }) => refusal !== undefined)
+  // A member that cannot store its keys counts like one that is away, and the old replicas keep their copies for it.
+  const storing = isForced ? reached : reached & ~refusing
+  const busy = next.holders.find((member) => isIn(storing & ~done, member))
+  const unfit = isForced ? undefined : moving.findNewQuorumGap(storing)
   if (layout.jointSince === undefined) {
+    const refuser = next.holders.find((member) => isIn(refusing, member))
+    if (unfit !== undefined && refuser !== undefined)
+      return `${idOf(layout, refuser)} cannot store its keys: ${reports.get(refuser)?.refusal}`
     if (busy !== undefined) return `${idOf(layout, busy)} is copying keys`
     const able = where(({ isWhole }) => isWhole) | givenUpIn(layout)
     return unfit ?? moving.findOldQuorumGap(able) ?? { ...layout, jointSince: layout.number + 1 }
@@ -132,7 +138,7 @@ function withoutMove(layout: ClusterLayout): ClusterLayout {
   return rest
 }
 
-/** Removes leaving members that hold no keys, and have delivered their hints or never will. */
+/** Removes leaving members that hold no keys, and have delivered their hints and leftovers or never will. */
 function planRemoval(layout: ClusterLayout, { reports, isCalm }: PlanFacts): PlanStep | undefined {
   const isOut = (member: number): boolean =>
     layout.members[member]?.isLeaving === true && !hasRole(layout, member) && reports.get(member)?.hasHints !== true

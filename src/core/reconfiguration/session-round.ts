@@ -2,6 +2,7 @@
  * A round of anti-entropy sessions with all other members. Afterwards this replica has all records that they had at its
  * start, and vice versa.
  */
+import type { Refusal } from '../protocol/refusal.ts'
 
 /** Requested sessions, and the first session number that counts. */
 interface RequestedSessions {
@@ -14,7 +15,10 @@ export interface CopySessions {
   requestSessions(): RequestedSessions
   hasSessionsWith(peer: number): boolean
   /** By peer. */
-  readonly lastSessions: ReadonlyMap<number, { readonly sequence: number; readonly outcome: string }>
+  readonly lastSessions: ReadonlyMap<
+    number,
+    { readonly sequence: number; readonly outcome: string; readonly refusal?: Refusal | undefined }
+  >
   definitionsHash(): number
 }
 

@@ -81,6 +81,13 @@ export class RecoveryQuorum {
     })
   }
 
+  /** Whether every acknowledged write is on one of these other replicas, whatever this one has lost. */
+  hasEveryWrite(inSync: MemberSet): boolean {
+    return this.#parts.every(({ list, self, writes }) =>
+      writes.every((write) => intersects(write, positionsOf(list, inSync) & ~self, list)),
+    )
+  }
+
   /**
    * Whether these members are a majority of the other replicas and intersect every quorum of both phases. Any two
    * such sets have a member in common.

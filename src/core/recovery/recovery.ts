@@ -43,6 +43,7 @@ import type { ResolvedCore } from '../model/options/options.ts'
 import type { Keyspaces } from '../registry/registered-keyspaces.ts'
 import type { ErasedFloor } from '../tombstones/erased-floor.ts'
 import type { ElectionVoter } from '../elections/election-voter.ts'
+import type { CollectionHistory } from '../tombstones/collection-history.ts'
 
 /** `VOTE_MS` plus a margin for clock drift. */
 const FORGOTTEN_MS = 1.25 * VOTE_MS
@@ -127,6 +128,24 @@ export class Recovery {
   /** Whether an earlier incarnation is known. */
   get hadEarlierData(): boolean {
     return this.#self.past.length > 0
+  }
+
+  /** Whether the peers know this incarnation as an earlier one of this replica. */
+  hadIncarnation(incarnation: number): boolean {
+    return this.#self.past.includes(incarnation)
+  }
+
+  /** True once the peers have told this replica which tombstones were collected (tombstones/collection-history.ts). */
+  get hasHeardHistory(): boolean {
+    return this.#isOpen || this.#allHolders(({ answeredId }) => answeredId > 0)
+  }
+
+  /**
+   * True while this replica may lack records that lie in an older copy on its disk. A session with it would then not show all data
+   * that exists, so it declines them.
+   */
+  get withholdsRecords(): boolean {
+    return (this.#isRecovering || !this.hasHeardHistory) && this.#config.hasOlderRecords()
   }
 
   /** Whether this replica still has its promises for the next layout. */
@@ -240,7 +259,7 @@ export class Recovery {
   }
 
   /** Whether recovery needs more sessions. */
-  get #needsSessions(): boolean {
+  get needsSessions(): boolean {
     return this.#isRecovering || this.#lacksAcceptorQuorum
   }
 
@@ -400,6 +419,7 @@ export class Recovery {
       recalls,
       voted: voter.voted,
       acceptor,
+      collected: this.#config.collections.marks,
       ...(registrations.length > 0 && { registrations }),
     })
   }
@@ -416,6 +436,8 @@ export class Recovery {
       recoveryEpoch: this.#config.acceptorRecovery.recoveryEpoch,
       nowMs: now.monoMs,
     })
+    // An older copy has to keep the marks of its own time, so only data that is confirmed takes those of others.
+    if (answer.remembers || this.refusalReason === undefined) this.#config.collections.learn(answer.collected, step)
     // The peer has collected tombstones of keys that this replica takes from it.
     if (this.#self.isRecovering || this.#catchUp !== undefined)
       this.#config.floor.raiseNewest('lww', answer.acceptor.forgottenAt, step)
@@ -506,7 +528,7 @@ export class Recovery {
       this.#catchUp.sessionCompleted({ peer, sequence, beganAtMs, nextId: this.#lastId + 1 })
       progress.askedAtMs = -Infinity
     }
-    if (!isDone || !this.#needsSessions) return
+    if (!isDone || !this.needsSessions) return
     const counts = sequence > this.#ignoredSessions && beganAtMs >= this.#sessionsCountFromMs
     progress?.sessionCompleted({
       sequence,
@@ -579,7 +601,7 @@ export class Recovery {
     if (this.#isWaiting || (!recalls && peer.answeredId === 0)) return this.#startMs(nowMs)
     if (peer.isPending) return heartbeatMs / 4
     if (this.#catchUp !== undefined) return heartbeatMs / 20
-    if (peer.bootCounter !== this.#self.bootCounter || this.#needsSessions || !recalls) return heartbeatMs / 2
+    if (peer.bootCounter !== this.#self.bootCounter || this.needsSessions || !recalls) return heartbeatMs / 2
     return REFRESH_HEARTBEATS * heartbeatMs * turnsFor(this.#config.membership.layout.now.holders.length)
   }
 
@@ -604,7 +626,7 @@ export class Recovery {
   /** Ends recovery if enough sessions have completed, or requests those that are missing. */
   #continueRecovery(now: Now, step: Step): void {
     const isBehind = this.#isRecovering
-    if (this.refusalReason !== undefined || !this.#needsSessions) return
+    if (this.refusalReason !== undefined || !this.needsSessions) return
     if (this.#self.past.length === 0) return this.#endForFirstIncarnation(step)
     if (isBehind && this.#hasRecovered(now.monoMs)) return this.#endRecovery(step)
     const nowMs = now.monoMs
@@ -626,7 +648,11 @@ export class Recovery {
     }
     const knowsOptions = this.#isForgotten && this.#registrations.isComplete
     if (this.#self.isRecovering && (!knowsOptions || !this.#knowsKeyspaces(nowMs))) return false
-    return this.#config.keyspaces.recovering.every((definition) => this.#quorums.of(definition).isRecovered(sessions))
+    return this.#config.keyspaces.recovering.every((definition) => {
+      const quorum = this.#quorums.of(definition)
+      const mayHaveMore = this.#config.hasOlderRecords(definitionFingerprint(definition))
+      return mayHaveMore ? quorum.hasEveryWrite(sessions.inSync) : quorum.isRecovered(sessions)
+    })
   }
 
   /**
@@ -688,6 +714,9 @@ export interface RecoveryConfig {
   readonly voter: Pick<ElectionVoter, 'hasRecoveredVotes' | 'recorded' | 'voted' | 'noteRequest' | 'heard'>
   readonly acceptorRecovery: AcceptorRecovery
   readonly floor: Pick<ErasedFloor, 'raiseNewest'>
+  readonly collections: Pick<CollectionHistory, 'marks' | 'learn'>
+  /** Whether an older copy of this replica has records that the cluster may lack: of this AP keyspace, or of any. */
+  readonly hasOlderRecords: (keyspace?: number) => boolean
   /** A hash of the definitions that are confirmed here. */
   readonly definitionsHash: () => number
   /** The number of anti-entropy sessions that have begun. */

@@ -8,7 +8,7 @@
  * | the record was | what outlives it |
  * | --- | --- |
  * | `collected`: every replica has held its tombstone for the grace period | its counters (erased-dots.ts); its timestamps, ballot and revision (erased-floor.ts) |
- * | `moved`: the key has other replicas, after a move or the delivery of a hint | this replica's counters and timestamps (erased-dots.ts). The rest is with those replicas, and returns by the catch-up of a move |
+ * | `moved`: the key has other replicas, and all of them have given a receipt (offers/leftovers.ts) | this replica's counters and timestamps (erased-dots.ts). The rest is with those replicas, and returns by the catch-up of a move |
  * | `dropped` with its keyspace | the drop count of the name, which the next keyspace has in its dots and operations |
  *
  * A replica that loses its data removes nothing: its next incarnation has other actors, and takes the floor from its peers.

@@ -5,7 +5,7 @@
  * for longer than a message may be under way. Time alone never removes one: while a replica is unreachable or holds something
  * else, all others keep the tombstone, so a deleted key cannot come back with that replica. In sloppy keyspaces, and once members
  * have changed, every other member also has to confirm that it stores nothing for the key: it could have a hint, or a leftover
- * copy from before a move. It erases a leftover when it is asked.
+ * copy from before a move. It offers a leftover to the key's replicas when it is asked.
  *
  * The first replica of a key finds it (sweep.ts), queries the others and then requests the removal; each checks again. A replica
  * that misses the `collect` message keeps the tombstone, and a later round collects it. `record-remover.ts` remembers what was
@@ -48,8 +48,10 @@ export interface TombstoneGcOwner {
   readonly usable: (replica: number, nowMs: number) => boolean
   readonly read: (keyspace: number, key: string) => StoredRecord | undefined
   readonly isFull: () => boolean
-  /** The hints that this replica has. */
-  readonly hints: { has(name: { readonly keyspace: number; readonly key: string }): boolean }
+  /** A record of a key that has other replicas is still stored here. */
+  readonly foundLeftover: (name: Pick<RecordWrite, 'keyspace' | 'key'>, step: Step) => void
+  /** This member is about to agree to the collection of tombstones up to this timestamp (collection-history.ts). */
+  readonly agrees: (of: { readonly keyspace: number; readonly newest: number }, step: Step) => void
   readonly floor: Pick<ErasedFloor, 'raiseNewest'>
   readonly remove: Remove
 }
@@ -163,6 +165,8 @@ export class TombstoneGc {
     this.#observe(now)
     if (question.kind === 'collect') return void this.#erase(question.entries, step)
     const heldMs = question.entries.map((entry) => Math.floor(this.#heldMs(entry, step)))
+    const agreed = question.entries.filter((_, at) => (heldMs[at] as number) >= this.#grace.holdMs)
+    this.#noteAgreement(agreed, step)
     step.send(from, { kind: 'agreed', id: question.id, heldMs })
   }
 
@@ -270,11 +274,9 @@ export class TombstoneGc {
   #close(round: CollectionRound, step: Step): void {
     this.#round = undefined
     const results = round.results()
-    const agreed = results.filter(({ heldMs }) => heldMs >= this.#grace.holdMs)
-    const erased = this.#erase(
-      agreed.map(({ candidate }) => candidate),
-      step,
-    )
+    const agreed = results.filter(({ heldMs }) => heldMs >= this.#grace.holdMs).map(({ candidate }) => candidate)
+    this.#noteAgreement(agreed, step)
+    const erased = this.#erase(agreed, step)
     const byPeer = new Map<number, HeldKey[]>()
     for (const { candidate } of results) {
       const { keyspace, key, digest, replicas } = candidate
@@ -282,6 +284,17 @@ export class TombstoneGc {
       else for (const peer of replicas) append(byPeer, peer, { keyspace, key, digest })
     }
     for (const [peer, entries] of byPeer) step.send(peer, { kind: 'collect', id: round.id, entries })
+  }
+
+  #noteAgreement(entries: readonly HeldKey[], step: Step): void {
+    const stamps = new Map<number, number>()
+    for (const { keyspace, key, digest } of entries) {
+      // Only in `lww` keyspaces do timestamps say what a tombstone covers.
+      const isLww = digest !== 0 && this.#owner.definitions.get(keyspace)?.conflicts === 'lww'
+      const record = isLww ? this.#read(keyspace, key) : undefined
+      stamps.set(keyspace, Math.max(stamps.get(keyspace) ?? 0, record?.kind === 'lww' ? record.at : 0))
+    }
+    for (const [keyspace, newest] of stamps) this.#owner.agrees({ keyspace, newest }, step)
   }
 
   /** Returns the entries whose tombstones it has removed. */
@@ -314,7 +327,7 @@ export class TombstoneGc {
    */
   #heldMs(entry: HeldKey, step: Step): number {
     const { keyspace, key, digest } = entry
-    const { definitions, membership, placements, index, hints, remove } = this.#owner
+    const { definitions, membership, placements, index, foundLeftover } = this.#owner
     const definition = definitions.get(keyspace)
     if (definition === undefined || membership.layout.next !== undefined) return -1
     let record: StoredRecord | undefined
@@ -328,8 +341,8 @@ export class TombstoneGc {
       return record === undefined ? -1 : this.#tombstoneHeldMs(entry, record)
     if (digest !== 0) return -1
     if (record === undefined) return this.#grace.quietMs(keyspace, key)
-    // All replicas of the key hold a tombstone, so a leftover copy is not needed.
-    if (!hints.has(entry)) remove([{ keyspace, key, record }], 'moved', step)
+    // The leftover can have a write that the tombstone has not seen.
+    foundLeftover({ keyspace, key }, step)
     return -1
   }
 

@@ -79,6 +79,8 @@ const NEEDS: Entries = {
   transfer: membersOnly,
   agree: membersOnly,
   collect: membersOnly,
+  offer: membersOnly,
+  'set-aside': membersOnly,
   announce: membersOnly,
   advertise: membersOnly,
   inform: membersOnly,

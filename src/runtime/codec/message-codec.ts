@@ -58,6 +58,7 @@ import {
   writeNewWrite,
   writeReadAnswers,
 } from './batch-codec.ts'
+import type { Offer, Offered, SetAsideReport, SetAsideRequest } from '../../core/protocol/offer-message.ts'
 
 export type { MessageLimits } from './fields.ts'
 export type { WireMessage } from './message-tables.ts'
@@ -240,6 +241,8 @@ export type RequestMessage =
   | SessionRequest
   | Agree
   | Collect
+  | Offer
+  | SetAsideRequest
   | Announce
   | LayoutRequest
   | Advertise
@@ -264,6 +267,8 @@ export type AnswerMessage =
   | ReadAnswers
   | SessionAnswer
   | Agreed
+  | Offered
+  | SetAsideReport
   | Announced
   | Granted
   | Refusing

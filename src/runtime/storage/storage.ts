@@ -190,6 +190,10 @@ export interface Disk {
   has(directory: string): boolean
   /** Renames a directory that is not in use, and returns the new name. */
   setAside(directory: string): Promise<string>
+  /** The directories that `setAside` has made of this one, and that still exist. */
+  setAsideFrom(directory: string): readonly string[]
+  /** Opens the directory of any replica for reading. Throws `QUORATE_STORAGE` if it is in use, damaged or without data. */
+  inspect(directory: string): Promise<Storage>
   /** Deletes a directory that is not in use. */
   erase(directory: string): Promise<void>
   /** The size of a directory's files, where that is known. */

@@ -2,7 +2,7 @@
 import { invalid } from '../../core/base/errors.ts'
 import { redact } from '../../core/base/redact.ts'
 import { shown } from '../../core/base/shape.ts'
-import type { Notice } from '../../core/protocol/notice.ts'
+import type { Notice, RecordsLog } from '../../core/protocol/notice.ts'
 import { reportUncaught } from '../system/uncaught-errors.ts'
 
 /** The destination of a store's log lines. `console`, pino and winston fit. */
@@ -38,6 +38,16 @@ export function log(logger: Logger | undefined, level: LogLevel, line: string): 
 export function logNotice(logger: Logger, store: string, notice: Notice): void {
   const text = textOf(notice)
   if (text !== undefined) log(logger, levelOf(notice), `quorate ${store}: ${text}`)
+}
+
+/** Every deploy erases records, so only the other states are warnings. */
+export function logRecords(logger: Logger | undefined, store: string, entry: RecordsLog): void {
+  const isRoutine = entry.state === 'erased' || entry.state === 'kept-in-reserve'
+  log(logger, isRoutine ? 'info' : 'warn', `quorate ${store}: ${recordsText(entry)}`)
+}
+
+export function recordsText({ state, count, why }: RecordsLog): string {
+  return `${count ?? 'all'} ${count === 1 ? 'record' : 'records'} ${state.replaceAll('-', ' ')}: ${why}`
 }
 
 function levelOf(notice: Notice): LogLevel {

@@ -64,6 +64,16 @@ export class VirtualDisk implements Disk {
     return to
   }
 
+  setAsideFrom(directory: string): readonly string[] {
+    return [...this.#directories.keys()].filter((name) => name.startsWith(`${resolve(directory)}.older-copy-`))
+  }
+
+  async inspect(directory: string): Promise<Storage> {
+    const identity = this.#directories.get(resolve(directory))?.identity
+    if (identity === undefined) throw refuse(`There is no data directory ${directory}.`)
+    return this.open({ directory, ...identity, randomIdentity: () => identity.incarnation })
+  }
+
   async erase(directory: string): Promise<void> {
     this.remove(directory)
   }

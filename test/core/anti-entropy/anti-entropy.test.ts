@@ -42,9 +42,9 @@ class Bench {
         isConfirmed: () => true,
         dropped: () => [],
         messageAge: new MessageAge(1, { horizonMs: 0, heartbeatMs: 1_000 }),
-        recovery: { sessionEnded: () => {} },
+        recovery: { sessionEnded: () => {}, withholdsRecords: false },
         changes: new ChangeLog(),
-        merge: (write) => this.merged.push(write) > 0,
+        merge: (write) => void this.merged.push(write),
       },
     )
   }

@@ -39,13 +39,13 @@ class Replica {
         isConfirmed: () => true,
         dropped: () => [],
         messageAge: new MessageAge(1, { horizonMs: 0, heartbeatMs: 1_000 }),
-        recovery: { sessionEnded: () => {} },
+        recovery: { sessionEnded: () => {}, withholdsRecords: false },
         changes: new ChangeLog(),
         merge: (write) => {
           this.#merged++
           this.exchange.maintenance.note(write, this.records.get(write.key)?.record)
           this.records.set(write.key, write)
-          return true
+          return undefined
         },
       },
     )

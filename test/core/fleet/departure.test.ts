@@ -16,12 +16,14 @@ function endOf(given: Case): string {
   for (let second = 0; second < 60; second++) {
     const end = departure.next(viewOf({ stops: 'a', ...given, ...given.later?.(second) }), 1_000 * second)
     if (end === undefined) continue
-    const how = end.isOut ? 'out' : end.isLoss === true ? 'fails' : 'keeps'
+    const how = end.isLoss === true ? 'fails' : end.isOut ? (end.data ?? 'out') : 'keeps'
     return `${second} s ${how}${end.problem === undefined ? '' : `: ${end.problem}`}`
   }
   return 'never'
 }
 
+const OUT = { self: 'd', spares: 'd', leaving: 'd' }
+const offered = (left: number, unplaced = 0) => ({ handover: { safe: 9, left, unplaced, why: 'full' } })
 const ONLY = { holders: 'a', spares: 'b', next: 'b', leaving: 'a' }
 const NO_OTHER = 'no other process is there to take its keys'
 const COPYING = 'the others are still copying its keys'
@@ -31,7 +33,22 @@ test.for<[string, Case, string]>([
   ['an id, and the others serve', { plan: { isFleet: false } }, '2 s keeps'],
   ['an id, and another recovers', { plan: { isFleet: false }, refusing: 'b' }, '25 s keeps'],
   ['it was removed', { view: { index: -1 } }, '0 s out'],
-  ['its keys have moved', { self: 'd', spares: 'd', leaving: 'd' }, '0 s out'],
+  ['its offers do not end in time', OUT, '25 s out'],
+  ['the members stop before its offers end', { ...OUT, closed: 'a b c' }, '2 s out'],
+  ['it has all receipts', { ...OUT, view: offered(0) }, '0 s needless'],
+  ['it has all receipts of two members', { ...OUT, holders: 'a b', spares: 'c d', view: offered(0) }, '0 s reserve'],
+  [
+    'it has them in a fleet of size 2',
+    { ...OUT, holders: 'a b', spares: 'c d', size: 2, view: offered(0) },
+    '0 s needless',
+  ],
+  ['one receipt is missing', { ...OUT, view: offered(1) }, '0 s out'],
+  [
+    'no replica takes a record',
+    { ...OUT, view: offered(1, 1) },
+    '25 s fails: no replica has confirmed 1 of its records: full',
+  ],
+  ['its successor has a full disk', { ...ONLY, view: { refusal: 'b is full' } }, '25 s fails: b is full'],
   ['it is alone', { holders: 'a' }, '0 s keeps'],
   ['it may rest', { rests: 'a' }, '0 s keeps'],
   ['the voters do not decide', {}, '25 s keeps: the time was too short for b, c to take over'],

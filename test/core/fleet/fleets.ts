@@ -93,6 +93,8 @@ export function viewOf(given: Seen): ReplicaView {
     announcedForMs: Infinity,
     hasCopied: false,
     impasse: '',
+    refusal: '',
+    handover: undefined,
     isDurable: true,
     ...given.view,
   }

@@ -23,7 +23,7 @@ function factsOf({ size, atMs = 60_000, sighting }: Search): ChoiceFacts {
 
 function textOf(choice: SlotChoice): string {
   if (choice.kind === 'start') return `${choice.how} ${choice.slot.id}`
-  if (choice.kind === 'discard') return choice.isObsolete ? 'discard' : 'keep apart'
+  if (choice.kind === 'discard') return choice.isOwn ? 'discard' : 'keep apart'
   return `${choice.kind}: ${choice.why}`
 }
 
@@ -69,7 +69,7 @@ test.for<[string, Search & { readonly slot?: Partial<Slot>; readonly cluster?: F
   ['it has left, and nothing runs', { slot: OUT }, 'wait: it gave its keys'],
   ['it has left, and its cluster runs', { slot: OUT, cluster: OWN }, 'discard'],
   ['it has left, and another cluster runs', { slot: OUT, cluster: OTHER }, 'keep apart'],
-  ['it was given up', { slot: OUT, cluster: clusterOf({ layout: { number: 70_000 } }) }, 'keep apart'],
+  ['it was given up', { slot: OUT, cluster: clusterOf({ layout: { number: 70_000 } }) }, 'discard'],
   ['it was replaced', { cluster: clusterOf({}, { wasReplaced: () => true }) }, 'discard'],
   ['a later member has its id', { cluster: clusterOf({ holders: 'a b', spares: 'c' }) }, 'discard'],
   [

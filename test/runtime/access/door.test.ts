@@ -61,6 +61,8 @@ const MAY: { readonly [Each in Kind]: readonly Holder[] } = {
   list: NOBODY,
   transfer: NOBODY,
   agree: NOBODY,
+  offer: NOBODY,
+  'set-aside': NOBODY,
   collect: NOBODY,
   announce: NOBODY,
   advertise: NOBODY,

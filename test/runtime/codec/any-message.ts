@@ -37,6 +37,13 @@ import type {
   Refusing,
 } from '../../../src/runtime/codec/message-tables.ts'
 import { added, copying, bootstrapped, joint, moved, removed } from '../../core/layouts.ts'
+import {
+  SET_ASIDE_ACTIONS,
+  SOURCES,
+  VERDICTS,
+  type Offered,
+  type SetAsideReport,
+} from '../../../src/core/protocol/offer-message.ts'
 
 /** Whole numbers of every size. */
 const whole = fc.oneof(fc.nat(), fc.maxSafeNat(), fc.constantFrom(0, 1, 2 ** 32 - 1, 2 ** 32, Number.MAX_SAFE_INTEGER))
@@ -296,6 +303,8 @@ type AnyAnswer =
   | ReadAnswers
   | SessionAnswer
   | Agreed
+  | Offered
+  | SetAsideReport
   | Announced
   | Granted
   | Refusing
@@ -468,6 +477,16 @@ export const anyRequest: fc.Arbitrary<Exclude<WireMessage, AnyAnswer>> = fc.oneo
   fc.record({ kind: kind('drop'), ...head, name: fc.string({ maxLength: 8 }), drops: fc.integer({ min: 1, max: 9 }) }),
   fc.record({ kind: kind('revise'), ...head, name: definitionName, attempt: whole, definition: opt(definition) }),
   fc.record({ kind: kind('enumerate'), ...head }),
+  fc.record({
+    kind: kind('offer'),
+    id: whole,
+    keyspace: whole,
+    source: fc.constantFrom(...SOURCES),
+    seen: fc.array(fc.record({ keyspace: whole, era: whole, rounds: whole, newest: whole }), { maxLength: 2 }),
+    asOf: whole,
+    entries: fc.array(fc.record({ key, digest: whole, record: opt(anyRecord) }), { maxLength: 3 }),
+  }),
+  fc.record({ kind: kind('set-aside'), id: whole, action: fc.constantFrom(...SET_ASIDE_ACTIONS) }),
   fc.record({ kind: kind('agree'), id: whole, entries }),
   fc.record({ kind: kind('collect'), id: whole, entries }),
   fc.record({ kind: kind('ping'), sentAt: fc.double({ min: 0, max: 1e12, noNaN: true }) }),
@@ -635,6 +654,22 @@ export const anyAnswer: fc.Arbitrary<AnyAnswer> = fc.oneof(
     isLast: fc.boolean(),
   }),
   fc.record({ kind: kind('members'), additions }),
+  fc.record({
+    kind: kind('offered'),
+    id: whole,
+    isDurable: fc.boolean(),
+    verdicts: fc.array(fc.constantFrom(...VERDICTS)),
+    why: text,
+  }),
+  fc.record({
+    kind: kind('set-aside-report'),
+    id: whole,
+    isDone: fc.boolean(),
+    copies: fc.array(
+      fc.record({ directory: text, records: whole, left: whole, isErased: fc.boolean(), warning: text }),
+      { maxLength: 2 },
+    ),
+  }),
   fc.record({ kind: kind('agreed'), id: whole, heldMs: fc.array(fc.integer({ min: -1 }), { maxLength: 3 }) }),
 )
 

@@ -23,7 +23,7 @@ import { SEARCH } from '../../effort.ts'
 
 const LIMITS: MessageLimits = { keyBytesMax: 64, valueBytesMax: 64, entriesMax: 32, pageEntriesMax: 64 }
 /** How many kinds of messages travel. */
-const KINDS = 79
+const KINDS = 83
 const ANSWERS: ReadonlySet<string> = new Set([
   'read-answers',
   'read-answer',
@@ -56,6 +56,8 @@ const ANSWERS: ReadonlySet<string> = new Set([
   'members',
   'admitted',
   'agreed',
+  'offered',
+  'set-aside-report',
   'compared',
   'differing',
   'transferred',

@@ -66,6 +66,17 @@ export function flawOf(message: WireMessage, limits: MessageLimits): string | un
   if (message.kind === 'inform-layout' || message.kind === 'layout') return flawOfLayout(message.layout)
   whole(message.id, 'the id')
   if (message.kind === 'survey' || message.kind === 'reconfigured') return flaws[0]
+  if (message.kind === 'offered' || message.kind === 'set-aside' || message.kind === 'set-aside-report') return flaws[0]
+  if (message.kind === 'offer') {
+    for (const number of message.seen.flatMap(({ era, rounds, newest }) => [era, rounds, newest]))
+      whole(number, 'a mark')
+    for (const entry of message.entries) {
+      fits(entry.key, 'a key')
+      expect(entry.key !== '', 'a key is empty')
+      if (entry.record !== undefined) record(entry.record)
+    }
+    return flaws[0]
+  }
   if (message.kind === 'reconfigure') {
     if (message.change.kind === 'copies') expect(message.change.n >= 1, 'the number of copies')
     return flaws[0]

@@ -1,16 +1,21 @@
 /** Data directories in the file system, which is where they are outside a virtual world. */
 import { existsSync } from 'node:fs'
-import { readdir, rm, stat } from 'node:fs/promises'
+import { readdir, stat } from 'node:fs/promises'
 import path from 'node:path'
 import type { Disk } from '../storage.ts'
 import { openLevelStorage } from './level-storage.ts'
-import { setAside } from './set-aside.ts'
+import { erase, setAside, setAsideFrom } from './set-aside.ts'
+
+/** A directory that is only read is scanned once, so a cache would not help. */
+const INSPECTION_CACHE_BYTES = 1_048_576
 
 export const fileSystem: Disk = {
   open: openLevelStorage,
   has: existsSync,
   setAside,
-  erase: (directory) => rm(directory, { recursive: true, force: true }),
+  setAsideFrom,
+  inspect: (directory) => openLevelStorage({ directory, cacheBytesMax: INSPECTION_CACHE_BYTES }),
+  erase,
   sizeOf,
 }
 

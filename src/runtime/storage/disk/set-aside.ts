@@ -1,6 +1,7 @@
-/** Moves a data directory out of the way, without changing anything in it. */
-import { rename, stat } from 'node:fs/promises'
-import { resolve } from 'node:path'
+/** Moves a data directory out of the way without changing anything in it, finds such directories, and deletes them. */
+import { readdirSync } from 'node:fs'
+import { rename, rm, stat } from 'node:fs/promises'
+import { dirname, join, resolve } from 'node:path'
 import { lockOrRefuse, refuse } from './level-directory.ts'
 
 const NAMES_MAX = 1_000
@@ -17,6 +18,26 @@ export async function setAside(directory: string): Promise<string> {
   } finally {
     await lock.release()
   }
+}
+
+/** The directories that `setAside` has made of this one. */
+export function setAsideFrom(directory: string): readonly string[] {
+  const from = resolve(directory)
+  try {
+    const all = readdirSync(dirname(from)).map((name) => join(dirname(from), name))
+    return all.filter((other) => other !== from && other.replace(/\.older-copy-\d+$/, '') === from)
+  } catch {
+    // A process that may not list the parent has not renamed anything in it.
+    return []
+  }
+}
+
+/** Deletes a directory. It is renamed first, so that a crash leaves nothing that looks like damaged data. */
+export async function erase(directory: string): Promise<void> {
+  const doomed = `${resolve(directory).replace(/\.older-copy-\d+$/, '')}.older-copy-erased`
+  await rm(doomed, { recursive: true, force: true })
+  if (await isThere(directory)) await rename(directory, doomed)
+  await rm(doomed, { recursive: true, force: true })
 }
 
 async function renameAside(from: string): Promise<string> {

@@ -294,6 +294,8 @@ const KINDS: { readonly [Kind in Parcel['message']['kind']]: number } = {
   surveyed: 61,
   recall: 62,
   recalled: 63,
+  offer: 64,
+  offered: 65,
 }
 
 /** Freezes an object deeply. Typed arrays cannot be frozen. */

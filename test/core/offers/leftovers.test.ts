@@ -7,12 +7,14 @@ import { definitionFingerprint } from '../../../src/core/model/options/keyspace-
 import { OWN_KEYSPACE } from '../../../src/core/model/records/own-records.ts'
 import type { RecordWrite, StoredRecord } from '../../../src/core/model/records/record.ts'
 import { Step, type ScanEffect } from '../../../src/core/protocol/step.ts'
-import { RangeEraser } from '../../../src/core/reconfiguration/range-eraser.ts'
+import { Leftovers } from '../../../src/core/offers/leftovers.ts'
+import type { Fate } from '../../../src/core/offers/verdicts.ts'
+import { ReturnedPartitions } from '../../../src/core/reconfiguration/returned-partitions.ts'
 import { ErasedDots } from '../../../src/core/tombstones/erased-dots.ts'
 import { ErasedFloor } from '../../../src/core/tombstones/erased-floor.ts'
 import { removerOf } from '../../../src/core/tombstones/record-remover.ts'
 import { added, copying, bootstrapped, joint, moved, switched } from '../layouts.ts'
-import { CARTS } from './planning.ts'
+import { CARTS } from '../reconfiguration/planning.ts'
 
 const KEYSPACE = definitionFingerprint(CARTS)
 const INCARNATION = 7
@@ -34,6 +36,9 @@ class Bench {
   readonly records = new Map(KEYS.map((key) => [key, dottedBy(9)]))
   readonly hinted = new Set<string>()
   readonly sessions = new Map<number, { sequence: number; outcome: string }>()
+  /** What becomes of offered keys; `safe` by default. */
+  readonly fates = new Map<string, Fate>()
+  readonly recovery: { refusalReason: string | undefined } = { refusalReason: undefined }
   hasCaughtUp = false
   isReadable = true
   rounds = 0
@@ -44,13 +49,14 @@ class Bench {
   readonly #membership = membershipFor(KNOWN)
   #monoMs = 0
   dots!: ErasedDots
+  #returned!: ReturnedPartitions
   eraser = this.#start()
 
-  #start(): RangeEraser {
+  #start(): Leftovers {
     const dots = (this.dots = new ErasedDots({ incarnation: INCARNATION, actor: INCARNATION }))
     for (const write of this.#own.values()) dots.load(write)
     const apply = ({ key }: { readonly key: string }): void => void this.records.delete(key)
-    return new RangeEraser({
+    const parts = {
       index: 0,
       dots,
       placements: new Placements(this.#membership),
@@ -67,10 +73,20 @@ class Bench {
         definitionsHash: () => 0,
         hasSessionsWith: () => true,
       },
-      hints: { has: ({ key }) => this.hinted.has(key) },
-      read: (_, key) => this.records.get(key),
-      remove: removerOf({ floor: new ErasedFloor(), dots, isErasing: () => false, apply }),
       hasCaughtUp: () => this.hasCaughtUp,
+    }
+    this.#returned = new ReturnedPartitions(parts)
+    return new Leftovers({
+      ...parts,
+      hints: { has: ({ key }) => this.hinted.has(key) },
+      records: { read: (_, key) => this.records.get(key) },
+      remove: removerOf({ floor: new ErasedFloor(), dots, isErasing: () => false, apply }),
+      recovery: this.recovery,
+      usable: () => true,
+      sender: {
+        offer: ({ records }, done, now, step) =>
+          done({ fates: records.map(({ key }) => this.fates.get(key) ?? 'safe'), why: '' }, now, step),
+      },
     })
   }
 
@@ -88,8 +104,9 @@ class Bench {
   }
 
   learn(layout: ClusterLayout): this {
-    adopt(this.#membership, layout)
-    this.#act((step) => this.eraser.reconfigured(step))
+    const { before } = adopt(this.#membership, layout)
+    this.#returned.reconfigured()
+    this.#act((step) => this.eraser.reconfigured({ before, hasMoved: true }, step))
     return this
   }
 
@@ -98,6 +115,7 @@ class Bench {
     let pages = 0
     for (const endMs = this.#monoMs + spanMs; this.#monoMs < endMs; this.#monoMs += 10) {
       const now = { monoMs: this.#monoMs, wallMs: 0 }
+      this.#act((step) => this.#returned.tick(now, step))
       for (const { request } of this.#act((step) => this.eraser.tick(now, step))) {
         const rest = [...this.records].flatMap(([key, record]) =>
           key > request.after ? [{ keyspace: KEYSPACE, key, record }] : [],
@@ -157,6 +175,53 @@ test('a record that a hint needs: stays', () => {
   bench.hinted.add(LEAVING)
   bench.wait()
   expect([LEAVING, OTHER].map((key) => bench.records.has(key))).toEqual([true, false])
+})
+
+test.for<Fate>(['placed', 'unplaced'])(
+  'a record that is %s: stays until it is safe, which takes no further walk',
+  (fate) => {
+    const bench = new Bench().learn(GROWN)
+    bench.fates.set(LEAVING, fate)
+    bench.wait()
+    expect([LEAVING, OTHER].map((key) => bench.records.has(key))).toEqual([true, false])
+    bench.fates.clear()
+    expect([bench.wait(30 * HEARTBEAT_MS), bench.keys]).toEqual([0, STAYING])
+  },
+)
+
+test('a record without receipts, and a restart: it is offered again', () => {
+  const bench = new Bench().learn(GROWN)
+  bench.fates.set(LEAVING, 'placed')
+  bench.wait()
+  bench.fates.clear()
+  bench.restart().wait()
+  expect(bench.keys).toEqual(STAYING)
+})
+
+test('a record that has changed since it was offered: is not erased on the old receipts', () => {
+  const bench = new Bench().learn(GROWN)
+  bench.wait(HEARTBEAT_MS + 50, () => void bench.records.set(LEAVING, dottedBy(8)))
+  expect([LEAVING, OTHER].map((key) => bench.records.has(key))).toEqual([true, false])
+})
+
+test('data that no peer has confirmed: is not offered', () => {
+  const bench = new Bench().learn(GROWN)
+  bench.recovery.refusalReason = 'it has just started'
+  expect([bench.wait(), bench.keys]).toEqual([0, KEYS])
+})
+
+test('a member that leaves: erases nothing, and hands over until every record is placed', () => {
+  const without = moved(KNOWN, { holders: [1, 2, 3], voters: [1, 2, 3] })
+  const bench = new Bench().learn({
+    ...without,
+    members: without.members.with(0, { id: 'a', zone: '', isLeaving: true }),
+  })
+  bench.fates.set(LEAVING, 'unplaced')
+  bench.wait()
+  expect([bench.eraser.isHandingOver, bench.eraser.handover?.left]).toEqual([true, 1])
+  bench.fates.clear()
+  bench.wait(30 * HEARTBEAT_MS)
+  expect([bench.eraser.isHandingOver, bench.eraser.handover?.safe, bench.keys]).toEqual([false, KEYS.length, KEYS])
 })
 
 /** It has assigned a dot after the page was read, and erased the record. */
@@ -228,7 +293,7 @@ test('the eraser: asks to be woken while it has work, has one page under way, an
   expect(bench.step.wakeAt).toBe(HEARTBEAT_MS)
   const early = new Step()
   bench.wait(HEARTBEAT_MS, () => bench.eraser.tick({ monoMs: HEARTBEAT_MS, wallMs: 0 }, early))
-  expect([early.scans, early.writes, bench.step.wakeAt]).toEqual([[], [], HEARTBEAT_MS + 5])
+  expect([early.scans, early.writes, bench.step.wakeAt]).toEqual([[], [], HEARTBEAT_MS + 1])
   bench.wait()
   expect([bench.step.wakeAt, bench.step.writes]).toEqual([Infinity, []])
 })

@@ -1,0 +1,118 @@
+/** Reads one copy of a replica's data that was set aside, and remembers for each of its pages what has become of the records. */
+import { compareKeys } from '../../core/base/key-order.ts'
+import { definitionFingerprint } from '../../core/model/options/keyspace-definition.ts'
+import { provenanceOf, type EarlierPage, type FormerReplica, type Provenance } from '../../core/offers/earlier-data.ts'
+import type { OfferResult } from '../../core/offers/offer-sender.ts'
+import { Tally } from '../../core/offers/tally.ts'
+import { OFFERED_MAX } from '../../core/protocol/offer-message.ts'
+import type { Registered } from '../../core/registry/registered-keyspaces.ts'
+import type { Disk, Storage, StoragePage } from '../../runtime/storage/storage.ts'
+import { OWN_KEYSPACE } from '../../core/model/records/own-records.ts'
+
+const PAGE_BYTES = 1_048_576
+
+interface Page {
+  readonly registered: Registered
+  readonly after: string
+  tally: Tally
+}
+
+/** A directory, or the storage of a replica in memory. */
+type Location = { readonly disk: Disk; readonly directory: string } | { readonly memory: Storage }
+
+export class EarlierCopy {
+  /** Set once the records were counted. */
+  provenance: Provenance | undefined
+  /** The sum of all pages. A record that was not offered yet counts as unplaced. */
+  tally: Tally = new Tally()
+  /** The AP keyspaces of which only this copy may have records. */
+  unique: ReadonlySet<number> = new Set()
+  readonly #location: Location
+  #pages: readonly Page[] = []
+
+  constructor(location: Location) {
+    this.#location = location
+  }
+
+  /** Empty for a copy in memory. */
+  get directory(): string {
+    return 'directory' in this.#location ? this.#location.directory : ''
+  }
+
+  /** False once an operator has deleted the directory. */
+  get exists(): boolean {
+    return 'memory' in this.#location || this.#location.disk.has(this.directory)
+  }
+
+  /** Counts the records. `pause` is awaited before each page, and can throw. */
+  count(formerOf: (incarnation: number) => FormerReplica | undefined, pause: () => Promise<void>): Promise<void> {
+    return this.#reading(async (storage) => {
+      const { incarnation } = storage.identity
+      const { entries: own } = await storage.scan({
+        keyspace: OWN_KEYSPACE,
+        prefix: '',
+        after: '',
+        limit: 2 ** 30,
+        sizeBytesMax: Infinity,
+      })
+      const provenance = provenanceOf(own, { incarnation, former: formerOf(incarnation) })
+      const pages: Page[] = []
+      for (const registered of provenance.keyspaces) {
+        for (let after = '', isDone = false; !isDone;) {
+          await pause()
+          const { entries, damaged = [], done } = await read(storage, { registered, after })
+          pages.push({
+            registered,
+            after,
+            tally: Object.assign(new Tally(), { unplaced: entries.length, damaged: damaged.length }),
+          })
+          after = [entries.at(-1)?.key ?? after, ...damaged].toSorted(compareKeys).at(-1) as string
+          isDone = done
+        }
+      }
+      this.#pages = pages
+      this.provenance = provenance
+    })
+  }
+
+  /** Offers the pages with records that wait for a receipt, and on an operator's order also those with undecided ones. */
+  offer(
+    send: (page: EarlierPage) => Promise<OfferResult>,
+    { isOrdered }: { readonly isOrdered: boolean },
+  ): Promise<void> {
+    return this.#reading(async (storage) => {
+      const about = { provenance: this.provenance as Provenance, isDurable: storage.durable, isOrdered }
+      for (const page of this.#pages.filter(({ tally }) => (isOrdered ? tally.left : tally.waiting) > 0)) {
+        const { entries: records, damaged = [] } = await read(storage, page)
+        const tally = Object.assign(new Tally(), { damaged: damaged.length })
+        tally.add(await send({ ...about, registered: page.registered, records }))
+        page.tally = tally
+      }
+    })
+  }
+
+  erase(): Promise<void> {
+    return 'memory' in this.#location ? this.#location.memory.close() : this.#location.disk.erase(this.directory)
+  }
+
+  /** A directory is open only while it is read, so that `quorate recover` can read it too. */
+  async #reading(work: (storage: Storage) => Promise<void>): Promise<void> {
+    const location = this.#location
+    const storage = 'memory' in location ? location.memory : await location.disk.inspect(location.directory)
+    try {
+      await work(storage)
+    } finally {
+      const unique = this.#pages.filter(
+        ({ registered, tally }) => registered.definition.mode !== 'cp' && tally.unplaced + tally.undecided > 0,
+      )
+      this.unique = new Set(unique.map(({ registered }) => definitionFingerprint(registered.definition)))
+      this.tally = Tally.sum(this.#pages.map(({ tally }) => tally))
+      if (storage.durable) await storage.close()
+    }
+  }
+}
+
+function read(storage: Storage, { registered, after }: Omit<Page, 'tally'>): Promise<StoragePage> {
+  const keyspace = definitionFingerprint(registered.definition)
+  return storage.scan({ keyspace, prefix: '', after, limit: OFFERED_MAX, sizeBytesMax: PAGE_BYTES, skipsDamaged: true })
+}

@@ -1,0 +1,298 @@
+/**
+ * Looks after the data that a process has set aside: has its replica offer the records to the cluster, erases a copy against
+ * receipts, and tells the operator of what stays. core/offers has the rules.
+ */
+import path from 'node:path'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { errorFrom } from '../../core/base/shape.ts'
+import { isSpare } from '../../core/model/membership/layout.ts'
+import { indexOf, type Membership } from '../../core/model/membership/membership.ts'
+import { numbersRecord, OWN_KEYSPACE, writeOwn } from '../../core/model/records/own-records.ts'
+import type { EarlierPage, FormerReplica } from '../../core/offers/earlier-data.ts'
+import type { OfferResult } from '../../core/offers/offer-sender.ts'
+import type { RecordsLog } from '../../core/protocol/notice.ts'
+import type { SetAsideCopy, SetAsideReport, SetAsideRequest } from '../../core/protocol/offer-message.ts'
+import type { Replica } from '../../core/replica/replica.ts'
+import { inBackground } from '../../runtime/async-context.ts'
+import type { Engine } from '../../runtime/engine.ts'
+import { currentSystem } from '../../runtime/host-system.ts'
+import { fileSystem } from '../../runtime/storage/disk/file-system.ts'
+import type { Storage } from '../../runtime/storage/storage.ts'
+import { EarlierCopy } from './earlier-copy.ts'
+import type { Notices } from './notices.ts'
+
+/** The parts of the process that this needs. The replica can change. */
+export interface SetAsideHost {
+  readonly id: string
+  readonly replica: Replica | undefined
+  readonly engine: Engine
+  readonly membership: Membership
+  readonly notices: Notices
+  readonly limits: { readonly heartbeatMs: number }
+}
+
+export interface SetAsideConfig {
+  /** The directory of the replica; `undefined` in memory. */
+  readonly dataDir?: string | undefined
+  readonly formerOf?: ((incarnation: number) => FormerReplica | undefined) | undefined
+}
+
+interface Entry {
+  readonly copy: EarlierCopy
+  /** True once the cluster has all records of a copy that stays. */
+  isMerged: boolean
+  /** The reason why the copy cannot be read or erased. */
+  problem: string
+  hasWarned: boolean
+  pauseBeats: number
+  dueAtMs: number
+}
+
+/** The replica stores this key for each copy that it has merged and that stays on the disk. */
+const MERGED_PREFIX = '/merged/'
+const POLL_BEATS = 0.25
+/** A replica that has copied its share has little to send, so the first offer waits up to this long for that. */
+const COPY_BEATS = 30
+/** Records that wait are warned of once the pauses between their offers have grown to this. */
+const WARNING_BEATS = 4
+const UNREADABLE_BEATS = 60
+const INTERRUPTED = new Error('the replica has stopped')
+
+export class SetAsideData {
+  readonly #host: SetAsideHost
+  readonly #config: SetAsideConfig
+  readonly #system = currentSystem()
+  #entries: readonly Entry[] = []
+  #startedAtMs = 0
+  #isClosed = false
+  #timer: NodeJS.Timeout | undefined
+  #working: Promise<void> | undefined
+  #interrupt: () => void = () => {}
+  /** The last order of an operator, with the copies as it has left them. */
+  #order: (SetAsideRequest & { result?: readonly SetAsideCopy[] }) | undefined
+
+  constructor(host: SetAsideHost, config: SetAsideConfig) {
+    this.#host = host
+    this.#config = config
+  }
+
+  /** Looks for copies. Call it before a replica starts over this storage, and when a directory was set aside. */
+  find(storage?: Storage): void {
+    const { dataDir } = this.#config
+    const { disk = fileSystem } = this.#system
+    const known = this.#entries.map(({ copy }) => copy.directory)
+    this.#interrupt()
+    this.#startedAtMs = this.#system.monotonicMs()
+    for (const entry of this.#entries) entry.dueAtMs = entry.pauseBeats = 0
+    for (const directory of dataDir === undefined ? [] : disk.setAsideFrom(dataDir)) {
+      const isMerged = storage?.read(OWN_KEYSPACE, mergedKey(directory)) !== undefined
+      if (!known.includes(directory)) this.#add(new EarlierCopy({ disk, directory }), { isMerged })
+    }
+  }
+
+  /** Takes over the storage of a replica in memory that the members have refused. */
+  adopt(memory: Storage): void {
+    this.#add(new EarlierCopy({ memory }), { isMerged: false })
+  }
+
+  #add(copy: EarlierCopy, { isMerged }: Pick<Entry, 'isMerged'>): void {
+    this.#entries = [...this.#entries, { copy, isMerged, problem: '', hasWarned: false, pauseBeats: 0, dueAtMs: 0 }]
+    this.#schedule(0)
+  }
+
+  /** As in `RecoveryConfig`. A copy that was not read yet may have anything. */
+  readonly hasOlderRecords = (keyspace?: number): boolean =>
+    this.#entries.some(({ copy: { provenance, unique }, isMerged, problem }) => {
+      if (isMerged || provenance === undefined) return !isMerged && problem === ''
+      const isOlder = this.#host.replica?.recovery?.hadIncarnation(provenance.incarnation) === true
+      return isOlder && (keyspace === undefined ? unique.size > 0 : unique.has(keyspace))
+    })
+
+  /** True while records that the cluster would take may exist only here. */
+  get hasUnoffered(): boolean {
+    return this.#entries.some(({ copy: { provenance, tally }, isMerged, problem }) => {
+      if (isMerged || problem !== '') return false
+      return provenance === undefined || (provenance.former !== undefined && tally.unplaced > 0)
+    })
+  }
+
+  get warnings(): readonly string[] {
+    return this.#entries.map((entry) => this.#describe(entry).warning).filter((warning) => warning !== '')
+  }
+
+  /** Begins what an operator asks for, or reports how far it has come. One order runs at a time. */
+  answer(request: SetAsideRequest): SetAsideReport {
+    const { id, action } = request
+    if (action !== 'list' && this.#order?.id !== id && this.#pendingOrder === undefined) {
+      this.#order = { ...request }
+      this.#schedule(0)
+    }
+    const result = this.#order?.id === id ? this.#order.result : undefined
+    const copies = result ?? this.#entries.map((entry) => this.#describe(entry))
+    return { kind: 'set-aside-report', id, isDone: action === 'list' || result !== undefined, copies }
+  }
+
+  get #pendingOrder(): SetAsideRequest | undefined {
+    return this.#order?.result === undefined ? this.#order : undefined
+  }
+
+  /** Resolves once no directory is open any more. */
+  async close(): Promise<void> {
+    this.#isClosed = true
+    clearTimeout(this.#timer)
+    this.#interrupt()
+    for (const { copy } of this.#entries) {
+      const count = copy.tally.unplaced + copy.tally.undecided
+      if (copy.directory === '' && count > 0) this.#report('given-up', count, `the process closes with ${nameOf(copy)}`)
+    }
+    await this.#working
+  }
+
+  #schedule(afterMs: number): void {
+    if (this.#working !== undefined || this.#isClosed) return
+    clearTimeout(this.#timer)
+    const begin = (): void => {
+      this.#working = this.#work().finally(() => {
+        this.#working = undefined
+        if (this.#pendingOrder !== undefined || this.#entries.some(({ isMerged }) => !isMerged))
+          this.#schedule(POLL_BEATS * this.#host.limits.heartbeatMs)
+      })
+    }
+    this.#timer = inBackground(() => setTimeout(begin, afterMs).unref(), this.#system)
+  }
+
+  async #work(): Promise<void> {
+    const order = this.#pendingOrder
+    const entries = (this.#entries = this.#entries.filter(({ copy }) => copy.exists))
+    for (const entry of entries) {
+      if (this.#isClosed) return
+      if (order === undefined && (entry.isMerged || this.#system.monotonicMs() < entry.dueAtMs)) continue
+      try {
+        await this.#tend(entry, order?.action)
+        entry.problem = ''
+      } catch (error) {
+        if (error === INTERRUPTED) return
+        entry.problem = errorFrom(error).message
+        this.#pause(entry, UNREADABLE_BEATS)
+      }
+      const advice = this.#adviceFor(entry)
+      if (advice !== '' && !entry.hasWarned) this.#report('kept', entry.copy.tally.left, advice)
+      entry.hasWarned ||= advice !== ''
+    }
+    if (order !== undefined) this.#order = { ...order, result: entries.map((entry) => this.#describe(entry)) }
+  }
+
+  async #tend(entry: Entry, action: SetAsideRequest['action'] | undefined): Promise<void> {
+    const { copy } = entry
+    if (copy.provenance === undefined) await this.#count(entry)
+    const { provenance } = copy
+    const earlier = this.#host.replica?.offers?.earlier
+    if (earlier === undefined || provenance === undefined) return
+    const isOffered = !entry.isMerged && earlier.isOfCluster(provenance)
+    if (isOffered && (action !== undefined || (copy.tally.waiting > 0 && this.#mayOffer))) {
+      await copy.offer((page) => this.#offer(page), { isOrdered: action === 'merge' })
+      this.#pause(entry, action === undefined ? copy.tally.pauseAfter(entry.pauseBeats) : WARNING_BEATS)
+    }
+    const records = copy.tally.safe + copy.tally.left
+    const left = entry.isMerged ? 0 : copy.tally.left
+    if (left > 0 && action !== 'discard') return
+    const stays = action === undefined && copy.directory !== '' && !earlier.isDisposable(provenance)
+    // Some receipts are those of this replica, so its writes have to be on the disk first.
+    await this.#await<void>((flushed) =>
+      this.#host.engine.toReplica(
+        (_, step) => writeOwn(mergedKey(copy.directory), stays ? numbersRecord(1, []) : undefined, step),
+        flushed,
+      ),
+    )
+    entry.isMerged = left === 0
+    if (stays) return this.#report('merged', records, `the cluster has all of ${nameOf(copy)}, which can be deleted`)
+    await copy.erase()
+    this.#entries = this.#entries.filter((other) => other !== entry)
+    if (left > 0) this.#report('given-up', left, `an operator has discarded ${nameOf(copy)}`)
+    else this.#report('merged', records, `the cluster has all of ${nameOf(copy)}, which is erased`)
+  }
+
+  async #count({ copy, isMerged }: Entry): Promise<void> {
+    const { formerOf = () => undefined } = this.#config
+    // A copy in memory is that of a replica of this process, and a store never changes its cluster.
+    await copy.count(copy.directory === '' ? () => ({ chosenIn: 0, isHandedOver: false }) : formerOf, async () => {
+      await nextTurn()
+      if (this.#isClosed) throw INTERRUPTED
+    })
+    if (!isMerged) this.#report('set-aside', copy.tally.left, nameOf(copy))
+  }
+
+  get #mayOffer(): boolean {
+    const { replica, membership, id, limits } = this.#host
+    const { layout } = membership
+    const index = indexOf(layout, id)
+    const hasShare = layout.now.holders.includes(index) || replica?.reconfiguration?.hasCopied === true
+    const getsNone = layout.fleet?.size !== undefined && isSpare(layout, index)
+    const hasWaited = this.#system.monotonicMs() - this.#startedAtMs >= COPY_BEATS * limits.heartbeatMs
+    return replica?.recovery?.hasHeardHistory === true && (hasShare || getsNone || hasWaited)
+  }
+
+  async #offer(page: EarlierPage): Promise<OfferResult> {
+    await nextTurn()
+    const { engine, replica } = this.#host
+    return this.#await((done) => engine.toReplica((now, step) => replica?.offers?.earlier.offer(page, done, now, step)))
+  }
+
+  /** A replica that stops never calls back, so the wait also ends when the next one starts or the process closes. */
+  #await<Result>(begin: (done: (result: Result) => void) => void): Promise<Result> {
+    return new Promise((resolve, reject) => {
+      this.#interrupt = () => reject(INTERRUPTED)
+      if (this.#isClosed || this.#host.replica === undefined) this.#interrupt()
+      else begin(resolve)
+    })
+  }
+
+  #pause(entry: Entry, beats: number): void {
+    entry.pauseBeats = beats
+    entry.dueAtMs = this.#system.monotonicMs() + beats * this.#host.limits.heartbeatMs
+  }
+
+  #describe(entry: Entry): SetAsideCopy {
+    const { directory, tally } = entry.copy
+    const left = entry.isMerged ? 0 : tally.left
+    const advice = this.#adviceFor(entry)
+    const warning =
+      advice === '' || left === 0 ? advice : `${left} ${left === 1 ? 'record is' : 'records are'} set aside: ${advice}`
+    return { directory, records: tally.safe + tally.left, left, isErased: !this.#entries.includes(entry), warning }
+  }
+
+  /** Empty while an operator has nothing to do. */
+  #adviceFor(entry: Entry): string {
+    const { copy, problem, isMerged, pauseBeats } = entry
+    const { provenance, tally, directory } = copy
+    const { replica } = this.#host
+    const name = nameOf(copy)
+    if (problem !== '') return `${name} was set aside, and cannot be used: ${problem}`
+    if (isMerged || provenance === undefined || tally.left === 0 || !this.#entries.includes(entry)) return ''
+    const discard = 'give them up with quorate recover --set-aside discard'
+    const save = `Save them as a backup with quorate recover FILE --data ${directory}, or ${discard}`
+    if (replica?.recovery?.isInSync === true && replica.offers?.earlier.isOfCluster(provenance) === false)
+      return `${name} is not known to have been part of this cluster, so its records are not merged. ${save}`
+    if (tally.waiting > 0 && tally.undecided === 0) {
+      const remedy = 'If that lasts, run quorate recover --set-aside merge'
+      return pauseBeats < WARNING_BEATS
+        ? ''
+        : `${name} stays until all replicas have its records, and ${tally.why || 'some do not yet'}. ${remedy}`
+    }
+    if (tally.undecided === 0) return `${name} has damaged records. Keep it, or ${discard}`
+    if (copy.unique.size === 0) return `${name} has states of CP keys that the cluster has gone on without. ${save}`
+    return `${name} has values that the cluster lacks, and they may have been deleted meanwhile. Bring them back with quorate recover --set-aside merge, or ${discard}`
+  }
+
+  #report(state: RecordsLog['state'], count: number, why: string): void {
+    this.#host.notices.logRecords({ state, count, why })
+  }
+}
+
+function mergedKey(directory: string): string {
+  return MERGED_PREFIX + path.basename(directory)
+}
+
+function nameOf({ directory }: EarlierCopy): string {
+  return directory === '' ? 'the earlier data in memory' : directory
+}

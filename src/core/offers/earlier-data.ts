@@ -1,0 +1,133 @@
+/**
+ * Offers data that this process has set aside: that of a replica which was removed or replaced, or an older copy. The host reads
+ * the pages, and erases the data once the rules here allow it.
+ */
+import { QuorateError } from '../base/errors.ts'
+import { readLayout } from '../model/membership/layout.ts'
+import type { Membership } from '../model/membership/membership.ts'
+import { isIn } from '../model/membership/member-set.ts'
+import { partitionOf, type Placements } from '../model/membership/placement.ts'
+import { definitionFingerprint } from '../model/options/keyspace-definition.ts'
+import type { RecordWrite } from '../model/records/record.ts'
+import type { Records } from '../model/records/storage-view.ts'
+import type { CollectionMark } from '../protocol/offer-message.ts'
+import type { Now, Step } from '../protocol/step.ts'
+import { FORCED_GAP } from '../reconfiguration/change-requests.ts'
+import type { Recovery } from '../recovery/recovery.ts'
+import { registeredIn, type Keyspaces, type Registered } from '../registry/registered-keyspaces.ts'
+import { marksIn, marksOf } from '../tombstones/collection-history.ts'
+import type { OfferCallback, OfferSender } from './offer-sender.ts'
+import { receiptFor, type Fate } from './verdicts.ts'
+
+/** What a process with discovery has noted of a replica that it once ran in this cluster. */
+export interface FormerReplica {
+  /** The number of the layout in which the process became that replica. */
+  readonly chosenIn: number
+  /** True if all its records had receipts when it left, and were only kept because the fleet had few copies. */
+  readonly isHandedOver: boolean
+}
+
+/** What is known of earlier data, apart from its records. */
+export interface Provenance {
+  readonly incarnation: number
+  readonly keyspaces: readonly Registered[]
+  readonly marks: readonly CollectionMark[]
+  /** The number of a layout in which the data belonged to a member. */
+  readonly layoutNumber: number
+  readonly former: FormerReplica | undefined
+}
+
+export function provenanceOf(
+  own: readonly RecordWrite[],
+  { incarnation, former }: Pick<Provenance, 'incarnation' | 'former'>,
+): Provenance {
+  const keyspaces = own.flatMap((write) => registeredIn(write) ?? [])
+  return {
+    incarnation,
+    former,
+    keyspaces,
+    marks: marksIn(own),
+    layoutNumber: former?.chosenIn ?? readLayout(own)?.number ?? 0,
+  }
+}
+
+export interface EarlierPage {
+  readonly provenance: Provenance
+  readonly registered: Registered
+  readonly records: readonly RecordWrite[]
+  readonly isDurable: boolean
+  /** True if an operator has asked for the merge. */
+  readonly isOrdered: boolean
+}
+
+export interface EarlierDataConfig {
+  readonly index: number
+  readonly membership: Membership
+  readonly keyspaces: Pick<Keyspaces, 'definitions' | 'dropsOf' | 'registered' | 'open'>
+  readonly placements: Placements
+  readonly records: Records
+  readonly recovery: Pick<Recovery, 'isInSync' | 'hadIncarnation'>
+  readonly sender: Pick<OfferSender, 'offer'>
+}
+
+export class EarlierData {
+  readonly #config: EarlierDataConfig
+
+  constructor(config: EarlierDataConfig) {
+    this.#config = config
+  }
+
+  /** Only data that is known to have been in this cluster is offered. A stale address can lead from staging to production. */
+  isOfCluster({ former, incarnation }: Provenance): boolean {
+    return former !== undefined || this.#config.recovery.hadIncarnation(incarnation)
+  }
+
+  /** Whether data with all its receipts is erased without an operator's order. After an incident, the operator may want to see it. */
+  isDisposable(provenance: Provenance): boolean {
+    return provenance.former !== undefined && !this.#hasLostMembersSince(provenance)
+  }
+
+  #hasLostMembersSince({ layoutNumber }: Provenance): boolean {
+    return this.#config.membership.layout.number - layoutNumber >= FORCED_GAP / 2
+  }
+
+  /** Calls `done` with the fates of the records, in any order. The host flushes this replica before it erases anything. */
+  offer(page: EarlierPage, done: OfferCallback, now: Now, step: Step): void {
+    const { keyspaces, sender } = this.#config
+    const { provenance, registered, isDurable, isOrdered } = page
+    const { definition, confirmed } = registered
+    const { name, drops = 0, mode } = definition
+    const keyspace = definitionFingerprint(definition)
+    // After the loss of a majority, this may be the only registration of the keyspace.
+    if (isOrdered && confirmed && keyspaces.registered(name) === undefined)
+      keyspaces.open({ kind: 'open', id: 0, round: 0, name, definition, confirmed }, step)
+    const records = keyspaces.dropsOf(name) > drops ? [] : page.records.filter((write) => !this.#has(write))
+    const others = Array.from({ length: page.records.length - records.length }, () => 'safe' as const)
+    const hasLostMembers = this.#hasLostMembersSince(provenance)
+    // The cluster has once had all these records, so those that it lacks were deleted.
+    const hadAll = provenance.former?.isHandedOver === true && !hasLostMembers
+    const decided = (fate: Fate): Fate => (hadAll && fate === 'undecided' ? 'safe' : fate)
+    // The ballots of members that were given up can exceed those of later writes.
+    const source = isOrdered && !hadAll && !(mode === 'cp' && hasLostMembers) ? 'operator' : 'set-aside'
+    sender.offer(
+      { keyspace, source, seen: marksOf(keyspace, provenance.marks), records, isDurable, hasLostMembers },
+      ({ fates, why }, at, then) => done({ fates: [...fates.map(decided), ...others], why }, at, then),
+      now,
+      step,
+    )
+  }
+
+  /** Whether this replica has got the record from the cluster. It then has a copy on the same disk, and nothing is sent. */
+  #has({ keyspace, key, record: offered }: RecordWrite): boolean {
+    const { index, keyspaces, placements, records, recovery } = this.#config
+    const definition = keyspaces.definitions.get(keyspace)
+    if (definition === undefined || !recovery.isInSync) return false
+    try {
+      const isHeld = isIn(placements.of(definition).holdersOf(partitionOf(key)), index)
+      return isHeld && receiptFor({ offered, held: records.read(keyspace, key) }) !== undefined
+    } catch (error) {
+      if (!(error instanceof QuorateError)) throw error
+      return false
+    }
+  }
+}

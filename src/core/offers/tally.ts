@@ -1,0 +1,46 @@
+/** Counts what has become of the records of one pass, and says when to offer the rest again. */
+import type { OfferResult } from './offer-sender.ts'
+
+/** The longest pause between two passes: while records may exist only here, and while only their erasing waits. */
+export const URGENT_PAUSE_BEATS = 16
+const PAUSE_BEATS_MAX = 600
+
+export class Tally {
+  safe = 0
+  placed = 0
+  unplaced = 0
+  undecided = 0
+  /** Records that cannot be read, and so get no receipt. */
+  damaged = 0
+  /** One reason why a receipt is missing. */
+  why = ''
+
+  static sum(tallies: readonly Tally[]): Tally {
+    const sum = new Tally()
+    for (const tally of tallies) {
+      for (const count of ['safe', 'placed', 'unplaced', 'undecided', 'damaged'] as const) sum[count] += tally[count]
+      sum.why ||= tally.why
+    }
+    return sum
+  }
+
+  add({ fates, why }: OfferResult): void {
+    for (const fate of fates) this[fate]++
+    if (fates.some((fate) => fate !== 'safe')) this.why ||= why
+  }
+
+  /** The records that another pass may get receipts for. */
+  get waiting(): number {
+    return this.placed + this.unplaced
+  }
+
+  /** The records that must not be erased. */
+  get left(): number {
+    return this.waiting + this.undecided + this.damaged
+  }
+
+  /** The pause before the next pass, in heartbeats. */
+  pauseAfter(lastBeats: number): number {
+    return Math.min(Math.max(1, 2 * lastBeats), this.unplaced > 0 ? URGENT_PAUSE_BEATS : PAUSE_BEATS_MAX)
+  }
+}

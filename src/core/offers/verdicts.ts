@@ -1,0 +1,85 @@
+/** The rules of an offer: what a replica makes of an offered record, and what the sender may conclude from all answers. */
+import { compareBallots } from '../base/ballot.ts'
+import { newestOf } from '../model/paxos/register-state.ts'
+import { covers, hasDot } from '../model/records/causal-context.ts'
+import { isSameDot } from '../model/records/dotted-record.ts'
+import { isNewer } from '../model/records/lww-record.ts'
+import { contextOf } from '../model/records/merge.ts'
+import type { DottedRecord, LwwRecord, RegisterRecord, StoredRecord } from '../model/records/record.ts'
+import { isGone } from '../model/records/tombstone.ts'
+import type { Verdict } from '../protocol/offer-message.ts'
+
+interface Copies<Offered = StoredRecord> {
+  readonly offered: Offered
+  readonly held: StoredRecord | undefined
+}
+
+/** The receipt that the held record justifies as it is; `undefined` if the offered one has something to add. */
+export function receiptFor({ offered, held }: Copies): 'stored' | 'replaced' | undefined {
+  if (offered.kind === 'register') return hasState({ offered, held }) ? 'stored' : undefined
+  if (offered.kind === 'lww') {
+    if (held?.kind !== 'lww' || isNewer(offered, held)) return undefined
+    return isNewer(held, offered) ? 'replaced' : 'stored'
+  }
+  if (held?.kind !== 'dotted' || !covers(held.context, offered.context)) return undefined
+  const shared = held.siblings.filter((sibling) => hasDot(offered.context, sibling))
+  if (shared.length === 0) return 'replaced'
+  return shared.every((sibling) => offered.siblings.some((other) => isSameDot(sibling, other))) ? 'stored' : undefined
+}
+
+/** After a forced recovery a higher ballot can carry an earlier state, so the ballot alone proves nothing. */
+function hasState({ offered: { accepted, state }, held }: Copies<RegisterRecord>): boolean {
+  if (state.revision === 0) return true
+  if (held?.kind !== 'register' || compareBallots(held.accepted, accepted) < 0) return false
+  return held.state.revision >= state.revision && newestOf(held.state) >= newestOf(state)
+}
+
+/**
+ * Whether merging could bring back a value whose tombstone was collected.
+ *
+ * @param collectedUpTo the result of `CollectionHistory.collectedSince`
+ */
+export function mayResurrect(
+  { offered, held }: Copies<DottedRecord | LwwRecord>,
+  { collectedUpTo, wallMs }: { readonly collectedUpTo: number | undefined; readonly wallMs: number },
+): boolean {
+  if (collectedUpTo === undefined) return false
+  if (offered.kind === 'lww') return offered.at <= collectedUpTo && !isGone(offered, wallMs)
+  // A value that the sender has seen is still here, so the key was not collected since.
+  const siblings = held?.kind === 'dotted' ? held.siblings : []
+  if (siblings.some((sibling) => !isGone(sibling, wallMs) && hasDot(offered.context, sibling))) return false
+  return offered.siblings.some((sibling) => !isGone(sibling, wallMs) && !hasDot(contextOf(held), sibling))
+}
+
+/**
+ * What has become of an offered record.
+ *
+ * - `safe`: every replica of its key has it, as durably as the sender. Only this allows erasing it.
+ * - `placed`: the cluster has it, and some receipt is missing.
+ * - `unplaced`: no replica has confirmed it, so this may be the only copy.
+ * - `undecided`: no replica has it, and only an operator can say whether one should.
+ */
+export type Fate = 'safe' | 'placed' | 'unplaced' | 'undecided'
+
+/** The answer of one replica. `unknown` stands for a replica of 0.4.0, which takes no offers. */
+export interface Reply {
+  readonly verdict: Verdict | 'unknown'
+  /** True if the replica keeps records in memory, and the sender on a disk. */
+  readonly isLessDurable: boolean
+}
+
+/**
+ * @param isAgreedOn true for a register whose chosen states have all been passed on, which only a forced recovery prevents. A
+ *   state that every voting acceptor lacks was then never chosen, or was deleted since.
+ */
+export function fateOf(replies: readonly Reply[], { isAgreedOn }: { readonly isAgreedOn: boolean }): Fate {
+  if (replies.length === 0) return 'unplaced'
+  if (replies.every(({ verdict }) => verdict === 'undecided')) {
+    if (!isAgreedOn) return 'undecided'
+    return replies.some(({ isLessDurable }) => isLessDurable) ? 'placed' : 'safe'
+  }
+  if (replies.every(({ verdict, isLessDurable }) => verdict === 'replaced' || (verdict === 'stored' && !isLessDurable)))
+    return 'safe'
+  const lacks = ({ verdict }: Reply): boolean => verdict === 'refused' || (verdict === 'undecided' && !isAgreedOn)
+  return replies.every(lacks) ? 'unplaced' : 'placed'
+}

@@ -1,0 +1,123 @@
+/** Data that was out of the cluster is offered to it, and brings no deleted key back. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { expect, test } from 'vitest'
+import { inRack, KEYS, keysIn, settledFleet, type Rack } from './rack.ts'
+
+const ENTRIES = KEYS.map((key) => [key, 1] as const)
+const ASIDE = 'replica.older-copy-1'
+const SHORT_GRACE = { horizonMs: 8_000, hintAgeMsMax: 4_000 }
+
+/** Cuts c off, lets it write, and starts d, which takes its place. */
+async function replaceBehindCut(rack: Rack, write: () => Promise<unknown>): Promise<void> {
+  rack.cutOff('c')
+  await sleep(5_000)
+  await write()
+  await rack.fleet('d')
+  await sleep(5_000)
+}
+
+test.for([{}, { size: 3 }, { isInMemory: true }])(
+  'a process that was replaced behind a cut, %j: its writes and deletes count',
+  (settings) =>
+    inRack(settings, async (rack) => {
+      await settledFleet(rack, 'abc')
+      const [near, far] = [rack.node('a').map('carts'), rack.node('c').map('carts')]
+      for (const key of ['near', 'far']) await far.set(key, 1, { level: 'all' })
+      await rack.node('c').map('seats', { mode: 'cp' }).set('1a', 'free')
+      await replaceBehindCut(rack, () =>
+        Promise.all([far.setMany(ENTRIES, { level: 'one' }), far.delete('far', { level: 'one' })]),
+      )
+      await near.delete('near')
+      await rack.node('a').map('seats').set('1a', 'sold')
+      rack.heal()
+      await sleep(25_000)
+      expect(await keysIn(rack.node('a'), 'carts')).toEqual(KEYS)
+      expect([await far.get('near'), await near.get('far'), await rack.node('c').map('seats').get('1a')]).toEqual([
+        undefined,
+        undefined,
+        'sold',
+      ])
+      expect([rack.has('c', ASIDE), rack.node('c').health().warnings]).toEqual([false, []])
+      expect(rack.log.join()).toMatch(/33 records set aside.*33 records merged/)
+    }),
+)
+
+test.for(['mergeSetAside', 'discardSetAside'] as const)(
+  'a tombstone from a slow clock that was collected by replicas which have left: the key waits for %s',
+  (order) =>
+    inRack(SHORT_GRACE, async (rack) => {
+      rack.machine('a').clock.setOffset(-20_000)
+      await settledFleet(rack, 'abc')
+      const far = rack.node('c')
+      await far.map('bans').set('key-0', 1, { level: 'all' })
+      await far.map('carts').set('first', 1)
+      await replaceBehindCut(rack, () =>
+        Promise.all([far.map('carts').setMany(ENTRIES, { level: 'one' }), rack.node('a').map('bans').delete('key-0')]),
+      )
+      await sleep(25_000)
+      expect(rack.copiesOn('abd', 'bans')).toBe(0)
+      await rack.fleet('ef')
+      await Promise.all(['a', 'b', 'd'].map((name) => rack.stop(name)))
+      rack.heal()
+      await sleep(25_000)
+      expect([await keysIn(far, 'carts'), await keysIn(far, 'bans')]).toEqual([KEYS, []])
+      expect(far.health().ready).toBe(true)
+      expect(far.health().warnings.join()).toMatch(/1 record is set aside: .*older-copy-1.*--set-aside merge/)
+      const isMerged = order === 'mergeSetAside'
+      expect(await rack.node('e')[order]()).toMatchObject({
+        copies: [{ records: 32, left: isMerged ? 0 : 1, isErased: true }],
+        unasked: [],
+      })
+      expect(await keysIn(far, 'bans')).toEqual(isMerged ? ['key-0'] : [])
+      expect([rack.has('c', ASIDE), far.health().warnings]).toEqual([false, []])
+    }),
+)
+
+test('volumes that are put back to snapshots of different instants: no key looks absent, and one order brings CP keys back', () =>
+  inRack({ leaseMsMax: 5_000 }, async (rack) => {
+    await rack.named('abcde')
+    await rack.node('a').map('carts').setMany(ENTRIES, { level: 'all' })
+    await rack.node('a').map('seats', { mode: 'cp' }).setMany(ENTRIES)
+    const restores: (() => void)[] = []
+    for (const name of 'abcde') {
+      for (let second = 0; second < 4; second++)
+        await Promise.all([rack.node('a').map('noise').setMany(ENTRIES), sleep(1_000)])
+      restores.push(rack.snapshot(name))
+    }
+    rack.crash('abcde')
+    for (const restore of restores) restore()
+    await rack.named('abcde')
+    for (let second = 0; second < 20; second++) {
+      const reads = KEYS.map((key) =>
+        rack
+          .node('e')
+          .map('carts')
+          .get(key, { timeoutMs: 900 })
+          .catch(() => 'failed'),
+      )
+      expect((await Promise.all([Promise.all(reads), sleep(1_000)]))[0]).not.toContain(undefined)
+    }
+    expect(await keysIn(rack.node('e'), 'carts')).toEqual(KEYS)
+    expect(rack.node('a').health().warnings.join()).toContain('--set-aside merge')
+    await rack.node('e').mergeSetAside({ timeoutMs: 60_000 })
+    expect(await keysIn(rack.node('e'), 'seats')).toEqual(KEYS)
+    expect(await rack.node('a').withLock('job', () => 'held')).toBe('held')
+  }))
+
+test('the only copy of keys in a snapshot from before a collection: reads fail until an operator has decided', () =>
+  inRack(SHORT_GRACE, async (rack) => {
+    await rack.named('abc')
+    const carts = rack.node('a').map('carts', { n: 1 })
+    await carts.setMany(ENTRIES)
+    const own = KEYS.filter((key) => rack.node('c').copy('carts', key)?.values.length === 1)
+    const restore = rack.snapshot('c')
+    await carts.delete(own[0] as string)
+    await sleep(30_000)
+    rack.crash('c')
+    restore()
+    await rack.named('c', 'abc')
+    await sleep(20_000)
+    await expect(carts.get(own[1] as string)).rejects.toMatchObject({ code: 'QUORATE_UNAVAILABLE' })
+    await rack.node('a').mergeSetAside({ timeoutMs: 60_000 })
+    expect(await keysIn(rack.node('a'), 'carts')).toEqual(KEYS)
+  }))
