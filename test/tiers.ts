@@ -9,7 +9,7 @@ export const TIERS = {
   /** As `virtual`, but too slow for `npm test`: a third party's suite, and stores that run for many grace periods. */
   slowVirtual: files('adapters/level-conformance', 'api/growth'),
   /** As `computing`, but ten seconds or more each. */
-  slowComputing: files('platform/folders', 'cli/transfer/law', 'testing/power'),
+  slowComputing: files('kept/*', 'platform/folders', 'cli/transfer/law', 'testing/power'),
   /** The searches of the simulator that `.ci/run` includes. */
   seeds: files('sim/{seeds,determinism}'),
   /** Searches over many seeds or orders. */
@@ -48,7 +48,6 @@ export const TIERS = {
     'cli/output',
     'virtual/{world,cluster,files}',
     'api/{unflushed-dots,batches,own-replica}',
-    'kept/*',
     'bench/counts',
     '{library,platform,search}/*',
     'testing/*',

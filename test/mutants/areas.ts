@@ -50,7 +50,8 @@ export const AREAS: Readonly<Record<string, Area>> = {
     sources: [
       {
         paths: [
-          'core/reconfiguration/range-eraser.ts',
+          'core/offers/leftovers.ts',
+          'core/reconfiguration/returned-partitions.ts',
           'core/tombstones/erased-dots.ts',
           'core/tombstones/erased-floor.ts',
           'core/tombstones/record-remover.ts',
@@ -58,7 +59,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       },
     ],
     count: 17,
-    tests: /^core\/(tombstones\/|reconfiguration\/range-eraser|registers\/erased)/,
+    tests: /^core\/(tombstones\/|offers\/|registers\/erased)/,
   },
   ranks: {
     sources: [{ paths: ['core/ap/first-places.ts', 'core/ap/overwrite.ts', 'core/model/records/rank.ts'] }],
@@ -81,6 +82,25 @@ export const AREAS: Readonly<Record<string, Area>> = {
     ],
     count: 16,
     tests: /^(core\/fast-path\/|api\/batches)/,
+  },
+  fleet: {
+    sources: [
+      {
+        paths: [
+          'departure',
+          'elastic-target',
+          'fixed-size-target',
+          'fleet-steward',
+          'fleet-target',
+          'participation',
+          'replica-view',
+          'roster',
+          'slot-choice',
+        ].map((name) => `core/fleet/${name}.ts`),
+      },
+    ],
+    count: 40,
+    tests: /^core\/fleet\/(?!bootstrap)/,
   },
   broad: {
     sources: [

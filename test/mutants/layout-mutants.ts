@@ -5,7 +5,7 @@ const MODEL = ['core/reconfiguration/move-model.test.ts']
 const VOTERS = ['core/elections/changing-voters.test.ts']
 const PLAN = ['core/reconfiguration/plan.test.ts']
 const CONSENSUS = ['core/reconfiguration/layout-consensus.test.ts']
-const ERASER = ['core/reconfiguration/range-eraser.test.ts']
+const ERASER = ['core/offers/leftovers.test.ts']
 
 export const LAYOUT_MUTANTS: readonly Mutant[] = [
   {
@@ -82,9 +82,9 @@ export const LAYOUT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'erased-dots-unnoted',
-    file: 'core/reconfiguration/range-eraser.ts',
-    before: "remove(moved, 'moved', step)",
-    after: "remove(moved, 'dropped', step)",
+    file: 'core/offers/leftovers.ts',
+    before: "remove(erased, 'moved', step)",
+    after: "remove(erased, 'dropped', step)",
     breaks: 'a replica assigns no dot twice when a key comes back to it',
     tests: ERASER,
   },

@@ -12,10 +12,10 @@ test('mutants: each has its place in the source, exactly once', () => {
   expect(MUTANTS.filter((mutant) => mutated(tree, mutant) === undefined).map(({ name }) => name)).toEqual([])
 })
 
-test('drawn mutants: the files of the areas have places for all 100', () => {
+test('drawn mutants: the files of the areas have places for all 140', () => {
   const tree = fileURLToPath(new URL('../..', import.meta.url))
   const areas = Object.values(AREAS).filter(({ isLenient }) => isLenient !== true)
-  expect(areas.flatMap((area) => draw(tree, area))).toHaveLength(100)
+  expect(areas.flatMap((area) => draw(tree, area))).toHaveLength(140)
 })
 
 test('drawn mutants: every path of an area exists, and so does every place that is called equivalent', () => {

@@ -8,6 +8,7 @@ import type { Mutant } from './mutant.ts'
 import { RECOVERY_MUTANTS } from './recovery-mutants.ts'
 import { REGRESSION_MUTANTS } from './regression-mutants.ts'
 import { STORAGE_MUTANTS } from './storage-mutants.ts'
+import { KEPT_MUTANTS } from './kept-mutants.ts'
 
 export const MUTANTS: readonly Mutant[] = [
   ...STORAGE_MUTANTS,
@@ -16,6 +17,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...RECOVERY_MUTANTS,
   ...FOUNDING_MUTANTS,
   ...FLEET_MUTANTS,
+  ...KEPT_MUTANTS,
   ...LAYOUT_MUTANTS,
   ...REGRESSION_MUTANTS,
 ]

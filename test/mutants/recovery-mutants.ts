@@ -143,14 +143,6 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
     tests: REPLICA,
   },
   {
-    name: 'dot-dropped-with-hint',
-    file: 'core/replica/replica.ts',
-    before: "remove([write], 'moved', step)",
-    after: "remove([write], 'dropped', step)",
-    breaks: 'a fallback replica assigns no dot twice after it has removed a hinted record',
-    tests: REPLICA,
-  },
-  {
     name: 'hint-dropped-unacknowledged',
     file: 'core/hints/handoff.ts',
     before: 'pass.refused++\n    if (isFinal',

@@ -80,13 +80,13 @@ export class SetAsideData {
   find(storage?: Storage): void {
     const { dataDir } = this.#config
     const { disk = fileSystem } = this.#system
-    const known = this.#entries.map(({ copy }) => copy.directory)
+    const known = new Set(this.#entries.map(({ copy }) => copy.directory))
     this.#interrupt()
     this.#startedAtMs = this.#system.monotonicMs()
     for (const entry of this.#entries) entry.dueAtMs = entry.pauseBeats = 0
     for (const directory of dataDir === undefined ? [] : disk.setAsideFrom(dataDir)) {
       const isMerged = storage?.read(OWN_KEYSPACE, mergedKey(directory)) !== undefined
-      if (!known.includes(directory)) this.#add(new EarlierCopy({ disk, directory }), { isMerged })
+      if (!known.has(directory)) this.#add(new EarlierCopy({ disk, directory }), { isMerged })
     }
   }
 

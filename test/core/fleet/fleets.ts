@@ -41,7 +41,7 @@ export function membersIn(text?: string): MemberSet {
   return setOf(indexesIn(text))
 }
 
-export function layoutOf(given: Fleet): ClusterLayout {
+function layoutOf(given: Fleet): ClusterLayout {
   const { holders = 'a b c', spares = '', next, size, stops = '', rests = '', leaving = '', unfit = '' } = given
   const members = idsIn(`${holders} ${spares}`).map((id): Member => ({
     id,

@@ -297,3 +297,11 @@ test('the eraser: asks to be woken while it has work, has one page under way, an
   bench.wait()
   expect([bench.step.wakeAt, bench.step.writes]).toEqual([Infinity, []])
 })
+
+test('the records of dropped hints: go without a walk unless their keys are here, and leave a floor for later dots', () => {
+  const bench = new Bench().learn(GROWN)
+  bench.wait()
+  bench.records.set(LEAVING, dottedBy(INCARNATION))
+  for (const key of bench.keys) bench.eraser.add({ keyspace: KEYSPACE, key }, new Step())
+  expect([bench.wait(), bench.keys, bench.dots.counterOf(KEYSPACE)]).toEqual([0, STAYING, 1])
+})

@@ -207,7 +207,7 @@ describe('what a move waits for', () => {
     ],
     ['too few voters are left', 1, { definitions: [], down: [0], reports: { 1: { isWhole: false } } }],
     ['d is catching up', 2, { busy: [3] }],
-    ['a member that leaves has hints to deliver', 3, { reports: { 0: { hasHints: true } } }],
+    ['a member that leaves has records to deliver', 3, { reports: { 0: { hasHints: true } } }],
   ])('%s', ([why, steps, situation]) => {
     const cluster = new Cluster('abc').started('d')
     cluster.aim('bcd')

@@ -639,13 +639,13 @@ describe('hints', () => {
     expect(owners(bench)).toEqual({ kind: 'hinted', ...head, owners: setOf([1]) })
   })
 
-  test('dropped: only with the digest of what is there, and then nothing is left', () => {
+  test('dropped: only with the digest of what is there, and the record stays until it has receipts', () => {
     const bench = loosely()
     bench.ask(hint(one, 1))
     const digest = digestOf(bench.disk.read(LOOSE, one))
     expect(bench.ask(drop(one, 1, digest + 1), HERE).writes).toEqual([])
     bench.ask(drop(one, 1, digest), HERE)
-    expect(bench.disk.read(LOOSE, one)).toBeUndefined()
+    expect(bench.disk.read(LOOSE, one)).toBeDefined()
     expect(owners(bench)).toMatchObject({ owners: setOf([]) })
     expect([...bench.disk.stored.keys()].filter((key) => key.includes('/'))).toEqual([])
     expect(bench.ask(drop(one, 1, undefined), HERE).writes).toEqual([])
@@ -659,32 +659,7 @@ describe('hints', () => {
     expect(bench.disk.read(LOOSE, one)).toBeDefined()
     expect(owners(bench)).toMatchObject({ owners: setOf([2]) })
     bench.ask(drop(one, 2, undefined), HERE)
-    expect(bench.disk.read(LOOSE, one)).toBeUndefined()
-  })
-
-  test('dropped where the record is at home: it stays', () => {
-    const bench = loosely()
-    const own =
-      Array.from({ length: 200 }, (_, i) => `k${i}`).find((key) => placement.listOf(key).replicas[0] === 0) ?? ''
-    bench.ask(hint(own, 1))
-    bench.ask(drop(own, 1, undefined), HERE)
-    expect(bench.disk.read(LOOSE, own)).toBeDefined()
-  })
-
-  test('dropped where the record names a dot of this replica: it goes too, and leaves a floor for later dots', () => {
-    const bench = Bench.ready()
-    const dotted: KeyspaceDefinition = { ...loose, name: 'dotted', conflicts: 'siblings' }
-    const keyspace = definitionFingerprint(dotted)
-    bench.ask({ kind: 'open', ...head, name: 'dotted', definition: dotted, confirmed: true })
-    const keep = (record: DottedRecord): void => {
-      bench.ask({ kind: 'write', ...head, ...SENT, keyspace, key: one, record, owner: 1 })
-      bench.ask({ kind: 'drop-hint', ...head, owner: 1, keyspace, key: one, digest: undefined }, HERE)
-    }
-    keep(assign(EMPTY_RECORD, 5, { op: 1, at: stamp, value: null, context: EMPTY_CONTEXT }))
-    expect(bench.disk.read(keyspace, one)).toBeUndefined()
-    keep(assign(EMPTY_RECORD, INCARNATION, { op: 2, at: stamp, value: null, context: EMPTY_CONTEXT }))
-    expect(bench.disk.read(keyspace, one)).toBeUndefined()
-    expect(bench.disk.read(OWN_KEYSPACE, `/erased/dots/${keyspace}`)).toBeDefined()
+    expect(owners(bench)).toMatchObject({ owners: setOf([]) })
   })
 
   test.for([

@@ -67,7 +67,7 @@ export class Cluster {
       antiEntropy: {
         random: new Random(index + 1),
         usable: (peer) => !this.away.has(peer),
-        asOf: () => 0,
+        asOf: (peer) => this.hosts[peer]?.replica.messageAge.clockAt(this.now(peer)) ?? 0,
       },
     }
   }
@@ -109,7 +109,8 @@ export class Cluster {
   #deliver(from: number, to: number, message: LocalMessage): void {
     if (this.away.has(to) || this.lost.has(message.kind)) return
     const isBootstrapState = message.kind === 'agree' || message.kind === 'collect' || message.kind === 'agreed'
-    if (!isBootstrapState && message.kind !== 'announce' && message.kind !== 'announced') return
+    const isOffer = message.kind === 'offer' || message.kind === 'offered'
+    if (!isBootstrapState && !isOffer && message.kind !== 'announce' && message.kind !== 'announced') return
     if (isBootstrapState) this.said.push(`${from} ${message.kind} ${to}`)
     this.act(to, (replica, now, step) => replica.receive(message, from, now, step, from))
   }
@@ -142,7 +143,9 @@ export class Cluster {
     for (const endMs = this.monoMs + ms; this.monoMs < endMs;) {
       this.monoMs += 25
       for (const index of this.hosts.keys()) {
-        if (!this.away.has(index)) this.act(index, ({ tombstoneGc }, now, step) => tombstoneGc?.tick(now, step))
+        if (this.away.has(index)) continue
+        this.act(index, ({ tombstoneGc }, now, step) => tombstoneGc?.tick(now, step))
+        this.act(index, ({ offers }, now, step) => offers?.leftovers.tick(now, step))
       }
     }
   }

@@ -203,7 +203,7 @@ describe('who agrees', () => {
   })
 
   test('in a sloppy keyspace a member that keeps the key for another: keeps the delete everywhere', () => {
-    const cluster = new Cluster().register()
+    const cluster = new Cluster().register().meet()
     cluster.put(DELETED, LIST.replicas, LOOSE)
     const hint = {
       kind: 'write',
@@ -235,7 +235,7 @@ describe('who agrees', () => {
   })
 
   test('once members were added: who held the key before has nothing left of it, or it stays deleted everywhere', () => {
-    const cluster = new Cluster(moved(added(bootstrapped('abc'), 'd'), { holders: [0, 1, 2, 3] })).register()
+    const cluster = new Cluster(moved(added(bootstrapped('abc'), 'd'), { holders: [0, 1, 2, 3] })).register().meet()
     cluster.put(PUT, [OTHER])
     cluster.put(DELETED)
     cluster.away.add(OTHER)
@@ -244,6 +244,16 @@ describe('who agrees', () => {
     cluster.away.delete(OTHER)
     cluster.wait(3 * HORIZON_MS)
     expect(cluster.held()).toEqual(GONE)
+    expect(cluster.stored[OTHER]?.has(`${CARTS} k`)).toBe(false)
+  })
+
+  test('a former replica with a write that the tombstone has not seen: passes it on, and nothing is collected', () => {
+    const cluster = new Cluster(moved(added(bootstrapped('abc'), 'd'), { holders: [0, 1, 2, 3] })).register().meet()
+    const unseen = value(9, EMPTY_CONTEXT, 999)
+    cluster.put(unseen, [OTHER])
+    cluster.put(DELETED)
+    cluster.wait(5 * HORIZON_MS)
+    expect(digestOf(cluster.stored[FIRST]?.get(`${CARTS} k`))).toBe(digestOf(mergeDotted(DELETED, unseen)))
     expect(cluster.stored[OTHER]?.has(`${CARTS} k`)).toBe(false)
   })
 

@@ -286,8 +286,8 @@ export interface CoreOptions {
    */
   readonly hintBytesMax?: number
   /**
-   * The maximum age of a hint: 3 hours by default. A write that exists only as hints is lost if no replica of its key
-   * returns in time.
+   * The maximum age of a hint: 3 hours by default. An older one no longer counts towards `hintBytesMax`. Its record
+   * stays until the replicas of its key have it.
    */
   readonly hintAgeMsMax?: number
   /**
