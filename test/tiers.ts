@@ -32,6 +32,7 @@ export const TIERS = {
     'api/{real-disk,memory,released-contexts}',
     'virtual/memory',
     'platform/fleet',
+    'search/seeds',
     'testing/advice',
     'runtime/{steady-clock,fast-requests}',
     'runtime/transport/{dialer,listener,certificates,encryption}',

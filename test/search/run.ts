@@ -18,6 +18,8 @@ const REST_MS = 30_000
 const DELIVERY_MS = 30_000
 /** Calls time out sooner, unless their process is killed. */
 const CALL_MS = 12_000
+/** A merge can wait for the longest lease to end. */
+const MERGE_MS = 90_000
 
 /** What the final reads show. */
 interface Audit {
@@ -217,25 +219,17 @@ export class Run {
     return true
   }
 
-  /** The operator merges what was set aside, wherever `health()` warns. Returns whether there was any. */
+  /** The operator merges what was set aside, if `health()` warns where that may be. Returns whether it did. */
   async #merge(): Promise<boolean> {
     const { pods, ledger } = this.#site
-    const owners = new Set(
-      ledger
-        .places()
-        .filter(({ isSetAside }) => isSetAside)
-        .map(({ pod }) => pod),
-    )
-    const warning = this.#open.filter(
-      (pod) => owners.has(pod) && pod.machine.run(() => pod.node?.health().warnings.length) !== 0,
-    )
-    const merges = warning.map(async (pod) => {
-      const node = pod.node as Node & { mergeSetAside?: () => Promise<unknown> }
-      const result = await pod.machine.run(() => node.mergeSetAside?.())?.catch(String)
-      pods.note(pod, `* mergeSetAside() -> ${JSON.stringify(result)}`)
-    })
-    await Promise.race([Promise.all(merges), sleep(DELIVERY_MS)])
-    return warning.length > 0
+    const places = ledger.places().filter(({ isSetAside, directory }) => isSetAside || directory === undefined)
+    const warns = ({ machine, node }: Pod): boolean => machine.run(() => node?.health().warnings.length) !== 0
+    const pod = this.#open.find((one) => places.some((place) => place.pod === one) && warns(one))
+    if (pod === undefined) return false
+    const merged = pod.machine.run(async () => pod.node?.mergeSetAside({ timeoutMs: MERGE_MS }))
+    const result = await Promise.race([merged.then(JSON.stringify, String), sleep(MERGE_MS + CALL_MS, 'no end')])
+    pods.note(pod, `* mergeSetAside() -> ${result}`)
+    return true
   }
 
   async #finish(): Promise<void> {
