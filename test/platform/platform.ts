@@ -337,6 +337,11 @@ export class Platform {
       this.#report('kept', `${lost.length} of ${keys.length} acknowledged writes are lost, first ${lost[0]}`)
   }
 
+  #hidesCopy(pod: Pod): boolean {
+    const copy = path.join(this.pods.dataOf(pod), 'replica.older-copy-1')
+    return pod.machine.disk.has(copy) && !this.call(pod, (node) => node.health().warnings.join()).includes(copy)
+  }
+
   async finish(): Promise<void> {
     await this.atRest()
     this.#isWriting = false
@@ -347,8 +352,10 @@ export class Platform {
     await this.until(() => {
       const odd = this.#acknowledged.find((key) => live.filter((pod) => holds(pod, key)).length !== copies)
       if (odd !== undefined) return `${odd} has ${live.filter((pod) => holds(pod, odd)).length} copies`
-      const kept = live.find((pod) => pod.machine.disk.has(path.join(this.pods.dataOf(pod), 'replica.older-copy-1')))
-      return kept === undefined || this.#setting.isHidden === true ? undefined : `${kept.name} keeps an old copy`
+      const kept = live.find((pod) => this.#hidesCopy(pod))
+      return kept === undefined || this.#setting.isHidden === true
+        ? undefined
+        : `${kept.name} keeps an old copy that health() does not name`
     })
   }
 }
