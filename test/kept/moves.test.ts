@@ -100,3 +100,14 @@ test('a fleet that shrinks to one process: says so, and the others keep their co
     await sleep(25_000)
     expect([rack.has('a', 'replica.older-copy-1'), rack.node('a').health().warnings]).toEqual([false, []])
   }))
+
+test('a move that needs a holder whose disk is full: waits before its seal, so writes go on', () =>
+  inRack({}, async (rack) => {
+    await rack.named('abc')
+    const carts = rack.node('a').map('carts')
+    await carts.set('first', 1)
+    rack.machine('b').disk.isFull = true
+    await carts.set('missed', 1)
+    await expect(rack.node('a').setMembers(['a', 'b'], { timeoutMs: 5_000 })).rejects.toThrow('b cannot store its keys')
+    for (const key of KEYS) await Promise.all([carts.set(key, 1), sleep(100)])
+  }))

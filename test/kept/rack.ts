@@ -105,6 +105,11 @@ export class Rack {
     return this.machine(name).disk.has(path.join(this.#folder, name, directory))
   }
 
+  /** Deletes a directory in the folder of a process, or all of them. */
+  delete(name: string, directory = ''): void {
+    this.machine(name).disk.remove(path.join(this.#folder, name, directory))
+  }
+
   /** The number of records that these replicas have of `KEYS` in a map. */
   copiesOn(names: string, map: string): number {
     const copies = names.split('').flatMap((name) => KEYS.map((key) => this.node(name).copy(map, key)))

@@ -37,7 +37,7 @@ export const KEPT_MUTANTS: readonly Mutant[] = [
   {
     name: 'half-replaces-half',
     file: 'core/fleet/slot-choice.ts',
-    before: 'agreeing.length >= majorityOf(voters.length)',
+    before: 'agreeing.length >= majorityOf(now.voters.length)',
     after: 'true',
     breaks: 'a fleet of two does not split',
     tests: ['kept/one-cluster.test.ts'],

@@ -100,7 +100,11 @@ export class FleetReports {
     const handover = replica?.offers?.leftovers.handover
     const count = handover && handover.safe + handover.left
     if (data === 'needless')
-      return notices.logRecords({ state: 'erased', count, why: `the members have all of ${folder}` })
+      return notices.logRecords({
+        state: 'erased',
+        count,
+        why: `the members have all keys of the replica in ${folder}`,
+      })
     if (data === 'reserve') {
       const why = `the fleet has fewer than three copies, so ${folder} stays for quorate recover`
       return notices.logRecords({ state: 'kept-in-reserve', count, why })

@@ -103,7 +103,7 @@ export class EarlierCopy {
       await work(storage)
     } finally {
       const unique = this.#pages.filter(
-        ({ registered, tally }) => registered.definition.mode !== 'cp' && tally.unplaced + tally.undecided > 0,
+        ({ registered, tally }) => registered.definition.mode !== 'cp' && tally.left > tally.placed,
       )
       this.unique = new Set(unique.map(({ registered }) => definitionFingerprint(registered.definition)))
       this.tally = Tally.sum(this.#pages.map(({ tally }) => tally))

@@ -173,7 +173,8 @@ export class Node extends Store {
     const leaveMs = othersWithinMs || withinMs
     const endsAtMs = performance.now() + leaveMs + withinMs
     // A process that has just returned may have the only copy of writes, on a disk that ends with it.
-    const hasOffered = (): boolean => lifecycle.isClosing || !wiring.setAside.hasUnoffered
+    const hasOffered = (): boolean =>
+      lifecycle.isClosing || !(wiring.setAside.hasUnoffered || this.#supervisor.isRefused)
     if (!hasOffered()) await until(hasOffered, { withinMs: leaveMs / 2 })
     lifecycle.isDraining = true
     const plan = {

@@ -7,7 +7,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { errorFrom } from '../../core/base/shape.ts'
 import { isSpare } from '../../core/model/membership/layout.ts'
 import { indexOf, type Membership } from '../../core/model/membership/membership.ts'
-import { numbersRecord, OWN_KEYSPACE, writeOwn } from '../../core/model/records/own-records.ts'
+import { numbersRecord, writeOwn } from '../../core/model/records/own-records.ts'
 import type { EarlierPage, FormerReplica } from '../../core/offers/earlier-data.ts'
 import type { OfferResult } from '../../core/offers/offer-sender.ts'
 import type { RecordsLog } from '../../core/protocol/notice.ts'
@@ -20,6 +20,7 @@ import { fileSystem } from '../../runtime/storage/disk/file-system.ts'
 import type { Storage } from '../../runtime/storage/storage.ts'
 import { EarlierCopy } from './earlier-copy.ts'
 import type { Notices } from './notices.ts'
+import type { Now, Step } from '../../core/protocol/step.ts'
 
 /** The parts of the process that this needs. The replica can change. */
 export interface SetAsideHost {
@@ -50,11 +51,14 @@ interface Entry {
 
 /** The replica stores this key for each copy that it has merged and that stays on the disk. */
 const MERGED_PREFIX = '/merged/'
+/** The replica stores this key once its older copy was merged or discarded. */
+const RESOLVED_KEY = '/merged'
 const POLL_BEATS = 0.25
 /** A replica that has copied its share has little to send, so the first offer waits up to this long for that. */
 const COPY_BEATS = 30
 /** Records that wait are warned of once the pauses between their offers have grown to this. */
 const WARNING_BEATS = 4
+/** The longest pause before a copy that could not be read is tried again. */
 const UNREADABLE_BEATS = 60
 const INTERRUPTED = new Error('the replica has stopped')
 
@@ -64,6 +68,9 @@ export class SetAsideData {
   readonly #system = currentSystem()
   #entries: readonly Entry[] = []
   #startedAtMs = 0
+  #hadOlderCopy = false
+  /** The incarnations whose counts are in the log. */
+  readonly #logged = new Set<number | undefined>()
   #isClosed = false
   #timer: NodeJS.Timeout | undefined
   #working: Promise<void> | undefined
@@ -76,17 +83,21 @@ export class SetAsideData {
     this.#config = config
   }
 
-  /** Looks for copies. Call it before a replica starts over this storage, and when a directory was set aside. */
+  /**
+   * Looks for copies. Call it before a replica starts over this storage, and when a directory was set aside. All that was known of
+   * directories is dropped, since a name can be reused.
+   */
   find(storage?: Storage): void {
     const { dataDir } = this.#config
     const { disk = fileSystem } = this.#system
-    const known = new Set(this.#entries.map(({ copy }) => copy.directory))
+    const stored = new Set(storage?.own().map(({ key }) => key))
     this.#interrupt()
     this.#startedAtMs = this.#system.monotonicMs()
-    for (const entry of this.#entries) entry.dueAtMs = entry.pauseBeats = 0
+    this.#hadOlderCopy = stored.has(RESOLVED_KEY)
+    this.#entries = this.#entries.filter(({ copy }) => copy.directory === '')
+    for (const entry of this.#entries) this.#pause(entry, 0)
     for (const directory of dataDir === undefined ? [] : disk.setAsideFrom(dataDir)) {
-      const isMerged = storage?.read(OWN_KEYSPACE, mergedKey(directory)) !== undefined
-      if (!known.has(directory)) this.#add(new EarlierCopy({ disk, directory }), { isMerged })
+      this.#add(new EarlierCopy({ disk, directory }), { isMerged: stored.has(mergedKey(directory)) })
     }
   }
 
@@ -96,17 +107,30 @@ export class SetAsideData {
   }
 
   #add(copy: EarlierCopy, { isMerged }: Pick<Entry, 'isMerged'>): void {
-    this.#entries = [...this.#entries, { copy, isMerged, problem: '', hasWarned: false, pauseBeats: 0, dueAtMs: 0 }]
+    // Reading a directory checks all its files, which the start of the replica should not wait for.
+    const dueAtMs = this.#system.monotonicMs() + this.#host.limits.heartbeatMs
+    this.#entries = [...this.#entries, { copy, isMerged, problem: '', hasWarned: false, pauseBeats: 0, dueAtMs }]
     this.#schedule(0)
   }
 
-  /** As in `RecoveryConfig`. A copy that was not read yet may have anything. */
+  /** As in `RecoveryConfig`. */
   readonly hasOlderRecords = (keyspace?: number): boolean =>
-    this.#entries.some(({ copy: { provenance, unique }, isMerged, problem }) => {
-      if (isMerged || provenance === undefined) return !isMerged && problem === ''
-      const isOlder = this.#host.replica?.recovery?.hadIncarnation(provenance.incarnation) === true
-      return isOlder && (keyspace === undefined ? unique.size > 0 : unique.has(keyspace))
+    this.#olderCopies.some(({ provenance, unique }) => {
+      return provenance === undefined || (keyspace === undefined ? unique.size > 0 : unique.has(keyspace))
     })
+
+  /** The older copies of the running replica that are not merged. A copy that could not be read yet may be one. */
+  get #olderCopies(): readonly EarlierCopy[] {
+    const isOlder = ({ provenance }: EarlierCopy): boolean =>
+      provenance === undefined || this.#host.replica?.recovery?.hadIncarnation(provenance.incarnation) === true
+    return this.#entries.flatMap(({ copy, isMerged }) => (!isMerged && isOlder(copy) ? [copy] : []))
+  }
+
+  get #olderCopyState(): SetAsideReport['olderCopy'] {
+    const copies = this.#olderCopies
+    if (copies.some(({ provenance, tally }) => provenance === undefined || tally.left > tally.placed)) return 'pending'
+    return copies.length > 0 || this.#hadOlderCopy ? 'resolved' : 'none'
+  }
 
   /** True while records that the cluster would take may exist only here. */
   get hasUnoffered(): boolean {
@@ -129,7 +153,13 @@ export class SetAsideData {
     }
     const result = this.#order?.id === id ? this.#order.result : undefined
     const copies = result ?? this.#entries.map((entry) => this.#describe(entry))
-    return { kind: 'set-aside-report', id, isDone: action === 'list' || result !== undefined, copies }
+    return {
+      kind: 'set-aside-report',
+      id,
+      isDone: action === 'list' || result !== undefined,
+      olderCopy: this.#olderCopyState,
+      copies,
+    }
   }
 
   get #pendingOrder(): SetAsideRequest | undefined {
@@ -141,9 +171,11 @@ export class SetAsideData {
     this.#isClosed = true
     clearTimeout(this.#timer)
     this.#interrupt()
-    for (const { copy } of this.#entries) {
-      const count = copy.tally.unplaced + copy.tally.undecided
-      if (copy.directory === '' && count > 0) this.#report('given-up', count, `the process closes with ${nameOf(copy)}`)
+    for (const { copy, isMerged } of this.#entries) {
+      const count = copy.provenance && copy.tally.unplaced + copy.tally.undecided
+      if (isMerged || count === 0) continue
+      const why = `the process closes, and the cluster may lack these records of ${nameOf(copy)}`
+      this.#report(copy.directory === '' ? 'given-up' : 'kept', count, why)
     }
     await this.#working
   }
@@ -165,7 +197,7 @@ export class SetAsideData {
     const order = this.#pendingOrder
     const entries = (this.#entries = this.#entries.filter(({ copy }) => copy.exists))
     for (const entry of entries) {
-      if (this.#isClosed) return
+      if (this.#isClosed || !this.#entries.includes(entry)) return
       if (order === undefined && (entry.isMerged || this.#system.monotonicMs() < entry.dueAtMs)) continue
       try {
         await this.#tend(entry, order?.action)
@@ -173,10 +205,11 @@ export class SetAsideData {
       } catch (error) {
         if (error === INTERRUPTED) return
         entry.problem = errorFrom(error).message
-        this.#pause(entry, UNREADABLE_BEATS)
+        this.#pause(entry, Math.min(UNREADABLE_BEATS, 2 * entry.pauseBeats + 1))
       }
       const advice = this.#adviceFor(entry)
-      if (advice !== '' && !entry.hasWarned) this.#report('kept', entry.copy.tally.left, advice)
+      if (advice !== '' && !entry.hasWarned)
+        this.#report('kept', entry.copy.provenance && entry.copy.tally.left, advice)
       entry.hasWarned ||= advice !== ''
     }
     if (order !== undefined) this.#order = { ...order, result: entries.map((entry) => this.#describe(entry)) }
@@ -184,6 +217,7 @@ export class SetAsideData {
 
   async #tend(entry: Entry, action: SetAsideRequest['action'] | undefined): Promise<void> {
     const { copy } = entry
+    if (action === 'discard' && entry.problem !== '') return this.#resolve(entry, { left: undefined, stays: false })
     if (copy.provenance === undefined) await this.#count(entry)
     const { provenance } = copy
     const earlier = this.#host.replica?.offers?.earlier
@@ -193,23 +227,33 @@ export class SetAsideData {
       await copy.offer((page) => this.#offer(page), { isOrdered: action === 'merge' })
       this.#pause(entry, action === undefined ? copy.tally.pauseAfter(entry.pauseBeats) : WARNING_BEATS)
     }
-    const records = copy.tally.safe + copy.tally.left
     const left = entry.isMerged ? 0 : copy.tally.left
     if (left > 0 && action !== 'discard') return
     const stays = action === undefined && copy.directory !== '' && !earlier.isDisposable(provenance)
+    await this.#resolve(entry, { left, stays })
+  }
+
+  /** Notes that nothing more is to be merged, and erases the copy unless it `stays`. `left` is `undefined` if it is not known. */
+  async #resolve(
+    entry: Entry,
+    { left, stays }: { readonly left: number | undefined; readonly stays: boolean },
+  ): Promise<void> {
+    const { copy } = entry
+    const records = copy.tally.safe + copy.tally.left
+    if (!this.#entries.includes(entry)) throw INTERRUPTED
+    this.#hadOlderCopy ||= this.#olderCopies.includes(copy)
+    const note = (_: Now, step: Step): void => {
+      writeOwn(mergedKey(copy.directory), stays ? numbersRecord(1, []) : undefined, step)
+      if (this.#hadOlderCopy) writeOwn(RESOLVED_KEY, numbersRecord(1, []), step)
+    }
     // Some receipts are those of this replica, so its writes have to be on the disk first.
-    await this.#await<void>((flushed) =>
-      this.#host.engine.toReplica(
-        (_, step) => writeOwn(mergedKey(copy.directory), stays ? numbersRecord(1, []) : undefined, step),
-        flushed,
-      ),
-    )
+    await this.#await<void>((flushed) => this.#host.engine.toReplica(note, flushed))
     entry.isMerged = left === 0
     if (stays) return this.#report('merged', records, `the cluster has all of ${nameOf(copy)}, which can be deleted`)
     await copy.erase()
     this.#entries = this.#entries.filter((other) => other !== entry)
-    if (left > 0) this.#report('given-up', left, `an operator has discarded ${nameOf(copy)}`)
-    else this.#report('merged', records, `the cluster has all of ${nameOf(copy)}, which is erased`)
+    if (left === 0) this.#report('merged', records, `the cluster has all of ${nameOf(copy)}, which is erased`)
+    else this.#report('given-up', left, `an operator has discarded ${nameOf(copy)}`)
   }
 
   async #count({ copy, isMerged }: Entry): Promise<void> {
@@ -219,7 +263,9 @@ export class SetAsideData {
       await nextTurn()
       if (this.#isClosed) throw INTERRUPTED
     })
-    if (!isMerged) this.#report('set-aside', copy.tally.left, nameOf(copy))
+    const { incarnation } = copy.provenance ?? {}
+    if (!isMerged && !this.#logged.has(incarnation)) this.#report('set-aside', copy.tally.left, nameOf(copy))
+    this.#logged.add(incarnation)
   }
 
   get #mayOffer(): boolean {
@@ -267,7 +313,8 @@ export class SetAsideData {
     const { provenance, tally, directory } = copy
     const { replica } = this.#host
     const name = nameOf(copy)
-    if (problem !== '') return `${name} was set aside, and cannot be used: ${problem}`
+    if (problem !== '')
+      return `${name} was set aside, and cannot be used. If that lasts, give it up with quorate recover --set-aside discard. ${problem}`
     if (isMerged || provenance === undefined || tally.left === 0 || !this.#entries.includes(entry)) return ''
     const discard = 'give them up with quorate recover --set-aside discard'
     const save = `Save them as a backup with quorate recover FILE --data ${directory}, or ${discard}`
@@ -284,7 +331,7 @@ export class SetAsideData {
     return `${name} has values that the cluster lacks, and they may have been deleted meanwhile. Bring them back with quorate recover --set-aside merge, or ${discard}`
   }
 
-  #report(state: RecordsLog['state'], count: number, why: string): void {
+  #report(state: RecordsLog['state'], count: number | undefined, why: string): void {
     this.#host.notices.logRecords({ state, count, why })
   }
 }

@@ -13,6 +13,8 @@ export interface Supervisor {
   leave(plan: Omit<DeparturePlan, 'isFleet'>): Promise<Departed | undefined>
   /** The node is closing. Returns what has to be done once its storage is closed. */
   stop(): () => Promise<void>
+  /** True while the members have refused its replica, and its data was not set aside yet. */
+  readonly isRefused: boolean
   readonly obstacles: readonly Obstacle[]
   readonly warnings: readonly string[]
 }
@@ -35,6 +37,7 @@ export function namedSupervisor(wiring: Wiring): Supervisor {
       driver?.stop()
       return () => Promise.resolve()
     },
+    isRefused: false,
     obstacles: [],
     warnings: [],
   }

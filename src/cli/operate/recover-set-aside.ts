@@ -1,5 +1,5 @@
 /** `quorate recover --set-aside`: the running members merge or discard the data that they have set aside. */
-import type { SetAsideResult } from '../../api/members/member-changes.ts'
+import type { SetAsideResult } from '../../api/members/set-aside-order.ts'
 import { withClient, timeoutOf } from '../connection/cluster-client.ts'
 import { usage, type Command, type Input } from '../terminal/command.ts'
 import { Failed } from '../terminal/failure.ts'
@@ -18,11 +18,12 @@ export async function recoverSetAside(command: Command, input: Input, output: Ou
     await measured(client)
     const changes = client.memberChanges
     const result = await withReasons(output, () => changes.why, changes.setAside(action, timeout))
-    const { copies, unasked } = result
+    const { copies, unasked, hasRestoredVotes } = result
     const lines = [
       ...copies.map(lineOf),
       ...unasked.map((id) => `${id}: cannot be asked, since it is away or runs 0.4.0`),
     ]
+    if (hasRestoredVotes) lines.push('the replicas vote again. Writes from after their older copies may be missing')
     if (unasked.length > 0 || copies.some(({ isErased }) => !isErased))
       throw new Failed(['some data may still be set aside.', ...lines].join('\n'), { ...result })
     output.print(result, lines.length === 0 ? 'ok: no member has set data aside' : ['ok', ...lines].join('\n'))

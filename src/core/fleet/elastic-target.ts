@@ -12,22 +12,30 @@ function holders(roster: Roster): readonly number[] {
   const kept = [...fit, ...unfit].slice(0, Math.max(fit.length, USUAL_COPIES))
   if (kept.length === 0) return lost
   const hasSuccessor = kept.some((member) => !roster.holds(member) && roster.is(member, 'up'))
-  // If the last process stops as well, all rest with their keys, and no disk is the only one.
-  const lingers = (member: number): boolean =>
-    roster.at(member).lingers === true && roster.at(member).intent === 'stops' && roster.is(member, 'up')
-  const awaitsLast = kept.length === 1 && lost.length > 1 && lost.some(lingers)
+  const awaitsOthers = lingers(roster)
   const isDue = (member: number): boolean => {
     const { intent } = roster.at(member)
     if (roster.is(member, 'gone')) return intent !== undefined || hasSuccessor || kept.length >= USUAL_COPIES
     if (intent === 'rests' || (intent === undefined && !roster.is(member, 'closed')))
       return hasSuccessor && !roster.is(member, 'up')
     if (hasSuccessor || kept.length >= USUAL_COPIES) return true
-    const isSure = roster.facts.isCalm && !awaitsLast && kept.every((other) => roster.is(other, 'up'))
+    const isSure = roster.facts.isCalm && !awaitsOthers && kept.every((other) => roster.is(other, 'up'))
     return intent === 'stops' && isSure && !canSpare(roster, member) && roster.layout.next === undefined
   }
   // Members that rest go with the next one, whose departure would otherwise cost a quorum.
   if (lost.some(isDue)) return withMissing(roster, withoutUntried(roster, kept))
   return [...kept, ...lost]
+}
+
+/**
+ * Whether a fleet that has had three members puts off shrinking. If the other processes stop as well, all rest with their keys, and
+ * no disk is the only one.
+ */
+function lingers(roster: Roster): boolean {
+  const { now, fleet } = roster.layout
+  const stopping = roster.lostHolders.filter((member) => roster.at(member).intent === 'stops')
+  const canWait = (member: number): boolean => roster.at(member).lingers === true && roster.is(member, 'up')
+  return (now.holders.length >= USUAL_COPIES || fleet?.hasShrunk === true) && stopping.every(canWait)
 }
 
 /**

@@ -137,16 +137,21 @@ function replacing(
  * Half of the members cannot replace the other half, which could do the same behind a partition. A member that has recorded its
  * own stop agrees to a successor. That does not count if the witnesses have stopped as well, since all may have started again.
  */
+export function agreeToReplace({ members, now }: ClusterLayout, answers: (member: number) => boolean): boolean {
+  const hasStopped = (member: number): boolean => members[member]?.intent !== undefined
+  const stopsCount = !now.holders.some((holder) => answers(holder) && hasStopped(holder))
+  const agreeing = now.voters.filter((voter) => answers(voter) || (stopsCount && hasStopped(voter)))
+  return agreeing.length >= majorityOf(now.voters.length)
+}
+
 function whyNotReplace(
   layout: ClusterLayout,
   { members, answering }: Readonly<Record<'members' | 'answering', readonly string[]>>,
 ): string | undefined {
-  const hasStopped = (id: string): boolean => layout.members[indexOf(layout, id)]?.intent !== undefined
   const witnesses = answering.filter((id) => members.includes(id) || holderIds(layout).includes(id))
-  const voters = layout.now.voters.map((voter) => layout.members[voter]?.id ?? '')
-  const agreeing = voters.filter((id) => answering.includes(id) || (hasStopped(id) && !witnesses.some(hasStopped)))
+  const isAgreed = agreeToReplace(layout, (member) => answering.includes(layout.members[member]?.id ?? ''))
   // With fewer witnesses, the earlier process and those that are away could be a majority (replacement-quorum.ts).
-  if (2 * witnesses.length >= members.length && agreeing.length >= majorityOf(voters.length)) return undefined
+  if (2 * witnesses.length >= members.length && isAgreed) return undefined
   const taken = members.filter((id) => answering.includes(id))
   const there = `${taken.length === 0 ? 'none' : `only ${taken.join(', ')}`} of ${members.length} replicas can be reached`
   const needed = Math.max(majorityOf(members.length), taken.length + 1)

@@ -51,7 +51,7 @@ export const FULL_BEATS = 600
 /** A replica reports its refusals only with a heartbeat, so a state counts once it has lasted for two. */
 export const STEADY_BEATS = 2
 /**
- * The second of three processes that stops waits this long for the last one to stop too, before that gets the only copy. It waits
+ * A stopping process waits this long for the others to stop too, before the fleet shrinks below three members. It waits
  * for at most a third of its time to leave.
  */
 export const LINGER_BEATS = 10

@@ -10,14 +10,14 @@ import { partitionOf, type Placements } from '../model/membership/placement.ts'
 import { definitionFingerprint } from '../model/options/keyspace-definition.ts'
 import type { RecordWrite } from '../model/records/record.ts'
 import type { Records } from '../model/records/storage-view.ts'
-import type { CollectionMark } from '../protocol/offer-message.ts'
+import type { CollectionMark, SetAsideReport } from '../protocol/offer-message.ts'
 import type { Now, Step } from '../protocol/step.ts'
 import { FORCED_GAP } from '../reconfiguration/change-requests.ts'
 import type { Recovery } from '../recovery/recovery.ts'
 import { registeredIn, type Keyspaces, type Registered } from '../registry/registered-keyspaces.ts'
 import { marksIn, marksOf } from '../tombstones/collection-history.ts'
 import type { OfferCallback, OfferSender } from './offer-sender.ts'
-import { receiptFor, type Fate } from './verdicts.ts'
+import { isCovered, type Fate } from './verdicts.ts'
 
 /** What a process with discovery has noted of a replica that it once ran in this cluster. */
 export interface FormerReplica {
@@ -49,6 +49,15 @@ export function provenanceOf(
     marks: marksIn(own),
     layoutNumber: former?.chosenIn ?? readLayout(own)?.number ?? 0,
   }
+}
+
+/**
+ * Whether an operator's order may force a recovery for the holders that cannot vote, given the states of their older copies. One
+ * of them may have lost its disk. Of several lost disks the order says nothing.
+ */
+export function mayForceVotes(states: readonly SetAsideReport['olderCopy'][]): boolean {
+  const resolved = states.filter((state) => state === 'resolved').length
+  return resolved > 0 && resolved >= states.length - 1
 }
 
 export interface EarlierPage {
@@ -124,7 +133,7 @@ export class EarlierData {
     if (definition === undefined || !recovery.isInSync) return false
     try {
       const isHeld = isIn(placements.of(definition).holdersOf(partitionOf(key)), index)
-      return isHeld && receiptFor({ offered, held: records.read(keyspace, key) }) !== undefined
+      return isHeld && isCovered({ offered, held: records.read(keyspace, key) })
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error
       return false

@@ -12,7 +12,8 @@ import type { Now, Step } from '../protocol/step.ts'
 import type { Recovery } from '../recovery/recovery.ts'
 import type { CollectionHistory } from '../tombstones/collection-history.ts'
 import type { MessageAge } from '../tombstones/message-age.ts'
-import { mayResurrect, receiptFor } from './verdicts.ts'
+import { isCovered, mayResurrect } from './verdicts.ts'
+import { isDead } from '../model/records/tombstone.ts'
 
 export interface OfferReceiverConfig {
   readonly index: number
@@ -78,8 +79,7 @@ export class OfferReceiver {
     if (!isIn(placements.of(definition).holdersOf(partitionOf(key)), index)) return { why: 'the key has moved' }
     const held = records.read(keyspace, key)
     if (offered === undefined) return held !== undefined && digestOf(held) === digest ? 'stored' : 'wanted'
-    const receipt = receiptFor({ offered, held })
-    if (receipt !== undefined) return receipt
+    if (isCovered({ offered, held })) return held !== undefined && isDead(held, now.wallMs) ? 'deleted' : 'stored'
     if (offered.kind === 'register') {
       // Only Paxos changes the state of an acceptor that votes.
       if (recovery.mayVote(definition)) return 'undecided'

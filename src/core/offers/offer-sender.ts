@@ -168,7 +168,7 @@ export class OfferSender {
   }
 
   #abandon({ round, peer, unasked, wanted, asked }: Exchange, cause: Cause, now: Now, step: Step): void {
-    const reply = { verdict: cause.verdict, isLessDurable: false }
+    const reply: Reply = { verdict: round.page.source === 'member' ? cause.verdict : 'refused', isLessDurable: false }
     for (const at of [...unasked, ...wanted, ...asked]) round.replies[at]?.push(reply)
     round.why ||= `${this.#nameOf(peer)} ${cause.text}`
     this.#close(round, now, step)

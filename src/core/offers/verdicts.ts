@@ -14,17 +14,13 @@ interface Copies<Offered = StoredRecord> {
   readonly held: StoredRecord | undefined
 }
 
-/** The receipt that the held record justifies as it is; `undefined` if the offered one has something to add. */
-export function receiptFor({ offered, held }: Copies): 'stored' | 'replaced' | undefined {
-  if (offered.kind === 'register') return hasState({ offered, held }) ? 'stored' : undefined
-  if (offered.kind === 'lww') {
-    if (held?.kind !== 'lww' || isNewer(offered, held)) return undefined
-    return isNewer(held, offered) ? 'replaced' : 'stored'
-  }
-  if (held?.kind !== 'dotted' || !covers(held.context, offered.context)) return undefined
+/** Whether the offered record adds nothing to the held one. */
+export function isCovered({ offered, held }: Copies): boolean {
+  if (offered.kind === 'register') return hasState({ offered, held })
+  if (offered.kind === 'lww') return held?.kind === 'lww' && !isNewer(offered, held)
+  if (held?.kind !== 'dotted' || !covers(held.context, offered.context)) return false
   const shared = held.siblings.filter((sibling) => hasDot(offered.context, sibling))
-  if (shared.length === 0) return 'replaced'
-  return shared.every((sibling) => offered.siblings.some((other) => isSameDot(sibling, other))) ? 'stored' : undefined
+  return shared.every((sibling) => offered.siblings.some((other) => isSameDot(sibling, other)))
 }
 
 /** After a forced recovery a higher ballot can carry an earlier state, so the ballot alone proves nothing. */
@@ -61,7 +57,7 @@ export function mayResurrect(
  */
 export type Fate = 'safe' | 'placed' | 'unplaced' | 'undecided'
 
-/** The answer of one replica. `unknown` stands for a replica of 0.4.0, which takes no offers. */
+/** The answer of one replica. `unknown` stands for a replica of 0.4.0, which takes no offers, and gets a member's keys by a move. */
 export interface Reply {
   readonly verdict: Verdict | 'unknown'
   /** True if the replica keeps records in memory, and the sender on a disk. */
@@ -78,7 +74,7 @@ export function fateOf(replies: readonly Reply[], { isAgreedOn }: { readonly isA
     if (!isAgreedOn) return 'undecided'
     return replies.some(({ isLessDurable }) => isLessDurable) ? 'placed' : 'safe'
   }
-  if (replies.every(({ verdict, isLessDurable }) => verdict === 'replaced' || (verdict === 'stored' && !isLessDurable)))
+  if (replies.every(({ verdict, isLessDurable }) => verdict === 'deleted' || (verdict === 'stored' && !isLessDurable)))
     return 'safe'
   const lacks = ({ verdict }: Reply): boolean => verdict === 'refused' || (verdict === 'undecided' && !isAgreedOn)
   return replies.every(lacks) ? 'unplaced' : 'placed'

@@ -16,12 +16,12 @@ export type OfferSource = (typeof SOURCES)[number]
  * A replica's answer about one record, in the order of the numbers on the wire.
  *
  * - `stored`: it has all that the record has.
- * - `replaced`: later writes have replaced all versions of the record.
+ * - `deleted`: it has all that the record has, and the key was deleted or has expired since.
  * - `wanted`: it has something else, and needs the record itself to decide.
  * - `undecided`: it lacks a version, and must not take it by itself.
  * - `refused`: it cannot take the record now.
  */
-export const VERDICTS = ['stored', 'replaced', 'wanted', 'undecided', 'refused'] as const
+export const VERDICTS = ['stored', 'deleted', 'wanted', 'undecided', 'refused'] as const
 
 export type Verdict = (typeof VERDICTS)[number]
 
@@ -95,9 +95,16 @@ export interface SetAsideCopy {
   readonly warning: string
 }
 
+/**
+ * Whether the running replica has set an older copy of itself aside, in the order of the numbers on the wire. It is `resolved` once
+ * the cluster has all its records, or an operator has discarded it.
+ */
+export const OLDER_COPY_STATES = ['none', 'pending', 'resolved'] as const
+
 export interface SetAsideReport {
   readonly kind: 'set-aside-report'
   readonly id: number
   readonly isDone: boolean
+  readonly olderCopy: (typeof OLDER_COPY_STATES)[number]
   readonly copies: readonly SetAsideCopy[]
 }

@@ -75,7 +75,10 @@ export class MoveStep {
     if (this.#layout.jointSince === undefined) {
       this.#hasVotes = true
       // A new member may not know the keyspaces yet.
-      const stays = this.#layout.now.holders.includes(index) && this.#movingKeys.gainedBy(index).length === 0
+      const gains = !this.#layout.now.holders.includes(index) || this.#movingKeys.gainedBy(index).length > 0
+      // A replica that has refused records copies too, or the move would be sealed and rolled back again and again.
+      const stays =
+        !gains && ![...this.#config.antiEntropy.lastSessions.values()].some(({ refusal }) => refusal !== undefined)
       this.#hasKeys = stays || this.#layout.next?.holders.includes(index) !== true || this.#copying.areDone(now.monoMs)
       return
     }

@@ -110,13 +110,13 @@ function advance(layout: ClusterLayout, next: Roles, { definitions, reached, rep
   const isForced = layout.isForced === true
   const refusing = where(({ refusal }) => refusal !== undefined)
   // A member that cannot store its keys counts like one that is away, and the old replicas keep their copies for it.
-  const storing = isForced ? reached : reached & ~refusing
+  const storing = reached & ~refusing
   const busy = next.holders.find((member) => isIn(storing & ~done, member))
   const unfit = isForced ? undefined : moving.findNewQuorumGap(storing)
+  const refuser = next.holders.find((member) => isIn(refusing, member))
+  if (refuser !== undefined && (isForced || (unfit !== undefined && layout.jointSince === undefined)))
+    return `${idOf(layout, refuser)} cannot store its keys: ${reports.get(refuser)?.refusal}`
   if (layout.jointSince === undefined) {
-    const refuser = next.holders.find((member) => isIn(refusing, member))
-    if (unfit !== undefined && refuser !== undefined)
-      return `${idOf(layout, refuser)} cannot store its keys: ${reports.get(refuser)?.refusal}`
     if (busy !== undefined) return `${idOf(layout, busy)} is copying keys`
     const able = where(({ isWhole }) => isWhole) | givenUpIn(layout)
     return unfit ?? moving.findOldQuorumGap(able) ?? { ...layout, jointSince: layout.number + 1 }

@@ -81,11 +81,16 @@ export class RecoveryQuorum {
     })
   }
 
-  /** Whether every acknowledged write is on one of these other replicas, whatever this one has lost. */
+  /**
+   * Whether these other replicas have every write that a read has to find, whatever this one has lost. A write that only this
+   * replica has acknowledged does not count if reads can do without this replica anyway.
+   */
   hasEveryWrite(inSync: MemberSet): boolean {
-    return this.#parts.every(({ list, self, writes }) =>
-      writes.every((write) => intersects(write, positionsOf(list, inSync) & ~self, list)),
-    )
+    return this.#parts.every(({ list, self, reads, writes }) => {
+      const sources = positionsOf(list, inSync) & ~self
+      const isOptional = reads.every((read) => read.met(sources))
+      return writes.every((write) => (write.met(self) ? isOptional : intersects(write, sources, list)))
+    })
   }
 
   /**

@@ -83,7 +83,7 @@ export class CollectionHistory {
       const mark = this.#marks.get(of)
       return mark !== undefined && (mark.era > era || mark.rounds > rounds)
     }
-    if (hasRisen(UNRECORDED)) return Infinity
+    if (this.#hasGap || hasRisen(UNRECORDED)) return Infinity
     return hasRisen(keyspace) ? this.newestIn(keyspace) : undefined
   }
 

@@ -65,6 +65,17 @@ test.for<[string, Case, string]>([
     { rests: 'c', closed: 'c', stops: 'b', members: { b: { lingers: true } } },
     'a b (c)',
   ],
+  [
+    'it may have the only copy, and can still wait',
+    { stops: 'c', write: '1', members: { c: { lingers: true } } },
+    'a b c',
+  ],
+  [
+    'one of the last two can still wait',
+    { holders: 'a b', stops: 'b', fleet: { hasShrunk: true }, members: { b: { lingers: true } } },
+    'a b',
+  ],
+  ['two stop, and one can wait no longer', { stops: 'b c', members: { b: { lingers: true } } }, 'a'],
   ['two of three stop', { stops: 'b c' }, 'a'],
   ['two of three have only just stopped', { stops: 'b c', isCalm: false }, 'a b c'],
   ['one of two stops', { holders: 'a b', stops: 'b' }, 'a'],

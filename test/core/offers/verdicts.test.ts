@@ -5,7 +5,7 @@ import { EMPTY_CONTEXT } from '../../../src/core/model/records/causal-context.ts
 import { assign, EMPTY_RECORD, mergeDotted } from '../../../src/core/model/records/dotted-record.ts'
 import { digestOf } from '../../../src/core/model/records/merge.ts'
 import type { DottedRecord, LwwRecord, RegisterRecord } from '../../../src/core/model/records/record.ts'
-import { fateOf, mayResurrect, receiptFor, type Fate, type Reply } from '../../../src/core/offers/verdicts.ts'
+import { fateOf, isCovered, mayResurrect, type Fate, type Reply } from '../../../src/core/offers/verdicts.ts'
 import { holds } from '../../property.ts'
 
 const VALUE = new Uint8Array([1])
@@ -36,7 +36,7 @@ test('a receipt: is given exactly if merging would change nothing', () => {
             : written(own, at + 1, VALUE, step === 'blind' ? EMPTY_CONTEXT : own.context)
       }
       const [offered, held] = copies
-      expect(receiptFor({ offered, held }) !== undefined).toBe(digestOf(mergeDotted(held, offered)) === digestOf(held))
+      expect(isCovered({ offered, held })).toBe(digestOf(mergeDotted(held, offered)) === digestOf(held))
     }),
   )
 })
@@ -48,18 +48,18 @@ function register(counter: number, revision: number): RegisterRecord {
 }
 
 test.for([
-  ['the same version', FIRST, FIRST, 'stored'],
-  ['a delete', FIRST, DELETED, 'replaced'],
-  ['nothing', FIRST, undefined, undefined],
-  ['an older value', lww(2), lww(1), undefined],
-  ['the same value', lww(2), lww(2), 'stored'],
-  ['a newer value', lww(2), lww(3), 'replaced'],
-  ['a later state', register(2, 2), register(3, 3), 'stored'],
-  ['a lower ballot', register(2, 2), register(1, 2), undefined],
-  ['an earlier state at a higher ballot', register(2, 2), register(3, 1), undefined],
-  ['nothing, for a register that was only promised', register(0, 0), undefined, 'stored'],
+  ['the same version', FIRST, FIRST, true],
+  ['a delete', FIRST, DELETED, true],
+  ['nothing', FIRST, undefined, false],
+  ['an older value', lww(2), lww(1), false],
+  ['the same value', lww(2), lww(2), true],
+  ['a newer value', lww(2), lww(3), true],
+  ['a later state', register(2, 2), register(3, 3), true],
+  ['a lower ballot', register(2, 2), register(1, 2), false],
+  ['an earlier state at a higher ballot', register(2, 2), register(3, 1), false],
+  ['nothing, for a register that was only promised', register(0, 0), undefined, true],
 ] as const)('the receipt of a replica that holds %s', ([, offered, held, receipt]) => {
-  expect(receiptFor({ offered, held })).toBe(receipt)
+  expect(isCovered({ offered, held })).toBe(receipt)
 })
 
 test.for([
@@ -78,10 +78,10 @@ test.for([
 
 /** A star marks a replica in memory. */
 test.for<[string, boolean, Fate]>([
-  ['stored replaced stored', false, 'safe'],
+  ['stored deleted stored', false, 'safe'],
   ['stored stored refused', false, 'placed'],
   ['stored stored*', false, 'placed'],
-  ['replaced replaced*', false, 'safe'],
+  ['deleted deleted*', false, 'safe'],
   ['stored unknown', false, 'placed'],
   ['stored undecided', false, 'placed'],
   ['refused undecided', false, 'unplaced'],

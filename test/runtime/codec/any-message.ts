@@ -38,6 +38,7 @@ import type {
 } from '../../../src/runtime/codec/message-tables.ts'
 import { added, copying, bootstrapped, joint, moved, removed } from '../../core/layouts.ts'
 import {
+  OLDER_COPY_STATES,
   SET_ASIDE_ACTIONS,
   SOURCES,
   VERDICTS,
@@ -663,6 +664,7 @@ export const anyAnswer: fc.Arbitrary<AnyAnswer> = fc.oneof(
   }),
   fc.record({
     kind: kind('set-aside-report'),
+    olderCopy: fc.constantFrom(...OLDER_COPY_STATES),
     id: whole,
     isDone: fc.boolean(),
     copies: fc.array(

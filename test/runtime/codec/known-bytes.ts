@@ -570,11 +570,12 @@ export const KNOWN_BYTES: readonly (readonly [WireMessage, string])[] = [
   [
     {
       kind: 'set-aside-report',
+      olderCopy: 'resolved',
       id: 1,
       isDone: true,
       copies: [{ directory: 'a', records: 2, left: 3, isErased: false, warning: '' }],
     },
-    '94 000000000000f03f 01 0100 010061 0000000000000040 0000000000000840 00 0000',
+    '94 000000000000f03f 01 02 0100 010061 0000000000000040 0000000000000840 00 0000',
   ],
   [
     { kind: 'watch', ...HEAD, keyspace: 2, prefix: 'p', isKey: true, run: 3, since: 4, waits: false },

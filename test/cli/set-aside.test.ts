@@ -1,0 +1,39 @@
+/** `quorate status` and `quorate recover --set-aside` on real directories. */
+import { existsSync } from 'node:fs'
+import { mkdir, mkdtemp } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import path from 'node:path'
+import { expect, test } from 'vitest'
+import { recoverCommand } from '../../src/cli/operate/recover.ts'
+import { statusCommand } from '../../src/cli/operate/status.ts'
+import { openNode } from '../../src/index.ts'
+import { until } from '../patience.ts'
+import { runCommand } from './transfer/run-command.ts'
+
+test('data of another cluster, and a directory that cannot be read: are named, never merged, and erased only on an order', async () => {
+  const dataDir = path.join(await mkdtemp(path.join(tmpdir(), 'quorate-aside-')), 'a')
+  const [foreign, broken] = [`${dataDir}.older-copy-1`, `${dataDir}.older-copy-2`]
+  const other = await openNode({ id: 'a', dataDir: foreign })
+  await other.map('carts').set('alice', 'milk')
+  await Promise.all([other.close(), mkdir(broken)])
+  await using node = await openNode({ id: 'a', dataDir })
+  const cluster = { urls: { a: node.url } }
+  await until(() => node.health().warnings.length === 2)
+  expect((await runCommand(statusCommand, cluster, [])).stdout).toContain(
+    `replica a: 1 record is set aside: ${foreign}`,
+  )
+  expect(await runCommand(recoverCommand, cluster, ['--set-aside', 'merge'])).toMatchObject({ code: 1 })
+  expect([await node.map('carts').get('alice'), existsSync(foreign)]).toEqual([undefined, true])
+  const { stdout } = await runCommand(recoverCommand, cluster, ['--set-aside', 'discard', '--json'])
+  expect(JSON.parse(stdout)).toMatchObject({
+    copies: [{ directory: foreign, left: 1, isErased: true }, { isErased: true }],
+  })
+  expect([existsSync(foreign), existsSync(broken), node.health().warnings]).toEqual([false, false, []])
+})
+
+test.for([['all'], ['merge', 'left.gz'], ['merge', '--confirm', 'b']])(
+  'recover --set-aside %s: is refused',
+  async (args) => {
+    expect(await runCommand(recoverCommand, { urls: {} }, ['--set-aside', ...args])).toMatchObject({ code: 2 })
+  },
+)
