@@ -9,7 +9,6 @@ export const EXCEPTIONS = {
   amnesia: 'The run destroyed all disks or rolled half of them back, and no process can know of the votes on them.',
   blind: 'A process without data, to which DNS shows no process with data, cannot know that its cluster exists.',
   lww: 'With wrong clocks, an earlier write of a last-writer-wins map can have the higher timestamp.',
-  hint: 'A write that only fallback replicas hold expires after hintAgeMsMax.',
   merged: 'An operator who merges what the store could not decide accepts that deleted keys return.',
   unavailable: 'A read that fails claims nothing. The write still has to be on a disk.',
 } as const

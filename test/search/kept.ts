@@ -5,7 +5,7 @@ import type { Level, MapPlan, Overlapping } from './plan.ts'
 
 /** What the judge knows of a run. */
 export interface Evidence {
-  readonly plan: Pick<Overlapping, 'maps' | 'setting'>
+  readonly plan: Pick<Overlapping, 'maps'>
   readonly fates: ReadonlyMap<Operation, Fate>
   readonly hasWrongClocks: boolean
   /** The judge adds those that it needs. */
@@ -126,9 +126,7 @@ export class KeyLaw {
   }
 
   #isExcused(write: Operation): boolean {
-    const mayExpire =
-      this.#evidence.plan.setting.hasShortGrace === true && this.#map.sloppy === true && write.isHinted !== false
-    return this.#applies('destroyed', this.#fateOf(write).destroyedAtMs < Infinity) || this.#applies('hint', mayExpire)
+    return this.#applies('destroyed', this.#fateOf(write).destroyedAtMs < Infinity)
   }
 
   #fateOf(write: Operation): Fate {

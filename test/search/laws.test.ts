@@ -33,7 +33,7 @@ function lawOf(writes: readonly Operation[], harm: Partial<Fate> = {}): KeyLaw {
     replaced: [],
     ...harm,
   }
-  const plan = { maps: { p: { mode: 'ap' } }, setting: { storage: 'volume', pods: 3 } } as const
+  const plan = { maps: { p: { mode: 'ap' } } } as const
   const fates = new Map(writes.map((write) => [write, fate]))
   return new KeyLaw({ plan, fates, hasWrongClocks: false, exceptions: new Set() }, { map: 'p', key: 'k' })
 }
