@@ -31,7 +31,7 @@ test('data of another cluster, and a directory that cannot be read: are named, n
   expect([existsSync(foreign), existsSync(broken), node.health().warnings]).toEqual([false, false, []])
 })
 
-test.for([['all'], ['merge', 'left.gz'], ['merge', '--confirm', 'b']])(
+test.for([['all'], ['merge', '--set-aside', 'discard'], ['merge', 'left.gz'], ['merge', '--confirm', 'b']])(
   'recover --set-aside %s: is refused',
   async (args) => {
     expect(await runCommand(recoverCommand, { urls: {} }, ['--set-aside', ...args])).toMatchObject({ code: 2 })

@@ -157,3 +157,33 @@ test('two lost disks: an order about data that was set aside does not give their
     expect(await rack.node('a').mergeSetAside()).toEqual({ copies: [], unasked: [], hasRestoredVotes: false })
     await expect(seats.get('1a')).rejects.toMatchObject({ code: 'QUORATE_UNAVAILABLE' })
   }))
+
+test('an older copy that has served alone before it was detected: the replicas agree, and what cannot be merged stays', () =>
+  inRack({}, async (rack) => {
+    const write = async (value: string, keys: readonly string[]): Promise<void> => {
+      for (const key of keys) await rack.node('a').map('carts').set(key, value)
+    }
+    await rack.named('a')
+    await write('first', ['once', 'twice'])
+    await rack.node('a').map('seats', { mode: 'cp' }).set('1a', 'free')
+    await rack.stop('a')
+    const restore = rack.snapshot('a')
+    await rack.named('a')
+    await rack.named('bc', 'a')
+    await rack.node('a').setMembers(['a', 'b', 'c'])
+    await write('together', ['once', 'twice', 'twice'])
+    await sleep(5_000)
+    rack.crash('abc')
+    restore()
+    await rack.named('a')
+    await write('alone', ['once', 'twice', 'new'])
+    await rack.node('a').map('seats').set('2b', 'sold')
+    await rack.named('bc', 'a')
+    await sleep(30_000)
+    for (const name of 'abc') {
+      const values = ['once', 'twice', 'new'].flatMap((key) => rack.node(name).copy('carts', key)?.values)
+      expect(values).toEqual(['together', 'together', 'alone'])
+    }
+    expect((await rack.node('b').mergeSetAside()).copies).toMatchObject([{ left: 3, isErased: false }])
+    expect(rack.node('a').health().warnings.join()).toContain('has gone on without')
+  }))

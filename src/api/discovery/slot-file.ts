@@ -140,6 +140,7 @@ export class SlotFolder {
       founding,
       chosenIn,
       isHandedOver: isHandedOver && at === 0,
+      mayHaveForked: slot.hasServedAlone === true || at > 0,
     }))
     this.#former = isLocal ? earlier : [...earlier, ...added]
     await this.write({ ...slot, isSettled: true, isOut: true })

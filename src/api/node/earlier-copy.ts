@@ -103,7 +103,7 @@ export class EarlierCopy {
       await work(storage)
     } finally {
       const unique = this.#pages.filter(
-        ({ registered, tally }) => registered.definition.mode !== 'cp' && tally.left > tally.placed,
+        ({ registered, tally }) => registered.definition.mode !== 'cp' && tally.missing > 0,
       )
       this.unique = new Set(unique.map(({ registered }) => definitionFingerprint(registered.definition)))
       this.tally = Tally.sum(this.#pages.map(({ tally }) => tally))

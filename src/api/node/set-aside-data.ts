@@ -128,7 +128,7 @@ export class SetAsideData {
 
   get #olderCopyState(): SetAsideReport['olderCopy'] {
     const copies = this.#olderCopies
-    if (copies.some(({ provenance, tally }) => provenance === undefined || tally.left > tally.placed)) return 'pending'
+    if (copies.some(({ provenance, tally }) => provenance === undefined || tally.missing > 0)) return 'pending'
     return copies.length > 0 || this.#hadOlderCopy ? 'resolved' : 'none'
   }
 
@@ -172,7 +172,7 @@ export class SetAsideData {
     clearTimeout(this.#timer)
     this.#interrupt()
     for (const { copy, isMerged } of this.#entries) {
-      const count = copy.provenance && copy.tally.unplaced + copy.tally.undecided
+      const count = copy.provenance && copy.tally.missing + copy.tally.diverged
       if (isMerged || count === 0) continue
       const why = `the process closes, and the cluster may lack these records of ${nameOf(copy)}`
       this.#report(copy.directory === '' ? 'given-up' : 'kept', count, why)
@@ -259,12 +259,16 @@ export class SetAsideData {
   async #count({ copy, isMerged }: Entry): Promise<void> {
     const { formerOf = () => undefined } = this.#config
     // A copy in memory is that of a replica of this process, and a store never changes its cluster.
-    await copy.count(copy.directory === '' ? () => ({ chosenIn: 0, isHandedOver: false }) : formerOf, async () => {
-      await nextTurn()
-      if (this.#isClosed) throw INTERRUPTED
-    })
+    await copy.count(
+      copy.directory === '' ? () => ({ chosenIn: 0, isHandedOver: false, mayHaveForked: false }) : formerOf,
+      async () => {
+        await nextTurn()
+        if (this.#isClosed) throw INTERRUPTED
+      },
+    )
     const { incarnation } = copy.provenance ?? {}
-    if (!isMerged && !this.#logged.has(incarnation)) this.#report('set-aside', copy.tally.left, nameOf(copy))
+    if (!isMerged && copy.tally.left > 0 && !this.#logged.has(incarnation))
+      this.#report('set-aside', copy.tally.left, nameOf(copy))
     this.#logged.add(incarnation)
   }
 
@@ -317,7 +321,7 @@ export class SetAsideData {
       return `${name} was set aside, and cannot be used. If that lasts, give it up with quorate recover --set-aside discard. ${problem}`
     if (isMerged || provenance === undefined || tally.left === 0 || !this.#entries.includes(entry)) return ''
     const discard = 'give them up with quorate recover --set-aside discard'
-    const save = `Save them as a backup with quorate recover FILE --data ${directory}, or ${discard}`
+    const save = `Save them for quorate restore with quorate recover FILE --data ${directory}, or ${discard}`
     if (replica?.recovery?.isInSync === true && replica.offers?.earlier.isOfCluster(provenance) === false)
       return `${name} is not known to have been part of this cluster, so its records are not merged. ${save}`
     if (tally.waiting > 0 && tally.undecided === 0) {
@@ -326,8 +330,8 @@ export class SetAsideData {
         ? ''
         : `${name} stays until all replicas have its records, and ${tally.why || 'some do not yet'}. ${remedy}`
     }
-    if (tally.undecided === 0) return `${name} has damaged records. Keep it, or ${discard}`
-    if (copy.unique.size === 0) return `${name} has states of CP keys that the cluster has gone on without. ${save}`
+    if (tally.undecided === 0)
+      return `${name} has ${tally.diverged > 0 ? 'writes that the cluster has gone on without' : 'damaged records'}, which no merge can add. ${save}`
     return `${name} has values that the cluster lacks, and they may have been deleted meanwhile. Bring them back with quorate recover --set-aside merge, or ${discard}`
   }
 

@@ -43,7 +43,7 @@ function missingMembers(layout: ClusterLayout, unreached: readonly string[]): re
     const remedy =
       count === 2
         ? 'One of two members is never replaced automatically: start it on its data, or give it up with quorate recover'
-        : 'Start each on its data, or start a new process in its place'
+        : 'Start each on its data, or start a successor. If it may have the only copy of a key, a successor waits for quorate recover'
     return [`the fleet misses ${missing.length} of its ${count} members: ${namesOf(layout, missing)}. ${remedy}`]
   }
   if (fleet?.hasShrunk !== true || fleet.size !== undefined || count >= USUAL_COPIES || next !== undefined) return []

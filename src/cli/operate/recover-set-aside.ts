@@ -8,7 +8,7 @@ import { withReasons } from '../terminal/progress.ts'
 import { measured } from './status.ts'
 
 export async function recoverSetAside(command: Command, input: Input, output: Output): Promise<void> {
-  const action = input.text('set-aside')
+  const action = input.texts('set-aside').join(' and ')
   if (action !== 'merge' && action !== 'discard')
     throw usage(command, `--set-aside is ${JSON.stringify(action)}: use merge or discard`)
   if (input.optional(0) !== undefined) throw usage(command, '--set-aside takes no FILE')

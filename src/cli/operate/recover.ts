@@ -23,7 +23,11 @@ export const recoverCommand: Command = {
       multiple: true,
       help: 'with FILE: data directory of a stopped replica; list all that are left',
     },
-    'set-aside': { value: 'merge|discard', help: 'merge or discard the data that running members have set aside' },
+    'set-aside': {
+      value: 'merge|discard',
+      multiple: true,
+      help: 'merge or discard the data that running members have set aside',
+    },
     ...CLIENT_OPTIONS,
   },
   notes: `Without FILE, the members that run give up all that cannot be reached, and serve again. Writes that only those had are missing:
@@ -46,7 +50,7 @@ ${CLIENT_NOTES}`,
     'quorate recover left.gz --data ./b --data ./d --json',
   ],
   run: (input, output) => {
-    if (input.text('set-aside') !== undefined) return recoverSetAside(recoverCommand, input, output)
+    if (input.texts('set-aside').length > 0) return recoverSetAside(recoverCommand, input, output)
     const file = input.optional(0)
     if (file !== undefined) return toFile(file, input, output)
     if (input.texts('data').length > 0) throw usage(recoverCommand, 'FILE is missing')

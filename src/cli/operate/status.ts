@@ -18,6 +18,8 @@ const STYLES: Readonly<Record<ReplicaStatus['state'], Style>> = {
 }
 
 const NO_MAJORITY = 'no majority can be reached from here, so calls at the default levels can fail'
+const NO_VOTES =
+  'several replicas have lost their votes, so CP calls can fail. If they have started on snapshots, run quorate recover --set-aside merge'
 
 export const statusCommand: Command = {
   name: 'status',
@@ -39,6 +41,7 @@ ${CLIENT_NOTES}`,
       const rows = replicas.map(([id, replica]) => rowOf(id, replica, output))
       const warnings = [
         ...(up >= majorityOf(replicas.length) ? [] : [NO_MAJORITY]),
+        ...(replicas.filter(([, { refuses }]) => refuses[0] === 'cp-votes').length > 1 ? [NO_VOTES] : []),
         ...warningsOf(client),
         ...fleetWarnings(client.memberChanges.layout, client.memberChanges.unreached),
         ...(await Promise.all([copiesWarnings(client), setAsideWarnings(client)])).flat(),

@@ -334,7 +334,9 @@ export class Participation {
     this.obstacle = why
     if (this.#opened === undefined && (why === undefined || (isDue && isMember))) {
       this.#opened = held.bootstrapNumber
-      return { kind: 'open', slot: held }
+      const isAlone = state.how === 'return' && String(layout.now.holders) === String(index)
+      this.#held = isAlone ? { ...held, hasServedAlone: true } : held
+      return { kind: 'open', slot: this.#held }
     }
     if (why !== undefined) return { kind: 'wait', why }
     this.#state = { kind: 'serving', readySinceMs: nowMs }

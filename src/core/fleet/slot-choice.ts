@@ -30,6 +30,8 @@ export interface Slot {
   readonly isOut?: boolean
   /** True if the members have given receipts for all its records. */
   readonly isHandedOver?: boolean
+  /** True if the replica has restarted as the only holder, so that no peer could tell whether its data was an older copy. */
+  readonly hasServedAlone?: boolean
 }
 
 /** The id that a process announces while it has no data, and waits for a cluster that it has seen. */

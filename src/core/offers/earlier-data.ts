@@ -17,7 +17,8 @@ import type { Recovery } from '../recovery/recovery.ts'
 import { registeredIn, type Keyspaces, type Registered } from '../registry/registered-keyspaces.ts'
 import { marksIn, marksOf } from '../tombstones/collection-history.ts'
 import type { OfferCallback, OfferSender } from './offer-sender.ts'
-import { isCovered, type Fate } from './verdicts.ts'
+import { isCovered, isInConflict, type Fate } from './verdicts.ts'
+import { withEmptyValues } from '../model/records/empty-values.ts'
 
 /** What a process with discovery has noted of a replica that it once ran in this cluster. */
 export interface FormerReplica {
@@ -25,6 +26,8 @@ export interface FormerReplica {
   readonly chosenIn: number
   /** True if all its records had receipts when it left, and were only kept because the fleet had few copies. */
   readonly isHandedOver: boolean
+  /** True if the data may have served apart from the cluster: it is an older copy, or no peer could check it at a start. */
+  readonly mayHaveForked: boolean
 }
 
 /** What is known of earlier data, apart from its records. */
@@ -110,33 +113,50 @@ export class EarlierData {
     // After the loss of a majority, this may be the only registration of the keyspace.
     if (isOrdered && confirmed && keyspaces.registered(name) === undefined)
       keyspaces.open({ kind: 'open', id: 0, round: 0, name, definition, confirmed }, step)
-    const records = keyspaces.dropsOf(name) > drops ? [] : page.records.filter((write) => !this.#has(write))
-    const others = Array.from({ length: page.records.length - records.length }, () => 'safe' as const)
     const hasLostMembers = this.#hasLostMembersSince(provenance)
     // The cluster has once had all these records, so those that it lacks were deleted.
     const hadAll = provenance.former?.isHandedOver === true && !hasLostMembers
     const decided = (fate: Fate): Fate => (hadAll && fate === 'undecided' ? 'safe' : fate)
+    const mayHaveForked = provenance.former?.mayHaveForked !== false && !hadAll
+    const records =
+      keyspaces.dropsOf(name) > drops ? [] : page.records.filter((write) => !this.#has(write, { mayHaveForked }))
+    const covered = Array.from({ length: page.records.length - records.length }, () => 'safe' as const)
     // The ballots of members that were given up can exceed those of later writes.
     const source = isOrdered && !hadAll && !(mode === 'cp' && hasLostMembers) ? 'operator' : 'set-aside'
-    sender.offer(
-      { keyspace, source, seen: marksOf(keyspace, provenance.marks), records, isDurable, hasLostMembers },
-      ({ fates, why }, at, then) => done({ fates: [...fates.map(decided), ...others], why }, at, then),
-      now,
-      step,
-    )
+    const about = {
+      keyspace,
+      seen: marksOf(keyspace, provenance.marks),
+      isDurable,
+      mayLackChosen: hasLostMembers || mayHaveForked,
+    }
+    const merge: OfferCallback = ({ fates: probed }, at, then) => {
+      const rest = records.filter((_, position) => !isFinal(probed[position]))
+      const report: OfferCallback = ({ fates, why }, ...later) =>
+        done({ fates: [...covered, ...probed.filter(isFinal), ...fates.map(decided)], why }, ...later)
+      sender.offer({ ...about, source, records: rest }, report, at, then)
+    }
+    // Replicas with different writes under one dot would never agree again, so none merges before all have compared.
+    if (mayHaveForked && definition.conflicts === 'siblings')
+      sender.offer({ ...about, source: 'probe', records: records.map(withEmptyValues) }, merge, now, step)
+    else merge({ fates: [], why: '' }, now, step)
   }
 
   /** Whether this replica has got the record from the cluster. It then has a copy on the same disk, and nothing is sent. */
-  #has({ keyspace, key, record: offered }: RecordWrite): boolean {
+  #has({ keyspace, key, record: offered }: RecordWrite, origin: { readonly mayHaveForked: boolean }): boolean {
     const { index, keyspaces, placements, records, recovery } = this.#config
     const definition = keyspaces.definitions.get(keyspace)
     if (definition === undefined || !recovery.isInSync) return false
     try {
       const isHeld = isIn(placements.of(definition).holdersOf(partitionOf(key)), index)
-      return isHeld && isCovered({ offered, held: records.read(keyspace, key) })
+      const copies = { offered, held: isHeld ? records.read(keyspace, key) : undefined }
+      return isCovered(copies) && !isInConflict(copies, origin)
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error
       return false
     }
   }
+}
+
+function isFinal(fate: Fate | undefined): boolean {
+  return fate === 'safe' || fate === 'diverged'
 }

@@ -197,7 +197,7 @@ export class Leftovers {
     const { sender, membership } = this.#config
     const about = {
       isDurable: this.#config.records.durable === true,
-      hasLostMembers: membership.layout.number >= FORCED_GAP,
+      mayLackChosen: membership.layout.number >= FORCED_GAP,
     }
     const done = (result: OfferResult, { monoMs }: Now, then: Step): void => {
       if (this.#pass !== pass) return
@@ -218,7 +218,7 @@ export class Leftovers {
   #erase(offered: readonly RecordWrite[], { fates }: OfferResult, step: Step): void {
     const isOut = this.#isOutIn(this.#config.membership.layout)
     const erased = offered.flatMap((write, at) => {
-      if (fates[at] === 'undecided' || (fates[at] === 'safe' && isOut)) return []
+      if (fates[at] === 'diverged' || (fates[at] === 'safe' && isOut)) return []
       const stored = fates[at] === 'safe' ? this.#leftover(write) : undefined
       if (stored !== undefined && digestOf(stored.record) === digestOf(write.record)) return [stored]
       this.#remember(write)

@@ -4,7 +4,6 @@ import { QuorateError } from '../base/errors.ts'
 import { isIn } from '../model/membership/member-set.ts'
 import { partitionOf, type Placements } from '../model/membership/placement.ts'
 import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
-import { digestOf } from '../model/records/merge.ts'
 import type { Records } from '../model/records/storage-view.ts'
 import type { Offer, Offered, OfferEntry, Verdict } from '../protocol/offer-message.ts'
 import { refusalText } from '../protocol/refusal.ts'
@@ -12,7 +11,7 @@ import type { Now, Step } from '../protocol/step.ts'
 import type { Recovery } from '../recovery/recovery.ts'
 import type { CollectionHistory } from '../tombstones/collection-history.ts'
 import type { MessageAge } from '../tombstones/message-age.ts'
-import { isCovered, mayResurrect } from './verdicts.ts'
+import { isCovered, isInConflict, mayResurrect, offerDigest } from './verdicts.ts'
 import { isDead } from '../model/records/tombstone.ts'
 
 export interface OfferReceiverConfig {
@@ -78,8 +77,10 @@ export class OfferReceiver {
     // Two former replicas must not erase a record on each other's word.
     if (!isIn(placements.of(definition).holdersOf(partitionOf(key)), index)) return { why: 'the key has moved' }
     const held = records.read(keyspace, key)
-    if (offered === undefined) return held !== undefined && digestOf(held) === digest ? 'stored' : 'wanted'
+    if (offered === undefined) return held !== undefined && offerDigest(held) === digest ? 'stored' : 'wanted'
+    if (isInConflict({ offered, held }, { mayHaveForked: source === 'probe' })) return 'conflict'
     if (isCovered({ offered, held })) return held !== undefined && isDead(held, now.wallMs) ? 'deleted' : 'stored'
+    if (source === 'probe') return 'undecided'
     if (offered.kind === 'register') {
       // Only Paxos changes the state of an acceptor that votes.
       if (recovery.mayVote(definition)) return 'undecided'

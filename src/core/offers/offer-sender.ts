@@ -9,12 +9,11 @@ import { recordSizeBytes } from '../model/hash-tree/session-message.ts'
 import { nameIn, type Membership } from '../model/membership/membership.ts'
 import type { Placements } from '../model/membership/placement.ts'
 import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
-import { digestOf } from '../model/records/merge.ts'
 import type { RecordWrite } from '../model/records/record.ts'
 import type { Offer, Offered } from '../protocol/offer-message.ts'
 import type { Now, Step } from '../protocol/step.ts'
 import type { OfferReceiver } from './offer-receiver.ts'
-import { fateOf, type Fate, type Reply } from './verdicts.ts'
+import { fateOf, offerDigest, type Fate, type Reply } from './verdicts.ts'
 
 export interface OfferSenderConfig {
   readonly index: number
@@ -38,8 +37,8 @@ export interface OfferPage extends Pick<Offer, 'keyspace' | 'source' | 'seen'> {
   readonly records: readonly RecordWrite[]
   /** True if the records are on a disk. */
   readonly isDurable: boolean
-  /** True if members were given up since the records were written, so that the cluster may lack chosen states of registers. */
-  readonly hasLostMembers: boolean
+  /** True if the cluster may lack chosen states of these registers, as after members were given up. */
+  readonly mayLackChosen: boolean
 }
 
 export interface OfferResult {
@@ -157,7 +156,7 @@ export class OfferSender {
     exchange.endsAtMs = now.monoMs + this.#timeoutBeatsOf(peer) * options.heartbeatMs
     const entries = exchange.asked.map((at) => {
       const { key, record } = records[at] as RecordWrite
-      return { key, digest: digestOf(record), record: sendsRecords ? record : undefined }
+      return { key, digest: offerDigest(record), record: sendsRecords ? record : undefined }
     })
     const id = ++this.#lastId
     const clock = peer === index ? 0 : asOf(peer, round.readAtMs, now.monoMs)
@@ -177,8 +176,8 @@ export class OfferSender {
   #close(round: Round, now: Now, step: Step): void {
     if (--round.open > 0) return
     const { page, replies, why, done } = round
-    const isAgreedOn = page.records[0]?.record.kind === 'register' && !page.hasLostMembers
-    done({ fates: replies.map((given) => fateOf(given, { isAgreedOn })), why }, now, step)
+    const kind = page.records[0]?.record.kind !== 'register' ? 'ap' : page.mayLackChosen ? 'register' : 'agreed'
+    done({ fates: replies.map((given) => fateOf(given, kind)), why }, now, step)
   }
 
   #timeoutBeatsOf(peer: number): number {

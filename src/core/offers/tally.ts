@@ -10,6 +10,7 @@ export class Tally {
   placed = 0
   unplaced = 0
   undecided = 0
+  diverged = 0
   /** Records that cannot be read, and so get no receipt. */
   damaged = 0
   /** One reason why a receipt is missing. */
@@ -18,7 +19,8 @@ export class Tally {
   static sum(tallies: readonly Tally[]): Tally {
     const sum = new Tally()
     for (const tally of tallies) {
-      for (const count of ['safe', 'placed', 'unplaced', 'undecided', 'damaged'] as const) sum[count] += tally[count]
+      for (const count of ['safe', 'placed', 'unplaced', 'undecided', 'diverged', 'damaged'] as const)
+        sum[count] += tally[count]
       sum.why ||= tally.why
     }
     return sum
@@ -34,9 +36,14 @@ export class Tally {
     return this.placed + this.unplaced
   }
 
+  /** The records that no replica is known to have, and that could still reach one. */
+  get missing(): number {
+    return this.unplaced + this.undecided + this.damaged
+  }
+
   /** The records that must not be erased. */
   get left(): number {
-    return this.waiting + this.undecided + this.damaged
+    return this.missing + this.placed + this.diverged
   }
 
   /** The pause before the next pass, in heartbeats. */

@@ -4,14 +4,38 @@ import { newestOf } from '../model/paxos/register-state.ts'
 import { covers, hasDot } from '../model/records/causal-context.ts'
 import { isSameDot } from '../model/records/dotted-record.ts'
 import { isNewer } from '../model/records/lww-record.ts'
-import { contextOf } from '../model/records/merge.ts'
+import { contextOf, digestOf, versionsOf } from '../model/records/merge.ts'
 import type { DottedRecord, LwwRecord, RegisterRecord, StoredRecord } from '../model/records/record.ts'
 import { isGone } from '../model/records/tombstone.ts'
 import type { Verdict } from '../protocol/offer-message.ts'
+import { digestOfTwo } from '../base/hash.ts'
+import { highestOf } from '../model/records/rank.ts'
 
 interface Copies<Offered = StoredRecord> {
   readonly offered: Offered
   readonly held: StoredRecord | undefined
+}
+
+/** The digest of a record in an offer. It also covers which write has each dot. */
+export function offerDigest(record: StoredRecord): number {
+  return versionsOf(record).reduce((digest, { op }) => digestOfTwo(digest, op), digestOf(record))
+}
+
+/**
+ * Whether two histories of one replica have given the same dot to different writes, as when an older copy has served before it was
+ * detected. No merge can keep both. Where that may have happened, a version also counts that seems replaced by earlier writes.
+ */
+export function isInConflict(
+  { offered, held }: Copies,
+  { mayHaveForked }: { readonly mayHaveForked: boolean },
+): boolean {
+  if (offered.kind !== 'dotted' || held?.kind !== 'dotted') return false
+  return offered.siblings.some((sibling) => {
+    const namesake = held.siblings.find((other) => isSameDot(other, sibling))
+    if (namesake !== undefined) return namesake.op !== sibling.op
+    if (!mayHaveForked || !hasDot(held.context, sibling)) return false
+    return held.siblings.every(({ at }) => at < sibling.at) && highestOf([...held.siblings, sibling]) === sibling
+  })
 }
 
 /** Whether the offered record adds nothing to the held one. */
@@ -54,8 +78,9 @@ export function mayResurrect(
  * - `placed`: the cluster has it, and some receipt is missing.
  * - `unplaced`: no replica has confirmed it, so this may be the only copy.
  * - `undecided`: no replica has it, and only an operator can say whether one should.
+ * - `diverged`: the cluster has gone on without it in a way that no merge can undo.
  */
-export type Fate = 'safe' | 'placed' | 'unplaced' | 'undecided'
+export type Fate = 'safe' | 'placed' | 'unplaced' | 'undecided' | 'diverged'
 
 /** The answer of one replica. `unknown` stands for a replica of 0.4.0, which takes no offers, and gets a member's keys by a move. */
 export interface Reply {
@@ -65,13 +90,17 @@ export interface Reply {
 }
 
 /**
- * @param isAgreedOn true for a register whose chosen states have all been passed on, which only a forced recovery prevents. A
- *   state that every voting acceptor lacks was then never chosen, or was deleted since.
+ * `agreed`: a register whose chosen states have all been passed on, so that a state which every voting acceptor lacks was never
+ * chosen, or was deleted since. `register`: any other one.
  */
-export function fateOf(replies: readonly Reply[], { isAgreedOn }: { readonly isAgreedOn: boolean }): Fate {
+export type RecordKind = 'ap' | 'register' | 'agreed'
+
+export function fateOf(replies: readonly Reply[], kind: RecordKind): Fate {
+  const isAgreedOn = kind === 'agreed'
+  if (replies.some(({ verdict }) => verdict === 'conflict')) return 'diverged'
   if (replies.length === 0) return 'unplaced'
   if (replies.every(({ verdict }) => verdict === 'undecided')) {
-    if (!isAgreedOn) return 'undecided'
+    if (!isAgreedOn) return kind === 'ap' ? 'undecided' : 'diverged'
     return replies.some(({ isLessDurable }) => isLessDurable) ? 'placed' : 'safe'
   }
   if (replies.every(({ verdict, isLessDurable }) => verdict === 'deleted' || (verdict === 'stored' && !isLessDurable)))

@@ -7,8 +7,9 @@ import type { StoredRecord } from '../model/records/record.ts'
  * - `member`: from the storage of a member. No tombstone of their keys was collected, since that needs the member's consent.
  * - `set-aside`: from data that was out of the cluster for a while.
  * - `operator`: from such data too, and an operator accepts that deleted keys may come back.
+ * - `probe`: from data that may have served apart from the cluster. The records have no values, and are only compared.
  */
-export const SOURCES = ['member', 'set-aside', 'operator'] as const
+export const SOURCES = ['member', 'set-aside', 'operator', 'probe'] as const
 
 export type OfferSource = (typeof SOURCES)[number]
 
@@ -20,8 +21,9 @@ export type OfferSource = (typeof SOURCES)[number]
  * - `wanted`: it has something else, and needs the record itself to decide.
  * - `undecided`: it lacks a version, and must not take it by itself.
  * - `refused`: it cannot take the record now.
+ * - `conflict`: its own record has used a dot of the offered one for another write.
  */
-export const VERDICTS = ['stored', 'deleted', 'wanted', 'undecided', 'refused'] as const
+export const VERDICTS = ['stored', 'deleted', 'wanted', 'undecided', 'refused', 'conflict'] as const
 
 export type Verdict = (typeof VERDICTS)[number]
 
@@ -38,6 +40,7 @@ export interface CollectionMark {
 
 export interface OfferEntry {
   readonly key: string
+  /** The result of `offerDigest`. */
   readonly digest: number
   /** The record is sent only after the receiver has asked for it. */
   readonly record: StoredRecord | undefined

@@ -5,7 +5,14 @@ import { EMPTY_CONTEXT } from '../../../src/core/model/records/causal-context.ts
 import { assign, EMPTY_RECORD, mergeDotted } from '../../../src/core/model/records/dotted-record.ts'
 import { digestOf } from '../../../src/core/model/records/merge.ts'
 import type { DottedRecord, LwwRecord, RegisterRecord } from '../../../src/core/model/records/record.ts'
-import { fateOf, isCovered, mayResurrect, type Fate, type Reply } from '../../../src/core/offers/verdicts.ts'
+import {
+  fateOf,
+  isCovered,
+  mayResurrect,
+  type Fate,
+  type RecordKind,
+  type Reply,
+} from '../../../src/core/offers/verdicts.ts'
 import { holds } from '../../property.ts'
 
 const VALUE = new Uint8Array([1])
@@ -77,24 +84,26 @@ test.for([
 })
 
 /** A star marks a replica in memory. */
-test.for<[string, boolean, Fate]>([
-  ['stored deleted stored', false, 'safe'],
-  ['stored stored refused', false, 'placed'],
-  ['stored stored*', false, 'placed'],
-  ['deleted deleted*', false, 'safe'],
-  ['stored unknown', false, 'placed'],
-  ['stored undecided', false, 'placed'],
-  ['refused undecided', false, 'unplaced'],
-  ['undecided undecided', false, 'undecided'],
-  ['', true, 'unplaced'],
-  ['undecided undecided', true, 'safe'],
-  ['undecided undecided*', true, 'placed'],
-  ['undecided refused', true, 'placed'],
-  ['refused refused', true, 'unplaced'],
-])('the answers "%s", for a register: %s, make a record %s', ([answers, isAgreedOn, fate]) => {
+test.for<[string, RecordKind, Fate]>([
+  ['stored conflict', 'ap', 'diverged'],
+  ['undecided undecided', 'register', 'diverged'],
+  ['stored deleted stored', 'ap', 'safe'],
+  ['stored stored refused', 'ap', 'placed'],
+  ['stored stored*', 'ap', 'placed'],
+  ['deleted deleted*', 'ap', 'safe'],
+  ['stored unknown', 'ap', 'placed'],
+  ['stored undecided', 'ap', 'placed'],
+  ['refused undecided', 'ap', 'unplaced'],
+  ['undecided undecided', 'ap', 'undecided'],
+  ['', 'agreed', 'unplaced'],
+  ['undecided undecided', 'agreed', 'safe'],
+  ['undecided undecided*', 'agreed', 'placed'],
+  ['undecided refused', 'agreed', 'placed'],
+  ['refused refused', 'agreed', 'unplaced'],
+])('the answers "%s" about a record of kind %s: it is %s', ([answers, kind, fate]) => {
   const replies = (answers.match(/\S+/g) ?? []).map((answer) => ({
     verdict: answer.replace('*', '') as Reply['verdict'],
     isLessDurable: answer.endsWith('*'),
   }))
-  expect(fateOf(replies, { isAgreedOn })).toBe(fate)
+  expect(fateOf(replies, kind)).toBe(fate)
 })
