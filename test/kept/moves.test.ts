@@ -111,3 +111,13 @@ test('a move that needs a holder whose disk is full: waits before its seal, so w
     await expect(rack.node('a').setMembers(['a', 'b'], { timeoutMs: 5_000 })).rejects.toThrow('b cannot store its keys')
     for (const key of KEYS) await Promise.all([carts.set(key, 1), sleep(100)])
   }))
+
+test('a replica with an id whose successor runs in memory: says that its directory is still needed', () =>
+  inRack({}, async (rack) => {
+    await rack.named('a')
+    await rack.node('a').map('carts').setMany(ENTRIES)
+    await rack.named('b', 'a', { isInMemory: true })
+    await rack.node('b').setMembers(['b'])
+    await sleep(1_000)
+    expect(rack.log.join()).toMatch(/30 records kept: .* b has them only in memory/)
+  }))

@@ -96,6 +96,11 @@ export class Rack {
     )
   }
 
+  /** The bytes of all connections so far. */
+  get sentBytes(): number {
+    return this.#world.network.sentBytes
+  }
+
   heal(): void {
     this.#world.network.heal()
   }

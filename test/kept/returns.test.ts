@@ -187,3 +187,17 @@ test('an older copy that has served alone before it was detected: the replicas a
     expect((await rack.node('b').mergeSetAside()).copies).toMatchObject([{ left: 3, isErased: false }])
     expect(rack.node('a').health().warnings.join()).toContain('has gone on without')
   }))
+
+test('a process that returns as a spare, with 10 MB that the cluster has: sends only what differs', () =>
+  inRack({ size: 3 }, async (rack) => {
+    await settledFleet(rack, 'abc')
+    const carts = rack.node('c').map('carts')
+    const large = Array.from({ length: 1_000 }, (_, at) => [`large-${at}`, new Uint8Array(10_000)] as const)
+    await carts.setMany(large, { level: 'all' })
+    await replaceBehindCut(rack, () => carts.setMany(ENTRIES, { level: 'one' }))
+    const before = rack.sentBytes
+    rack.heal()
+    await sleep(25_000)
+    expect(rack.log.join()).toContain('1030 records merged')
+    expect(rack.sentBytes - before).toBeLessThan(500_000)
+  }))

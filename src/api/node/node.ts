@@ -216,13 +216,29 @@ export class Node extends Store {
     const message =
       `this process was replaced: replica ${this.id} is now process ${process}. This one has stopped, and its data is no ` +
       'longer used'
+    this.#logUnconfirmed()
     return this.#lifecycle.stopRefused('replaced', message)
   }
 
   /** Stops because the members have removed this replica. @hidden */
   removed(): QuorateError | undefined {
     if (this.#lifecycle.isDraining) return undefined
+    this.#logUnconfirmed()
     return this.#lifecycle.stopRefused('removed', `replica ${this.id} was removed from the cluster, and has stopped`)
+  }
+
+  /** A replica with an id does not join again, so the operator has to know if its data may have the only copy of a write. */
+  #logUnconfirmed(): void {
+    const { replica, notices, isDurable, isFleet } = this.#wiring
+    const handover = replica?.offers?.leftovers.handover
+    if (isFleet || this.#lifecycle.isClosing || handover?.left === 0) return
+    const cause = handover?.why || 'this replica was left out while it was away'
+    const remedy = isDurable ? '. Before you delete its directory, save it with quorate recover FILE --data' : ''
+    notices.logRecords({
+      state: isDurable ? 'kept' : 'given-up',
+      count: handover?.left,
+      why: `the members have not confirmed them, since ${cause}${remedy}`,
+    })
   }
 
   /** Waits up to two heartbeats for the other replicas. Rejects if one of them refuses this process. @hidden */
