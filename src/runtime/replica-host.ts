@@ -412,6 +412,7 @@ const DROPPED: ReadonlySet<string> = new Set<ToReplica['kind']>([
   'scan',
   'scan-live',
   'read-keys',
+  'collections',
   'watch',
   'ping',
   'compare',

@@ -141,6 +141,8 @@ describe('backups', () => {
       const [source, target] = await Promise.all([started(mains[from], ['a']), started(mains[into], ['a'])])
       await fill(await source.client('writer'))
       await quorate(mains[from], source, 'backup', source.file('backup'))
+      // Only of a keyspace that exists does a restore ask what was collected.
+      await (await target.client('early')).map('siblings', KEYSPACES.siblings).set('other', 'value')
       await quorate(mains[by], target, 'restore', source.file('backup'))
       await expectFilled(await target.client('reader'))
     },

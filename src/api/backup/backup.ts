@@ -2,16 +2,18 @@
 import type { GetResult } from '../../core/ap/get.ts'
 import { isSameBallot, NO_BALLOT } from '../../core/base/ballot.ts'
 import { compareKeys } from '../../core/base/key-order.ts'
-import { covers } from '../../core/model/records/causal-context.ts'
-import { contextOf, versionsOf } from '../../core/model/records/merge.ts'
+import type { CollectionsResult } from '../../core/ap/collection-survey.ts'
+import { isAbsent } from '../../core/ap/restore.ts'
+import { diesAt } from '../../core/model/records/tombstone.ts'
+import { versionsOf } from '../../core/model/records/merge.ts'
 import { optionsFingerprint, type KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
 import type { RegisterRecord, StoredRecord } from '../../core/model/records/record.ts'
-import { newestOf, UNWRITTEN } from '../../core/model/paxos/register-state.ts'
+import { isErased, newestOf, UNWRITTEN } from '../../core/model/paxos/register-state.ts'
 import type { RegisterResult } from '../../core/registers/register-write.ts'
 import { slotKey } from '../../core/model/records/journal-key.ts'
 import { allOf, many } from '../calls/many.ts'
 import { NOTHING } from '../calls/call-options.ts'
-import { pagesOf, whenOpen, type KeyspaceConfig } from '../keyspaces/keyspace-calls.ts'
+import { pageOf, pagesOf, whenOpen, type KeyspaceConfig } from '../keyspaces/keyspace-calls.ts'
 import { checkKey } from '../calls/key-text.ts'
 import { PassThrough, start } from '../calls/tickets.ts'
 import type { Store } from '../node/store.ts'
@@ -20,6 +22,7 @@ import { QuorateError } from '../../core/base/errors.ts'
 import { stepOf } from '../../core/model/options/revision.ts'
 import { stampOf } from '../../core/model/records/hybrid-time.ts'
 import { highestOf } from '../../core/model/records/rank.ts'
+import { AbsentKeys, type Absence } from './absent-keys.ts'
 import { optionsFor, type Origin, type SavedOptions } from './restore-options.ts'
 
 /** The record of one key in a backup. */
@@ -34,6 +37,8 @@ export interface SavedKeyspace {
   readonly definition: KeyspaceDefinition
   /** The keys after this one, in order. */
   copies(after: string): AsyncIterable<KeyCopy>
+  /** Only a running cluster says how far it has collected tombstones. */
+  collections?(): Promise<CollectionsResult>
 }
 
 /**
@@ -41,8 +46,23 @@ export interface SavedKeyspace {
  *
  * - `outdated`: the cluster has a newer write or delete, which stays.
  * - `deleted`: the cluster has a newer delete whose tombstone was already collected.
+ * - `undecided`: the key was either deleted in that way or lost, and was left out.
  */
-export type Restored = 'restored' | 'outdated' | 'deleted'
+export type Restored = 'restored' | 'outdated' | 'deleted' | 'undecided'
+
+/** What a restore does with absent keys that a collected tombstone may have deleted. */
+export const ABSENT_CHOICES = ['skip', 'restore'] as const
+export type AbsentChoice = (typeof ABSENT_CHOICES)[number]
+
+interface RestorePlan {
+  /** True if the restored records come from another keyspace of this name. */
+  readonly isUnrelated?: boolean
+  /** Omitted if all absent keys are restored. */
+  readonly absentKeys?: () => Promise<AbsentKeys>
+}
+
+/** Tombstones are also collected while a restore runs, so it asks the members again after this time. */
+const ASK_AGAIN_MS = 1_000
 
 /** The most reads of a deleted register that keeps changing. */
 const TRIES = 3
@@ -51,11 +71,10 @@ const TRIES = 3
 export class BackupKeyspace implements SavedKeyspace {
   readonly definition: KeyspaceDefinition
   readonly #config: KeyspaceConfig
-  readonly #isUnrelated: boolean
+  readonly #plan: RestorePlan
 
-  /** @param isUnrelated whether the restored records come from another keyspace of this name. */
-  constructor(store: Store, definition: KeyspaceDefinition, isUnrelated = false) {
-    this.#isUnrelated = isUnrelated
+  constructor(store: Store, definition: KeyspaceDefinition, plan: RestorePlan = {}) {
+    this.#plan = plan
     this.definition = definition
     this.#config = store.handle(definition)
   }
@@ -75,32 +94,66 @@ export class BackupKeyspace implements SavedKeyspace {
     }
   }
 
+  collections(): Promise<CollectionsResult> {
+    return whenOpen(this.#config, NOTHING, (keyspace) => {
+      const call = { kind: 'collections', tag: new PassThrough<CollectionsResult>(), keyspace } as const
+      return start(this.#config.engine, call, undefined)
+    })
+  }
+
   /** Merges the copy into the cluster's record. Idempotent. */
   async restore({ key, record }: KeyCopy): Promise<Restored> {
     checkKey(key, this.#config.limits)
+    const absence = await this.#absenceOf(record)
+    const skipsAbsent = absence !== 'lost'
     return whenOpen(this.#config, NOTHING, async (keyspace) => {
       const { engine } = this.#config
       const where = { keyspace, key }
       if (record.kind !== 'register') {
         const saved = record.kind === 'lww' ? record : withoutDroppedDots(record, keyspace.definition)
-        const call = { kind: 'restore', tag: new PassThrough<GetResult>(), ...where, record: saved } as const
+        const call = {
+          kind: 'restore',
+          tag: new PassThrough<GetResult>(),
+          ...where,
+          record: saved,
+          skipsAbsent,
+        } as const
         const { record: held } = await start(engine, call, undefined)
-        if (saved.kind === 'dotted' && !covers(contextOf(held), saved.context)) return 'deleted'
+        if (skipsAbsent && isAbsent({ saved, held })) return absence
         const [now, then] = [highestOf(versionsOf(held)), highestOf(versionsOf(saved))]
         return this.definition.type !== undefined || isSame(now?.value, then?.value) ? 'restored' : 'outdated'
       }
+      if (skipsAbsent && (await this.#lacksRegister(key))) return absence
       const { value, revision, expires, token, forgottenAt } = record.state
       const change = {
         kind: 'restore',
         value,
         revision,
         expires,
-        ...(this.#isUnrelated && { writtenAt: forgottenAt }),
+        ...(this.#plan.isUnrelated === true && { writtenAt: forgottenAt }),
       } as const
       const call = { kind: 'change', tag: new PassThrough<RegisterResult>(), ...where, change } as const
       const now = await start(engine, token === 0 ? call : { ...call, token }, undefined)
       return isSame(now.value, value) || (expires ?? Infinity) <= Date.now() ? 'restored' : 'outdated'
     })
+  }
+
+  /** A saved delete or an expired value brings nothing back, and a register with a fencing token is never collected. */
+  async #absenceOf(record: StoredRecord): Promise<Absence> {
+    const isHarmless = record.kind === 'register' && (record.state.value === null || record.state.token > 0)
+    if (this.#plan.absentKeys === undefined || isHarmless || diesAt(record) <= Date.now()) return 'lost'
+    return (await this.#plan.absentKeys()).absenceOf(record)
+  }
+
+  /** A read does not tell a missing register from a deleted one, and a scan does. */
+  async #lacksRegister(key: string): Promise<boolean> {
+    if (((await this.#readRegister(key)).value ?? null) !== null) return false
+    // A client that has rights to single keys cannot scan, and leaves the key out.
+    const page = await pageOf(this.#config, { prefix: key, after: '', limit: 1 }, NOTHING).catch(
+      unlessForbidden(undefined),
+    )
+    const record = page?.entries.find((entry) => entry.key === key)?.record
+    return record?.kind !== 'register' || record.state.revision === 0 || isErased(record.state)
   }
 
   #pages(after: string): AsyncGenerator<readonly KeyCopy[]> {
@@ -192,23 +245,63 @@ function copyOf(key: string, { state }: RegisterRecord, found: RegisterResult, i
  * Opens the keyspace of a backup in this cluster. An existing one keeps its options if its values are of the same kind. A missing
  * one is registered, even if the backup has no keys for it.
  */
-export async function keyspaceToRestore(store: Store, saved: SavedOptions, origin: Origin): Promise<BackupKeyspace> {
+export async function keyspaceToRestore(
+  store: Store,
+  saved: SavedOptions,
+  origin: Origin,
+  absent: AbsentChoice = 'skip',
+): Promise<BackupKeyspace> {
   const access = store.backupAccess
   const wanted = optionsFor(access.membership, saved, origin)
   const { former, ...options } = wanted
+  const isNew = (await access.registered(options.name)) === undefined
   let { definition } = await store.handle(options).open()
   const isAsSaved = optionsFingerprint(definition) === optionsFingerprint(options)
   const isAltered = definition.revised !== undefined && stepOf(definition.revised) === 0
   if (former !== undefined && isAsSaved && !isAltered)
     definition = await access.alter(definition, wanted).catch(unlessForbidden(definition))
   const isSameCluster = origin.incarnations.some((incarnation) => access.incarnations.includes(incarnation))
-  return new BackupKeyspace(store, definition, !isSameCluster || (definition.drops ?? 0) !== saved.drops)
+  const wasDropped = (definition.drops ?? 0) !== saved.drops
+  const isUnrelated = !isSameCluster || wasDropped
+  if (absent === 'restore' || isNew) return new BackupKeyspace(store, definition, { isUnrelated })
+  const ask = async (): Promise<AbsentKeys> => {
+    const now = await keyspace.collections()
+    const { incarnations, membership } = store.backupAccess
+    return new AbsentKeys({
+      origin,
+      before: saved.collected ?? [],
+      now,
+      layout: membership.layout,
+      incarnations,
+      wasDropped,
+    })
+  }
+  // In another cluster, the tombstones that are collected meanwhile are those of the backup itself.
+  const absentKeys = keptFor(isUnrelated ? Infinity : ASK_AGAIN_MS, ask)
+  const keyspace: BackupKeyspace = new BackupKeyspace(store, definition, { isUnrelated, absentKeys })
+  return keyspace
+}
+
+/** Callers share one question, and its answer for this long. A failure is not kept. */
+function keptFor<Answer>(lastsMs: number, ask: () => Promise<Answer>): () => Promise<Answer> {
+  let answer: Promise<Answer> | undefined
+  let untilMs = Infinity
+  return () => {
+    if (answer !== undefined && performance.now() < untilMs) return answer
+    untilMs = Infinity
+    answer = ask()
+    answer.then(
+      () => (untilMs = performance.now() + lastsMs),
+      () => (answer = undefined),
+    )
+    return answer
+  }
 }
 
 /** A client that may only write keys can still restore them. */
-function unlessForbidden(definition: KeyspaceDefinition): (error: unknown) => KeyspaceDefinition {
+function unlessForbidden<Result>(otherwise: Result): (error: unknown) => Result {
   return (error) => {
-    if (error instanceof QuorateError && error.code === 'QUORATE_FORBIDDEN') return definition
+    if (error instanceof QuorateError && error.code === 'QUORATE_FORBIDDEN') return otherwise
     throw error
   }
 }

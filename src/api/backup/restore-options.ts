@@ -17,6 +17,7 @@ import {
 } from '../../core/model/options/quorum-options.ts'
 import { isLevel } from '../../core/model/quorum/quorum-text.ts'
 import { majorityOf } from '../../core/model/quorum/quorum.ts'
+import type { CollectionProgress } from '../../core/protocol/message.ts'
 import type { WantedOptions } from '../../core/registry/revision-steps.ts'
 
 /** The cluster from which a backup was taken. Backups of 0.2.0, and those of `quorate recover` before 0.4.0, do not record it. */
@@ -24,7 +25,11 @@ export interface Origin {
   readonly incarnations: readonly number[]
   /** The copies that a default keyspace had there: three, or one on each member. */
   readonly n: number | undefined
+  /** The number of its layout. Backups record it from 0.5.0 on. */
+  readonly layout?: number | undefined
 }
+
+export type SavedProgress = Omit<CollectionProgress, 'newest'>
 
 /** The options of a keyspace in a backup. */
 export interface SavedOptions {
@@ -33,6 +38,8 @@ export interface SavedOptions {
   readonly drops: number
   /** The fingerprint of its options before their last change. */
   readonly former: number | undefined
+  /** How far each member had come in collecting its tombstones (absent-keys.ts). */
+  readonly collected?: readonly SavedProgress[]
 }
 
 export function originOf({
@@ -40,9 +47,9 @@ export function originOf({
   membership,
 }: {
   readonly incarnations: readonly number[]
-  readonly membership: ClusterShape
+  readonly membership: ClusterShape & { readonly layout?: { readonly number: number } }
 }): Origin {
-  return { incarnations, n: defaultCopies(membership, 'counts') }
+  return { incarnations, n: defaultCopies(membership, 'counts'), layout: membership.layout?.number }
 }
 
 /** A registered keyspace as a backup records it: with the `n` that it has when there are enough members. */

@@ -2,7 +2,7 @@
  * The format of a backup: lines of JSON, in UTF-8.
  *
  * - The first line names the format, its version, and the cluster.
- * - Each keyspace begins with a line that has its definition.
+ * - Each keyspace begins with a line that has its definition, and how far each member had collected its tombstones.
  * - Each key has a line: the key, and its record in wire format, in base64.
  * - The last line has the number of keys, so a truncated file is detected.
  */
@@ -19,9 +19,10 @@ import type { KeyCopy, SavedKeyspace } from '../../api/backup/backup.ts'
 import { ByteReader, ByteWriter, Malformed } from '../../runtime/codec/bytes.ts'
 import { readRecord, RECORD_LIMITS, writeRecord } from '../../runtime/codec/record-codec.ts'
 import type { FileEntry } from './batches.ts'
-import { resumed } from './outgoing.ts'
+import { repeated, resumed } from './outgoing.ts'
 import { faultAt, linesOf, textOf, type Line } from '../../runtime/system/text-file.ts'
-import type { Origin, SavedOptions } from '../../api/backup/restore-options.ts'
+import { progressToSave } from '../../api/backup/absent-keys.ts'
+import type { Origin, SavedOptions, SavedProgress } from '../../api/backup/restore-options.ts'
 
 /**
  * Version 1 has the same lines. 0.2.0 accepts it, and would restore a later file without the ranks of its versions, the times of its
@@ -44,7 +45,9 @@ export async function* backupText(
     const { definition } = keyspace
     const options: unknown = JSON.parse(definitionText(afterDrops(definition, 0)))
     const { drops, revised, keepsCopies } = definition
-    piece += `${JSON.stringify({ keyspace: options, drops, former: revised?.former, keepsCopies })}\n`
+    const collections = await repeated(async () => keyspace.collections?.())
+    const collected = collections && progressToSave(collections)
+    piece += `${JSON.stringify({ keyspace: options, drops, former: revised?.former, keepsCopies, collected })}\n`
     for await (const { key, record } of resumed((after) => keyspace.copies(after))) {
       writer.reset()
       writeRecord(writer, record)
@@ -126,10 +129,11 @@ class PartReader {
     this.#line = line
     if (isFirst) return void (this.#origin = originIn(content, line))
     if (Array.isArray(content)) return this.#keyOf(content as readonly unknown[], line, text.length)
-    const { keyspace, drops, former, keepsCopies, end } = content as Readonly<Record<string, unknown>>
+    const { keyspace, drops, former, keepsCopies, collected = [], end } = content as Readonly<Record<string, unknown>>
     if (end === undefined) {
+      if (!Array.isArray(collected) || !collected.every(isProgress)) throw damagedAt(line)
       this.#definition = { ...definitionOf(keyspace, line), ...(keepsCopies === true && { keepsCopies }) }
-      return { definition: this.#definition, drops: positiveIn(drops) ?? 0, former: positiveIn(former) }
+      return { definition: this.#definition, drops: positiveIn(drops) ?? 0, former: positiveIn(former), collected }
     }
     if (end !== this.#count)
       throw faultAt(line, `the backup had ${shown(end)} keys, and ${this.#count} are in the file`)
@@ -165,12 +169,21 @@ function positiveIn(field: unknown): number | undefined {
   return Number.isSafeInteger(field) && (field as number) > 0 ? (field as number) : undefined
 }
 
+function isProgress(given: unknown): given is SavedProgress {
+  const { incarnation, recorded, unrecorded } = (given ?? {}) as Readonly<Record<string, unknown>>
+  return [incarnation, recorded, unrecorded].every((field) => Number.isSafeInteger(field))
+}
+
 function originIn(content: object, line: number): Origin {
-  const { quorate, version, incarnations, n } = content as Readonly<Record<string, unknown>>
+  const { quorate, version, incarnations, n, layout } = content as Readonly<Record<string, unknown>>
   if (quorate !== 'backup')
     throw faultAt(line, 'this is not a file of quorate backup; for other files use quorate import')
   if (version === 1 || version === VERSION)
-    return { incarnations: Array.isArray(incarnations) ? (incarnations as number[]) : [], n: positiveIn(n) }
+    return {
+      incarnations: Array.isArray(incarnations) ? (incarnations as number[]) : [],
+      n: positiveIn(n),
+      layout: positiveIn(layout),
+    }
   throw faultAt(line, `the backup has format ${shown(version)}, and this release reads formats 1 and ${VERSION}`)
 }
 

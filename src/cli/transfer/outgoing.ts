@@ -46,11 +46,27 @@ export async function* resumed<T extends { readonly key: string }>(
       }
       return
     } catch (error) {
-      const pauseMs = PAUSES_MS[failures++]
-      if (!(error instanceof QuorateError) || error.retry === 'no' || pauseMs === undefined) throw error
-      await pause(pauseMs)
+      await pauseAfter(error, failures++)
     }
   }
+}
+
+/** A read that is repeated when replicas were unavailable for a while. */
+export async function repeated<T>(read: () => Promise<T>): Promise<T> {
+  for (let failures = 0; ; failures++) {
+    try {
+      return await read()
+    } catch (error) {
+      await pauseAfter(error, failures)
+    }
+  }
+}
+
+/** Throws the error if no further attempt is to be made. */
+async function pauseAfter(error: unknown, earlierFailures: number): Promise<void> {
+  const pauseMs = PAUSES_MS[earlierFailures]
+  if (!(error instanceof QuorateError) || error.retry === 'no' || pauseMs === undefined) throw error
+  await pause(pauseMs)
 }
 
 /** The format of an export. */

@@ -5,7 +5,7 @@ import { afterProgress } from '../../core/base/errors.ts'
 import { GENERATION_AHEAD_MAX } from '../../core/model/leases/group.ts'
 import { inEffect } from '../../core/model/membership/placement.ts'
 import { checkName } from '../../core/model/options/options.ts'
-import { keyspaceToRestore, type BackupKeyspace } from '../../api/backup/backup.ts'
+import { ABSENT_CHOICES, keyspaceToRestore, type AbsentChoice, type BackupKeyspace } from '../../api/backup/backup.ts'
 import { optionsInUse } from '../../api/backup/restore-options.ts'
 import type { Client } from '../../api/node/client.ts'
 import { CLIENT_NOTES, CLIENT_OPTIONS, withClient } from '../connection/cluster-client.ts'
@@ -25,11 +25,14 @@ export const restoreCommand: Command = {
     lock: { value: 'NAME', multiple: true, help: 'a lock whose next tokens are to be higher than those in the backup' },
     group: { value: 'NAME', multiple: true, help: 'the same for a group that elects leaders' },
     token: { value: 'N', help: 'the highest token that was used outside the cluster, if that is higher' },
+    absent: { value: 'CHOICE', help: 'skip or restore the absent keys that may have been deleted; skip by default' },
     ...CLIENT_OPTIONS,
   },
   notes: `FILE is - for the standard input. Writes and deletes that are newer than the backup stay. Keyspaces that are missing are
 registered with their old options, fitted to the size of the cluster.
-A restore that failed can be repeated. All replicas must be up when it begins.
+A restore that failed can be repeated.
+Once its tombstone is collected, a deleted key looks like a lost one. Where the command cannot tell them apart, it leaves the
+keys out and counts them as undecided. Run it again with --absent restore to get them all, the deleted ones too.
 In a new cluster the tokens of locks and leaders begin at 1, and registers refuse them if they have seen higher ones. So name
 the locks and groups whose tokens you pass as \`fence\`.
 ${CLIENT_NOTES}`,
@@ -39,12 +42,13 @@ ${CLIENT_NOTES}`,
     const used = input.number('token', { min: 1, max: GENERATION_AHEAD_MAX - 1 }) ?? 0
     const locks = input.texts('lock').map((name) => checkName(name, 'a lock name'))
     const groups = input.texts('group').map((name) => checkName(name, 'a group name'))
+    const absent = input.choice('absent', ABSENT_CHOICES) ?? 'skip'
     await withClient(input, async (client) => {
       // A record fits into a frame, and is encoded in base64.
       const lineCharsMax = 1.5 * client.sizes.frameBytesMax
       await checkComplete(file, lineCharsMax)
       const progress = new Progress(output)
-      const restorer = new Restorer(client)
+      const restorer = new Restorer(client, absent)
       try {
         for await (const part of partsOf(file, lineCharsMax)) {
           await (part.kind === 'keys' ? restorer.add(part.keys) : restorer.begin(part))
@@ -63,16 +67,19 @@ ${CLIENT_NOTES}`,
   },
 }
 
-function reportEnd({ restored, outdated, deleted, first, changed }: Restorer, output: Output): void {
+function reportEnd({ restored, outdated, deleted, undecided, first, changed }: Restorer, output: Output): void {
   const parts = [
     `restored ${entryCount(restored)}`,
     outdated > 0 && `${outdated} of them met a newer write or delete, which stays, such as ${first.outdated}`,
     deleted > 0 && `${deleted} stay deleted, such as ${first.deleted}`,
+    undecided > 0 && `${undecided} were either deleted or lost and are left out, such as ${first.undecided}`,
   ]
   output.print(
-    { restored, deleted, outdated, ...(changed.length > 0 && { changed }) },
+    { restored, deleted, outdated, ...(undecided > 0 && { undecided }), ...(changed.length > 0 && { changed }) },
     parts.filter(Boolean).join('; '),
   )
+  if (undecided > 0)
+    output.remark('To restore them, the deleted ones too, run the command again with --absent restore.')
   for (const { name, n, read, write } of changed) {
     output.remark(`Keyspace ${name} keeps n ${n}, reads ${read} and writes ${write}; the backup has other options.`)
   }
@@ -82,32 +89,36 @@ function reportEnd({ restored, outdated, deleted, first, changed }: Restorer, ou
 
 class Restorer {
   readonly #client: Client
+  readonly #absent: AbsentChoice
   #keyspace: BackupKeyspace | undefined
   restored = 0
   /** The highest fencing token in the backup. */
   token = 0
   /** Keys that were deleted since the backup, and whose tombstones are collected. */
   deleted = 0
+  /** Keys that were left out although they may have been lost. */
+  undecided = 0
   /** Of the restored keys, those that have a newer write or delete. */
   outdated = 0
-  readonly first = { outdated: '', deleted: '' }
+  readonly first = { outdated: '', deleted: '', undecided: '' }
   /** Keyspaces that have other options here. */
   readonly changed: KeyspaceDefinition[] = []
   readonly #batches = new Batches<SavedKey>(async (saved) => {
     const keyspace = this.#keyspace as BackupKeyspace
     const became = await keyspace.restore(saved)
-    if (became !== 'deleted') this.restored++
+    if (became === 'restored' || became === 'outdated') this.restored++
     if (became !== 'restored' && this[became]++ === 0)
       this.first[became] = `${shown(saved.key)} in ${keyspace.definition.name}`
   })
 
-  constructor(client: Client) {
+  constructor(client: Client, absent: AbsentChoice) {
+    this.#absent = absent
     this.#client = client
   }
 
   async begin({ saved, origin }: Part & { readonly kind: 'keyspace' }): Promise<void> {
     await this.flush()
-    this.#keyspace = await keyspaceToRestore(this.#client, saved, origin)
+    this.#keyspace = await keyspaceToRestore(this.#client, saved, origin, this.#absent)
     const definition = inEffect(this.#keyspace.definition, this.#client.backupAccess.membership.layout)
     if (optionsFingerprint(definition) !== optionsFingerprint(optionsInUse(saved, origin)))
       this.changed.push(definition)

@@ -37,8 +37,6 @@ const BATCHES = { get: GetBatch, put: PutBatch, 'register-get': RegisterBatch, r
 type SingleAnswer = Exclude<BatchAnswer, { kind: 'read-answers' }>
 
 export interface BatcherHost extends BatchHost {
-  /** Whether the incarnations of all members with keys are known (ap/restore.ts). */
-  readonly knowsHolders: () => boolean
   /** An operation has taken over a call. Its requests are out, and it gets its id. */
   readonly tookOver: (operation: Operation) => void
   /** The operation in flight with this id. */
@@ -110,7 +108,7 @@ export class Batcher {
   #takes(call: Call, now: Now): call is BatchCall {
     if (call.kind === 'get') return true
     if (call.kind === 'register-get') return !call.stale
-    if (call.kind === 'restore') return sizeOf(call.record) < BATCH_BYTES && this.#host.knowsHolders()
+    if (call.kind === 'restore') return sizeOf(call.record) < BATCH_BYTES
     if (call.kind !== 'put' || call.operation !== undefined) return false
     const { context, orderer } = call
     if (orderer !== undefined && orderer !== ordererOf(call.keyspace.listOf(call.key))) return false

@@ -3,7 +3,7 @@
  * ap/restore.ts takes over if anything has to be merged.
  */
 import type { GetResult } from '../ap/get.ts'
-import { isCollected, Restore } from '../ap/restore.ts'
+import { Restore } from '../ap/restore.ts'
 import { ABSENT, digestOf } from '../model/records/merge.ts'
 import type { Now, Step } from '../protocol/step.ts'
 import type { RestoreCall } from '../requests/coordinator-calls.ts'
@@ -19,6 +19,7 @@ class PendingRestore implements PendingWrite, GetResult {
   call: RestoreCall | undefined
   readonly key: string
   readonly record: RestoreCall['record']
+  readonly skipsAbsent: boolean
   readonly route: Route
   readonly startedAtMs: number
   readonly deadlineMs: number
@@ -33,6 +34,7 @@ class PendingRestore implements PendingWrite, GetResult {
     this.call = call
     this.key = call.key
     this.record = call.record
+    this.skipsAbsent = call.skipsAbsent === true
     this.route = route
     this.startedAtMs = held?.startedAtMs ?? now.monoMs
     this.deadlineMs = deadlineOf(call, held, now)
@@ -82,7 +84,7 @@ export class RestoreBatch extends WriteBatch<PendingRestore> {
       pending.answered = answered
       return true
     }
-    if (pending.holders === 0 && isCollected(record, undefined, route.view)) return false
+    if (pending.holders === 0 && pending.skipsAbsent) return false
     pending.isWriting = true
     pending.answered = 0
     this.unsent.push(id - this.id)
@@ -93,7 +95,7 @@ export class RestoreBatch extends WriteBatch<PendingRestore> {
     const { key, record, route, answered, holders } = pending
     const { keyspace, list } = route
     const plan = { keyspace, key, list, read: route.need as Choice, times: timesOf(pending) }
-    const restore = new Restore(plan, record, [])
+    const restore = new Restore(plan, record, pending.skipsAbsent)
     for (const replica of route.readers) restore.asked |= 1 << list.replicas.indexOf(replica)
     if (pending.isWriting) {
       // It reads again at once. Answers to the writes of the batch are of an earlier round.

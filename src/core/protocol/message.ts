@@ -235,6 +235,27 @@ export interface KeysRead extends Numbered {
   readonly absent: readonly string[]
 }
 
+/** Asks how far the collection of a keyspace's tombstones has come. It needs the capability `collection-progress`. */
+export interface Collections extends Numbered {
+  readonly kind: 'collections'
+  readonly keyspace: number
+}
+
+/** What one member knows of collected tombstones (tombstones/collection-history.ts). */
+export interface CollectionProgress {
+  readonly incarnation: number
+  /** This number rises with every collection in the keyspace. It is 0 before the first. */
+  readonly recorded: number
+  /** This number rises when replicas of 0.4.0, which keep no account of it, may have collected tombstones. */
+  readonly unrecorded: number
+  /** The newest timestamp in a collected record of an `lww` keyspace. */
+  readonly newest: number
+}
+
+export interface CollectionsKnown extends Numbered, CollectionProgress {
+  readonly kind: 'collections-known'
+}
+
 /**
  * Asks which keys have changed since a position in the replica's log of changes (base/change-log.ts). A later request with
  * the same id replaces this one.
@@ -573,6 +594,7 @@ export type Request =
   | Scan
   | ScanLive
   | ReadKeys
+  | Collections
   | WatchRequest
   | DefinitionRequest
   | Ping
@@ -590,6 +612,7 @@ export type Answer =
   | ScanPage
   | LivePage
   | KeysRead
+  | CollectionsKnown
   | Watched
   | Opened
   | Dropped
@@ -643,6 +666,7 @@ const TO_COORDINATOR: Readonly<Record<ToCoordinator['kind'], true>> = {
   'scan-page': true,
   'live-page': true,
   'keys-read': true,
+  'collections-known': true,
   watched: true,
   opened: true,
   dropped: true,

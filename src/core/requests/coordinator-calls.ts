@@ -70,6 +70,13 @@ export interface RestoreCall extends CallBase {
   readonly keyspace: Keyspace
   readonly key: string
   readonly record: DottedRecord | LwwRecord
+  /** True if the record stays out where the replicas have no trace of it, since a collected tombstone may have deleted it. */
+  readonly skipsAbsent?: boolean
+}
+
+export interface CollectionsCall extends CallBase {
+  readonly kind: 'collections'
+  readonly keyspace: Keyspace
 }
 
 export interface ScanCall extends CallBase {
@@ -153,5 +160,5 @@ export interface EnumerateCall extends CallBase {
 }
 
 /** Calls for a keyspace that is open. */
-export type KeyspaceCall = GetCall | PutCall | RestoreCall | RegisterReadCall | ChangeCall | ScanCall
+export type KeyspaceCall = GetCall | PutCall | RestoreCall | CollectionsCall | RegisterReadCall | ChangeCall | ScanCall
 export type Call = KeyspaceCall | OpenCall | DropCall | AlterCall | EnumerateCall

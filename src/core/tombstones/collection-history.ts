@@ -10,6 +10,7 @@ import { readLayout } from '../model/membership/layout.ts'
 import type { Membership } from '../model/membership/membership.ts'
 import { numbersIn, numbersRecord, writeOwn } from '../model/records/own-records.ts'
 import type { RecordWrite } from '../model/records/record.ts'
+import type { CollectionProgress } from '../protocol/message.ts'
 import type { CollectionMark } from '../protocol/offer-message.ts'
 import type { Step } from '../protocol/step.ts'
 
@@ -90,6 +91,12 @@ export class CollectionHistory {
   /** The newest timestamp that is known to have been collected in a keyspace; 0 if there is none. */
   newestIn(keyspace: number): number {
     return this.#marks.get(keyspace)?.newest ?? 0
+  }
+
+  /** The marks that concern a keyspace, as numbers that a backup can record and a restore can compare. */
+  progressIn(keyspace: number): Omit<CollectionProgress, 'incarnation'> {
+    const sumOf = (of: number): number => (this.#marks.get(of)?.era ?? 0) + (this.#marks.get(of)?.rounds ?? 0)
+    return { recorded: sumOf(keyspace), unrecorded: sumOf(UNRECORDED), newest: this.newestIn(keyspace) }
   }
 
   #merge(mark: CollectionMark, step: Step): void {

@@ -95,6 +95,7 @@ function rightsOf(may: readonly string[]): Rights {
 function missingIn(rights: KeyspaceRights, call: Exclude<Call, EnumerateCall>): string | undefined {
   switch (call.kind) {
     case 'open':
+    case 'collections':
       return rights.toOpen()
     case 'drop':
     case 'alter':

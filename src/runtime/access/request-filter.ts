@@ -75,6 +75,10 @@ export class RequestFilter implements Holder {
     return this.rightsIn(keyspace)?.toWrite(key)
   }
 
+  uses(keyspace: number): string | undefined {
+    return this.rightsIn(keyspace)?.toOpen()
+  }
+
   proposes(keyspace: number, key: string): string | undefined {
     const isLed = this.#config.registry()?.definitionOf(keyspace)?.leader === true
     return isLed ? MEMBERSHIP : this.writes(keyspace, key)

@@ -12,6 +12,8 @@ export interface Holder {
   /** All keys with this prefix. */
   readsFrom(keyspace: number, prefix: string): string | undefined
   writes(keyspace: number, key: string): string | undefined
+  /** Any right to any key of the keyspace. */
+  uses(keyspace: number): string | undefined
   /** To act as a proposer. In a keyspace with a leader, only the leader does. */
   proposes(keyspace: number, key: string): string | undefined
   /** To learn the options of a keyspace, or to register them. */
@@ -41,6 +43,7 @@ const NEEDS: Entries = {
   'read-register': (holder, { keyspace, key }) => holder.reads(keyspace, key),
   scan: (holder, { keyspace, prefix }) => holder.readsFrom(keyspace, prefix),
   'scan-live': (holder, { keyspace, prefix }) => holder.readsFrom(keyspace, prefix),
+  collections: (holder, { keyspace }) => holder.uses(keyspace),
   'read-keys': (holder, { keyspace, keys }) => {
     for (const key of keys) {
       const missing = holder.reads(keyspace, key)

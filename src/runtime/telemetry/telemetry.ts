@@ -17,7 +17,7 @@ import { Tallies } from './tallies.ts'
 
 /** A finished call on a keyspace. Register changes and deletes count as puts. */
 interface EndedCall {
-  readonly kind: 'get' | 'put' | 'register-get' | 'change' | 'scan' | 'restore'
+  readonly kind: 'get' | 'put' | 'register-get' | 'change' | 'scan' | 'restore' | 'collections'
   readonly keyspace: { readonly name: string }
 }
 
@@ -28,6 +28,7 @@ const OPERATION: Readonly<Record<EndedCall['kind'], string>> = {
   restore: 'put',
   change: 'put',
   scan: 'scan',
+  collections: 'scan',
 }
 
 export class Telemetry {

@@ -13,7 +13,6 @@ import { HostedCoordinator, sentBy, WALL_MS } from '../host.ts'
 const INCARNATIONS = [100_000, 200_000, 300_000]
 const recordOf = (actor: number, counter: number, context = EMPTY_CONTEXT): DottedRecord =>
   deltaOf({ op: counter, at: counter, value: Uint8Array.of(counter), context }, { actor, counter })
-/** Its dot is of a replica that is gone. */
 const SAVED = recordOf(900_000, 1)
 const HELD = { nothing: undefined, saved: SAVED, newer: recordOf(900_000, 2, SAVED.context) }
 
@@ -34,8 +33,8 @@ class Cluster {
     }
   }
 
-  restore(keys: readonly string[], record: DottedRecord): void {
-    const call = { kind: 'restore', keyspace: this.#keyspace, record } as const
+  restore(keys: readonly string[], record: DottedRecord, skipsAbsent = false): void {
+    const call = { kind: 'restore', keyspace: this.#keyspace, record, skipsAbsent } as const
     const begun = this.#host.act((now, step) => {
       for (const key of keys) this.#lastId = this.#host.coordinator.call({ ...call, tag: key, key }, now, step)
     })
@@ -105,16 +104,16 @@ test.for(STATES.flatMap((a) => STATES.flatMap((b) => STATES.map((c) => [a, b, c]
   },
 )
 
-test('a key whose dot is of a replica that still has its data, and lacks the key: stays deleted', () => {
+test('an absent key that may have been deleted: stays absent', () => {
   const cluster = new Cluster()
-  cluster.restore(['k'], recordOf(INCARNATIONS[2] as number, 1))
+  cluster.restore(['k'], SAVED, true)
   expect([cluster.results.get('k'), cluster.copiesOf('k', undefined)]).toMatchObject([{ record: undefined }, 3])
 })
 
-test('a replica that was never reached: nothing is written', () => {
+test('a replica that was never reached: the others store the record', () => {
   const cluster = new Cluster([0, 1])
   cluster.restore(['k'], SAVED)
-  expect(cluster.copiesOf('k', undefined)).toBe(3)
+  expect(cluster.copiesOf('k', SAVED)).toBe(2)
 })
 
 test.for(['read', 'write'])('the first %ss are lost: they are sent again', (kind) => {

@@ -3,7 +3,13 @@
  */
 import { expect, test } from 'vitest'
 import { decide, type Attempt, type RestoreChange } from '../../../src/core/model/paxos/change.ts'
-import { erasedState, UNWRITTEN, withChange } from '../../../src/core/model/paxos/register-state.ts'
+import {
+  erasedState,
+  proposedBy,
+  UNWRITTEN,
+  withCancellation,
+  withChange,
+} from '../../../src/core/model/paxos/register-state.ts'
 import type { RegisterState } from '../../../src/core/model/records/record.ts'
 
 const [OLD, NEW] = [new Uint8Array([1]), new Uint8Array([2])]
@@ -20,6 +26,7 @@ const restored = (state: RegisterState, change = BACKUP): RegisterState => {
 
 const written = withChange({ ...UNWRITTEN, revision: 5 }, NEW, { op: 1, at: 50 })
 const behind = withChange({ ...UNWRITTEN, token: 9 }, NEW, { op: 1, at: 50 })
+const read = proposedBy(erasedState(30, 40), { proposer: 8, counter: 1, step: 0 })
 
 test.each<readonly [string, RegisterState, RestoreChange, Partial<RegisterState>]>([
   ['never written: has value, revision and token', UNWRITTEN, BACKUP, { value: OLD, revision: 5, token: 7 }],
@@ -28,6 +35,14 @@ test.each<readonly [string, RegisterState, RestoreChange, Partial<RegisterState>
   ['higher revision: stays', written, BACKUP, written],
   ['deleted with the same revision: stays', { ...written, value: null, revision: 5 }, BACKUP, { value: null }],
   ['garbage-collected: comes back above all revisions', erasedState(30, 40), BACKUP, { value: OLD, revision: 31 }],
+  ['missing, and read since: comes back', read, BACKUP, { value: OLD, revision: 31 }],
+  [
+    'missing, with a refused write since: comes back',
+    withCancellation(read, { op: 1, at: 50 }),
+    BACKUP,
+    { value: OLD },
+  ],
+  ['missing, and deleted since: stays', withChange(read, null, { op: 1, at: 50 }), BACKUP, { value: null }],
   ['another cluster, later here: stays, with its lower revision', behind, { ...BACKUP, writtenAt: 49 }, behind],
   [
     'another cluster, later there: gets the next revision',

@@ -40,6 +40,7 @@ const MAY: { readonly [Each in Kind]: readonly Holder[] } = {
   scan: READERS,
   'scan-live': READERS,
   'read-keys': READERS,
+  collections: ['another key', ...READERS],
   watch: READERS,
   submit: READERS,
   write: WRITERS,

@@ -477,6 +477,7 @@ export const anyRequest: fc.Arbitrary<Exclude<WireMessage, AnyAnswer>> = fc.oneo
   }),
   fc.record({ kind: kind('drop'), ...head, name: fc.string({ maxLength: 8 }), drops: fc.integer({ min: 1, max: 9 }) }),
   fc.record({ kind: kind('revise'), ...head, name: definitionName, attempt: whole, definition: opt(definition) }),
+  fc.record({ kind: kind('collections'), ...head, keyspace: whole }),
   fc.record({ kind: kind('enumerate'), ...head }),
   fc.record({
     kind: kind('offer'),
@@ -586,6 +587,14 @@ export const anyAnswer: fc.Arbitrary<AnyAnswer> = fc.oneof(
     changes: fc.array(fc.record({ key, version: whole }), { maxLength: 3 }),
   }),
   fc.record({ kind: kind('opened'), ...head, definition: opt(definition), confirmed: fc.boolean() }),
+  fc.record({
+    kind: kind('collections-known'),
+    ...head,
+    incarnation: whole,
+    recorded: whole,
+    unrecorded: whole,
+    newest: whole,
+  }),
   fc.record({ kind: kind('enumerated'), ...head, definitions: fc.array(definition, { maxLength: 3 }) }),
   fc.record({ kind: kind('revised'), ...head, attempt: whole, definition: opt(definition) }),
   fc.record({

@@ -40,9 +40,11 @@ export function erasedState(revision: number, forgottenAt: number): RegisterStat
   return { ...UNWRITTEN, revision, forgottenAt, proposers: [OTHERS, 0] }
 }
 
-/** Whether the state is an `erasedState`. */
+/** Whether the state is an `erasedState`, or what rounds that changed nothing, such as reads, have made of one. */
 export function isErased({ value, operations, proposers }: RegisterState): boolean {
-  return value === null && operations.length === 0 && proposers[0] === OTHERS
+  const hasNoChange =
+    operations.length < 3 * REMEMBERED_MIN && operations.every((field, i) => i % 3 !== 2 || field === 0)
+  return value === null && hasNoChange && proposers.at(-2) === OTHERS
 }
 
 /** Merges two acceptors' summaries of garbage-collected registers, for a proposer that found no accepted state. */

@@ -279,6 +279,8 @@ const KINDS: { readonly [Kind in Parcel['message']['kind']]: number } = {
   'live-page': 45,
   'read-keys': 46,
   'keys-read': 47,
+  collections: 91,
+  'collections-known': 92,
   // Runs without them keep their hashes.
   drop: 50,
   dropped: 51,

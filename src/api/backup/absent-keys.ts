@@ -1,0 +1,65 @@
+/**
+ * Decides what it means that a cluster has no trace of a version in a backup: the version was lost, or it was deleted and its
+ * tombstone was collected. docs/operate/backups.md has the rule.
+ */
+import type { CollectionsResult } from '../../core/ap/collection-survey.ts'
+import { presentIn, type ClusterLayout } from '../../core/model/membership/layout.ts'
+import type { StoredRecord } from '../../core/model/records/record.ts'
+import type { Origin, SavedProgress } from './restore-options.ts'
+
+export type Absence = 'lost' | 'deleted' | 'undecided'
+
+export interface RestoreFacts {
+  readonly origin: Origin
+  /** The members' answers when the backup began. Backups of 0.4.0 and files of `quorate recover` have none. */
+  readonly before: readonly SavedProgress[]
+  readonly now: CollectionsResult
+  readonly layout: ClusterLayout
+  /** The incarnations of the members that this process has reached. */
+  readonly incarnations: readonly number[]
+  /** True if the keyspace was dropped since the backup. */
+  readonly wasDropped: boolean
+}
+
+/** The answers that a backup records. Beside a member that cannot be asked, those of the others prove nothing. */
+export function progressToSave({ members, isPartial }: CollectionsResult): readonly SavedProgress[] {
+  return isPartial
+    ? []
+    : members.map(({ incarnation, recorded, unrecorded }) => ({ incarnation, recorded, unrecorded }))
+}
+
+export class AbsentKeys {
+  /** Collected tombstones can have deleted versions up to this timestamp; `undefined` if none was collected since the backup. */
+  readonly #collectedUpTo: number | undefined
+  readonly #isIntact: boolean
+
+  constructor(facts: RestoreFacts) {
+    const { origin, now, layout, incarnations, wasDropped } = facts
+    const earlier = new Set([...origin.incarnations, ...facts.before.map(({ incarnation }) => incarnation)])
+    const staying = incarnations.filter((incarnation) => earlier.has(incarnation)).length
+    const hasRemovedSince = (number: number): boolean => layout.members.some(({ removedIn = -1 }) => removedIn > number)
+    const before = staying > 0 && !wasDropped ? facts.before : []
+    // A fleet replaces all its members in one deploy, and is still the same cluster.
+    const mayBeOrigin = !wasDropped && (staying > 0 || hasRemovedSince(-1))
+    if (mayBeOrigin && (now.isPartial || hasRisen('unrecorded', before, now))) this.#collectedUpTo = Infinity
+    else if (hasRisen('recorded', before, now))
+      this.#collectedUpTo = Math.max(...now.members.map(({ newest }) => newest))
+    const hasSameDisks = staying === earlier.size && staying === presentIn(layout).length
+    this.#isIntact = !wasDropped && hasSameDisks && !hasRemovedSince(origin.layout ?? -1)
+  }
+
+  /** What it means if the cluster has no trace of this record. Only in `lww` keyspaces do timestamps say what a tombstone covers. */
+  absenceOf(saved: StoredRecord): Absence {
+    if (this.#collectedUpTo === undefined || (saved.kind === 'lww' && saved.at > this.#collectedUpTo)) return 'lost'
+    return this.#isIntact ? 'deleted' : 'undecided'
+  }
+}
+
+/** Each member counts for itself. One that the backup did not ask can have succeeded any other, so it is compared with the lowest. */
+function hasRisen(field: 'recorded' | 'unrecorded', before: readonly SavedProgress[], now: CollectionsResult): boolean {
+  const lowest = before.length === 0 ? 0 : Math.min(...before.map((member) => member[field]))
+  return now.members.some(
+    (member) =>
+      member[field] > (before.find(({ incarnation }) => incarnation === member.incarnation)?.[field] ?? lowest),
+  )
+}
