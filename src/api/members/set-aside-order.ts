@@ -42,8 +42,8 @@ const VOTE_BEATS = 10
 export async function orderSetAside(action: Action, parts: OrderParts): Promise<SetAsideResult> {
   const reports = await askAll(action, parts)
   const first = resultOf(reports, parts)
-  const states = [...reports.values()].map((report) => report?.olderCopy ?? 'pending')
-  if (action === 'list' || states.includes('pending') || !states.includes('resolved')) return first
+  const states = new Set([...reports.values()].map((report) => report?.olderCopy ?? 'pending'))
+  if (action === 'list' || states.has('pending') || !states.has('resolved')) return first
   const hasRestoredVotes = mayForceVotes(
     (await voteless(parts)).map((holder) => reports.get(holder)?.olderCopy ?? 'none'),
   )
