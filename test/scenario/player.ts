@@ -345,7 +345,10 @@ export class Player {
       const atLeast = this.#context(command.option('seen'))
       return { ...rest, kind, keyspace, key, level, repair, atLeast }
     }
-    if (kind === 'restore') return { ...rest, kind, keyspace, key, record: this.#saved as DottedRecord | LwwRecord }
+    if (kind === 'restore') {
+      const skipsAbsent = command.option('absent') === 'skip'
+      return { ...rest, kind, keyspace, key, record: this.#saved as DottedRecord | LwwRecord, skipsAbsent }
+    }
     const value = kind === 'delete' ? null : new TextEncoder().encode(command.word())
     const context = this.#context(command.option('after'))
     const earlier = command.option('operation')
