@@ -121,3 +121,18 @@ test('a replica with an id whose successor runs in memory: says that its directo
     await sleep(1_000)
     expect(rack.log.join()).toMatch(/30 records kept: .* b has them only in memory/)
   }))
+
+test('a move to replicas that have collected tombstones of a CP map: they take its older values', () =>
+  inRack({ horizonMs: 8_000, hintAgeMsMax: 4_000 }, async (rack) => {
+    await rack.named('abcdef')
+    const seats = rack.node('a').map('seats', { mode: 'cp' })
+    const sold = Array.from({ length: 600 }, (_, at) => `seat-${at}`)
+    await seats.setMany(sold.map((seat) => [seat, 1] as const))
+    await sleep(3_000)
+    await seats.setMany(ENTRIES)
+    await Promise.all(KEYS.map((key) => seats.delete(key)))
+    await sleep(25_000)
+    await rack.node('a').setMembers(['a', 'b', 'c'])
+    const values = await Promise.all(sold.map((seat) => seats.get(seat)))
+    expect(values.filter((value) => value !== 1)).toHaveLength(0)
+  }))

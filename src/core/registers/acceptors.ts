@@ -30,6 +30,11 @@ export interface ReplicaRegistersConfig {
   /** The record for a register that is not stored: it may have been garbage-collected. */
   readonly absent: (keyspace: number) => RegisterRecord
   readonly acceptorRecovery: AcceptorRecovery
+  /**
+   * The part of this acceptor in a register. `learner`: it does not vote, or gets the key in the current move. `keeper`: it keeps
+   * the key in a move that changes the other acceptors.
+   */
+  readonly roleIn: (definition: KeyspaceDefinition, key: string) => 'voter' | 'keeper' | 'learner'
   /** Replaces a record. */
   readonly change: (write: RecordWrite, before: StoredRecord | undefined, step: Step) => void
 }
@@ -99,6 +104,10 @@ export class ReplicaRegisters {
   /**
    * Stores a record that anti-entropy received from another acceptor. If it must be refused, the coordinator in
    * this process repairs the register.
+   *
+   * Moves and recoveries count on the copy, and do not wait for a repair. So a learner takes the state below any promise, and a
+   * keeper below the promise that collected registers have left. The promise stays. No read counts such a state as accepted here,
+   * since both get a ballot floor above it (recovery/acceptor-recovery.ts).
    */
   takeOver(
     { keyspace, key, record }: RecordWrite & { readonly record: RegisterRecord },
@@ -106,10 +115,16 @@ export class ReplicaRegisters {
     step: Step,
   ): void {
     const before = this.#held(keyspace, key)
+    const isAbsent = before === this.#config.absent(keyspace)
     if (isStuck(before, record)) {
+      const role = this.#config.roleIn(definition, key)
+      if (role === 'learner' || (role === 'keeper' && isAbsent)) {
+        const taken = { ...before, accepted: record.accepted, state: record.state }
+        return this.#config.change({ keyspace, key, record: taken }, isAbsent ? undefined : before, step)
+      }
       step.send(this.#config.index, { kind: 'stuck', id: 0, round: 0, definition, key, promised: before.promised })
     }
-    const isOnlyPromised = before === this.#config.absent(keyspace) && isSameBallot(record.accepted, NO_BALLOT)
+    const isOnlyPromised = isAbsent && isSameBallot(record.accepted, NO_BALLOT)
     const after = isOnlyPromised ? withOpenPromise(before) : takeOver(before, record)
     if (after !== before) this.#store({ keyspace, key, record: after }, before, step)
   }

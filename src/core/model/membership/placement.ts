@@ -175,6 +175,12 @@ export class Placement {
     return (this.#setsIn(now)[partition] as MemberSet) | (this.#setsIn(next)[partition] as MemberSet)
   }
 
+  /** The members that hold a partition before the current move, and those that will hold it afterwards. */
+  moveOf(partition: number): readonly [now: MemberSet, next: MemberSet] {
+    const { now, next = now } = this.#membership.layout
+    return [this.#setsIn(now)[partition] as MemberSet, this.#setsIn(next)[partition] as MemberSet]
+  }
+
   /** The first replica of a partition before any move. Cheaper than building the list. */
   firstOf(partition: number): number | undefined {
     return this.#ranking(this.#membership.layout.now, partition)[0]
