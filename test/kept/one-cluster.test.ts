@@ -1,7 +1,7 @@
 /** A fleet neither splits nor forgets what it has known. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { inRack, KEYS, keysIn, settledFleet } from './rack.ts'
+import { inRack, KEYS, keysIn, settledFleet, urlOf } from './rack.ts'
 
 const ENTRIES = KEYS.map((key) => [key, 1] as const)
 
@@ -56,4 +56,35 @@ test('a process whose cluster vanishes while it joins: creates no other, and kee
     expect([rack.isOpen('d'), rack.isOpen('e')]).toEqual([false, false])
     await Promise.all([rack.fleet('abc'), waiting, later])
     expect(await keysIn(rack.node('e'), 'carts')).toEqual(KEYS)
+  }))
+
+test('a process that has asked to join when the last member ends: keeps a new process from creating a cluster', () =>
+  inRack({}, async (rack) => {
+    await settledFleet(rack, 'abc')
+    await rack.node('a').map('carts').setMany(ENTRIES)
+    rack.crash('bc')
+    const waiting = rack.fleet('d')
+    await sleep(1_000)
+    rack.crash('a')
+    const later = rack.fleet('ef')
+    await sleep(20_000)
+    expect([rack.isOpen('d'), rack.isOpen('e'), rack.isOpen('f')]).toEqual([false, false, false])
+    await Promise.all([rack.fleet('abc'), waiting, later])
+    expect(await keysIn(rack.node('e'), 'carts')).toEqual(KEYS)
+  }))
+
+test('a new process whose list loses the members for a moment before they have answered: creates no cluster', () =>
+  inRack({}, async (rack) => {
+    await settledFleet(rack, 'ab')
+    await rack.node('a').map('carts').setMany(ENTRIES)
+    let listed = 'abc'
+    rack.cutOff('c')
+    const joining = rack.fleet('c', { discover: () => listed.split('').map(urlOf) })
+    await sleep(5_000)
+    listed = 'c'
+    await sleep(2_000)
+    listed = 'abc'
+    rack.heal()
+    await joining
+    expect(await keysIn(rack.node('c'), 'carts')).toEqual(KEYS)
   }))

@@ -9,7 +9,9 @@ import { runVirtual, type Machine, type VirtualWorld } from '../../src/tools/vir
 
 const NAMES = 'abcdef'.split('')
 
-type Settings = Partial<Pick<FleetOptions, 'horizonMs' | 'hintAgeMsMax' | 'exchangeMs' | 'leaseMsMax' | 'size'>> & {
+type Settings = Partial<
+  Pick<FleetOptions, 'horizonMs' | 'hintAgeMsMax' | 'exchangeMs' | 'leaseMsMax' | 'size' | 'discover'>
+> & {
   readonly isInMemory?: boolean
 }
 
@@ -64,8 +66,8 @@ export class Rack {
         this.log.push(`${Math.round(this.#world.elapsedMs)} ${name}: ${line}`)
       }
       const options = {
-        ...rest,
         ...identityOf(name),
+        ...rest,
         ...(!isInMemory && { dataDir: path.join(this.#folder, name) }),
         listen: { port: portOf(name) },
         logger: { info: note, warn: note, error: note },
@@ -138,7 +140,7 @@ function portOf(name: string): number {
   return 7_100 + NAMES.indexOf(name)
 }
 
-function urlOf(name: string): string {
+export function urlOf(name: string): string {
   return `ws://127.0.0.1:${portOf(name)}`
 }
 

@@ -94,8 +94,6 @@ export class Participation {
   obstacle: string | undefined
   /** Whether the evidence allows a bootstrap. */
   mayCreate = false
-  /** The bootstrap number of a cluster that this process has seen, while none of its replicas answers. */
-  awaited: number | undefined
   /** The other clusters of this name and service. */
   rivals: readonly (Rival & FoundCluster)[] = []
   readonly #policy: Policy
@@ -139,6 +137,11 @@ export class Participation {
   /** Whether the application has the store. */
   get isOpen(): boolean {
     return this.#opened !== undefined
+  }
+
+  /** The bootstrap number of the cluster that this process has seen, while it has no slot there. */
+  get awaited(): number | undefined {
+    return this.#held === undefined && this.#opened === undefined ? this.#seen : undefined
   }
 
   get state(): State['kind'] {
@@ -214,7 +217,6 @@ export class Participation {
     const facts = { ...this.#policy, ...at, sighting }
     const { site, bootstrap } = sighting
     this.mayCreate = false
-    this.awaited = undefined
     if (at.nowMs < this.#pausedUntilMs) return { kind: 'wait', why: this.#lastSetback }
     if (bootstrap === 'stranded') return this.#restart({ why: 'the others have gone', isOut: false }, at.nowMs)
     if (bootstrap !== undefined) return slotInPlan(bootstrap.plan, bootstrap.position)
@@ -278,7 +280,6 @@ export class Participation {
   #awaitCluster(foreign: readonly FoundCluster[], { sighting, nowMs, heartbeatMs, size = 1 }: ChoiceFacts): Action {
     const { probes, searchers, returning } = sighting
     if (this.#opened !== undefined) return { kind: 'wait', why: 'no replica of its cluster answers' }
-    this.awaited = this.#seen
     if (this.#seen !== undefined) return { kind: 'wait', why: VANISHED }
     // A stale address leads to some of them. A service that was renamed lists all.
     const doubtful = foreign.find(({ layout, answering, sinceMs }) => {

@@ -46,7 +46,7 @@ export interface Sighting {
   readonly site: string | { readonly why: string; readonly areAllTaken: boolean }
   /** Whether discovery lists this process. */
   readonly isListed: boolean
-  /** When the list last got a new address; `Infinity` before the first. */
+  /** When the list last changed; `Infinity` before its first address. */
   readonly listedAtMs: number
   /** Why there is no list. */
   readonly problem: string | undefined
