@@ -201,3 +201,48 @@ test('a process that returns as a spare, with 10 MB that the cluster has: sends 
     expect(rack.log.join()).toContain('1030 records merged')
     expect(rack.sentBytes - before).toBeLessThan(500_000)
   }))
+
+test.for(['fleet', 'named'] as const)('a snapshot that is put back twice, %s: no key looks absent', (how) =>
+  inRack({}, async (rack) => {
+    const start = (names: string): Promise<void> => (how === 'fleet' ? rack.fleet(names) : rack.named(names, 'abc'))
+    await start('abc')
+    await sleep(3_000)
+    const carts = rack.node('a').map('carts', { n: 1 })
+    await carts.setMany(ENTRIES)
+    const restore = rack.snapshot('c')
+    for (let second = 0; second < 3; second++) await Promise.all([carts.setMany(ENTRIES), sleep(1_000)])
+    for (let time = 0; time < 2; time++) {
+      rack.crash('c')
+      restore()
+      await start('c')
+      await sleep(15_000)
+    }
+    expect(await Promise.all(KEYS.map((key) => carts.get(key).catch(() => 'failed')))).not.toContain(undefined)
+    // Nothing shows that the directory of a replica with an id is of this cluster, and not of another one with the same names.
+    if (how === 'named') await rack.node('a').mergeSetAside({ timeoutMs: 60_000 })
+    expect(await keysIn(rack.node('a'), 'carts')).toEqual(KEYS)
+  }),
+)
+
+test('an older copy of the only holder, which a joining replica detects: no key looks absent', () =>
+  inRack({ leaseMsMax: 5_000 }, async (rack) => {
+    const maps = () => [rack.node('a').map('carts', { n: 1 }), rack.node('a').map('seats', { mode: 'cp', n: 1 })]
+    await rack.named('a')
+    await rack.named('b', 'a')
+    await sleep(2_000)
+    rack.cutOff('b')
+    for (const map of maps()) await map.setMany(ENTRIES)
+    const restore = rack.snapshot('a')
+    rack.heal()
+    for (let second = 0; second < 6; second++) await Promise.all([maps()[0]?.set('noise', second), sleep(1_000)])
+    rack.crash('a')
+    restore()
+    await rack.named('a')
+    while (!rack.log.join().includes('starts empty')) await sleep(1)
+    rack.cutOff('b')
+    for (const map of maps()) expect(await map.get('key-0').catch(() => 'failed')).toBeDefined()
+    rack.heal()
+    await sleep(15_000)
+    await rack.node('a').mergeSetAside({ timeoutMs: 60_000 })
+    expect([await keysIn(rack.node('a'), 'carts'), await keysIn(rack.node('a'), 'seats')]).toEqual([KEYS, KEYS])
+  }))

@@ -25,8 +25,8 @@ export class EarlierCopy {
   provenance: Provenance | undefined
   /** The sum of all pages. A record that was not offered yet counts as unplaced. */
   tally: Tally = new Tally()
-  /** The AP keyspaces of which only this copy may have records. */
-  unique: ReadonlySet<number> = new Set()
+  /** The modes of the keyspaces of which only this copy may have records, by fingerprint. */
+  unique: ReadonlyMap<number, string> = new Map()
   readonly #location: Location
   #pages: readonly Page[] = []
 
@@ -47,7 +47,7 @@ export class EarlierCopy {
   /** Counts the records. `pause` is awaited before each page, and can throw. */
   count(formerOf: (incarnation: number) => FormerReplica | undefined, pause: () => Promise<void>): Promise<void> {
     return this.#reading(async (storage) => {
-      const { incarnation } = storage.identity
+      const { replicaId, incarnation } = storage.identity
       const { entries: own } = await storage.scan({
         keyspace: OWN_KEYSPACE,
         prefix: '',
@@ -55,7 +55,7 @@ export class EarlierCopy {
         limit: 2 ** 30,
         sizeBytesMax: Infinity,
       })
-      const provenance = provenanceOf(own, { incarnation, former: formerOf(incarnation) })
+      const provenance = provenanceOf(own, { replicaId, incarnation, former: formerOf(incarnation) })
       const pages: Page[] = []
       for (const registered of provenance.keyspaces) {
         for (let after = '', isDone = false; !isDone;) {
@@ -102,10 +102,8 @@ export class EarlierCopy {
     try {
       await work(storage)
     } finally {
-      const unique = this.#pages.filter(
-        ({ registered, tally }) => registered.definition.mode !== 'cp' && tally.missing > 0,
-      )
-      this.unique = new Set(unique.map(({ registered }) => definitionFingerprint(registered.definition)))
+      const unique = this.#pages.flatMap(({ registered, tally }) => (tally.missing > 0 ? [registered.definition] : []))
+      this.unique = new Map(unique.map((definition) => [definitionFingerprint(definition), definition.mode]))
       this.tally = Tally.sum(this.#pages.map(({ tally }) => tally))
       if (storage.durable) await storage.close()
     }

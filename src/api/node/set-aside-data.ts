@@ -116,13 +116,16 @@ export class SetAsideData {
   /** As in `RecoveryConfig`. */
   readonly hasOlderRecords = (keyspace?: number): boolean =>
     this.#olderCopies.some(({ provenance, unique }) => {
-      return provenance === undefined || (keyspace === undefined ? unique.size > 0 : unique.has(keyspace))
+      return (
+        provenance === undefined ||
+        (keyspace === undefined ? [...unique.values()].includes('ap') : unique.has(keyspace))
+      )
     })
 
   /** The older copies of the running replica that are not merged. A copy that could not be read yet may be one. */
   get #olderCopies(): readonly EarlierCopy[] {
     const isOlder = ({ provenance }: EarlierCopy): boolean =>
-      provenance === undefined || this.#host.replica?.recovery?.hadIncarnation(provenance.incarnation) === true
+      provenance === undefined || this.#host.replica?.offers?.earlier.mayBeOlderCopy(provenance) === true
     return this.#entries.flatMap(({ copy, isMerged }) => (!isMerged && isOlder(copy) ? [copy] : []))
   }
 
@@ -222,7 +225,8 @@ export class SetAsideData {
     const { provenance } = copy
     const earlier = this.#host.replica?.offers?.earlier
     if (earlier === undefined || provenance === undefined) return
-    const isOffered = !entry.isMerged && earlier.isOfCluster(provenance)
+    const isOwn = earlier.isOfCluster(provenance) || (action === 'merge' && earlier.mayBeOlderCopy(provenance))
+    const isOffered = !entry.isMerged && isOwn
     if (isOffered && (action !== undefined || (copy.tally.waiting > 0 && this.#mayOffer))) {
       await copy.offer((page) => this.#offer(page), { isOrdered: action === 'merge' })
       this.#pause(entry, action === undefined ? copy.tally.pauseAfter(entry.pauseBeats) : WARNING_BEATS)
@@ -322,8 +326,13 @@ export class SetAsideData {
     if (isMerged || provenance === undefined || tally.left === 0 || !this.#entries.includes(entry)) return ''
     const discard = 'give them up with quorate recover --set-aside discard'
     const save = `Save them for quorate restore with quorate recover FILE --data ${directory}, or ${discard}`
-    if (replica?.recovery?.isInSync === true && replica.offers?.earlier.isOfCluster(provenance) === false)
-      return `${name} is not known to have been part of this cluster, so its records are not merged. ${save}`
+    const { earlier } = replica?.offers ?? {}
+    if (earlier?.isOfCluster(provenance) === false) {
+      const unknown = `${name} is not known to have been part of this cluster, so its records are not merged`
+      if (earlier.mayBeOlderCopy(provenance) && replica?.recovery?.hasHeardHistory === true && tally.missing > 0)
+        return `${unknown}. If it was, run quorate recover --set-aside merge. Otherwise ${discard}`
+      if (replica?.recovery?.isInSync === true) return `${unknown}. ${save}`
+    }
     if (tally.waiting > 0 && tally.undecided === 0) {
       const remedy = 'If that lasts, run quorate recover --set-aside merge'
       return pauseBeats < WARNING_BEATS

@@ -4,7 +4,7 @@
  */
 import { QuorateError } from '../base/errors.ts'
 import { readLayout } from '../model/membership/layout.ts'
-import type { Membership } from '../model/membership/membership.ts'
+import { nameIn, type Membership } from '../model/membership/membership.ts'
 import { isIn } from '../model/membership/member-set.ts'
 import { partitionOf, type Placements } from '../model/membership/placement.ts'
 import { definitionFingerprint } from '../model/options/keyspace-definition.ts'
@@ -32,7 +32,10 @@ export interface FormerReplica {
 
 /** What is known of earlier data, apart from its records. */
 export interface Provenance {
+  readonly replicaId: string
   readonly incarnation: number
+  /** The time at which the fleet of the data was created; `undefined` for data from outside a fleet. */
+  readonly fleetCreatedAt: number | undefined
   readonly keyspaces: readonly Registered[]
   readonly marks: readonly CollectionMark[]
   /** The number of a layout in which the data belonged to a member. */
@@ -42,15 +45,18 @@ export interface Provenance {
 
 export function provenanceOf(
   own: readonly RecordWrite[],
-  { incarnation, former }: Pick<Provenance, 'incarnation' | 'former'>,
+  { replicaId, incarnation, former }: Pick<Provenance, 'replicaId' | 'incarnation' | 'former'>,
 ): Provenance {
   const keyspaces = own.flatMap((write) => registeredIn(write) ?? [])
+  const layout = readLayout(own)
   return {
+    replicaId,
     incarnation,
+    fleetCreatedAt: layout?.fleet?.createdAt,
     former,
     keyspaces,
     marks: marksIn(own),
-    layoutNumber: former?.chosenIn ?? readLayout(own)?.number ?? 0,
+    layoutNumber: former?.chosenIn ?? layout?.number ?? 0,
   }
 }
 
@@ -89,9 +95,21 @@ export class EarlierData {
     this.#config = config
   }
 
-  /** Only data that is known to have been in this cluster is offered. A stale address can lead from staging to production. */
-  isOfCluster({ former, incarnation }: Provenance): boolean {
-    return former !== undefined || this.#config.recovery.hadIncarnation(incarnation)
+  /**
+   * Only data that is known to have been in this cluster is offered without an order. A stale address can lead from staging to
+   * production.
+   */
+  isOfCluster(provenance: Provenance): boolean {
+    const { former, incarnation, fleetCreatedAt } = provenance
+    if (former !== undefined || this.#config.recovery.hadIncarnation(incarnation)) return true
+    return fleetCreatedAt !== undefined && this.mayBeOlderCopy(provenance)
+  }
+
+  /** Peers remember only the last incarnation of a replica, so data under its id can be its own although they do not know it. */
+  mayBeOlderCopy({ former, replicaId, incarnation, fleetCreatedAt }: Provenance): boolean {
+    const { recovery, membership, index } = this.#config
+    const isNamesake = replicaId === nameIn(membership, index) && fleetCreatedAt === membership.layout.fleet?.createdAt
+    return recovery.hadIncarnation(incarnation) || (former === undefined && isNamesake)
   }
 
   /** Whether data with all its receipts is erased without an operator's order. After an incident, the operator may want to see it. */

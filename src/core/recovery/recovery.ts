@@ -22,7 +22,15 @@
 import { invariant } from '../base/invariant.ts'
 import { RecoveryQuorums } from './recovery-quorum.ts'
 import { type KeyspaceDefinition, definitionFingerprint, VOTE_MS } from '../model/options/keyspace-definition.ts'
-import { type BootRecord, NEW_SELF, type SelfRecord, readSelf, withPastIncarnation, writeSelf } from './boot-counter.ts'
+import {
+  type BootRecord,
+  NEW_SELF,
+  NO_BOOT,
+  type SelfRecord,
+  readSelf,
+  withPastIncarnation,
+  writeSelf,
+} from './boot-counter.ts'
 import type { AcceptorReport, Announced, Announce, Boot } from '../protocol/message.ts'
 import type { Standing } from '../protocol/notice.ts'
 import { PeerProgress, COMPLETE, membersWhere } from './peer-progress.ts'
@@ -307,6 +315,8 @@ export class Recovery {
    */
   mayLackWrites(definition: KeyspaceDefinition, confirmed: boolean): boolean {
     const { past, isRecovering } = this.#self
+    // The older copy can have had the only registration.
+    if (past.length > 0 && this.#config.hasOlderRecords(definitionFingerprint(definition))) return true
     if (past.length > 0)
       return isRecovering || (definition.mode === 'cp' ? this.#registrations.mayHaveHad(definition) : confirmed)
     return !this.#isFirstIncarnation(definition)
@@ -551,6 +561,7 @@ export class Recovery {
   tick(now: Now, step: Step): void {
     if (this.#isOlderCopy || (this.#isAlone && presentIn(this.#config.membership).length === 1)) return
     const nowMs = now.monoMs
+    if (this.#beganAtMs === undefined) this.#presumeLoss(step)
     this.#beganAtMs ??= nowMs
     this.#isForgotten ||= this.isRecorded || nowMs - this.#beganAtMs > FORGOTTEN_MS
     this.#followLayout(nowMs, step)
@@ -575,6 +586,13 @@ export class Recovery {
     }
     if (this.#isWaiting) step.wakeAt = Math.min(step.wakeAt, nowMs + this.#startMs(nowMs))
     this.#continueRecovery(now, step)
+  }
+
+  /** The only holder serves without asking a peer, so it has to tell by itself that it starts empty in place of an older copy. */
+  #presumeLoss(step: Step): void {
+    if (!this.#startedEmpty || !this.#isAlone || !this.#config.hasOlderRecords()) return
+    this.#persist({ ...this.#self, past: [NO_BOOT.incarnation] }, step)
+    this.#beginRecovery('its earlier data was set aside', step)
   }
 
   /**
@@ -650,7 +668,7 @@ export class Recovery {
     if (this.#self.isRecovering && (!knowsOptions || !this.#knowsKeyspaces(nowMs))) return false
     return this.#config.keyspaces.recovering.every((definition) => {
       const quorum = this.#quorums.of(definition)
-      const mayHaveMore = this.#config.hasOlderRecords(definitionFingerprint(definition))
+      const mayHaveMore = definition.mode !== 'cp' && this.#config.hasOlderRecords(definitionFingerprint(definition))
       return mayHaveMore ? quorum.hasEveryWrite(sessions.inSync) : quorum.isRecovered(sessions)
     })
   }
@@ -714,8 +732,9 @@ export interface RecoveryConfig {
   readonly voter: Pick<ElectionVoter, 'hasRecoveredVotes' | 'recorded' | 'voted' | 'noteRequest' | 'heard'>
   readonly acceptorRecovery: AcceptorRecovery
   readonly floor: Pick<ErasedFloor, 'raiseNewest'>
+  /** @internal */
   readonly collections: Pick<CollectionHistory, 'marks' | 'learn'>
-  /** Whether an older copy of this replica has records that the cluster may lack: of this AP keyspace, or of any. */
+  /** Whether an older copy of this replica has records that the cluster may lack: of this keyspace, or of any AP one. */
   readonly hasOlderRecords: (keyspace?: number) => boolean
   /** A hash of the definitions that are confirmed here. */
   readonly definitionsHash: () => number
