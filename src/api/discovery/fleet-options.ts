@@ -76,7 +76,7 @@ export function usesDiscovery(options: object): options is DiscoveryOptions {
   return 'discover' in options || 'cluster' in options || 'size' in options
 }
 
-/** The validated options, with their defaults. */
+/** @internal The validated options, with their defaults. */
 export interface JoinPlan {
   readonly options: FleetOptions
   readonly cluster: string
@@ -96,7 +96,7 @@ export function checkDiscovery(meant: DiscoveryOptions): void {
   checkDiscover(discover)
 }
 
-/** Throws `QUORATE_INVALID_OPTION`. */
+/** @internal Throws `QUORATE_INVALID_OPTION`. */
 export function planOf(options: FleetOptions): JoinPlan {
   const others = NODE_FIELDS.filter((name) => !FOUND_FIELDS.has(name))
   checkFields(options, [...FLEET_FIELDS, ...others], 'a node with `discover`')

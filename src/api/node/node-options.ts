@@ -162,7 +162,7 @@ export const CLUSTER_ID = 'quorate'
 export interface ReplicaSlot extends Pick<FleetInputs, 'bootstrapNumber' | 'silentMs' | 'presence'> {
   /** Called if the members refuse its replica, which has then stopped. Without it the whole store stops. */
   readonly onRefused?: (error: QuorateError) => void
-  /** Tells whether this process has run a replica of this cluster over the data with this incarnation. */
+  /** @internal Tells whether this process has run a replica of this cluster over the data with this incarnation. */
   readonly formerOf?: (incarnation: number) => FormerReplica | undefined
 }
 
