@@ -28,7 +28,7 @@ import { HANDOFF_IDS } from '../../../core/protocol/request-ids.ts'
  * - `reused-incarnation`: a replica that lost its data keeps its incarnation, and does not learn of the loss.
  * - `votes-while-empty`: a replica that lost its data serves reads at once.
  * - `hint-counts-strict`: writes that are stored as hints count as strict.
- * - `hint-dropped-early`: a hint is dropped when its record is sent, and not when the owner has stored it.
+ * - `hint-dropped-early`: a hint and its record are dropped once the record is sent, and not when the owner has stored it.
  * - `elector-forgets`: a voter that lost its disk does not learn of the loss, and votes.
  * - `vote-forgotten`: a voter loses its votes when its process ends.
  * - `restart-without-wait`: a restarted voter does not wait for the end of the leases that it granted.

@@ -300,6 +300,8 @@ export class Process {
       return
     }
     if (this.#config.breakage === 'alter-unrefused') message = withPresentName(message, this.#replica)
+    if (this.#config.breakage === 'hint-dropped-early' && message.kind === 'offered')
+      message = { ...message, verdicts: message.verdicts.map(() => 'stored') }
     this.#act((replica, step) => {
       this.#isAsked = message.kind === 'prepare' || message.kind === 'accept' || message.kind === 'amend'
       replica.receive(message, from, now, step, peer)
