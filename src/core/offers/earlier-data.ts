@@ -84,7 +84,7 @@ export interface EarlierDataConfig {
   readonly keyspaces: Pick<Keyspaces, 'definitions' | 'dropsOf' | 'registered' | 'open'>
   readonly placements: Placements
   readonly records: Records
-  readonly recovery: Pick<Recovery, 'isInSync' | 'hadIncarnation'>
+  readonly recovery: Pick<Recovery, 'isInSync' | 'hadIncarnation' | 'hadEarlierData'>
   readonly sender: Pick<OfferSender, 'offer'>
 }
 
@@ -105,11 +105,11 @@ export class EarlierData {
     return fleetCreatedAt !== undefined && this.mayBeOlderCopy(provenance)
   }
 
-  /** Peers remember only the last incarnation of a replica, so data under its id can be its own although they do not know it. */
+  /** Peers remember only the last incarnation of a replica, so after a loss, data under its id can be its own although they do not know it. */
   mayBeOlderCopy({ former, replicaId, incarnation, fleetCreatedAt }: Provenance): boolean {
     const { recovery, membership, index } = this.#config
     const isNamesake = replicaId === nameIn(membership, index) && fleetCreatedAt === membership.layout.fleet?.createdAt
-    return recovery.hadIncarnation(incarnation) || (former === undefined && isNamesake)
+    return recovery.hadIncarnation(incarnation) || (recovery.hadEarlierData && former === undefined && isNamesake)
   }
 
   /** Whether data with all its receipts is erased without an operator's order. After an incident, the operator may want to see it. */
