@@ -8,6 +8,7 @@ import { recoverCommand } from '../../src/cli/operate/recover.ts'
 import { statusCommand } from '../../src/cli/operate/status.ts'
 import { openNode } from '../../src/index.ts'
 import { until } from '../patience.ts'
+import { freePorts } from '../process/ports.ts'
 import { runCommand } from './transfer/run-command.ts'
 
 test('data of another cluster, and a directory that cannot be read: are named, never merged, and erased only on an order', async () => {
@@ -29,6 +30,18 @@ test('data of another cluster, and a directory that cannot be read: are named, n
     copies: [{ directory: foreign, left: 1, isErased: true }, { isErased: true }],
   })
   expect([existsSync(foreign), existsSync(broken), node.health().warnings]).toEqual([false, false, []])
+})
+
+test('a lone replica beside a directory that cannot be read: keeps serving when a second one joins', async () => {
+  const dataDir = path.join(await mkdtemp(path.join(tmpdir(), 'quorate-aside-')), 'a')
+  await mkdir(`${dataDir}.older-copy-1`)
+  await using node = await openNode({ id: 'a', dataDir })
+  const seats = node.map('seats', { mode: 'cp' })
+  await seats.set('1a', 'sold')
+  const [port = 0] = await freePorts(1)
+  await using second = await openNode({ id: 'b', listen: { port }, join: [node.url] })
+  await until(() => node.status().replicas[second.id]?.state === 'reachable')
+  expect(await seats.get('1a')).toBe('sold')
 })
 
 test.for([['all'], ['merge', '--set-aside', 'discard'], ['merge', 'left.gz'], ['merge', '--confirm', 'b']])(

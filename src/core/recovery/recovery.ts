@@ -590,7 +590,7 @@ export class Recovery {
 
   /** The only holder serves without asking a peer, so it has to tell by itself that it starts empty in place of an older copy. */
   #presumeLoss(step: Step): void {
-    if (!this.#startedEmpty || !this.#isAlone || !this.#config.hasOlderRecords()) return
+    if (!this.#startedEmpty || this.#self.isFirst || !this.#isAlone || !this.#config.hasOlderRecords()) return
     this.#persist({ ...this.#self, past: [NO_BOOT.incarnation] }, step)
     this.#beginRecovery('its earlier data was set aside', step)
   }
