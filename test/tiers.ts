@@ -9,7 +9,7 @@ export const TIERS = {
   /** As `virtual`, but too slow for `npm test`: a third party's suite, and stores that run for many grace periods. */
   slowVirtual: files('adapters/level-conformance', 'api/{growth,restore-absent}'),
   /** As `computing`, but ten seconds or more each. */
-  slowComputing: files('kept/*', 'platform/folders', 'cli/transfer/law', 'testing/power'),
+  slowComputing: files('{kept,served}/*', 'platform/folders', 'cli/transfer/law', 'testing/power'),
   /** The searches of the simulator that `.ci/run` includes. */
   seeds: files('sim/{seeds,determinism}'),
   /** Searches over many seeds or orders. */
