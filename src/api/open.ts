@@ -2,10 +2,10 @@
 import { checkObject } from '../core/base/shape.ts'
 import { discoverAndConnect, type FleetClientOptions } from './discovery/connect.ts'
 import { usesDiscovery, type FleetOptions } from './discovery/fleet-options.ts'
-import { joinCluster } from './discovery/join.ts'
+import { joinCluster } from './discovery/fleet-process.ts'
 import { connect as connectTo, type Client, type ClientOptions } from './node/client.ts'
 import type { NodeOptions } from './node/node-options.ts'
-import type { Node } from './node/node.ts'
+import { Node } from './node/node.ts'
 import { openNamed } from './node/open-node.ts'
 import { opening } from './node/opening.ts'
 
@@ -23,7 +23,7 @@ import { opening } from './node/opening.ts'
 export function openNode(options: NodeOptions | FleetOptions): Promise<Node> {
   return opening(options, (given) => {
     checkObject(given, 'the argument with the options of a node')
-    return usesDiscovery(given) ? joinCluster(given) : openNamed(given)
+    return usesDiscovery(given) ? joinCluster(given) : openNamed(given).then((host) => Node.over(host))
   })
 }
 

@@ -147,7 +147,6 @@ export class Engine {
       call: (call) => this.call(call),
     })
     if (config.local !== undefined) this.#serve(config.local)
-    this.#tick()
   }
 
   /** Stops the replica in this process. Requests that it has not answered stay unanswered. */
@@ -175,7 +174,7 @@ export class Engine {
     if (local !== undefined) this.tickNow()
   }
 
-  /** Something that the state machines poll has changed. */
+  /** Call this to start the engine, and when something has changed that the state machines poll. */
   tickNow(): void {
     clearTimeout(this.#timer)
     this.#tick()

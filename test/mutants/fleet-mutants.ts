@@ -6,9 +6,9 @@ const PLATFORM = ['platform/fleet.test.ts']
 export const FLEET_MUTANTS: readonly Mutant[] = [
   {
     name: 'store-ends-with-its-replica',
-    file: 'api/node/lifecycle.ts',
-    before: 'onRefused !== undefined && !this.#isMeeting',
-    after: 'onRefused === null',
+    file: 'api/node/node-host.ts',
+    before: "this.mode.kind === 'fleet' && !isStarting",
+    after: 'this.mode === null',
     breaks: 'a process that was removed joins again',
     tests: PLATFORM,
   },

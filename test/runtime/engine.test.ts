@@ -25,7 +25,7 @@ function fail(): never {
 function engineOf(coordinator: object): Engine {
   const telemetry = new Telemetry('test')
   telemetry.close()
-  return new Engine({
+  const engine = new Engine({
     system: currentSystem(),
     coordinator: { tick: () => {}, peers: { usable: () => false }, ...coordinator } as unknown as Coordinator,
     local: undefined,
@@ -44,6 +44,8 @@ function engineOf(coordinator: object): Engine {
     onNotice: () => {},
     onFatal: fail,
   })
+  engine.tickNow()
+  return engine
 }
 
 function callOf(tag: Ticket): Call {

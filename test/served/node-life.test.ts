@@ -69,9 +69,9 @@ async function replace({ id }: Node, { world }: Stage, other: Node): Promise<voi
   world.network.heal()
 }
 
-function failDisk(node: Node, stage: Stage): Promise<void> {
+async function failDisk(node: Node, stage: Stage): Promise<void> {
   stage.breakDisk()
-  return outcomeOf(node.map('carts').set('bob', 1)).then(() => {})
+  await outcomeOf(node.map('carts').set('bob', 1))
 }
 
 const ENDINGS: Readonly<Record<string, Ending>> = {

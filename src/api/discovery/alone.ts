@@ -2,7 +2,7 @@
 import { invalid } from '../../core/base/errors.ts'
 import { initialLayout, type Slot } from '../../core/fleet/slot-choice.ts'
 import { randomId } from '../../runtime/membership/temporary-link.ts'
-import type { Node } from '../node/node.ts'
+import { Node } from '../node/node.ts'
 import { openNamed } from '../node/open-node.ts'
 import { planOf, type FleetOptions } from './fleet-options.ts'
 import { replicaDirectory, SlotFolder } from './slot-file.ts'
@@ -38,7 +38,8 @@ export async function openAlone(given: Partial<FleetOptions> & { readonly dataDi
     formerOf: (incarnation: number) => folder.formerOf({ incarnation, bootstrapNumber }),
   }
   const named = { ...node, id, process, peers, dataDir: replicaDirectory(dataDir) }
-  const opened = await openNamed(named, { slot, reported: { layout: initialLayout(size), urls: {} } })
+  const reported = { layout: initialLayout(size), urls: {} }
+  const opened = Node.over(await openNamed(named, { mode: { kind: 'alone', slot }, reported }))
   const holders = opened.members().filter(({ spare, joins }) => spare !== true && joins !== 'copying')
   const serving = holders.filter(({ state, refuses }) => state === 'reachable' && refuses.length === 0)
   if (holders.length === 1 || 2 * serving.length > holders.length) return opened

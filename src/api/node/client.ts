@@ -18,7 +18,8 @@ import { checkAddresses, checkClusterId } from '../../runtime/transport/address.
 import { checkCertificates, type Certificates } from '../../runtime/transport/certificates.ts'
 import type { TransportLimits, ReplicaSettings, Sizes } from '../../runtime/transport/transport.ts'
 import { memberOf, urlsOf, type Peer } from './first-layout.ts'
-import { warn } from './lifecycle.ts'
+import { CloseHooks } from './close-hooks.ts'
+import { warn } from './notices.ts'
 import { CLUSTER_ID, pickCore } from './node-options.ts'
 import { Store } from './store.ts'
 import { Wiring } from './wiring.ts'
@@ -70,6 +71,8 @@ const CREATED_ANEW =
   'the cluster was created anew, and this client now uses the new one: it lacks the earlier keys, and its fencing tokens start again'
 
 export class Client extends Store {
+  /** @internal */
+  readonly closeHooks: CloseHooks = new CloseHooks()
   readonly #wiring: Wiring
   readonly #closed = new AbortController()
   #closing: Promise<void> | undefined
@@ -130,7 +133,7 @@ export class Client extends Store {
   override close(): Promise<void> {
     this.#closing ??= inBackground(() => {
       this.#closed.abort()
-      return this.#wiring.close()
+      return this.closeHooks.around(this.#wiring.close())
     })
     return this.#closing
   }
@@ -183,6 +186,7 @@ export async function connect(
   }
   const wiring = new Wiring({ ...config, storage: undefined, onFatal: reportUncaught })
   const client = new Client(wiring)
+  wiring.start()
   try {
     const urls = urlsOf(options.replicas)
     wiring.mesh.dialAll({ ...urls, ...reported?.urls })

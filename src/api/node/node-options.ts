@@ -160,8 +160,6 @@ export const CLUSTER_ID = 'quorate'
 
 /** The replica slot of a process that has not been given its id. */
 export interface ReplicaSlot extends Pick<FleetInputs, 'bootstrapNumber' | 'silentMs' | 'presence'> {
-  /** Called if the members refuse its replica, which has then stopped. Without it the whole store stops. */
-  readonly onRefused?: (error: QuorateError) => void
   /** @internal Tells whether this process has run a replica of this cluster over the data with this incarnation. */
   readonly formerOf?: (incarnation: number) => FormerReplica | undefined
 }

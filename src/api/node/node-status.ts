@@ -8,9 +8,8 @@ import type { ReaperProgress } from '../../core/tombstones/tombstone-gc.ts'
 import type { Duty } from '../../runtime/links/replica-refusals.ts'
 import type { DamagedRecord } from '../../runtime/replica-host.ts'
 import type { StoreStatus } from '../status/store-monitor.ts'
-import type { Lifecycle } from './lifecycle.ts'
+import type { NodeHost } from './node-host.ts'
 import { runningOf, summaryOf, type RunningExchange } from './repair.ts'
-import type { Wiring } from './wiring.ts'
 
 export interface NodeStatus extends StoreStatus {
   /** The WebSocket address of this replica. Only the path until the application's `server` listens. */
@@ -52,7 +51,8 @@ export interface NodeStatus extends StoreStatus {
   readonly erasing: readonly string[]
 }
 
-export function nodeStatusOf(status: StoreStatus, wiring: Wiring, { storage, refusal }: Lifecycle): NodeStatus {
+/** @internal */
+export function nodeStatusOf(status: StoreStatus, { wiring, storage, refusal }: NodeHost): NodeStatus {
   const { replica, engine, coordinator, membership, mesh } = wiring
   const { names } = coordinator.peers
   const keyspaces = replica?.keyspaces() ?? []

@@ -1,7 +1,7 @@
 /**
  * A node: a replica and a coordinator in this process.
  */
-import { QuorateError } from '../../core/base/errors.ts'
+import type { QuorateError } from '../../core/base/errors.ts'
 import { checkObject } from '../../core/base/shape.ts'
 import { isPresent } from '../../core/model/membership/layout.ts'
 import { indexOf, type Membership } from '../../core/model/membership/membership.ts'
@@ -9,48 +9,47 @@ import type { KeyspaceDefinition } from '../../core/model/options/keyspace-defin
 import { checkTimeout } from '../../core/model/options/options.ts'
 import { ClientTable, type ClientAccess } from '../../runtime/access/client-table.ts'
 import type { Mesh } from '../../runtime/mesh.ts'
-import { log } from '../../runtime/telemetry/log.ts'
 import { checkCertificates, type Certificates } from '../../runtime/transport/certificates.ts'
 import { checked } from '../calls/call-options.ts'
 import { checkText } from '../calls/key-text.ts'
 import type { Health, KeyspaceHealth } from '../status/health.ts'
 import { NO_VOTES, obstaclesAt, STORAGE_FULL, type Obstacle } from '../status/readiness.ts'
-import { drain, DRAIN_MS, remainingWork, type DrainLeft } from './drain.ts'
-import { isBound } from './first-layout.ts'
-import { Lifecycle, warn, type NodeParts } from './lifecycle.ts'
+import type { CloseHooks } from './close-hooks.ts'
+import type { DrainLeft } from './left-behind.ts'
+import type { NodeHost } from './node-host.ts'
 import { copyOf, type Copy } from './local-copy.ts'
 import { nodeStatusOf, type NodeStatus } from './node-status.ts'
 import { repair, repairOptions, type RepairOptions, type RepairResult } from './repair.ts'
 import { Store } from './store.ts'
-import { dataLossWarning, handoverError, namedSupervisor, type Supervisor } from './supervisor.ts'
 import { UnfinishedChanges } from './unfinished-alters.ts'
-import { Wiring } from './wiring.ts'
-import { until } from '../../runtime/system/until.ts'
+import type { Wiring } from './wiring.ts'
 
 const ANY_LENGTH = { keyBytesMax: Infinity }
 
 export class Node extends Store {
   readonly #wiring: Wiring
-  readonly #parts: NodeParts
-  readonly #lifecycle: Lifecycle
-  #supervisor: Supervisor
+  readonly #host: NodeHost
 
-  constructor(parts: NodeParts) {
-    const { wiring } = parts
-    super(wiring)
-    this.#wiring = wiring
-    this.#parts = parts
+  /** @internal */
+  constructor(host: NodeHost) {
+    super(host.wiring)
+    this.#wiring = host.wiring
+    this.#host = host
+  }
+
+  /** @internal Makes the store of a host that has started. */
+  static over(host: NodeHost): Node {
+    const { membership, id, limits } = host.wiring
+    const node = new Node(host)
     const unfinished = new UnfinishedChanges({
-      registered: () => this.definitions(),
-      finish: (name) => this.alterKeyspace(name, {}),
-      index: Math.max(0, indexOf(wiring.membership, wiring.id)),
-      heartbeatMs: wiring.limits.heartbeatMs,
+      registered: () => node.definitions(),
+      finish: (name) => node.alterKeyspace(name, {}),
+      index: Math.max(0, indexOf(membership, id)),
+      heartbeatMs: limits.heartbeatMs,
     })
-    this.#supervisor = namedSupervisor(wiring)
-    this.#lifecycle = new Lifecycle(parts, () => {
-      unfinished.stop()
-      return this.#supervisor.stop()
-    })
+    if (!host.isClosing) unfinished.start()
+    host.closeHooks.onClosed.push(() => unfinished.stop())
+    return node
   }
 
   /** The address on which this node listens. Only the path until the application's `server` listens. */
@@ -59,7 +58,7 @@ export class Node extends Store {
   }
 
   override status(): NodeStatus {
-    return nodeStatusOf(super.status(), this.#wiring, this.#lifecycle)
+    return nodeStatusOf(super.status(), this.#host)
   }
 
   /**
@@ -101,18 +100,22 @@ export class Node extends Store {
     const health = super.health()
     return {
       ...health,
-      warnings: [...health.warnings, ...this.#supervisor.warnings, ...this.#wiring.setAside.warnings],
+      warnings: [...health.warnings, ...(this.#host.fleet?.warnings ?? []), ...this.#wiring.setAside.warnings],
       hintBytes,
     }
   }
 
   protected override obstacles(keyspaces: readonly KeyspaceHealth[], nowMs: number): readonly Obstacle[] {
     const { replica } = this.#wiring
-    const here = this.#lifecycle.storage.full === true ? [STORAGE_FULL] : []
+    const here = this.#host.storage.full === true ? [STORAGE_FULL] : []
     // Not ready until it votes again: a rolling deploy would otherwise stop the last replica that knows the votes.
-    if (replica?.votes === false && (this.#parts.slot !== undefined || replica.recovery?.hadEarlierData === true))
+    if (replica?.votes === false && (this.#host.mode.kind !== 'named' || replica.recovery?.hadEarlierData === true))
       here.push(NO_VOTES)
-    const own = [...here, ...(replica === undefined ? [] : obstaclesAt(replica)), ...this.#supervisor.obstacles]
+    const own = [
+      ...here,
+      ...(replica === undefined ? [] : obstaclesAt(replica)),
+      ...(this.#host.fleet?.obstacles ?? []),
+    ]
     return [...super.obstacles(keyspaces, nowMs), ...own]
   }
 
@@ -130,7 +133,7 @@ export class Node extends Store {
       checkText('the key', key, ANY_LENGTH)
     })
     const known = this.#wiring.replica?.keyspaces().find(({ definition }) => definition.name === keyspace)
-    return known && copyOf(this.#lifecycle.storage, known.definition, key)
+    return known && copyOf(this.#host.storage, known.definition, key)
   }
 
   /**
@@ -143,12 +146,12 @@ export class Node extends Store {
     const { names } = coordinator.peers
     const antiEntropy = replica?.antiEntropy
     if (antiEntropy === undefined) return {}
-    return repair({ engine, antiEntropy, names, isClosed: () => this.#lifecycle.isClosing }, options)
+    return repair({ engine, antiEntropy, names, isClosed: () => this.#host.isClosing }, options)
   }
 
   /** Ends calls in flight with `QUORATE_CLOSED`, waits for the disk, and frees the port. Can be called twice. */
   override close(): Promise<void> {
-    return this.#lifecycle.close()
+    return this.#host.close()
   }
 
   /**
@@ -163,114 +166,43 @@ export class Node extends Store {
    * emits a process warning if it has to close while other replicas do not serve.
    */
   async drain(options: { readonly withinMs?: number; readonly othersWithinMs?: number } = {}): Promise<DrainLeft> {
-    const { withinMs, othersWithinMs } = checked(() => {
+    const plan = checked(() => {
       checkObject(options, 'the argument with the options of a drain')
-      const { withinMs: within = DRAIN_MS, othersWithinMs: others } = options
-      return { withinMs: checkTimeout(within), othersWithinMs: others === undefined ? 0 : checkTimeout(others) }
+      const { withinMs, othersWithinMs } = options
+      for (const ms of [withinMs, othersWithinMs]) if (ms !== undefined) checkTimeout(ms)
+      return { withinMs, othersWithinMs }
     })
-    const lifecycle = this.#lifecycle
-    const { wiring, logger } = this.#parts
-    const leaveMs = othersWithinMs || withinMs
-    const endsAtMs = performance.now() + leaveMs + withinMs
-    // A process that has just returned may have the only copy of writes, on a disk that ends with it.
-    const hasOffered = (): boolean =>
-      lifecycle.isClosing || !(wiring.setAside.hasUnoffered || this.#supervisor.isRefused)
-    if (!hasOffered()) await until(hasOffered, { withinMs: leaveMs / 2 })
-    lifecycle.isDraining = true
-    const plan = {
-      heartbeatMs: wiring.limits.heartbeatMs,
-      withinMs: endsAtMs - withinMs - performance.now(),
-      overtimeMs: withinMs / 2,
-      awaitsOthers: othersWithinMs > 0,
-    }
-    const waits = !lifecycle.isClosing && (plan.awaitsOthers || this.#parts.slot?.onRefused !== undefined)
-    const { problem, isLoss = false } = (waits ? await this.#supervisor.leave(plan) : undefined) ?? {}
-    const error = isLoss ? handoverError(wiring, problem ?? '') : undefined
-    const danger = error ?? (lifecycle.isClosing ? undefined : dataLossWarning(wiring))
-    if (danger) warn(danger, { id: this.id, logger })
-    else if (problem !== undefined)
-      log(logger, 'warn', `quorate ${this.id}: closes before others have taken its keys: ${problem}`)
-    const leftMs = Math.min(withinMs, Math.max(withinMs - plan.overtimeMs, endsAtMs - performance.now()))
-    const left = lifecycle.isClosing ? remainingWork(wiring) : await drain(wiring, leftMs)
-    await lifecycle.close()
-    return { ...left, ...(error && { error }) }
+    return this.#host.drain(plan)
   }
 
   /** Stops like a crash, without resigning any leadership. For fault injection. @hidden */
   crash(): Promise<void> {
-    return this.#lifecycle.close({ isCrash: true })
+    return this.#host.stop({ reason: 'crash' })
   }
 
   /** Stops because this member knows another process under the id. Returns the error, unless `meet` throws it. @hidden */
   refusedBy(member: string): QuorateError | undefined {
-    if (this.#lifecycle.isClosing) return undefined
-    const message =
-      `replica ${member} refuses this process: another process runs as replica ${this.id}. This one has stopped. ` +
-      'Run one process for each id, and give its address to the others'
-    this.#wiring.notices.report({ kind: 'refused', replica: member, reason: message })
-    return this.#lifecycle.stopRefused('in-use', message)
+    return this.#host.refusedBy(member)
   }
 
   /** Stops because another process has replaced this one. Returns the error, unless `meet` throws it. @hidden */
   replacedBy(process: string): QuorateError | undefined {
-    const message =
-      `this process was replaced: replica ${this.id} is now process ${process}. This one has stopped, and its data is no ` +
-      'longer used'
-    this.#logUnconfirmed()
-    return this.#lifecycle.stopRefused('replaced', message)
+    return this.#host.replacedBy(process)
   }
 
   /** Stops because the members have removed this replica. @hidden */
   removed(): QuorateError | undefined {
-    if (this.#lifecycle.isDraining) return undefined
-    this.#logUnconfirmed()
-    return this.#lifecycle.stopRefused('removed', `replica ${this.id} was removed from the cluster, and has stopped`)
-  }
-
-  /** A replica with an id does not join again, so the operator has to know if its data may have the only copy of a write. */
-  #logUnconfirmed(): void {
-    const { replica, notices, isDurable, isFleet } = this.#wiring
-    const handover = replica?.offers?.leftovers.handover
-    if (isFleet || this.#lifecycle.isClosing || handover?.left === 0) return
-    const cause = handover?.why || 'this replica was left out while it was away'
-    const remedy = isDurable ? '. Before you delete its directory, save it with quorate recover FILE --data' : ''
-    notices.logRecords({
-      state: isDurable ? 'kept' : 'given-up',
-      count: handover?.left,
-      why: `the members have not confirmed them, since ${cause}${remedy}`,
-    })
+    return this.#host.removed()
   }
 
   /** Waits up to two heartbeats for the other replicas. Rejects if one of them refuses this process. @hidden */
   meet(atLeastMs = 0): Promise<void> {
-    return this.#wiring.notices.deferUntil(this.#lifecycle.meet(atLeastMs))
+    return this.#host.meet(atLeastMs)
   }
 
   /** Sets the data aside, and restarts the replica without any. @hidden */
   beginAnew(): Promise<void> {
-    return this.#lifecycle.restartEmpty()
-  }
-
-  /** @internal With discovery, from the moment at which the application gets the node. */
-  superviseBy(supervisor: Supervisor): void {
-    this.#supervisor = supervisor
-  }
-
-  /** @internal */
-  isSupervisedBy(supervisor: Supervisor): boolean {
-    return this.#supervisor === supervisor
-  }
-
-  /** @internal Stops the replica, and goes on as a client. */
-  detach(): Promise<void> {
-    return this.#lifecycle.detach()
-  }
-
-  /** @internal Stops the store for good, and tells the application. */
-  fail(error: Error): void {
-    const fatal =
-      error instanceof QuorateError ? error : new QuorateError('QUORATE_STORAGE', error.message, { cause: error })
-    if (!this.#lifecycle.isClosing) this.#parts.onFatal(fatal)
+    return this.#host.restartEmpty()
   }
 
   /** @internal */
@@ -279,28 +211,18 @@ export class Node extends Store {
   }
 
   /** @internal */
-  get lifecycle(): Lifecycle {
-    return this.#lifecycle
+  get host(): NodeHost {
+    return this.#host
   }
 
-  /** @internal Called once the node has closed, for any reason. */
-  get onClosed(): (() => void)[] {
-    return this.#lifecycle.onClosed
-  }
-
-  /** @internal Whether members refuse this process or its member list, so that its options may be out of date. */
-  get isRefused(): boolean {
-    return this.#lifecycle.refusal !== undefined || this.#wiring.mesh.hasOtherMembers
+  /** @internal */
+  get closeHooks(): CloseHooks {
+    return this.#host.closeHooks
   }
 
   /** @internal */
   get membership(): Membership {
     return this.#wiring.membership
-  }
-
-  /** @internal Whether its data binds it to its cluster. */
-  get isBound(): boolean {
-    return isBound(this.#lifecycle.storage.own())
   }
 
   /** Redials all unreachable replicas at once. Used by fault injection when it heals a link. @hidden */
@@ -315,6 +237,6 @@ export class Node extends Store {
 
   /** Starts to dial the other replicas, for callers that learn the addresses only after all nodes listen. @hidden */
   dialPeers(urls: Readonly<Record<string, string>>): void {
-    this.#wiring.mesh.dialAll({ ...this.#parts.urls, ...urls })
+    this.#host.dial(urls)
   }
 }

@@ -1,9 +1,10 @@
 /**
  * Passes the notices of one process on to its telemetry, its logger and its observers.
  */
+import type { QuorateError } from '../../core/base/errors.ts'
 import type { Notice, RecordsLog } from '../../core/protocol/notice.ts'
 import { reportUncaught } from '../../runtime/system/uncaught-errors.ts'
-import { logNotice, logRecords, type Logger } from '../../runtime/telemetry/log.ts'
+import { log, logNotice, logRecords, type Logger } from '../../runtime/telemetry/log.ts'
 import { Telemetry } from '../../runtime/telemetry/telemetry.ts'
 import { bound, inBackground } from '../../runtime/async-context.ts'
 
@@ -90,4 +91,13 @@ export class Notices {
       }
     }
   }
+}
+
+/** Reports an error without ending the process, which may have other work. */
+export function warn(
+  { message, code }: QuorateError,
+  { id, logger }: { id: string; logger?: Logger | undefined },
+): void {
+  if (logger === undefined) process.emitWarning(message, { type: 'QuorateWarning', code })
+  else log(logger, 'error', `quorate ${id}: ${message}`)
 }

@@ -26,12 +26,15 @@ export class UnfinishedChanges {
   readonly #config: ChangesConfig
   /** By name: the last step, and the number of polls that saw it. */
   readonly #seen = new Map<string, { readonly number: number; readonly polls: number }>()
-  readonly #timer: ReturnType<typeof setInterval>
+  #timer: ReturnType<typeof setInterval> | undefined
   #isBusy = false
 
   constructor(config: ChangesConfig) {
     this.#config = config
-    this.#timer = setInterval(() => this.#poll(), POLL_HEARTBEATS * config.heartbeatMs)
+  }
+
+  start(): void {
+    this.#timer = setInterval(() => this.#poll(), POLL_HEARTBEATS * this.#config.heartbeatMs)
     this.#timer.unref()
   }
 

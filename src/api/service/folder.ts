@@ -17,23 +17,17 @@ import { log } from '../../runtime/telemetry/log.ts'
 import { discoverAndConnect, type FleetClientOptions } from '../discovery/connect.ts'
 import { JOIN_MS, type FleetOptions } from '../discovery/fleet-options.ts'
 import { openAlone } from '../discovery/alone.ts'
-import { joinCluster } from '../discovery/join.ts'
+import { joinCluster } from '../discovery/fleet-process.ts'
 import type { Client } from '../node/client.ts'
 import { pickCore } from '../node/node-options.ts'
 import type { Node } from '../node/node.ts'
-import type { Store } from '../node/store.ts'
+import type { NodeHost } from '../node/node-host.ts'
 import { withoutUndefined } from './replica-settings.ts'
 import path from 'node:path'
 
 export interface FolderOptions extends Partial<FleetOptions> {
   readonly dataDir: string
   readonly onFatal: (error: QuorateError) => void
-}
-
-/** A store, and the function that closes it for this process. */
-export interface OpenStore {
-  readonly store: Store
-  readonly end: () => Promise<void>
 }
 
 /** The content of `address.json`, which the process with the replica writes for the others. */
@@ -77,8 +71,8 @@ export async function checkFolder(folder: string, id: string | undefined): Promi
   throw invalid(`${folder} has the data of ${has}, or name another folder with QUORATE_DATA`)
 }
 
-/** `leave` closes the replica. */
-export async function openFolder(options: FolderOptions, leave: (node: Node) => Promise<void>): Promise<OpenStore> {
+/** `handOver` says how the replica closes. */
+export async function openFolder(options: FolderOptions, handOver: NodeHost['handOver']): Promise<Node | Client> {
   const { dataDir, joinMs = JOIN_MS, signal } = options
   await prepareFolder(dataDir)
   let warnsAtMs = performance.now() + WARN_MS
@@ -86,9 +80,9 @@ export async function openFolder(options: FolderOptions, leave: (node: Node) => 
     if (signal?.aborted === true)
       throw new QuorateError('QUORATE_ABORTED', 'the signal was aborted before the store had opened')
     const lock = await lockDirectory(dataDir)
-    if (lock !== undefined) return host(options, lock, leave)
+    if (lock !== undefined) return host(options, lock, handOver)
     const client = await follow(options)
-    if (!(client instanceof QuorateError)) return standBy(client, options, leave)
+    if (!(client instanceof QuorateError)) return standBy(client, options, handOver)
     if (performance.now() >= warnsAtMs) {
       warnsAtMs = Infinity
       log(options.logger, 'warn', `quorate: waiting for the process that has opened ${dataDir}: ${client.message}`)
@@ -99,28 +93,18 @@ export async function openFolder(options: FolderOptions, leave: (node: Node) => 
   }
 }
 
-async function host(
-  options: FolderOptions,
-  lock: DirectoryLock,
-  leave: (node: Node) => Promise<void>,
-): Promise<OpenStore> {
+async function host(options: FolderOptions, lock: DirectoryLock, handOver: NodeHost['handOver']): Promise<Node> {
   let released: Promise<void> | undefined
   const release = (): Promise<void> => (released ??= lock.release())
-  const leaveAndRelease = async (store: Node): Promise<void> => {
-    try {
-      await leave(store)
-    } finally {
-      await release()
-    }
-  }
   let node: Node | undefined
   try {
     const { discover, cluster, size, dataDir } = options
     const store = discover === undefined ? await openAtLastPort(options) : await joinCluster({ ...options, discover })
     node = store
-    store.onClosed.push(() => void release())
+    store.closeHooks.onClosed.push(release)
     await writeAddress(dataDir, { ...withoutUndefined({ cluster, size }), url: fromHere(store.url) })
-    return { store, end: () => leaveAndRelease(store) }
+    store.host.handOver = handOver
+    return store
   } catch (error) {
     await node?.close()
     await release()
@@ -162,13 +146,13 @@ async function follow(options: FolderOptions): Promise<Client | QuorateError> {
   })
 }
 
-function standBy(store: Client, options: FolderOptions, leave: (node: Node) => Promise<void>): OpenStore {
+function standBy(store: Client, options: FolderOptions, handOver: NodeHost['handOver']): Client {
   const stop = new AbortController()
   const { signal } = stop
-  const hosting = (async (): Promise<OpenStore | undefined> => {
+  const hosting = (async (): Promise<Node | undefined> => {
     while (await delay(POLL_MS, true, { signal, ref: false }).catch(() => false)) {
       const lock = await lockDirectory(options.dataDir)
-      if (lock !== undefined) return host({ ...options, signal }, lock, leave)
+      if (lock !== undefined) return host({ ...options, signal }, lock, handOver)
     }
     return undefined
   })().catch((error: unknown) => {
@@ -177,13 +161,9 @@ function standBy(store: Client, options: FolderOptions, leave: (node: Node) => P
     if (!signal.aborted) options.onFatal(fatal)
     return undefined
   })
-  const end = async (): Promise<void> => {
-    stop.abort()
-    await closeClient()
-    await (await hosting)?.end()
-  }
-  const closeClient = store.close.bind(store)
-  return { store, end }
+  store.closeHooks.onClosing.push(() => stop.abort())
+  store.closeHooks.onClosed.push(async () => (await hosting)?.close())
+  return store
 }
 
 function fileIn(folder: string): string {

@@ -12,7 +12,7 @@ import { reportUncaught } from '../../runtime/system/uncaught-errors.ts'
 import { checkLogger, log, type Logger } from '../../runtime/telemetry/log.ts'
 import { connectAt } from '../discovery/bare-addresses.ts'
 import { FLEET_FIELDS, type FleetOptions } from '../discovery/fleet-options.ts'
-import type { ClientOptions } from '../node/client.ts'
+import type { Client, ClientOptions } from '../node/client.ts'
 import { urlsOf } from '../node/first-layout.ts'
 import { CLUSTER_ID, NODE_FIELDS, type NodeOptions } from '../node/node-options.ts'
 import { Node } from '../node/node.ts'
@@ -20,7 +20,7 @@ import type { Store } from '../node/store.ts'
 import { connect, openNode } from '../open.ts'
 import { parseSeeds } from './address-words.ts'
 import { environment, listIn, UsageError, type Environment } from './environment.ts'
-import { checkFolder, openFolder, prepareFolder, type OpenStore } from './folder.ts'
+import { checkFolder, openFolder, prepareFolder } from './folder.ts'
 import {
   FLEET_SETTINGS,
   HTTP_SETTINGS,
@@ -35,7 +35,6 @@ import {
 import { closeOnSignals, forget, remember, runningAt, type Running } from './running-stores.ts'
 import { Settings, unusedVariables, variableOf } from './settings.ts'
 import { opening } from '../node/opening.ts'
-import { inBackground } from '../../runtime/async-context.ts'
 
 type AllOptions = Partial<NodeOptions & FleetOptions & Pick<ClientOptions, 'replicas'>>
 
@@ -195,16 +194,13 @@ function sameAs(known: Running, { key, options }: { key: string; options: Runnin
 async function start(plan: Plan, key: string, onClosing: (closed: Promise<void>) => void): Promise<Store> {
   const { onFatal = reportUncaught, logger = TO_STDERR } = plan.options
   for (const warning of plan.warnings) log(logger, 'warn', `quorate: ${warning}`)
-  const { store, end } = await openFromPlan({ ...plan, options: { ...plan.options, logger } }, key, onFatal)
+  const store = await openFromPlan({ ...plan, options: { ...plan.options, logger } }, key, onFatal)
   log(plan.options.logger ?? { ...TO_STDERR, info: toStderr }, 'info', `quorate: opened ${roleOf(store, plan, key)}`)
-  let closing: Promise<void> | undefined
-  const close = (): Promise<void> => {
-    closing ??= inBackground(() => end().finally(() => forget(key)))
-    onClosing(closing.catch(() => {}))
-    return closing
-  }
-  if (store instanceof Node) store.onClosed.push(() => void close().catch(() => {}))
-  return Object.assign(store, { close })
+  store.closeHooks.onClosing.push(onClosing)
+  store.closeHooks.onClosed.push(() => forget(key))
+  // Programs pass this method on, for example as the listener of a signal.
+  store.close = store.close.bind(store)
+  return store
 }
 
 /** A variable that has not arrived shows here: the store is alone, or has another folder. */
@@ -219,26 +215,23 @@ function roleOf(store: Store, { options, urls }: Plan, dataDir: string): string 
   return `as member ${store.id} of cluster ${cluster}${where}, with its data in ${dataDir}`
 }
 
-async function openFromPlan(plan: Plan, dataDir: string, onFatal: (error: QuorateError) => void): Promise<OpenStore> {
+async function openFromPlan(
+  plan: Plan,
+  dataDir: string,
+  onFatal: (error: QuorateError) => void,
+): Promise<Node | Client> {
   const { options, urls } = plan
   const { replicas, id, discover } = options
-  if (replicas !== undefined) {
-    const store = await (urls.length > 0
-      ? connectAt(urls, { ...options, replicas })
-      : connect({ ...options, replicas }))
-    return { store, end: store.close.bind(store) }
-  }
+  if (replicas !== undefined)
+    return urls.length > 0 ? connectAt(urls, { ...options, replicas }) : connect({ ...options, replicas })
   const { othersWithinMs = discover === undefined ? undefined : LEAVE_MS } = plan
-  const leave = async (node: Node): Promise<void> => {
-    const { error } = await node.drain(withoutUndefined({ othersWithinMs }))
-    if (error !== undefined) throw error
-  }
   if (id === undefined && NAMED.some((name) => options[name] !== undefined)) {
     throw invalid('id is missing: a replica with peers, join or a cluster id needs `id`, or QUORATE_ID')
   }
   if (options.dataDir === undefined) await checkFolder(path.resolve(FOLDER), id)
-  if (id === undefined) return openFolder({ ...options, dataDir, onFatal }, leave)
+  if (id === undefined) return openFolder({ ...options, dataDir, onFatal }, { othersWithinMs })
   if (options.dataDir === undefined) await prepareFolder(path.dirname(dataDir))
   const store = await openNode({ ...options, id, dataDir, onFatal })
-  return { store, end: () => leave(store) }
+  store.host.handOver = { othersWithinMs }
+  return store
 }

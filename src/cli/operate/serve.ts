@@ -201,7 +201,7 @@ async function openReplica(
   // Imported lazily, so that help and usage errors are fast.
   const { openNode } = await import('../../api/open.ts')
   const { startHttp } = await import('../../http/http-server.ts')
-  const { joinCluster } = await import('../../api/discovery/join.ts')
+  const { joinCluster } = await import('../../api/discovery/fleet-process.ts')
   const node = await (isFound ? joinCluster(options as FleetOptions, onWarning) : openNode(options))
   node.observe(observer)
   try {

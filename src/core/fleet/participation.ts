@@ -23,7 +23,7 @@ import {
 import { slotInCluster, slotInPlan, slotOfData, type SlotChoice, type ChoiceFacts, type Slot } from './slot-choice.ts'
 import { LAST_FOUNDER_BEATS, LISTING_BEATS, NEW_SPARE_BEATS, OPEN_BEATS, ORPHAN_BEATS, STABLE_BEATS } from './timing.ts'
 
-/** How a process with discovery takes part. A replica with an id needs none of it: it begins in the state `serving`. */
+/** How a process with discovery takes part. */
 export interface Policy extends CreationRules {
   /** Whether it waits if the cluster is full, or no address is free. */
   readonly waits: boolean
@@ -115,23 +115,6 @@ export class Participation {
     this.#held = start.held
     this.#state = { kind: 'searching', sinceMs: start.nowMs }
     this.#deadlineMs = start.nowMs + policy.joinMs
-  }
-
-  /** The machine of a replica with an id, which has opened. */
-  static named(heartbeatMs: number): Participation {
-    const times = { heartbeatMs, silentMs: Infinity, joinMs: Infinity }
-    const rules = {
-      size: undefined,
-      service: undefined,
-      isJoinOnly: true,
-      hasOwnAddress: true,
-      waits: false,
-      folder: '',
-    }
-    const machine = new Participation({ ...times, ...rules }, { held: undefined, nowMs: 0 })
-    machine.#state = { kind: 'serving', readySinceMs: 0 }
-    machine.#opened = 0
-    return machine
   }
 
   /** Whether the application has the store. */

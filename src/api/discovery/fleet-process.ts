@@ -16,11 +16,12 @@ import { PATH } from '../../runtime/transport/address.ts'
 import { askingFor } from '../../runtime/transport/certificates.ts'
 import type { Network } from '../../runtime/transport/transport.ts'
 import { webSockets } from '../../runtime/transport/web-sockets.ts'
-import { Driver, viewOf } from '../node/driver.ts'
+import { POLL_MS } from '../../runtime/system/until.ts'
+import { viewOf } from '../node/local-view.ts'
+import type { Fleet, HostMode, NodeHost } from '../node/node-host.ts'
 import type { NodeOptions, ReplicaSlot } from '../node/node-options.ts'
-import type { Node } from '../node/node.ts'
+import { Node } from '../node/node.ts'
 import { attachReplica, openNamed, openWithoutReplica } from '../node/open-node.ts'
-import type { Supervisor } from '../node/supervisor.ts'
 import type { Obstacle } from '../status/readiness.ts'
 import { nameIn } from './finder.ts'
 import { planOf, randomName, type FleetOptions, type JoinPlan } from './fleet-options.ts'
@@ -44,41 +45,77 @@ export async function joinCluster(options: FleetOptions, onWarning?: JoinPlan['o
   // An unfinished replacement starts over. An unfinished bootstrap keeps its slot, which may already have data.
   const isUnfinished = held?.isSettled === false && held.processName !== held.id
   if (isUnfinished) await folder?.abandon(held)
-  return new FleetProcess(plan, folder, isUnfinished ? await folder?.read() : held).opened
+  return Node.over(await new FleetProcess(plan, folder, isUnfinished ? await folder?.read() : held).start())
 }
 
-class FleetProcess implements Supervisor {
-  readonly opened: Promise<Node>
+class FleetProcess implements Fleet {
   readonly #plan: JoinPlan
   readonly #folder: SlotFolder | undefined
   readonly #machine: Participation
-  readonly #driver: Driver
   readonly #reports: FleetReports
   #name = randomName()
-  #search: PeerSearch
-  #node: Node | undefined
-  #resolve: (node: Node) => void = () => {}
+  #search!: PeerSearch
+  #host: NodeHost | undefined
+  #isHandedOut = false
+  #resolve: (host: NodeHost) => void = () => {}
+  /** Resolves when the process may close, or has been stopped. Rejects with the error of an action. */
+  #ended: Promise<Departed | undefined> = Promise.resolve(undefined)
+  /** Ends the pause between two turns. */
+  #wake: () => void = () => {}
   /** Set when the members have refused the replica, until the machine has been told. */
   #refusal: QuorateError | undefined
   #departed: Departed | undefined
   #isDiscarding = false
 
   constructor(plan: JoinPlan, folder: SlotFolder | undefined, held: Slot | undefined) {
-    const { heartbeatMs } = plan.policy
     this.#plan = plan
     this.#folder = folder
     this.#machine = new Participation(plan.policy, { held, nowMs: performance.now() })
     this.#reports = new FleetReports(plan, this.#machine, folder)
-    this.#search = this.#newSearch()
-    this.#driver = new Driver(this.#machine, {
-      heartbeatMs,
-      observe: () => this.#observe(),
-      perform: (action) => this.#perform(action),
-    })
-    this.opened = new Promise((resolve, reject) => {
+  }
+
+  /** Resolves once the application may have the store. */
+  start(): Promise<NodeHost> {
+    return new Promise((resolve, reject) => {
       this.#resolve = resolve
-      this.#driver.ended.catch((error: unknown) => this.#failed(errorFrom(error), reject))
+      this.#search = this.#newSearch()
+      this.#ended = Promise.resolve().then(() => this.#run())
+      this.#ended.catch((error: unknown) => this.#failed(errorFrom(error), reject))
     })
+  }
+
+  /** True once the store of the application is closing. The action under way still ends. */
+  get #isStopped(): boolean {
+    return this.#isHandedOut && this.#host?.isClosing === true
+  }
+
+  async #run(): Promise<Departed | undefined> {
+    while (!this.#isStopped) {
+      const action = this.#machine.next(this.#observe(), performance.now())
+      if (action?.kind === 'close') return action
+      if (action !== undefined) await this.#perform(action)
+      if (!this.#isStopped && (action === undefined || action.kind === 'wait')) await this.#pause()
+    }
+    return undefined
+  }
+
+  #pause(): Promise<void> {
+    const { state, isOpen } = this.#machine
+    const { heartbeatMs } = this.#plan.policy
+    const pauseMs = state === 'serving' ? heartbeatMs / 2 : isOpen && state !== 'leaving' ? heartbeatMs / 10 : POLL_MS
+    return new Promise((resolve) => {
+      const timer = setTimeout(resolve, pauseMs)
+      if (state === 'serving') timer.unref()
+      this.#wake = () => {
+        clearTimeout(timer)
+        resolve()
+      }
+    })
+  }
+
+  refused(error: QuorateError): void {
+    this.#refusal = error
+    this.#wake()
   }
 
   get obstacles(): readonly Obstacle[] {
@@ -89,54 +126,57 @@ class FleetProcess implements Supervisor {
   }
 
   get isRefused(): boolean {
-    return this.#node?.wiring.replica === undefined && (this.#machine.held !== undefined || this.#isDiscarding)
+    return this.#host?.wiring.replica === undefined && (this.#machine.held !== undefined || this.#isDiscarding)
   }
 
   get warnings(): readonly string[] {
     return this.#reports.warnings
   }
 
-  async leave(plan: Omit<DeparturePlan, 'isFleet'>): Promise<Departed | undefined> {
-    this.#driver.leave({ ...plan, isFleet: true })
-    this.#node?.wiring.announcePresence()
-    this.#departed = await this.#driver.ended.catch(() => undefined)
+  async leave(plan: DeparturePlan): Promise<Departed | undefined> {
+    this.#machine.leave(plan, performance.now())
+    this.#wake()
+    this.#host?.wiring.announcePresence()
+    this.#departed = await this.#ended.catch(() => undefined)
     return this.#departed
   }
 
-  stop(): () => Promise<void> {
-    const { wiring } = this.#node as Node
-    this.#driver.stop()
-    return async () => {
-      await this.#driver.ended.catch(() => {})
-      await this.#search.close()
-      const { held } = this.#machine
-      const [departed, folder] = [this.#departed, this.#folder]
-      if (held === undefined || folder === undefined) return
-      if (this.isRefused) return this.#reports.vacated(wiring, { kind: 'close', isOut: true })
-      if (departed?.isOut !== true) return
-      // Data that cannot be deleted only takes up space.
-      await folder.vacate(held, departed).then(
-        () => this.#reports.vacated(wiring, departed),
-        (error: unknown) => this.#reports.warn(`old data stays on the disk: ${errorFrom(error).message}`),
-      )
-    }
+  /** Runs once the storage is closed. */
+  async #finish({ wiring }: NodeHost): Promise<void> {
+    this.#wake()
+    await this.#ended.catch(() => {})
+    await this.#search.close()
+    const { held } = this.#machine
+    const [departed, folder] = [this.#departed, this.#folder]
+    if (held === undefined || folder === undefined) return
+    if (this.isRefused) return this.#reports.vacated(wiring, { kind: 'close', isOut: true })
+    if (departed?.isOut !== true) return
+    // Data that cannot be deleted only takes up space.
+    await folder.vacate(held, departed).then(
+      () => this.#reports.vacated(wiring, departed),
+      (error: unknown) => this.#reports.warn(`old data stays on the disk: ${errorFrom(error).message}`),
+    )
   }
 
   async #failed(error: Error, reject: (error: Error) => void): Promise<void> {
-    const node = this.#node
-    if (node?.isSupervisedBy(this) === true) return node.fail(error)
-    await Promise.allSettled([this.#search.close(), node?.close()])
-    reject(error)
+    const host = this.#host
+    if (!this.#isHandedOut) {
+      await Promise.allSettled([this.#search.close(), host?.close()])
+      return reject(error)
+    }
+    if (host?.isClosing !== false) return
+    host.fail(
+      error instanceof QuorateError ? error : new QuorateError('QUORATE_STORAGE', error.message, { cause: error }),
+    )
   }
 
   #observe(): Observation {
     const { signal } = this.#plan.options
     if (signal?.aborted === true && !this.#machine.isOpen)
       throw new QuorateError('QUORATE_ABORTED', 'the signal was aborted before the process had joined')
-    if (this.#node?.lifecycle.isClosing === true)
-      throw new QuorateError('QUORATE_STORAGE', 'the replica has stopped with a fatal error before it had joined')
+    this.#checkRunning()
     const sighting = this.#search.sighting()
-    const wiring = this.#node?.wiring
+    const wiring = this.#host?.wiring
     if (wiring !== undefined) {
       const own = sighting.clusters.find(
         ({ bootstrapNumber }) => bootstrapNumber === wiring.mesh.identity.bootstrapNumber,
@@ -170,7 +210,7 @@ class FleetProcess implements Supervisor {
       case 'restart':
         return this.#restart(action.isAbandoned ? (folder) => folder.forget() : undefined)
       case 'yield':
-        throw this.#reports.lost((this.#node as Node).wiring)
+        throw this.#reports.lost((this.#host as NodeHost).wiring)
       case 'fail': {
         const { code, why } = action
         const { held } = this.#machine
@@ -205,7 +245,7 @@ class FleetProcess implements Supervisor {
       awaited,
     }
     const links =
-      this.#node?.wiring.mesh.links ??
+      this.#host?.wiring.mesh.links ??
       linkOptionsOf({ ...options, tls: askingFor(nameIn(discover), options.tls) }, limits)
     const common = {
       links: { ...links, network: webSockets },
@@ -222,8 +262,8 @@ class FleetProcess implements Supervisor {
   /** A store that the application does not have yet is closed, since the next attempt may be in another cluster. */
   async #restart(giveUp?: (folder: SlotFolder) => Promise<unknown>): Promise<void> {
     await this.#search.close()
-    await (this.#machine.isOpen ? this.#node?.detach() : this.#node?.close())
-    if (!this.#machine.isOpen) this.#node = undefined
+    await (this.#machine.isOpen ? this.#host?.detach() : this.#host?.close())
+    if (!this.#machine.isOpen) this.#host = undefined
     if (this.#folder !== undefined) await giveUp?.(this.#folder)
     this.#name = randomName()
     this.#search = this.#newSearch()
@@ -233,7 +273,7 @@ class FleetProcess implements Supervisor {
     this.#isDiscarding = true
     const aside = await this.#folder?.discard(slot)
     this.#isDiscarding = false
-    this.#node?.wiring.setAside.find()
+    this.#host?.wiring.setAside.find()
     if (aside !== undefined && !isOwn) {
       const why = warning ?? `replica ${slot.id} was no member of the cluster that runs now`
       this.#reports.warn(`${why}. Its data is moved to ${aside}, and the process joins without it`)
@@ -247,11 +287,11 @@ class FleetProcess implements Supervisor {
     const site = search.site as ListenAddress
     if (how !== 'return') await this.#folder?.write(slot)
     const network: Network = { listen: (to) => search.releaseListener(to), dial: (to) => webSockets.dial(to) }
-    const hosting = { network, slot: this.#slotIn(slot.bootstrapNumber), reported: { layout, urls: {} } }
+    const hosting = { network, mode: this.#modeIn(slot.bootstrapNumber), reported: { layout, urls: {} } }
     const options = this.#optionsFor(start, site)
     try {
-      if (this.#node === undefined) this.#node = await openNamed(options, hosting)
-      else await attachReplica(this.#node, options, hosting)
+      if (this.#host === undefined) this.#host = await openNamed(options, hosting)
+      else await attachReplica(this.#host, options, hosting)
     } catch (error) {
       const rejection = rejectionOf(error)
       if (!(error instanceof QuorateError) || (rejection === undefined && error.retry !== 'safe')) throw error
@@ -260,7 +300,7 @@ class FleetProcess implements Supervisor {
       this.#machine.setBack({ why: error.message.replace(/\.$/, ''), isOut }, performance.now())
       return this.#restart(how === 'return' ? undefined : (folder) => folder.abandon(slot))
     }
-    const { mesh } = this.#node.wiring
+    const { mesh } = this.#host.wiring
     this.#machine.started(start, performance.now())
     this.#search = this.#newSearch({
       bootstrapNumber: slot.bootstrapNumber,
@@ -271,26 +311,33 @@ class FleetProcess implements Supervisor {
   }
 
   async #connect({ bootstrapNumber, layout, answering, reported }: FoundCluster): Promise<void> {
-    const hosting = { slot: this.#slotIn(bootstrapNumber), reported: { layout, urls: { ...reported, ...answering } } }
-    this.#node = openWithoutReplica({ ...this.#nodeOptions, id: this.#name }, hosting)
+    const hosting = { mode: this.#modeIn(bootstrapNumber), reported: { layout, urls: { ...reported, ...answering } } }
+    this.#host = await openWithoutReplica({ ...this.#nodeOptions, id: this.#name }, hosting)
     await this.#search.close()
     this.#search = this.#newSearch()
     this.#handOut()
   }
 
   #handOut(): void {
-    const node = this.#node as Node
-    node.superviseBy(this)
-    this.#resolve(node)
+    const host = this.#host as NodeHost
+    this.#checkRunning()
+    this.#isHandedOut = true
+    host.closeHooks.onClosed.push(() => this.#finish(host))
+    this.#resolve(host)
   }
 
-  #slotIn(bootstrapNumber: number): ReplicaSlot {
+  #checkRunning(): void {
+    if (this.#host?.isClosing === true)
+      throw new QuorateError('QUORATE_STORAGE', 'the replica has stopped with a fatal error before it had joined')
+  }
+
+  #modeIn(bootstrapNumber: number): Extract<HostMode, { kind: 'fleet' }> {
     const { policy, options } = this.#plan
     const { size, service, silentMs } = policy
     const settings = { ...(size !== undefined && { size }), ...(service !== undefined && { service }) }
     const { zone = '' } = options
     const machine = this.#machine
-    return {
+    const slot: ReplicaSlot = {
       bootstrapNumber,
       silentMs,
       presence: () => ({
@@ -301,11 +348,8 @@ class FleetProcess implements Supervisor {
         rivals: machine.rivals,
       }),
       formerOf: (incarnation) => this.#folder?.formerOf({ incarnation, bootstrapNumber }),
-      onRefused: (error) => {
-        this.#refusal = error
-        this.#driver.wake()
-      },
     }
+    return { kind: 'fleet', slot, fleet: this }
   }
 
   get #nodeOptions(): Omit<NodeOptions, 'id'> {
