@@ -246,3 +246,21 @@ test('an older copy of the only holder, which a joining replica detects: no key 
     await rack.node('a').mergeSetAside({ timeoutMs: 60_000 })
     expect([await keysIn(rack.node('a'), 'carts'), await keysIn(rack.node('a'), 'seats')]).toEqual([KEYS, KEYS])
   }))
+
+test('a CP map with one copy: its keys do not move away from an older copy that has them', () =>
+  inRack({ leaseMsMax: 4_000 }, async (rack) => {
+    await settledFleet(rack, 'abc')
+    const seats = rack.node('a').map('seats', { mode: 'cp', n: 1 })
+    await seats.setMany(KEYS.map((key) => [key, 1] as const))
+    const putBack = rack.snapshot('c')
+    await rack.node('a').map('carts').set('later', 1)
+    await sleep(5_000)
+    rack.crash('c')
+    putBack()
+    await rack.fleet('cd')
+    await sleep(20_000)
+    expect(await Promise.all(KEYS.map((key) => seats.get(key).catch(() => 'fails')))).not.toContain(undefined)
+    await rack.node('a').mergeSetAside()
+    await sleep(10_000)
+    expect(await keysIn(rack.node('a'), 'seats')).toEqual(KEYS)
+  }))

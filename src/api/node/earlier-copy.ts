@@ -1,6 +1,6 @@
 /** Reads one copy of a replica's data that was set aside, and remembers for each of its pages what has become of the records. */
 import { compareKeys } from '../../core/base/key-order.ts'
-import { definitionFingerprint } from '../../core/model/options/keyspace-definition.ts'
+import { definitionFingerprint, type KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
 import { provenanceOf, type EarlierPage, type FormerReplica, type Provenance } from '../../core/offers/earlier-data.ts'
 import type { OfferResult } from '../../core/offers/offer-sender.ts'
 import { Tally } from '../../core/offers/tally.ts'
@@ -25,8 +25,8 @@ export class EarlierCopy {
   provenance: Provenance | undefined
   /** The sum of all pages. A record that was not offered yet counts as unplaced. */
   tally: Tally = new Tally()
-  /** The modes of the keyspaces of which only this copy may have records, by fingerprint. */
-  unique: ReadonlyMap<number, string> = new Map()
+  /** The keyspaces of which only this copy may have records, by fingerprint. */
+  unique: ReadonlyMap<number, KeyspaceDefinition> = new Map()
   readonly #location: Location
   #pages: readonly Page[] = []
 
@@ -103,7 +103,7 @@ export class EarlierCopy {
       await work(storage)
     } finally {
       const unique = this.#pages.flatMap(({ registered, tally }) => (tally.missing > 0 ? [registered.definition] : []))
-      this.unique = new Map(unique.map((definition) => [definitionFingerprint(definition), definition.mode]))
+      this.unique = new Map(unique.map((definition) => [definitionFingerprint(definition), definition]))
       this.tally = Tally.sum(this.#pages.map(({ tally }) => tally))
       if (storage.durable) await storage.close()
     }

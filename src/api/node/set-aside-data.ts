@@ -21,6 +21,7 @@ import type { Storage } from '../../runtime/storage/storage.ts'
 import { EarlierCopy } from './earlier-copy.ts'
 import type { Notices } from './notices.ts'
 import type { Now, Step } from '../../core/protocol/step.ts'
+import { needsVotes } from '../../core/recovery/moving-keys.ts'
 
 /** The parts of the process that this needs. The replica can change. */
 export interface SetAsideHost {
@@ -113,12 +114,12 @@ export class SetAsideData {
     this.#schedule(0)
   }
 
-  /** As in `RecoveryConfig`. */
+  /** As in `RecoveryConfig`. Most registers do not count, since no move or recovery copies them from an acceptor that abstains. */
   readonly hasOlderRecords = (keyspace?: number): boolean =>
     this.#olderCopies.some(({ provenance, unique }) => {
       return (
         provenance === undefined ||
-        (keyspace === undefined ? [...unique.values()].includes('ap') : unique.has(keyspace))
+        (keyspace === undefined ? ![...unique.values()].every(needsVotes) : unique.has(keyspace))
       )
     })
 

@@ -668,7 +668,7 @@ export class Recovery {
     if (this.#self.isRecovering && (!knowsOptions || !this.#knowsKeyspaces(nowMs))) return false
     return this.#config.keyspaces.recovering.every((definition) => {
       const quorum = this.#quorums.of(definition)
-      const mayHaveMore = definition.mode !== 'cp' && this.#config.hasOlderRecords(definitionFingerprint(definition))
+      const mayHaveMore = !needsVotes(definition) && this.#config.hasOlderRecords(definitionFingerprint(definition))
       return mayHaveMore ? quorum.hasEveryWrite(sessions.inSync) : quorum.isRecovered(sessions)
     })
   }
@@ -734,7 +734,7 @@ export interface RecoveryConfig {
   readonly floor: Pick<ErasedFloor, 'raiseNewest'>
   /** @internal */
   readonly collections: Pick<CollectionHistory, 'marks' | 'learn'>
-  /** Whether an older copy of this replica has records that the cluster may lack: of this keyspace, or of any AP one. */
+  /** Whether an older copy of this replica has records that the cluster may lack: of this keyspace, or of any without `needsVotes`. */
   readonly hasOlderRecords: (keyspace?: number) => boolean
   /** A hash of the definitions that are confirmed here. */
   readonly definitionsHash: () => number
