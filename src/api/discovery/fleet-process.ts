@@ -345,6 +345,7 @@ class FleetProcess implements Fleet {
         settings,
         isStopping: machine.state === 'leaving',
         lingers: machine.lingers,
+        listsOnlyLive: machine.listsOnlyLive,
         rivals: machine.rivals,
       }),
       formerOf: (incarnation) => this.#folder?.formerOf({ incarnation, bootstrapNumber }),

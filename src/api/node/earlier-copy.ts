@@ -44,6 +44,12 @@ export class EarlierCopy {
     return 'memory' in this.#location || this.#location.disk.has(this.directory)
   }
 
+  /** The fingerprints of the keyspaces with records that some replica lacks and could still take. */
+  get undelivered(): ReadonlySet<number> {
+    const pages = this.#pages.filter(({ tally }) => tally.left > tally.diverged)
+    return new Set(pages.map(({ registered }) => definitionFingerprint(registered.definition)))
+  }
+
   /** Counts the records. `pause` is awaited before each page, and can throw. */
   count(formerOf: (incarnation: number) => FormerReplica | undefined, pause: () => Promise<void>): Promise<void> {
     return this.#reading(async (storage) => {

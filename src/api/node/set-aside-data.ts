@@ -233,7 +233,8 @@ export class SetAsideData {
       this.#pause(entry, action === undefined ? copy.tally.pauseAfter(entry.pauseBeats) : WARNING_BEATS)
     }
     const left = entry.isMerged ? 0 : copy.tally.left
-    if (left > 0 && action !== 'discard') return
+    const isOwing = earlier.settles(provenance, action === 'discard' ? new Set() : copy.undelivered)
+    if ((left > 0 && action !== 'discard') || (isOwing && action === undefined)) return
     const stays = action === undefined && copy.directory !== '' && !earlier.isDisposable(provenance)
     await this.#resolve(entry, { left, stays })
   }

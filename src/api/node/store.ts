@@ -391,7 +391,8 @@ export abstract class Store {
   }
 
   /**
-   * Removes a member, reachable or not, and resolves once the others have its keys. Its process then stops.
+   * Removes a member, reachable or not, and resolves once the others have its keys. Its process then stops. Given a name such as
+   * `former-c` from `health().warnings`, it gives up the writes that only a replaced member of a fleet may have.
    *
    * Throws as `setMembers` does.
    */

@@ -1,8 +1,13 @@
 /** Warns of keyspaces with fewer copies than the cluster could keep: one failure can make them unavailable, or lose writes. */
 import type { ClusterLayout } from '../../core/model/membership/layout.ts'
-import { wasNamed, type KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
+import {
+  definitionFingerprint,
+  wasNamed,
+  type KeyspaceDefinition,
+} from '../../core/model/options/keyspace-definition.ts'
 import { USUAL_COPIES } from '../../core/model/options/quorum-options.ts'
 import { namesOf } from '../../core/fleet/replica-view.ts'
+import { debtsIn, keyspacesOf, whyUnreadable } from '../../core/model/membership/owed-writes.ts'
 
 /** One warning for each such keyspace. The definitions have the `n` that is in effect. */
 export function fewCopies(definitions: readonly KeyspaceDefinition[], { now }: ClusterLayout): readonly string[] {
@@ -20,7 +25,11 @@ export function fewCopies(definitions: readonly KeyspaceDefinition[], { now }: C
 }
 
 /** The warnings of a fleet that follow from its layout, and from the ids of the members that cannot be reached. */
-export function fleetWarnings(layout: ClusterLayout, unreached: readonly string[]): readonly string[] {
+export function fleetWarnings(
+  layout: ClusterLayout,
+  unreached: readonly string[],
+  definitions: readonly KeyspaceDefinition[],
+): readonly string[] {
   const { fleet, now, next } = layout
   const isGrowing = fleet !== undefined && now.holders.length === 1 && next !== undefined
   return [
@@ -28,8 +37,29 @@ export function fleetWarnings(layout: ClusterLayout, unreached: readonly string[
       ? ['the fleet has one copy of each key, until its new processes have copied them and run for a while']
       : []),
     ...(fleet === undefined ? [] : missingMembers(layout, unreached)),
+    ...owedWrites(layout, definitions),
+    ...pinnedSize(layout, definitions),
     ...(fleet?.claim === undefined ? [] : [RIVAL_WARNING]),
   ]
+}
+
+function owedWrites(layout: ClusterLayout, definitions: readonly KeyspaceDefinition[]): readonly string[] {
+  return debtsIn(layout).flatMap((debt) => {
+    const owed = definitions.filter((definition) => keyspacesOf(debt).includes(definitionFingerprint(definition)))
+    return owed.length === 0 ? [] : [`strict reads of ${listOf(owed)} fail: ${whyUnreadable(debt)}`]
+  })
+}
+
+function pinnedSize({ fleet }: ClusterLayout, definitions: readonly KeyspaceDefinition[]): readonly string[] {
+  const named = definitions.filter(wasNamed)
+  if (fleet?.isPinned !== true || named.length === 0) return []
+  const remedy = `Set QUORATE_SIZE to ${fleet.size} if that is intended, or use quorums of numbers or zones`
+  return [`the fleet does not grow or shrink, since the quorums of ${listOf(named)} name replicas. ${remedy}`]
+}
+
+function listOf(definitions: readonly KeyspaceDefinition[]): string {
+  const names = [...new Set(definitions.map(({ name }) => name))]
+  return `${names.length === 1 ? 'keyspace' : 'keyspaces'} ${names.join(', ')}`
 }
 
 function missingMembers(layout: ClusterLayout, unreached: readonly string[]): readonly string[] {
@@ -43,7 +73,7 @@ function missingMembers(layout: ClusterLayout, unreached: readonly string[]): re
     const remedy =
       count === 2
         ? 'One of two members is never replaced automatically: start it on its data, or give it up with quorate recover'
-        : 'Start each on its data, or start a successor. If it may have the only copy of a key, a successor waits for quorate recover'
+        : 'Start each on its data, or start a successor. If they may have the only copies of a key, successors wait for quorate recover'
     return [`the fleet misses ${missing.length} of its ${count} members: ${namesOf(layout, missing)}. ${remedy}`]
   }
   if (fleet?.hasShrunk !== true || fleet.size !== undefined || count >= USUAL_COPIES || next !== undefined) return []

@@ -122,7 +122,7 @@ export class StoreMonitor {
           counted.map(({ definition }) => definition),
           layout,
         ),
-        ...fleetWarnings(layout, unreached),
+        ...fleetWarnings(layout, unreached, known),
         ...lacking.map(({ message }) => message),
       ],
       keyspaces: counted,

@@ -19,7 +19,16 @@ export async function recoverInPlace(command: Command, input: Input, output: Out
   await withClient(input, async (client) => {
     await measured(client)
     const changes = client.memberChanges
-    const { layout: before, unreached: lost } = changes
+    const { layout: before, unreached: lost, debtors } = changes
+    if (confirmed?.every((name) => debtors.includes(name)) === true) {
+      for (const name of confirmed) await changes.remove(name, timeout)
+      const line = `ok: strict reads no longer wait for ${confirmed.join(', ')}. Writes that no other member had are missing`
+      return output.print({ givenUp: confirmed, members: client.members().map(({ id }) => id) }, line)
+    }
+    if (lost.length === 0 && debtors.length > 0) {
+      const remedy = `To give up the writes that only replaced members have, use --confirm ${debtors.join(',')}`
+      throw new Failed(`nothing was given up: all members can be reached. ${remedy}`, { givenUp: [] })
+    }
     if (lost.length === 0) {
       throw new Failed('nothing was given up: all members can be reached.', { givenUp: [] })
     }

@@ -35,6 +35,8 @@ the command lists the keyspaces that may be affected. Make sure that the lost me
 their data again. It takes as long as a lease that they may have granted: --lease-ms-max of quorate serve, a minute by default.
 While a majority runs, try quorate members --set first: it gives up nothing.
 
+If --confirm has a name such as former-c, which quorate status prints, only the writes of that replaced member are given up.
+
 With FILE, it saves what stopped replicas have on their disks, and nothing changes in the directories. FILE is a backup: quorate
 restore merges it into a new cluster. Give that one another --cluster-id, and do not start the old replicas again.
 

@@ -9,6 +9,7 @@ import { until } from '../../runtime/system/until.ts'
 import { openHttpWarning, CLIENT_NOTES, CLIENT_OPTIONS, withClient } from '../connection/cluster-client.ts'
 import type { Command } from '../terminal/command.ts'
 import type { Output, Style } from '../terminal/output.ts'
+import { inEffect } from '../../core/model/membership/placement.ts'
 
 const STYLES: Readonly<Record<ReplicaStatus['state'], Style>> = {
   reachable: 'green',
@@ -43,7 +44,6 @@ ${CLIENT_NOTES}`,
         ...(up >= majorityOf(replicas.length) ? [] : [NO_MAJORITY]),
         ...(replicas.filter(([, { refuses }]) => refuses[0] === 'cp-votes').length > 1 ? [NO_VOTES] : []),
         ...warningsOf(client),
-        ...fleetWarnings(client.memberChanges.layout, client.memberChanges.unreached),
         ...(await Promise.all([copiesWarnings(client), setAsideWarnings(client)])).flat(),
       ]
       const lines = warnings.map((warning) => `${output.style('yellow', 'warning:')} ${warning}`)
@@ -61,8 +61,10 @@ function warningsOf(client: Client): readonly string[] {
 
 /** Empty if the keyspaces cannot be listed, for lack of a majority or of the right. */
 async function copiesWarnings(client: Client): Promise<readonly string[]> {
-  const keyspaces = await client.listKeyspaces({ timeoutMs: MEASURE_MS }).catch(() => [])
-  return fewCopies(keyspaces, client.memberChanges.layout)
+  const keyspaces = await client.registeredKeyspaces({ timeoutMs: MEASURE_MS }).catch(() => [])
+  const { layout, unreached } = client.memberChanges
+  const counted = keyspaces.map((definition) => inEffect(definition, layout))
+  return [...fleetWarnings(layout, unreached, keyspaces), ...fewCopies(counted, layout)]
 }
 
 /** Empty if the members cannot be asked, for lack of the right or of time. */

@@ -8,6 +8,7 @@ import { CoverQuorum } from '../requests/cover-quorum.ts'
 import type { Keyspace } from '../requests/keyspace.ts'
 import type { Turn } from '../requests/turn.ts'
 import { WideOperation } from '../requests/wide-operation.ts'
+import { whyUnreadable } from '../model/membership/owed-writes.ts'
 
 export interface ScanPlan {
   readonly keyspace: Keyspace
@@ -64,6 +65,10 @@ export abstract class CoveringScan extends WideOperation {
   }
 
   override begin(turn: Turn): void {
+    const { keyspace, level } = this.plan
+    const debt = keyspace.debtOn()
+    if (debt !== undefined && keyspace.coveringLists().some((list) => keyspace.readChoice(list, level).strict))
+      return this.fail({ code: 'QUORATE_UNAVAILABLE', why: whyUnreadable(debt) }, turn)
     if (this.couldBegin(turn.view)) this.#askFurther(turn)
     else this.unavailable(turn)
   }

@@ -125,11 +125,17 @@ export class Batcher {
     if (lanes !== undefined && list.joint === undefined)
       for (const lane of lanes) if (lane.route.isFor(call)) return lane
     const route = routeOf(call, list, this.#host.peers.view(list, now.monoMs))
-    if (route === undefined) return undefined
+    if (route === undefined || this.#isInDoubt(route, now)) return undefined
     const lane = { route, batch: undefined }
     if (lanes === undefined || lanes.length >= OPEN_MAX) this.#lanes.set(list.replicas, [lane])
     else lanes.push(lane)
     return lane
+  }
+
+  /** Only an operation decides what becomes of a strict read whose replicas were replaced, or may have been. */
+  #isInDoubt({ need, keyspace }: Route, now: Now): boolean {
+    if (need.strict && keyspace.debtOn() !== undefined) return true
+    return need.isReplaceable === true && !this.#host.peers.knowsLayout(now.monoMs)
   }
 
   #batchFor(call: BatchCall, route: Route, now: Now, step: Step): Batch {

@@ -155,11 +155,11 @@ function mayCloseWithId({ plan, areOthersServing, isLate }: Facts): boolean {
 /** With a size, a successor may be about to start. In memory it is the only way to keep the keys if none stays. */
 function mayCloseWithKeys({ plan, view, staying, areOthersServing }: Facts): boolean {
   const { layout, index, isDurable } = view
-  const { intent, isLeaving = false } = layout.members[index] as Member
+  const { intent, sync, isLeaving = false } = layout.members[index] as Member
   if (isLeaving && staying.length > 0) return false
   if (layout.fleet?.size === undefined) return intent === 'rests' || presentIn(layout).length === 1
   const hasSpare = staying.some((member) => !layout.now.holders.includes(member))
-  if (!plan.awaitsOthers) return intent === 'rests' || (intent === 'stops' && !hasSpare)
+  if (!plan.awaitsOthers) return intent === 'rests' || (intent === 'stops' && !hasSpare && sync !== 'pending')
   return intent === 'rests' && (staying.length > 0 ? areOthersServing : isDurable)
 }
 

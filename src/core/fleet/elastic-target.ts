@@ -4,6 +4,10 @@ import { USUAL_COPIES } from '../model/options/quorum-options.ts'
 import { rolesFor } from '../reconfiguration/roles.ts'
 import { MovingKeys } from '../recovery/moving-keys.ts'
 import type { Roster, TargetRules } from './roster.ts'
+import type { ClusterLayout } from '../model/membership/layout.ts'
+import { placementOf, positionsOf, settledIn } from '../model/membership/placement.ts'
+import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
+import { quorumsOn } from '../recovery/recovery-quorum.ts'
 
 export const ELASTIC: TargetRules = { holders, canSpare }
 
@@ -18,7 +22,8 @@ function holders(roster: Roster): readonly number[] {
     if (roster.is(member, 'gone')) return intent !== undefined || hasSuccessor || kept.length >= USUAL_COPIES
     if (intent === 'rests' || (intent === undefined && !roster.is(member, 'closed')))
       return hasSuccessor && !roster.is(member, 'up')
-    if (hasSuccessor || kept.length >= USUAL_COPIES) return true
+    if (hasSuccessor) return true
+    if (kept.length >= USUAL_COPIES) return !mayRestart(roster, member)
     const isSure = roster.facts.isCalm && !awaitsOthers && kept.every((other) => roster.is(other, 'up'))
     return intent === 'stops' && isSure && !canSpare(roster, member) && roster.layout.next === undefined
   }
@@ -69,5 +74,24 @@ function canSpare(roster: Roster, member: number): boolean {
   // Members that stop together all stay for the move that this takes.
   if (others.length < USUAL_COPIES - 1 || others.some((other) => roster.at(other).intent === 'stops')) return false
   const next = rolesFor(layout, others, facts)
-  return new MovingKeys(facts.definitions, { ...layout, next }).findOldQuorumGap(~only(member)) === undefined
+  const syncs = roster.at(member).sync !== undefined && facts.knowsDebts
+  const unsure = facts.definitions.filter(
+    (one) => !(syncs && one.mode === 'ap' && isServedWithout(member, one, layout)),
+  )
+  return new MovingKeys(unsure, { ...layout, next }).findOldQuorumGap(~only(member)) === undefined
+}
+
+/** Whether a stopping member keeps its keys although enough others could take them. No call may fail for that. */
+function mayRestart(roster: Roster, member: number): boolean {
+  const { layout, facts } = roster
+  if (roster.at(member).lingers !== true || !roster.is(member, 'up') || layout.next !== undefined) return false
+  return canSpare(roster, member) && facts.definitions.every((one) => isServedWithout(member, one, layout))
+}
+
+/** Whether each key keeps its read and write quorums, as seen from every zone. */
+function isServedWithout(member: number, definition: KeyspaceDefinition, layout: ClusterLayout): boolean {
+  return placementOf(definition, settledIn(layout, layout.now)).distinct.every((list) => {
+    const { reads, writes } = quorumsOn(list, definition, layout)
+    return [...reads, ...writes].every((quorum) => quorum.met(positionsOf(list, ~only(member))))
+  })
 }

@@ -11,7 +11,7 @@ import { setOf } from '../model/membership/member-set.ts'
 import { USUAL_COPIES } from '../model/options/quorum-options.ts'
 import type { Now } from '../protocol/step.ts'
 import type { Outcome, RequestFacts } from '../reconfiguration/change-requests.ts'
-import { withFleetTarget } from './fleet-target.ts'
+import { withFleetTarget, withPinnedSize } from './fleet-target.ts'
 import type { Attendance } from './roster.ts'
 import type { MoveConfig } from '../reconfiguration/move.ts'
 import { isSettled } from '../reconfiguration/plan.ts'
@@ -24,8 +24,14 @@ import {
   GONE_BEATS,
   LATE_BEATS,
   STARTED_BEATS,
+  SURGE_BEATS,
   TRIAL_BEATS,
+  UNLISTED_BEATS,
 } from './timing.ts'
+import { LastSync } from './last-sync.ts'
+import { debtOf, withDebt } from '../model/membership/owed-writes.ts'
+import { missedIn, owedBy } from '../recovery/moving-keys.ts'
+import type { Capability } from '../protocol/features.ts'
 
 /** The state of this process that the other members have to know. */
 export interface Presence {
@@ -35,6 +41,8 @@ export interface Presence {
   readonly isStopping: boolean
   /** True while a stopping process has the time to see whether the others stop too. */
   readonly lingers?: boolean
+  /** True if discovery lists this process, and no address that does not answer. A silent member is then not listed. */
+  readonly listsOnlyLive?: boolean
   /** The other clusters of this name that it sees. */
   readonly rivals: readonly Rival[]
 }
@@ -50,12 +58,13 @@ export interface FleetInputs {
   readonly isRefusing: (member: number, nowMs: number) => boolean
 }
 
-interface StewardConfig extends Pick<MoveConfig, 'index' | 'definitions'> {
+interface StewardConfig extends Pick<MoveConfig, 'index' | 'definitions' | 'antiEntropy'> {
   readonly membership: { readonly layout: ClusterLayout }
   readonly options: { readonly heartbeatMs: number }
   readonly recovery: { readonly isWhole: boolean }
   readonly voter: { readonly voted: number }
   readonly usable: (member: number, nowMs: number) => boolean
+  readonly supports?: ((member: number, capability: Capability) => boolean) | undefined
 }
 
 /** Kubernetes replaces several of so many holders at once. */
@@ -79,6 +88,9 @@ export class FleetSteward implements Steward {
   #holdersAtRest = 0
   /** The layout with which it first had nothing to do, and all copies. */
   #firstRestIn = Infinity
+  /** The number of holders without those that a surge may have added, and when the fleet last had no more. */
+  #usual = { holders: 0, atMs: -Infinity }
+  #lastSync: LastSync | undefined
   #hasSettings = false
   #fullAtMs = -Infinity
   #unrivalledMs = 0
@@ -118,6 +130,8 @@ export class FleetSteward implements Steward {
         : { awayMs: hasMajority ? awayMs + passedMs : 0, upMs: 0 }
     }
     this.#noteStops(monoMs)
+    this.#noteGrowth(monoMs)
+    this.#sync(monoMs)
     this.hasSkippedTrial ||= this.#isHasty
     if (this.#inputs.isDiskFull()) this.#fullAtMs = monoMs
     const isRivalled = fleet?.claim === undefined || this.#inputs.presence().rivals.length > 0
@@ -140,6 +154,41 @@ export class FleetSteward implements Steward {
     }
   }
 
+  #noteGrowth(nowMs: number): void {
+    const holders = this.#layout.now.holders.length
+    const isFirstRest = this.#firstRestIn === this.#layout.number
+    const hasLasted = nowMs - this.#usual.atMs >= SURGE_BEATS * this.#config.options.heartbeatMs
+    if (holders <= this.#usual.holders || hasLasted || isFirstRest) this.#usual = { holders, atMs: nowMs }
+  }
+
+  #sync(nowMs: number): void {
+    const { isStopping, lingers = false } = this.#inputs.presence()
+    if (!isStopping) return
+    const { index, usable, recovery } = this.#config
+    const { holders } = this.#layout.now
+    const hasPeers = holders.length > 1 && holders.includes(index) && holders.every((holder) => usable(holder, nowMs))
+    this.#lastSync ??= new LastSync(this.#config, nowMs)
+    this.#lastSync.tick({ nowMs, lingers, isPossible: hasPeers && recovery.isWhole })
+  }
+
+  /** A member owes from the layout on that takes its keys, or that records the data of a successor in its slot. */
+  withDebts(proposal: ClusterLayout): ClusterLayout {
+    const layout = this.#layout
+    const definitions = [...this.#config.definitions.values()]
+    const isReplaced = (member: number): boolean =>
+      (proposal.members[member]?.succession ?? 0) > (layout.members[member]?.succession ?? 0)
+    const debtors = [
+      ...missedIn(layout).filter((member) => !proposal.now.holders.includes(member)),
+      ...layout.now.holders.filter(isReplaced),
+    ]
+    return debtors.reduce((indebted, debtor) => {
+      const member = layout.members[debtor] as Member
+      // A proposal that was accepted before has its debts already.
+      if (debtOf(indebted, member, member.incarnation ?? 0) !== undefined) return indebted
+      return withDebt(indebted, member, owedBy(debtor, definitions, layout), this.#now.wallMs)
+    }, proposal)
+  }
+
   /** The layout with the state of this process. The same object if it has that already. */
   withPresence(): ClusterLayout {
     const layout = this.#layout
@@ -153,7 +202,7 @@ export class FleetSteward implements Steward {
   }
 
   #own(before: Member): Member {
-    const { intent, isUnfit: _, lingers: hasLingered, isLeaving, ...member } = before
+    const { intent, isUnfit: _, lingers: hasLingered, isLeaving, isMissed, sync: synced, ...member } = before
     const { index, recovery, options } = this.#config
     const layout = this.#layout
     const { zone, isStopping, lingers = false } = this.#inputs.presence()
@@ -164,10 +213,21 @@ export class FleetSteward implements Steward {
     const isBack = intent !== undefined && !isStopping && recovery.isWhole
     const stays = isBack && layout.now.holders.includes(index) && member.isGivenUp !== true
     // The mark is set together with the intent, so that it takes no layout of its own.
-    const waits = lingers && (intent === undefined ? layout.now.holders.length <= USUAL_COPIES : hasLingered === true)
+    const isSurge = layout.now.holders.length > Math.max(USUAL_COPIES, this.#usual.holders)
+    const waits = lingers && (intent === undefined ? !isSurge : hasLingered === true)
+    // The end of the sync is of no use to a handover, and would hold it up.
+    const sync = isStopping
+      ? isLeaving === true
+        ? synced
+        : this.#lastSync?.state
+      : recovery.isWhole
+        ? undefined
+        : synced
     return {
       ...member,
       ...(waits && { lingers: true }),
+      ...(sync !== undefined && { sync }),
+      ...(isMissed === true && ((isLeaving === true && !stays) || layout.jointSince !== undefined) && { isMissed }),
       ...(isMisplaced && mayMove && { zone }),
       ...((wasFull || (isMisplaced && !mayMove)) && { isUnfit: true }),
       ...(isLeaving === true && !stays && { isLeaving }),
@@ -182,8 +242,8 @@ export class FleetSteward implements Steward {
     const { definitions, voter, options } = this.#config
     if (settings === undefined) return fleet
     if (fleet === undefined) return { createdAt: Math.floor(this.#now.wallMs), ...settings }
-    const { size, service, ...rest } = fleet
-    this.#hasSettings ||= size === settings.size && service === settings.service
+    const { size, service, isPinned = false, ...rest } = fleet
+    this.#hasSettings ||= (isPinned ? undefined : size) === settings.size && service === settings.service
     if (!this.#hasSettings) return { ...rest, ...settings }
     if (fleet.claim !== undefined && this.#unrivalledMs >= CLAIM_BEATS * options.heartbeatMs) {
       const { claim: _, ...unclaimed } = fleet
@@ -213,6 +273,10 @@ export class FleetSteward implements Steward {
     const isComplete = facts.isCalm && now.holders.length >= STARTED_HOLDERS && isAtRest(layout)
     if (fleet !== undefined && !this.#hasStarted && isComplete)
       return { ...layout, fleet: { ...fleet, startedIn: number } }
+    // Other members may not know all keyspaces.
+    const { index, recovery, supports } = this.#config
+    const pinned = now.voters.includes(index) && recovery.isWhole ? withPinnedSize(layout, facts) : layout
+    if (pinned !== layout) return pinned
     const attendance = layout.members.map((_, member) => this.#attendanceOf(member))
     const refusing = setOf(presentIn(layout).filter((member) => this.#inputs.isRefusing(member, this.#now.monoMs)))
     const young = this.#hasStarted ? presentIn(layout).filter((member) => this.#isYoung(member)) : []
@@ -221,7 +285,10 @@ export class FleetSteward implements Steward {
       (holder) => !young.includes(holder) && layout.members[holder]?.intent === undefined,
     )
     const isRollout = stopped > UNAVAILABLE_SHARE * Math.max(stopped + staying.length, this.#holdersAtRest)
-    return withFleetTarget(layout, { ...facts, attendance, refusing, young: setOf(young), isRollout })
+    const knowsDebts = presentIn(layout).every(
+      (member) => attendance[member] !== 'up' || supports?.(member, 'debts') !== false,
+    )
+    return withFleetTarget(layout, { ...facts, attendance, refusing, young: setOf(young), isRollout, knowsDebts })
   }
 
   #isYoung(member: number): boolean {
@@ -246,8 +313,11 @@ export class FleetSteward implements Steward {
     const { usable, options } = this.#config
     const { awayMs = 0 } = this.#spans[member] ?? {}
     if (usable(member, this.#now.monoMs)) return 'up'
-    if (awayMs >= Math.max(this.#inputs.silentMs, GONE_BEATS * options.heartbeatMs)) return 'gone'
-    if (this.#inputs.hasSaidGoodbye(member)) return 'closed'
+    const isClosed = this.#inputs.hasSaidGoodbye(member)
+    const isExpectedBack = isClosed || this.#layout.members[member]?.intent !== undefined
+    const beats = !isExpectedBack && this.#inputs.presence().listsOnlyLive === true ? UNLISTED_BEATS : GONE_BEATS
+    if (awayMs >= Math.max(this.#inputs.silentMs, beats * options.heartbeatMs)) return 'gone'
+    if (isClosed) return 'closed'
     if (awayMs >= this.#inputs.silentMs) return 'silent'
     return awayMs >= LATE_BEATS * options.heartbeatMs ? 'late' : 'missed'
   }
@@ -277,5 +347,7 @@ function isAtRest(layout: ClusterLayout): boolean {
 }
 
 function sameFields(one: Member, other: Member): boolean {
-  return (['zone', 'intent', 'lingers', 'isUnfit', 'isLeaving'] as const).every((field) => one[field] === other[field])
+  return (['zone', 'intent', 'lingers', 'sync', 'isMissed', 'isUnfit', 'isLeaving'] as const).every(
+    (field) => one[field] === other[field],
+  )
 }

@@ -4,11 +4,14 @@
  */
 import { presentIn, type ClusterLayout, type Member } from '../model/membership/layout.ts'
 import { indexOf } from '../model/membership/membership.ts'
-import { setTarget, type Outcome } from '../reconfiguration/change-requests.ts'
+import { setTarget, type Outcome, type RequestFacts } from '../reconfiguration/change-requests.ts'
 import { ELASTIC } from './elastic-target.ts'
 import { FIXED_SIZE } from './fixed-size-target.ts'
 import { Roster, type FleetFacts, type TargetRules } from './roster.ts'
 import { USUAL_COPIES } from '../model/options/quorum-options.ts'
+import { namesReplicas } from '../model/quorum/quorum-text.ts'
+import { hasReachedTarget } from '../reconfiguration/plan.ts'
+import { findRoleProblem, rolesFor } from '../reconfiguration/roles.ts'
 
 /** Returns the same layout object if nothing has to change. */
 export function withFleetTarget(layout: ClusterLayout, facts: FleetFacts): Outcome {
@@ -31,7 +34,39 @@ function retargeted(roster: Roster, kept: readonly number[]): Outcome {
   const ids = holders.map((member) => roster.at(member).id)
   const notStarted = layout.target.filter((id) => indexOf(layout, id) < 0)
   const out = lost.filter((member) => !holders.includes(member)).map((member) => roster.at(member).id)
-  return setTarget(layout, { target: [...ids, ...notStarted], out }, facts)
+  return setTarget(withMissed(roster, holders), { target: [...ids, ...notStarted], out }, facts)
+}
+
+/** Marks the holders that are left out while they are away. The marks are fixed from the seal on, since the catch-up relies on them. */
+function withMissed(roster: Roster, holders: readonly number[]): ClusterLayout {
+  const { layout, facts } = roster
+  const missed = layout.now.holders.filter((member) => {
+    const { isMissed = false, intent } = roster.at(member)
+    const isAway = intent === 'rests' || roster.is(member, 'closed', 'silent', 'gone')
+    return isAway && !isMissed && !holders.includes(member)
+  })
+  if (missed.length === 0 || !facts.knowsDebts || layout.jointSince !== undefined) return layout
+  const members = layout.members.map((member, at): Member =>
+    missed.includes(at) ? { ...member, isMissed: true } : member,
+  )
+  return { ...layout, members }
+}
+
+/**
+ * Quorums that name replicas fit no other holders, so a fleet with such a keyspace acts as if it had a `size`. A fleet of one or
+ * two may still be starting, and grows for as long as it can. Returns the same layout object if nothing has to change.
+ */
+export function withPinnedSize(layout: ClusterLayout, facts: RequestFacts): ClusterLayout {
+  const { fleet, now, next } = layout
+  if (fleet === undefined || next !== undefined) return layout
+  const definitions = facts.definitions.filter(({ read, write }) => namesReplicas(read) || namesReplicas(write))
+  const { isPinned = false, size, ...elastic } = fleet
+  if (definitions.length === 0) return isPinned ? { ...layout, fleet: elastic } : layout
+  if (size !== undefined) return layout
+  const canGrow = (): boolean =>
+    findRoleProblem(layout, rolesFor(layout, presentIn(layout), facts), { ...facts, definitions }) === undefined
+  if ((now.holders.length < USUAL_COPIES || !hasReachedTarget(layout)) && canGrow()) return layout
+  return { ...layout, fleet: { ...elastic, size: now.holders.length, isPinned: true } }
 }
 
 /** A process that stops cannot tell whether the fleet is scaled down or lacks a successor, so the fleet remembers its size. */
@@ -48,5 +83,7 @@ function mayRest(roster: Roster, rules: TargetRules): readonly number[] {
   if (staying.length === 0) return stopping
   const isSpared = (member: number): boolean =>
     roster.isWanted(member) && layout.next === undefined && rules.canSpare(roster, member)
-  return stopping.filter(isSpared).slice(0, 1)
+  const isDecided = (member: number): boolean =>
+    roster.at(member).sync !== 'pending' && (roster.facts.isCalm || layout.now.holders.length <= USUAL_COPIES)
+  return stopping.filter(isSpared).slice(0, 1).filter(isDecided)
 }

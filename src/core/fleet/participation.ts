@@ -13,6 +13,7 @@ import type { Rival } from './rivals.ts'
 import {
   isOfOtherService,
   largestFirst,
+  listsOnlyLive,
   reasonsOf,
   refusalOfAll,
   whyNotCreate,
@@ -96,6 +97,8 @@ export class Participation {
   mayCreate = false
   /** The other clusters of this name and service. */
   rivals: readonly (Rival & FoundCluster)[] = []
+  /** Whether discovery has dropped all members that do not answer. */
+  listsOnlyLive = false
   readonly #policy: Policy
   #state: State
   #held: Slot | undefined
@@ -174,6 +177,7 @@ export class Participation {
     if (replica === undefined) return undefined
     if (replica.layout.fleet?.hasYielded === true) return this.#yield(nowMs)
     this.rivals = this.#opened === undefined ? [] : this.#rivalsIn(sighting)
+    this.listsOnlyLive = listsOnlyLive(sighting)
     if (this.#mustReplace(replica, nowMs)) return this.#restart({ why: replica.impasse, isOut: true }, nowMs)
     if (state.kind === 'joining') return this.#limited(this.#join(state, replica, nowMs), nowMs)
     // A spare is ready at once, possibly before the last leaver has got its signal. It then takes that back, for `minReadySeconds`.
@@ -347,7 +351,8 @@ export class Participation {
    */
   #mustReplace({ layout, index, impasse, reached }: ReplicaView, nowMs: number): boolean {
     const isAway = presentIn(layout).some((member) => hasRole(layout, member) && !isIn(reached, member))
-    const isStuck = this.#policy.size !== undefined && impasse !== '' && !hasRole(layout, index) && isAway
+    const isSized = this.#policy.size !== undefined || layout.fleet?.isPinned === true
+    const isStuck = isSized && impasse !== '' && !hasRole(layout, index) && isAway
     if (!isStuck) this.#unstuckAtMs = nowMs
     return nowMs - this.#unstuckAtMs >= STABLE_BEATS * this.#policy.heartbeatMs
   }

@@ -83,7 +83,10 @@ export function whyNotReady(
   if (short.length > 0) return `it waits for ${namesOf(layout, short)} to serve again, or to be left out`
   const isSpare = !target.includes(own.id) && target.length >= (fleet?.size ?? Infinity)
   if (isSpare) return layout.next === undefined ? undefined : 'other members are moving keys'
-  return now.holders.includes(index) || isOnTrial ? undefined : 'it is copying its share of the keys'
+  if (now.holders.includes(index) || isOnTrial) return undefined
+  return own.isUnfit === true && !target.includes(own.id)
+    ? 'its disk was full, so it gets no keys for ten minutes. Give it more space, and restart it'
+    : 'it is copying its share of the keys'
 }
 
 function noMajority(layout: ClusterLayout, away: readonly number[]): string {

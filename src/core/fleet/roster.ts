@@ -6,7 +6,7 @@ import type { RequestFacts } from '../reconfiguration/change-requests.ts'
 
 /**
  * For how long a member has been away. `late`: for two heartbeats. `closed`: it has said goodbye. `silent`: for `silentMs`.
- * `gone`: for minutes.
+ * `gone`: for minutes, or for half a minute if discovery has dropped it.
  */
 export type Attendance = 'up' | 'missed' | 'late' | 'closed' | 'silent' | 'gone'
 
@@ -21,6 +21,8 @@ export interface FleetFacts extends RequestFacts {
   readonly isRollout: boolean
   /** Whether members that were stopped together have had time to say so. */
   readonly isCalm: boolean
+  /** False beside members of 0.4.0, whose strict reads would ignore a debt. */
+  readonly knowsDebts: boolean
 }
 
 /** The rules that differ between fleets with and without a size. */

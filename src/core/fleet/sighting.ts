@@ -112,6 +112,12 @@ export function refusalOfAll(
   return probes.every(isSure) ? probes[0]?.code : undefined
 }
 
+/** Whether discovery works, and lists only processes that answer. */
+export function listsOnlyLive({ isListed, problem, probes }: Sighting): boolean {
+  const isLive = ({ answer }: Probe): boolean => answer !== 'silence' && answer !== 'closed'
+  return isListed && problem === undefined && probes.every((probe) => !probe.isListed || isLive(probe))
+}
+
 /** Whether a cluster discovers by another DNS name, which does not list this process. */
 export function isOfOtherService({ layout, hasGreeted }: FoundCluster, service: string | undefined): boolean {
   return !hasGreeted && service !== undefined && (layout.fleet?.service ?? service) !== service

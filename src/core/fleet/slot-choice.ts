@@ -91,7 +91,7 @@ export function slotInCluster(cluster: FoundCluster, facts: ChoiceFacts): Claime
   const isStuck = layout.now.holders.length <= 2 && holderIds(layout).some((id) => !(id in answering))
   const members = isStuck ? holderIds(layout) : layout.target.filter((id) => indexOf(layout, id) >= 0)
   const vacant = members.filter((id) => !(id in answering))
-  const isSized = facts.size !== undefined && layout.fleet?.size === facts.size
+  const isSized = facts.size === undefined ? layout.fleet?.isPinned === true : layout.fleet?.size === facts.size
   const replaces = vacant.length > 0 && (isStuck || isSized || (facts.size !== undefined && layout.fleet === undefined))
   return replaces ? replacing(cluster, { members, vacant }, facts) : joining(cluster, facts)
 }

@@ -32,6 +32,8 @@ export const NEW_SPARE_BEATS = 30
 
 /** A member that is away for this long is left out even without a successor. */
 export const GONE_BEATS = 120
+/** A silent member that discovery no longer lists is left out after this time, since its platform has given it up. */
+export const UNLISTED_BEATS = 30
 /** A newcomer that has been away for this long no longer gets keys. */
 export const LATE_BEATS = 2
 /** Newcomers that could take a quorum with them count in none until they have run for this long. */
@@ -55,3 +57,7 @@ export const STEADY_BEATS = 2
  * for at most a third of its time to leave.
  */
 export const LINGER_BEATS = 10
+/** A stopping member tries for this long to give the other replicas the writes that they lack. */
+export const SYNC_BEATS = 5
+/** A member that stops within this time after its fleet has grown makes room for the newcomer, and is not expected back. */
+export const SURGE_BEATS = 30

@@ -3,7 +3,7 @@
  * the pages, and erases the data once the rules here allow it.
  */
 import { QuorateError } from '../base/errors.ts'
-import { readLayout } from '../model/membership/layout.ts'
+import { readLayout, type Member } from '../model/membership/layout.ts'
 import { nameIn, type Membership } from '../model/membership/membership.ts'
 import { isIn } from '../model/membership/member-set.ts'
 import { partitionOf, type Placements } from '../model/membership/placement.ts'
@@ -19,6 +19,7 @@ import { marksIn, marksOf } from '../tombstones/collection-history.ts'
 import type { OfferCallback, OfferSender } from './offer-sender.ts'
 import { isCovered, isInConflict, type Fate } from './verdicts.ts'
 import { withEmptyValues } from '../model/records/empty-values.ts'
+import { debtOf, keyspacesOf } from '../model/membership/owed-writes.ts'
 
 /** What a process with discovery has noted of a replica that it once ran in this cluster. */
 export interface FormerReplica {
@@ -41,6 +42,8 @@ export interface Provenance {
   /** The number of a layout in which the data belonged to a member. */
   readonly layoutNumber: number
   readonly former: FormerReplica | undefined
+  /** The replica as the layout in the data has it. */
+  readonly member: Member | undefined
 }
 
 export function provenanceOf(
@@ -54,6 +57,7 @@ export function provenanceOf(
     incarnation,
     fleetCreatedAt: layout?.fleet?.createdAt,
     former,
+    member: layout?.members.find(({ id }) => id === replicaId),
     keyspaces,
     marks: marksIn(own),
     layoutNumber: former?.chosenIn ?? layout?.number ?? 0,
@@ -90,6 +94,7 @@ export interface EarlierDataConfig {
 
 export class EarlierData {
   readonly #config: EarlierDataConfig
+  #paid: Provenance | undefined
 
   constructor(config: EarlierDataConfig) {
     this.#config = config
@@ -115,6 +120,22 @@ export class EarlierData {
   /** Whether data with all its receipts is erased without an operator's order. After an incident, the operator may want to see it. */
   isDisposable(provenance: Provenance): boolean {
     return provenance.former !== undefined && !this.#hasLostMembersSince(provenance)
+  }
+
+  /** The name of a debt that the layout still has, although its records were delivered or discarded. */
+  get paidDebt(): string | undefined {
+    return this.#paid && debtOf(this.#config.membership.layout, this.#paid.member, this.#paid.incarnation)?.name
+  }
+
+  /**
+   * Has the debt of this data ended, unless one of its keyspaces is among those with `undelivered` records. Returns true while the
+   * layout has the debt. The data must stay until then, since nothing else could end the debt after a restart.
+   */
+  settles(provenance: Provenance, undelivered: ReadonlySet<number>): boolean {
+    const debt = debtOf(this.#config.membership.layout, provenance.member, provenance.incarnation)
+    if (debt === undefined || !this.isOfCluster(provenance)) return false
+    if (!keyspacesOf(debt).some((keyspace) => undelivered.has(keyspace))) this.#paid = provenance
+    return true
   }
 
   #hasLostMembersSince({ layoutNumber }: Provenance): boolean {

@@ -23,6 +23,7 @@ import { FORCED_GAP } from '../reconfiguration/change-requests.ts'
 import type { Remove } from '../tombstones/record-remover.ts'
 import type { OfferResult, OfferSender } from './offer-sender.ts'
 import { Tally, URGENT_PAUSE_BEATS } from './tally.ts'
+import { debtOf } from '../model/membership/owed-writes.ts'
 
 type Name = Pick<RecordWrite, 'keyspace' | 'key'>
 
@@ -87,6 +88,14 @@ export class Leftovers {
   /** True while this member leaves, and may have records that no other replica has. */
   get isHandingOver(): boolean {
     return this.#isOutIn(this.#config.membership.layout) && this.handover?.unplaced !== 0
+  }
+
+  /** The name of this member's debt, if it has returned before its removal and has receipts for all its records. */
+  get paidDebt(): string | undefined {
+    const { index, membership } = this.#config
+    const own = membership.members[index]
+    const isPaid = this.#isOutIn(membership.layout) && this.handover?.left === 0
+    return isPaid ? debtOf(membership.layout, own, own?.incarnation ?? 0)?.name : undefined
   }
 
   #isOutIn(layout: ClusterLayout): boolean {

@@ -19,6 +19,7 @@ export type ChangeRequest =
       readonly isSpare: boolean
       readonly urls: readonly string[]
     }
+  /** `id`: that of a member, or the name of a debt. */
   | { readonly kind: 'remove'; readonly id: string }
   /** Only 0.3.0 sent this request. It keeps its place, since the kinds are numbered on the wire. */
   | { readonly kind: 'hand-over'; readonly id: string }

@@ -9,6 +9,7 @@ import type { ChangeRequest, ChangeResponse } from '../protocol/layout-message.t
 import { MovingKeys } from '../recovery/moving-keys.ts'
 import { withRemoved } from './plan.ts'
 import { rolesFor, findRoleProblem, type RoleFacts } from './roles.ts'
+import { withoutDebt } from '../model/membership/owed-writes.ts'
 
 export interface RequestFacts extends RoleFacts {
   /** The initial members that have never been seen. Empty once the cluster has been complete. */
@@ -31,7 +32,10 @@ export function applyRequest(layout: ClusterLayout, request: ChangeRequest, fact
     case 'add':
       return addMember(layout, request, facts)
     case 'remove':
-      return setTarget(layout, { target: layout.target.filter((id) => id !== request.id), out: [request.id] }, facts)
+      return (
+        withoutDebt(layout, request.id) ??
+        setTarget(layout, { target: layout.target.filter((id) => id !== request.id), out: [request.id] }, facts)
+      )
     case 'hand-over':
       return refused('no accepted release sends this request')
     case 'set': {

@@ -4,6 +4,9 @@
  * Every call completed before the move reached a quorum of the old preference list. Members that intersect all these
  * quorums *seal* the list: they know of every such call, and prevent further ones from completing. Once a write quorum
  * of the new list has caught up from them, the old list is no longer needed.
+ *
+ * A fleet does not wait for a missed member that alone is a write quorum of an AP keyspace. It records what that member owes
+ * (membership/owed-writes.ts).
  */
 import type { ClusterLayout, Roles } from '../model/membership/layout.ts'
 import { NO_MEMBERS, only, setOf, type MemberSet } from '../model/membership/member-set.ts'
@@ -16,9 +19,14 @@ import {
   type PreferenceList,
 } from '../model/membership/placement.ts'
 import { meetsAllElections } from '../model/membership/voters.ts'
-import { requestFingerprint, type KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
+import {
+  definitionFingerprint,
+  requestFingerprint,
+  type KeyspaceDefinition,
+} from '../model/options/keyspace-definition.ts'
 import { firstPositions } from '../model/quorum/quorum.ts'
 import { intersects, quorumsOn, type ListQuorums, type Sessions } from './recovery-quorum.ts'
+import type { OwedKeys } from '../model/membership/owed-writes.ts'
 
 /** Keys of one keyspace that share both their old and their new replicas. */
 interface Part {
@@ -26,6 +34,8 @@ interface Part {
   readonly before: ListQuorums
   readonly after: ListQuorums
   readonly partitions: number[]
+  /** The missed members that the seal does without. */
+  readonly excused: MemberSet
 }
 
 export interface CatchUpSources extends Sessions {
@@ -59,6 +69,7 @@ export class MovingKeys {
   constructor(definitions: Iterable<KeyspaceDefinition>, layout: ClusterLayout) {
     const { now, next = now, isForced = false } = layout
     const parts = new Map<string, Part>()
+    const missed = missedIn(layout)
     for (const definition of definitions) {
       const [former, later] = [
         placementOf(definition, settledIn(layout, now)),
@@ -78,6 +89,7 @@ export class MovingKeys {
           before: on(former.listAt(partition)),
           after: on(later.listAt(partition)),
           partitions: [],
+          excused: setOf(missed.filter((member) => writesAlone(member, definition, on(former.listAt(partition))))),
         }
         part.partitions.push(partition)
         parts.set(name, part)
@@ -156,9 +168,39 @@ export function needsVotes({ mode, read, write }: KeyspaceDefinition): boolean {
   return mode === 'cp' && read !== '1' && write !== '1'
 }
 
+/** @internal The missed members that the current move leaves out. */
+export function missedIn({ members, now, next = now }: ClusterLayout): readonly number[] {
+  return now.holders.filter((member) => {
+    return members[member]?.isMissed === true && members[member].isGivenUp !== true && !next.holders.includes(member)
+  })
+}
+
+/** @internal The keys of which a holder may have the only copy of a write at the keyspace's own level. */
+export function owedBy(member: number, definitions: readonly KeyspaceDefinition[], layout: ClusterLayout): OwedKeys {
+  const { intent, sync } = layout.members[member] ?? {}
+  const owed = new Map<number, bigint>()
+  for (const definition of definitions) {
+    const placement = placementOf(definition, settledIn(layout, layout.now))
+    const isOwed = (list: PreferenceList): boolean =>
+      !(intent !== undefined && sync === 'done' && list.replicas.length > 1) &&
+      writesAlone(member, definition, quorumsOn(list, definition, layout))
+    const sets = new Set(placement.distinct.filter(isOwed).map(({ replicas }) => setOf(replicas)))
+    if (sets.size === 0) continue
+    let partitions = 0n
+    for (let at = 0; at < PARTITIONS; at++) if (sets.has(placement.holdersOf(at))) partitions |= 1n << BigInt(at)
+    owed.set(definitionFingerprint(definition), partitions)
+  }
+  return owed
+}
+
+function writesAlone(member: number, { mode }: KeyspaceDefinition, { list, writes }: ListQuorums): boolean {
+  return mode === 'ap' && writes.some((write) => write.met(positionsOf(list, only(member))))
+}
+
 /** A register also needs the promises of phase 1. */
-function intersectsOldQuorums({ definition, before: { list, reads, writes } }: Part, members: MemberSet): boolean {
-  const positions = positionsOf(list, members)
+function intersectsOldQuorums({ definition, before, excused }: Part, members: MemberSet): boolean {
+  const { list, reads, writes } = before
+  const positions = positionsOf(list, members | excused)
   return [...writes, ...(definition.mode === 'cp' ? reads : [])].every((quorum) => intersects(quorum, positions, list))
 }
 

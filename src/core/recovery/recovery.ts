@@ -133,6 +133,12 @@ export class Recovery {
     return membership.members[index]?.incarnation === boot.incarnation
   }
 
+  /** False until this replica has the same definitions as one of the peers that are in sync, if there is any. */
+  get hasPeersDefinitions(): boolean {
+    const peers = this.#peers.filter(({ isInSync }) => isInSync)
+    return peers.length === 0 || peers.some(({ known }) => known === this.#config.definitionsHash())
+  }
+
   /** Whether an earlier incarnation is known. */
   get hadEarlierData(): boolean {
     return this.#self.past.length > 0

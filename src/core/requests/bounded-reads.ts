@@ -193,7 +193,7 @@ export class BoundedReads {
     this.#flights.set(nameOfRead(call), flight)
     for (const waiter of waiters) this.#watch(waiter, flight, nowMs)
     const read = strictReadOf(call, deadlineMs - nowMs)
-    this.#host.begin(read, (result, now) => this.#ended(read, flight, result, now))
+    this.#host.begin(read, (result, now) => this.#ended(read, flight, ifStrict(result, read), now))
   }
 
   #ended(at: KeyOfRead, flight: Flight, result: ReadResult | Error, now: Now): void {
@@ -254,6 +254,13 @@ function checkStrict(call: BoundedCall, keyspace: Keyspace): void {
     return
   const level = levelOf(call) ?? keyspace.definition.read
   throw invalid(`a read at level ${level} can miss writes of any age: use maxStaleMs with a strict level`)
+}
+
+/** A strict level gives no bound while a fleet may have replaced the replicas that answered. */
+function ifStrict(result: ReadResult | Error, { keyspace }: ReadCall): ReadResult | Error {
+  if (result instanceof Error || result.receipt.strict) return result
+  const why = 'too few voters can be reached to know that the replicas of the key are still its replicas'
+  return new QuorateError('QUORATE_UNAVAILABLE', `get in ${keyspace.name}: ${why}`, { retry: 'safe' })
 }
 
 function strictReadOf(call: BoundedCall, leftMs: number): ReadCall {

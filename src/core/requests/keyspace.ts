@@ -2,7 +2,12 @@
 import { QuorateError } from '../base/errors.ts'
 import { groupName } from '../model/leases/group.ts'
 import type { Random } from '../base/random.ts'
-import { quorumPairs, requestFingerprint, type KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
+import {
+  definitionFingerprint,
+  quorumPairs,
+  requestFingerprint,
+  type KeyspaceDefinition,
+} from '../model/options/keyspace-definition.ts'
 import type { Repair, ResolvedKeyspace } from '../model/options/options.ts'
 import { withCopies } from '../model/options/copies.ts'
 import type { ClusterLayout, Member } from '../model/membership/layout.ts'
@@ -15,13 +20,15 @@ import {
   type Placement,
   type PreferenceList,
 } from '../model/membership/placement.ts'
-import { and, type Expression } from '../model/quorum/expression.ts'
+import { and, name as nameOf, type Expression } from '../model/quorum/expression.ts'
 import { findDisjoint, implies } from '../model/quorum/intersect.ts'
 import { ANY, type Level } from '../model/quorum/level.ts'
 import { BothQuorums } from '../model/quorum/both-quorums.ts'
 import { POSITIONS_MAX, type ListQuorum } from '../model/quorum/quorum.ts'
 import { isExpression, isLevel, quorumExpression, quorumOf, quorumText } from '../model/quorum/quorum-text.ts'
 import { expressionsPerZone, layoutOf } from '../model/membership/prove-quorums.ts'
+import type { Debt } from '../model/membership/fleet-state.ts'
+import { debtOn } from '../model/membership/owed-writes.ts'
 
 /** The quorum of one level for one preference list, with its guarantees. */
 export interface Choice extends Guarantees {
@@ -40,6 +47,8 @@ interface Guarantees {
   readonly settles: boolean
   /** For writes: whether every quorum contains a read quorum, and so knows all earlier strict writes. */
   readonly containsReadQuorum: boolean
+  /** For reads: whether a fleet can replace all replicas of such a quorum behind their backs, and go on writing. */
+  readonly isReplaceable: boolean
 }
 
 /** The cached choice of a partition. It is stale once the partition has another list. */
@@ -124,6 +133,13 @@ export class Keyspace {
 
   lists(): readonly PreferenceList[] {
     return this.#placement.lists
+  }
+
+  /** @internal The debt that keeps strict reads from this list, or from any key (membership/owed-writes.ts). */
+  debtOn(list?: PreferenceList): Debt | undefined {
+    const { layout } = this.#owner.membership
+    if (layout.fleet?.debts === undefined) return undefined
+    return debtOn(layout, { keyspace: definitionFingerprint(this.definition), partition: list?.partition })
   }
 
   /** One list for each set of replicas that holds keys together. */
@@ -283,11 +299,18 @@ export class Keyspace {
         return findDisjoint(sides) === undefined
       })
       const holdsOther = others.every((other) => implies({ outer: expression, inner: other }))
-      return { strict, settles: side === 'read' && holdsOther, containsReadQuorum: side === 'write' && holdsOther }
+      const writesAlone = (id: string): boolean => others.some((other) => implies({ outer: nameOf(id), inner: other }))
+      const isReplaceable = side === 'read' && strict && (!holdsOther || layout.replicas.some(writesAlone))
+      return {
+        strict,
+        isReplaceable,
+        settles: side === 'read' && holdsOther,
+        containsReadQuorum: side === 'write' && holdsOther,
+      }
     } catch (error) {
       // The expression is too complex to analyse, so nothing is guaranteed.
       if (error instanceof QuorateError && error.code === 'QUORATE_LIMIT')
-        return { strict: false, settles: false, containsReadQuorum: false }
+        return { strict: false, settles: false, containsReadQuorum: false, isReplaceable: false }
       throw error
     }
   }
@@ -305,6 +328,7 @@ function jointChoice(list: PreferenceList, choiceIn: (part: PreferenceList) => C
     quorum: inEachPart(list, (part) => (part === list.joint?.[0] ? now : next).quorum),
     sloppy: false,
     strict: now.strict && next.strict,
+    isReplaceable: now.isReplaceable || next.isReplaceable,
     settles: now.settles && next.settles,
     containsReadQuorum: now.containsReadQuorum && next.containsReadQuorum,
   }

@@ -33,6 +33,7 @@ import { GracePeriod, LATE_BUCKETS } from './grace-period.ts'
 import type { Remove } from './record-remover.ts'
 import { Sweep } from './sweep.ts'
 import type { Address, Now, Step } from '../protocol/step.ts'
+import { awaitsDebtor } from '../model/membership/owed-writes.ts'
 
 /** The dependencies of tombstone garbage collection on its replica. */
 export interface TombstoneGcOwner {
@@ -251,6 +252,7 @@ export class TombstoneGc {
     const heldMs = this.#grace.heldMs(entry)
     // A call that began before keys moved could still read the copies on their old replicas.
     if (layout.next !== undefined || heldMs < this.#grace.holdMs) return undefined
+    if (awaitsDebtor(layout, { keyspace, wallMs: this.#grace.steadyMs })) return undefined
     const list = placements.of(definition).listOf(key).replicas
     const replicas = list.filter((replica) => replica !== index)
     const hasOthers = definition.sloppy === true || definition.revised?.hadHints === true || !hasFirstPlacement(layout)

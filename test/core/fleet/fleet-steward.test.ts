@@ -30,6 +30,9 @@ function targetOf(given: Case): string {
 }
 
 const FOUR = { holders: 'a b c d' }
+const FIVE = { holders: 'a b c d e' }
+const UNLISTED = { presence: { listsOnlyLive: true } }
+const RESTART: Case = { ...FOUR, stops: 'd', members: { d: { lingers: true, sync: 'done' } } }
 const DEPLOY = { holders: 'a b c d e', spares: 'f g', young: 'f g', layout: { target: 'abcdefg'.split('') } }
 
 test.for<[string, Case, string]>([
@@ -47,7 +50,19 @@ test.for<[string, Case, string]>([
   ['silent for 9 s while a successor waits', { spares: 'd', silentMs: { c: 9_000 } }, 'a b c'],
   ['silent for 11 s while a successor waits', { spares: 'd', silentMs: { c: 11_000 } }, 'a b d'],
   ['silence without a majority', { spares: 'd', silentMs: { b: 200_000, c: 200_000 } }, 'a b c'],
-  ['a silent member that alone is a write quorum', { ...FOUR, silentMs: { d: 121_000 }, write: '1' }, 'refused'],
+  ['a silent member that alone is a write quorum', { ...FOUR, silentMs: { d: 121_000 }, write: '1' }, 'a b c'],
+  ['two silent members that together are one', { ...FIVE, silentMs: { d: 121_000, e: 121_000 } }, 'refused'],
+  ['DNS dropped one of four 29 s ago', { ...FOUR, ...UNLISTED, silentMs: { d: 29_000 } }, 'a b c d'],
+  ['DNS dropped one of four 31 s ago', { ...FOUR, ...UNLISTED, silentMs: { d: 31_000 } }, 'a b c'],
+  ['DNS dropped one of three', { ...UNLISTED, silentMs: { c: 31_000 } }, 'a b c'],
+  ['DNS dropped one that rests', { ...FOUR, ...UNLISTED, rests: 'd', silentMs: { d: 31_000 } }, 'a b c (d)'],
+  ['one of four may restart', RESTART, 'a b c (d)'],
+  ['it may restart beside a weak map', { ...RESTART, write: '1' }, 'a b c (d)'],
+  ['it may restart, and writes need it', { ...RESTART, write: '3' }, 'a b c'],
+  ['it may restart, and others may stop with it', { ...RESTART, isCalm: false }, 'a b c d'],
+  ['it may restart, and another rests', { ...RESTART, ...FIVE, rests: 'e', closed: 'e' }, 'a b c'],
+  ['it may restart, and still syncs', { ...RESTART, members: { d: { lingers: true, sync: 'pending' } } }, 'a b c d'],
+  ['it could not sync a weak map', { ...RESTART, write: '1', members: { d: { lingers: true } } }, 'a b c'],
   ['one of four stops', { ...FOUR, stops: 'd' }, 'a b c'],
   ['one of four has said goodbye', { ...FOUR, closed: 'd' }, 'a b c'],
   ['one of three has said goodbye', { closed: 'c' }, 'a b c'],
@@ -126,14 +141,28 @@ test('the start of a cluster: ends when four holders are at rest', () => {
 
 test.for<[string, Watched, Partial<Member>]>([
   ['nothing has changed', {}, {}],
-  ['it stops', { presence: { isStopping: true } }, { intent: 'stops' }],
-  ['it stops, and can wait', { presence: { isStopping: true, lingers: true } }, { intent: 'stops', lingers: true }],
+  ['it stops', { presence: { isStopping: true } }, { intent: 'stops', sync: 'done' }],
+  [
+    'it stops while another is away',
+    { silentMs: { c: Infinity }, presence: { isStopping: true } },
+    { intent: 'stops' },
+  ],
+  [
+    'it stops, and can wait',
+    { presence: { isStopping: true, lingers: true } },
+    { intent: 'stops', lingers: true, sync: 'done' },
+  ],
+  [
+    'it stops just after the fleet has grown',
+    { ...FOUR, layout: { number: 12 }, after: [{}], presence: { isStopping: true, lingers: true } },
+    { intent: 'stops', sync: 'done' },
+  ],
   [
     'it can wait no longer',
     { stops: 'a', members: { a: { lingers: true } }, presence: { isStopping: true } },
-    { intent: 'stops' },
+    { intent: 'stops', sync: 'done' },
   ],
-  ['it may rest', { rests: 'a', presence: { isStopping: true } }, { intent: 'rests' }],
+  ['it may rest', { rests: 'a', presence: { isStopping: true } }, { intent: 'rests', sync: 'done' }],
   ['it is back', { rests: 'a' }, {}],
   ['it is back before its keys have moved', { stops: 'a', leaving: 'a' }, {}],
   ['it is back, and recovers', { rests: 'a', refusing: 'a' }, { intent: 'rests' }],

@@ -111,6 +111,14 @@ export interface Watched extends Seen {
   readonly after?: readonly Fleet[]
 }
 
+/** Anti-entropy with no session left to run. */
+const IN_SYNC = {
+  requestSessions: () => ({ peers: [], from: 1 }),
+  hasSessionsWith: () => true,
+  lastSessions: new Map(),
+  definitionsHash: () => 0,
+}
+
 /** A steward that has watched this fleet for ten minutes. */
 export function stewardOf(given: Watched): FleetSteward {
   const { silentMs = {}, young = '', closed = '', refusing = '', after = [] } = given
@@ -121,7 +129,11 @@ export function stewardOf(given: Watched): FleetSteward {
     const id = IDS.charAt(member)
     return young.includes(id) ? nowMs >= endMs : nowMs <= endMs - (silentMs[id] ?? (closed.includes(id) ? 1 : 0))
   }
-  const replica = { recovery: { isWhole: !refusing.includes(IDS.charAt(index)) }, voter: { voted: 0 } }
+  const replica = {
+    recovery: { isWhole: !refusing.includes(IDS.charAt(index)) },
+    voter: { voted: 0 },
+    antiEntropy: IN_SYNC,
+  }
   const steward = new FleetSteward(
     { ...replica, index, membership, usable, definitions: new Map(), options: { heartbeatMs: HEARTBEAT_MS } },
     {

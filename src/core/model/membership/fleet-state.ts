@@ -7,6 +7,8 @@ export interface FleetState {
   readonly startedIn?: number
   /** The most members that hold keys. Omitted if all do. */
   readonly size?: number
+  /** Set if `size` is no setting, and only lasts while the quorums of a keyspace name replicas. */
+  readonly isPinned?: true
   /** The DNS name by which the members discover each other. Omitted for a list. */
   readonly service?: string
   /** Set once the fleet has gone from three or more holders to fewer. */
@@ -19,6 +21,20 @@ export interface FleetState {
   readonly termFloor?: number
   /** It has given way to another cluster, and never serves again. */
   readonly hasYielded?: true
+  /** The writes that former members may still owe, oldest first (owed-writes.ts). */
+  readonly debts?: readonly Debt[]
+}
+
+/** The keys of which a member that was replaced may have the only copy of a write. */
+export interface Debt {
+  /** The name by which an operator gives it up. */
+  readonly name: string
+  /** The member as the layout had it. Omitted if the debt is that of several members. */
+  readonly debtor?: { readonly id: string; readonly since?: number; readonly incarnation?: number }
+  /** The wall clock of the member that recorded the debt. */
+  readonly at: number
+  /** Fingerprints of keyspaces, with a hexadecimal number that has a bit for each of their partitions. */
+  readonly keys: readonly { readonly keyspaces: readonly number[]; readonly partitions: string }[]
 }
 
 /** What a cluster was when it met another one. */
@@ -41,7 +57,17 @@ export function isFleetState({
   claim,
   beaten = [],
   termFloor = 0,
+  debts = [],
 }: FleetState): boolean {
   const numbers = [createdAt, startedIn, size - 1, termFloor, claim?.members ?? 0, claim?.term ?? 0, ...beaten]
-  return typeof service === 'string' && numbers.every((number) => Number.isSafeInteger(number) && number >= 0)
+  return (
+    typeof service === 'string' &&
+    numbers.every((number) => Number.isSafeInteger(number) && number >= 0) &&
+    debts.every(isDebt)
+  )
+}
+
+function isDebt({ name, at, keys }: Debt): boolean {
+  const areKeys = keys.every(({ keyspaces, partitions }) => Array.isArray(keyspaces) && BigInt(partitions) > 0n)
+  return typeof name === 'string' && Number.isSafeInteger(at) && areKeys
 }

@@ -30,8 +30,12 @@ export interface Member {
   readonly isLeaving?: true
   /** With discovery. `stops`: its process is shutting down. `rests`: it may close with its keys, and is expected back. */
   readonly intent?: 'stops' | 'rests'
-  /** With discovery: its process stops, and can still wait to see whether the others stop too. */
+  /** With discovery: its process stops, may restart on its disk, and can still wait before it has to hand its keys over. */
   readonly lingers?: true
+  /** With discovery: whether the other replicas have got all writes of this stopping member. Omitted if they cannot now. */
+  readonly sync?: 'pending' | 'done'
+  /** With discovery: it is left out while it is away, and moves do not wait for the AP writes that it alone has acknowledged. */
+  readonly isMissed?: true
   /** With discovery: it holds keys only if too few others can, since its disk is full or its zone has changed. */
   readonly isUnfit?: true
   /** The name under which programs know it, if that is not its id (places.ts). */

@@ -1,0 +1,37 @@
+/** The last anti-entropy sessions of a stopping member. Afterwards the other replicas have all its writes, and it may rest. */
+import type { Member } from '../model/membership/layout.ts'
+import { SessionRounds, type CopySessions } from '../reconfiguration/session-round.ts'
+import { SYNC_BEATS } from './timing.ts'
+
+interface SyncConfig {
+  readonly antiEntropy: CopySessions
+  readonly options: { readonly heartbeatMs: number }
+}
+
+interface SyncFacts {
+  readonly nowMs: number
+  /** True if the member has keys, and reaches all other holders. */
+  readonly isPossible: boolean
+  /** As in `Presence`. */
+  readonly lingers: boolean
+}
+
+export class LastSync {
+  state: Member['sync'] = 'pending'
+  readonly #rounds: SessionRounds
+  readonly #endsAtMs: number
+  #hasLingered = false
+
+  constructor(config: SyncConfig, nowMs: number) {
+    this.#rounds = new SessionRounds(config, 'all')
+    this.#endsAtMs = nowMs + SYNC_BEATS * config.options.heartbeatMs
+  }
+
+  tick({ nowMs, isPossible, lingers }: SyncFacts): void {
+    if (this.state !== 'pending') return
+    const isLate = nowMs >= this.#endsAtMs || (this.#hasLingered && !lingers)
+    this.#hasLingered ||= lingers
+    if (!isPossible || isLate) this.state = undefined
+    else if (this.#rounds.areDone(nowMs)) this.state = 'done'
+  }
+}
