@@ -48,6 +48,7 @@ export type {
 } from './core/model/options/quorum-options.ts'
 export type { CheckedLevel, Level, LevelWord, Shortened } from './core/model/quorum/level.ts'
 export type {
+  ApHandleOptions,
   CallOptions,
   ChangeOptions,
   GetOptions,
@@ -55,6 +56,7 @@ export type {
   PutManyOptions,
   PutOptions,
   RangeOptions,
+  ReadStepOptions,
   ScanOptions,
   TransactOptions,
   UpdateOptions,

@@ -193,6 +193,7 @@ export class Engine {
     this.#host = new ReplicaHost({
       replica,
       storage,
+      heartbeatMs: this.#config.heartbeatMs,
       fastPath,
       deliver,
       resume,
@@ -709,7 +710,15 @@ export class Engine {
       this.members.tick(now)
       coordinator.tick(now, step)
       this.#host?.tick(now)
+      this.#noteStall(now)
     })
+  }
+
+  #noteStall({ monoMs }: Now): void {
+    const isStalled = this.#host?.isStalled === true
+    if (isStalled === this.refusals.isStalled) return
+    this.refusals.isStalled = isStalled
+    this.#config.coordinator.peers.stalls(this.#localIndex, isStalled, monoMs)
   }
 }
 

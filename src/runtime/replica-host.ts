@@ -28,6 +28,7 @@ import type { RefusalCode } from '../core/protocol/refusal.ts'
 import { TREE_SCAN, type RequestedSessions } from '../core/anti-entropy/anti-entropy.ts'
 import type { Address, LookupEffect, Now, ScanEffect, Step } from '../core/protocol/step.ts'
 import { ReplicaEffects } from '../core/replica/replica-effects.ts'
+import { StallDetector } from '../core/replica/stall-detector.ts'
 import { Malformed, type ByteReader } from './codec/bytes.ts'
 import type { Asker, OwnAsker, WrittenTo } from './fast-path/frame-request.ts'
 import type { FastRequests } from './fast-path/fast-requests.ts'
@@ -38,6 +39,7 @@ import type { LocalRead } from '../core/fast-path/batch.ts'
 export interface ReplicaHostConfig {
   readonly replica: Replica
   readonly storage: Storage
+  readonly heartbeatMs: number
   /** Set if the storage keeps records in their wire format. */
   readonly fastPath?: FastRequests | undefined
   /** Hands a message to its receiver, now. */
@@ -71,6 +73,7 @@ export interface DamagedRecord {
 export class ReplicaHost {
   readonly #config: ReplicaHostConfig
   readonly #effects: ReplicaEffects
+  readonly #stalls: StallDetector
   /** The first records that could not be read. */
   readonly damaged: DamagedRecord[] = []
   /** The records that have been reported. */
@@ -86,6 +89,7 @@ export class ReplicaHost {
   constructor(config: ReplicaHostConfig) {
     const { storage, deliver } = config
     this.#config = config
+    this.#stalls = new StallDetector(config.heartbeatMs)
     this.#effects = new ReplicaEffects({ journal: storage, deliver, flushed: this.#flushed })
     storage.onDamaged = ({ keyspace, key }) => this.#reportDamaged(keyspace, key)
   }
@@ -93,6 +97,11 @@ export class ReplicaHost {
   /** Answers that wait for the disk. */
   get held(): number {
     return this.#effects.held
+  }
+
+  /** Whether the flushes of the disk neither fail nor end. */
+  get isStalled(): boolean {
+    return this.#stalls.isStalled
   }
 
   /** Returns the time of the replica's next tick, and resets it. */
@@ -189,6 +198,7 @@ export class ReplicaHost {
   }
 
   tick(now: Now): void {
+    this.#stalls.poll(this.#effects.flushes, now.monoMs)
     this.#quietly((step) => this.#config.replica.tick(now, step))
   }
 

@@ -145,3 +145,10 @@ export const once: readonly [Promise<boolean>, Promise<string | undefined>, Prom
 ]
 
 export const ifUnchanged = [map.set('k', 'v', { ifRevision: 1 }), map.delete('k', { ifRevision: 1 })]
+
+export const leveled = [
+  map.update('k', () => 'v', { r: 1, w: 3 }),
+  map.keys({ r: 1 }),
+  map.watch({ level: 'one' }),
+  map.clear({ level: 'one' }),
+]

@@ -137,6 +137,7 @@ class Side {
     const answered = this.#outbox.endReadAnswer.bind(this.#outbox)
     this.#outbox.endReadAnswer = (isPacked) => ((this.quick += Number(isPacked)), answered(isPacked))
     this.#host = new ReplicaHost({
+      heartbeatMs: 1_000,
       replica,
       storage,
       fastPath: isQuick ? new FastRequests(replica, storage.encoded, LIMITS) : undefined,

@@ -57,6 +57,7 @@ function hostOf<Kept extends Storage = Storage>(
     lookupDone: (_effect: unknown, _found: unknown, _now: unknown, step: Step) => step.send(1, PONG),
   }
   const host = new ReplicaHost({
+    heartbeatMs: 1_000,
     replica: replica as unknown as Replica,
     storage,
     deliver: (_, message) => void sent.push(message),

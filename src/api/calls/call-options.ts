@@ -4,7 +4,7 @@
 import { invalid, ofRetry, QuorateError } from '../../core/base/errors.ts'
 import { errorFrom, isThenable, shown } from '../../core/base/shape.ts'
 import { checkFields, checkTimeout, checkTtl, type Repair } from '../../core/model/options/options.ts'
-import { ANY, type Level } from '../../core/model/quorum/level.ts'
+import { readLevelOf, type Level } from '../../core/model/quorum/level.ts'
 import { isOwnError } from './call-errors.ts'
 import { checkText, type KeyLimits } from './key-text.ts'
 import { checkSignal, onAbort } from '../../runtime/system/abort-signals.ts'
@@ -54,6 +54,14 @@ export interface PutOptions extends CallOptions {
   readonly ttlMs?: number | 'keep'
 }
 
+/** The level of the read in a call that reads and then writes. `level` names both steps, and `w` or `write` the second. */
+export interface ReadStepOptions {
+  /** How many replicas must answer the read. The handle's level or the keyspace's read quorum by default. */
+  readonly r?: number
+  /** The same as a level or an expression. */
+  readonly read?: Level
+}
+
 /** Contexts and operations belong to one key: in `putMany` a session threads the contexts. */
 export type PutManyOptions = Omit<PutOptions, 'context' | 'operation'>
 
@@ -66,6 +74,10 @@ export interface ScanOptions extends CallOptions {
   readonly limit?: number
   /** The level at which every key is read. The keyspace's read quorum by default. */
   readonly level?: Level
+  /** The same as a number. */
+  readonly r?: number
+  /** The same under the name that it has in the options of a keyspace. */
+  readonly read?: Level
 }
 
 /** Options of a read in a CP keyspace. */
@@ -104,18 +116,19 @@ export interface ChangeOptions extends UpdateOptions {
 }
 
 /** Of a scan over registers. */
-export type RangeOptions = Omit<ScanOptions, 'level'>
+export type RangeOptions = Omit<ScanOptions, 'level' | 'r' | 'read'>
 
 /** For calls without options: one object, so that it need not be checked. */
 export const NOTHING: Readonly<Record<string, never>> = {}
 const CALL_FIELDS = ['signal', 'timeoutMs', 'level'] as const
 export const GET_FIELDS: readonly string[] = [...CALL_FIELDS, 'r', 'read', 'repair', 'maxStaleMs']
 export const PUT_FIELDS: readonly string[] = [...CALL_FIELDS, 'w', 'write', 'context', 'operation', 'ttlMs']
+export const UPDATE_FIELDS: readonly string[] = [...PUT_FIELDS, 'r', 'read']
 export const LOOK_FIELDS: readonly string[] = [...CALL_FIELDS, 'maxStaleMs']
 export const CHANGE_FIELDS: readonly string[] = ['ifRevision', 'operation', 'fence', 'ttlMs', 'signal', 'timeoutMs']
 export const TRANSACT_FIELDS: readonly string[] = ['fence', 'ttlMs', 'signal', 'timeoutMs']
 export const RANGE_FIELDS: readonly string[] = ['signal', 'timeoutMs', 'prefix', 'after', 'limit']
-export const SCAN_FIELDS: readonly string[] = [...CALL_FIELDS, 'prefix', 'after', 'limit']
+export const SCAN_FIELDS: readonly string[] = [...CALL_FIELDS, 'r', 'read', 'prefix', 'after', 'limit']
 
 /** The opening of a keyspace, for one call: it goes on for others when this one stops waiting. */
 export function within<T>(opening: Promise<T>, { signal, timeoutMs }: CallOptions): Promise<T> {
@@ -253,8 +266,18 @@ export function checkBound(maxStaleMs: unknown): void {
   throw invalid(`maxStaleMs is ${shown(maxStaleMs)}: use a number of milliseconds, 0 or more`)
 }
 
+/** The options of an AP map that belong to its handle. They are not registered. */
+export interface ApHandleOptions extends Pick<GetOptions, 'level' | 'maxStaleMs'> {
+  /**
+   * Whether a `set` or `delete` reads the key first, where its write quorum contains no read quorum (w < r). By default a strict
+   * write does, and goes on with `strict: false` if no read quorum answers. With `true` it always reads, and fails without a read
+   * quorum. With `false` it waits only for its write quorum, and an earlier write from a clock that is ahead can win.
+   */
+  readonly readFirst?: boolean
+}
+
 /** The options that a map's handle has for its calls. They are not registered. */
-export type CallDefaults = { readonly [Name in 'level' | 'maxStaleMs']?: GetOptions[Name] | undefined }
+export type CallDefaults = { readonly [Name in keyof ApHandleOptions]?: ApHandleOptions[Name] | undefined }
 
 /** What is wrong with an argument, as an error with a code: getters, iterators and proxies may throw anything. */
 function argumentError(thrown: unknown): QuorateError {
@@ -316,10 +339,12 @@ export const SCAN_PAGE = 256
 /** What the pages of a scan grow to: behind many deleted keys, round trips are most of its time. */
 export const SCAN_PAGE_MAX = 1_024
 
+const LEVEL_NAMES = ['level', 'r', 'read', 'w', 'write'] as const
+
+type NamedLevels = { readonly [Name in (typeof LEVEL_NAMES)[number]]?: Level | undefined }
+
 /** What a call asks for, under whichever of its names. */
-export function levelIn(
-  options: Pick<GetOptions & PutOptions, 'level' | 'r' | 'read' | 'w' | 'write'>,
-): Level | undefined {
+export function levelIn(options: NamedLevels): Level | undefined {
   if (options === NOTHING) return undefined
   const { r, read, w, write } = options
   const level =
@@ -328,12 +353,27 @@ export function levelIn(
   throw invalid(`${shown(level)} is not a level: use a number of replicas, a word such as quorum, or an expression`)
 }
 
-function aliasIn(options: Pick<GetOptions & PutOptions, 'level' | 'r' | 'read' | 'w' | 'write'>): Level | undefined {
-  const [name = 'level', other] = (['level', 'r', 'read', 'w', 'write'] as const).filter(
-    (one) => options[one] !== undefined,
-  )
+function aliasIn(options: NamedLevels): Level | undefined {
+  const [name = 'level', other] = LEVEL_NAMES.filter((one) => options[one] !== undefined)
   if (other !== undefined) throw invalid(`give ${name} or ${other}, not both`)
   return options[name]
+}
+
+/** The level of the read in a call that also writes. */
+export function readLevelIn(options: NamedLevels): Level | undefined {
+  if (options === NOTHING) return undefined
+  return levelIn({ level: readLevelOf(options.level), r: options.r, read: options.read })
+}
+
+/** The level of the write in a call that may also read. */
+export function writeLevelIn(options: NamedLevels): Level | undefined {
+  if (options === NOTHING) return undefined
+  return levelIn({ level: options.level, w: options.w, write: options.write })
+}
+
+/** The options of a call at this level, or at its default. */
+export function atLevel(level: Level | undefined): Pick<GetOptions, 'level'> {
+  return level === undefined ? NOTHING : { level }
 }
 
 /** The `ttlMs` of a call. Throws `QUORATE_INVALID_OPTION`. */
@@ -351,9 +391,4 @@ export interface Lifetime {
 /** The lifetime that keeps an expiry time: `Infinity` of a value that stays, `undefined` of a key without a value. */
 export function keeping(expires: number | undefined): Lifetime {
   return expires === Infinity ? { ttlMs: Infinity } : { expires }
-}
-
-/** The level at which a call reads that also writes at this one. */
-export function readLevelOf(level: Level | undefined): Level | undefined {
-  return level === ANY ? 'one' : level
 }

@@ -13,12 +13,13 @@ import { ownFunction } from '../calls/call-errors.ts'
 import {
   Allowance,
   asAttempt,
+  atLevel,
   checkChange,
   checked,
   getOptionsOf,
   keeping,
   levelIn,
-  readLevelOf,
+  readLevelIn,
   ttlIn,
   NOTHING,
   optionsOf,
@@ -26,9 +27,12 @@ import {
   rangeOf,
   refused,
   SCAN_FIELDS,
+  UPDATE_FIELDS,
+  writeLevelIn,
   type GetOptions,
   type PutManyOptions,
   type PutOptions,
+  type ReadStepOptions,
   type ScanOptions,
 } from '../calls/call-options.ts'
 import { parseContextToken } from './context-token.ts'
@@ -160,12 +164,12 @@ export class ApKeyspace<V = unknown> {
   update<_L extends Level>(
     key: string,
     change: (value: V | undefined) => V | Promise<V>,
-    given: PutOptions = NOTHING,
+    given: PutOptions & ReadStepOptions = NOTHING,
   ): Promise<Put> {
     return called('update', this, key, () => {
       const options = checked(() => {
         checkChange(change)
-        const taken = optionsOf(given, PUT_FIELDS, 'a put')
+        const taken = optionsOf(given, UPDATE_FIELDS, 'a put')
         this.#planOf(key, taken)
         return taken
       })
@@ -173,9 +177,15 @@ export class ApKeyspace<V = unknown> {
     })
   }
 
-  async #update(key: string, change: (value: V | undefined) => V | Promise<V>, options: PutOptions): Promise<Put> {
+  async #update(
+    key: string,
+    change: (value: V | undefined) => V | Promise<V>,
+    given: PutOptions & ReadStepOptions,
+  ): Promise<Put> {
+    const { r: _, read: __, ...options } = given
+    const startedAtMs = this.#config.engine.now.monoMs
     const allowance = new Allowance(options)
-    const entry = await this.get(key, { ...allowance.left, ...readAt(options) })
+    const entry = await this.get(key, { ...allowance.left, ...atLevel(readLevelIn(given)) })
     const { value } = entry
     if (entry.conflict && value === undefined) {
       const what = this.#config.resolve === undefined ? '`resolve` is not set' : '`resolve` returned undefined'
@@ -186,7 +196,12 @@ export class ApKeyspace<V = unknown> {
     }
     const made = await allowance.spentOn(change(value))
     const bytes = checked(() => encodeValue(made, this.#config.limits.valueBytesMax))
-    return this.#write(key, bytes, { context: entry.context, ...options, ...allowance.left }, entry)
+    const put = await this.#write(key, bytes, { context: entry.context, ...options, ...allowance.left }, entry)
+    return this.#afterRead(put, entry, startedAtMs)
+  }
+
+  #afterRead(put: Put, { receipt: read }: Entry<V>, startedAtMs: number): Put {
+    return put.after({ ms: this.#config.engine.now.monoMs - startedAtMs, isStrict: read?.strict === true, read })
   }
 
   /**
@@ -307,10 +322,11 @@ export class ApKeyspace<V = unknown> {
 
   async #writeKeeping(key: string, value: Uint8Array, options: PutOptions): Promise<Put> {
     const allowance = new Allowance(options)
+    const startedAtMs = this.#config.engine.now.monoMs
     // Not through the session, whose write would then replace versions that the program has not seen.
     const reader = new ApKeyspace<V>({ ...this.#config, session: undefined })
-    const read = await reader.get(key, { ...allowance.left, ...readAt(options) })
-    return this.#write(key, value, { ...options, ...allowance.left }, read)
+    const read = await reader.get(key, { ...allowance.left, ...atLevel(readLevelIn(options)) })
+    return this.#afterRead(await this.#write(key, value, { ...options, ...allowance.left }, read), read, startedAtMs)
   }
 
   /** Checks and parses the options of a write. */
@@ -318,19 +334,13 @@ export class ApKeyspace<V = unknown> {
     checkKey(key, this.#config.limits)
     this.#config.session?.checkRoom(this.name, key)
     return {
-      level: levelIn(options),
+      level: writeLevelIn(options),
       operation: options.operation === undefined ? undefined : parseOperationName(options.operation),
       seen:
         options.context === undefined ? undefined : parseContextToken(options.context, { keyspace: this.name, key }),
       ttlMs: ttlIn(options),
     }
   }
-}
-
-/** The level of the read that precedes a write. */
-function readAt(options: PutOptions): Pick<GetOptions, 'level'> {
-  const level = readLevelOf(options.level)
-  return level === undefined ? NOTHING : { level }
 }
 
 interface WritePlan {

@@ -6,7 +6,7 @@ import { isThenable } from '../../core/base/shape.ts'
 import { contextOf, versionsOf } from '../../core/model/records/merge.ts'
 import { isGone } from '../../core/model/records/tombstone.ts'
 import { wallOf } from '../../core/model/records/hybrid-time.ts'
-import type { Receipt } from '../../core/requests/receipt.ts'
+import type { EarlierSteps, Receipt } from '../../core/requests/receipt.ts'
 import type { PutResult } from '../../core/ap/put.ts'
 import type { StoredRecord, Version } from '../../core/model/records/record.ts'
 import { wallClockMs } from '../../runtime/system/wall-clock.ts'
@@ -270,6 +270,12 @@ export class Put {
     this.#keyspace = keyspace
     this.#key = key
     this.receipt = result.receipt
+  }
+
+  /** @internal The result of a call of which this put was the last step. */
+  after(earlier: EarlierSteps): Put {
+    const result = { kind: 'put', context: this.#result.context, receipt: this.receipt.after(earlier) } as const
+    return new Put(result, { keyspace: this.#keyspace, key: this.#key })
   }
 
   /** The causal context after the write: the one that was passed, plus this write. */

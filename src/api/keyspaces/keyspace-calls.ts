@@ -6,6 +6,7 @@ import type { Keyspace } from '../../core/requests/keyspace.ts'
 import { operationName, type OperationId } from '../../core/requests/operation-name.ts'
 import {
   checked,
+  levelIn,
   NOTHING,
   SCAN_PAGE,
   SCAN_PAGE_MAX,
@@ -56,7 +57,8 @@ export function pageOf(
   where: Scanned,
   options: ScanOptions,
 ): Promise<ScanResult> {
-  const { level, timeoutMs, signal } = options
+  const { timeoutMs, signal } = options
+  const level = levelIn(options)
   const read = (keyspace: Keyspace): Promise<ScanResult> => {
     const call = { kind: 'scan', tag: new PassThrough<ScanResult>(), timeoutMs, keyspace, level, ...where } as const
     return start(config.engine, call, signal)

@@ -5,11 +5,15 @@
  * looks for what no replica reports, such as expiry. Reads of one key are sequential, so a watcher never gets an older
  * state after a newer one. At most one read waits behind the one in flight, and all who ask meanwhile share it.
  */
-import { digestOf } from '../../core/model/records/merge.ts'
+import { QuorateError } from '../../core/base/errors.ts'
+import { RecentMap } from '../../core/base/recent-map.ts'
+import type { Level } from '../../core/model/quorum/level.ts'
+import type { CausalContext } from '../../core/model/records/causal-context.ts'
+import { contextOf, digestOf } from '../../core/model/records/merge.ts'
 import type { GetResult } from '../../core/ap/get.ts'
 import type { Keyspace } from '../../core/requests/keyspace.ts'
 import type { RegisterResult } from '../../core/registers/register-write.ts'
-import type { ChangeListener, LogPosition, WatchedRange } from '../../core/watch/listener.ts'
+import type { ChangeListener, ListenPlan, LogPosition } from '../../core/watch/listener.ts'
 import type { ListenerEvent } from '../../core/watch/listeners.ts'
 import type { Engine, Ticket } from '../../runtime/engine.ts'
 import { PassThrough, start } from '../calls/tickets.ts'
@@ -36,24 +40,21 @@ interface Read {
 
 /** The most reads that are cached for other watchers. */
 const READS_MAX = 64
+/** The most keys whose last state is remembered for reads without blocking repair. */
+const SEEN_MAX = 10_000
 
 export class Feed implements Ticket {
   readonly #engine: Engine
-  readonly #keyspace: Keyspace
   readonly #listener: ChangeListener
   readonly #sinks = new Set<Sink>()
   readonly #reads = new Map<string, Read>()
   readonly #ended: () => void
+  #seen: RecentMap<string, CausalContext | undefined> | undefined
   #number = 0
 
   /** @param ended called when the last watcher has left */
-  constructor(
-    engine: Engine,
-    plan: WatchedRange & { readonly keyspace: Keyspace; readonly from?: readonly LogPosition[] | undefined },
-    ended: () => void,
-  ) {
+  constructor(engine: Engine, plan: ListenPlan, ended: () => void) {
     this.#engine = engine
-    this.#keyspace = plan.keyspace
     this.#ended = ended
     this.#listener = engine.listen(this, plan)
   }
@@ -128,7 +129,7 @@ export class Feed implements Ticket {
   }
 
   async #ask(key: string): Promise<WatchedRead> {
-    const keyspace = this.#keyspace
+    const { keyspace, level } = this.#listener.plan
     if (keyspace.definition.mode === 'cp') {
       return start(
         this.#engine,
@@ -136,9 +137,29 @@ export class Feed implements Ticket {
         undefined,
       )
     }
+    const { strict, settles } = keyspace.readChoice(keyspace.listOf(key), level)
+    if (!strict || !settles) return this.#askAtLeastSeen(keyspace, key, level)
     // Blocking repair, so that no later read returns an older state than the event.
     const tag = new PassThrough<GetResult>()
-    return start(this.#engine, { kind: 'get', tag, keyspace, key, repair: 'blocking' }, undefined)
+    return start(this.#engine, { kind: 'get', tag, keyspace, key, level, repair: 'blocking' }, undefined)
+  }
+
+  /**
+   * Reads as a session does, where blocking repair would need more replicas than the level. A state that no replica returns
+   * within the timeout is given up, since its only copy may be gone.
+   */
+  async #askAtLeastSeen(keyspace: Keyspace, key: string, level: Level | undefined): Promise<GetResult> {
+    const seen = (this.#seen ??= new RecentMap(SEEN_MAX))
+    const tag = new PassThrough<GetResult>()
+    const call = { kind: 'get', tag, keyspace, key, level, repair: 'background', atLeast: seen.get(key) } as const
+    try {
+      const result = await start(this.#engine, call, undefined)
+      seen.set(key, result.record && contextOf(result.record))
+      return result
+    } catch (error) {
+      if (error instanceof QuorateError && error.code === 'QUORATE_TIMEOUT') seen.set(key, undefined)
+      throw error
+    }
   }
 }
 
@@ -164,12 +185,12 @@ export class Feeds {
   }
 
   /** A feed that begins now is shared; one that resumes from a position is not. */
-  of(keyspace: Keyspace, { prefix, isKey }: WatchedRange, from?: readonly LogPosition[]): Feed {
-    if (from !== undefined) return new Feed(this.#engine, { keyspace, prefix, isKey, from }, () => {})
-    const name = `${keyspace.fingerprint} ${isKey ? 'key' : 'prefix'} ${prefix}`
+  of(plan: ListenPlan): Feed {
+    if (plan.from !== undefined) return new Feed(this.#engine, plan, () => {})
+    const name = JSON.stringify([plan.keyspace.fingerprint, plan.level, plan.isKey, plan.prefix])
     const known = this.#feeds.get(name)
     if (known !== undefined) return known
-    const feed = new Feed(this.#engine, { keyspace, prefix, isKey }, () => void this.#feeds.delete(name))
+    const feed = new Feed(this.#engine, plan, () => void this.#feeds.delete(name))
     this.#feeds.set(name, feed)
     return feed
   }

@@ -4,6 +4,7 @@
  */
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
+import type { Level } from '../../core/model/quorum/level.ts'
 import { versionsOf } from '../../core/model/records/merge.ts'
 import type { Keyspace } from '../../core/requests/keyspace.ts'
 import { Follower, type Task } from '../../core/watch/follower.ts'
@@ -11,7 +12,7 @@ import type { WatchedRange } from '../../core/watch/listener.ts'
 import type { ListenerEvent } from '../../core/watch/listeners.ts'
 import { wallClockMs } from '../../runtime/system/wall-clock.ts'
 import { CallName, errorOfCall } from '../calls/call-errors.ts'
-import { checked, NOTHING, optionsOf, rangeOf, SCAN_PAGE } from '../calls/call-options.ts'
+import { atLevel, checked, levelIn, NOTHING, optionsOf, rangeOf, SCAN_PAGE } from '../calls/call-options.ts'
 import { checkKey } from '../calls/key-text.ts'
 import { pageOf, whenOpen, type KeyspaceConfig } from './keyspace-calls.ts'
 import { onAbort } from '../../runtime/system/abort-signals.ts'
@@ -26,6 +27,12 @@ export interface WatchOptions {
   readonly prefix?: string
   /** Whether the current values come first. True by default; with `false` only changes are reported. */
   readonly initial?: boolean
+  /** The level at which keys are read, in an AP keyspace. The handle's level or the keyspace's read quorum by default. */
+  readonly level?: Level
+  /** The same as a number. */
+  readonly r?: number
+  /** The same under the name that it has in the options of a keyspace. */
+  readonly read?: Level
   /** Ends the watcher. The loop then ends without an error. */
   readonly signal?: AbortSignal
 }
@@ -66,11 +73,13 @@ type FeedEvent<Entry> = (KeyEvent<Entry> & Cursored) | ChangeMark
 /** Converts reads into the entries of one kind of keyspace. */
 export interface FollowSource<Entry> {
   readonly config: KeyspaceConfig
+  /** The read level of the handle. */
+  readonly level?: Level | undefined
   readonly entryOf: (key: string, found: WatchedRead) => Entry
   readonly isThere: (entry: Entry) => boolean
 }
 
-const WATCH_FIELDS = ['key', 'prefix', 'initial', 'signal'] as const
+const WATCH_FIELDS = ['key', 'prefix', 'initial', 'signal', 'level', 'r', 'read'] as const
 const CHANGES_FIELDS = [...WATCH_FIELDS, 'since'] as const
 /** The most keys that one watcher remembers. */
 const KEYS_MAX = 1_000_000
@@ -139,6 +148,9 @@ class Watcher<Entry> implements Sink {
   readonly #cursor: Cursor | undefined
   readonly #remembers: boolean
   readonly #isChangesOnly: boolean
+  readonly #level: Level | undefined
+  /** When a watcher fails that could not read its first value. */
+  #givesUpAtMs = Infinity
   #feed!: Feed
   #follower!: Follower
   #keyspace!: Keyspace
@@ -157,6 +169,7 @@ class Watcher<Entry> implements Sink {
     if (typeof initial !== 'boolean') throw invalid(`initial is ${shown(initial)}: use true or false`)
     this.#isChangesOnly = !initial
     this.#source = source
+    this.#level = levelIn(options) ?? source.level
     this.#signals = signal === undefined ? [stop] : [signal, stop]
     this.#remembers = remembers
     this.#range = checked(() => {
@@ -181,6 +194,10 @@ class Watcher<Entry> implements Sink {
     const { config } = this.#source
     if (this.#isStopped) return
     this.#keyspace = await whenOpen(config, NOTHING, (keyspace) => Promise.resolve(keyspace))
+    if (this.#level !== undefined && this.#keyspace.definition.mode === 'cp')
+      throw invalid('a watcher of a CP keyspace takes no level: its reads are always linearizable')
+    if (this.#cursor === undefined && !this.#isChangesOnly)
+      this.#givesUpAtMs = performance.now() + this.#keyspace.timeoutMs
     this.#join()
     const listening = this.#signals.map((signal) => onAbort(signal, () => this.#wake?.()))
     try {
@@ -206,7 +223,7 @@ class Watcher<Entry> implements Sink {
     const isOther = epoch !== feeds.epoch || fingerprint !== this.#keyspace.fingerprint
     // Positions under other members or options are invalid. An empty list causes a gap.
     const from = progress && isOther ? { positions: [] } : progress
-    this.#feed = feeds.of(this.#keyspace, this.#range, from?.positions)
+    this.#feed = feeds.of({ ...this.#range, keyspace: this.#keyspace, level: this.#level, from: from?.positions })
     this.#follower = new Follower({
       ...this.#range,
       remembers: this.#remembers,
@@ -245,11 +262,12 @@ class Watcher<Entry> implements Sink {
       return
     }
     if (task.kind !== 'scan') {
+      this.#givesUpAtMs = Infinity
       yield { kind: task.kind, cursor: this.#cursorText }
       return
     }
     const where = { prefix: this.#range.prefix, after: task.after, limit: SCAN_PAGE }
-    const page = await this.#retry(() => pageOf(this.#source.config, where, NOTHING))
+    const page = await this.#retry(() => pageOf(this.#source.config, where, atLevel(this.#level)))
     if (page === undefined) return
     yield* this.#emit(page.entries.map(({ key }) => key))
     if (!this.#isOver()) this.#follower.scanned(page.next)
@@ -267,6 +285,7 @@ class Watcher<Entry> implements Sink {
       for (const { key, found } of reads) {
         const state = await found
         if (state === undefined || this.#isOver()) return
+        this.#givesUpAtMs = Infinity
         const entry = this.#source.entryOf(key, state)
         const isThere = this.#source.isThere(entry)
         const version = isThere ? versionOf(state) : 0
@@ -293,6 +312,7 @@ class Watcher<Entry> implements Sink {
       } catch (error) {
         if (this.#isStopped) return undefined
         if (!(error instanceof QuorateError) || error.retry === 'no') throw error
+        if (performance.now() + PAUSE_MS >= this.#givesUpAtMs) throw cannotBegin(error)
         await new Promise((resolve) => setTimeout(resolve, PAUSE_MS))
       }
     }
@@ -310,6 +330,12 @@ function nextExpiryOf(found: WatchedRead): number | undefined {
   for (const { expires = Infinity } of versionsOf(found.record))
     if (expires > nowMs) endsAtMs = Math.min(endsAtMs, expires)
   return endsAtMs === Infinity ? undefined : endsAtMs
+}
+
+function cannotBegin(cause: QuorateError): QuorateError {
+  return cause.code === 'QUORATE_UNAVAILABLE'
+    ? cause
+    : new QuorateError('QUORATE_UNAVAILABLE', cause.message, { retry: 'safe', cause })
 }
 
 function tooMany(name: string): QuorateError {

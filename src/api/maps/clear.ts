@@ -4,9 +4,18 @@
  */
 import { afterProgress, invalid, QuorateError } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
-import { optionsOf, type CallOptions } from '../calls/call-options.ts'
+import {
+  atLevel,
+  optionsOf,
+  readLevelIn,
+  writeLevelIn,
+  type CallOptions,
+  type PutOptions,
+  type ReadStepOptions,
+} from '../calls/call-options.ts'
 
-export interface ClearOptions extends CallOptions {
+/** In an AP map the keys are listed at `r` or `read`, and deleted at `w` or `write`. `level` names both. */
+export interface ClearOptions extends CallOptions, ReadStepOptions, Pick<PutOptions, 'level' | 'w' | 'write'> {
   /** Only keys that begin with this. All by default. */
   readonly prefix?: string
   /** A fencing token for each delete. In a CP keyspace. */
@@ -15,22 +24,50 @@ export interface ClearOptions extends CallOptions {
   readonly onProgress?: (deleted: number) => void
 }
 
-const FIELDS: readonly string[] = ['prefix', 'fence', 'onProgress', 'signal', 'timeoutMs']
+const FIELDS: readonly string[] = [
+  'prefix',
+  'fence',
+  'onProgress',
+  'signal',
+  'timeoutMs',
+  'level',
+  'r',
+  'read',
+  'w',
+  'write',
+]
 const AT_ONCE = 128
 const PROGRESS_KEYS = 1_000
 
 /** The checked options of a clear. */
 export interface Clearing {
   readonly prefix: string
+  readonly listing: CallOptions
   readonly call: CallOptions
   readonly fence: number | undefined
   readonly onProgress: (deleted: number) => void
 }
 
 export function clearingOf(options: ClearOptions): Clearing {
-  const { prefix = '', fence, onProgress = (): void => {}, ...call } = optionsOf(options, FIELDS, 'a clear')
+  const {
+    prefix = '',
+    fence,
+    onProgress = (): void => {},
+    level,
+    r,
+    read,
+    w,
+    write,
+    ...call
+  } = optionsOf(options, FIELDS, 'a clear')
   if (typeof onProgress !== 'function') throw invalid(`onProgress is ${shown(onProgress)}: use a function`)
-  return { prefix, call, fence, onProgress }
+  return {
+    prefix,
+    listing: { ...call, ...atLevel(readLevelIn({ level, r, read })) },
+    call: { ...call, ...atLevel(writeLevelIn({ level, w, write })) },
+    fence,
+    onProgress,
+  }
 }
 
 /** Resolves to the number of deleted keys. Rejects with the first error, once no call is in flight. */

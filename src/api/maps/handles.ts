@@ -2,8 +2,8 @@
  * Creates the keyspace and map handles of one store. Handles with the same name and options share one registration, which is sent
  * with the first call. A handle asserts only the options that it names (core/model/options/named-options.ts).
  */
-import { QuorateError } from '../../core/base/errors.ts'
-import { checkObject } from '../../core/base/shape.ts'
+import { invalid, QuorateError } from '../../core/base/errors.ts'
+import { checkObject, shown } from '../../core/base/shape.ts'
 import type { Coordinator } from '../../core/coordinator/coordinator.ts'
 import type { Datatype } from '../../core/model/datatypes/datatype.ts'
 import type { Membership } from '../../core/model/membership/membership.ts'
@@ -33,14 +33,14 @@ import type { OpenResult } from '../../core/registry/open.ts'
 import type { Keyspace } from '../../core/requests/keyspace.ts'
 import { inBackground } from '../../runtime/async-context.ts'
 import type { Engine } from '../../runtime/engine.ts'
-import { checkBound, checked, levelIn, type CallDefaults } from '../calls/call-options.ts'
+import { checkBound, checked, levelIn, type ApHandleOptions, type CallDefaults } from '../calls/call-options.ts'
 import { PassThrough, start } from '../calls/tickets.ts'
 import { ApKeyspace } from '../keyspaces/ap-keyspace.ts'
 import { CpKeyspace, type CpKeyspaceConfig } from '../keyspaces/cp-keyspace.ts'
 import type { KeyspaceConfig } from '../keyspaces/keyspace-calls.ts'
 import { Feeds } from '../keyspaces/watch-feed.ts'
 import { copyOfValue } from '../values/value-codec.ts'
-import { ApMap } from './ap-map.ts'
+import { ApMap, type ApMapConfig } from './ap-map.ts'
 import { CpMap } from './cp-map.ts'
 import { MapMemory } from './map-memory.ts'
 import { ReplicatedMap, type Copier, type MapBackend, type MapOptions } from './map.ts'
@@ -144,17 +144,25 @@ export class KeyspaceHandles {
   map<V>(name: string, options: MapOptions<V> | TypedKeyspaceOptions | undefined): ReplicatedMap<V> | AnyTyped<V> {
     checkName(name)
     if (options !== undefined) checkObject(options, 'the argument with the options of a map')
-    const { level: given, maxStaleMs, ...others } = (options ?? {}) as MapOptions<V>
+    const {
+      level: given,
+      maxStaleMs,
+      readFirst,
+      ...others
+    } = (options ?? {}) as MapOptions<V> & Pick<ApHandleOptions, 'readFirst'>
     checkBound(maxStaleMs)
+    checkReadFirst(readFirst, others.mode)
     const level = given === undefined ? undefined : levelIn({ level: given })
     // A handle without options asks the registry before its first call, which a bounded read must not wait for.
     const request =
       Object.keys(others).length === 0 && maxStaleMs === undefined
         ? withoutOptions(name)
         : this.#requestFor(name, others)
-    if (isTyped(others)) return this.#typed<V>(request, { level, maxStaleMs })
+    if (isTyped(others)) return this.#typed<V>(request, { level, maxStaleMs, readFirst })
     const { inFlightMax, timeoutMs, valueBytesMax } = this.#parts.limits
-    const backend = this.#backendFor(request, (others as KeyspaceOptions<V>).resolve)
+    const { resolve } = others as KeyspaceOptions<V>
+    const apLevel = level === 'stale' || level === 'linearizable' ? undefined : level
+    const backend = this.#backendFor(request, { resolve, level: apLevel, readFirst })
     const copierUntilOpen = (): Copier | undefined =>
       backend.isKnown() ? undefined : (value) => copyOfValue(value, valueBytesMax)
     const settings = { inFlightMax, level, maxStaleMs, copierUntilOpen, engine: this.#parts.engine }
@@ -162,9 +170,9 @@ export class KeyspaceHandles {
   }
 
   /** A map that names no mode learns it with its first call, and tries again with the next if that fails. */
-  #backendFor<V>(request: Request, resolve: KeyspaceOptions<V>['resolve']): LazyBackend<V> {
+  #backendFor<V>(request: Request, own: OwnOptions<V>): LazyBackend<V> {
     const backendIn = (mode: NamedOptions['mode'], config: CpKeyspaceConfig): MapBackend<V> =>
-      mode === 'cp' ? new CpMap(new CpKeyspace<V>(config)) : this.#apMap(config, resolve)
+      mode === 'cp' ? new CpMap(new CpKeyspace<V>(config)) : this.#apMap(config, own)
     const { named, adopts = false } = request
     let known = named.mode === undefined ? undefined : backendIn(named.mode, this.#config(request))
     let asked: Promise<MapBackend<V>> | undefined
@@ -188,10 +196,10 @@ export class KeyspaceHandles {
     return { get, isKnown: () => known !== undefined }
   }
 
-  #apMap<V>(config: KeyspaceConfig, resolve: KeyspaceOptions<V>['resolve']): ApMap<V> {
+  #apMap<V>(config: KeyspaceConfig, own: OwnOptions<V>): ApMap<V> {
     let memory = this.#maps.get(config.name)
     if (memory === undefined) this.#maps.set(config.name, (memory = new MapMemory()))
-    return new ApMap<V>({ ...config, resolve, session: undefined, coordinator: this.#parts.coordinator, memory })
+    return new ApMap<V>({ ...config, ...own, session: undefined, coordinator: this.#parts.coordinator, memory })
   }
 
   /** Throws for options that no keyspace of this cluster can have. */
@@ -293,6 +301,16 @@ export class KeyspaceHandles {
     const opened = start(this.#parts.engine, { kind: 'open', tag, timeoutMs, name, definition, named }, undefined)
     return opened.then((result) => result.definition)
   }
+}
+
+/** The options of one handle of an AP map. */
+type OwnOptions<V> = Pick<ApMapConfig<V>, 'resolve' | 'level' | 'readFirst'>
+
+function checkReadFirst(readFirst: unknown, mode: unknown): void {
+  if (readFirst === undefined) return
+  if (typeof readFirst !== 'boolean') throw invalid(`readFirst is ${shown(readFirst)}: use true or false`)
+  if (mode === 'cp')
+    throw invalid("readFirst is not an option of a map with mode 'cp', whose writes are always ordered")
 }
 
 interface LazyBackend<V> {

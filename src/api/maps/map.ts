@@ -17,12 +17,13 @@ import {
   givenUpAfter,
   levelIn,
   NOTHING,
-  readLevelOf,
   within,
+  type ApHandleOptions,
   type CallOptions,
   type GetOptions,
   type LookOptions,
   type PutManyOptions,
+  type ReadStepOptions,
   type ScanOptions,
   type TransactOptions,
 } from '../calls/call-options.ts'
@@ -41,15 +42,15 @@ import {
   type WatchOptions,
 } from '../keyspaces/watch.ts'
 import { changesOfValues, watchValues, type MapEvent, type MapFound } from './watch-values.ts'
-import type { Level } from '../../core/model/quorum/level.ts'
+import { readLevelOf, type Level } from '../../core/model/quorum/level.ts'
 
 /**
- * The options of a keyspace. Without `mode`, the map has the registered one, and a new keyspace has `ap`. `level` and
- * `maxStaleMs` are defaults for the map's calls in this program, and are not registered.
+ * The options of a keyspace. Without `mode`, the map has the registered one, and a new keyspace has `ap`. `level`,
+ * `maxStaleMs` and `readFirst` apply to the map's calls in this program, and are not registered.
  */
 export type MapOptions<V = unknown> =
   | (CpKeyspaceOptions & Pick<LookOptions, 'level' | 'maxStaleMs'>)
-  | (Omit<KeyspaceOptions<V>, 'mode'> & { readonly mode?: 'ap' } & Pick<GetOptions, 'level' | 'maxStaleMs'>)
+  | (Omit<KeyspaceOptions<V>, 'mode'> & { readonly mode?: 'ap' } & ApHandleOptions)
 
 /** Options of a read, by the keyspace's mode. `level` is `linearizable` or `stale` in a CP keyspace. */
 export type MapGetOptions = GetOptions | LookOptions
@@ -237,8 +238,8 @@ export class ReplicatedMap<V = unknown> {
    */
   clear(options: ClearOptions = NOTHING): Promise<number> {
     return called('clear', this, undefined, async () => {
-      const { prefix, call, fence, onProgress } = checked(() => clearingOf(options))
-      const keys = this.keys({ prefix, ...call })
+      const { prefix, listing, call, fence, onProgress } = checked(() => clearingOf(options))
+      const keys = this.keys({ prefix, ...listing })
       const deleting = fence === undefined ? call : { ...call, fence }
       const deleted = await clearKeys(keys, (key) => this.delete(key, deleting), { onProgress, ...this.#settings })
       this.#settings.engine?.emptied({ keyspace: this, key: prefix, isPrefix: true })
@@ -261,7 +262,7 @@ export class ReplicatedMap<V = unknown> {
    * In an AP keyspace, updates during a partition can become siblings, and at level `one` both sides accept them; `lww` keeps
    * one of two updates that overlap. For exact counts across partitions use `mode: 'cp'`.
    */
-  update<_L extends Level>(key: string, change: MapChange<V>, options?: MapSetOptions): Promise<V> {
+  update<_L extends Level>(key: string, change: MapChange<V>, options?: MapSetOptions & ReadStepOptions): Promise<V> {
     return called('update', this, key, () => {
       const hasLimit = checked(() => typeof change !== 'function' || options?.timeoutMs !== undefined)
       const made = hasLimit ? ownFunction(change) : givenUpAfter(this.#timeoutMs, ownFunction(change))
@@ -413,7 +414,7 @@ export class ReplicatedMap<V = unknown> {
       const leveled = { ...options, level: call === 'write' ? level : readLevelOf(level) } as Options & GetOptions
       return bound === undefined || leveled.maxStaleMs !== undefined ? leveled : { ...leveled, maxStaleMs: bound }
     } catch {
-      // The call hits the same error, and rejects with it.
+      // An update can name both of its steps. Any other call hits the same error, and rejects with it.
       return options
     }
   }

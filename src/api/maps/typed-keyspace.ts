@@ -26,7 +26,7 @@ import {
 } from '../keyspaces/watch.ts'
 import { changesOfValues, watchValues, type MapEvent, type MapFound } from './watch-values.ts'
 import { fieldBytes } from '../../core/model/datatypes/state-bytes.ts'
-import type { Level } from '../../core/model/quorum/level.ts'
+import { readLevelOf, type Level } from '../../core/model/quorum/level.ts'
 
 /** The value of a key with a type, with its metadata. */
 export interface TypedDetails<Value> {
@@ -86,9 +86,9 @@ export abstract class TypedKeyspace<Value> {
    */
   clear(options: ClearOptions = NOTHING): Promise<number> {
     return called('clear', this, undefined, async () => {
-      const { prefix, call, fence, onProgress } = checked(() => clearingOf(options))
+      const { prefix, listing, call, fence, onProgress } = checked(() => clearingOf(options))
       if (fence !== undefined) throw invalid(`${this.name} has mode ap: a fence needs a keyspace with { mode: 'cp' }`)
-      const keys = this.#keys({ prefix, ...call })
+      const keys = this.#keys({ prefix, ...listing })
       const deleted = await clearKeys(keys, (key) => this.delete(key, call), { onProgress, ...this.config.limits })
       this.config.engine.emptied({ keyspace: this, key: prefix, isPrefix: true })
       return deleted
@@ -124,6 +124,7 @@ export abstract class TypedKeyspace<Value> {
     const { type, config } = this
     return {
       config,
+      level: readLevelOf(config.level),
       entryOf: (_, found) => {
         const value = typedValue(type, versionsOf((found as GetResult).record))
         return { isThere: value !== undefined, read: () => value as Value }

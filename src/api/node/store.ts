@@ -22,7 +22,7 @@ import type { DropResult } from '../../core/registry/drop.ts'
 import type { EnumerateResult } from '../../core/registry/enumerate.ts'
 import { firstStep, stepAfter, type WantedOptions } from '../../core/registry/revision-steps.ts'
 import { traced } from '../../runtime/telemetry/telemetry.ts'
-import { checked, NOTHING, optionsOf, type GetOptions, type CallOptions } from '../calls/call-options.ts'
+import { checked, NOTHING, optionsOf, type ApHandleOptions, type CallOptions } from '../calls/call-options.ts'
 import { PassThrough, start } from '../calls/tickets.ts'
 import { alter } from '../keyspaces/alter.ts'
 import { ApKeyspace } from '../keyspaces/ap-keyspace.ts'
@@ -123,20 +123,11 @@ export abstract class Store {
   }
 
   /** Opens a keyspace of counters. */
-  map(
-    name: string,
-    options: TypedKeyspaceOptions<'counter'> & Pick<GetOptions, 'level' | 'maxStaleMs'>,
-  ): CounterKeyspace
+  map(name: string, options: TypedKeyspaceOptions<'counter'> & ApHandleOptions): CounterKeyspace
   /** Opens a keyspace of sets. */
-  map<V = unknown>(
-    name: string,
-    options: TypedKeyspaceOptions<'set'> & Pick<GetOptions, 'level' | 'maxStaleMs'>,
-  ): SetKeyspace<V>
+  map<V = unknown>(name: string, options: TypedKeyspaceOptions<'set'> & ApHandleOptions): SetKeyspace<V>
   /** Opens a keyspace of objects whose fields are written separately. */
-  map<V = unknown>(
-    name: string,
-    options: TypedKeyspaceOptions<'map'> & Pick<GetOptions, 'level' | 'maxStaleMs'>,
-  ): MapKeyspace<V>
+  map<V = unknown>(name: string, options: TypedKeyspaceOptions<'map'> & ApHandleOptions): MapKeyspace<V>
   /**
    * Opens a replicated map: `get`, `set`, `update` and `delete` with plain values. Takes the options of a keyspace, and
    * uses the registered ones for those that it omits, also the mode. A new keyspace has `mode: 'ap'` by default.

@@ -12,8 +12,8 @@ export interface Obstacle {
   /**
    * `closing`: the process accepts no more calls. `no-quorum`: too few replicas are reachable. `no-leader`: a keyspace that needs
    * a leader has none. `catching-up`: the local replica may lack writes, and takes no part in reads. `recovering-votes`: it may
-   * have forgotten promises, and takes no part in registers. `storage-full`: it refuses writes. `joining`: with discovery, it does
-   * not have its share of the keys yet, or an earlier process is still handing some over.
+   * have forgotten promises, and takes no part in registers. `storage-full`: its disk takes no writes, since it is full or stalls.
+   * `joining`: with discovery, it does not have its share of the keys yet, or an earlier process is still handing some over.
    */
   readonly code: 'closing' | 'no-quorum' | 'no-leader' | 'catching-up' | 'recovering-votes' | 'storage-full' | 'joining'
   /** A readable description. */
@@ -46,6 +46,11 @@ export function obstaclesOf(
 export const STORAGE_FULL: Obstacle = {
   code: 'storage-full',
   message: 'the disk of this replica is nearly full, so it refuses writes: free some space',
+}
+
+export const STORAGE_STALLED: Obstacle = {
+  code: 'storage-full',
+  message: 'the disk of this replica has stalled, so its writes do not end: check the volume',
 }
 
 export const NO_VOTES: Obstacle = {

@@ -20,7 +20,7 @@ import type { Duty } from '../../runtime/links/replica-refusals.ts'
 import { fewCopies, fleetWarnings } from './few-copies.ts'
 import type { GroupHealth, Health, KeyspaceHealth } from './health.ts'
 import { MarginGauge } from './margins.ts'
-import { obstaclesOf, type Obstacle } from './readiness.ts'
+import { obstaclesOf, STORAGE_STALLED, type Obstacle } from './readiness.ts'
 
 /** The state of one replica, as a coordinator sees it. */
 export interface ReplicaStatus {
@@ -107,7 +107,10 @@ export class StoreMonitor {
     const keyspaces = [...definitions.values()].map((definition) => {
       return { definition, margins: this.#margins.of(definition, monoMs) }
     })
-    const all = obstaclesFor(keyspaces, monoMs)
+    const all = [
+      ...obstaclesFor(keyspaces, monoMs),
+      ...(this.#parts.engine.refusals.isStalled ? [STORAGE_STALLED] : []),
+    ]
     // Were the survivors not ready, no request would reach the keys that they still serve.
     const lacking = this.#servesSomeKeys(monoMs) ? all.filter(({ code }) => code === 'no-quorum') : []
     const obstacles = all.filter((obstacle) => !lacking.includes(obstacle))

@@ -3,7 +3,7 @@
  */
 import { withoutUndefined } from '../../api/service/replica-settings.ts'
 import { valueText } from '../../http/json/json-text.ts'
-import { CLIENT_NOTES, CLIENT_OPTIONS, withClient } from '../connection/cluster-client.ts'
+import { CLIENT_NOTES, CLIENT_OPTIONS, LEVEL_OPTION, levelOf, withClient } from '../connection/cluster-client.ts'
 import type { Command } from '../terminal/command.ts'
 import { keyText } from '../terminal/key-words.ts'
 import { existing } from './key-commands.ts'
@@ -16,6 +16,7 @@ export const watchCommand: Command = {
   options: {
     prefix: { value: 'TEXT', help: 'only keys with this prefix' },
     since: { value: 'CURSOR', help: 'cursor of an earlier change: print what has changed since' },
+    level: LEVEL_OPTION,
     ...CLIENT_OPTIONS,
   },
   notes: `Runs until it is stopped. If a key changes faster than its values can be printed, some are skipped, but never the last.
@@ -30,7 +31,7 @@ ${CLIENT_NOTES}`,
       const typed = await typedIn(client, name)
       if (typed === undefined) await existing(client, name)
       const values = typed ?? client.map(name)
-      for await (const change of values.changes(withoutUndefined({ key, prefix, since }))) {
+      for await (const change of values.changes(withoutUndefined({ key, prefix, since, ...levelOf(input) }))) {
         if ('key' in change) {
           const text = change.kind === 'set' ? valueText(change.value) : output.style('dim', 'deleted')
           output.printValue(change, `${output.style('cyan', keyText(change.key))}\t${text}`)

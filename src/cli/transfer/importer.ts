@@ -1,7 +1,7 @@
 /** Writes a file's entries in batches. Each replaces its key's value, so an interrupted import can be repeated. */
-import type { Level } from '../../core/model/quorum/level.ts'
+import { readLevelOf, type Level } from '../../core/model/quorum/level.ts'
 import type { ApKeyspace } from '../../api/keyspaces/ap-keyspace.ts'
-import type { PutOptions } from '../../api/calls/call-options.ts'
+import { atLevel, type PutOptions } from '../../api/calls/call-options.ts'
 import type { MapSetOptions, ReplicatedMap } from '../../api/maps/map.ts'
 import { Batches } from './batches.ts'
 import type { Incoming, IncomingVersion } from './incoming.ts'
@@ -62,7 +62,7 @@ export class Importer {
   /** All use the context of one read, so each replaces the stored versions and none replaces another. */
   async #writeSiblings(key: string, versions: readonly IncomingVersion[]): Promise<void> {
     const keyspace = await this.#target.siblings()
-    const { context } = await keyspace.get(key)
+    const { context } = await keyspace.get(key, atLevel(readLevelOf(this.#target.level)))
     for (const version of versions) {
       const options: PutOptions = { ...this.#level(), context }
       if (version.value === undefined) await keyspace.delete(key, options)

@@ -15,55 +15,87 @@
  * | an update is sent only if the orderer is the one from before its read | it relies on no read that did not wait |
  * | the new orderer catches up from the old one before the switch (recovery/range-catch-up.ts) | later updates need not ask |
  *
- * If the orderer cannot be reached, the next replica stands in, and two updates can become siblings.
+ * If the orderer cannot be reached, or its disk stalls, the next replica stands in, and two updates can become siblings.
+ *
+ * An update at a local level must not wait for another zone, so it goes to the first replica in its own. That replica checks
+ * the condition as one that stands in does, and a move hands nothing over.
  */
 import type { PreferenceList } from '../model/membership/placement.ts'
+import { dependsOnOwnZone } from '../model/quorum/level.ts'
+import type { Quorum } from '../model/quorum/quorum.ts'
 import type { View } from '../peers/peers.ts'
+import type { Choice } from '../requests/keyspace.ts'
+
+/** What narrows the choice of a coordinating replica. */
+interface Wanted {
+  /** Positions that have refused the write. */
+  readonly refused?: number
+  /** The quorum of the write. Its replicas are preferred, so that the write depends on no others. */
+  readonly quorum?: Quorum
+  /** The zone that orders the update. */
+  readonly zone?: string | undefined
+}
+
+const ANY_REPLICA: Wanted = {}
 
 /**
  * The position of the coordinating replica for a new write: the local replica if it holds the key, otherwise the first
  * reachable one that is not slow and has reported its incarnation. -1 if there is none.
  */
-export function chooseCoordinating(list: PreferenceList, view: View, refused = 0): number {
-  const able = ableOf(list, view) & ~refused
+export function chooseCoordinating(
+  list: PreferenceList,
+  view: View,
+  { refused, quorum }: Wanted = ANY_REPLICA,
+): number {
+  const able = ableOf(list, view, refused)
   if (view.local >= 0 && able & (1 << view.local)) return view.local
-  const fast = able & ~view.slow
-  return 31 - Math.clz32(lowest(fast === 0 ? able : fast))
+  return firstOf(preferring(preferring(able, quorum?.members ?? able), ~view.slow))
 }
 
-/** The index of the member that orders the updates of these keys: the first replica, and during a move the first new one. */
-export function ordererOf(list: PreferenceList): number {
-  return (list.joint?.[1] ?? list).replicas[0] as number
+/** Whether an update is ordered in its caller's zone. One whose strict read asks other zones keeps the common orderer. */
+export function staysInZone({ read, write }: { readonly read: Choice; readonly write: Choice }): boolean {
+  return dependsOnOwnZone(write.level) && (dependsOnOwnZone(read.level) || !read.strict)
+}
+
+/**
+ * The index of the member that orders the updates of these keys, or those of one zone: the first replica, and during a move the
+ * first new one.
+ */
+export function ordererOf(list: PreferenceList, zone?: string): number {
+  const { replicas, zones } = list.joint?.[1] ?? list
+  return replicas[zone === undefined ? 0 : Math.max(0, zones.indexOf(zone))] as number
 }
 
 /**
  * The position of the coordinating replica for a write that replaces the current version: the orderer, or else the first
  * reachable one. Coordinators that reach the same replicas choose the same one.
  */
-export function commonCoordinating(list: PreferenceList, view: View, refused = 0): number {
-  const able = ableOf(list, view) & ~refused
-  const orderer = list.joint === undefined ? 0 : list.replicas.indexOf(ordererOf(list))
-  return able & (1 << orderer) ? orderer : 31 - Math.clz32(lowest(able))
+export function commonCoordinating(list: PreferenceList, view: View, { refused, zone }: Wanted = ANY_REPLICA): number {
+  const able = ableOf(list, view, refused)
+  const orderer = list.replicas.indexOf(ordererOf(list, zone))
+  if (able & (1 << orderer)) return orderer
+  const inZone = list.zones.reduce((mask, other, position) => (other === zone ? mask | (1 << position) : mask), 0)
+  return firstOf(preferring(able, inZone))
 }
 
 /** As `chooseCoordinating`, but the same replica for all keys on the same replicas: the one with the lowest index. */
-export function lowestCoordinating(list: PreferenceList, view: View): number {
-  let chosen = chooseCoordinating(list, view)
+export function lowestCoordinating(list: PreferenceList, view: View, wanted: Wanted): number {
+  let chosen = chooseCoordinating(list, view, wanted)
   if (chosen === view.local) return chosen
-  const fast = ableOf(list, view) & ~view.slow
+  const fast = ableOf(list, view) & ~view.slow & (wanted.quorum?.members ?? -1)
   list.replicas.forEach((replica, position) => {
     if (fast & (1 << position) && replica < (list.replicas[chosen] as number)) chosen = position
   })
   return chosen
 }
 
-/** Reachable positions that have reported their incarnation. */
-function ableOf(list: PreferenceList, view: View): number {
+/** Reachable positions that have reported their incarnation. One whose disk stalls is the last resort. */
+function ableOf(list: PreferenceList, view: View, refused = 0): number {
   let able = 0
   for (let position = 0; position < list.replicas.length; position++) {
     if (view.boots[list.replicas[position] as number] !== undefined) able |= 1 << position
   }
-  return able & view.usable
+  return preferring(able & view.usable & ~refused, ~view.stalled)
 }
 
 /** The position of the replica with this incarnation, or -1 if none has reported it. */
@@ -71,6 +103,11 @@ export function positionOf(incarnation: number, list: PreferenceList, view: View
   return list.replicas.findIndex((replica) => view.boots[replica]?.incarnation === incarnation)
 }
 
-function lowest(mask: number): number {
-  return mask & -mask
+/** The preferred ones among these positions, or all of them if none is. */
+function preferring(positions: number, preferred: number): number {
+  return positions & preferred || positions
+}
+
+function firstOf(positions: number): number {
+  return 31 - Math.clz32(positions & -positions)
 }

@@ -19,16 +19,18 @@
  * either case, and a put that follows it becomes a sibling of the second. With `lww` the second write has a later
  * timestamp, after the first lost to a fast clock.
  *
- * The map reads first if a write quorum contains no read quorum (w < r), or if a replica of the key runs the first
- * release. It also reads after a write to recovering replicas, which cannot report their versions. A sloppy quorum
- * contains no read quorum, so a second write after one asks again, and a third may follow. Writes at levels that need
- * not intersect reads guarantee nothing, and take one round trip.
+ * The map reads first if a write quorum contains no read quorum (w < r). If no read quorum answers, the write goes on above
+ * what the other replicas hold (preceding-read.ts), and is not strict. The map also reads after a write to recovering
+ * replicas, which cannot report their versions. A sloppy quorum contains no read quorum, so a second write after one asks
+ * again, and a third may follow. Writes at levels that need not intersect reads guarantee nothing, and take one round trip.
  */
 import { EMPTY_CONTEXT, joinContexts, type CausalContext } from '../model/records/causal-context.ts'
 import { contextOf, versionsOf } from '../model/records/merge.ts'
 import { highestRank, type RequiredRank } from '../model/records/rank.ts'
+import { readLevelOf, type Level } from '../model/quorum/level.ts'
 import type { Replaces } from '../protocol/message.ts'
 import type { GetResult } from './get.ts'
+import type { GetCall } from '../requests/coordinator-calls.ts'
 import type { Choice } from '../requests/keyspace.ts'
 import type { PutResult } from './put.ts'
 
@@ -46,12 +48,19 @@ export type OverwriteStep =
 export interface OverwritePlan {
   /** The guarantees of the write quorum. */
   readonly write: Pick<Choice, 'strict' | 'containsReadQuorum'>
+  /** The level that the call or its handle names. */
+  readonly level?: Level | undefined
+  /** The option of the handle. It has no effect on a write quorum that contains a read quorum. */
+  readonly readFirst?: boolean | undefined
   /** The map's context for the key. */
   readonly seen: CausalContext | undefined
 }
 
 export class Overwrite {
   readonly #write: OverwritePlan['write']
+  readonly #level: Level | undefined
+  readonly #readFirst: boolean | undefined
+  #isStrict: boolean
   #seen: CausalContext
   #hasWritten = false
   #placement: RequiredRank | undefined
@@ -60,27 +69,42 @@ export class Overwrite {
 
   constructor(plan: OverwritePlan) {
     this.#write = plan.write
+    this.#level = plan.level
+    this.#readFirst = plan.write.containsReadQuorum ? undefined : plan.readFirst
+    this.#isStrict = plan.write.strict && this.#readFirst !== false
     this.#seen = plan.seen ?? EMPTY_CONTEXT
+  }
+
+  /** Whether the write ranks above all that was acknowledged before it, if its put is strict. */
+  get isStrict(): boolean {
+    return this.#isStrict
+  }
+
+  /** The options of its reads. Unless the handle asks for it, a read needs no more replicas than the write. */
+  get reading(): Pick<GetCall, 'level' | 'mayBePartial'> {
+    if (this.#readFirst === true || this.#write.containsReadQuorum) return { level: undefined, mayBePartial: false }
+    return { level: this.#isStrict ? undefined : readLevelOf(this.#level), mayBePartial: true }
   }
 
   begin(): OverwriteStep {
     const write = this.#write
-    return write.strict && !write.containsReadQuorum ? { kind: 'get' } : this.#put('held')
+    return (this.#readFirst ?? (write.strict && !write.containsReadQuorum)) ? { kind: 'get' } : this.#put('held')
   }
 
   /** Takes the result of the preceding read. */
-  got({ record }: Pick<GetResult, 'record'>): OverwriteStep {
+  got({ record, isPartial = false }: Pick<GetResult, 'record' | 'isPartial'>): OverwriteStep {
     this.#seen = joinContexts(this.#seen, contextOf(record))
-    this.#isInformed = true
+    this.#isInformed = !isPartial
+    this.#isStrict &&= !isPartial
     this.#placement = { kind: 'above', rank: highestRank(versionsOf(record)) }
-    return this.#put('seen')
+    return this.#put(isPartial ? 'held' : 'seen')
   }
 
   put(result: PutResult): OverwriteStep {
     const { beside, receipt, isReported = true, rank, outrankedBy } = result
     const isAlone = isReported && beside === undefined && receipt.superseded === undefined
     const isLast = this.#hasWritten && (this.#isInformed || receipt.sloppy)
-    if (isAlone || isLast || !this.#write.strict) return { kind: 'done', result }
+    if (isAlone || isLast || !this.#isStrict) return { kind: 'done', result }
     this.#hasWritten = true
     this.#isInformed = isReported && !receipt.sloppy
     this.#seen = joinContexts(result.context, beside ?? EMPTY_CONTEXT)

@@ -106,12 +106,16 @@ export class Batcher {
   }
 
   #takes(call: Call, now: Now): call is BatchCall {
-    if (call.kind === 'get') return true
+    if (call.kind === 'get') return call.mayBePartial !== true && call.ordererZone === undefined
     if (call.kind === 'register-get') return !call.stale
     if (call.kind === 'restore') return sizeOf(call.record) < BATCH_BYTES
     if (call.kind !== 'put' || call.operation !== undefined) return false
     const { context, orderer } = call
-    if (orderer !== undefined && orderer !== ordererOf(call.keyspace.listOf(call.key))) return false
+    if (
+      orderer !== undefined &&
+      (call.ordererZone !== undefined || orderer !== ordererOf(call.keyspace.listOf(call.key)))
+    )
+      return false
     // Earlier releases know no runs of dots, and a timestamp far ahead may take several attempts.
     return (
       context === undefined ||

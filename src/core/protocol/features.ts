@@ -22,6 +22,7 @@ const CAPABILITIES = {
   'forgotten-locks': '0.4.0',
   'short-tombstone-hold': '0.4.0',
   'drained-close-code': '0.4.0',
+  'stalled-disks': '0.5.0',
   offers: '0.5.0',
   debts: '0.5.0',
   'collection-progress': '0.5.0',

@@ -13,6 +13,7 @@ import type { RecordChange } from '../model/records/record.ts'
 import type { RefusalCode } from '../protocol/refusal.ts'
 import { Step, type Address } from '../protocol/step.ts'
 import { isBatchId } from '../protocol/request-ids.ts'
+import type { FlushCounts } from './stall-detector.ts'
 
 /** The part of a storage that makes changes durable. */
 export interface Journal {
@@ -50,6 +51,7 @@ export class ReplicaEffects {
   readonly #config: ReplicaEffectsConfig
   #held = new Held()
   #heldCount = 0
+  readonly #flushes = { asked: 0, ended: 0 }
   /** Whether something was staged since the last commit was asked for. */
   #isStaged = false
 
@@ -60,6 +62,10 @@ export class ReplicaEffects {
   /** The number of messages that wait for the disk. */
   get held(): number {
     return this.#heldCount
+  }
+
+  get flushes(): FlushCounts {
+    return this.#flushes
   }
 
   /**
@@ -130,7 +136,9 @@ export class ReplicaEffects {
     if (held.to.length === 0 && !this.#isStaged) return
     this.#isStaged = false
     this.#held = new Held()
+    this.#flushes.asked++
     const release = (): void => {
+      this.#flushes.ended++
       this.#heldCount -= held.count
       for (let i = 0; i < held.to.length; i++) {
         this.#config.deliver(held.to[i] as Address, held.messages[i] as LocalMessage)

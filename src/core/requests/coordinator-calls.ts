@@ -35,6 +35,10 @@ export interface GetCall extends KeyCall {
    * whether a repair found a further write.
    */
   readonly viaCoordinatingReplica?: boolean | undefined
+  /** For the read of an update, as in `PutCall`. */
+  readonly ordererZone?: string | undefined
+  /** For the read before a write: without a quorum, or after half of the timeout, the answers so far are the result. */
+  readonly mayBePartial?: boolean | undefined
 }
 
 /** Also a delete, with `null` for the value. */
@@ -44,8 +48,10 @@ export interface PutCall extends KeyCall {
   readonly context?: CausalContext | undefined
   /** The siblings that it replaces in addition to `context`; none by default. */
   readonly replaces?: Replaces | undefined
-  /** With `current`: `Coordinator.ordererOf` the key before it was read. The condition fails if that has changed. */
+  /** With `current`: the orderer of the key before it was read. The condition fails if that has changed. */
   readonly orderer?: number | undefined
+  /** The zone of the orderer, if each zone orders its own updates (ap/coordinating-replica.ts). */
+  readonly ordererZone?: string | undefined
   /** Its rank among siblings. By default it ranks by its timestamp. */
   readonly placement?: RequiredRank | undefined
   /** When the value expires, in Unix milliseconds, in place of `ttlMs`. */

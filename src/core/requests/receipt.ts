@@ -10,7 +10,7 @@ import type { Names } from '../peers/peers.ts'
 
 /** One replica's part in a call. */
 export interface ReplicaReceipt {
-  /** `current`: it held, or stored, the result. `stale`: it held less. `silent`: no answer yet. */
+  /** `current`: it held, or stored, the result. `stale`: it held less. `silent`: no answer yet to the last step of the call. */
   readonly state: 'current' | 'stale' | 'silent' | 'not asked'
   /** Milliseconds from the start of the call to its first answer. */
   readonly ms: number | undefined
@@ -50,6 +50,16 @@ export interface ReceiptFacts {
   readonly newerAt?: number | undefined
 }
 
+/** @internal The steps of a call that came before its last one. */
+export interface EarlierSteps {
+  /** The time of the whole call. */
+  readonly ms: number
+  /** Whether they leave the call strict. */
+  readonly isStrict: boolean
+  /** The read that the last step builds on. */
+  readonly read?: Receipt | undefined
+}
+
 export const NOBODY: Readonly<Record<string, never>> = {}
 
 /** The receipt of a successful call: which replicas answered, and what is guaranteed. */
@@ -60,6 +70,7 @@ export class Receipt {
 
   readonly #facts: ReceiptFacts
   #sharing: { readonly staleMs: number; readonly waitedMs: number } | undefined
+  #read: Receipt | undefined
 
   constructor(facts: ReceiptFacts) {
     this.#facts = facts
@@ -69,6 +80,21 @@ export class Receipt {
   shared(sharing: { readonly staleMs: number; readonly waitedMs: number }): Receipt {
     const receipt = new Receipt(this.#facts)
     receipt.#sharing = sharing
+    return receipt
+  }
+
+  /** @internal The receipt of a call of several steps, of which this one was the last. */
+  after({ ms, isStrict, read }: EarlierSteps): Receipt {
+    const facts = this.#facts
+    const earlierMs = Math.max(0, ms - facts.ms)
+    const first = read && read.#facts
+    const tookMs = facts.list.replicas.map((replica, position) => {
+      const readMs = first?.tookMs[first.list.replicas.indexOf(replica)] ?? -1
+      const lastMs = facts.tookMs[position] as number
+      return readMs >= 0 || lastMs < 0 ? readMs : earlierMs + lastMs
+    })
+    const receipt = new Receipt({ ...facts, strict: facts.strict && isStrict, ms: earlierMs + facts.ms, tookMs })
+    receipt.#read = read
     return receipt
   }
 
@@ -90,7 +116,10 @@ export class Receipt {
     return count(this.#facts.current) + Object.keys(this.#facts.standIns).length
   }
 
-  /** Whether this call's quorum shares a replica with every quorum that the other side uses by default. */
+  /**
+   * Whether this call's quorum shares a replica with every quorum that the other side uses by default. A write that has to
+   * read first is strict only if a read quorum has answered.
+   */
   get strict(): boolean {
     return this.#facts.strict
   }
@@ -126,7 +155,7 @@ export class Receipt {
     return newerAt === undefined ? undefined : { timestamp: newerAt, writtenAtMs: wallOf(newerAt) }
   }
 
-  /** How long the call took, in milliseconds. */
+  /** How long the call took, with all of its round trips, in milliseconds. */
   get ms(): number {
     return this.#sharing?.waitedMs ?? this.#facts.ms
   }
@@ -135,7 +164,10 @@ export class Receipt {
   get spare(): number {
     const { quorum, list } = this.#facts
     const answered = this.#facts.counted | this.#facts.stale
-    return quorum.spare(answered & firstPositions(list.replicas.length))
+    const spare = quorum.spare(answered & firstPositions(list.replicas.length))
+    // The call did not depend on a read that had no quorum.
+    const ofRead = this.#read?.spare ?? -1
+    return ofRead < 0 ? spare : Math.min(spare, ofRead)
   }
 
   /** Each replica's part, by id. */

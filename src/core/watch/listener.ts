@@ -11,6 +11,7 @@
  */
 import type { PreferenceList } from '../model/membership/placement.ts'
 import { setOf, type MemberSet } from '../model/membership/member-set.ts'
+import type { Level } from '../model/quorum/level.ts'
 import type { Watched, WatchRequest } from '../protocol/message.ts'
 import { CoverQuorum } from '../requests/cover-quorum.ts'
 import type { Keyspace } from '../requests/keyspace.ts'
@@ -31,6 +32,8 @@ export interface WatchedRange {
 
 export interface ListenPlan extends WatchedRange {
   readonly keyspace: Keyspace
+  /** The level of the watcher's reads. The keyspace's read quorum if omitted. */
+  readonly level?: Level | undefined
   /** The positions of an earlier listener. Omitted to start from now. */
   readonly from?: readonly LogPosition[] | undefined
 }
@@ -99,7 +102,7 @@ export class ChangeListener {
       const { run, since } = from.find((position) => position.replica === replica) ?? { run: 0, since: 0 }
       return { replica, run, since, isHeard: false, soundAtMs: run === 0 ? Infinity : -Infinity, askAtMs: -Infinity }
     })
-    return new CoverQuorum(keyspace, { lists })
+    return new CoverQuorum(keyspace, { lists, level: this.plan.level })
   }
 
   get hasBegun(): boolean {

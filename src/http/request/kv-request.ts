@@ -74,6 +74,6 @@ export function rangeOf({ query }: KvRequest): {
 }
 
 /** A number of replicas, or a name or an expression that the core checks. */
-function levelOf(text: string): Level {
+export function levelOf(text: string): Level {
   return /^\d+$/.test(text) ? Number(text) : text
 }

@@ -13,7 +13,7 @@ const REASONS: Readonly<Record<Obstacle['code'], string>> = {
   'no-leader': 'no leader is known for a keyspace',
   'catching-up': 'this replica is catching up',
   'recovering-votes': 'this replica may have forgotten votes, and does not vote yet',
-  'storage-full': 'the disk of this replica is nearly full',
+  'storage-full': 'the disk of this replica is nearly full, or has stalled',
   joining: 'this process has not joined its fleet yet',
 }
 

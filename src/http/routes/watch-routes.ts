@@ -21,7 +21,7 @@ import { jsonAnswer, type Answer } from '../request/answer.ts'
 import type { AnyTyped } from '../json/typed-change.ts'
 import type { HttpLimits } from '../request/http-limits.ts'
 import { valueText } from '../json/json-text.ts'
-import type { KeyRequest } from '../request/kv-request.ts'
+import { levelOf, type KeyRequest } from '../request/kv-request.ts'
 import { endStream } from '../request/event-streams.ts'
 import type { KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
 
@@ -61,7 +61,7 @@ export class WatchRoutes {
   /** Takes over the response until either side ends it, unless the request is invalid. `begin` sends the response head. */
   async open(request: WatchRequest, response: ServerResponse, begin: () => void): Promise<Answer | undefined> {
     const { key, query, headers } = request
-    checkQuery(query, key === '' ? ['prefix', 'since'] : ['since'])
+    checkQuery(query, key === '' ? ['prefix', 'since', 'level'] : ['since', 'level'])
     const isEventSource = headers.accept?.includes('text/event-stream') === true || 'last-event-id' in headers
     const ending = new AbortController()
     response.once('close', () => {
@@ -139,10 +139,12 @@ export class WatchRoutes {
 
 function optionsOf({ key, query, headers }: Pick<KeyRequest, 'key' | 'query' | 'headers'>): ChangesOptions {
   const prefix = query.get('prefix')
+  const level = query.get('level')
   const since = headers['last-event-id'] ?? query.get('since')
   return {
     ...(key !== '' && { key }),
     ...(prefix !== undefined && { prefix }),
+    ...(level !== undefined && { level: levelOf(level) }),
     ...(since !== undefined && { since: String(since) }),
   }
 }

@@ -2,8 +2,9 @@
  * Tracks which requests reachable replicas currently refuse, for example after a full disk or data loss.
  *
  * Each replica reports this to the processes that ping it, for status and quorum margins. Calls ignore it: they are
- * refused one by one, with the reason.
+ * refused one by one, with the reason. A replica whose disk stalls cannot refuse them, so coordinators avoid it.
  */
+import { hasCapability } from '../../core/protocol/features.ts'
 import type { Notice } from '../../core/protocol/notice.ts'
 import type { Replica } from '../../core/replica/replica.ts'
 import type { Refusing } from '../codec/message-tables.ts'
@@ -21,6 +22,12 @@ const WRITES = 2
 const CP_VOTES = 4
 const LEADER_VOTES = 8
 const ALL = 15
+/** Accompanies the duties of a replica whose disk stalls. */
+const STALLED = 16
+
+export function reportsStall({ duties }: Refusing): boolean {
+  return (duties & STALLED) !== 0
+}
 
 export interface LocalReplica {
   readonly replica: Replica
@@ -49,6 +56,8 @@ export class ReplicaRefusals {
   local: LocalReplica | undefined = undefined
   /** The index of that replica; -1 if there is none. */
   localIndex: number
+  /** Whether the disk of that replica stalls. It then counts as refusing everything. */
+  isStalled = false
   readonly #heartbeatMs: number
   readonly #reports = new Map<number, { readonly duties: number; readonly atMs: number }>()
   /** Links over which a refusal of the local replica was reported. */
@@ -70,9 +79,10 @@ export class ReplicaRefusals {
    * replica refuses requests for a moment when it starts.
    */
   newsFor(link: Link, nowMs: number): Refusing | undefined {
+    const stall = this.isStalled ? ALL | (hasCapability(link.revision, 'stalled-disks') ? STALLED : 0) : 0
     const duties = this.#sinceMs.reduce((mask, sinceMs, bit) => {
       return nowMs - sinceMs >= this.#heartbeatMs ? mask | (1 << bit) : mask
-    }, 0)
+    }, stall)
     if (duties === 0 && !this.#informed.delete(link)) return undefined
     if (duties !== 0) this.#informed.add(link)
     return { kind: 'refusing', duties }
@@ -93,6 +103,7 @@ export class ReplicaRefusals {
   }
 
   #of(replica: number, nowMs: number): number {
+    if (replica === this.localIndex && this.isStalled) return ALL
     if (replica === this.localIndex) return this.local === undefined ? 0 : refusedBy(this.local)
     const report = this.#reports.get(replica)
     return report === undefined || nowMs - report.atMs > HEARTBEATS * this.#heartbeatMs ? 0 : report.duties

@@ -15,7 +15,7 @@ function known(...replicas: number[]): (Boot | undefined)[] {
 }
 
 function view(other: Partial<View>): View {
-  const nothing = { expected: 0, order: [], slow: 0, local: -1, names: [], recoveryEpochs: [], nowMs: 0 }
+  const nothing = { expected: 0, order: [], slow: 0, stalled: 0, local: -1, names: [], recoveryEpochs: [], nowMs: 0 }
   return { ...nothing, usable: 0b111, boots: everybody, ...other }
 }
 
@@ -44,7 +44,7 @@ describe('the coordinating replica of a new write', () => {
     ['nobody, if all refused', {}, 0b111, -1],
     ['nobody, if those that can be reached have not said who they are', { usable: 0b011, boots: known(1, 3) }, 0, -1],
   ] as const)('is %s', ([, setting, refused, position]) => {
-    expect(chooseCoordinating(list, view(setting), refused)).toBe(position)
+    expect(chooseCoordinating(list, view(setting), { refused })).toBe(position)
   })
 
   test('without refusals: nobody is passed over', () => expect(chooseCoordinating(list, view({}))).toBe(0))
@@ -53,7 +53,7 @@ describe('the coordinating replica of a new write', () => {
     const replicas = Array.from({ length: 31 }, (_, i) => i)
     const wide = { partition: 0, replicas, zones: replicas.map(() => ''), fallbacks: [] }
     const boots = replicas.map(bootOf)
-    expect(chooseCoordinating(wide, view({ usable: 2 ** 31 - 1, boots }), 2 ** 30 - 1)).toBe(30)
+    expect(chooseCoordinating(wide, view({ usable: 2 ** 31 - 1, boots }), { refused: 2 ** 30 - 1 })).toBe(30)
   })
 })
 

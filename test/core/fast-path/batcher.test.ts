@@ -161,7 +161,10 @@ class Bench extends HostedCoordinator {
     const keyspace = kind === 'assign' ? this.#siblings : kind === 'register-get' ? this.#registers : this.#values
     const about = { tag, keyspace, key: `k${tag}`, timeoutMs, level }
     const value = Uint8Array.of(tag)
-    const orderer = replaces === 'current' ? this.coordinator.ordererOf(keyspace, about.key) : undefined
+    const orderer =
+      replaces === 'current'
+        ? this.coordinator.ordererOf(keyspace, { key: about.key, level: undefined, readLevel: undefined }).orderer
+        : undefined
     const put = { ...about, kind: 'put', value, replaces, orderer } as const
     const looked = { ...about, kind: 'register-get', stale: false } as const
     const asked = kind === 'get' ? { ...about, kind } : kind === 'register-get' ? looked : put

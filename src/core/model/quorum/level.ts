@@ -110,6 +110,11 @@ function eachZone(layout: Layout): string {
   return texts.join(' and ')
 }
 
+/** The level at which a call reads that also writes at this one. */
+export function readLevelOf(level: Level | undefined): Level | undefined {
+  return level === ANY ? 'one' : level
+}
+
 /** Whether the quorum depends on the coordinator's zone. */
 export function dependsOnOwnZone(name: string): boolean {
   return name === 'local-one' || name === 'local-quorum'
