@@ -65,6 +65,7 @@ export interface EngineConfig extends MemberLinksConfig {
   readonly limits: MessageLimits
   readonly telemetry: Telemetry
   readonly onNotice: (notice: Notice) => void
+  readonly onWarning?: (text: string) => void
   readonly onRecords?: (entry: RecordsLog) => void
   /** The storage failed or an invariant was violated, so the process must not continue. */
   readonly onFatal: (error: QuorateError) => void
@@ -719,6 +720,7 @@ export class Engine {
     if (isStalled === this.refusals.isStalled) return
     this.refusals.isStalled = isStalled
     this.#config.coordinator.peers.stalls(this.#localIndex, isStalled, monoMs)
+    this.#config.onWarning?.(isStalled ? 'the disk has stalled: calls avoid this replica' : 'the disk answers again')
   }
 }
 

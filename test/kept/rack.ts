@@ -10,7 +10,7 @@ import { runVirtual, type Machine, type VirtualWorld } from '../../src/tools/vir
 const NAMES = 'abcdef'.split('')
 
 type Settings = Partial<
-  Pick<FleetOptions, 'horizonMs' | 'hintAgeMsMax' | 'exchangeMs' | 'leaseMsMax' | 'size' | 'discover'>
+  Pick<FleetOptions, 'horizonMs' | 'hintAgeMsMax' | 'exchangeMs' | 'leaseMsMax' | 'size' | 'discover' | 'zone'>
 > & {
   readonly isInMemory?: boolean
 }

@@ -114,7 +114,7 @@ test('options for three members, named while the fleet has one: work at once, an
     const options = { n: 3, r: 1, w: 3 }
     const carts = first.map('carts', options)
     expect((await carts.set('alice', 1)).reached).toBe(1)
-    expect(() => first.map('other', { n: 4 })).toThrow(/n is 4/)
+    expect(() => first.map('other', { n: 16 })).toThrow(/n is 16/)
     expect(() => first.map('other', { mode: 'cp', n: 3, phase1: 1, phase2: 2 })).toThrow(/do not meet/)
     await fleet.start([1, 2])
     await sleep(10_000)

@@ -201,7 +201,7 @@ export class ApKeyspace<V = unknown> {
   }
 
   #afterRead(put: Put, { receipt: read }: Entry<V>, startedAtMs: number): Put {
-    return put.after({ ms: this.#config.engine.now.monoMs - startedAtMs, isStrict: read?.strict === true, read })
+    return put.after({ ms: this.#config.engine.now.monoMs - startedAtMs, read })
   }
 
   /**

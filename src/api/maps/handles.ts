@@ -3,6 +3,7 @@
  * with the first call. A handle asserts only the options that it names (core/model/options/named-options.ts).
  */
 import { invalid, QuorateError } from '../../core/base/errors.ts'
+import { RecentMap } from '../../core/base/recent-map.ts'
 import { checkObject, shown } from '../../core/base/shape.ts'
 import type { Coordinator } from '../../core/coordinator/coordinator.ts'
 import type { Datatype } from '../../core/model/datatypes/datatype.ts'
@@ -29,6 +30,7 @@ import {
   type TypedKeyspaceOptions,
 } from '../../core/model/options/options.ts'
 import { withUsualMembers } from '../../core/model/options/quorum-options.ts'
+import type { Level } from '../../core/model/quorum/level.ts'
 import type { OpenResult } from '../../core/registry/open.ts'
 import type { Keyspace } from '../../core/requests/keyspace.ts'
 import { inBackground } from '../../runtime/async-context.ts'
@@ -39,6 +41,7 @@ import { ApKeyspace } from '../keyspaces/ap-keyspace.ts'
 import { CpKeyspace, type CpKeyspaceConfig } from '../keyspaces/cp-keyspace.ts'
 import type { KeyspaceConfig } from '../keyspaces/keyspace-calls.ts'
 import { Feeds } from '../keyspaces/watch-feed.ts'
+import { placementWarnings } from '../status/placement-warnings.ts'
 import { copyOfValue } from '../values/value-codec.ts'
 import { ApMap, type ApMapConfig } from './ap-map.ts'
 import { CpMap } from './cp-map.ts'
@@ -55,6 +58,8 @@ export interface HandleParts {
   readonly coordinator: Coordinator
   readonly engine: Engine
   readonly isFleet: boolean
+  readonly zone: string
+  readonly notices: { warn(text: string): void }
 }
 
 /** What a handle asks for. */
@@ -76,11 +81,22 @@ interface Opening {
   opened: Keyspace | undefined
 }
 
+/** The levels of the handles of one name, and the warnings that were logged for them. */
+interface Usage {
+  readonly levels: Set<Level | undefined>
+  readonly warnings: Set<string>
+}
+
+/** The application chooses names and levels, so only so many are remembered. */
+const USAGES_MAX = 1_024
+const LEVELS_MAX = 16
+
 export class KeyspaceHandles {
   readonly #parts: HandleParts
   readonly #openings = new Map<string, Opening>()
   /** State shared by all maps of a keyspace, by name. */
   readonly #maps = new Map<string, MapMemory>()
+  readonly #usages = new RecentMap<string, Usage>(USAGES_MAX)
   readonly #feeds: Feeds
 
   constructor(parts: HandleParts) {
@@ -97,6 +113,30 @@ export class KeyspaceHandles {
     return [...new Map(definitions.map((definition) => [definition.name, definition])).values()]
   }
 
+  /** The levels of this store's handles of a keyspace. `undefined` stands for the keyspace's own. */
+  levelsOf(name: string): readonly (Level | undefined)[] {
+    return [...(this.#usages.get(name)?.levels ?? [])]
+  }
+
+  #use(name: string, level: Level | undefined): void {
+    const usage = this.#usages.get(name) ?? { levels: new Set(), warnings: new Set() }
+    if (usage.levels.has(level) || usage.levels.size >= LEVELS_MAX) return
+    this.#usages.set(name, usage)
+    usage.levels.add(level)
+    const definition = level === undefined ? undefined : this.opened.find((other) => other.name === name)
+    if (definition !== undefined) this.#warnOf(definition)
+  }
+
+  #warnOf(definition: KeyspaceDefinition): void {
+    const { membership, zone, notices } = this.#parts
+    const usage = this.#usages.get(definition.name)
+    if (usage === undefined) return
+    for (const warning of placementWarnings(definition, membership.layout, { levels: [...usage.levels], zone })) {
+      if (!usage.warnings.has(warning)) notices.warn(warning)
+      usage.warnings.add(warning)
+    }
+  }
+
   /** Looks a name up in the registry. Registers nothing. */
   registered(name: string): Promise<KeyspaceDefinition | undefined> {
     checked(() => checkName(name))
@@ -108,6 +148,7 @@ export class KeyspaceHandles {
     options: AnyKeyspaceOptions<V> | TypedKeyspaceOptions | undefined,
   ): ApKeyspace<V> | CpKeyspace<V> | AnyTyped<V> {
     checkName(name)
+    this.#use(name, undefined)
     if (options === undefined) return this.#ap<V>(withoutOptions(name, 'ap'), undefined)
     if (isTyped(options)) return this.#typed<V>(this.#requestFor(name, options))
     checkObject(options, 'the argument with the options of a keyspace')
@@ -158,10 +199,11 @@ export class KeyspaceHandles {
       Object.keys(others).length === 0 && maxStaleMs === undefined
         ? withoutOptions(name)
         : this.#requestFor(name, others)
+    const apLevel = level === 'stale' || level === 'linearizable' ? undefined : level
+    this.#use(name, apLevel)
     if (isTyped(others)) return this.#typed<V>(request, { level, maxStaleMs, readFirst })
     const { inFlightMax, timeoutMs, valueBytesMax } = this.#parts.limits
     const { resolve } = others as KeyspaceOptions<V>
-    const apLevel = level === 'stale' || level === 'linearizable' ? undefined : level
     const backend = this.#backendFor(request, { resolve, level: apLevel, readFirst })
     const copierUntilOpen = (): Copier | undefined =>
       backend.isKnown() ? undefined : (value) => copyOfValue(value, valueBytesMax)
@@ -205,7 +247,7 @@ export class KeyspaceHandles {
   /** Throws for options that no keyspace of this cluster can have. */
   #requestFor<V>(name: string, options: HandleOptions<V>): Request {
     const { membership, isFleet } = this.#parts
-    const cluster = isFleet ? withUsualMembers(membership) : membership
+    const cluster = isFleet ? withUsualMembers(membership, options.n) : membership
     const request = { name, ...splitOptions(name, options, cluster) }
     if (this.#openings.has(keyOf(request))) return request
     const { named, local } = request
@@ -246,7 +288,10 @@ export class KeyspaceHandles {
   #open(request: Request, opening: Opening): Promise<Keyspace> {
     opening.opening ??= inBackground(() =>
       this.#agree(request).then(
-        (keyspace) => (opening.opened = keyspace),
+        (keyspace) => {
+          this.#warnOf(keyspace.definition)
+          return (opening.opened = keyspace)
+        },
         (error: unknown) => {
           opening.opening = undefined
           throw error

@@ -55,6 +55,11 @@ export class Notices {
     }
   }
 
+  /** Logs a state that `health()` reports as well. */
+  warn(text: string): void {
+    log(this.#logger, 'warn', `quorate ${this.#name()}: ${text}`)
+  }
+
   logRecords(entry: RecordsLog): void {
     logRecords(this.#logger, this.#name(), entry)
     if (this.#reader !== undefined) this.#reader(entry)

@@ -79,7 +79,7 @@ export abstract class Store {
   constructor(parts: Wiring) {
     this.#parts = parts
     this.#handles = new KeyspaceHandles(parts)
-    this.#monitor = new StoreMonitor(parts)
+    this.#monitor = new StoreMonitor(parts, (name) => this.#handles.levelsOf(name))
   }
 
   /** The id of this replica or client. With `discover` it changes if the process joins again, or takes over a place. */

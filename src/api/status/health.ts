@@ -29,8 +29,9 @@ export interface KeyspaceHealth {
 
 export interface Health {
   /**
-   * Whether this process can serve reads and writes of every keyspace that it knows, at the keyspace's own levels. Before it
-   * knows any: whether it reaches the majority that is needed to open one.
+   * Whether traffic should come to this process. It is first true when the process can read and write every keyspace that it knows,
+   * or reaches a majority if it knows none. It then stays true while a majority serves, or while no other side of a partition
+   * could serve its handles better. What it cannot serve meanwhile is in `warnings`.
    */
   readonly ready: boolean
   /** The reasons why it is not ready; empty while it is. */

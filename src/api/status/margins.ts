@@ -9,12 +9,16 @@ import { Keyspace } from '../../core/requests/keyspace.ts'
 import { definitionText, type KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
 import type { Membership } from '../../core/model/membership/membership.ts'
 import type { PreferenceList } from '../../core/model/membership/placement.ts'
+import { readLevelOf, type Level } from '../../core/model/quorum/level.ts'
+import { count, firstPositions } from '../../core/model/quorum/quorum.ts'
+import { isCount } from '../../core/model/options/copies.ts'
 import { QuorateError } from '../../core/base/errors.ts'
 import type { Duty } from '../../runtime/links/replica-refusals.ts'
 import type { Engine } from '../../runtime/engine.ts'
 
 /**
- * The margins of reads and writes at the keyspace's own quorums, and in AP keyspaces also at the named levels. For registers
+ * The margins of reads and writes at the keyspace's own quorums, and in AP keyspaces also at the named levels, where they
+ * cover both. An `update` needs `read` and `write`. For registers
  * `read` and `write` are the two Paxos phases, and a change needs both.
  */
 export type Margins = Readonly<Partial<Record<'read' | 'write' | (typeof LEVELS)[number], number>>>
@@ -32,7 +36,14 @@ export interface MarginsConfig {
   readonly engine: Pick<Engine, 'refusals'>
   readonly membership: Membership
   readonly zone: string
+  readonly isFleet: boolean
 }
+
+/**
+ * Who can serve the reads or the writes of a handle. `elsewhere`: some key fails here, and the replicas that do not serve this
+ * process hold a quorum of it. `nowhere`: some key fails, and would on the other side of a partition too.
+ */
+export type Served = 'here' | 'elsewhere' | 'nowhere'
 
 /** Bounds the cache, since the application chooses the keyspaces. */
 const KEYSPACES_MAX = 1_024
@@ -58,12 +69,45 @@ export class MarginGauge {
         margins[asked] = Math.min(margins[asked] ?? Infinity, spare)
       }
       least('read', keyspace.readChoice(list, undefined).quorum.spare(readable))
-      least('write', keyspace.writeChoice(list, undefined).quorum.spare(writable))
+      least('write', this.#spareOfWrites(keyspace, list, writable, nowMs))
       for (const level of levels) {
-        least(level, keyspace.readChoice(list, level).quorum.spare(readable))
+        const { quorum } = keyspace.readChoice(list, level)
+        least(level, Math.min(quorum.spare(readable), quorum.spare(writable)))
       }
     }
     return margins
+  }
+
+  /** In a sloppy keyspace each fallback makes up for one replica. With siblings, one replica has to assign the dot. */
+  #spareOfWrites(keyspace: Keyspace, list: PreferenceList, writable: number, nowMs: number): number {
+    const { quorum, level, sloppy } = keyspace.writeChoice(list, undefined)
+    if (!sloppy || !isCount(level) || list.joint !== undefined) return quorum.spare(writable)
+    const spare = count(this.#serving(keyspace.reachOf(list), 'writes', nowMs)) - quorum.required
+    return Math.max(-1, keyspace.definition.conflicts === 'lww' ? spare : Math.min(spare, count(writable) - 1))
+  }
+
+  /** For the reads and the writes of a handle at this level. Empty if the level cannot be formed. */
+  served(definition: KeyspaceDefinition, level: Level | undefined, nowMs: number): readonly Served[] {
+    const keyspace = this.#keyspace(definition)
+    if (keyspace === undefined) return []
+    const servedBy = (duty: Duty, isMet: (list: PreferenceList, positions: number) => boolean): Served => {
+      const failing = keyspace.coveringLists().filter((list) => !isMet(list, this.#serving(list, duty, nowMs)))
+      if (failing.length === 0) return 'here'
+      const othersOf = (list: PreferenceList): number =>
+        firstPositions(list.replicas.length) & ~this.#serving(list, duty, nowMs)
+      return failing.some((list) => isMet(list, othersOf(list))) ? 'elsewhere' : 'nowhere'
+    }
+    const reads = (list: PreferenceList, positions: number): boolean =>
+      keyspace.readChoice(list, readLevelOf(level)).quorum.met(positions)
+    const writes = (list: PreferenceList, positions: number): boolean =>
+      keyspace.writeChoice(list, level).quorum.met(positions)
+    try {
+      if (definition.mode === 'ap') return [servedBy('reads', reads), servedBy('writes', writes)]
+      return [servedBy('cp-votes', (list, positions) => reads(list, positions) && writes(list, positions))]
+    } catch (error) {
+      if (error instanceof QuorateError) return []
+      throw error
+    }
   }
 
   /** A bit mask of the positions whose replicas are reachable and do not refuse this duty. */
@@ -79,9 +123,9 @@ export class MarginGauge {
     const text = definitionText(definition)
     if (this.#keyspaces.has(text)) return this.#keyspaces.get(text)
     if (this.#keyspaces.size >= KEYSPACES_MAX) this.#keyspaces.clear()
-    const { membership, zone } = this.#config
+    const { membership, zone, isFleet } = this.#config
     const resolved = { definition, repair: undefined, timeoutMs: undefined }
-    const keyspace = new Keyspace(resolved, { membership, zone, timeoutMs: 1 })
+    const keyspace = new Keyspace(resolved, { membership, zone, isFleet, timeoutMs: 1 })
     const usable = canBeFormed(keyspace) ? keyspace : undefined
     this.#keyspaces.set(text, usable)
     return usable

@@ -1,7 +1,8 @@
 /**
  * Readiness: whether a process can serve its keyspaces, and if not, why. Orchestrators use it to route traffic.
  *
- * A process is not ready if a call would be refused now.
+ * A process first becomes ready when no call would be refused, which is the brake on a rollout. From then on it stays ready while
+ * traffic is better sent to it than nowhere (store-monitor.ts).
  */
 import type { KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
 import type { Replica } from '../../core/replica/replica.ts'

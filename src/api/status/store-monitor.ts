@@ -13,6 +13,7 @@ import {
   type KeyspaceDefinition,
 } from '../../core/model/options/keyspace-definition.ts'
 import { USUAL_COPIES } from '../../core/model/options/quorum-options.ts'
+import type { Level } from '../../core/model/quorum/level.ts'
 import { majorityOf } from '../../core/model/quorum/quorum.ts'
 import type { Reachability } from '../../core/protocol/notice.ts'
 import type { Engine } from '../../runtime/engine.ts'
@@ -20,6 +21,7 @@ import type { Duty } from '../../runtime/links/replica-refusals.ts'
 import { fewCopies, fleetWarnings } from './few-copies.ts'
 import type { GroupHealth, Health, KeyspaceHealth } from './health.ts'
 import { MarginGauge } from './margins.ts'
+import { placementWarnings } from './placement-warnings.ts'
 import { obstaclesOf, STORAGE_STALLED, type Obstacle } from './readiness.ts'
 
 /** The state of one replica, as a coordinator sees it. */
@@ -56,6 +58,8 @@ export interface StoreStatus {
   readonly inFlight: number
   /** Keyspaces opened through this store. */
   readonly keyspaces: readonly KeyspaceDefinition[]
+  /** What their settings cannot keep on these members and zones, and what to change. Omitted if there is nothing. */
+  readonly warnings?: readonly string[]
 }
 
 export interface MonitorParts extends Pick<StoreStatus, 'role' | 'clusterId' | 'zone'> {
@@ -66,11 +70,18 @@ export interface MonitorParts extends Pick<StoreStatus, 'role' | 'clusterId' | '
   readonly engine: Engine
 }
 
+/** The levels of the store's handles of a keyspace. */
+type HandleLevels = (name: string) => readonly (Level | undefined)[]
+
 export class StoreMonitor {
   readonly #parts: MonitorParts
   readonly #margins: MarginGauge
+  readonly #levelsOf: HandleLevels
+  /** Whether `health` has ever reported it. */
+  #wasReady = false
 
-  constructor(parts: MonitorParts) {
+  constructor(parts: MonitorParts, levelsOf: HandleLevels) {
+    this.#levelsOf = levelsOf
     this.#parts = parts
     this.#margins = new MarginGauge(parts)
   }
@@ -94,7 +105,21 @@ export class StoreMonitor {
     })
     const keyspaces = opened.map((definition) => inEffect(definition, membership.layout))
     const { epoch } = membership
-    return { id, role, clusterId, epoch, zone, replicas, inFlight: coordinator.inFlight, keyspaces }
+    const status = { id, role, clusterId, epoch, zone, replicas, inFlight: coordinator.inFlight, keyspaces }
+    const warnings = this.#placementWarnings(opened)
+    return warnings.length === 0 ? status : { ...status, warnings }
+  }
+
+  #placementWarnings(definitions: readonly KeyspaceDefinition[]): readonly string[] {
+    const { membership, zone, engine } = this.#parts
+    const { series } = engine.telemetry.times
+    return definitions.flatMap((definition) => {
+      const called = series.filter(({ keyspace }) => keyspace === definition.name).map(({ level }) => level)
+      return placementWarnings(definition, membership.layout, {
+        levels: [...this.#levelsOf(definition.name), ...called],
+        zone,
+      })
+    })
   }
 
   /** A node passes its own `obstaclesFor`, which adds the obstacles of its replica. */
@@ -111,9 +136,9 @@ export class StoreMonitor {
       ...obstaclesFor(keyspaces, monoMs),
       ...(this.#parts.engine.refusals.isStalled ? [STORAGE_STALLED] : []),
     ]
-    // Were the survivors not ready, no request would reach the keys that they still serve.
-    const lacking = this.#servesSomeKeys(monoMs) ? all.filter(({ code }) => code === 'no-quorum') : []
+    const lacking = this.#tolerated(all, keyspaces, monoMs)
     const obstacles = all.filter((obstacle) => !lacking.includes(obstacle))
+    this.#wasReady ||= obstacles.length === 0
     const { peers } = this.#parts.coordinator
     const unreached = layout.members.flatMap(({ id }, index) => (peers.usable(index, monoMs) ? [] : [id]))
     const counted = keyspaces.map(({ definition, margins }) => ({ definition: inEffect(definition, layout), margins }))
@@ -125,6 +150,7 @@ export class StoreMonitor {
           counted.map(({ definition }) => definition),
           layout,
         ),
+        ...this.#placementWarnings([...definitions.values()]),
         ...fleetWarnings(layout, unreached, known),
         ...lacking.map(({ message }) => message),
       ],
@@ -149,6 +175,35 @@ export class StoreMonitor {
       clockStepMs,
       events: [...tallies.events],
     }
+  }
+
+  /** The obstacles that are only warnings. Were all survivors not ready, no request would reach the keys that they still serve. */
+  #tolerated(obstacles: readonly Obstacle[], keyspaces: readonly KeyspaceHealth[], nowMs: number): readonly Obstacle[] {
+    const shared = obstacles.filter(({ code }) => code === 'no-quorum' || code === 'no-leader')
+    if (shared.length === 0) return shared
+    if (this.#wasReady && (this.#hasServingMajority(nowMs) || this.#servesHandles(keyspaces, nowMs))) return shared
+    return this.#servesSomeKeys(nowMs) ? shared.filter(({ code }) => code === 'no-quorum') : []
+  }
+
+  #hasServingMajority(nowMs: number): boolean {
+    const { membership, coordinator, engine } = this.#parts
+    const { holders } = membership.layout.now
+    const serves = (holder: number): boolean =>
+      coordinator.peers.usable(holder, nowMs) &&
+      engine.refusals.refusedBy(holder, nowMs).every((duty) => duty === 'leader-votes')
+    return holders.filter(serves).length >= majorityOf(holders.length)
+  }
+
+  /** Whether some handle is served here, and none better elsewhere. Without handles, all keyspaces count at their own levels. */
+  #servesHandles(keyspaces: readonly KeyspaceHealth[], nowMs: number): boolean {
+    const hasHandles = keyspaces.some(({ definition }) => this.#levelsOf(definition.name).length > 0)
+    const served = new Set(
+      keyspaces.flatMap(({ definition }) => {
+        const levels = hasHandles ? this.#levelsOf(definition.name) : [undefined]
+        return levels.flatMap((level) => this.#margins.served(definition, level, nowMs))
+      }),
+    )
+    return served.has('here') && !served.has('elsewhere')
   }
 
   /** Whether this is a fleet with more members than copies, and a majority of its voters can be reached. */

@@ -2,6 +2,7 @@
 import type { Client } from '../../api/node/client.ts'
 import { environment, secretIn } from '../../api/service/environment.ts'
 import { fewCopies, fleetWarnings, RIVAL_WARNING } from '../../api/status/few-copies.ts'
+import { placementWarnings } from '../../api/status/placement-warnings.ts'
 import type { ReplicaStatus } from '../../api/status/store-monitor.ts'
 import { majorityOf } from '../../core/model/quorum/quorum.ts'
 import { secretWarning } from '../../runtime/access/short-secret.ts'
@@ -28,7 +29,7 @@ export const statusCommand: Command = {
   positionals: [],
   options: CLIENT_OPTIONS,
   notes: `The command fails if no replica can be reached, and for a minute after the cluster has met another one of its name.
-It warns of keyspaces with n below three in a cluster of more members, of missing members, and of data that was set aside.
+It warns of keyspaces with too few copies for their settings, of missing members, and of data that was set aside.
 ${CLIENT_NOTES}`,
   examples: ['quorate status', 'quorate status --json'],
   run: (input, output) =>
@@ -64,7 +65,8 @@ async function copiesWarnings(client: Client): Promise<readonly string[]> {
   const keyspaces = await client.registeredKeyspaces({ timeoutMs: MEASURE_MS }).catch(() => [])
   const { layout, unreached } = client.memberChanges
   const counted = keyspaces.map((definition) => inEffect(definition, layout))
-  return [...fleetWarnings(layout, unreached, keyspaces), ...fewCopies(counted, layout)]
+  const placement = keyspaces.flatMap((definition) => placementWarnings(definition, layout))
+  return [...fleetWarnings(layout, unreached, keyspaces), ...fewCopies(counted, layout), ...placement]
 }
 
 /** Empty if the members cannot be asked, for lack of the right or of time. */

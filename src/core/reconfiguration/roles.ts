@@ -68,11 +68,21 @@ function isLess(one: readonly number[], other: readonly number[]): boolean {
 }
 
 /** Explains why a keyspace cannot work with these roles; `undefined` if all can. */
-export function findRoleProblem(layout: ClusterLayout, next: Roles, { definitions }: RoleFacts): string | undefined {
+export function findRoleProblem(
+  layout: ClusterLayout,
+  next: Roles,
+  { definitions, reached }: RoleFacts,
+): string | undefined {
   const { length } = next.holders
   if (new Set([...layout.now.voters, ...next.voters]).size > POSITIONS_MAX) {
     return `the voters before and after would be more than ${POSITIONS_MAX}: let more of the present ones stay at first`
   }
+  // A fleet has fewer copies than `n` while it runs fewer processes, but never because members have fallen silent.
+  const isMissed = (member: number): boolean => !isIn(reached, member) && layout.members[member]?.intent === undefined
+  const expected =
+    layout.fleet === undefined
+      ? Infinity
+      : layout.now.holders.filter((member) => next.holders.includes(member) || isMissed(member)).length
   const hasLimit = isWide({ members: layout.members, layout: { ...layout, next } })
   for (const definition of definitions) {
     const { name } = definition
@@ -81,7 +91,7 @@ export function findRoleProblem(layout: ClusterLayout, next: Roles, { definition
       return `keyspace ${name} would have ${most} copies of each key, and more than ${POSITIONS_MAX} replicas allow ${WIDE_COPIES_MAX}: lower its n first`
     }
     const n = staysOnVoters(definition, layout) ? 0 : wantedCopies(definition, next)
-    if (n > Math.max(length, USUAL_COPIES)) {
+    if (Math.min(n, expected) > Math.max(length, USUAL_COPIES)) {
       return `keyspace ${name} has ${n} copies of each key, and ${length} replicas would be left: lower its n first`
     }
     // A keyspace that is already unusable does not block the change.

@@ -11,22 +11,24 @@ import {
 import type { Repair, ResolvedKeyspace } from '../model/options/options.ts'
 import { withCopies } from '../model/options/copies.ts'
 import type { ClusterLayout, Member } from '../model/membership/layout.ts'
-import { publicName } from '../model/membership/places.ts'
+import { placesOf, publicName } from '../model/membership/places.ts'
 import type { Membership } from '../model/membership/membership.ts'
 import {
   inEachPart,
   partitionOf,
   placementOf,
+  wantedCopies,
   type Placement,
   type PreferenceList,
 } from '../model/membership/placement.ts'
-import { and, name as nameOf, type Expression } from '../model/quorum/expression.ts'
+import { and, name as nameOf, namesOf, type Expression } from '../model/quorum/expression.ts'
 import { findDisjoint, implies } from '../model/quorum/intersect.ts'
-import { ANY, type Level } from '../model/quorum/level.ts'
+import { ANY, countOf, dependsOnOwnZone, levelName, type Level } from '../model/quorum/level.ts'
+import { parseExpression } from '../model/quorum/parse-expression.ts'
 import { BothQuorums } from '../model/quorum/both-quorums.ts'
 import { POSITIONS_MAX, type ListQuorum } from '../model/quorum/quorum.ts'
 import { isExpression, isLevel, quorumExpression, quorumOf, quorumText } from '../model/quorum/quorum-text.ts'
-import { expressionsPerZone, layoutOf } from '../model/membership/prove-quorums.ts'
+import { applicableExpressions, expressionsPerZone, layoutOf } from '../model/membership/prove-quorums.ts'
 import type { Debt } from '../model/membership/fleet-state.ts'
 import { debtOn } from '../model/membership/owed-writes.ts'
 
@@ -64,6 +66,8 @@ export interface KeyspaceOwner {
   /** The coordinator's zone. */
   readonly zone: string
   readonly timeoutMs: number
+  /** Whether the cluster is a fleet, which its first layout does not say yet. */
+  readonly isFleet?: boolean | undefined
 }
 
 /** Calls may pass their own quorum expressions, so the caches are cleared at this size. */
@@ -184,19 +188,47 @@ export class Keyspace {
       level: `${choice.level} and ${before}`,
       quorum: new BothQuorums(choice.quorum, other.quorum),
       sloppy: false,
-      ...this.#prove(side, list, [choice.level, before]),
+      ...this.#prove(side, list, [choice.level, other.level]),
     }
   }
 
   /** A count that the replicas after a move cannot reach means all of them. */
   #levelChoice(side: Side, list: PreferenceList, level: Level): Choice {
     const [now = list] = list.joint ?? []
-    const choice = this.#choice(side, now, this.#textOf(level, now))
+    const choice = this.#choice(side, now, this.#textOf(this.#outgrows(level, now) ? 'all' : level, now))
     if (list.joint === undefined) return choice
     return jointChoice(list, (part) => {
       const isTooMany = level !== 'quorum' && Number(choice.level) > part.replicas.length
       return this.#levelChoice(side, part, isTooMany ? 'all' : level)
     })
+  }
+
+  get #isInFleet(): boolean {
+    return this.#owner.isFleet === true || this.#owner.membership.layout.fleet !== undefined
+  }
+
+  /**
+   * Whether a level counts or names replicas that a key will have once its fleet runs `n` processes. Until then it means all of
+   * them. Unreachable replicas stay in the list, so they lower no level.
+   */
+  #outgrows(level: Level, list: PreferenceList): boolean {
+    const n = wantedCopies(this.definition, this.#owner.membership.layout.now)
+    if (list.replicas.length >= n || !this.#isInFleet) return false
+    if (!isExpression(level)) {
+      const count = typeof level === 'number' ? level : (countOf(level, list.replicas.length) ?? 0)
+      return Number.isInteger(count) && count > list.replicas.length && count <= n
+    }
+    const names = applicableExpressions(level, this.#layoutOf(list)).length > 0 ? [] : namesIn(level)
+    return names.length > 0 && names.every((name) => name.startsWith('@') || placesOf(n).includes(name))
+  }
+
+  /**
+   * A fleet may not have brought a key to this zone yet. A local level then counts all of its replicas. A majority of them
+   * contains the majority of some zone, so it intersects whatever the local quorums of all zones intersect.
+   */
+  #fromHere(level: string, { zones }: PreferenceList): string {
+    if (!dependsOnOwnZone(level) || zones.includes(this.#owner.zone) || !this.#isInFleet) return level
+    return levelName(level === 'local-one' ? 'one' : 'quorum', zones.length)
   }
 
   #defaultWriteChoice(list: PreferenceList): Choice {
@@ -256,7 +288,8 @@ export class Keyspace {
     return text
   }
 
-  #choice(side: Side, list: PreferenceList, level: string): Choice {
+  #choice(side: Side, list: PreferenceList, asked: string): Choice {
+    const level = this.#fromHere(asked, list)
     if (this.#layout !== this.#owner.membership.layout) {
       this.#layout = this.#owner.membership.layout
       this.#choices.clear()
@@ -331,6 +364,15 @@ function jointChoice(list: PreferenceList, choiceIn: (part: PreferenceList) => C
     isReplaceable: now.isReplaceable || next.isReplaceable,
     settles: now.settles && next.settles,
     containsReadQuorum: now.containsReadQuorum && next.containsReadQuorum,
+  }
+}
+
+/** Empty for a text that is no expression, whose error comes with its canonical form. */
+function namesIn(text: string): readonly string[] {
+  try {
+    return namesOf(parseExpression(text, { anyZone: true }))
+  } catch {
+    return []
   }
 }
 

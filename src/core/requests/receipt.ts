@@ -54,8 +54,8 @@ export interface ReceiptFacts {
 export interface EarlierSteps {
   /** The time of the whole call. */
   readonly ms: number
-  /** Whether they leave the call strict. */
-  readonly isStrict: boolean
+  /** False if the call has left out a read that it needs to be strict. */
+  readonly isStrict?: boolean
   /** The read that the last step builds on. */
   readonly read?: Receipt | undefined
 }
@@ -84,7 +84,7 @@ export class Receipt {
   }
 
   /** @internal The receipt of a call of several steps, of which this one was the last. */
-  after({ ms, isStrict, read }: EarlierSteps): Receipt {
+  after({ ms, isStrict = true, read }: EarlierSteps): Receipt {
     const facts = this.#facts
     const earlierMs = Math.max(0, ms - facts.ms)
     const first = read && read.#facts
@@ -93,7 +93,12 @@ export class Receipt {
       const lastMs = facts.tookMs[position] as number
       return readMs >= 0 || lastMs < 0 ? readMs : earlierMs + lastMs
     })
-    const receipt = new Receipt({ ...facts, strict: facts.strict && isStrict, ms: earlierMs + facts.ms, tookMs })
+    const receipt = new Receipt({
+      ...facts,
+      strict: facts.strict && isStrict && read?.strict !== false,
+      ms: earlierMs + facts.ms,
+      tookMs,
+    })
     receipt.#read = read
     return receipt
   }

@@ -75,11 +75,11 @@ export function checkQuorums(definition: KeyspaceDefinition, { layout: cluster }
 
 /**
  * `checkQuorums` for a new keyspace, which also needs as many members as it has copies, beyond the usual three. One with a
- * leader is on all voters whatever its `n`.
+ * leader is on all voters whatever its `n`. A fleet may not have grown to its size yet.
  */
-export function checkNewKeyspace(definition: KeyspaceDefinition, cluster: Cluster): void {
+export function checkNewKeyspace(definition: KeyspaceDefinition, cluster: Cluster, isFleet = false): void {
   const { n, leader } = definition
-  if (leader !== true && n > copiesMax(withUsualMembers(cluster))) {
+  if (leader !== true && n > copiesMax(withUsualMembers(cluster, isFleet ? n : undefined))) {
     throw invalid(`n is ${n}, and ${whyNoMoreCopies(cluster, cluster.layout.now.holders.length)}`)
   }
   checkQuorums(definition, cluster)

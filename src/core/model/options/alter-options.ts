@@ -61,7 +61,7 @@ export function alteredDefinition(
   // The keyspace has more copies than there are members. The options have to work now, and once it has them all.
   const forPresentMembers = (): KeyspaceDefinition => withChanges(withCopies(before, length), options, cluster)
   if (before.n > copiesMax(cluster)) forPresentMembers()
-  const grown = withChanges(before, options, withUsualMembers(cluster))
+  const grown = withChanges(before, options, withUsualMembers(cluster, before.n))
   return hasDisjointPhases(grown) ? forPresentMembers() : grown
 }
 

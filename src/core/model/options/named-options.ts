@@ -135,7 +135,8 @@ export function withSomeCopies<Options extends Pick<NamedOptions, 'n' | 'leader'
 
 /**
  * The definition of a new keyspace with these options. Throws `QUORATE_INVALID_OPTION` if they need more members, or
- * `QUORATE_QUORUMS_DISJOINT`. In a fleet, whose processes cannot know how many have joined yet, they may count on three.
+ * `QUORATE_QUORUMS_DISJOINT`. In a fleet, whose processes cannot know how many have joined yet, they may count on three,
+ * or on the `n` that they name.
  */
 export function definitionFor(
   name: string,
@@ -149,7 +150,7 @@ export function definitionFor(
     definition = among(cluster)
   } catch (error) {
     if (!isFleet) throw error
-    definition = among(withUsualMembers(cluster))
+    definition = among(withUsualMembers(cluster, named.n))
   }
   // The proof of the quorums covers only the present members.
   if (definition.n > (cluster.layout?.now.holders ?? cluster.members).length && hasDisjointPhases(definition)) {

@@ -56,12 +56,16 @@ export function isWide({ members, layout }: ClusterShape): boolean {
   return new Set([...(layout?.now.holders ?? members), ...(layout?.next?.holders ?? [])]).size > POSITIONS_MAX
 }
 
-/** A cluster of one or two as it will be with three members, for counting only. A larger one as it is. */
-export function withUsualMembers({ members, layout }: ClusterShape): ClusterShape {
+/**
+ * A cluster as it will be with three members, or with enough for the `n` that a keyspace of a fleet names, for counting only. A
+ * larger one as it is.
+ */
+export function withUsualMembers({ members, layout }: ClusterShape, n: number = USUAL_COPIES): ClusterShape {
   const { founders = members, now = { holders: members, voters: members } } = layout ?? {}
-  const filled = (list: readonly unknown[]): readonly unknown[] =>
-    Array.from({ length: Math.max(list.length, USUAL_COPIES) }, (_, at) => list[at])
-  return { members, layout: { ...layout, founders, now: { holders: filled(now.holders), voters: filled(now.voters) } } }
+  const filled = (list: readonly unknown[], least = USUAL_COPIES): readonly unknown[] =>
+    Array.from({ length: Math.max(list.length, USUAL_COPIES, least) }, (_, at) => list[at])
+  const holders = filled(now.holders, Number.isInteger(n) && n <= WIDE_COPIES_MAX ? n : USUAL_COPIES)
+  return { members, layout: { ...layout, founders, now: { holders, voters: filled(now.voters) } } }
 }
 
 /** The default `n` of a keyspace among these members. */

@@ -125,7 +125,8 @@ export function isLevelWord(level: unknown): level is LevelWord {
   return (WORDS as readonly unknown[]).includes(level)
 }
 
-function countOf(level: unknown, n: number): number | undefined {
+/** The number of replicas that a word asks for among `n`; `undefined` for any other level. */
+export function countOf(level: unknown, n: number): number | undefined {
   switch (level) {
     case 'one':
       return 1
