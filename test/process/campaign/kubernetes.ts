@@ -1,6 +1,7 @@
 /**
  * `npm run campaign -- kubernetes`: applies the manifests of examples/deploy, unchanged, to the real API server and controllers,
- * in a namespace that enforces the `restricted` level of pod security. A client writes throughout.
+ * in a namespace that enforces the `restricted` level of pod security. A client writes throughout, to a default map, a weak one,
+ * and one that writes to all replicas.
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -8,7 +9,7 @@ import path from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { buildSync } from 'esbuild'
 import type { Output } from '../../../src/cli/terminal/output.ts'
-import { connect, type Client } from '../../../src/index.ts'
+import { connect, type Client, type QuorateError } from '../../../src/index.ts'
 import { buildCli } from '../built-cli.ts'
 import { inParts } from './addition.ts'
 import { ControlPlane, whyNoControlPlane } from './control-plane.ts'
@@ -21,8 +22,18 @@ const SECRET = 'the secret of this campaign'
 const STEP_MS = 600_000
 const WRITE_MS = 50
 const READ_KEYS = 10_000
+/** With the default quorums, with the weakest, and with writes that need every replica. */
+const MAPS = { carts: {}, visits: { r: 1, w: 1 }, flags: { r: 1, w: 3 } } as const
+const NAMES = Object.keys(MAPS) as readonly MapName[]
+/** The keys that the two other maps have before. */
+const OTHER_KEYS = 1_000
+
+type MapName = keyof typeof MAPS
 
 interface StepResult {
+  readonly map: MapName
+  /** Writes to all replicas that failed, as they do while a pod restarts. */
+  readonly unserved: number
   readonly workload: string
   readonly step: string
   readonly seconds: number
@@ -36,7 +47,7 @@ class Workload {
   readonly kubelet: Kubelet
   readonly #api: ControlPlane
   readonly #kind: keyof typeof MANIFESTS
-  readonly #keys: string[] = []
+  readonly #keys: Record<MapName, string[]> = { carts: [], visits: [], flags: [] }
   #client: Client | undefined
 
   constructor(kind: keyof typeof MANIFESTS, plan: Omit<KubeletPlan, 'namespace'>) {
@@ -65,9 +76,12 @@ class Workload {
     await within(STEP_MS, 'the first start', this.#settled())
     const discover = (): string[] => (this.kubelet.names.get('quorate') ?? []).map((address) => `ws://${address}:7101`)
     this.#client = await connect({ cluster: 'shop', discover, secret: SECRET })
-    const carts = this.#client.map('carts')
-    await inParts(keys, (key) => carts.set(`old-${key}`, 'x'.repeat(200), { timeoutMs: 60_000 }))
-    for (let key = 0; key < keys; key++) this.#keys.push(`old-${key}`)
+    for (const name of NAMES) {
+      const map = this.#client.map(name, MAPS[name])
+      const count = name === 'carts' ? keys : Math.min(keys, OTHER_KEYS)
+      await inParts(count, (key) => map.set(`old-${key}`, 'x'.repeat(200), { timeoutMs: 60_000 }))
+      for (let key = 0; key < count; key++) this.#keys[name].push(`old-${key}`)
+    }
   }
 
   /** Waits until the controller is content, and the old pods have gone. */
@@ -110,35 +124,49 @@ class Workload {
     ]
   }
 
-  async play(step: string, begin: () => Promise<unknown>): Promise<StepResult> {
-    const carts = (this.#client as Client).map('carts')
-    const startedAtMs = performance.now()
-    const state = { isOver: false, calls: 0, failed: [] as string[] }
-    const writing = (async (): Promise<void> => {
-      for (; !state.isOver; await sleep(WRITE_MS)) {
-        const key = `new-${this.#keys.length}-${state.calls++}`
-        await carts.set(key, 1).then(
-          () => this.#keys.push(key),
-          ({ message }: Error) => state.failed.push(message),
-        )
-      }
-    })()
-    await within(
+  play(step: string, begin: () => Promise<unknown>): Promise<StepResult[]> {
+    const played = within(
       STEP_MS,
       step,
       begin().then(() => this.#settled()),
-    ).finally(() => (state.isOver = true))
+    )
+    return Promise.all(NAMES.map((name) => this.#use(name, step, played)))
+  }
+
+  /** Writes to one map until the step is over, and then reads all of its keys. */
+  async #use(name: MapName, step: string, played: Promise<unknown>): Promise<StepResult> {
+    const map = (this.#client as Client).map(name)
+    const written = this.#keys[name]
+    const startedAtMs = performance.now()
+    const state = { isOver: false, calls: 0, unserved: 0, failed: [] as string[] }
+    const writing = (async (): Promise<void> => {
+      for (; !state.isOver; await sleep(WRITE_MS)) {
+        const key = `new-${written.length}-${state.calls++}`
+        await map.set(key, 1).then(
+          () => written.push(key),
+          ({ code, message }: QuorateError) =>
+            name === 'flags' && (code === 'QUORATE_UNAVAILABLE' || code === 'QUORATE_TIMEOUT')
+              ? state.unserved++
+              : state.failed.push(message),
+        )
+      }
+    })()
+    await played.finally(() => (state.isOver = true))
     await writing
     const seconds = Math.round((performance.now() - startedAtMs) / 1_000)
-    const keys = this.#keys.length
-    const { failed } = state
+    const keys = written.length
+    const { failed, unserved } = state
+    // All pods are back, so every map takes writes again.
+    await map.set('after', step).catch(({ message }: Error) => failed.push(message))
+    // Only a read of all replicas is sure to meet a write to one.
+    const reading = { timeoutMs: 120_000, ...(name === 'visits' && { level: 'all' }) }
     let lost = keys
     for (let from = 0; from < keys; from += READ_KEYS) {
-      const { size, errors } = await carts.getMany(this.#keys.slice(from, from + READ_KEYS), { timeoutMs: 120_000 })
+      const { size, errors } = await map.getMany(written.slice(from, from + READ_KEYS), reading)
       for (const { message } of errors.values()) failed.push(message)
       lost -= size + errors.size
     }
-    return { workload: this.#kind, step, seconds, calls: state.calls + keys, failed, keys, lost }
+    return { workload: this.#kind, map: name, unserved, step, seconds, calls: state.calls + keys, failed, keys, lost }
   }
 
   async stop(): Promise<void> {
@@ -148,9 +176,12 @@ class Workload {
 }
 
 function print(result: StepResult, output: Output): void {
-  const { workload, step, seconds, calls, failed, keys, lost } = result
-  const text = `${workload.padEnd(12)}${step.padEnd(9)}${String(seconds).padStart(4)} s  ${lost} of ${keys} keys lost, ${failed.length} of ${calls} calls failed`
-  output.print({ target: 'kubernetes', ...result }, text)
+  const { workload, map, unserved, step, seconds, calls, failed, keys, lost } = result
+  const text = `${workload.padEnd(12)}${step.padEnd(9)}${map.padEnd(7)}${String(seconds).padStart(4)} s  ${lost} of ${keys} keys lost, ${failed.length} of ${calls} calls failed`
+  output.print(
+    { target: 'kubernetes', ...result },
+    unserved === 0 ? text : `${text}, and ${unserved} writes to all lacked a replica`,
+  )
   for (const message of failed.slice(0, 3)) output.fail(message)
   if (lost + failed.length > 0) process.exitCode = 1
 }
@@ -181,7 +212,7 @@ export async function onKubernetes(keys: number, output: Output): Promise<void> 
         await workload.apply(keys)
         for (const [step, begin] of workload.steps) {
           output.progress(`${kind}: ${step}`)
-          print(await workload.play(step, begin), output)
+          for (const result of await workload.play(step, begin)) print(result, output)
         }
       } finally {
         await workload.stop()

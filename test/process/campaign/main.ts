@@ -15,6 +15,7 @@ import { FAULTS } from './faults.ts'
 import { grow } from './growth.ts'
 import { onKubernetes } from './kubernetes.ts'
 import { CAMPAIGN, optionsOf, type CommandLine } from './options.ts'
+import { tryQuorums } from './quorums.ts'
 
 const SHOWN_MAX = 10
 
@@ -24,6 +25,7 @@ async function main(options: CommandLine, output: Output): Promise<void> {
   if (target === 'kubernetes') return onKubernetes(options.keys, output)
   if (target === 'growth') return grow({ keys: options.keys, kills: options.faults.kill > 0 }, output)
   if (target === 'addition') return addOne(options.keys, output)
+  if (target === 'quorums') return tryQuorums(output)
   if (target === 'all' || target === 'members') return weather(options, output)
   output.remark(`${target}, ${replicas} replicas, seed ${seed}`)
   const built = buildCli()

@@ -21,7 +21,7 @@ export interface CampaignOptions {
 
 export interface CommandLine extends Omit<CampaignOptions, 'target'> {
   /** `all` and `members` are storms. */
-  readonly target: TargetName | 'all' | 'members' | 'deploys' | 'kubernetes' | 'growth' | 'addition'
+  readonly target: TargetName | 'all' | 'members' | 'deploys' | 'kubernetes' | 'growth' | 'addition' | 'quorums'
   readonly deploys: number
   readonly keys: number
   /** How long a storm lasts. */
@@ -83,6 +83,8 @@ export const CAMPAIGN: Syntax = {
   growth      1, 3, 5 and then 3 replicas with disks, by the command line and under load; one is killed in each
               change, unless --kills is 0
   addition    no faults: a fourth replica is added under load, and what that takes is measured
+  quorums     all pairs of R and W for N = 3, and a quorum set, with none, one and two replicas killed: expected
+              beside observed, for get, watch, set and update
 
 Further faults of a schedule: ${[...DISK_FAULTS, ...REPLACEMENTS].join(', ')}.
 The command exits with 1 if a promise was broken or nobody went on after a fault, and with 2 for an invalid command line.`,
@@ -91,8 +93,8 @@ The command exits with 1 if a promise was broken or nobody went on after a fault
 
 export function optionsOf(input: Input): CommandLine {
   const target = input.optional(0) ?? 'seat'
-  if (![...TARGETS, 'all', 'members', 'deploys', 'kubernetes', 'growth', 'addition'].includes(target)) {
-    const known = `${TARGETS.join(', ')}, all, members, deploys, kubernetes, growth or addition`
+  if (![...TARGETS, 'all', 'members', 'deploys', 'kubernetes', 'growth', 'addition', 'quorums'].includes(target)) {
+    const known = `${TARGETS.join(', ')}, all, members, deploys, kubernetes, growth, addition or quorums`
     throw usage(CAMPAIGN, `there is no target ${JSON.stringify(target)}: use ${known}`)
   }
   const replicas = input.number('replicas', { min: 3, max: 5 }) ?? 3
