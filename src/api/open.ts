@@ -14,7 +14,7 @@ import { opening } from './node/opening.ts'
  * unreachable peers, and at most two heartbeats (2 seconds) for one that does not respond.
  *
  * With `discover` instead of `id` and `peers`, the process finds the others and chooses its own id. The call resolves once they
- * have agreed, and a majority is reachable.
+ * have agreed, and a majority is reachable. A member that restarts on its data waits at most 20 heartbeats for that majority.
  *
  * Throws `QUORATE_INVALID_OPTION` for invalid options, a port in use, or an id under which another process runs, and
  * `QUORATE_STORAGE` for a data directory that belongs to another replica, is in use, or is damaged. With `discover` also

@@ -401,6 +401,7 @@ const UNFINISHED = 'a change could not be finished'
 /** Messages that are accepted under overload, since they add no answer that waits for the disk. */
 const ALWAYS_TAKEN: ReadonlySet<string> = new Set<ToReplica['kind']>([
   'ping',
+  'waive',
   'compared',
   'differing',
   'transferred',

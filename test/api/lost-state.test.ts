@@ -135,14 +135,17 @@ describe('an older copy of the data', () => {
     await Promise.all([late.close(), a.close()])
   })
 
-  test('of a replica that nobody can tell of it: no request is taken', async () => {
+  test('of a replica that nobody can tell of it: no strict call is served', async () => {
     const cluster = await start({ dataDir })
     const keyspace = freshKeyspace<string>(cluster.store)
     await keyspace.put('k', 'v', { level: 'all' })
+    const readOne = cluster.store.keyspace('read-one', { mode: 'ap', r: 1, w: 3 })
+    await readOne.put('k', 'v')
     await Promise.all(['a', 'b', 'c'].map((id) => cluster.kill(id)))
     await cluster.restart('b')
     await seen(cluster.store, { b: REACHABLE, a: GONE, c: GONE })
-    const error = await errorOf(keyspace.get('k', { level: 'one' }))
+    expect(await keyspace.get('k', { level: 'one' })).toMatchObject({ value: 'v', receipt: { strict: false } })
+    const error = await errorOf(readOne.get('k'))
     expect(error.replicas['b']).toMatch('refused: catching-up (it has just started')
     await cluster.restart('c')
     await caughtUp(cluster, 'b')

@@ -24,7 +24,7 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
   {
     name: 'second-process-unnoticed',
     file: 'core/recovery/recovery.ts',
-    before: '(before.bootCounter === bootCounter && before.run === boot.run)',
+    before: '(before.bootCounter === bootCounter && isOwnRun)',
     after: 'before.bootCounter === bootCounter',
     breaks: 'two processes over copies of one directory are noticed',
     tests: RECOVERY,
@@ -80,8 +80,8 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
   {
     name: 'lost-data-reads',
     file: 'core/recovery/recovery.ts',
-    before: 'this.refusalReason === undefined && !this.#self.isRecovering',
-    after: 'this.refusalReason === undefined',
+    before: 'this.#self.isRecovering || this.#config.keyspaces.isRecovering(definition)',
+    after: 'this.#config.keyspaces.isRecovering(definition)',
     breaks: 'a replica that lost its data takes no part in reads until it has recovered',
     tests: RECOVERY,
     equivalent: 'each of its keyspaces is marked as recovering as well, until the replica has recovered',

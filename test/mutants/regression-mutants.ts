@@ -68,8 +68,8 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
   {
     name: 'replaced-retry-has-no-dot',
     file: 'core/ap/dot-assigner.ts',
-    before: 'counter: known.counter,',
-    after: 'counter: current.siblings.some(({ op }) => op === request.op) ? known.counter : 0,',
+    before: 'counter, floor: 0,',
+    after: 'counter: current.siblings.some(({ op }) => op === request.op) ? counter : 0, floor: 0,',
     breaks: 'a retry of a replaced write returns a context with that write',
     tests: SCENARIOS,
   },

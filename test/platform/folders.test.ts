@@ -131,8 +131,10 @@ test('all stop at once: each keeps its place, and one alone says what it lacks',
     await expect(fleet.machine.run(() => openAlone({ dataDir: fleet.dataOf(1) }))).rejects.toThrow(
       /one of the 3 replicas/,
     )
-    await expect(fleet.start([1], { joinMs: 10_000 })).rejects.toThrow(/cannot be reached/)
-    await fleet.start([1, 2])
+    await fleet.start([1], { joinMs: 10_000 })
+    expect(fleet.nodes.get(1)?.health().ready).toBe(false)
+    expect(fleet.nodes.get(1)?.health().obstacles.at(-1)?.message).toMatch(/cannot be reached/)
+    await fleet.start([2])
     await fleet.check()
   }))
 

@@ -9,9 +9,9 @@ import { errorFrom } from '../../core/base/shape.ts'
 import type { Departed, DeparturePlan } from '../../core/fleet/departure.ts'
 import { Participation, type Action, type Observation } from '../../core/fleet/participation.ts'
 import type { FoundCluster } from '../../core/fleet/sighting.ts'
-import type { Slot } from '../../core/fleet/slot-choice.ts'
+import { rememberedAddresses, type Slot } from '../../core/fleet/slot-choice.ts'
 import { rejectionOf } from '../../runtime/membership/layout-query.ts'
-import { endpointOf, linkOptionsOf } from '../../runtime/membership/temporary-link.ts'
+import { endpointOf, isRefusal, linkOptionsOf } from '../../runtime/membership/temporary-link.ts'
 import { PATH } from '../../runtime/transport/address.ts'
 import { askingFor } from '../../runtime/transport/certificates.ts'
 import type { Network } from '../../runtime/transport/transport.ts'
@@ -187,7 +187,8 @@ class FleetProcess implements Fleet {
     const refusal = this.#refusal
     const setback = refusal && { why: refusal.message, isOut: rejectionOf(refusal) !== 'in-use' }
     this.#refusal = undefined
-    return { sighting, replica: wiring && viewOf(wiring), name: this.#name, setback }
+    const isRejected = wiring?.mesh.problems.some(isRefusal)
+    return { sighting, replica: wiring && viewOf(wiring), name: this.#name, setback, isRejected }
   }
 
   async #perform(action: Exclude<Action, Departed>): Promise<void> {
@@ -198,6 +199,10 @@ class FleetProcess implements Fleet {
         return this.#start(action)
       case 'connect':
         return this.#connect(action.cluster)
+      case 'recall': {
+        const { own = [] } = (await this.#folder?.ownRecords(action.slot)) ?? {}
+        return this.#search.fallBackOn(rememberedAddresses(action.slot, own))
+      }
       case 'settle':
         return this.#folder?.write(action.slot)
       case 'open':

@@ -4,10 +4,11 @@
  */
 import { once } from 'node:events'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
+import type { RememberedAddresses } from '../../core/fleet/slot-choice.ts'
 import type { LinkOptions } from '../../runtime/membership/temporary-link.ts'
 import type { Listener, ListenOptions, SharedServer } from '../../runtime/transport/transport.ts'
 import type { FoundAddresses } from './finder.ts'
-import { hostOf, isWildcard, nearestAddress } from './own-addresses.ts'
+import { addressAmong, hostOf, isWildcard, nearestAddress } from './own-addresses.ts'
 
 export interface BindPlan extends Pick<ListenOptions, 'local' | 'handlers'> {
   readonly links: LinkOptions
@@ -41,6 +42,15 @@ export async function bindAddress(plan: BindPlan, found: FoundAddresses | undefi
   // Which of its addresses the others use shows only in the list.
   if (problem !== undefined && advertise === undefined && isWildcard(host)) return { why: problem, areAllTaken: false }
   return listenAt({ host, port, shared }, plan, (url) => advertise ?? discoveredAs(url, urls))
+}
+
+/** The earlier address of a process. A pod that was created anew has another one, which is in the network of the members. */
+export function candidatesFrom(
+  { own, others }: RememberedAddresses,
+  { isListEmpty }: { readonly isListEmpty: boolean },
+): readonly string[] {
+  const host = isListEmpty ? addressAmong([own, ...others].map(hostOf)) : undefined
+  return host === undefined ? [own] : [own, own.replace(hostOf(own), host)]
 }
 
 async function atListedAddress(plan: BindPlan, { urls, problem }: FoundAddresses): Promise<Binding> {

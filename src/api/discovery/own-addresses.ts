@@ -45,6 +45,12 @@ export function nearestAddress(
   return listed ?? external.toSorted((a, b) => nearness(b) - nearness(a))[0]?.address ?? '127.0.0.1'
 }
 
+/** The address of this machine that begins with the same two numbers as one of these, if there is exactly one. */
+export function addressAmong(hosts: readonly string[]): string | undefined {
+  const near = interfaces().filter(({ address }) => hosts.some((host) => sharedParts(address, host) >= 2))
+  return near.length === 1 ? near[0]?.address : undefined
+}
+
 function sharedParts(...addresses: readonly [string, string]): number {
   const [one = [], other = []] = addresses.map((address) => address.split(/[.:]/))
   const differing = one.findIndex((part, at) => part !== other[at])

@@ -10,6 +10,7 @@ import path from 'node:path'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { errorFrom } from '../../core/base/shape.ts'
 import type { Departed } from '../../core/fleet/departure.ts'
+import type { RecordWrite } from '../../core/model/records/record.ts'
 import { registeredIn } from '../../core/registry/registered-keyspaces.ts'
 import type { FormerReplica } from '../../core/offers/earlier-data.ts'
 import { readSelf } from '../../core/recovery/boot-counter.ts'
@@ -112,14 +113,20 @@ export class SlotFolder {
   }
 
   /** The incarnation of the replica's data, followed by its earlier ones. Empty if the data has no keyspace, and so no record. */
-  async #incarnationsIn({ id }: Slot): Promise<readonly number[]> {
-    if (!this.#disk.has(this.#replica)) return []
+  async #incarnationsIn(slot: Slot): Promise<readonly number[]> {
+    const { own, incarnation } = await this.ownRecords(slot)
+    if (!own.some((write) => registeredIn(write) !== undefined)) return []
+    return [incarnation, ...own.flatMap((write) => readSelf(write)?.past ?? [])]
+  }
+
+  /** Reads the records that the replica keeps about itself. Throws if a process uses the data. */
+  async ownRecords({ id }: Slot): Promise<{ readonly own: readonly RecordWrite[]; readonly incarnation: number }> {
+    if (!this.#disk.has(this.#replica)) return { own: [], incarnation: 0 }
     const owner = { clusterId: this.#cluster, replicaId: id, randomIdentity: randomId }
     const storage = await this.#disk.open({ directory: this.#replica, ...owner })
     const own = storage.own()
     await storage.close()
-    if (!own.some((write) => registeredIn(write) !== undefined)) return []
-    return [storage.identity.incarnation, ...own.flatMap((write) => readSelf(write)?.past ?? [])]
+    return { own, incarnation: storage.identity.incarnation }
   }
 
   /** What this folder has noted of its earlier data in the cluster with this bootstrap number. */

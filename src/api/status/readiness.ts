@@ -65,7 +65,7 @@ export function obstaclesAt(replica: Pick<Replica, 'recovery' | 'keyspaces'>): O
   if (recovery === undefined) return []
   const { refusalReason } = recovery
   if (refusalReason !== undefined)
-    return [{ code: 'catching-up', message: `this replica serves no requests: ${refusalReason}` }]
+    return [{ code: 'catching-up', message: `this replica serves no strict calls: ${refusalReason}` }]
   const obstacles: Obstacle[] = []
   if (!recovery.isInSync) {
     const message = 'this replica is recovering writes that it may have lost, and takes no part in reads'

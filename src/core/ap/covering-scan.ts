@@ -31,7 +31,7 @@ const PAGE_TIMEOUTS = 0.25
 export abstract class CoveringScan extends WideOperation {
   readonly kind = 'scan'
   readonly plan: ScanPlan
-  protected readonly needs: MemberQuorum
+  protected readonly needs: CoverQuorum
 
   constructor(plan: ScanPlan) {
     super(plan.list, plan.times)
@@ -62,6 +62,10 @@ export abstract class CoveringScan extends WideOperation {
 
   override get keyspaceFingerprint(): number {
     return this.plan.keyspace.fingerprint
+  }
+
+  override get acceptsUnconfirmed(): boolean {
+    return !this.needs.isStrict
   }
 
   override begin(turn: Turn): void {

@@ -6,6 +6,9 @@
  *
  * Every dot lies above the counters of all records that have left the replica (tombstones/erased-dots.ts). A write's
  * context includes the counters that it skips, so the record's context has no gap.
+ *
+ * Data that no peer has confirmed may be an older copy, whose next dots the cluster has used already. So writes with a waiver get
+ * theirs under an actor that only this run of the process uses.
  */
 import {
   hasDot,
@@ -30,7 +33,7 @@ import {
 import { assignChange, type Datatype } from '../model/datatypes/datatype.ts'
 import { isConditional, type Boot, type Assign } from '../protocol/message.ts'
 import type { ResolvedCore } from '../model/options/options.ts'
-import type { DottedRecord, RecordChange, StoredRecord } from '../model/records/record.ts'
+import type { DottedRecord, RecordChange, RecordWrite, StoredRecord } from '../model/records/record.ts'
 import type { Refusal } from '../protocol/refusal.ts'
 import { RecentChanges, ReplayGuard, Retried } from '../requests/replay-guard.ts'
 import type { ErasedDots } from '../tombstones/erased-dots.ts'
@@ -38,6 +41,8 @@ import type { ErasedFloor } from '../tombstones/erased-floor.ts'
 import { whyOverBudget } from './sibling-budget.ts'
 import type { Address, Now, Step } from '../protocol/step.ts'
 import { highestRank, placed } from '../model/records/rank.ts'
+import { actorOfRun } from '../model/records/actor.ts'
+import { numbersIn, numbersRecord, writeOwn } from '../model/records/own-records.ts'
 import { UNFLUSHED } from '../requests/operation-name.ts'
 import type { DotReservation } from './dot-reservation.ts'
 
@@ -65,7 +70,11 @@ export interface AssignState {
   readonly isOrderer?: boolean
   /** Whether the request is from a batch of this process, which can use a dot before it is on disk. */
   readonly isLocalBatch?: boolean
+  /** True if the request accepts unconfirmed data. All its earlier copies went over the same link. */
+  readonly isWaived?: boolean
 }
+
+const WAIVED_KEY = '/waived'
 
 /** A keyspace's dots lie above those of dropped keyspaces of its name, so old contexts replace nothing. */
 export const DOTS_PER_KEYSPACE: number = 2 ** 32
@@ -73,11 +82,21 @@ export const DOTS_PER_KEYSPACE: number = 2 ** 32
 export class DotAssigner {
   readonly #config: DotAssignerConfig
   readonly #guard = new ReplayGuard()
+  /** A request with a waiver has been refused without one, so it is known to `#guard`. */
+  readonly #waivedGuard = new ReplayGuard()
+  /** The newest timestamp of a write with a waiver. Records do not remember such writes once they are replaced. */
+  #waivedAt = -1
   readonly #retried = new Retried()
   readonly #changes = new RecentChanges()
 
   constructor(config: DotAssignerConfig) {
     this.#config = config
+  }
+
+  /** Loads one of the replica's own records at start. Returns false if it is about something else. */
+  load({ key, record }: RecordWrite): boolean {
+    if (key === WAIVED_KEY && record.kind === 'lww') this.#waivedAt = numbersIn(record)[0] ?? 0
+    return key === WAIVED_KEY
   }
 
   /** Records a request that the replica refused at an earlier stage, so that its duplicates are refused as well. */
@@ -88,6 +107,7 @@ export class DotAssigner {
   /** A connection was closed. Its address is not used again. */
   forget(from: Address): void {
     this.#guard.forget(from)
+    this.#waivedGuard.forget(from)
   }
 
   /** Whether neither this request nor a retry of it was seen before. Records it as seen. */
@@ -107,19 +127,12 @@ export class DotAssigner {
     const floor = this.floorIn(keyspace, state)
     const before = read(keyspace, key)
     // An early dot would carry an unflushed write out of the process; after a crash its caller assumes it was not sent.
-    const mayLeaveEarly = state.isLocalBatch === true && !reservation.hasReadStaged
+    const mayLeaveEarly = state.isLocalBatch === true && state.isWaived !== true && !reservation.hasReadStaged
     const current = before?.kind === 'dotted' ? before : EMPTY_RECORD
     const known = this.#dotOf(request, current)
     if (known !== undefined) {
-      step.send(from, {
-        kind: 'assigned',
-        id,
-        round,
-        actor: known.actor,
-        counter: known.counter,
-        floor: 0,
-        record: current,
-      })
+      const { actor, counter } = known
+      step.send(from, { kind: 'assigned', id, round, actor, counter, floor: 0, record: current })
       return undefined
     }
     const reason = this.#whyNot(request, from, current, state) ?? whyNotYet(request, state)
@@ -128,14 +141,14 @@ export class DotAssigner {
     if (reason !== undefined) return reason
     const held = replacesUnseen(request, current)
     const seen = held ? joinContexts(request.context, current.context) : request.context
-    const { actor } = reservation
+    const actor = state.isWaived === true ? actorOfRun(boot) : reservation.actor
     const above = state.mayLackDots === true ? floor : lastUsedIn(current, { actor, counter: floor })
     const context = withRun(seen, { actor, above, upTo: floor })
     // A write ranks above the versions that it replaces, regardless of clock skew.
     const outranks = request.replaces === 'held' && state.type === undefined
     const by = outranks ? placed(request, { kind: 'above', rank: highestRank(current.siblings) }) : request.by
     const { op, at, value, expires } = request
-    const delta = this.#deltaOf({ op, at, by, value, expires, context }, current, { type: state.type, floor })
+    const delta = this.#deltaOf({ op, at, by, value, expires, context }, current, { type: state.type, floor, actor })
     if (delta === undefined) return TOO_LARGE
     const { counter } = delta.siblings[0] as Dot
     if (!Number.isSafeInteger(counter)) return TOO_LARGE
@@ -143,7 +156,8 @@ export class DotAssigner {
     if (request.again) this.#retried.note(request)
     const isUnflushed = mayLeaveEarly && reservation.use(now, step)
     change({ keyspace, key, record: before === undefined ? delta : mergeAt(incarnation, current, delta) }, before, step)
-    if (state.type !== undefined) this.#changes.note(request, counter)
+    if (state.isWaived === true) this.#noteWaived(at, step)
+    else if (state.type !== undefined) this.#changes.note(request, counter)
     // The coordinator can add the skipped counters itself, unless they leave a gap in its context.
     const skipped = above < floor && seenUpTo(context, actor) >= floor ? floor : 0
     const record = held || by !== request.by || (above < floor && skipped === 0) ? delta : undefined
@@ -153,6 +167,11 @@ export class DotAssigner {
       step.send(from, { kind: 'written', id, round })
     }
     return undefined
+  }
+
+  #noteWaived(at: number, step: Step): void {
+    this.#waivedAt = Math.max(this.#waivedAt, at)
+    writeOwn(WAIVED_KEY, numbersRecord(1, [this.#waivedAt]), step)
   }
 
   /** Every further dot of this replica in the keyspace lies above this counter. */
@@ -173,15 +192,15 @@ export class DotAssigner {
   #deltaOf(
     write: UnassignedWrite,
     current: DottedRecord,
-    { type, floor }: { readonly type: Datatype | undefined; readonly floor: number },
+    { type, floor, actor }: { readonly type: Datatype | undefined; readonly floor: number; readonly actor: number },
   ): DottedRecord | undefined {
-    const { reservation, options } = this.#config
+    const { options } = this.#config
     const { op, at, by, value, context } = write
     if (type === undefined || value === null) {
-      const { actor, counter } = nextDot(current, reservation.actor, context)
+      const { counter } = nextDot(current, actor, context)
       return deltaOf(write, { actor, counter: Math.max(counter, floor + 1) })
     }
-    return assignChange(type, current, reservation.actor, {
+    return assignChange(type, current, actor, {
       op,
       at,
       by,
@@ -193,8 +212,10 @@ export class DotAssigner {
 
   /** The refusal of a write without a dot, if any. A request that was refused once is never accepted later. */
   #whyNot(request: Assign, from: Address, current: DottedRecord, state: AssignState): Refusal | undefined {
-    const isNew = this.#guard.note(from, request.id) === 'new'
-    const { again, at } = request
+    const isWaived = state.isWaived === true
+    const isNew = (isWaived ? this.#waivedGuard : this.#guard).note(from, request.id) === 'new'
+    const { at } = request
+    const again = request.again && !isWaived
     if (request.op >= UNFLUSHED) {
       return { code: 'too-late', detail: 'the first attempt may have reached other replicas, and is not known here' }
     }
@@ -204,7 +225,7 @@ export class DotAssigner {
         detail: 'records that would tell whether the first attempt happened were collected or moved',
       }
     }
-    const isLost = again ? mayHaveForgotten(current, at) : this.#retried.has(request)
+    const isLost = again ? at <= this.#waivedAt || mayHaveForgotten(current, at) : this.#retried.has(request)
     if (!isNew || isLost) {
       return { code: 'too-late', detail: 'too many writes followed the first attempt to tell whether it happened' }
     }

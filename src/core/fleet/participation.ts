@@ -42,6 +42,8 @@ export interface Observation {
   readonly name?: string
   /** Set once if the members have refused the replica. */
   readonly setback?: Setback | undefined
+  /** True while the handshake with a member fails, as it does with a wrong secret. */
+  readonly isRejected?: boolean | undefined
 }
 
 export type Action =
@@ -50,6 +52,8 @@ export type Action =
   | Departed
   /** Opens the store without a replica. */
   | { readonly kind: 'connect'; readonly cluster: FoundCluster }
+  /** Discovery gives the process no address, so it takes the one that its data has (`rememberedAddresses`). */
+  | { readonly kind: 'recall'; readonly slot: Slot }
   /** Stores that calls may rely on the data. */
   | { readonly kind: 'settle'; readonly slot: Slot }
   /** The application gets the store. */
@@ -72,7 +76,7 @@ export interface Setback {
 }
 
 type State =
-  | { readonly kind: 'searching'; readonly sinceMs: number }
+  | { readonly kind: 'searching'; readonly sinceMs: number; hasRecalled?: boolean }
   | {
       readonly kind: 'joining'
       readonly sinceMs: number
@@ -166,12 +170,20 @@ export class Participation {
     if (this.#state.kind !== 'leaving') this.#state = { kind: 'leaving', departure: new Departure(plan, nowMs) }
   }
 
-  next({ sighting, replica, name = '', setback }: Observation, nowMs: number): Action | undefined {
+  next({ sighting, replica, name = '', setback, isRejected = false }: Observation, nowMs: number): Action | undefined {
     const state = this.#state
     if (state.kind === 'leaving')
       return replica === undefined ? { kind: 'close', isOut: false } : state.departure.next(replica, nowMs)
     if (sighting === undefined) return undefined
     if (setback !== undefined) return this.#restart(setback, nowMs)
+    if (
+      state.kind === 'searching' &&
+      state.hasRecalled !== true &&
+      this.#lacksAddress(sighting, nowMs - state.sinceMs)
+    ) {
+      state.hasRecalled = true
+      return { kind: 'recall', slot: this.#held as Slot }
+    }
     if (state.kind === 'searching')
       return this.#limited(this.#search(sighting, { name, searchedMs: nowMs - state.sinceMs, nowMs }), nowMs)
     if (replica === undefined) return undefined
@@ -179,7 +191,7 @@ export class Participation {
     this.rivals = this.#opened === undefined ? [] : this.#rivalsIn(sighting)
     this.listsOnlyLive = listsOnlyLive(sighting)
     if (this.#mustReplace(replica, nowMs)) return this.#restart({ why: replica.impasse, isOut: true }, nowMs)
-    if (state.kind === 'joining') return this.#limited(this.#join(state, replica, nowMs), nowMs)
+    if (state.kind === 'joining') return this.#limited(this.#join(state, replica, { nowMs, isRejected }), nowMs)
     // A spare is ready at once, possibly before the last leaver has got its signal. It then takes that back, for `minReadySeconds`.
     const { heartbeatMs } = this.#policy
     const isNewSpare =
@@ -187,6 +199,14 @@ export class Participation {
     this.obstacle = isNewSpare ? whyNotReady(replica, { isNewcomer: true, isOnTrial: false, heartbeatMs }) : undefined
     if (this.obstacle !== undefined) state.readySinceMs = nowMs
     return undefined
+  }
+
+  /** Whether the process has the data of a member, and has waited in vain for discovery to give it an address. */
+  #lacksAddress({ site }: Sighting, searchedMs: number): boolean {
+    const isMember = this.#held?.isSettled === true && this.#held.isOut !== true
+    return (
+      isMember && typeof site !== 'string' && !site.areAllTaken && searchedMs >= STABLE_BEATS * this.#policy.heartbeatMs
+    )
   }
 
   /** Until the store is open, a wait has a time limit. */
@@ -304,7 +324,11 @@ export class Participation {
     return others.map((cluster) => ({ ...cluster, fleet: cluster.layout.fleet }))
   }
 
-  #join(state: Extract<State, { kind: 'joining' }>, replica: ReplicaView, nowMs: number): Action | undefined {
+  #join(
+    state: Extract<State, { kind: 'joining' }>,
+    replica: ReplicaView,
+    { nowMs, isRejected }: { readonly nowMs: number; readonly isRejected: boolean },
+  ): Action | undefined {
     const { heartbeatMs, size } = this.#policy
     const { layout, index } = replica
     const held = this.#held as Slot
@@ -316,8 +340,9 @@ export class Participation {
     if (!hasCopyOnTrial(replica)) this.#copyingAtMs = nowMs
     const isOnTrial = nowMs - this.#copyingAtMs >= heartbeatMs / 2
     const why = whyNotReady(replica, { isNewcomer: state.isNewcomer, isOnTrial, heartbeatMs })
-    // It may have been removed while it was down, and only a majority can confirm that it was not.
-    const isMember = size !== undefined || (hasMajority(replica) && layout.members[index]?.isLeaving !== true)
+    // A replica that has returned can serve weak levels without a majority. If it was removed meanwhile, it offers those writes later.
+    const canServe = hasMajority(replica) || (state.how === 'return' && !isRejected)
+    const isMember = size !== undefined || (canServe && layout.members[index]?.isLeaving !== true)
     const isDue = beats >= OPEN_BEATS || nowMs >= this.#deadlineMs
     this.obstacle = why
     if (this.#opened === undefined && (why === undefined || (isDue && isMember))) {

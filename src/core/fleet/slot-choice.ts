@@ -1,6 +1,8 @@
 /** The state `searching` of a process (participation.ts): which replica it becomes, given its data and what it has found. */
 import type { ErrorCode } from '../base/errors.ts'
-import { firstLayout, presentIn, type ClusterLayout } from '../model/membership/layout.ts'
+import { readAddresses } from '../model/membership/addresses.ts'
+import type { RecordWrite } from '../model/records/record.ts'
+import { firstLayout, presentIn, readLayout, type ClusterLayout } from '../model/membership/layout.ts'
 import { MEMBERS_MAX } from '../model/membership/member-set.ts'
 import { indexOf } from '../model/membership/membership.ts'
 import { freeIds, placesOf } from '../model/membership/places.ts'
@@ -231,6 +233,24 @@ function returning(held: Slot, own: FoundCluster | undefined, facts: ChoiceFacts
   const { [held.id]: _own, ...peers } = { ...held.peers, ...found }
   const { isLocal: _, ...slot } = held
   return { kind: 'start', how: 'return', slot: { ...slot, peers }, layout }
+}
+
+/** The last address of a replica, and those of the other members. */
+export interface RememberedAddresses {
+  readonly own: string
+  readonly others: readonly string[]
+}
+
+/**
+ * The addresses with which a replica can return without discovery. The only holder gets none: it serves without asking a peer,
+ * so only discovery can show that another process runs on a copy of its data, or has started another cluster.
+ */
+export function rememberedAddresses({ id }: Slot, records: readonly RecordWrite[]): RememberedAddresses | undefined {
+  const layout = readLayout(records)
+  const addresses = readAddresses(records).filter(({ url }) => url !== '')
+  const own = addresses.find((address) => address.id === id)?.url
+  if (layout === undefined || own === undefined || holderIds(layout).every((holder) => holder === id)) return undefined
+  return { own, others: addresses.flatMap(({ url }) => (url === own ? [] : [url])) }
 }
 
 export function holderIds({ members, now }: ClusterLayout): readonly string[] {

@@ -25,6 +25,7 @@ const CAPABILITIES = {
   'stalled-disks': '0.5.0',
   offers: '0.5.0',
   debts: '0.5.0',
+  'unconfirmed-data': '0.5.0',
   'collection-progress': '0.5.0',
 } as const
 

@@ -582,6 +582,12 @@ export interface Chosen extends Numbered {
 
 export type DefinitionRequest = Open | Drop | Revise | Enumerate
 
+/** Says that the next request, which has this id, may be served from data that no peer has confirmed. It has no answer. */
+export interface Waive {
+  readonly kind: 'waive'
+  readonly id: number
+}
+
 /** Requests of a coordinator to a replica. */
 export type Request =
   | Read
@@ -598,6 +604,7 @@ export type Request =
   | WatchRequest
   | DefinitionRequest
   | Ping
+  | Waive
   | ElectionRequest
 /** Answers of a replica. */
 export type Answer =

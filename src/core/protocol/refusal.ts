@@ -56,6 +56,8 @@ export const REFUSALS = [
   'other-state',
   /** The client lacks a right. Only for clients with rights of their own. */
   'forbidden',
+  /** A kind of `catching-up`: no peer has confirmed the replica's data. It serves the request after a `waive`. */
+  'unconfirmed',
 ] as const
 
 export type RefusalCode = (typeof REFUSALS)[number]

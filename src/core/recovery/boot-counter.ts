@@ -4,6 +4,9 @@
  * The boot counter rises with each start and, while the replica takes writes, with each heartbeat. The other replicas
  * store the highest value. If they have seen a higher one than the replica has, its data is an older copy. A new
  * incarnation continues above the counter of the earlier one, so the counters of a member are ordered across losses.
+ *
+ * After the rise at a start, the counter is frozen until a peer has confirmed the data, also across further starts. An older copy
+ * would otherwise overtake the value that the peers have stored.
  */
 import type { Boot } from '../protocol/message.ts'
 import { numbersIn, numbersRecord, writeOwn } from '../model/records/own-records.ts'
@@ -35,6 +38,7 @@ export interface SelfRecord {
 export const NEW_SELF: SelfRecord = { bootCounter: 0, hasMet: false, isRecovering: false, isFirst: false, past: [] }
 
 const SELF_KEY = '/self'
+const FROZEN_KEY = '/frozen'
 const BOOT_PREFIX = '/life/'
 const PAST_MAX = 8
 const HAS_MET = 1
@@ -60,6 +64,18 @@ export function readSelf({ key, record }: RecordWrite): SelfRecord | undefined {
     isFirst: (flags & IS_FIRST) !== 0,
     past,
   }
+}
+
+/** Stores the runs that have announced the frozen counter. A peer may know it under any of them. */
+export function writeFrozenRuns(runs: readonly number[], bootCounter: number, step: Step): void {
+  writeOwn(FROZEN_KEY, runs.length === 0 ? undefined : numbersRecord(bootCounter, runs), step)
+}
+
+export function readFrozenRuns({
+  key,
+  record,
+}: RecordWrite): { readonly bootCounter: number; readonly runs: readonly number[] } | undefined {
+  return key === FROZEN_KEY && record.kind === 'lww' ? { bootCounter: record.at, runs: numbersIn(record) } : undefined
 }
 
 /** Whether these own records belong to a replica that has ever heard from another one. */

@@ -1,5 +1,6 @@
 /** One peer's contribution to the recovery of this replica: its answers, and the sessions with it that count. */
 import type { Announced } from '../protocol/message.ts'
+import type { Address } from '../protocol/step.ts'
 import { NO_MEMBERS, only, type MemberSet } from '../model/membership/member-set.ts'
 
 /** A session that counts once the peer's next answer shows that it was not restarted meanwhile. */
@@ -15,6 +16,8 @@ const PARTIAL = 1
 export const COMPLETE = 2
 
 export class PeerProgress {
+  /** The last link over which the peer has pinged while the data here was unconfirmed. */
+  link: Address | undefined = undefined
   /** The time of the last announcement. */
   askedAtMs: number = -Infinity
   #askedId = 0

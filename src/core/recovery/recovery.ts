@@ -5,7 +5,7 @@
  * Each replica announces its incarnation and boot counter to the others, which store the highest counter and answer
  * with the one they had:
  *
- * - No answer yet: a replica that was started over existing data takes no requests.
+ * - No answer yet: a replica that was started over existing data serves only calls that are not strict and have no other replica.
  * - An earlier incarnation is known: the data was lost. The replica takes writes, and serves reads after it has
  *   recovered.
  * - A higher boot counter is known: the data is an older copy. The replica stops, and its host replaces the directory.
@@ -27,7 +27,9 @@ import {
   NEW_SELF,
   NO_BOOT,
   type SelfRecord,
+  readFrozenRuns,
   readSelf,
+  writeFrozenRuns,
   withPastIncarnation,
   writeSelf,
 } from './boot-counter.ts'
@@ -66,6 +68,11 @@ const STARTUP_HEARTBEATS = 2
  * measures it.
  */
 const CALL_TIMEOUTS = 2
+/** A frozen boot counter rises once in this many starts, which bounds the list of their runs. */
+const FROZEN_RUNS_MAX = 1_024
+
+/** The `refusalReason` that a call can waive. */
+export const UNCONFIRMED = 'it has just started, and no other replica has confirmed yet that its data is up to date'
 
 export class Recovery {
   readonly #config: RecoveryConfig
@@ -94,6 +101,13 @@ export class Recovery {
   /** The end of the startup period. */
   #newUntilMs: number | undefined
   #isNew = true
+  #hasOutlastedStart = false
+  /** The time at which a peer last connected while the data was unconfirmed. */
+  #contactAtMs: number | undefined
+  /** The runs under which peers may know the present boot counter, if it was frozen. */
+  #frozenRuns: readonly number[] = []
+  /** The counter that is stored as frozen, or -1. Release 0.4.0 raises the counter and leaves that record. */
+  #frozenAt = -1
   #catchUp: RangeCatchUp | undefined
   #lastId = 0
   /** Sessions up to this number do not count. */
@@ -159,7 +173,12 @@ export class Recovery {
    * that exists, so it declines them.
    */
   get withholdsRecords(): boolean {
-    return (this.#isRecovering || !this.hasHeardHistory) && this.#config.hasOlderRecords()
+    return this.isIsolated || ((this.#isRecovering || !this.hasHeardHistory) && this.#config.hasOlderRecords())
+  }
+
+  /** True if the replica has run on unconfirmed data beyond its start, and no peer has answered. It takes part in no anti-entropy. */
+  get isIsolated(): boolean {
+    return this.#hasOutlastedStart && !this.#hasMet && this.refusalReason !== undefined
   }
 
   /** Whether this replica still has its promises for the next layout. */
@@ -216,6 +235,12 @@ export class Recovery {
 
   /** Loads one of the replica's own records at start. Returns false if it is about something else. */
   load(write: RecordWrite): boolean {
+    const frozen = readFrozenRuns(write)
+    if (frozen !== undefined) {
+      this.#frozenRuns = frozen.runs
+      this.#frozenAt = frozen.bootCounter
+      return true
+    }
     const self = readSelf(write)
     if (self === undefined) return this.#history.load(write) || this.#registrations.load(write)
     this.#self = self
@@ -241,15 +266,28 @@ export class Recovery {
     if ((membership.members[index]?.succession ?? 0) > replacementNumber) return 'another process has replaced it'
     return this.#isOpen || this.#startedEmpty || this.#isAlone || membership.layout.isForced === true
       ? undefined
-      : 'it has just started, and no other replica has confirmed yet that its data is up to date'
+      : UNCONFIRMED
   }
 
   /**
-   * Whether the replica has just started. It then drops requests instead of refusing them: clients retry soon, and by
-   * then its state is usually known.
+   * Whether the replica has just started, or is about to be confirmed. It then drops requests instead of refusing them: clients
+   * retry soon, and by then its state is usually known.
    */
   get isNew(): boolean {
-    return this.#isNew && !this.#isOlderCopy
+    return this.#isNew && !this.#isOlderCopy && !(this.#hasOutlastedStart && this.#hasMet)
+  }
+
+  /** A peer that has just connected will soon confirm the data, however long ago this replica has started. */
+  pinged({ from, peer }: { readonly from: Address; readonly peer: number }, { monoMs }: Now, step: Step): void {
+    const progress = this.#peers[peer]
+    if (this.#hasMet || this.refusalReason !== UNCONFIRMED || peer === this.#config.index) return
+    if (progress === undefined || progress.link === from) return
+    const { heartbeatMs, timeoutMs } = this.#config.options
+    progress.link = from
+    this.#isNew = true
+    this.#contactAtMs = monoMs
+    this.#newUntilMs = monoMs + Math.max(STARTUP_HEARTBEATS * heartbeatMs, timeoutMs)
+    step.wakeAt = Math.min(step.wakeAt, monoMs + START_MS)
   }
 
   /** Whether the first answers are still missing. */
@@ -299,8 +337,12 @@ export class Recovery {
 
   /** The state of a registered keyspace. */
   stateOf(definition: KeyspaceDefinition): Standing {
-    const isSafe = this.refusalReason === undefined && !this.#self.isRecovering
-    return isSafe && !this.#config.keyspaces.isRecovering(definition) ? 'serving' : 'catching-up'
+    return this.refusalReason === undefined && !this.isRecovering(definition) ? 'serving' : 'catching-up'
+  }
+
+  /** Whether records of this keyspace have yet to be recovered. */
+  isRecovering(definition: KeyspaceDefinition): boolean {
+    return this.#self.isRecovering || this.#config.keyspaces.isRecovering(definition)
   }
 
   /** Whether the replica votes in this CP keyspace: nothing that it promised or accepted is missing. */
@@ -488,8 +530,8 @@ export class Recovery {
     const { bootCounter, past } = this.#self
     if (before.bootCounter === 0) return true
     if (before.incarnation === boot.incarnation) {
-      if (before.bootCounter < bootCounter || (before.bootCounter === bootCounter && before.run === boot.run))
-        return true
+      const isOwnRun = before.run === boot.run || this.#frozenRuns.includes(before.run)
+      if (before.bootCounter < bootCounter || (before.bootCounter === bootCounter && isOwnRun)) return true
       this.#reportOlderCopy(
         before.bootCounter === bootCounter ? 'another process uses a copy of it' : 'it has been in a later state',
         index,
@@ -577,11 +619,8 @@ export class Recovery {
       this.#registrations.askAfter(this.announceToAll())
     this.#newUntilMs ??= nowMs + STARTUP_HEARTBEATS * this.#config.options.heartbeatMs
     this.#isNew &&= nowMs < this.#newUntilMs
-    if (this.#hasNewWrites && nowMs >= this.#raiseAtMs) {
-      this.#hasNewWrites = false
-      this.#raiseAtMs = nowMs + this.#config.options.heartbeatMs
-      this.#persist({ ...this.#self, bootCounter: this.#self.bootCounter + 1 }, step)
-    }
+    this.#hasOutlastedStart ||= nowMs >= this.#beganAtMs + STARTUP_HEARTBEATS * this.#config.options.heartbeatMs
+    this.#advanceCounter(nowMs, step)
     for (let index = 0; index < this.#peers.length; index++) {
       const peer = this.#peers[index] as PeerProgress
       if (index === this.#config.index || !isPresent(this.#config.membership, index)) continue
@@ -592,6 +631,29 @@ export class Recovery {
     }
     if (this.#isWaiting) step.wakeAt = Math.min(step.wakeAt, nowMs + this.#startMs(nowMs))
     this.#continueRecovery(now, step)
+  }
+
+  /** Raises the boot counter if that is due, and freezes it while the data is unconfirmed (boot-counter.ts). */
+  #advanceCounter(nowMs: number, step: Step): void {
+    const { run } = this.#config.boot
+    if (this.refusalReason !== UNCONFIRMED) {
+      if (this.#frozenAt >= 0) writeFrozenRuns([], 0, step)
+      this.#frozenAt = -1
+      if (this.#hasNewWrites && nowMs >= this.#raiseAtMs) this.#raiseCounter(nowMs, step)
+    } else if (!this.#frozenRuns.includes(run)) {
+      if (this.#frozenAt !== this.#self.bootCounter || this.#frozenRuns.length >= FROZEN_RUNS_MAX)
+        this.#raiseCounter(nowMs, step)
+      this.#frozenAt = this.#self.bootCounter
+      this.#frozenRuns = [...this.#frozenRuns, run]
+      writeFrozenRuns(this.#frozenRuns, this.#frozenAt, step)
+    }
+  }
+
+  #raiseCounter(nowMs: number, step: Step): void {
+    this.#hasNewWrites = false
+    this.#frozenRuns = []
+    this.#raiseAtMs = nowMs + this.#config.options.heartbeatMs
+    this.#persist({ ...this.#self, bootCounter: this.#self.bootCounter + 1 }, step)
   }
 
   /** The only holder serves without asking a peer, so it has to tell by itself that it starts empty in place of an older copy. */
@@ -616,7 +678,10 @@ export class Recovery {
   }
 
   #startMs(nowMs: number): number {
-    return Math.min(this.#config.options.heartbeatMs, START_MS + (nowMs - (this.#beganAtMs ?? nowMs)) / 8)
+    return Math.min(
+      this.#config.options.heartbeatMs,
+      START_MS + (nowMs - (this.#contactAtMs ?? this.#beganAtMs ?? nowMs)) / 8,
+    )
   }
 
   #intervalMs(peer: PeerProgress, nowMs: number): number {

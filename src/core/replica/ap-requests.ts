@@ -71,16 +71,16 @@ export class ApRequests {
       return refuse(request, reason, from, step)
     }
     const { id, round } = request
-    const beside = request.asksBeside === true ? this.#survivingVersions(request, definition, newer) : undefined
+    const beside = request.asksBeside === true ? this.#survivingVersions(request, definition, newer, from) : undefined
     const record = beside?.higher
     if (record !== undefined) step.send(from, { kind: 'read-answer', id, round, digest: digestOf(record), record })
     step.send(from, { kind: 'written', id, round, beside: beside?.context })
   }
 
   /** The versions that the write did not replace. Empty if the replica may have lost some. */
-  #survivingVersions(request: Write, definition: KeyspaceDefinition, newer: Stamp | undefined): Beside {
+  #survivingVersions(request: Write, definition: KeyspaceDefinition, newer: Stamp | undefined, from: Address): Beside {
     if (newer !== undefined) return { context: clockContext(newer) }
-    return this.#parts.gate.isServing(definition)
+    return this.#parts.gate.serves(definition, request, from)
       ? this.#parts.merger.besideOf(definition, request)
       : { context: EMPTY_CONTEXT }
   }
@@ -108,11 +108,13 @@ export class ApRequests {
     const { index, dots, placements } = this.#parts
     const { keyspace, key, replaces } = request
     const isLocalBatch = from === index && isBatchId(request.id) && request.isOnlyCopy !== true
+    const isWaived = this.#parts.gate.isWaived(request, from)
     const state = {
-      isServing: this.#parts.gate.isServing(definition),
+      isWaived,
+      isServing: this.#parts.gate.serves(definition, request, from),
       type: definition.type,
       drops: definition.drops,
-      mayLackDots: dots.away.get(keyspace)?.has(partitionOf(key)) === true,
+      mayLackDots: !isWaived && dots.away.get(keyspace)?.has(partitionOf(key)) === true,
       isOrderer: replaces === 'ordered' && ordererOf(placements.of(definition).listOf(key)) === index,
       isLocalBatch,
     }

@@ -24,6 +24,11 @@ export class CoverQuorum implements MemberQuorum {
     return Math.max(...this.#parts.map(({ choice }) => choice.quorum.required))
   }
 
+  /** True if the level is strict for any of the keys. */
+  get isStrict(): boolean {
+    return this.#parts.some(({ choice }) => choice.strict)
+  }
+
   met(members: MemberSet): boolean {
     return this.#parts.every(({ list, choice }) => choice.quorum.met(positionsOf(list, members)))
   }

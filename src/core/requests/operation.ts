@@ -8,6 +8,7 @@ import { blankNumbers } from '../base/number-list.ts'
 import { QuorateError, type ErrorCode, type ErrorDetail, type Outcome, type ReplicaSaid } from '../base/errors.ts'
 import { errorFrom } from '../base/shape.ts'
 import type { Absence, Names, View } from '../peers/peers.ts'
+import { NO_MEMBERS, type MemberSet } from '../model/membership/member-set.ts'
 import type { PreferenceList } from '../model/membership/placement.ts'
 import type { Answer } from '../protocol/message.ts'
 import { refusalText, type Refusal, type RefusalCode } from '../protocol/refusal.ts'
@@ -92,6 +93,8 @@ export abstract class Operation {
   absences: readonly (Absence | undefined)[] = ALL_PRESENT
   /** How long it waited for links before it sent anything. */
   waitedMs = 0
+  /** The members whose unconfirmed data it has to use (coordinator/waivers.ts). */
+  waived: MemberSet = NO_MEMBERS
 
   /** A `proposal` is a Paxos round that the coordinator runs for other operations; no caller waits for it. */
   abstract readonly kind:
@@ -138,6 +141,11 @@ export abstract class Operation {
 
   /** Whether its round trips are samples for predictions. */
   get isSampled(): boolean {
+    return false
+  }
+
+  /** True if its level promises nothing that an older copy of a replica's data could break. */
+  get acceptsUnconfirmed(): boolean {
     return false
   }
 

@@ -47,6 +47,8 @@ interface Member {
   soundAtMs: number
   /** The time of the next request. */
   askAtMs: number
+  /** True if it has refused because no peer has confirmed its data. */
+  isUnconfirmed?: boolean
 }
 
 /** The result of an answer. */
@@ -112,6 +114,12 @@ export class ChangeListener {
   /** Whether these replicas are enough to listen to. */
   isCoveredBy(isIncluded: (replica: number) => boolean): boolean {
     return this.#quorum.met(this.#setOf(({ replica }) => isIncluded(replica)))
+  }
+
+  /** Whether the listener may use this replica's unconfirmed data, and has no quorum without such data. */
+  needsWaiver(member: Member, usable: (replica: number) => boolean): boolean {
+    if (member.isUnconfirmed !== true || this.#quorum.isStrict) return false
+    return !this.#quorum.met(this.#setOf(({ replica, isUnconfirmed }) => isUnconfirmed !== true && usable(replica)))
   }
 
   /** The time at which the `watch` call fails if the listener has not started. */

@@ -35,10 +35,13 @@ type Entries = {
 /** The right that no client has: replicas send these to each other. */
 export const MEMBERSHIP = 'the secret of the cluster'
 
-const membersOnly = (): string => MEMBERSHIP
+function membersOnly(): string {
+  return MEMBERSHIP
+}
 
 const NEEDS: Entries = {
   ping: () => undefined,
+  waive: () => undefined,
   read: (holder, { keyspace, key }) => holder.reads(keyspace, key),
   'read-register': (holder, { keyspace, key }) => holder.reads(keyspace, key),
   scan: (holder, { keyspace, prefix }) => holder.readsFrom(keyspace, prefix),

@@ -87,7 +87,7 @@ test.for<[string, Life, string]>([
     'join 0, settle 1, open 20, ready 50',
   ],
   ['it returns', MEMBER, SERVES],
-  ['it returns to no majority', { ...MEMBER, 1: { replica: { self: 'c', away: 'a b' } } }, 'return 0, fail 120'],
+  ['it returns to no majority', { ...MEMBER, 1: { replica: { self: 'c', away: 'a b' } } }, 'return 0, open 20'],
   ['it is removed', { ...MEMBER, 10: { ...REMOVED, ...RUNS } }, `${SERVES}, restart 10, discard 13, join 14`],
   ['it is removed, and nothing answers', { ...MEMBER, 10: REMOVED }, `${SERVES}, restart 10`],
   [

@@ -35,6 +35,7 @@ const NOBODY: readonly Holder[] = []
 
 const MAY: { readonly [Each in Kind]: readonly Holder[] } = {
   ping: EVERYBODY,
+  waive: EVERYBODY,
   read: READERS,
   'read-register': READERS,
   scan: READERS,

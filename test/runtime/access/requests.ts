@@ -40,6 +40,7 @@ export function requestsAbout({ keyspace, key, group, definition, holder, record
     assign: { kind: 'assign', ...at, ...boot, op: 1, at: 1, context, value, again: false },
     scan: { kind: 'scan', ...head, keyspace, prefix: '', after: '', limit: 9 },
     'scan-live': { kind: 'scan-live', ...head, keyspace, prefix: '', after: '', limit: 9, wallMs: 0 },
+    waive: { kind: 'waive', id: 1 },
     collections: { kind: 'collections', ...head, keyspace },
     'read-keys': { kind: 'read-keys', ...head, keyspace, keys: [key] },
     watch: { kind: 'watch', ...head, keyspace, prefix: '', isKey: false, run: 0, since: 0, waits: false },

@@ -477,6 +477,7 @@ export const anyRequest: fc.Arbitrary<Exclude<WireMessage, AnyAnswer>> = fc.oneo
   }),
   fc.record({ kind: kind('drop'), ...head, name: fc.string({ maxLength: 8 }), drops: fc.integer({ min: 1, max: 9 }) }),
   fc.record({ kind: kind('revise'), ...head, name: definitionName, attempt: whole, definition: opt(definition) }),
+  fc.record({ kind: kind('waive'), id: whole }),
   fc.record({ kind: kind('collections'), ...head, keyspace: whole }),
   fc.record({ kind: kind('enumerate'), ...head }),
   fc.record({

@@ -295,6 +295,7 @@ export const KNOWN_BYTES: readonly (readonly [WireMessage, string])[] = [
     '6d 000000000000f03f 02 010078 0000000000001440 37005b2278222c226170222c332c2232222c2232222c226c7777222c22736c6f707079222c5b312c322c332c342c302c2231222c2233225d5d',
   ],
   [{ kind: 'revised', ...HEAD, attempt: 5, definition: undefined }, '6e 000000000000f03f 02 0000000000001440 0000'],
+  [{ kind: 'waive', id: 1 }, 'a1 000000000000f03f'],
   [{ kind: 'collections', ...HEAD, keyspace: 2 }, '97 000000000000f03f 02 0000000000000040'],
   [
     { kind: 'collections-known', ...HEAD, incarnation: 1, recorded: 2, unrecorded: 3, newest: 4 },

@@ -5,6 +5,7 @@
  * (ap/dot-reservation.ts). Its actors differ only in their highest bits, so any process can map them to the
  * incarnation.
  */
+import { Digest } from '../../base/hash.ts'
 import type { CausalContext } from './causal-context.ts'
 
 /** How many actors an incarnation has. */
@@ -16,6 +17,13 @@ const STRIDE = RANGE / ACTORS
 /** @param ordinal from 0, and below `ACTORS` */
 export function actorOf(incarnation: number, ordinal: number): number {
   return (incarnation + ordinal * STRIDE) % RANGE
+}
+
+/** An actor for one run of a process, which no copy of the same data can have used. It is not among those of the incarnation. */
+export function actorOfRun({ incarnation, run }: Readonly<Record<'incarnation' | 'run', number>>): number {
+  const digest = new Digest()
+  digest.addAll([incarnation, run])
+  return 1 + (digest.value() % (RANGE - 1))
 }
 
 /** The index of the actor among those of the incarnation; -1 if it belongs to another. */

@@ -280,6 +280,7 @@ const KINDS: { readonly [Kind in Parcel['message']['kind']]: number } = {
   'read-keys': 46,
   'keys-read': 47,
   collections: 91,
+  waive: 161,
   'collections-known': 92,
   // Runs without them keep their hashes.
   drop: 50,
