@@ -62,7 +62,7 @@ test('a watched map: the present values, then changes, and the rest after a reco
 
 test('one key: is told also when it does not exist', async () => {
   await served.cluster.store.map('flags').set('some', 1)
-  const { events, close } = await open('/watch/flags/none')
+  const { events, close } = await open('/watch/flags/none?level=1')
   await until(() => events.length === 2)
   expect(events.map(({ data }) => data)).toEqual([{ kind: 'delete', key: 'none' }, { kind: 'synced' }])
   close()
@@ -72,6 +72,7 @@ test('requests that make no sense: are answered with a status, and so is one too
   await served.cluster.store.map('flags').set('some', 1)
   const { url } = served.http
   expect(await ask(`${url}/watch/none`)).toMatchObject({ status: 404, json: { reason: 'no-such-map' } })
+  expect(await ask(`${url}/watch/flags?level=9`)).toMatchObject({ status: 400 })
   expect(await ask(`${url}/watch/flags?since=x`)).toMatchObject({ status: 400 })
   expect(await ask(`${url}/watch/flags/a?prefix=b`)).toMatchObject({ status: 400 })
   expect(await ask(`${url}/watch/flags`, { method: 'PUT' })).toMatchObject({ status: 405 })

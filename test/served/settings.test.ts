@@ -23,6 +23,20 @@ test('a fleet of one: takes the levels of a whole fleet, and its receipts count 
       expect((await node.map(mode, { mode, n: 6 }).set('key', 1)).reached).toBe(1)
     expect(node.status().warnings?.[0]).toMatch(/ap has n = 6, and keeps 1 copy/)
     expect(rack.log.filter((line) => line.includes('ap has n = 6'))).toHaveLength(1)
+    expect(await node.map('ap', { w: 4 }).get('key')).toBe(1)
+    await node.alterKeyspace('ap', { n: 3 })
+    expect(node.status().warnings).toEqual([expect.stringContaining('cp has n = 6')])
+  }))
+
+test('quorums that name replicas and zones, in the first process of a fleet: the handle works once they have come', () =>
+  inRack({}, async (rack) => {
+    await rack.fleet('a', { zone: 'eu' })
+    const maps = ['a and b or c', '2 of @us'].map((write, at) => rack.node('a').map(`map-${at}`, { write }))
+    expect(() => rack.node('a').map('other', { write: 'a and z' })).toThrow(/z/)
+    for (const map of maps) await expect(map.set('key', 1)).rejects.toMatchObject({ code: 'QUORATE_INVALID_OPTION' })
+    await rack.fleet('bc', { zone: 'us' })
+    await sleep(40_000)
+    for (const map of maps) expect((await map.set('key', 1)).strict).toBe(true)
   }))
 
 test('two regions: six copies from the first start, updates that stay in their zone, and readiness in a partition', () =>

@@ -1,7 +1,8 @@
 /** A watcher needs the replicas that a read at its level needs. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { inRack } from '../kept/rack.ts'
+import { connect } from '../../src/index.ts'
+import { inRack, urlOf } from '../kept/rack.ts'
 
 test.each([
   ['the map', { r: 1, w: 3 }, {}],
@@ -32,4 +33,25 @@ test('a watcher that can listen but not read: fails within the timeout of its ma
     await sleep(3_000)
     const first = Promise.race([seats.watch({ key: '1a' }).next(), sleep(6_000)])
     await expect(first).rejects.toMatchObject({ code: 'QUORATE_UNAVAILABLE' })
+  }))
+
+test('a watcher at a level of one: reports no state that lacks the one before, while the timeout lasts', () =>
+  inRack({ exchangeMs: 0 }, async (rack) => {
+    await rack.named('abc')
+    const peers = { a: urlOf('a'), b: urlOf('b'), c: urlOf('c') }
+    const client = await rack.machine('d').run(() => connect({ replicas: peers }))
+    const flags = client.map<number>('flags', { level: 'one' })
+    await flags.set('sale', 1, { level: 'all' })
+    rack.cutOff('ad')
+    await sleep(3_000)
+    await flags.set('sale', 3)
+    const watcher = flags.watch({ key: 'sale' })
+    expect((await watcher.next()).value).toMatchObject({ value: 3 })
+    rack.heal()
+    rack.cutOff('a')
+    await sleep(3_000)
+    await rack.node('b').map('flags').set('sale', 2)
+    expect(await Promise.race([watcher.next(), sleep(3_000, 'nothing')])).toBe('nothing')
+    expect(await flags.get('sale')).toBe(2)
+    await watcher.return(undefined)
   }))

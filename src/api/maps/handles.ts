@@ -7,6 +7,7 @@ import { RecentMap } from '../../core/base/recent-map.ts'
 import { checkObject, shown } from '../../core/base/shape.ts'
 import type { Coordinator } from '../../core/coordinator/coordinator.ts'
 import type { Datatype } from '../../core/model/datatypes/datatype.ts'
+import { grownFleet } from '../../core/model/membership/grown-fleet.ts'
 import type { Membership } from '../../core/model/membership/membership.ts'
 import { proveQuorums } from '../../core/model/membership/prove-quorums.ts'
 import type { KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
@@ -29,7 +30,6 @@ import {
   type ResolvedKeyspace,
   type TypedKeyspaceOptions,
 } from '../../core/model/options/options.ts'
-import { withUsualMembers } from '../../core/model/options/quorum-options.ts'
 import type { Level } from '../../core/model/quorum/level.ts'
 import type { OpenResult } from '../../core/registry/open.ts'
 import type { Keyspace } from '../../core/requests/keyspace.ts'
@@ -247,9 +247,11 @@ export class KeyspaceHandles {
   /** Throws for options that no keyspace of this cluster can have. */
   #requestFor<V>(name: string, options: HandleOptions<V>): Request {
     const { membership, isFleet } = this.#parts
-    const cluster = isFleet ? withUsualMembers(membership, options.n) : membership
+    const { cluster, awaitsMembers } = isFleet
+      ? grownFleet(options, membership)
+      : { cluster: membership, awaitsMembers: false }
     const request = { name, ...splitOptions(name, options, cluster) }
-    if (this.#openings.has(keyOf(request))) return request
+    if (awaitsMembers || this.#openings.has(keyOf(request))) return request
     const { named, local } = request
     const strategy = named.read === undefined ? undefined : local.strategy
     withSomeCopies(named, cluster, (counted) => {

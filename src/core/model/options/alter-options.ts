@@ -9,6 +9,7 @@ import {
   copiesMax,
   resolvePhases,
   resolveQuorums,
+  USUAL_COPIES,
   withUsualMembers,
   type ClusterShape,
   type PhaseOptions,
@@ -57,6 +58,9 @@ export function alteredDefinition(
 ): KeyspaceDefinition {
   checkObject(options, 'the argument with the new options')
   const { length } = cluster.layout?.now.holders ?? cluster.members
+  // A fleet may have fewer members than the lower `n` too.
+  if (before.n > USUAL_COPIES && (options.n ?? before.n) < before.n && before.n > length)
+    return withChanges(before, options, withUsualMembers(cluster, before.n))
   if (before.n <= length || (options.n ?? before.n) !== before.n) return withChanges(before, options, cluster)
   // The keyspace has more copies than there are members. The options have to work now, and once it has them all.
   const forPresentMembers = (): KeyspaceDefinition => withChanges(withCopies(before, length), options, cluster)
