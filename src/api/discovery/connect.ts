@@ -12,7 +12,7 @@ import { checkDiscovery, randomName } from './fleet-options.ts'
 import { PeerSearch } from './peer-search.ts'
 
 /** The options of a client that discovers the replicas. */
-export interface FleetClientOptions extends Omit<ClientOptions, 'replicas' | 'zone' | 'clusterId'> {
+export interface FleetClientOptions extends Omit<ClientOptions, 'replicas' | 'clusterId'> {
   /** The addresses of the processes, as for `openNode`. A function is called with an empty string. */
   readonly discover: Discover
   /** The name of the cluster. `quorate` by default. */
@@ -34,7 +34,7 @@ export async function discoverAndConnect(
 ): Promise<Client> {
   const { cluster = CLUSTER_ID, discover, size: _size, ...rest } = options
   checkDiscovery(options)
-  const beside = ['replicas', 'zone', 'clusterId'].find((name) => name in rest)
+  const beside = ['replicas', 'clusterId'].find((name) => name in rest)
   if (beside !== undefined) throw invalid(`${beside} and discover exclude each other: leave one of them out`)
   const limits = resolveCore(pickCore(options))
   const { heartbeatMs, timeoutMs } = limits

@@ -125,7 +125,7 @@ async function openAtLastPort(options: FolderOptions): Promise<Node> {
 
 /** Connects as a client. Returns the error if the replica is unreachable. */
 async function follow(options: FolderOptions): Promise<Client | QuorateError> {
-  const { dataDir, discover, secret, encrypt, tls, transport } = options
+  const { dataDir, discover, secret, encrypt, tls, transport, zone } = options
   // A handover of the only replica to another process is not worth a log line.
   const logger = discover === undefined ? undefined : options.logger
   const address = await readAddress(dataDir)
@@ -135,7 +135,7 @@ async function follow(options: FolderOptions): Promise<Client | QuorateError> {
   const client: FleetClientOptions = {
     ...meant,
     ...pickCore(options),
-    ...withoutUndefined({ secret, encrypt, logger, tls: tls?.ca === undefined ? undefined : { ca: tls.ca } }),
+    ...withoutUndefined({ secret, encrypt, logger, zone, tls: tls?.ca === undefined ? undefined : { ca: tls.ca } }),
     // Certificates are issued for the name in `discover`. A process that it does not list has no address.
     discover: !address.url.startsWith('ws:') ? (discover ?? atAddress) : atAddress,
     transport: { backoffMsMin: POLL_MS / 4, backoffMsMax: POLL_MS, ...transport },

@@ -31,6 +31,7 @@ export const CLIENT_OPTIONS: Readonly<Record<string, Option>> = {
   'cluster-id': CLUSTER_ID_SETTING,
   ...FIND_SETTINGS,
   ...LINK_SETTINGS,
+  zone: { value: 'NAME', help: 'zone of this client, for levels such as local-quorum; QUORATE_ZONE by default' },
   timeout: { value: 'MS', help: 'time limit for connecting, and for the call; 5000 by default' },
 }
 
@@ -93,7 +94,8 @@ export async function withClient<T>(input: Input, run: (client: Client) => Promi
   const secret = secretOf(environment())
   const flags = Object.fromEntries(Object.keys(LINK_SETTINGS).map((name) => [name, input.text(name)]))
   const links = linkOptions(new Settings(LINK_SETTINGS, { flags, env: environment() }))
-  const options = { ...timeout, ...withoutUndefined({ secret, clusterId }), ...links }
+  const zone = input.text('zone') ?? variableIn(environment(), 'QUORATE_ZONE')
+  const options = { ...timeout, ...withoutUndefined({ secret, clusterId, zone }), ...links }
   const connect = async (limits: Partial<ClientOptions>): Promise<Client> => {
     // Imported lazily, so that help and usage errors are fast.
     const library = await import('../../api/open.ts')

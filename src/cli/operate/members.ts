@@ -17,12 +17,12 @@ export const membersCommand: Command = {
   options: {
     set: { value: 'ID,ID,…', help: 'make these the members with keys, and wait until they are' },
     add: { value: 'ID', help: 'add a replica with this new id; it is started afterwards' },
-    zone: { value: 'NAME', help: 'zone of the added replica, if the others have zones' },
     remove: { value: 'ID', help: 'remove a replica, whose keys the others take over first' },
     replace: { value: 'ID', help: 'refuse the process of this replica from now on, and expect another one' },
     process: { value: 'NAME', help: 'name of the new process, which no process of the cluster has had' },
     url: { value: 'URL', help: 'where the new process will be reached: its --advertise' },
     ...CLIENT_OPTIONS,
+    zone: { value: 'NAME', help: 'zone of the added replica, if the others have zones' },
   },
   notes: `Start a new replica with quorate serve --id ID --listen HOST:PORT --join URL, before or after --set. It is spare until it is
 named: it serves calls and has no keys. Then it copies its share while calls continue. Omitted members hand their keys over
