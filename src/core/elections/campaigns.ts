@@ -312,7 +312,7 @@ export class Campaigns {
       case 'vote':
         return this.#send(seat, { kind, id, round, group, proposer, generation, holder, leaseMs }, step)
       case 'renew':
-        return this.#send(seat, { kind, id, round, group, proposer, generation, holder, leaseMs, acts }, step)
+        return this.#sendRenewal(seat, { kind, id, round, group, proposer, generation, holder, leaseMs, acts }, step)
       case 'resign':
         return this.#send(seat, { kind, id, round, group, proposer, generation }, step)
     }
@@ -334,6 +334,13 @@ export class Campaigns {
 
   #send({ list }: Participant, message: ElectionRequest, step: Step): void {
     for (const replica of list.replicas) step.send(replica, message)
+  }
+
+  #sendRenewal({ list, candidate }: Seat, renewal: Extract<ElectionRequest, { kind: 'renew' }>, step: Step): void {
+    for (const [position, replica] of list.replicas.entries()) {
+      const despite = candidate.refutedTerm(position)
+      step.send(replica, despite === undefined ? renewal : { ...renewal, despite })
+    }
   }
 
   #reportLeader(participant: Seat | Watch, now: Now, step: Step): void {

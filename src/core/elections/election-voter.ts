@@ -24,6 +24,7 @@ import {
   groupOfKey,
   groupToRecord,
   isLock,
+  isOfKeyspace,
   readFloor,
   recordToGroup,
   writeFloor,
@@ -309,8 +310,10 @@ export class ElectionVoter {
     if (binds && !this.hasRecoveredVotes)
       return { code: 'catching-up', detail: 'recovering its votes from the other members' }
     switch (request.kind) {
-      case 'ask-leader':
-        return this.#answer(request, record, { granted: false }, { from, nowMs, step })
+      case 'ask-leader': {
+        const leased = record && known ? { ...record, generation: known.voter.leasedTerm(record) } : record
+        return this.#answer(request, leased, { granted: false }, { from, nowMs, step })
+      }
       case 'pre-vote':
         return this.#preVote(request, record, { from, nowMs, step })
       case 'resign':
@@ -433,10 +436,14 @@ export class ElectionVoter {
     const known = this.#groupOf(group, record)
     const { voter, line } = known
     known.usedAtMs = at.nowMs
+    const despite = request.kind === 'renew' ? request.despite : undefined
+    // A higher term also bars the leader's ballots here, so a lease would be of no use to it.
+    if (despite === record?.generation && (despite ?? 0) > generation && isOfKeyspace(group))
+      return this.#answer(request, record, { granted: false }, at)
     const isLeased = voter.leftMs(at.nowMs) > 0
     const ruling =
       request.kind === 'vote' ? voter.vote(request, record, at.nowMs) : voter.renew(request, record, at.nowMs)
-    if (ruling.granted && record !== undefined) {
+    if (ruling.granted && record !== undefined && despite !== record.generation) {
       const isSame = request.proposer === record.proposer
       invariant(isSame ? generation >= record.generation : generation > record.generation, 'a term has one vote')
       invariant(isSame || !isLeased || request.kind === 'renew', "no vote is given during another candidate's lease")

@@ -239,6 +239,7 @@ const anyElectionRequest: fc.Arbitrary<ElectionRequest> = fc.oneof(
   fc.record({ kind: kind('pre-vote'), ...asked }),
   fc.record({ kind: kind('vote'), ...candidacy }),
   fc.record({ kind: kind('renew'), ...candidacy, acts: fc.boolean() }),
+  fc.record({ kind: kind('renew'), ...candidacy, acts: fc.boolean(), despite: generation }),
   fc.record({ kind: kind('resign'), ...asked, generation }),
 )
 

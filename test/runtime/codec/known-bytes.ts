@@ -403,6 +403,10 @@ export const KNOWN_BYTES: readonly (readonly [WireMessage, string])[] = [
     '45 000000000000f03f 02 010067 0000000000000040 0000000000000840 010068 0000000000001040',
   ],
   [
+    { kind: 'renew', ...HEAD, group: 'g', proposer: 2, generation: 3, holder: 'h', leaseMs: 4, acts: true, despite: 4 },
+    'a3 000000000000f03f 02 010067 0000000000000040 0000000000000840 010068 0000000000001040 01 0000000000001040',
+  ],
+  [
     { kind: 'renew', ...HEAD, group: 'g', proposer: 2, generation: 3, holder: 'h', leaseMs: 4, acts: true },
     '47 000000000000f03f 02 010067 0000000000000040 0000000000000840 010068 0000000000001040 01',
   ],

@@ -12,6 +12,8 @@
  *    candidates out meanwhile.
  * 5. Each renewal that a quorum grants extends the lease. A leader whose lease ends steps down (check quorum, section
  *    6.2).
+ * 6. If a voter refuses with a term, and a quorum grants a later renewal, no other candidate has won that term. The leader
+ *    tells the voter so, which then grants renewals again (voter.ts). Otherwise one more failure would end the lease.
  *
  * A term is called `generation` in the code and the API. Whether a process leads depends on its lease and the clock,
  * not on its role: after a pause, call `leads` with the current time.
@@ -76,6 +78,14 @@ export interface Ask {
   readonly attempt: number
 }
 
+/** A voter's refusal of a renewal. */
+interface Objection {
+  readonly term: number
+  readonly atMs: number
+  /** True once a quorum has granted a renewal that was sent afterwards. */
+  isRefuted: boolean
+}
+
 /** The effects that a candidate wants from its caller. The caller clears them. */
 export class CampaignAgenda {
   readonly asks: Ask[] = []
@@ -98,6 +108,8 @@ interface SentRenewal {
   readonly attempt: number
   readonly sentAtMs: number
   readonly acts: boolean
+  /** False for the renewals of an election, which most locks do not outlast. */
+  readonly isOfLeader: boolean
 }
 
 export class Candidate {
@@ -127,6 +139,8 @@ export class Candidate {
   #actsAtMs: number[]
   /** Positions of voters that have voted in a higher term. */
   #votedForOthers = 0
+  /** By position, for the present term. */
+  #objections: (Objection | undefined)[] = []
   readonly #view = new LeaderView()
   /** The previous leader, as the voters reported it. */
   #previousLeader: Leader | undefined
@@ -167,6 +181,12 @@ export class Candidate {
   /** The remaining time as leader without a further renewal; 0 if it does not lead. */
   leftMs(nowMs: number): number {
     return this.#role === 'leader' ? Math.max(0, this.#leadsUntilMs - nowMs) : 0
+  }
+
+  /** The `despite` of renewals for the voter at this position. */
+  refutedTerm(position: number): number | undefined {
+    const objection = this.#objections[position]
+    return objection?.isRefuted === true ? objection.term : undefined
   }
 
   /** The current leader, if known. */
@@ -219,6 +239,7 @@ export class Candidate {
    */
   forget(position: number): void {
     this.#granted &= ~(1 << position)
+    this.#objections[position] = undefined
     this.#grantedAtMs[position] = this.#actsAtMs[position] = -Infinity
   }
 
@@ -236,6 +257,7 @@ export class Candidate {
     this.#grantedAtMs = [...this.#freeAtMs]
     this.#actsAtMs = [...this.#freeAtMs]
     this.#granted = this.#refused = this.#votedForOthers = 0
+    this.#objections = []
     if (this.#hasVotes) this.#renewAtMs = nowMs
     else if (this.#role === 'candidate') this.#abandon(nowMs, agenda)
     else if (this.#role === 'pre-candidate') this.#becomeFollower(nowMs)
@@ -340,6 +362,7 @@ export class Candidate {
     this.#generation = this.#highestTerm + 1
     this.#highestTerm = this.#generation
     this.#granted = this.#refused = this.#votedForOthers = 0
+    this.#objections = []
     this.#renewals = []
     this.#grantedAtMs.fill(-Infinity)
     this.#actsAtMs.fill(-Infinity)
@@ -370,14 +393,19 @@ export class Candidate {
 
   #renew(nowMs: number, agenda: CampaignAgenda): void {
     this.#renewAtMs = nowMs + this.#config.leaseMs * RENEWAL_SHARE
-    this.#renewals.push({ attempt: this.#ask('renew', agenda), sentAtMs: nowMs, acts: this.#acts })
+    this.#renewals.push({
+      attempt: this.#ask('renew', agenda),
+      sentAtMs: nowMs,
+      acts: this.#acts,
+      isOfLeader: this.#role === 'leader',
+    })
     if (this.#renewals.length > RENEWALS_KEPT) this.#renewals.shift()
   }
 
   #renewed(
     position: number,
     { granted, generation }: VoterAnswer,
-    { sentAtMs, acts }: SentRenewal,
+    { sentAtMs, acts, isOfLeader }: SentRenewal,
     { nowMs, agenda }: { nowMs: number; agenda: CampaignAgenda },
   ): void {
     if (!this.#hasVotes) return
@@ -385,13 +413,27 @@ export class Candidate {
       const fromMs = this.countedFromMs({ sentAtMs, nowMs })
       this.#grantedAtMs[position] = Math.max(this.#grantedAtMs[position] as number, fromMs)
       if (acts) this.#actsAtMs[position] = Math.max(this.#actsAtMs[position] as number, fromMs)
+      if (generation === this.refutedTerm(position)) this.#votedForOthers &= ~(1 << position)
       this.#extendLease(nowMs, agenda)
-      return
+      return this.#refuteObjections(nowMs)
+    }
+    if (isOfLeader && generation >= this.#generation && generation > (this.#objections[position]?.term ?? 0)) {
+      this.#objections[position] = { term: generation, atMs: nowMs, isRefuted: false }
+      this.#renewAtMs = Math.min(this.#renewAtMs, nowMs + 1)
     }
     if (generation <= this.#generation) return
     this.#votedForOthers |= 1 << position
     const { granting, voters } = this.#config
     if (!granting.met(((1 << voters) - 1) & ~this.#votedForOthers)) this.#stepDown('deposed', nowMs, agenda)
+  }
+
+  #refuteObjections(nowMs: number): void {
+    for (const objection of this.#objections) {
+      if (objection?.isRefuted !== false || leaseFromMs(this.#grantedAtMs, this.#config.granting) <= objection.atMs)
+        continue
+      objection.isRefuted = true
+      this.#renewAtMs = Math.min(this.#renewAtMs, nowMs + 1)
+    }
   }
 
   /** Extends the lease by the renewals that were granted. */

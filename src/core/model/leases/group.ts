@@ -61,6 +61,10 @@ export function isLock(group: string): boolean {
   return group.startsWith('lock:') && group !== FORGOTTEN_LOCKS
 }
 
+export function isOfKeyspace(group: string): boolean {
+  return group.startsWith(KEYSPACES)
+}
+
 /** Finds the voters of each group. */
 export class Voters {
   readonly #firstReplicas: Placement
@@ -72,7 +76,7 @@ export class Voters {
   }
 
   listOf(group: string): PreferenceList {
-    return (group.startsWith(KEYSPACES) ? this.#allMembers : this.#firstReplicas).listOf(group)
+    return (isOfKeyspace(group) ? this.#allMembers : this.#firstReplicas).listOf(group)
   }
 
   /** Whether the replica is a voter of the group. */

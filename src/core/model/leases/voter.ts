@@ -10,6 +10,9 @@
  *
  * A renewal in a higher term is granted immediately, even during another leader's lease: its sender has the votes of a
  * quorum, and each voter gave its vote after the lease that it had granted was over.
+ *
+ * A voter can be in a term that no other candidate has won: it has voted for a loser, or has forgotten a lock while it was away. It refuses the
+ * leader's renewals, until the leader has made sure of that (`Renewal.despite`). The voter then keeps its term, and grants the lease.
  */
 import { GENERATION_AHEAD_MAX, type CandidateIdentity, type GroupRecord } from './group.ts'
 import { voterMs } from './lease.ts'
@@ -23,6 +26,8 @@ export interface Candidacy extends CandidateIdentity {
 export interface Renewal extends Candidacy {
   /** Whether the candidate leads, or will with this renewal: no previous leader remains to be fenced. */
   readonly acts: boolean
+  /** The term with which this voter has refused. A quorum has renewed the lease since then, so no other candidate has won it. */
+  readonly despite?: number
 }
 
 /** The voter's answer. */
@@ -40,6 +45,8 @@ export class Voter {
   #untilMs: number
   /** The term from which its candidate has resigned. */
   #resigned = 0
+  /** The term of the last leader that got a lease despite the voter's own term. */
+  #upheld: Readonly<Record<'generation' | 'despite', number>> | undefined
 
   /** @param settings `waitMs`: the longest that a lease from before a restart can last; 0 if there was none */
   constructor(settings: { readonly drift: number; readonly nowMs: number; readonly waitMs: number }) {
@@ -71,7 +78,7 @@ export class Voter {
   renew(asked: Renewal, record: GroupRecord | undefined, nowMs: number): Ruling {
     const before = record?.generation ?? 0
     const isOurs = asked.generation === before && asked.proposer === record?.proposer
-    if (asked.generation < before || (asked.generation === before && !isOurs)) return NO
+    if (asked.generation < before || (asked.generation === before && !isOurs)) return this.#uphold(asked, record, nowMs)
     if (asked.generation <= this.#resigned) return NO
     this.#promise(asked, nowMs)
     const { generation, holder, acts } = asked
@@ -81,13 +88,32 @@ export class Voter {
     return { granted: true, write: isKnown ? voted : { ...voted, led: { id: holder, generation } } }
   }
 
+  #uphold(asked: Renewal, record: GroupRecord | undefined, nowMs: number): Ruling {
+    const { generation, proposer, holder, leaseMs, despite } = asked
+    if (record === undefined || despite !== record.generation || (record.led?.generation ?? 0) > generation) return NO
+    const isOurs = proposer === record.proposer
+    if (isOurs && generation <= this.#resigned) return NO
+    if (!isOurs) this.#resigned = 0
+    this.#upheld = { generation, despite }
+    this.#promise(asked, nowMs)
+    if (isOurs && record.led?.generation === generation && leaseMs <= record.leaseMs) return { granted: true }
+    const voted = this.#voted({ generation: despite, proposer, holder, leaseMs }, record)
+    return { granted: true, write: { ...voted, led: { id: holder, generation } } }
+  }
+
+  /** The term of the candidate that has the lease. */
+  leasedTerm({ generation }: GroupRecord): number {
+    return this.#upheld?.despite === generation ? this.#upheld.generation : generation
+  }
+
   /** The candidate with the vote steps down. Returns whether this ended a lease early. */
   resign(
     { generation, proposer }: Pick<Candidacy, 'generation' | 'proposer'>,
     record: GroupRecord | undefined,
     nowMs: number,
   ): boolean {
-    if (generation !== record?.generation || proposer !== record.proposer || generation <= this.#resigned) return false
+    if (proposer !== record?.proposer || generation !== this.leasedTerm(record) || generation <= this.#resigned)
+      return false
     this.#resigned = generation
     const wasPromised = nowMs < this.#untilMs
     this.#untilMs = -Infinity
