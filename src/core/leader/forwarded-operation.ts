@@ -67,7 +67,9 @@ export class ForwardedOperation extends RegisterWrite {
   readonly #change: RegisterChange
   readonly #firstAt: number
   readonly #wasRetry: boolean
+  /** The positions of the voter that it was sent to, and of the leader. */
   #position = -1
+  #leaderPosition = -1
   /** Attempts that can still take effect. */
   #unanswered = 0
   /** Whether the last request is one of them. Updates also send reads. */
@@ -94,6 +96,11 @@ export class ForwardedOperation extends RegisterWrite {
 
   override get attempt(): Attempt & { history?: OperationHistory | undefined } {
     return this.#attempt
+  }
+
+  /** True if the last request went through another voter. */
+  get isRelayed(): boolean {
+    return this.#position !== this.#leaderPosition
   }
 
   get isRetry(): boolean {
@@ -136,7 +143,7 @@ export class ForwardedOperation extends RegisterWrite {
         return this.#receiveResult(result.verdict, result.by, turn)
       case 'not-leader':
         if (!result.mayLand) this.#notApplied()
-        this.notBeforeMs = result.isOver ? 0 : turn.view.nowMs + LEADER_POLL_MS
+        this.notBeforeMs = result.isOver && !this.isRelayed ? 0 : turn.view.nowMs + LEADER_POLL_MS
         return turn.queue()
       case 'unavailable':
         if (!result.mayLand) this.#notApplied()
@@ -195,16 +202,18 @@ export class ForwardedOperation extends RegisterWrite {
    * Sends the operation to the leader.
    *
    * @param to the index of the leader's replica
+   * @param via the index of the voter that gets the request: the leader, or one that passes it on
    * @param serial a number that this process has not given to any other request
    */
   submit(
-    { leader, to, serial }: { readonly leader: Leader; readonly to: number; readonly serial: number },
+    { leader, to, via, serial }: { readonly leader: Leader } & Readonly<Record<'to' | 'via' | 'serial', number>>,
     step: Step,
   ): void {
     const { generation } = leader
     this.stage = 'sent'
     this.round = (this.round + 1) % ROUNDS
-    this.#position = this.list.replicas.indexOf(to)
+    this.#position = this.list.replicas.indexOf(via)
+    this.#leaderPosition = this.list.replicas.indexOf(to)
     this.asked |= 1 << this.#position
     this.sentIn = generation
     this.serial = serial
@@ -215,7 +224,7 @@ export class ForwardedOperation extends RegisterWrite {
     if (this.#isAttempt) this.#unanswered++
     const { id, round, key, keyspaceFingerprint: keyspace } = this
     const { op, at, isRetry, token = 0 } = this.#attempt
-    step.send(to, { kind: 'submit', id, round, keyspace, key, generation, serial, op, at, isRetry, token, operation })
+    step.send(via, { kind: 'submit', id, round, keyspace, key, generation, serial, op, at, isRetry, token, operation })
   }
 
   /** The leader did not apply the last request, and never will. Earlier attempts can still take effect. */
@@ -248,7 +257,7 @@ export class ForwardedOperation extends RegisterWrite {
     // These two say that an attempt took effect, or may have. If the call fails, it is in doubt.
     if (reported.kind !== 'forgotten' && reported.kind !== 'repeated') this.#unanswered = 0
     if (this.#isUpdate && reported.kind === 'repeated') super.proposed(reported, undefined)
-    this.conclude(verdict, new LeaderRound(this, by, this.#position), turn)
+    this.conclude(verdict, new LeaderRound(this, by, this.#leaderPosition), turn)
   }
 
   override error(failure: Failure, names: Names): QuorateError {
@@ -326,7 +335,7 @@ export class ForwardedOperation extends RegisterWrite {
       this.#newValue = made
       turn.queue()
     } catch (error) {
-      this.conclude({ kind: 'threw', error }, new LeaderRound(this, by, this.#position), turn)
+      this.conclude({ kind: 'threw', error }, new LeaderRound(this, by, this.#leaderPosition), turn)
     }
   }
 }

@@ -3,13 +3,15 @@
  * process leads.
  *
  * A voter campaigns for every such keyspace that it knows; other processes only observe. A call waits,
- * within its timeout, until a leader is known. If the leader does not answer, the call goes to its successor.
+ * within its timeout, until a leader is known. If the leader does not answer, the call goes to its successor. If the leader
+ * cannot be reached, the call goes through another voter (relay.ts).
  */
 import type { Random } from '../base/random.ts'
 import type { Attempt, OperationHistory, Verdict, Visible } from '../model/paxos/change.ts'
 import { groupName, type Leader } from '../model/leases/group.ts'
 import type { Submit, SubmitResult, LeaderVerdict } from '../protocol/submit-message.ts'
 import { KeyspaceLeader, type KeyspaceLeaderHost } from './keyspace-leader.ts'
+import { Relay } from './relay.ts'
 import type { LeaderCall } from './leader-entry.ts'
 import { indexOf, nameIn, type Membership } from '../model/membership/membership.ts'
 import type { Seat, Campaigns, Watch } from '../elections/campaigns.ts'
@@ -68,6 +70,8 @@ interface LeaderRoute {
 }
 
 export class Leaders implements LeaderSearch {
+  /** @internal */
+  readonly relay: Relay
   readonly #host: LeadersHost
   readonly #localCallHost: LocalCallHost
   readonly #leaderHost: Pick<KeyspaceLeaderHost, 'run' | 'drop' | 'resign' | 'valueBytesMax'>
@@ -84,6 +88,7 @@ export class Leaders implements LeaderSearch {
 
   constructor(host: LeadersHost) {
     this.#host = host
+    this.relay = new Relay(host.options.inFlightMax, () => host.random.uint32())
     this.#leaderHost = {
       valueBytesMax: host.options.valueBytesMax,
       run: (round, now, step) => host.run(round, now, step),
@@ -151,7 +156,8 @@ export class Leaders implements LeaderSearch {
     const led = this.#led.get(operation.plan.keyspace.fingerprint)
     if (led === undefined) return
     const { isOver, leader } = result
-    if (isOver) led.endedTerm = Math.max(led.endedTerm, operation.sentIn)
+    // A voter that cannot pass a call on speaks only of itself.
+    if (isOver && !operation.isRelayed) led.endedTerm = Math.max(led.endedTerm, operation.sentIn)
     if (leader !== undefined && leader.generation > (led.hint?.generation ?? 0)) led.hint = leader
   }
 
@@ -170,6 +176,9 @@ export class Leaders implements LeaderSearch {
     if (note === 'ancient' || !isOurs || !led.lead.leads(now.monoMs)) {
       const isOver = note !== 'ancient' && !(isOurs && candidate.role === 'elect')
       const leader = leaderOf(led, now.monoMs)
+      const to =
+        note === 'new' && leader?.generation === generation ? this.#indexOf(leader, led.keyspace.listOf('')) : -1
+      if (this.#reaches(to, now)) return this.relay.pass(request, { from, to, serial: ++this.#serial }, step)
       const result = { kind: 'not-leader', isOver, mayLand: false, leader } as const
       step.send(from, { kind: 'submitted', id, round, result })
     } else if (this.#remote >= this.#host.options.inFlightMax) {
@@ -319,12 +328,25 @@ export class Leaders implements LeaderSearch {
   #sendsAtOnce(led: LeaderRoute, operation: ForwardedOperation, now: Now, step: Step): boolean {
     const leader = leaderOf(led, now.monoMs)
     if (leader === undefined || now.monoMs < operation.notBeforeMs) return false
-    const { peers } = this.#host
     const to = this.#indexOf(leader, operation.list)
-    if (to < 0 || to === peers.local || !peers.usable(to, now.monoMs)) return false
+    if (!this.#reaches(to, now)) return false
     operation.leader = leader
     this.#send(led, operation, { leader, to }, now, step)
     return true
+  }
+
+  /** Whether this is a replica in another process that can be asked now. */
+  #reaches(replica: number, { monoMs }: Now): boolean {
+    const { peers } = this.#host
+    return replica >= 0 && replica !== peers.local && peers.usable(replica, monoMs)
+  }
+
+  /** The voters that may be able to pass calls on to a leader that this process does not reach, the nearest first. */
+  #relaysTo(leader: number, list: PreferenceList, now: Now): readonly number[] {
+    const { peers } = this.#host
+    if (leader < 0 || leader === peers.local) return []
+    const reached = peers.view(list, now.monoMs).order.map((position) => list.replicas[position] as number)
+    return reached.filter((voter) => voter !== peers.local && peers.supports(voter, 'relayed-calls'))
   }
 
   /** The index of the leader's replica; -1 if it is no voter any more. */
@@ -348,17 +370,19 @@ export class Leaders implements LeaderSearch {
       return
     }
     const to = leader === undefined ? -1 : this.#indexOf(leader, list)
-    const isThere = to >= 0 && to !== peers.local && peers.usable(to, now.monoMs)
+    const isThere = this.#reaches(to, now)
     const { phase1, phase2 } = phasesOf(keyspace, list)
     const { usable, expected } = peers.view(list, now.monoMs)
     const reaches = phase1.met(usable) && phase2.met(usable)
     const mayReach = phase1.met(usable | expected) && phase2.met(usable | expected)
+    const relays = isThere || !reaches ? [] : this.#relaysTo(to, list, now)
     if (leader === undefined) this.#teach(led, now, step)
     for (const operation of operations) {
       operation.leader = leader
       operation.reaches = reaches
+      const via = isThere ? to : relays[operation.round % relays.length]
       if (isHere) this.#serveHere(lead, operation, now, step)
-      else if (leader !== undefined && isThere) this.#send(led, operation, { leader, to }, now, step)
+      else if (leader !== undefined && via !== undefined) this.#send(led, operation, { leader, to, via }, now, step)
       else if (!reaches && operation.asked === 0 && operation.notBeforeMs === 0) {
         if (!mayReach) this.#host.turn(operation, (turn) => operation.outOfReach(NO_QUORUM, turn), now, step)
       } else operation.notBeforeMs = Math.max(operation.notBeforeMs, now.monoMs)
@@ -380,13 +404,13 @@ export class Leaders implements LeaderSearch {
   #send(
     led: LeaderRoute,
     operation: ForwardedOperation,
-    { leader, to }: { readonly leader: Leader; readonly to: number },
+    { leader, to, via = to }: { readonly leader: Leader; readonly to: number; readonly via?: number },
     now: Now,
     step: Step,
   ): void {
     if (now.monoMs < operation.notBeforeMs) return
     led.waiting.delete(operation)
-    operation.submit({ leader, to, serial: ++this.#serial }, step)
+    operation.submit({ leader, to, via, serial: ++this.#serial }, step)
   }
 
   #serveHere(lead: KeyspaceLeader, operation: ForwardedOperation, now: Now, step: Step): void {

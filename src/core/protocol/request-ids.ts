@@ -7,6 +7,8 @@
 export const BATCH_IDS: number = 2 ** 51
 /** Hinted handoff. */
 export const HANDOFF_IDS: number = 2 ** 52
+/** Calls that a voter passes on to a leader. */
+export const RELAY_IDS: number = 2 ** 52 + 2 ** 50
 /** Campaigns and observers of elections. */
 export const ELECTION_IDS: number = 2 ** 52 + 2 ** 51
 /** Watchers. */

@@ -46,7 +46,7 @@ function updateOf(change = addOne, isRetry = false): Update {
     operation,
     turn,
     submitted: () => {
-      operation.submit({ leader: { id: 'a', generation: 1 }, to, serial: 1 }, step)
+      operation.submit({ leader: { id: 'a', generation: 1 }, to, via: to, serial: 1 }, step)
       const message = step.messages.at(-1)
       return message?.kind === 'submit' ? message.operation : undefined
     },
