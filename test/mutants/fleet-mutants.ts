@@ -1,4 +1,4 @@
-/** The six rules of a fleet (docs/internals/discovery.md). */
+/** The rules of a fleet (docs/internals/discovery.md). */
 import type { Mutant } from './mutant.ts'
 
 const PLATFORM = ['platform/fleet.test.ts']
@@ -19,6 +19,14 @@ export const FLEET_MUTANTS: readonly Mutant[] = [
     after: "return answer === 'silence'",
     breaks: 'a process whose network comes late creates no cluster',
     tests: PLATFORM,
+  },
+  {
+    name: 'debts-are-forgotten',
+    file: 'core/model/membership/owed-writes.ts',
+    before: 'owed.size === 0',
+    after: 'owed.size >= 0',
+    breaks: 'a strict read misses no write of a member that was replaced',
+    tests: ['served/replacing.test.ts'],
   },
   {
     name: 'rivals-are-ignored',

@@ -35,6 +35,33 @@ test.for([{}, { size: 3 }])('a lost member of a fleet with %j: is replaced besid
   }),
 )
 
+test.for([{}, { size: 3 }, { horizonMs: 8_000, hintAgeMsMax: 4_000 }])(
+  'a member of a fleet with %j that writes behind a cut: strict reads wait for its data',
+  (settings) =>
+    inRack(settings, async (rack) => {
+      await settledFleet(rack, 'abc')
+      const events = rack.node('a').map('events', { r: 3, w: 1 })
+      await events.set('deleted', 1)
+      const behind = rack.node('c').map('events')
+      await behind.get('deleted')
+      rack.cutOff('c')
+      await replace(rack, 'd')
+      await behind.set('late', 2)
+      await events.delete('deleted')
+      await events.set('meanwhile', 3)
+      await sleep(20_000)
+      await expect(events.get('late')).rejects.toMatchObject(OWED)
+      expect(rack.node('a').health()).toMatchObject({ ready: true, keyspaces: [{ margins: { read: -1, one: 2 } }] })
+      rack.heal()
+      await sleep(30_000)
+      expect(await Promise.all(['deleted', 'late', 'meanwhile'].map((key) => events.get(key)))).toEqual([
+        undefined,
+        2,
+        3,
+      ])
+    }),
+)
+
 test('a map with one copy: only the keys of the lost member fail, until its disk is back', () =>
   inRack({}, async (rack) => {
     await settledFleet(rack, 'abc')

@@ -110,6 +110,16 @@ export class MarginGauge {
     }
   }
 
+  /** Strict reads that wait for a replaced member fail in every process. So they count in the margins, and not for readiness. */
+  withDebts(definition: KeyspaceDefinition, margins: Margins | undefined): Margins | undefined {
+    const keyspace = this.#keyspace(definition)
+    if (margins === undefined || keyspace?.debtOn() === undefined) return margins
+    const isStrict = (asked: Asked): boolean =>
+      keyspace.coveringLists().some((list) => keyspace.readChoice(list, asked === 'read' ? undefined : asked).strict)
+    const failing = (['read', ...LEVELS] as const).filter(isStrict)
+    return { ...margins, ...Object.fromEntries(failing.map((asked) => [asked, -1])) }
+  }
+
   /** A bit mask of the positions whose replicas are reachable and do not refuse this duty. */
   #serving({ replicas }: PreferenceList, duty: Duty, nowMs: number): number {
     const { coordinator, engine } = this.#config

@@ -141,7 +141,10 @@ export class StoreMonitor {
     this.#wasReady ||= obstacles.length === 0
     const { peers } = this.#parts.coordinator
     const unreached = layout.members.flatMap(({ id }, index) => (peers.usable(index, monoMs) ? [] : [id]))
-    const counted = keyspaces.map(({ definition, margins }) => ({ definition: inEffect(definition, layout), margins }))
+    const counted = keyspaces.map(({ definition, margins }) => ({
+      definition: inEffect(definition, layout),
+      margins: this.#margins.withDebts(definition, margins),
+    }))
     return {
       ready: obstacles.length === 0,
       obstacles,

@@ -29,7 +29,7 @@ import {
   UNLISTED_BEATS,
 } from './timing.ts'
 import { LastSync } from './last-sync.ts'
-import { debtOf, withDebt } from '../model/membership/owed-writes.ts'
+import { debtsIn, withDebt } from '../model/membership/owed-writes.ts'
 import { missedIn, owedBy } from '../recovery/moving-keys.ts'
 import type { Capability } from '../protocol/features.ts'
 
@@ -61,7 +61,7 @@ export interface FleetInputs {
 interface StewardConfig extends Pick<MoveConfig, 'index' | 'definitions' | 'antiEntropy'> {
   readonly membership: { readonly layout: ClusterLayout }
   readonly options: { readonly heartbeatMs: number }
-  readonly recovery: { readonly isWhole: boolean }
+  readonly recovery: Pick<MoveConfig['recovery'], 'isWhole' | 'lastIncarnationOf'>
   readonly voter: { readonly voted: number }
   readonly usable: (member: number, nowMs: number) => boolean
   readonly supports?: ((member: number, capability: Capability) => boolean) | undefined
@@ -174,6 +174,8 @@ export class FleetSteward implements Steward {
   /** A member owes from the layout on that takes its keys, or that records the data of a successor in its slot. */
   withDebts(proposal: ClusterLayout): ClusterLayout {
     const layout = this.#layout
+    // A proposal that was accepted before has its debts already.
+    if (JSON.stringify(debtsIn(proposal)) !== JSON.stringify(debtsIn(layout))) return proposal
     const definitions = [...this.#config.definitions.values()]
     const isReplaced = (member: number): boolean =>
       (proposal.members[member]?.succession ?? 0) > (layout.members[member]?.succession ?? 0)
@@ -183,9 +185,9 @@ export class FleetSteward implements Steward {
     ]
     return debtors.reduce((indebted, debtor) => {
       const member = layout.members[debtor] as Member
-      // A proposal that was accepted before has its debts already.
-      if (debtOf(indebted, member, member.incarnation ?? 0) !== undefined) return indebted
-      return withDebt(indebted, member, owedBy(debtor, definitions, layout), this.#now.wallMs)
+      // No layout has the first incarnation of an initial member.
+      const { incarnation = this.#config.recovery.lastIncarnationOf(debtor) } = member
+      return withDebt(indebted, { ...member, incarnation }, owedBy(debtor, definitions, layout), this.#now.wallMs)
     }, proposal)
   }
 

@@ -3,7 +3,7 @@
  * the pages, and erases the data once the rules here allow it.
  */
 import { QuorateError } from '../base/errors.ts'
-import { readLayout, type Member } from '../model/membership/layout.ts'
+import { readLayout } from '../model/membership/layout.ts'
 import { nameIn, type Membership } from '../model/membership/membership.ts'
 import { isIn } from '../model/membership/member-set.ts'
 import { partitionOf, type Placements } from '../model/membership/placement.ts'
@@ -42,8 +42,6 @@ export interface Provenance {
   /** The number of a layout in which the data belonged to a member. */
   readonly layoutNumber: number
   readonly former: FormerReplica | undefined
-  /** The replica as the layout in the data has it. */
-  readonly member: Member | undefined
 }
 
 export function provenanceOf(
@@ -57,7 +55,6 @@ export function provenanceOf(
     incarnation,
     fleetCreatedAt: layout?.fleet?.createdAt,
     former,
-    member: layout?.members.find(({ id }) => id === replicaId),
     keyspaces,
     marks: marksIn(own),
     layoutNumber: former?.chosenIn ?? layout?.number ?? 0,
@@ -124,7 +121,7 @@ export class EarlierData {
 
   /** The name of a debt that the layout still has, although its records were delivered or discarded. */
   get paidDebt(): string | undefined {
-    return this.#paid && debtOf(this.#config.membership.layout, this.#paid.member, this.#paid.incarnation)?.name
+    return this.#paid && debtOf(this.#config.membership.layout, this.#paid.incarnation)?.name
   }
 
   /**
@@ -132,7 +129,7 @@ export class EarlierData {
    * layout has the debt. The data must stay until then, since nothing else could end the debt after a restart.
    */
   settles(provenance: Provenance, undelivered: ReadonlySet<number>): boolean {
-    const debt = debtOf(this.#config.membership.layout, provenance.member, provenance.incarnation)
+    const debt = debtOf(this.#config.membership.layout, provenance.incarnation)
     if (debt === undefined || !this.isOfCluster(provenance)) return false
     if (!keyspacesOf(debt).some((keyspace) => undelivered.has(keyspace))) this.#paid = provenance
     return true

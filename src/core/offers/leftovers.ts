@@ -29,6 +29,7 @@ type Name = Pick<RecordWrite, 'keyspace' | 'key'>
 
 export interface LeftoversConfig {
   readonly index: number
+  readonly boot: { readonly incarnation: number }
   readonly membership: Membership
   readonly options: { readonly heartbeatMs: number }
   /** The replica's own records at the start. */
@@ -92,10 +93,9 @@ export class Leftovers {
 
   /** The name of this member's debt, if it has returned before its removal and has receipts for all its records. */
   get paidDebt(): string | undefined {
-    const { index, membership } = this.#config
-    const own = membership.members[index]
+    const { boot, membership } = this.#config
     const isPaid = this.#isOutIn(membership.layout) && this.handover?.left === 0
-    return isPaid ? debtOf(membership.layout, own, own?.incarnation ?? 0)?.name : undefined
+    return isPaid ? debtOf(membership.layout, boot.incarnation)?.name : undefined
   }
 
   #isOutIn(layout: ClusterLayout): boolean {

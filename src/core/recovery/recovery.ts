@@ -153,6 +153,11 @@ export class Recovery {
     return peers.length === 0 || peers.some(({ known }) => known === this.#config.definitionsHash())
   }
 
+  /** The last known incarnation of another member, or that of this replica's predecessor; 0 if there is none. */
+  lastIncarnationOf(member: number): number {
+    return member === this.#config.index ? (this.#self.past.at(-1) ?? 0) : this.#history.of(member).incarnation
+  }
+
   /** Whether an earlier incarnation is known. */
   get hadEarlierData(): boolean {
     return this.#self.past.length > 0

@@ -79,7 +79,7 @@ export type {
   ResolvedKeyspace,
 } from '../../core/model/options/options.ts'
 export type { ClusterLayout, Member, Roles } from '../../core/model/membership/layout.ts'
-export type { Claim, FleetState } from '../../core/model/membership/fleet-state.ts'
+export type { Claim, Debt, FleetState } from '../../core/model/membership/fleet-state.ts'
 export type { Membership } from '../../core/model/membership/membership.ts'
 export type { QuorumShare, QuorumStrategy } from '../../core/model/options/quorum-options.ts'
 export type { Level, LevelWord } from '../../core/model/quorum/level.ts'

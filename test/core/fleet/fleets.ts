@@ -130,7 +130,7 @@ export function stewardOf(given: Watched): FleetSteward {
     return young.includes(id) ? nowMs >= endMs : nowMs <= endMs - (silentMs[id] ?? (closed.includes(id) ? 1 : 0))
   }
   const replica = {
-    recovery: { isWhole: !refusing.includes(IDS.charAt(index)) },
+    recovery: { isWhole: !refusing.includes(IDS.charAt(index)), lastIncarnationOf: () => 1 },
     voter: { voted: 0 },
     antiEntropy: IN_SYNC,
   }

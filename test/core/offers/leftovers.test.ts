@@ -77,6 +77,7 @@ class Bench {
     }
     this.#returned = new ReturnedPartitions(parts)
     return new Leftovers({
+      boot: { incarnation: 1 },
       ...parts,
       hints: { has: ({ key }) => this.hinted.has(key) },
       records: { read: (_, key) => this.records.get(key) },

@@ -29,8 +29,8 @@ export interface FleetState {
 export interface Debt {
   /** The name by which an operator gives it up. */
   readonly name: string
-  /** The member as the layout had it. Omitted if the debt is that of several members. */
-  readonly debtor?: { readonly id: string; readonly since?: number; readonly incarnation?: number }
+  /** The incarnation of the member's data. Omitted if it is not known, or if the debt is that of several members. */
+  readonly incarnation?: number
   /** The wall clock of the member that recorded the debt. */
   readonly at: number
   /** Fingerprints of keyspaces, with a hexadecimal number that has a bit for each of their partitions. */

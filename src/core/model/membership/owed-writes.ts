@@ -34,15 +34,9 @@ export function debtOn(
   return debtsIn(layout).find(({ keys }) => keys.some(concerns))
 }
 
-/**
- * The debt of some data, given its incarnation and the member as the data's own layout has it. No layout has the first incarnation of
- * an initial member.
- */
-export function debtOf(layout: ClusterLayout, member: Member | undefined, incarnation: number): Debt | undefined {
-  return debtsIn(layout).find(({ debtor }) => {
-    if (debtor === undefined || debtor.incarnation !== undefined) return debtor?.incarnation === incarnation
-    return member?.id === debtor.id && member.since === debtor.since && member.incarnation === undefined
-  })
+/** The debt of the data with this incarnation. */
+export function debtOf(layout: ClusterLayout, incarnation: number): Debt | undefined {
+  return debtsIn(layout).find((debt) => debt.incarnation === incarnation)
 }
 
 export function keyspacesOf({ keys }: Debt): readonly number[] {
@@ -58,11 +52,11 @@ export function awaitsDebtor(layout: ClusterLayout, at: Readonly<Record<'keyspac
 export function withDebt(layout: ClusterLayout, member: Member, owed: OwedKeys, wallMs: number): ClusterLayout {
   const { fleet, number } = layout
   if (fleet === undefined || owed.size === 0) return layout
-  const { id, since, incarnation } = member
+  const { incarnation = 0 } = member
   const usual = `former-${publicName(member)}`
   const debt = {
     name: debtsIn(layout).some(({ name }) => name === usual) ? `${usual}-${number}` : usual,
-    debtor: { id, ...(since !== undefined && { since }), ...(incarnation !== undefined && { incarnation }) },
+    ...(incarnation !== 0 && { incarnation }),
     at: Math.floor(wallMs),
     keys: grouped(owed),
   }
@@ -80,9 +74,9 @@ export function withoutDebt(layout: ClusterLayout, name: string): ClusterLayout 
 }
 
 /** What an operator can do about a debt. */
-function remedyFor({ name, debtor }: Debt): string {
+function remedyFor({ name, incarnation }: Debt): string {
   const command = `quorate recover --confirm ${name}`
-  return debtor === undefined
+  return incarnation === undefined
     ? `Give those writes up with ${command}`
     : `Start a process on its data, or give those writes up with ${command}`
 }
