@@ -54,6 +54,10 @@ export class Pod {
   isPaused = false
   goneAtMs = Infinity
   restarts = 0
+  /** True while it has a process, whether or not the store has opened. */
+  isRunning = false
+  /** When its process began, if an earlier one has crashed. */
+  restartedAtMs = Infinity
   /** Counts its processes, so that the callbacks of an earlier one can be told apart. */
   run = 0
   readonly name: string
@@ -203,7 +207,8 @@ export class Pods {
 
   #kill(pod: Pod): void {
     this.onKilling(pod)
-    pod.isPaused = false
+    pod.isPaused = pod.isRunning = false
+    pod.restartedAtMs = Infinity
     pod.run++
     pod.node = pod.cluster = undefined
     pod.readySinceMs = Infinity
@@ -214,6 +219,8 @@ export class Pods {
     const { run } = pod
     await sleep(afterMs)
     if (pod.run !== run || pod.deleted !== undefined) return
+    pod.isRunning = true
+    if (pod.restarts > 0) pod.restartedAtMs = this.nowMs
     const opened = await pod.machine.run(() => openNode(this.#optionsOf(pod))).catch((error: Error) => error)
     if (pod.run !== run) return
     if (opened instanceof Error) {

@@ -1,20 +1,17 @@
 /** Makes the calls of a plan through the public API, and records what each caller sees. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { QuorateError, type MapOptions, type Store } from '../../src/index.ts'
-import type { Machine } from '../../src/tools/virtual/world.ts'
 import { valuesOf, type Operation, type Tenure } from './history.ts'
 import { DELETES, isAmong, READS, type Call, type Lock, type MapPlan } from './plan.ts'
-import type { Site } from './site.ts'
+import type { Caller, Site } from './site.ts'
+import { ServedLaw } from './served.ts'
 
-export interface Caller {
-  readonly name: string
-  readonly machine: Machine
-  readonly store: Store
-}
+type Result = Partial<Pick<Operation, 'seen' | 'outcome' | 'isHinted' | 'isUnsure'>>
 
-type Result = Partial<Pick<Operation, 'seen' | 'outcome' | 'isHinted'>>
-
-const stored = ({ sloppy }: { readonly sloppy: boolean }): Result => ({ isHinted: sloppy })
+const stored = ({ sloppy, strict }: Readonly<Record<'sloppy' | 'strict', boolean>>): Result => ({
+  isHinted: sloppy,
+  isUnsure: !strict,
+})
 const levelIn = ({ level }: Operation): object => (level === undefined ? {} : { level })
 
 async function onTyped(store: Store, options: MapPlan, operation: Operation): Promise<Result> {
@@ -33,7 +30,7 @@ async function onTyped(store: Store, options: MapPlan, operation: Operation): Pr
 function onMap(
   store: Store,
   options: MapPlan,
-  { bytes = 0, keys, map: name }: Call,
+  { bytes = 0, keys, map: name, wasStored = false }: Call,
   all: readonly Operation[],
 ): (operation: Operation) => Promise<Result> {
   const padded = ({ value }: Operation): string => String(value).padEnd(bytes)
@@ -70,7 +67,7 @@ function onMap(
       case 'getAndDelete':
         return saw(await map.getAndDelete(key))
       case 'get':
-        return saw((await map.details(key, how)).siblings)
+        return map.details(key, how).then(({ siblings, receipt }) => ({ ...saw(siblings), isUnsure: !receipt.strict }))
       case 'getMany':
         return saw((await (read ??= map.getMany(keys, how))).get(key))
       case 'bounded get':
@@ -79,6 +76,7 @@ function onMap(
         return saw((await map.values({ prefix: key, ...how }).next()).value)
       case 'watch':
         for await (const event of map.watch({ key, signal: AbortSignal.timeout(3_000) })) last = [last, event.value]
+        if (last === undefined && wasStored) throw new QuorateError('QUORATE_TIMEOUT', 'the watcher has given no value')
         return saw(last)
     }
   }
@@ -86,11 +84,13 @@ function onMap(
 
 export class Calls {
   readonly operations: Operation[] = []
+  readonly served: ServedLaw
   readonly #site: Site
   #values = 0
 
   constructor(site: Site) {
     this.#site = site
+    this.served = new ServedLaw(site)
   }
 
   /** Resolves when the call has ended, which it never does if its process is killed. */
@@ -108,8 +108,11 @@ export class Calls {
       beganAtMs: pods.nowMs,
       endedAtMs: Infinity,
       outcome: 'unknown',
+      isUnsure: isAmong(READS, kind) && this.#isApart(caller),
     }))
     this.operations.push(...operations)
+    const judge = kind === 'watch' && call.wasStored !== true ? undefined : this.served.begin(caller, operations)
+    let failure: string | undefined
     const carryOut = onMap(caller.store, options, call, operations)
     const ends = operations.map(async (operation) => {
       const acknowledge = operation.value === undefined ? undefined : ledger.begin(operation)
@@ -117,6 +120,7 @@ export class Calls {
         const result = await caller.machine.run(() => carryOut(operation))
         Object.assign(operation, { outcome: 'ok', endedAtMs: pods.nowMs }, result)
       } catch (error) {
+        failure ??= (error as Error).message
         // A bulk call that fails may have written its other keys.
         if (error instanceof QuorateError && error.outcome === 'none' && kind !== 'setMany') operation.outcome = 'none'
         return this.#codeOf(error)
@@ -135,6 +139,7 @@ export class Calls {
     const line = pods.timeline.length
     if (isNoted) pods.note(caller, `${kind}(${given.join(', ')})`)
     const results = new Set(await Promise.all(ends))
+    judge?.(failure)
     if (isNoted) pods.timeline[line] += ` -> ${[...results].join('; ')}`
     return operations
   }
@@ -151,6 +156,11 @@ export class Calls {
     await caller.machine
       .run(() => caller.store.withLock('job', hold))
       .catch((error) => pods.note(caller, `withLock -> ${this.#codeOf(error)}`))
+  }
+
+  #isApart({ machine, store }: Caller): boolean {
+    const members = machine.run(() => store.members())
+    return 2 * members.filter(({ state }) => state === 'reachable').length < members.length
   }
 
   #valueOf({ kind, map }: Call, key: string): Operation['value'] {

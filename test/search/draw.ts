@@ -114,14 +114,16 @@ function levelOf(dice: Dice, { hasZones }: Setting): string {
 
 function mapOf(dice: Dice, setting: Setting): MapPlan {
   const holders = setting.size ?? setting.pods
-  const n = 1 + dice.below(Math.min(5, holders))
+  const n = dice.oneIn(2) ? 3 : 1 + dice.below(Math.min(5, holders + 1))
   if (dice.oneIn(3)) return { mode: 'cp', ...dice.one({}, {}, {}, { n }, { leader: true }, { leader: true }) }
   const numbers = { n, r: 1 + dice.below(n), w: 1 + dice.below(n) }
   const named = { read: levelOf(dice, setting), write: levelOf(dice, setting) }
-  const expression = { write: holders < 3 ? 'all of (a)' : dice.one('2 of (a, b, c)', 'a and (b or c)') }
+  const expression = {
+    write: holders < 3 ? 'all of (a)' : dice.one('2 of (a, b, c)', 'a and (b or c)', 'a and b or c'),
+  }
   return {
     mode: 'ap',
-    ...(dice.oneIn(3) && dice.one<object>({ n }, numbers, numbers, numbers, named, named, expression)),
+    ...(dice.oneIn(2) && dice.one<object>({ n }, numbers, numbers, numbers, named, named, expression)),
     ...dice.one({}, {}, { conflicts: 'lww' }, { type: dice.one('counter', 'set', 'map') }),
     ...(dice.oneIn(5) && { sloppy: true }),
     ...(dice.oneIn(4) && { level: levelOf(dice, setting) }),

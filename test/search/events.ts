@@ -188,6 +188,7 @@ export async function play(site: Site, event: Event, pod: Pod): Promise<void> {
     case 'cut':
       return onLinks(site, forMs, cutOf(event, pod))
     case 'slow moment':
+      void during(forMs, (isOn) => (site.slowMoments += isOn ? 1 : -1))
       return onLinks(site, forMs, (from, to) => (from.machine === machine || to.machine === machine ? 50 + byMs : 50))
   }
 }

@@ -11,6 +11,15 @@ export const EXCEPTIONS = {
   lww: 'With wrong clocks, an earlier write of a last-writer-wins map can have the higher timestamp.',
   merged: 'An operator who merges what the store could not decide accepts that deleted keys return.',
   unavailable: 'A read that fails claims nothing. The write still has to be on a disk.',
+  unopened: 'A process needs a majority of the voters for its first call on a map.',
+  owed: 'Strict reads wait for a replaced member that alone was a write quorum.',
+  replaced: 'A fleet can replace the replicas behind a cut. Reads of fewer than a write quorum are then not strict.',
+  register: 'A CP map with one copy keeps a fleet from replacing the member that has it.',
+  unfit: 'A new process whose disk was full gets no keys for ten minutes, and holds its rollout up meanwhile.',
+  fixed: 'A cluster with fixed ids refuses a level that needs more members than it has.',
+  bound: 'A read with a bound needs a strict level.',
+  clock: 'Replicas refuse the timestamps of a wrong clock in a last-writer-wins map.',
+  load: 'A slow link or a contended register can use up the time of a call.',
 } as const
 
 export type Exception = keyof typeof EXCEPTIONS
@@ -39,6 +48,8 @@ export interface Operation {
   seen?: readonly string[]
   /** Whether its receipt counts a fallback replica. */
   isHinted?: boolean
+  /** Whether its receipt has `strict: false`. For a read without a receipt: whether its caller lacked half of the processes. */
+  isUnsure?: boolean
 }
 
 /** The time for which a process had reason to believe that it held the lock. */

@@ -66,6 +66,14 @@ export class KeyLaw {
         ) &&
         !this.#isShaken(write, endedAtMs),
     )
+    const { n = 3, r = this.#map.read ?? 'quorum' } = this.#map
+    const isMinority =
+      n < 3 || 2 * countOf(read.level ?? this.#map.level ?? r, n) <= n || this.#map.write?.includes(' ') === true
+    if (
+      missed !== undefined &&
+      this.#applies('replaced', this.#map.mode === 'ap' && isMinority && read.isUnsure === true)
+    )
+      return undefined
     return missed && { kind: 'kept/absent', what: `the strict ${textOf(read)} finds nothing after ${textOf(missed)}` }
   }
 
@@ -108,6 +116,7 @@ export class KeyLaw {
     if (wasAlone && this.#fateOf(removal).replaced.includes(write)) return true
     const { reads, writes } = strengthOf(this.#map, removal)
     return (
+      removal.isUnsure !== true &&
       reads &&
       writes &&
       strengthOf(this.#map, write).writes &&

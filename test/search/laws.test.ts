@@ -8,6 +8,7 @@ import type { Fate } from './ledger.ts'
 import { judgeLock, judgeRegister } from './one.ts'
 import type { Level, MapPlan, Plan } from './plan.ts'
 import { shrink } from './shrink.ts'
+import { isMet } from './levels.ts'
 
 function call(atMs: number, fields: Partial<Operation>): Operation {
   const usual = {
@@ -92,6 +93,22 @@ test.for<[number, number, string?]>([
 ])('one: a second holder from %i ms with token %i', ([beganAtMs, token, kind]) => {
   const first = { by: 'a', token: 1, beganAtMs: 0, endedAtMs: 10 }
   expect(judgeLock([first, { by: 'b', token, beganAtMs, endedAtMs: 20 }])?.kind).toBe(kind)
+})
+
+test.for<[Partial<MapPlan>, 'read' | 'write', string, boolean]>([
+  [{}, 'read', 'ab', true],
+  [{}, 'write', 'a', false],
+  [{ r: 3, w: 1 }, 'write', 'c', true],
+  [{ r: 3, w: 1 }, 'read', 'ab', false],
+  [{ r: 3, w: 1, level: 'one' }, 'read', 'a', true],
+  [{ write: 'a and b or c' }, 'write', 'ab', true],
+  [{ write: 'a and b or c' }, 'read', 'ab', false],
+  [{ level: 'local-quorum' }, 'write', 'ab', true],
+  [{ level: 'local-quorum' }, 'write', 'ac', false],
+  [{ level: 'each-quorum' }, 'write', 'ab', false],
+])('served: the map %j for a %s with %s up', ([map, side, up, isQuorum]) => {
+  const copies = ['a', 'b', 'c'].map((id) => ({ id, zone: id === 'c' ? 'us' : 'eu', isUp: up.includes(id) }))
+  expect(isMet({ mode: 'ap', ...map }, { kind: 'get', level: undefined, side, zone: 'eu' }, copies)).toBe(isQuorum)
 })
 
 test('kinds: meet only at the same time', () => {

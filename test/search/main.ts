@@ -127,7 +127,7 @@ async function search(input: Input, output: Output, folder: string): Promise<voi
   const [styles, kinds, exceptions, pairs]: [Counts, Counts, Counts, Counts] = [{}, {}, {}, {}]
   const findings: { readonly seed: number; readonly story: string }[] = []
   const startedAtMs = performance.now()
-  let [ended, writes] = [0, 0]
+  let [ended, writes, served] = [0, 0, 0]
   await runInPool(given === undefined ? plansOf(input, { seed, runs }) : [given], pool, async (plan, worker) => {
     const verdict = (await worker
       .ask({ plan, shrinkMs } satisfies Question)
@@ -141,6 +141,7 @@ async function search(input: Input, output: Output, folder: string): Promise<voi
     count(exceptions, verdict.exceptions)
     count(pairs, verdict.pairs)
     writes += verdict.writes ?? 0
+    served += verdict.served ?? 0
     if (story !== undefined) findings.push({ seed: plan.seed, story })
     if (!output.json && (story !== undefined || runs === 1))
       output.print(undefined, `seed ${plan.seed}: ${story ?? timeline.join('\n')}\n`)
@@ -153,12 +154,20 @@ async function search(input: Input, output: Output, folder: string): Promise<voi
   const lines = [
     ...(runs > 1 && writes > 0 ? [tableOf(pairs), ''] : []),
     ...Object.entries(styles).map(([style, all]) => row(all, `runs of the style ${style}`)),
-    ...(writes > 0 ? [row(writes, 'acknowledged writes in the overlapping runs')] : []),
+    ...(writes > 0
+      ? [
+          row(writes, 'acknowledged writes in the overlapping runs'),
+          row(served, 'calls that had to succeed or to fail'),
+        ]
+      : []),
     ...excepted.map(([name, why]) => row(exceptions[name], `runs with the exception "${name}": ${why}`)),
     ...Object.entries(kinds).map(([kind, all]) => row(all, `runs break ${kind}`)),
     `${ended} runs from seed ${seed} in ${seconds} s: ${findings.length} with findings`,
   ]
-  output.print({ seed, runs: ended, seconds, styles, writes, kinds, exceptions, findings, pairs }, lines.join('\n'))
+  output.print(
+    { seed, runs: ended, seconds, styles, writes, served, kinds, exceptions, findings, pairs },
+    lines.join('\n'),
+  )
   if (findings.length > 0) process.exitCode = 1
 }
 

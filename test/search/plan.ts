@@ -40,6 +40,8 @@ export interface Call {
   readonly keys: readonly string[]
   readonly level?: Level
   readonly bytes?: number
+  /** True if all replicas are known to have the key, so that a watcher has to give a value. */
+  readonly wasStored?: boolean
 }
 
 export interface Lock {

@@ -2,14 +2,15 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connect, type Node } from '../../src/index.ts'
 import { idOf, SECRET, sharedOptionsOf, urlOf, zoneOf, type Pod } from '../platform/pods.ts'
-import { Calls, type Caller } from './calls.ts'
+import { Calls } from './calls.ts'
 import { play, targetOf } from './events.ts'
 import { textOf, type Finding, type Operation } from './history.ts'
 import { KeyLaw, type Evidence } from './kept.ts'
 import { kindsOf, type Span } from './kinds.ts'
 import { judgeLock, judgeRegister } from './one.ts'
 import { wordsOf, type Step } from './plan.ts'
-import type { Site } from './site.ts'
+import type { Caller, Site } from './site.ts'
+import { Probes } from './probes.ts'
 
 const WATCH_MS = 500
 /** The longest wait for rest. It covers the trial of a newcomer. A fleet that stays restless is judged as it is. */
@@ -21,6 +22,9 @@ const CALL_MS = 12_000
 /** A merge can wait for the longest lease to end. */
 const MERGE_MS = 90_000
 
+/** A fleet leaves a member out after two minutes at the latest. */
+const STUCK_MS = 130_000
+
 /** What the final reads show. */
 interface Audit {
   readonly missing: readonly Operation[]
@@ -28,7 +32,7 @@ interface Audit {
   readonly isComplete: boolean
 }
 
-const callerOf = ({ name, machine, node }: Pod): Caller => ({ name, machine, store: node as Node })
+const callerOf = ({ name, machine, slot, node }: Pod): Caller => ({ name, machine, slot, store: node as Node })
 
 export class Run {
   readonly spans: Span[] = []
@@ -37,10 +41,12 @@ export class Run {
   readonly #clients: Caller[] = []
   readonly #greeted = new WeakSet<Node>()
   readonly #sawThree = new WeakSet<Node>()
+  readonly #probes: Probes
 
   constructor(site: Site) {
     this.#site = site
     this.calls = new Calls(site)
+    this.#probes = new Probes(site, this.calls)
   }
 
   async play(): Promise<void> {
@@ -52,15 +58,22 @@ export class Run {
     await sleep(plan.setting.ageMs ?? 1_000)
     pods.timeline.length = 0
     pods.note(undefined, `ready: ${pods.live.map(({ name, node }) => `${name} as ${node?.id}`).join(', ')}`)
+    await this.#probes.prepare(this.#callers)
     setInterval(() => this.#watch(), WATCH_MS)
     await Promise.all(plan.steps.map((step) => sleep(step.atMs).then(() => this.#take(step))))
     await sleep(2_000)
+    this.#probes.stop()
     await this.#finish()
+    await this.#checkStuck()
     this.#judgeHistory()
   }
 
   get #open(): readonly Pod[] {
     return this.#site.pods.all.filter(({ node, isPaused }) => node !== undefined && !isPaused)
+  }
+
+  get #callers(): readonly Caller[] {
+    return [...this.#open.map(callerOf), ...this.#clients]
   }
 
   get #evidence(): Evidence {
@@ -76,14 +89,14 @@ export class Run {
   async #connect(): Promise<void> {
     const { machine, slot } = this.#site.client
     const { hasIds, hasZones } = this.#site.plan.setting
-    const where =
-      hasIds === true
-        ? { replicas: { [idOf(0)]: urlOf(0) }, ...(hasZones === true && { zone: zoneOf(slot) }) }
-        : { discover: 'shop:7101' }
+    const where = {
+      ...(hasIds === true ? { replicas: { [idOf(0)]: urlOf(0) } } : { discover: 'shop:7101' }),
+      ...(hasZones === true && { zone: zoneOf(slot) }),
+    }
     const store = await machine.run(() =>
       connect({ ...where, secret: SECRET, ...sharedOptionsOf(this.#site.plan.setting) }),
     )
-    this.#clients.push({ name: machine.name, machine, store })
+    this.#clients.push({ name: machine.name, machine, slot, store })
   }
 
   /** Resolves when an event is over, or a call has begun. */
@@ -91,7 +104,7 @@ export class Run {
     const site = this.#site
     const fromMs = site.pods.nowMs
     if ('by' in step) {
-      const callers = [...this.#open.map(callerOf), ...this.#clients]
+      const callers = this.#callers
       const caller = callers[step.by % callers.length]
       if (caller === undefined) return
       void (step.kind === 'lock' ? this.calls.lock(caller, step) : this.calls.make(caller, step))
@@ -117,6 +130,8 @@ export class Run {
   #watch(): void {
     const site = this.#site
     site.noteBlindness()
+    this.calls.served.watch()
+    this.#probes.tick(this.#callers)
     for (const pod of this.#open.filter(({ readySinceMs }) => readySinceMs < Infinity)) {
       const node = pod.node as Node
       this.#checkVisible(pod, node)
@@ -251,6 +266,13 @@ export class Run {
       const what = `${audit.missing.length} acknowledged writes are missing. ${textOf(write)} is on ${where.join(', ') || 'no disk'}`
       site.report({ kind: where.length === 0 ? 'kept/erased' : 'kept/stranded', what })
     }
+  }
+
+  async #checkStuck(): Promise<void> {
+    const site = this.#site
+    const why = (): string | undefined => this.#callers[0] && this.calls.served.whyStuck(this.#callers[0])
+    if (site.blindAtMs < Infinity || (await this.#until(() => why() === undefined, STUCK_MS))) return
+    site.report({ kind: 'served/stuck', what: why() ?? '' })
   }
 
   #judgeHistory(): void {

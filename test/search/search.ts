@@ -21,6 +21,8 @@ export interface Verdict {
   readonly exceptions?: readonly Exception[]
   /** The number of acknowledged writes, so that a run that judged nothing is noticed. */
   readonly writes?: number
+  /** The number of calls that had to succeed, or had to fail. */
+  readonly served?: number
   /** The first finding, its timeline, and the command that replays it. */
   readonly story?: string
 }
@@ -36,6 +38,7 @@ function judgeOverlapping(plan: Overlapping, runWorld: RunWorld): Promise<Verdic
         timeline: [`  with ${wordsOf(plan.setting)} and the maps ${wordsOf(plan.maps)}`, ...site.pods.timeline],
         pairs: pairsIn(run.spans),
         exceptions: [...site.exceptions],
+        served: run.calls.served.judged,
         writes: [...site.ledger.fates.keys()].filter(({ outcome }) => outcome === 'ok').length,
       }
     }),

@@ -1,7 +1,7 @@
 /** The world of an overlapping run as the judge knows it: the pods, the network between them, and what each can know. */
 import { rmSync } from 'node:fs'
 import path from 'node:path'
-import { QuorateError } from '../../src/index.ts'
+import { QuorateError, type Store } from '../../src/index.ts'
 import { rejectionOf } from '../../src/runtime/membership/layout-query.ts'
 import type { VirtualWorld } from '../../src/tools/virtual/world.ts'
 import { Controller } from '../platform/controller.ts'
@@ -11,6 +11,11 @@ import { Ledger, memoryOf } from './ledger.ts'
 import type { Overlapping } from './plan.ts'
 
 export type Host = Pick<Pod, 'machine' | 'slot'>
+
+export interface Caller extends Host {
+  readonly name: string
+  readonly store: Store
+}
 
 /** The delay that a fault adds to one direction. `Infinity` cuts it. */
 export type LinkFault = (from: Host, to: Host) => number
@@ -37,6 +42,9 @@ export class Site {
   amnesiaAtMs = Infinity
   blindAtMs = Infinity
   hasWrongClocks = false
+  /** Counts the changes of the links. */
+  rewirings = 0
+  slowMoments = 0
   /** The disks on which a store has opened. */
   readonly #knowing = new Set<string>()
   readonly #harmed = new Set<string>()
@@ -86,6 +94,7 @@ export class Site {
     const { network } = this.world
     const hosts = [...new Map([this.client, ...this.pods.all].map((host) => [host.machine, host])).values()]
     network.heal()
+    this.rewirings++
     for (const from of hosts) {
       for (const to of hosts.filter((other) => other !== from)) {
         const delayMs = [...this.linkFaults].reduce((sum, fault) => sum + fault(from, to), 0)
@@ -94,6 +103,23 @@ export class Site {
         else if (delayMs > 0) network.slow(link)
       }
     }
+  }
+
+  /** Whether messages get through in both directions. */
+  areLinked(one: Host, other: Host): boolean {
+    return (
+      one.machine === other.machine ||
+      [...this.linkFaults].every((fault) => fault(one, other) + fault(other, one) < Infinity)
+    )
+  }
+
+  get isSlow(): boolean {
+    return this.slowMoments > 0 || (this.plan.setting.bytesPerMs ?? Infinity) < 1_000
+  }
+
+  /** The number of disks with data that the run has destroyed or rolled back. */
+  get harmedDisks(): number {
+    return this.#harmed.size
   }
 
   /** A process that is paused or dead does not act on its lock. */

@@ -1,0 +1,63 @@
+/** What a call needs of the replicas of its key, computed from its level alone. It shares no code with the store's quorums. */
+import type { Operation } from './history.ts'
+import { isAmong, type Level, type MapPlan } from './plan.ts'
+
+export interface Copy {
+  readonly id: string
+  readonly zone: string | undefined
+  readonly isUp: boolean
+}
+
+type Side = 'read' | 'write'
+type Asked = Pick<Operation, 'kind' | 'level'>
+type Rule = (up: (id: string) => boolean) => boolean
+
+const twoOfThree: Rule = (up) => ['a', 'b', 'c'].filter(up).length >= 2
+
+/** The write quorums that are drawn, each with the read quorums that follow from it. */
+export const EXPRESSIONS: Readonly<Record<string, Readonly<Record<Side, Rule>>>> = {
+  'all of (a)': { write: (up) => up('a'), read: (up) => up('a') },
+  '2 of (a, b, c)': { write: twoOfThree, read: twoOfThree },
+  'a and (b or c)': { write: (up) => up('a') && (up('b') || up('c')), read: (up) => up('a') || (up('b') && up('c')) },
+  'a and b or c': { write: (up) => (up('a') && up('b')) || up('c'), read: (up) => (up('a') || up('b')) && up('c') },
+}
+
+const upIn = (copies: readonly Copy[]): number => copies.filter(({ isUp }) => isUp).length
+const isMajority = (copies: readonly Copy[]): boolean => 2 * upIn(copies) > copies.length
+
+/** The quorums that a call needs. A read with a bound repairs what it finds, and the delete of a typed key removes what it has read. */
+export function sidesOf({ mode, type }: MapPlan, { kind }: Asked): readonly Side[] {
+  if (mode === 'cp' || isAmong(['update', 'clear', 'bounded get'], kind)) return ['read', 'write']
+  if (kind === 'delete' && type !== undefined) return ['read', 'write']
+  return isAmong(['set', 'setMany', 'delete'], kind) ? ['write'] : ['read']
+}
+
+export function levelOf(map: MapPlan, { level = map.level }: Asked, side: Side): Level {
+  if (side === 'write') return level ?? map.w ?? map.write ?? 'quorum'
+  return level ?? map.r ?? map.read ?? (String(map.write) in EXPRESSIONS ? (map.write as string) : 'quorum')
+}
+
+/** Whether the copies that are up are such a quorum; `undefined` if the level does not say that for these copies. */
+export function isMet(
+  map: MapPlan,
+  call: Asked & { readonly side: Side; readonly zone: string | undefined },
+  copies: readonly Copy[],
+): boolean | undefined {
+  const level = levelOf(map, call, call.side)
+  const inZone = (zone: Copy['zone']): readonly Copy[] => copies.filter((copy) => copy.zone === zone)
+  const rule = EXPRESSIONS[level]?.[call.side]
+  if (rule !== undefined) return rule((id) => copies.some((copy) => copy.id === id && copy.isUp))
+  if (level === 'quorum') return isMajority(copies)
+  if (level === 'each-quorum') return copies.every(({ zone }) => isMajority(inZone(zone)))
+  if (level === 'local-one' || level === 'local-quorum') {
+    const near = inZone(call.zone)
+    if (near.length === 0) return undefined
+    return level === 'local-one' ? upIn(near) > 0 : isMajority(near)
+  }
+  const count = typeof level === 'number' ? level : ({ two: 2, all: Infinity }[level] ?? 1)
+  if (count < Infinity && count > (map.n ?? 3)) return undefined
+  // The counts of a map are scaled while it has fewer copies than it asks for.
+  const isScaled = (call.level ?? map.level) === undefined && copies.length !== (map.n ?? 3)
+  if (isScaled && upIn(copies) < copies.length) return undefined
+  return upIn(copies) >= Math.min(count, copies.length)
+}
