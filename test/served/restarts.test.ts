@@ -1,9 +1,10 @@
 /** A process that restarts on its disk serves levels that are not strict, without DNS, a majority or a peer. */
 import { mkdtempSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { syncBuiltinESMExports } from 'node:module'
+import os, { tmpdir, type NetworkInterfaceInfo } from 'node:os'
 import path from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { connect, openNode, type FleetOptions, type Node } from '../../src/index.ts'
 import { runVirtual, type VirtualWorld } from '../../src/tools/virtual/world.ts'
 import { inRack, settledFleet, urlOf, type Rack } from '../kept/rack.ts'
@@ -186,6 +187,22 @@ describe('a restart without DNS', () => {
         expect(node.health().ready).toBe(true)
       }
       expect(world.elapsedMs - beganAtMs).toBeLessThan(6_000)
+    }))
+
+  test('at a new address: takes the one in the network of the members', () =>
+    inOutage(3, async (restart, world) => {
+      world.ports.assign('127.7.0.1', undefined)
+      world.ports.assign('127.7.0.9', world.machine('0'))
+      // A virtual machine has no interfaces of its own.
+      const eth0 = ['127.0.0.1', '127.7.0.9'].map((address) => ({ address }) as NetworkInterfaceInfo)
+      const interfaces = vi.spyOn(os, 'networkInterfaces').mockReturnValue({ eth0 })
+      syncBuiltinESMExports()
+      const node = await restart(0).finally(() => {
+        interfaces.mockRestore()
+        syncBuiltinESMExports()
+      })
+      expect(node.url).toBe('ws://127.7.0.9:7101')
+      expect(await node.map('carts').get('alice', ALL)).toBe(1)
     }))
 
   test('of the only holder: waits, since another process may run on a copy of its folder', () =>
