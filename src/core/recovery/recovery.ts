@@ -155,7 +155,7 @@ export class Recovery {
 
   /** The last known incarnation of another member, or that of this replica's predecessor; 0 if there is none. */
   lastIncarnationOf(member: number): number {
-    return member === this.#config.index ? (this.#self.past.at(-1) ?? 0) : this.#history.of(member).incarnation
+    return member === this.#config.index ? (this.#self.past[0] ?? 0) : this.#history.of(member).incarnation
   }
 
   /** Whether an earlier incarnation is known. */
