@@ -59,7 +59,7 @@ async function run(args: readonly string[], output: Output): Promise<void> {
   const command = await commandOf(name)
   const input = new Input(command, rest)
   if (input.flag('help')) return output.print({ help: helpOf(command) }, helpOf(command))
-  for (const { message, isMisspelt } of isSupervised() ? [] : unknownVariables(environment())) {
+  for (const { message, isMisspelt } of isSupervised() ? [] : unknownVariables(environment(), input.asFlags)) {
     if (isMisspelt && command.refusesMisspelt === true) throw usage(command, message)
     output.fail(`warning: ${message}`)
   }

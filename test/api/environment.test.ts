@@ -63,7 +63,7 @@ const REFUSED = [
 test.for([...PLAIN, ...SECRETS])('%s: means the same however it is written', ([name, text, meant, read]) => {
   const all = UNDERSTOOD.map((way) => environment(way(name, text)))
   expect(all.map(read)).toEqual(all.map(() => meant))
-  expect(all.flatMap(unknownVariables)).toEqual([])
+  expect(all.flatMap((one) => unknownVariables(one))).toEqual([])
   for (const empty of ['', ' \n', '""']) expect(read(environment({ [name]: empty }))).toEqual(read({}))
 })
 

@@ -112,10 +112,19 @@ describe('alone', () => {
   )
 
   test('SIGTERM twice at once, for a listener of process.once: lets that close the store', async () => {
-    const own = `process.once('SIGTERM', () => (process.kill(process.pid), setTimeout(store.close, 200))); console.log('up!')`
-    const { child, closed } = await started(program(newFolder(), own), 'up!')
+    const own = `process.once('SIGTERM', () => (asLauncher(), setTimeout(store.close, 200))); console.log('up!')`
+    const launcher = `const { execSync } = await import('node:child_process')
+      const asLauncher = () => execSync('kill ' + process.pid)`
+    const { child, closed } = await started(program(newFolder(), `${launcher}; ${own}`), 'up!')
     child.kill('SIGTERM')
     expect(await closed).toEqual([0, null])
+  })
+
+  test('SIGTERM that a listener raises again: closes the store, and ends the process without a warning', async () => {
+    const own = `process.once('SIGTERM', () => setImmediate(() => process.kill(process.pid, 'SIGTERM'))); console.log('up!')`
+    const { child, closed, printed } = await started(program(newFolder(), own), 'up!')
+    child.kill('SIGTERM')
+    expect([await closed, printed()]).toEqual([[null, 'SIGTERM'], expect.not.stringContaining('still open')])
   })
 
   test('listeners that end nothing: keep the store open, and after SIGTERM the process says so', async () => {
@@ -203,6 +212,20 @@ describe('with others', () => {
     expect(await (await opened({})).map('m').get('k')).toBe(1)
   })
 
+  test.for([
+    [
+      { QUORATE_ID: 'a', QUORATE_PEER: 'b=ws://127.0.0.1:1', QUORATE_REPLICAS: 'ws://127.0.0.1:1' },
+      'REPLICAS is not used',
+    ],
+    [{ QUORATE_ID: 'a', QUORATE_REPLICAS: 'a=ws://127.0.0.1:1' }, 'REPLICAS is not used'],
+    [{ QUORATE_DATA_DIR: 'data' }, 'DATA_DIR is unknown'],
+  ] as const)('%o beside the options of a replica: is only warned of', async ([env, warning]) => {
+    const logger = { info() {}, warn: vi.fn<(line: string) => void>(), error() {} }
+    for (const [name, value] of Object.entries(env)) vi.stubEnv(name, value)
+    expect((await opened({ dataDir: newFolder(), listen: { port: 0 }, logger })).status().role).toBe('node')
+    expect(logger.warn).toHaveBeenCalledWith(expect.stringContaining(warning))
+  })
+
   test('options that name a cluster: win over the variables, with a warning that names those', async () => {
     await using cluster = await startLocalCluster()
     const logger = { info() {}, warn: vi.fn<(line: string) => void>(), error() {} }
@@ -226,7 +249,7 @@ describe('with others', () => {
 
   test('quorate serve: takes variables, lets flags win, and warns of an unknown one', async () => {
     const [port] = await freePorts(1)
-    const env = { QUORATE_ID: 'from-variable', QUORATE_LISTEN: '1', QUORATE_FOLDER: 'x' }
+    const env = { QUORATE_ID: 'from-variable', QUORATE_LISTEN: '1', QUORATE_FOLDER: 'x', QUORATE_LISTENS: `${port}` }
     const { printed } = await started([sharedCli(), 'serve', '--listen', `${port}`], 'serves', env)
     expect(printed()).toContain(`replica from-variable serves ws://127.0.0.1:${port}`)
     expect(printed()).toContain('QUORATE_FOLDER is unknown')
@@ -265,7 +288,6 @@ describe('bad input', () => {
     [{ ...REPLICAS, QUORATE_DATA: newFolder() }, {}, /QUORATE_REPLICAS .* QUORATE_DATA/],
     [{ ...REPLICAS, QUORATE_ID: 'x' }, {}, /QUORATE_REPLICAS .* QUORATE_ID/],
     [{ ...REPLICAS, QUORATE_LISTEN: '0' }, {}, /QUORATE_REPLICAS .* QUORATE_LISTEN/],
-    [{ ...REPLICAS, ...DISCOVER }, {}, /QUORATE_REPLICAS .* QUORATE_DISCOVER/],
     [REPLICAS, { dataDir: newFolder() }, /QUORATE_REPLICAS .* dataDir/],
     [REPLICAS, { id: 'x' }, /QUORATE_REPLICAS .* id/],
     [DISCOVER, { id: 'x', dataDir: newFolder() }, /QUORATE_DISCOVER .* id/],

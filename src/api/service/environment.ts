@@ -104,12 +104,24 @@ export function homeExpanded(file: string, what: string): string {
 
 export interface UnknownVariable {
   readonly message: string
-  /** Whether it is so near to a setting that a replica must not start without that one. */
+  /** Whether it is so near to a missing setting that a replica must not start without that one. */
   readonly isMisspelt: boolean
 }
 
+/** The settings that a process has got as flags or options. */
+export interface GivenSettings {
+  /** Their variables. */
+  readonly variables: readonly string[]
+  /** Their values. A script or a program may have taken one from a variable of its own. */
+  readonly values: readonly string[]
+}
+
 /** The others may be an application's own, such as `QUORATE_HTTP_SECRET`, so they are only worth a warning. */
-export function unknownIn(env: Environment, known: readonly string[]): readonly UnknownVariable[] {
+export function unknownIn(
+  env: Environment,
+  known: readonly string[],
+  given?: GivenSettings,
+): readonly UnknownVariable[] {
   const initialOf = (variable: string): string | undefined => variable['QUORATE_'.length]
   const unknown = Object.keys(env).filter(
     (name) => !known.includes(name) && !OF_KUBERNETES.test(`${name}=${env[name]}`),
@@ -120,11 +132,13 @@ export function unknownIn(env: Environment, known: readonly string[]): readonly 
       word,
       known.filter((name) => initialOf(name) === initialOf(word)),
     )
+    const isGiven = [...Object.keys(env), ...(given?.variables ?? [])].includes(meant ?? '')
+    const isMisspelt = meant !== undefined && !isGiven && given?.values.includes(unquoted(env[variable] ?? '')) !== true
     const rest = meant === undefined ? ', and has no effect on quorate' : `: did you mean ${meant}?`
     // A line without an equals sign has its value in the name.
     return {
       message: `the variable ${/^[\w-]*/.exec(variable)?.[0]} is unknown${rest}`,
-      isMisspelt: meant !== undefined,
+      isMisspelt,
     }
   })
 }

@@ -19,7 +19,7 @@ import { Node } from '../node/node.ts'
 import type { Store } from '../node/store.ts'
 import { connect, openNode } from '../open.ts'
 import { parseSeeds } from './address-words.ts'
-import { environment, listIn, UsageError, type Environment } from './environment.ts'
+import { environment, listIn, UsageError, type Environment, type GivenSettings } from './environment.ts'
 import { checkFolder, openFolder, prepareFolder } from './folder.ts'
 import {
   FLEET_SETTINGS,
@@ -73,6 +73,8 @@ const OF_REPLICAS = [
   'tls-key',
   'clients',
 ]
+/** The options whose settings have another name. */
+const SETTING_NAMES: Readonly<Record<string, string>> = { dataDir: 'data', peers: 'peer' }
 /** These options differ between evaluations of a module. */
 const NOT_COMPARED: ReadonlySet<string> = new Set(['server', 'logger', 'signal', 'onFatal', 'onWaiting', 'dataDir'])
 const toStderr = (line: string): void => void process.stderr.write(`${line}\n`)
@@ -131,7 +133,7 @@ async function planOf(given: OpenOptions, env: Environment): Promise<Plan> {
       'open() uses a real folder, which a simulated test does not have: give your service one of its `nodes`',
     )
   }
-  const unknown = unknownVariables(env)
+  const unknown = unknownVariables(env, asSettings(given))
   const misspelt = unknown.find(({ isMisspelt }) => isMisspelt)
   if (misspelt !== undefined) throw invalid(misspelt.message)
   const all = new Settings(REPLICA_SETTINGS, { flags: {}, env })
@@ -148,6 +150,10 @@ async function planOf(given: OpenOptions, env: Environment): Promise<Plan> {
   const plan = { options, urls: [], othersWithinMs: othersMsOf(settings), warnings }
   const named = listIn(rest, 'QUORATE_REPLICAS')
   if (named.length === 0) return plan
+  if (namesOwnCluster(options, named)) {
+    const why = 'this process is a replica, and gets its cluster from its other settings'
+    return { ...plan, warnings: [...warnings, unusedVariables(env, ['replicas'], why) ?? []].flat() }
+  }
   const variable = OF_REPLICAS.find((name) => settings.has(name))
   const other =
     variable === undefined
@@ -158,6 +164,27 @@ async function planOf(given: OpenOptions, env: Environment): Promise<Plan> {
   }
   const { replicas, urls } = parseSeeds(named, 'QUORATE_REPLICAS')
   return { ...plan, options: { ...options, replicas }, urls }
+}
+
+function asSettings(given: OpenOptions): GivenSettings {
+  const names = Object.keys(withoutUndefined(given)).map(
+    (name) => SETTING_NAMES[name] ?? name.replaceAll(/[A-Z]/g, '-$&'),
+  )
+  return { variables: names.map(variableOf), values: Object.values(given).filter((value) => typeof value === 'string') }
+}
+
+/**
+ * Whether a replica has its cluster without `QUORATE_REPLICAS`, which then serves the commands on its machine. A replica without
+ * peers has to be the only one in that list, or the program would get a private store in place of the cluster.
+ */
+function namesOwnCluster(
+  { id, discover, peers = {}, join = [], listen }: AllOptions,
+  named: readonly string[],
+): boolean {
+  if (discover !== undefined || id === undefined) return discover !== undefined
+  const isOwn = (word: string): boolean =>
+    word.startsWith(`${id}=`) || (!word.includes('=') && word.endsWith(`:${listen?.port}`))
+  return Object.keys(peers).length > 0 || join.length > 0 || (named.length === 1 && named.every(isOwn))
 }
 
 /**

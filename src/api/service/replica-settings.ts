@@ -8,7 +8,14 @@ import type { Certificates } from '../../runtime/transport/certificates.ts'
 import type { FleetOptions } from '../discovery/fleet-options.ts'
 import type { NodeOptions } from '../node/node-options.ts'
 import { parseAddress, parseListen, parseReplicas } from './address-words.ts'
-import { secretOf, unknownIn, UsageError, type Environment, type UnknownVariable } from './environment.ts'
+import {
+  secretOf,
+  unknownIn,
+  UsageError,
+  type Environment,
+  type GivenSettings,
+  type UnknownVariable,
+} from './environment.ts'
 import { variableOf, type Setting, type Settings, type SettingTable } from './settings.ts'
 
 export const CLUSTER_ID_SETTING: Setting = { value: 'NAME', help: 'name of the cluster; quorate by default' }
@@ -173,8 +180,8 @@ function spansOf(settings: Settings): CoreOptions {
 /** Variables of quorate that are not replica settings. */
 const OTHER_VARIABLES = ['secret', 'other-secret', 'replicas', 'http-client', 'debug', 'seed', 'supervised']
 
-export function unknownVariables(env: Environment): readonly UnknownVariable[] {
-  return unknownIn(env, [...Object.keys(REPLICA_SETTINGS), ...OTHER_VARIABLES].map(variableOf))
+export function unknownVariables(env: Environment, given?: GivenSettings): readonly UnknownVariable[] {
+  return unknownIn(env, [...Object.keys(REPLICA_SETTINGS), ...OTHER_VARIABLES].map(variableOf), given)
 }
 
 /** Throws `UsageError` for an invalid value of `encrypt`, and for an unreadable file. */

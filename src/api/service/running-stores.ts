@@ -3,6 +3,7 @@
  *
  * The list is kept on `globalThis`, because hot reload can also evaluate this package again.
  */
+import { syncBuiltinESMExports } from 'node:module'
 import { constants } from 'node:os'
 import { log, type Logger } from '../../runtime/telemetry/log.ts'
 import type { Store } from '../node/store.ts'
@@ -25,6 +26,8 @@ interface Shared {
   /** When the first signal to stop came. */
   signalledAtMs?: number | undefined
   isStopping?: boolean
+  /** True once the process has sent a signal to itself. */
+  hasRaised?: boolean
 }
 
 const KEY = Symbol.for('quorate.open')
@@ -34,7 +37,8 @@ const SIGNALS = ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGUSR2'] as const
 export const SAME_SIGNAL_MS = 1_000
 /** Within the ten seconds that Docker leaves before SIGKILL. */
 const WARN_MS = 5_000
-const RAISED_AGAIN_MS = 20_000
+/** A listener gets this long to close the store after a signal has come twice from outside. */
+const PASSED_ON_MS = 20_000
 
 type Signal = (typeof SIGNALS)[number]
 
@@ -78,8 +82,9 @@ function onSignal(signal: Signal): void {
   // Applications also use these to reload their settings or rotate logs.
   if (hasOthers && (signal === 'SIGHUP' || signal === 'SIGUSR2')) return
   if (isRepeat) {
-    // A listener that has raised the signal again, to end the process, looks the same as a launcher.
-    if (state.isStopping !== true) setTimeout(() => void closeAndEnd(signal), RAISED_AGAIN_MS).unref()
+    if (state.isStopping === true) return
+    if (state.hasRaised === true && !hasOthers) void closeAndEnd(signal)
+    else setTimeout(() => void closeAndEnd(signal), PASSED_ON_MS).unref()
     return
   }
   if (state.isStopping === true) return end(signal)
@@ -95,6 +100,7 @@ function onSignal(signal: Signal): void {
 function leaveToOthers(signal: Signal): void {
   const lasting = process.rawListeners(signal).filter((listener) => !('listener' in listener))
   if (lasting.length > 1 + signalExitListeners()) shared().unlisten?.()
+  else noteOwnSignals()
   process.once('exit', warnOfOpenStores)
   const warn = (): void => {
     const open = [...shared().stores.values()].find(({ closed }) => closed === undefined)
@@ -106,6 +112,24 @@ function leaveToOthers(signal: Signal): void {
     )
   }
   setTimeout(warn, WARN_MS).unref()
+}
+
+/**
+ * A listener that raises the signal again wants the process to end, and a launcher that passes it on does not. Node.js does not
+ * tell the sender of a signal, so `process.kill` is watched for as long as signals count once.
+ */
+function noteOwnSignals(): void {
+  const kill = Reflect.get(process, 'kill')
+  const watched: typeof kill = (pid, signal) => {
+    if (pid === process.pid && signal !== 0) shared().hasRaised = true
+    return kill.call(process, pid, signal)
+  }
+  const install = (method: typeof kill): void => {
+    process.kill = method
+    syncBuiltinESMExports()
+  }
+  install(watched)
+  setTimeout(() => process.kill === watched && install(kill), SAME_SIGNAL_MS).unref()
 }
 
 async function closeAndEnd(signal: Signal): Promise<void> {

@@ -1,5 +1,13 @@
 /** Settings as text, from a command line or from environment variables: `--heartbeat-ms` is `QUORATE_HEARTBEAT_MS`. */
-import { existingPath, homeExpanded, listIn, UsageError, variableIn, type Environment } from './environment.ts'
+import {
+  existingPath,
+  homeExpanded,
+  listIn,
+  UsageError,
+  variableIn,
+  type Environment,
+  type GivenSettings,
+} from './environment.ts'
 
 export interface Setting {
   /** The placeholder for the value in help, such as `N`. Omitted for a switch. */
@@ -58,6 +66,13 @@ export class Settings {
   /** The name that the user has used: the flag or the variable. */
   nameOf(name: string): string {
     return this.#flags[name] === undefined && this.has(name) ? variableOf(name) : `--${name}`
+  }
+
+  get asFlags(): GivenSettings {
+    const values = Object.values(this.#flags)
+      .flat()
+      .filter((value) => typeof value === 'string')
+    return { variables: Object.keys(this.#flags).map(variableOf), values }
   }
 
   has(name: string): boolean {

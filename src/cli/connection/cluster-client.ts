@@ -77,7 +77,7 @@ function discoveryOf(input: Input): FleetClientOptions | undefined {
   const env = environment()
   if (usesDiscovery(input, ['replica', 'port', 'cluster-id'])) return findOptions(input) as FleetClientOptions
   if (!input.has('replica') && listIn(env, 'QUORATE_REPLICAS').length > 0 && listIn(env, 'QUORATE_DISCOVER').length > 0)
-    throw new UsageError('Both QUORATE_REPLICAS and QUORATE_DISCOVER name a cluster: leave one of them out.')
+    process.stderr.write('quorate: warning: QUORATE_DISCOVER is not used: QUORATE_REPLICAS names the cluster\n')
   const isNamed = input.has('replica') || input.has('port') || listIn(env, 'QUORATE_REPLICAS').length > 0
   if (isNamed || listIn(env, 'QUORATE_DISCOVER').length === 0) return undefined
   if (input.has('cluster-id')) throw new UsageError('With QUORATE_DISCOVER, set QUORATE_CLUSTER, not --cluster-id.')
