@@ -88,9 +88,7 @@ export async function withLock<T>(
   options: LockOptions,
 ): Promise<T> {
   const { leaseMs, timeoutMs, wait, signal } = checked(() => {
-    if (typeof name !== 'string' || name === '')
-      throw invalid(`${shown(name)} is not a lock name: use a text, as for a key`)
-    checkText('the name of a lock', name, setting.limits)
+    checkLockName(name, setting.limits)
     if (typeof work !== 'function') throw invalid(`the work is ${shown(work)}: give a function`)
     return optionsOfLock(options, setting.limits)
   })
@@ -115,6 +113,13 @@ export async function withLock<T>(
     removeAbortListener?.()
     seat.close()
   }
+}
+
+/** @internal */
+export function checkLockName(name: string, limits: Pick<ResolvedCore, 'keyBytesMax'>): void {
+  if (typeof name !== 'string' || name === '')
+    throw invalid(`${shown(name)} is not a lock name: use a text, as for a key`)
+  checkText('the name of a lock', name, limits)
 }
 
 function optionsOfLock(

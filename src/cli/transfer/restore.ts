@@ -1,8 +1,8 @@
 /**
  * `quorate restore`: merges a backup into a cluster.
  */
-import { afterProgress } from '../../core/base/errors.ts'
-import { GENERATION_AHEAD_MAX } from '../../core/model/leases/group.ts'
+import { afterProgress, QuorateError } from '../../core/base/errors.ts'
+import { GENERATION_AHEAD_MAX, RESTORED } from '../../core/model/leases/group.ts'
 import { inEffect } from '../../core/model/membership/placement.ts'
 import { checkName } from '../../core/model/options/options.ts'
 import { ABSENT_CHOICES, keyspaceToRestore, type AbsentChoice, type BackupKeyspace } from '../../api/backup/backup.ts'
@@ -16,6 +16,7 @@ import { entryCount, Progress } from '../terminal/progress.ts'
 import { shown } from '../../core/base/shape.ts'
 import { optionsFingerprint, type KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
 import type { Output } from '../terminal/output.ts'
+import { checkLockName } from '../../api/leadership/lock.ts'
 
 export const restoreCommand: Command = {
   name: 'restore',
@@ -33,17 +34,18 @@ registered with their old options, fitted to the size of the cluster.
 A restore that failed can be repeated.
 Once its tombstone is collected, a deleted key looks like a lost one. Where the command cannot tell them apart, it leaves the
 keys out and counts them as undecided. Run it again with --absent restore to get them all, the deleted ones too.
-In a new cluster the tokens of locks and leaders begin at 1, and registers refuse them if they have seen higher ones. So name
-the locks and groups whose tokens you pass as \`fence\`.
+The next tokens of all locks and leaders are higher than those in the backup. While a replica runs 0.4.0, that holds only
+for those that --lock and --group name.
 ${CLIENT_NOTES}`,
   examples: ['quorate restore monday.gz', 'quorate restore monday.gz --lock nightly --group scheduler'],
   run: async (input, output) => {
     const file = input.positional(0)
     const used = input.number('token', { min: 1, max: GENERATION_AHEAD_MAX - 1 }) ?? 0
-    const locks = input.texts('lock').map((name) => checkName(name, 'a lock name'))
+    const locks = input.texts('lock')
     const groups = input.texts('group').map((name) => checkName(name, 'a group name'))
     const absent = input.choice('absent', ABSENT_CHOICES) ?? 'skip'
     await withClient(input, async (client) => {
+      for (const name of locks) checkLockName(name, client.sizes)
       // A record fits into a frame, and is encoded in base64.
       const lineCharsMax = 1.5 * client.sizes.frameBytesMax
       await checkComplete(file, lineCharsMax)
@@ -56,6 +58,7 @@ ${CLIENT_NOTES}`,
         }
         await restorer.flush()
         const above = Math.max(restorer.token, used)
+        if (above > 0) await raiseAll(client, above, output)
         for (const name of locks) await client.raise('lock', name, above)
         for (const name of groups) await client.raise('group', name, above)
       } catch (error) {
@@ -65,6 +68,18 @@ ${CLIENT_NOTES}`,
       reportEnd(restorer, output)
     })
   },
+}
+
+/** A client that may only write keys has still restored them. */
+async function raiseAll(client: Client, above: number, output: Output): Promise<void> {
+  try {
+    await client.raise('group', RESTORED, above)
+  } catch (error) {
+    if (!(error instanceof QuorateError) || error.code !== 'QUORATE_FORBIDDEN') throw error
+    output.fail(
+      `warning: only the tokens of --lock and --group are raised above ${above}, since this client may not lead ${RESTORED}`,
+    )
+  }
 }
 
 function reportEnd({ restored, outdated, deleted, undecided, first, changed }: Restorer, output: Output): void {

@@ -27,6 +27,7 @@ import {
   isOfKeyspace,
   readFloor,
   recordToGroup,
+  RESTORED_GROUP,
   writeFloor,
   type GroupRecord,
 } from '../model/leases/group.ts'
@@ -323,18 +324,21 @@ export class ElectionVoter {
     }
   }
 
-  /** The vote that a request is judged by. The term of forgotten locks binds new elections, and deposes no holder. */
+  /** The vote that a request is judged by. The terms of forgotten locks and of a restore bind new elections, and depose no holder. */
   #recordFor(request: ElectionRequest, nowMs: number): GroupRecord | undefined {
     const { group, kind } = request
     const stored = this.#recordOf(group)
     const record = atLeast(stored, this.#floor)
-    if (!isLock(group)) return record
+    if (isOfKeyspace(group)) return record
     const isElection = kind === 'vote' || kind === 'pre-vote'
     const mayWin =
       stored === undefined || (isElection && this.#groupOf(group, stored).voter.would(request, stored, nowMs))
-    if (!mayWin || !this.#recorded.has(FORGOTTEN_LOCKS)) return record
+    if (!mayWin) return record
+    const isRestored = isElection && this.#recorded.has(RESTORED_GROUP)
+    const restored = atLeast(record, isRestored ? (this.#recordOf(RESTORED_GROUP)?.generation ?? 0) : 0)
+    if (!isLock(group) || !this.#recorded.has(FORGOTTEN_LOCKS)) return restored
     // Voters forget at different times. A term above all that are in use is also above what another one has just forgotten.
-    return atLeast(record, kind === 'pre-vote' ? this.#voted : (this.#recordOf(FORGOTTEN_LOCKS)?.generation ?? 0))
+    return atLeast(restored, kind === 'pre-vote' ? this.#voted : (this.#recordOf(FORGOTTEN_LOCKS)?.generation ?? 0))
   }
 
   #hasRoomFor(group: string): boolean {

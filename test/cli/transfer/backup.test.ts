@@ -106,9 +106,9 @@ test('a new cluster: has siblings, deletes, counters and registers again, and re
 
 test('locks and groups of a new cluster: their tokens go on above those that the registers have seen', async () => {
   const { stock } = keyspacesOf(next.store)
-  const name = 'nightly'
+  const name = 'order:17'
   const tokenOf = (): Promise<number> => next.store.withLock(name, ({ token }) => token)
-  expect(await tokenOf()).toBeLessThan(7)
+  expect(await tokenOf()).toBeGreaterThan(7)
   const first = await restore(next, file, '--lock', name, '--group', 'scheduler')
   expect(first).toMatchObject({ code: 0, stderr: '' })
   const token = await tokenOf()

@@ -56,6 +56,10 @@ export function groupName(kind: GroupKind, name: string): string {
 /** Under this name, which no lock can have, a voter stores the highest term of the locks that it has forgotten. */
 export const FORGOTTEN_LOCKS = 'lock:*'
 
+/** A restore leads this group once, in a term above its tokens. Later elections of all locks and groups begin above that term. */
+export const RESTORED = 'quorate.restored'
+export const RESTORED_GROUP: string = groupName('group', RESTORED)
+
 /** Whether a voter may forget the group once it is not in use. */
 export function isLock(group: string): boolean {
   return group.startsWith('lock:') && group !== FORGOTTEN_LOCKS
@@ -76,7 +80,7 @@ export class Voters {
   }
 
   listOf(group: string): PreferenceList {
-    return (isOfKeyspace(group) ? this.#allMembers : this.#firstReplicas).listOf(group)
+    return (isOfKeyspace(group) || group === RESTORED_GROUP ? this.#allMembers : this.#firstReplicas).listOf(group)
   }
 
   /** Whether the replica is a voter of the group. */
