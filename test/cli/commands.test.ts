@@ -30,22 +30,39 @@ afterAll(async () => {
 const run = (...args: readonly string[]): Promise<Run> => quorate(args, { env })
 const json = ({ stdout }: Run): unknown => JSON.parse(stdout)
 
+describe('words that users expect', () => {
+  test.for([
+    ['\uFEFF{"limit":5}\r\n', 0, { limit: 5 }],
+    ['two\nlines\n', 0, 'two\nlines'],
+    [undefined, 0, '-'],
+    ['', 1, 'before'],
+  ] as const)('set with a dash and the input %j', async ([input, code, value]) => {
+    await run('set', 'piped', 'app', 'before')
+    const ended = await quorate(['set', 'piped', 'app', '-'], { env, ...(input !== undefined && { input }) })
+    expect([ended.code, json(await run('get', 'piped', 'app'))]).toEqual([code, value])
+  })
+
+  test('--r and --w: mean --read and --write', async () => {
+    await run('set', 'short-flags', 'key', '1')
+    expect(await run('alter', 'short-flags', '--r', '1', '--w=3')).toMatchObject({ code: 0 })
+    expect(json(await run('set', 'short-flags', 'key', '2', '--json'))).toMatchObject({ receipt: { level: '3' } })
+  })
+})
+
 describe('variables', () => {
   test('empty ones: count as unset', async () => {
     const empty = { QUORATE_SECRET: '', QUORATE_DISCOVER: ' ', QUORATE_DEBUG: '' }
     expect(await quorate(['status'], { env: { ...env, ...empty } })).toMatchObject({ code: 0 })
   })
 
-  test.for([
-    [['serve', '--id', 'a'], { QUORATE_DAAT: 'data' }, 'did you mean QUORATE_DATA?'],
-    [
-      ['status'],
-      { QUORATE_REPLICAS: 'ws://127.0.0.1:1', QUORATE_DISCOVER: 'ws://127.0.0.1:1' },
-      'leave one of them out',
-    ],
-  ] as const)('%j with %j: is refused', async ([args, variables, why]) => {
-    const refused = await quorate(args, { env: variables })
-    expect([refused.code, refused.stderr]).toEqual([2, expect.stringContaining(why)])
+  test('a misspelt setting of a replica: is refused', async () => {
+    const refused = await quorate(['serve', '--id', 'a'], { env: { QUORATE_DAAT: 'data' } })
+    expect([refused.code, refused.stderr]).toEqual([2, expect.stringContaining('did you mean QUORATE_DATA?')])
+  })
+
+  test('QUORATE_DISCOVER beside QUORATE_REPLICAS: is only warned of', async () => {
+    const { code, stderr } = await quorate(['status'], { env: { ...env, QUORATE_DISCOVER: 'ws://127.0.0.1:1' } })
+    expect([code, stderr]).toEqual([0, expect.stringContaining('QUORATE_DISCOVER is not used')])
   })
 
   test('QUORATE_CLUSTER_ID: names the cluster of a command', async () => {

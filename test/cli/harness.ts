@@ -27,6 +27,8 @@ interface RunOptions {
   readonly program?: readonly string[]
   readonly env?: Readonly<Record<string, string>>
   readonly uid?: number
+  /** The text on its standard input. */
+  readonly input?: string
 }
 
 const alive = new Set<ChildProcess>()
@@ -34,14 +36,15 @@ process.on('exit', () => {
   for (const child of alive) child.kill('SIGKILL')
 })
 
-function launch(args: readonly string[], { program = PUBLISHED, env = {}, uid }: RunOptions): ChildProcess {
+function launch(args: readonly string[], { program = PUBLISHED, env = {}, uid, input }: RunOptions): ChildProcess {
   const clean = { ...process.env, NO_COLOR: undefined, QUORATE_REPLICAS: undefined, QUORATE_SECRET: undefined }
   const child = spawn(process.execPath, [...program, ...args], {
     cwd: ROOT,
     env: { ...clean, ...env },
-    stdio: ['ignore', 'pipe', 'pipe'],
+    stdio: [input === undefined ? 'ignore' : 'pipe', 'pipe', 'pipe'],
     ...(uid !== undefined && { uid }),
   })
+  child.stdin?.end(input)
   alive.add(child)
   child.once('close', () => alive.delete(child))
   return child

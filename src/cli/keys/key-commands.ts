@@ -16,7 +16,7 @@ import { Failed } from '../terminal/failure.ts'
 import { keyWord } from '../terminal/key-words.ts'
 import type { Output } from '../terminal/output.ts'
 import { entryCount, Progress } from '../terminal/progress.ts'
-import { okText, valueOf } from '../terminal/value-words.ts'
+import { okText, STDIN_NOTE, valueIn } from '../terminal/value-words.ts'
 import {
   boundOf,
   deleteRegister,
@@ -29,6 +29,7 @@ import {
   ttlOf,
 } from './register-commands.ts'
 import { deleteTyped, getTyped, scanTyped, typedIn } from './typed-commands.ts'
+import { readLevelOf } from '../../core/model/quorum/level.ts'
 
 const WRITE_OPTIONS: Readonly<Record<string, Option>> = {
   level: LEVEL_OPTION,
@@ -84,6 +85,7 @@ export const putCommand: Command = {
     ...WRITE_OPTIONS,
   },
   notes: `A new keyspace is registered with the default options of its mode. Put -- before a value that begins with a dash.
+${STDIN_NOTE}
 Concurrent writes are kept as siblings. To replace them, read the key, and write with its context.
 ${CLIENT_NOTES}`,
   examples: [
@@ -94,7 +96,7 @@ ${CLIENT_NOTES}`,
   ],
   run: (input, output) =>
     withClient(input, async (client) => {
-      const value = valueOf(input.positional(2))
+      const value = await valueIn(input.positional(2), client.sizes.frameBytesMax)
       const key = input.positional(1)
       const keyspace = await openFor(client, input)
       if (keyspace.mode === 'cp') return putRegister(keyspace, value, input, output)
@@ -113,11 +115,12 @@ export const setCommand: Command = {
     ...CLIENT_OPTIONS,
   },
   notes: `Maps are keyspaces: get, delete and scan work on them. Put -- before a value that begins with a dash.
+${STDIN_NOTE}
 ${CLIENT_NOTES}`,
   examples: [`quorate set carts alice '["milk","tea"]'`, 'quorate set visitors today 5 --ttl-ms 86400000'],
   run: (input, output) =>
     withClient(input, async (client) => {
-      const value = valueOf(input.positional(2))
+      const value = await valueIn(input.positional(2), client.sizes.frameBytesMax)
       const [name, key] = [input.positional(0), input.positional(1)]
       const mode = modeOf(input)
       const options = { ...levelOf(input), ...ttlOf(input) }
@@ -161,7 +164,8 @@ ${CLIENT_NOTES}`,
       const keyspace = await existing(client, input.positional(0))
       if (keyspace.mode === 'cp') return deleteRegister(keyspace, input, output)
       const options = putOptions(input)
-      const context = options.context ?? (await keyspace.get(key)).context
+      const context =
+        options.context ?? (await keyspace.get(key, withoutUndefined({ level: readLevelOf(options.level) }))).context
       printPut(await keyspace.delete(key, { ...options, context }), output)
     }),
 }
@@ -171,7 +175,7 @@ async function clear(client: Client, prefix: string, input: Input, output: Outpu
   await existing(client, name)
   const map = (await typedIn(client, name)) ?? client.map(name)
   const progress = new Progress(output)
-  const deleted = await map.clear({ prefix, onProgress: (count) => progress.show('deleted', count) })
+  const deleted = await map.clear({ prefix, ...levelOf(input), onProgress: (count) => progress.show('deleted', count) })
   output.print({ deleted }, `ok: deleted ${entryCount(deleted)}`)
 }
 

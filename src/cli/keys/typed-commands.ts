@@ -8,7 +8,7 @@ import type { Command, Input, Option } from '../terminal/command.ts'
 import { Failed } from '../terminal/failure.ts'
 import type { Output } from '../terminal/output.ts'
 import { boundOf, rangeOf, printEntry } from './register-commands.ts'
-import { okText, valueOf } from '../terminal/value-words.ts'
+import { okText, STDIN_NOTE, valueIn } from '../terminal/value-words.ts'
 
 const OPTIONS: Readonly<Record<string, Option>> = {
   level: LEVEL_OPTION,
@@ -22,6 +22,7 @@ export const addCommand: Command = {
   positionals: ['KEYSPACE', 'KEY', 'VALUE'],
   options: { type: { value: 'TYPE', help: 'type of a new keyspace: counter, set or map' }, ...OPTIONS },
   notes: `Changes that are made at the same time are merged. Put -- before a number that begins with a dash.
+${STDIN_NOTE}
 ${CLIENT_NOTES}`,
   examples: [
     'quorate add likes post 1 --type counter',
@@ -44,7 +45,11 @@ export const removeCommand: Command = {
 
 function change(kind: 'add' | 'remove', input: Input, output: Output): Promise<void> {
   return withClient(input, async (client) => {
-    const [name, key, value] = [input.positional(0), input.positional(1), valueOf(input.positional(2))]
+    const [name, key, value] = [
+      input.positional(0),
+      input.positional(1),
+      await valueIn(input.positional(2), client.sizes.frameBytesMax),
+    ]
     const keyspace = await typedFor(client, name, kind === 'add' ? datatypeOf(input.text('type')) : undefined)
     if (keyspace === undefined) {
       const how = `quorate add ${name} KEY VALUE --type counter, set or map`

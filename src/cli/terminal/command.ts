@@ -35,6 +35,9 @@ const COMMON: Readonly<Record<string, Option>> = {
   help: { help: 'print this help' },
 }
 
+/** Each of these flags can also be given under the other name, as in the options of a map. */
+const SYNONYMS: Readonly<Record<string, string>> = { read: 'r', r: 'read', write: 'w', w: 'write' }
+
 /** The arguments of one call, checked against the declaration. */
 export class Input extends Settings {
   readonly #command: Syntax
@@ -91,8 +94,12 @@ function parse(command: Syntax, args: readonly string[]): ReturnType<typeof pars
     options[name] = { type: value === undefined ? 'boolean' : 'string', multiple }
   }
   options['help'] = { type: 'boolean', short: 'h' }
+  const end = args.includes('--') ? args.indexOf('--') : args.length
+  const declared = (flag: string, name: string): string =>
+    !(name in options) && (SYNONYMS[name] ?? '') in options ? `--${SYNONYMS[name]}` : flag
+  const words = args.map((arg, at) => (at < end ? arg.replace(/^--(r|w|read|write)(?==|$)/, declared) : arg))
   try {
-    return parseArgs({ args: [...args], options, allowPositionals: true, strict: true })
+    return parseArgs({ args: words, options, allowPositionals: true, strict: true })
   } catch (error) {
     throw usage(command, problemOf(error as Error & { code?: string }, Object.keys(options)))
   }
@@ -121,7 +128,9 @@ export function decimalOf(command: Syntax, text: string, option: string): number
 export function helpOf(command: Syntax): string {
   const { summary, positionals, notes, examples } = command
   const options = optionsOf(command).map(([option, { value, help, multiple }]) => {
-    const head = `--${option}${value === undefined ? '' : ` ${value}`}`
+    const synonym = SYNONYMS[option]
+    const also = synonym === undefined || synonym in command.options ? '' : `, --${synonym}`
+    const head = `--${option}${also}${value === undefined ? '' : ` ${value}`}`
     return `  ${head.padEnd(24)} ${help}${multiple === true ? ' (may be repeated)' : ''}`
   })
   const call = [callOf(command), ...positionals, '[options]'].join(' ')
