@@ -37,7 +37,7 @@ import type { DottedRecord, RecordChange, RecordWrite, StoredRecord } from '../m
 import type { Refusal } from '../protocol/refusal.ts'
 import { RecentChanges, ReplayGuard, Retried } from '../requests/replay-guard.ts'
 import type { ErasedDots } from '../tombstones/erased-dots.ts'
-import type { ErasedFloor } from '../tombstones/erased-floor.ts'
+import { mayBeErased, type ErasedFloor } from '../tombstones/erased-floor.ts'
 import { whyOverBudget } from './sibling-budget.ts'
 import type { Address, Now, Step } from '../protocol/step.ts'
 import { highestRank, placed } from '../model/records/rank.ts'
@@ -135,7 +135,7 @@ export class DotAssigner {
       step.send(from, { kind: 'assigned', id, round, actor, counter, floor: 0, record: current })
       return undefined
     }
-    const reason = this.#whyNot(request, from, current, state) ?? whyNotYet(request, state)
+    const reason = this.#whyNot(request, { from, wallMs: now.wallMs }, current, state) ?? whyNotYet(request, state)
     // The answer to an earlier copy may wait for the disk. It tells what happened, so this one must not overtake it.
     if (reason?.code === 'too-late') step.dependsOnAll = true
     if (reason !== undefined) return reason
@@ -211,7 +211,12 @@ export class DotAssigner {
   }
 
   /** The refusal of a write without a dot, if any. A request that was refused once is never accepted later. */
-  #whyNot(request: Assign, from: Address, current: DottedRecord, state: AssignState): Refusal | undefined {
+  #whyNot(
+    request: Assign,
+    { from, wallMs }: { readonly from: Address; readonly wallMs: number },
+    current: DottedRecord,
+    state: AssignState,
+  ): Refusal | undefined {
     const isWaived = state.isWaived === true
     const isNew = (isWaived ? this.#waivedGuard : this.#guard).note(from, request.id) === 'new'
     const { at } = request
@@ -219,7 +224,11 @@ export class DotAssigner {
     if (request.op >= UNFLUSHED) {
       return { code: 'too-late', detail: 'the first attempt may have reached other replicas, and is not known here' }
     }
-    if (again && (this.#config.floor.mayHold('dotted', at) || this.#config.dots.mayHaveMoved(request))) {
+    if (
+      again &&
+      (mayBeErased({ at, newest: this.#config.floor.newestOf('dotted'), wallMs }, this.#config.options) ||
+        this.#config.dots.mayHaveMoved(request))
+    ) {
       return {
         code: 'too-late',
         detail: 'records that would tell whether the first attempt happened were collected or moved',

@@ -15,7 +15,7 @@ import type { DottedRecord, LwwRecord, RecordChange, RecordWrite, StoredRecord }
 import type { Records } from '../model/records/storage-view.ts'
 import type { Refusal } from '../protocol/refusal.ts'
 import type { ErasedDots } from '../tombstones/erased-dots.ts'
-import type { ErasedFloor } from '../tombstones/erased-floor.ts'
+import { mayBeErased, type ErasedFloor } from '../tombstones/erased-floor.ts'
 import type { HintStore, HintedWrite } from '../hints/hint-store.ts'
 import type { ReplicaRegisters } from '../registers/acceptors.ts'
 import type { Recovery } from '../recovery/recovery.ts'
@@ -104,7 +104,7 @@ export class RecordMerger {
       return undefined
     }
     const before = record.kind === 'lww' ? this.stampOf(keyspace, key) : this.#config.records.read(keyspace, key)
-    if (before === undefined && write.repairs === false && this.#mayBeErased(write)) {
+    if (before === undefined && write.repairs === false && this.#mayBeErased(write, now)) {
       return { code: 'too-late', detail: 'newer writes were deleted, and their tombstones are collected' }
     }
     if (record.kind === 'lww' && this.#isOvertaken(write, before as Stamp | undefined, now)) {
@@ -131,11 +131,12 @@ export class RecordMerger {
    * Whether this may be a retry of a write whose tombstone was removed. Siblings need no check: each dot is assigned
    * once, and old messages are refused.
    */
-  #mayBeErased({ keyspace, record, owner }: Mergeable): boolean {
-    const { floor, history } = this.#config
+  #mayBeErased({ keyspace, record, owner }: Mergeable, { wallMs }: Now): boolean {
+    const { floor, history, options } = this.#config
     if (record.kind !== 'lww') return false
     // A fallback replica has not held the tombstone itself.
-    return floor.mayHold('lww', record.at) || (owner !== undefined && record.at <= history.newestIn(keyspace))
+    const newest = Math.max(floor.newestOf('lww'), owner === undefined ? 0 : history.newestIn(keyspace))
+    return mayBeErased({ at: record.at, newest, wallMs }, options)
   }
 
   /**

@@ -14,6 +14,9 @@ import { erasedState, newestOf } from '../model/paxos/register-state.ts'
 import type { RecordWrite, RegisterRecord, StoredRecord } from '../model/records/record.ts'
 import { writeOwn } from '../model/records/own-records.ts'
 import type { Step } from '../protocol/step.ts'
+import type { ResolvedCore } from '../model/options/options.ts'
+import { stampOf } from '../model/records/hybrid-time.ts'
+import { ageMsMaxOf } from './message-age.ts'
 
 /** Kinds of records with timestamps. */
 type ErasedKind = Exclude<StoredRecord['kind'], 'register'>
@@ -83,11 +86,6 @@ export class ErasedFloor {
     }
   }
 
-  /** Whether a write with this timestamp may have been in a removed record of this kind. */
-  mayHold(kind: ErasedKind, at: number): boolean {
-    return at <= this.newestOf(kind)
-  }
-
   /** The newest timestamp in a removed record of this kind; 0 if there is none. */
   newestOf(kind: ErasedKind): number {
     return this.#newest[kind]
@@ -118,6 +116,19 @@ export class ErasedFloor {
     this.#newest[kind] = at
     writeOwn(STAMPS[kind], { kind: 'lww', op: 1, at, value: null }, step)
   }
+}
+
+/**
+ * Whether a write may have been in a removed record, given the newest timestamp of those. A clock that was far ahead leaves one
+ * that would refuse every write. The write's age decides then, since no record is removed sooner than a message may travel.
+ */
+export function mayBeErased(
+  { at, newest, wallMs }: Readonly<Record<'at' | 'newest' | 'wallMs', number>>,
+  options: ResolvedCore,
+): boolean {
+  const latest = stampOf(wallMs + options.driftMsMax)
+  const isFresh = at > stampOf(wallMs - ageMsMaxOf(options)) && at <= latest
+  return at <= newest && !(isFresh && newest > latest)
 }
 
 /** The floor after one more register is removed. */

@@ -153,8 +153,8 @@ describe('collected tombstones', () => {
     bench.remove('collected', { p: numbersRecord(40, []), q: numbersRecord(10, []) }, SEATS)
     bench.remove('collected', { r: dotted(1, 5) })
     const held = ({ floor }: Bench): boolean[] => [
-      ...[60, 61].map((at) => floor.mayHold('dotted', at)),
-      ...[40, 41].map((at) => floor.mayHold('lww', at)),
+      ...[60, 61].map((at) => floor.newestOf('dotted') >= at),
+      ...[40, 41].map((at) => floor.newestOf('lww') >= at),
     ]
     expect(bench.lasting(held)).toEqual([true, false, true, false])
   })
