@@ -1,7 +1,7 @@
 /**
  * The clock of a simulated test, which skips periods with nothing but heartbeats.
  *
- * The service and the nodes run on separate clocks. While the cluster is quiescent, the service's clocks jump to its
+ * The service and the nodes run on separate clocks. While the cluster is quiescent during an `advance`, the service's clocks jump to its
  * next timer, and the nodes' wall clocks jump with them. Their monotonic clocks do not. So values expire and jobs
  * become due, while leases and links last as if every heartbeat in between had happened.
  */
@@ -32,11 +32,6 @@ const LEASE_FACTOR = 1.25
 /** The end of an advance is not skipped, so that the nodes notice what has expired. */
 const LAST_MS = 1_000
 const UNASKED_MS_MAX = 300_000
-/**
- * Without an advance the test may be waiting for the nodes, as for an expiry. They run for `LAST_MS` after each skip of
- * this length.
- */
-const UNASKED_SKIP_MS = 10_000
 
 export function millisecondsOf(span: Span): number {
   const [, count, unit] = (typeof span === 'string' && /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(span)) || []
@@ -62,7 +57,6 @@ export class SkippingClock {
   /** In the time of the world, which does not count skips. */
   #calmAtMs = 0
   #leaseMsMax = 0
-  #skippedUnaskedMs = 0
   #advances = 0
   #advancedAtMs = 0
 
@@ -141,11 +135,10 @@ export class SkippingClock {
    * flush is under way.
    */
   skip(): void {
-    if (this.calls > 0 || this.#world.elapsedMs < this.#calmAtMs) return
+    if (this.#advances === 0 || this.calls > 0 || this.#world.elapsedMs < this.#calmAtMs) return
     // A node or client that the service has opened itself counts its leases on the service's clock.
     if (this.#services.some(({ process }) => process.hasStore)) return
-    const msMax = this.#advances > 0 ? Infinity : Math.min(this.leftMs, UNASKED_SKIP_MS)
-    const ms = Math.floor(Math.min(msMax, ...this.#services.map(({ clock }) => clock.untilAlarmMs)))
+    const ms = Math.floor(Math.min(...this.#services.map(({ clock }) => clock.untilAlarmMs)))
     if (ms < 1) return
     this.#skippedMs += ms
     for (const { clock } of this.#services) clock.jump(ms)
@@ -153,9 +146,6 @@ export class SkippingClock {
       clock.skippedMs = this.#skippedMs
       clock.setOffset(this.#skippedMs + aheadMs)
     }
-    if (this.#advances > 0 || (this.#skippedUnaskedMs += ms) < UNASKED_SKIP_MS) return
-    this.#skippedUnaskedMs = 0
-    this.#stayFor(LAST_MS)
   }
 
   #stayFor(ms: number): void {

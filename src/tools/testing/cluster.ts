@@ -18,6 +18,7 @@ export interface ClusterShape {
   readonly replicas: number
   readonly zones: readonly string[] | undefined
   readonly options: CoreOptions
+  readonly losesDisks: boolean
 }
 
 interface ClusterConfig extends ClusterShape {
@@ -29,6 +30,8 @@ interface ClusterConfig extends ClusterShape {
 
 const FIRST_POLL_MS = 10
 const POLL_MS_MAX = 200
+/** A voter without its disk may have to wait for the longest lease, which is a minute by default. */
+const RECOVERY_MS = 90_000
 
 /** Both directions between all members of different groups. */
 export function between(groups: readonly (readonly string[])[]): readonly Direction[] {
@@ -41,6 +44,9 @@ export function between(groups: readonly (readonly string[])[]): readonly Direct
 export class Cluster {
   readonly ids: readonly string[]
   readonly hosts: readonly Host[]
+  readonly losesDisks: boolean
+  /** When a disk was last lost; `Infinity` if none was. */
+  lostDiskAtMs: number = Infinity
   readonly #config: ClusterConfig
   readonly #linkFaults = new Set<LinkFault>()
   readonly #restarts = new Map<Host, Promise<void>>()
@@ -48,6 +54,7 @@ export class Cluster {
   constructor(config: ClusterConfig) {
     const { world, clock, replicas, zones, options, fail } = config
     this.#config = config
+    this.losesDisks = config.losesDisks
     this.ids = Array.from({ length: replicas }, (_, index) => String.fromCharCode(97 + index))
     const members = membersOf(this.ids, zones)
     this.hosts = this.ids.map((id) => new Host({ id, members, options, world, fail }))
@@ -85,6 +92,18 @@ export class Cluster {
   kill(host: Host): void {
     this.#changed(`${host.id} is killed`)
     host.kill()
+  }
+
+  /** Kills the process if it runs, and empties its disk. */
+  loseDisk(host: Host): void {
+    if (host.state !== 'killed') this.kill(host)
+    this.#changed(`${host.id} loses its disk`)
+    this.lostDiskAtMs = this.#config.clock.nowMs
+    host.eraseDisk()
+  }
+
+  isRestarting(host: Host): boolean {
+    return this.#restarts.has(host)
   }
 
   setClock({ machines }: Host, aheadMs: number, text: string): void {
@@ -148,6 +167,10 @@ export class Cluster {
   }
 
   #isHealthy(): boolean {
+    // A slow link can still be on its way to report that a process has ended.
+    const runsSeenBy = ({ node }: Host): string =>
+      String(this.ids.map((_, at) => node.host.wiring.coordinator.peers.runOf(at)))
+    if (new Set(this.hosts.map(runsSeenBy)).size > 1) return false
     return this.hosts.every(({ node }) => {
       const { standing, replicas } = node.status()
       const serve = Object.values(replicas).every(({ state, refuses }) => state === 'reachable' && refuses.length === 0)
@@ -159,8 +182,14 @@ export class Cluster {
   async #untilHealthy(): Promise<void> {
     const { clock } = this.#config
     const isFaulty = (): boolean => this.#linkFaults.size > 0 || this.hosts.some(({ state }) => state !== 'running')
+    // A register that has lost all disks of a quorum never gets its votes back.
+    const endsAtMs = Math.max(this.lostDiskAtMs, clock.nowMs) + RECOVERY_MS
     clock.calls++
-    for (let ms = FIRST_POLL_MS; !isFaulty() && !this.#isHealthy(); ms = Math.min(ms * 1.5, POLL_MS_MAX))
+    for (
+      let ms = FIRST_POLL_MS;
+      clock.nowMs < endsAtMs && !isFaulty() && !this.#isHealthy();
+      ms = Math.min(ms * 1.5, POLL_MS_MAX)
+    )
       await clock.sleep(ms)
     clock.calls--
   }

@@ -17,6 +17,11 @@ export interface ExploreOptions extends CoreOptions {
   readonly replicas?: number
   /** The zone of each node, in order. None by default. */
   readonly zones?: readonly string[]
+  /**
+   * False by default. With `true`, `faults.during` also destroys one disk in some runs, which loses writes that only one replica has
+   * acknowledged.
+   */
+  readonly losesDisks?: boolean | undefined
   /** The number of runs, with the seeds 1, 2, 3 and so on. 100 by default. */
   readonly runs?: number
   /**
@@ -60,19 +65,22 @@ export async function explore(options: ExploreOptions, test: (simulation: Simula
 
 function planOf(options: ExploreOptions, test: Plan['test']): Plan {
   if (typeof options === 'function') throw invalid('explore takes its options first: explore({}, test)')
-  checkFields(options, ['replicas', 'zones', 'runs', 'seed', ...CORE_FIELDS], 'explore')
-  const { replicas = 3, zones, runs = 100, seed, ...core } = options
+  checkFields(options, ['replicas', 'zones', 'losesDisks', 'runs', 'seed', ...CORE_FIELDS], 'explore')
+  const { replicas = 3, zones, losesDisks = false, runs = 100, seed, ...core } = options
   checkCount('replicas', replicas, REPLICAS_MAX)
   if (zones !== undefined && !(Array.isArray(zones) && zones.length === replicas))
     throw invalid(`zones is ${shown(zones)}: give a list with one zone for each of the ${replicas} replicas`)
   for (const zone of zones ?? []) checkName(zone, 'a zone')
+  if (typeof losesDisks !== 'boolean') throw invalid(`losesDisks is ${shown(losesDisks)}: use true or false`)
+  if (losesDisks && replicas < 2)
+    throw invalid('losesDisks needs two or more replicas: one alone survives no lost disk')
   resolveCore(core)
   checkCount('runs', runs, RUNS_MAX)
   if (typeof test !== 'function') throw invalid(`the test is ${shown(test)}: give a function`)
   const [name, given] =
     seed === undefined ? ['QUORATE_SEED', variableIn(environment(), 'QUORATE_SEED')] : ['seed', seed]
   return {
-    shape: { replicas, zones, options: core },
+    shape: { replicas, zones, losesDisks, options: core },
     runs,
     test,
     replay: given === undefined ? undefined : parseReplay(name, given),

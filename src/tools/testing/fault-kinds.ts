@@ -91,16 +91,32 @@ const slow: FaultKind = (scene) => {
   return onLinks(scene.cluster, { directions, delayMs }, `${text} slow by ${delayMs} ms`)
 }
 
+/** The machine first drops off the network, so that its last writes are on no other disk. A run loses at most one disk. */
+export const lostDisk: FaultKind = (scene) => {
+  const { cluster, host, others, fail } = scene
+  const cut = split(scene, [[host.id], others], '')
+  const begin = (): (() => void) => {
+    const heal = cut.begin()
+    return () => {
+      const isLost = cluster.lostDiskAtMs === Infinity && host.state !== 'killed'
+      if (isLost) cluster.loseDisk(host)
+      heal()
+      if (isLost) cluster.restart(host).catch(fail)
+    }
+  }
+  return { text: `${host.id} may lose its disk, after it is cut off`, begin }
+}
+
 export const HOST_KINDS: readonly FaultKind[] = [pause, kill, wrongClock]
 export const NETWORK_KINDS: readonly FaultKind[] = [partition, bridge, link, oneWay, lostAnswers, slow]
 /** A service can run for long with these. A process that is paused or dead from the start would only do no work. */
 export const STANDING: readonly { readonly kinds: readonly FaultKind[]; readonly lengthMs: number }[] = [
   // Work that waits for the network has to go on at some time.
-  { kinds: [partition, bridge, link, slow], lengthMs: 15_000 },
+  { kinds: [partition, bridge, link, slow, lostDisk], lengthMs: 15_000 },
   { kinds: [wrongClock], lengthMs: Infinity },
 ]
 /** These leave the outcome of a call unknown. */
-export const INTERRUPTING_KINDS: readonly FaultKind[] = [kill, lostAnswers]
+export const INTERRUPTING_KINDS: readonly FaultKind[] = [kill, lostAnswers, lostDisk]
 /** These take a lease from a process that then goes on. */
 export const STALLING_KINDS: readonly FaultKind[] = [pause, partition]
 

@@ -33,6 +33,8 @@ export interface Faults {
   resume(id: string): void
   /** Ends a process at once. Its disk keeps what was flushed. */
   kill(id: string): void
+  /** Ends a process at once if it runs, and destroys its disk. After a restart the node copies what the others have. */
+  loseDisk(id: string): void
   /** Starts a killed process over its disk. */
   restart(id: string): Promise<void>
   /** Ends all cuts and delays, resumes and restarts all processes, and resolves once every node serves and reaches the others. */
@@ -60,6 +62,11 @@ export function faultsOf(cluster: Cluster, nemesis: Nemesis): Faults {
     pause: (id) => cluster.pause(hostOf(cluster, id, ['running'])),
     resume: (id) => cluster.resume(hostOf(cluster, id, ['paused'])),
     kill: (id) => cluster.kill(hostOf(cluster, id, ['running', 'paused'])),
+    loseDisk: (id) => {
+      const host = hostOf(cluster, id)
+      if (cluster.isRestarting(host)) throw invalid(`node ${host.id} is restarting: await that first`)
+      cluster.loseDisk(host)
+    },
     restart: async (id) => cluster.restart(hostOf(cluster, id, ['killed'])),
     heal: () => cluster.heal(),
   }

@@ -24,6 +24,7 @@ export interface SimulatedNode extends Node {
 }
 
 const FIRST_PORT = 7_001
+const DATA_DIR = 'data'
 
 type Members = Readonly<Record<string, { readonly url: string; readonly zone?: string }>>
 
@@ -81,7 +82,7 @@ export class Host {
       id,
       peers,
       listen: { port: Number(new URL(url).port) },
-      dataDir: 'data',
+      dataDir: DATA_DIR,
       onFatal: fail,
     }
     this.node = await this.machines.node.run(() => inBackground(() => prepareNode(options)))
@@ -115,6 +116,11 @@ export class Host {
     this.killListeners.clear()
     this.leases.clear()
     for (const machine of Object.values(this.machines)) machine.crash()
+  }
+
+  eraseDisk(): void {
+    this.machines.node.disk.remove(DATA_DIR)
+    this.#config.world.network.dropFrom(this.id)
   }
 
   /** Runs `work` in the service's process, as soon as that is not paused. Never ends if it is killed. */

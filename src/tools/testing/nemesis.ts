@@ -13,6 +13,7 @@ import type { Cluster } from './cluster.ts'
 import {
   HOST_KINDS,
   INTERRUPTING_KINDS,
+  lostDisk,
   NETWORK_KINDS,
   STALLING_KINDS,
   STANDING,
@@ -85,7 +86,8 @@ export class Nemesis {
     const all = config.cluster.ids.length > 1 ? [...HOST_KINDS, ...NETWORK_KINDS] : HOST_KINDS
     const sure = random.pick(all)
     this.#chance = random.pick(CHANCES)
-    this.#kinds = all.filter((kind) => kind === sure || random.chance(0.5))
+    const kinds = all.filter((kind) => kind === sure || random.chance(0.5))
+    this.#kinds = config.cluster.losesDisks ? [...kinds, lostDisk] : kinds
   }
 
   async during<Result>(work: () => Result | PromiseLike<Result>): Promise<Result> {

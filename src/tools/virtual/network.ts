@@ -52,6 +52,8 @@ export class VirtualNetwork {
   /** Pipes whose oldest segment waits at a cut. */
   readonly #blocked = new Set<Pipe>()
   readonly #trace = createHash('sha256')
+  /** By machine: how often it was destroyed. */
+  readonly #losses = new Map<string, number>()
   #latency: Latency = { minMs: 1, maxMs: 1 }
 
   constructor(parts: {
@@ -103,6 +105,11 @@ export class VirtualNetwork {
     this.#blocked.clear()
   }
 
+  /** @internal Drops the bytes of a machine that have not arrived yet. The kernel of a machine that survives would still send them. */
+  dropFrom(machine: string): void {
+    this.#losses.set(machine, (this.#losses.get(machine) ?? 0) + 1)
+  }
+
   /** @internal Calls `deliver` when the segment arrives. */
   send(pipe: Pipe, bytes: Buffer | undefined, deliver: () => void): void {
     if (this.isTraced) this.#trace.update(`${this.#scheduler.nowUs} ${keyOf(pipe.direction)} `)
@@ -110,7 +117,11 @@ export class VirtualNetwork {
     const sendsUs = Math.floor((1_000 * (bytes?.length ?? 0)) / this.bytesPerMs)
     const dueUs = Math.max(this.#dueUs(pipe), pipe.segments.at(-1)?.dueUs ?? 0) + sendsUs
     this.sentBytes += bytes?.length ?? 0
-    if (pipe.segments.push({ dueUs, deliver }) === 1) this.#scheduleOldest(pipe, 0)
+    const losses = this.#losses.get(pipe.direction.from)
+    const unlessLost = (): void => {
+      if (bytes === undefined || losses === this.#losses.get(pipe.direction.from)) deliver()
+    }
+    if (pipe.segments.push({ dueUs, deliver: unlessLost }) === 1) this.#scheduleOldest(pipe, 0)
   }
 
   #dueUs({ direction }: Pipe): number {
