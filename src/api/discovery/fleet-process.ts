@@ -187,8 +187,8 @@ class FleetProcess implements Fleet {
     const refusal = this.#refusal
     const setback = refusal && { why: refusal.message, isOut: rejectionOf(refusal) !== 'in-use' }
     this.#refusal = undefined
-    const isRejected = wiring?.mesh.problems.some(isRefusal)
-    return { sighting, replica: wiring && viewOf(wiring), name: this.#name, setback, isRejected }
+    const rejection = wiring?.mesh.problems.find(isRefusal)?.message
+    return { sighting, replica: wiring && viewOf(wiring), name: this.#name, setback, rejection }
   }
 
   async #perform(action: Exclude<Action, Departed>): Promise<void> {

@@ -72,7 +72,7 @@ function missingMembers(layout: ClusterLayout, unreached: readonly string[]): re
   if (missing.length > 0) {
     const remedy =
       count === 2
-        ? 'One of two members is never replaced automatically: start it on its data, or give it up with quorate recover'
+        ? 'One of two members is never replaced automatically: start it on its data, and check the network to it. Only if it is lost for good, give it up with quorate recover'
         : 'Start each on its data, or start a successor. If they may have the only copies of a key, successors wait for quorate recover'
     return [`the fleet misses ${missing.length} of its ${count} members: ${namesOf(layout, missing)}. ${remedy}`]
   }

@@ -23,6 +23,7 @@ import {
   FULL_BEATS,
   GONE_BEATS,
   LATE_BEATS,
+  LISTING_BEATS,
   STARTED_BEATS,
   SURGE_BEATS,
   TRIAL_BEATS,
@@ -73,7 +74,7 @@ const STARTED_HOLDERS = 4
 const UNAVAILABLE_SHARE = 0.25
 
 export class FleetSteward implements Steward {
-  /** Whether this replica has seen a deploy that a crashing release would not have survived. */
+  /** True once a newcomer has failed that got keys together with others, and without a trial. */
   hasSkippedTrial = false
   readonly #config: StewardConfig
   readonly #inputs: FleetInputs
@@ -88,8 +89,13 @@ export class FleetSteward implements Steward {
   #holdersAtRest = 0
   /** The layout with which it first had nothing to do, and all copies. */
   #firstRestIn = Infinity
-  /** The number of holders without those that a surge may have added, and when the fleet last had no more. */
-  #usual = { holders: 0, atMs: -Infinity }
+  /** The number of holders apart from a deploy, and the present one with the time at which it began. */
+  #usualHolders: number
+  #counted = { holders: 0, sinceMs: 0 }
+  /** The members that have got keys together without a trial, while they are young. */
+  #untried: readonly number[] = []
+  /** The members that have rested, and were not reached since they said that they are back. */
+  readonly #rested = new Set<number>()
   #lastSync: LastSync | undefined
   #hasSettings = false
   #fullAtMs = -Infinity
@@ -100,6 +106,7 @@ export class FleetSteward implements Steward {
     this.#inputs = inputs
     const { number, members, now } = config.membership.layout
     const { since = 0 } = members[config.index] ?? {}
+    this.#usualHolders = now.holders.includes(config.index) ? now.holders.length : 0
     this.#firstNumber = now.holders.includes(config.index) ? number : since - 1
   }
 
@@ -125,6 +132,8 @@ export class FleetSteward implements Steward {
     const hasMajority = 2 * now.voters.filter((voter) => usable(voter, monoMs)).length > now.voters.length
     for (const member of presentIn(this.#layout)) {
       const { awayMs, upMs } = this.#spans[member] ?? { awayMs: 0, upMs: 0 }
+      if (this.#layout.members[member]?.intent === 'rests') this.#rested.add(member)
+      else if (usable(member, monoMs)) this.#rested.delete(member)
       this.#spans[member] = usable(member, monoMs)
         ? { awayMs: 0, upMs: upMs + passedMs }
         : { awayMs: hasMajority ? awayMs + passedMs : 0, upMs: 0 }
@@ -132,7 +141,7 @@ export class FleetSteward implements Steward {
     this.#noteStops(monoMs)
     this.#noteGrowth(monoMs)
     this.#sync(monoMs)
-    this.hasSkippedTrial ||= this.#isHasty
+    this.#watchUntried()
     if (this.#inputs.isDiskFull()) this.#fullAtMs = monoMs
     const isRivalled = fleet?.claim === undefined || this.#inputs.presence().rivals.length > 0
     this.#unrivalledMs = isRivalled ? 0 : this.#unrivalledMs + passedMs
@@ -154,11 +163,13 @@ export class FleetSteward implements Steward {
     }
   }
 
+  /** The processes of a large first start join in several steps. A fourth holder may as well be the first deploy of three. */
   #noteGrowth(nowMs: number): void {
     const holders = this.#layout.now.holders.length
-    const isFirstRest = this.#firstRestIn === this.#layout.number
-    const hasLasted = nowMs - this.#usual.atMs >= SURGE_BEATS * this.#config.options.heartbeatMs
-    if (holders <= this.#usual.holders || hasLasted || isFirstRest) this.#usual = { holders, atMs: nowMs }
+    const isStart = holders > STARTED_HOLDERS && !this.#isOlderThan(LISTING_BEATS)
+    if (holders !== this.#counted.holders) this.#counted = { holders, sinceMs: nowMs }
+    const hasLasted = nowMs - this.#counted.sinceMs >= SURGE_BEATS * this.#config.options.heartbeatMs
+    if (hasLasted || isStart) this.#usualHolders = holders
   }
 
   #sync(nowMs: number): void {
@@ -215,7 +226,7 @@ export class FleetSteward implements Steward {
     const isBack = intent !== undefined && !isStopping && recovery.isWhole
     const stays = isBack && layout.now.holders.includes(index) && member.isGivenUp !== true
     // The mark is set together with the intent, so that it takes no layout of its own.
-    const isSurge = layout.now.holders.length > Math.max(USUAL_COPIES, this.#usual.holders)
+    const isSurge = layout.now.holders.length > Math.max(USUAL_COPIES, this.#usualHolders)
     const waits = lingers && (intent === undefined ? !isSurge : hasLingered === true)
     // The end of the sync is of no use to a handover, and would hold it up.
     const sync = isStopping
@@ -301,21 +312,27 @@ export class FleetSteward implements Steward {
     return isNewcomer && (this.#spans[member]?.upMs ?? 0) < TRIAL_BEATS * this.#config.options.heartbeatMs
   }
 
-  /** Whether several newcomers get keys in one move, without a trial. */
-  get #isHasty(): boolean {
+  #watchUntried(): void {
     const { members, now, next, jointSince } = this.#layout
     const isUntried = (member: number): boolean =>
-      this.#isYoung(member) && (members[member]?.since ?? 0) > this.#firstRestIn
+      this.#isYoung(member) && (this.#hasStarted || (members[member]?.since ?? 0) > this.#firstRestIn)
     const coming =
       jointSince === undefined ? [] : (next?.holders ?? []).filter((member) => !now.holders.includes(member))
-    return coming.filter(isUntried).length > 1
+    const hasty = coming.filter(isUntried)
+    const stays = (member: number): boolean => hasRole(this.#layout, member) && members[member]?.intent === undefined
+    this.#untried = (hasty.length > 1 ? hasty : this.#untried).filter(
+      (member) => stays(member) && this.#isYoung(member),
+    )
+    this.hasSkippedTrial ||= this.#untried.some((member) => this.#attendanceOf(member) === 'missed')
   }
 
   #attendanceOf(member: number): Attendance {
     const { usable, options } = this.#config
     const { awayMs = 0 } = this.#spans[member] ?? {}
     if (usable(member, this.#now.monoMs)) return 'up'
-    const isClosed = this.#inputs.hasSaidGoodbye(member)
+    // A member can record its return before this replica has a link to its new address.
+    const isBack = this.#rested.has(member) && this.#layout.members[member]?.intent === undefined
+    const isClosed = !isBack && this.#inputs.hasSaidGoodbye(member)
     const isExpectedBack = isClosed || this.#layout.members[member]?.intent !== undefined
     const beats = !isExpectedBack && this.#inputs.presence().listsOnlyLive === true ? UNLISTED_BEATS : GONE_BEATS
     if (awayMs >= Math.max(this.#inputs.silentMs, beats * options.heartbeatMs)) return 'gone'

@@ -42,8 +42,8 @@ export interface Observation {
   readonly name?: string
   /** Set once if the members have refused the replica. */
   readonly setback?: Setback | undefined
-  /** True while the handshake with a member fails, as it does with a wrong secret. */
-  readonly isRejected?: boolean | undefined
+  /** The reason why the handshake with a member fails, as it does with a wrong secret. */
+  readonly rejection?: string | undefined
 }
 
 export type Action =
@@ -170,7 +170,7 @@ export class Participation {
     if (this.#state.kind !== 'leaving') this.#state = { kind: 'leaving', departure: new Departure(plan, nowMs) }
   }
 
-  next({ sighting, replica, name = '', setback, isRejected = false }: Observation, nowMs: number): Action | undefined {
+  next({ sighting, replica, name = '', setback, rejection }: Observation, nowMs: number): Action | undefined {
     const state = this.#state
     if (state.kind === 'leaving')
       return replica === undefined ? { kind: 'close', isOut: false } : state.departure.next(replica, nowMs)
@@ -191,7 +191,7 @@ export class Participation {
     this.rivals = this.#opened === undefined ? [] : this.#rivalsIn(sighting)
     this.listsOnlyLive = listsOnlyLive(sighting)
     if (this.#mustReplace(replica, nowMs)) return this.#restart({ why: replica.impasse, isOut: true }, nowMs)
-    if (state.kind === 'joining') return this.#limited(this.#join(state, replica, { nowMs, isRejected }), nowMs)
+    if (state.kind === 'joining') return this.#limited(this.#join(state, replica, { nowMs, rejection }), nowMs)
     // A spare is ready at once, possibly before the last leaver has got its signal. It then takes that back, for `minReadySeconds`.
     const { heartbeatMs } = this.#policy
     const isNewSpare =
@@ -327,7 +327,7 @@ export class Participation {
   #join(
     state: Extract<State, { kind: 'joining' }>,
     replica: ReplicaView,
-    { nowMs, isRejected }: { readonly nowMs: number; readonly isRejected: boolean },
+    { nowMs, rejection }: { readonly nowMs: number; readonly rejection: string | undefined },
   ): Action | undefined {
     const { heartbeatMs, size } = this.#policy
     const { layout, index } = replica
@@ -339,9 +339,10 @@ export class Participation {
     if (isCopying && hasMajority(replica)) state.copiedMs += Math.min(heartbeatMs, nowMs - this.#copyingAtMs)
     if (!hasCopyOnTrial(replica)) this.#copyingAtMs = nowMs
     const isOnTrial = nowMs - this.#copyingAtMs >= heartbeatMs / 2
-    const why = whyNotReady(replica, { isNewcomer: state.isNewcomer, isOnTrial, heartbeatMs })
+    const obstacle = whyNotReady(replica, { isNewcomer: state.isNewcomer, isOnTrial, heartbeatMs })
+    const why = hasMajority(replica) ? obstacle : (rejection ?? obstacle)
     // A replica that has returned can serve weak levels without a majority. If it was removed meanwhile, it offers those writes later.
-    const canServe = hasMajority(replica) || (state.how === 'return' && !isRejected)
+    const canServe = hasMajority(replica) || (state.how === 'return' && rejection === undefined)
     const isMember = size !== undefined || (canServe && layout.members[index]?.isLeaving !== true)
     const isDue = beats >= OPEN_BEATS || nowMs >= this.#deadlineMs
     this.obstacle = why

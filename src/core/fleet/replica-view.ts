@@ -91,6 +91,7 @@ export function whyNotReady(
 
 function noMajority(layout: ClusterLayout, away: readonly number[]): string {
   const remedy =
-    'Start them on their data, without waiting for this one (podManagementPolicy: Parallel), or give them up with quorate recover'
+    'Check the network to them. Start them on their data, without waiting for this one (podManagementPolicy: Parallel). ' +
+    'Only if they are lost for good, give them up with quorate recover'
   return `${namesOf(layout, away)} cannot be reached. ${remedy}`
 }

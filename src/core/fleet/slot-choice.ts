@@ -8,7 +8,7 @@ import { indexOf } from '../model/membership/membership.ts'
 import { freeIds, placesOf } from '../model/membership/places.ts'
 import { majorityOf } from '../model/quorum/quorum.ts'
 import type { BootstrapPlan } from './bootstrap.ts'
-import type { FoundCluster, Sighting, Urls } from './sighting.ts'
+import { reasonsOf, type FoundCluster, type Sighting, type Urls } from './sighting.ts'
 import { STABLE_BEATS } from './timing.ts'
 
 /** The replica that a process is, as it is stored beside the data. */
@@ -123,7 +123,8 @@ function replacing(
   })
   if (isUnsure) return { kind: 'wait', why: `checking whether the process of ${vacant.join(' or ')} is gone` }
   const why = whyNotReplace(layout, { members, answering: Object.keys(answering) })
-  if (why !== undefined) return { kind: 'wait', why }
+  const refusals = reasonsOf(sighting.probes.filter(({ answer }) => answer === 'refusal'))
+  if (why !== undefined) return { kind: 'wait', why: refusals || why }
   const id = vacant[sighting.searchers.ahead.length % vacant.length] as string
   const known = { ...reported, ...answering }
   const others = holderIds(layout).filter((other) => other !== id)
@@ -159,7 +160,8 @@ function whyNotReplace(
   const taken = members.filter((id) => answering.includes(id))
   const there = `${taken.length === 0 ? 'none' : `only ${taken.join(', ')}`} of ${members.length} replicas can be reached`
   const needed = Math.max(majorityOf(members.length), taken.length + 1)
-  const remedy = 'Start the others with their data, give them up with quorate recover, or stop all to start without it'
+  const remedy =
+    'Start the others with their data, and check the network to them. Only if they are lost for good, give them up with quorate recover'
   return `${there}, and ${needed} are needed to replace one. ${remedy}`
 }
 
@@ -205,7 +207,7 @@ function besideTwin(held: Slot, { layout }: FoundCluster, folder: string): SlotC
   if (member === undefined || member.since !== undefined) return { kind: 'discard', isOwn: held.isLocal !== true }
   const copy = `another process runs as replica ${held.id}, on a copy of ${folder}`
   if (held.isLocal === true) return { kind: 'discard', isOwn: false, warning: copy }
-  const why = `${copy}, which may lack writes. Stop the processes that began with that copy, and delete their data`
+  const why = `${copy}, which may lack writes. Back up what the processes that began with that copy have taken, stop them, and delete their data`
   return { kind: 'fail', code: 'QUORATE_INVALID_OPTION', why }
 }
 

@@ -56,6 +56,7 @@ test.for<[string, Case, string]>([
   ['DNS dropped one of four 31 s ago', { ...FOUR, ...UNLISTED, silentMs: { d: 31_000 } }, 'a b c'],
   ['DNS dropped one of three', { ...UNLISTED, silentMs: { c: 31_000 } }, 'a b c'],
   ['DNS dropped one that rests', { ...FOUR, ...UNLISTED, rests: 'd', silentMs: { d: 31_000 } }, 'a b c (d)'],
+  ['it is back, and not reached yet', { ...FOUR, closed: 'd', after: [{ ...FOUR, rests: 'd' }] }, 'a b c d'],
   ['one of four may restart', RESTART, 'a b c (d)'],
   ['it may restart beside a weak map', { ...RESTART, write: '1' }, 'a b c (d)'],
   ['it may restart, and writes need it', { ...RESTART, write: '3' }, 'a b c'],

@@ -78,7 +78,7 @@ function remedyFor({ name, incarnation }: Debt): string {
   const command = `quorate recover --confirm ${name}`
   return incarnation === undefined
     ? `Give those writes up with ${command}`
-    : `Start a process on its data, or give those writes up with ${command}`
+    : `Start a process on its data. Only if that is lost, give those writes up with ${command}`
 }
 
 /** The reason why a strict read fails. */
