@@ -10,7 +10,7 @@ import { publicName } from '../../src/core/model/membership/places.ts'
 import type { KeyspaceDefinition, Store } from '../../src/index.ts'
 import { zoneOf, type Pod } from '../platform/pods.ts'
 import { textOf, type Exception, type Operation } from './history.ts'
-import { isMet, levelOf, sidesOf, type Copy } from './levels.ts'
+import { EXPRESSIONS, isMet, levelOf, sidesOf, type Copy } from './levels.ts'
 import { isAmong, type MapPlan } from './plan.ts'
 import type { Caller, Site } from './site.ts'
 
@@ -178,13 +178,15 @@ export class ServedLaw {
       ? placement.distinct
       : operations.map(({ key }) => placement.listOf(key))
     const zone = plan.setting.hasZones === true ? zoneOf(caller.slot) : ''
+    // A map whose quorums name replicas has a copy on each member of its time.
+    const named = String(map.write) in EXPRESSIONS ? { ...map, n: definition.n } : map
     const metBy = (...states: readonly Health[]): readonly (boolean | undefined)[] =>
       lists.flatMap(partsOf).flatMap(({ replicas, zones }) => {
         const copies = replicas.map((member, at): Copy => {
           const id = publicName(layout.members[member] ?? { id: '' })
           return { id, zone: zones[at], isUp: states.includes(health[member] as Health) }
         })
-        return sidesOf(map, { kind, level }).map((side) => isMet(map, { kind, level, side, zone }, copies))
+        return sidesOf(map, { kind, level }).map((side) => isMet(named, { kind, level, side, zone }, copies))
       })
     if (metBy('up').every((met) => met === true)) return true
     // Fallback replicas and a leader act for a caller, and some calls end early if they find nothing.

@@ -51,6 +51,8 @@ const KEYSPACES_MAX = 1_024
 export class MarginGauge {
   readonly #config: MarginsConfig
   readonly #keyspaces = new Map<string, Keyspace | undefined>()
+  /** Whether quorums can be formed depends on the members. */
+  #layout: Membership['layout'] | undefined
 
   constructor(config: MarginsConfig) {
     this.#config = config
@@ -131,6 +133,8 @@ export class MarginGauge {
 
   #keyspace(definition: KeyspaceDefinition): Keyspace | undefined {
     const text = definitionText(definition)
+    if (this.#layout !== this.#config.membership.layout) this.#keyspaces.clear()
+    this.#layout = this.#config.membership.layout
     if (this.#keyspaces.has(text)) return this.#keyspaces.get(text)
     if (this.#keyspaces.size >= KEYSPACES_MAX) this.#keyspaces.clear()
     const { membership, zone, isFleet } = this.#config
