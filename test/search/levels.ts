@@ -25,9 +25,9 @@ export const EXPRESSIONS: Readonly<Record<string, Readonly<Record<Side, Rule>>>>
 const upIn = (copies: readonly Copy[]): number => copies.filter(({ isUp }) => isUp).length
 const isMajority = (copies: readonly Copy[]): boolean => 2 * upIn(copies) > copies.length
 
-/** The quorums that a call needs. A read with a bound repairs what it finds, and the delete of a typed key removes what it has read. */
+/** The quorums that a call needs. The delete of a typed key removes what it has read. */
 export function sidesOf({ mode, type }: MapPlan, { kind }: Asked): readonly Side[] {
-  if (mode === 'cp' || isAmong(['update', 'clear', 'bounded get'], kind)) return ['read', 'write']
+  if (mode === 'cp' || isAmong(['update', 'clear'], kind)) return ['read', 'write']
   if (kind === 'delete' && type !== undefined) return ['read', 'write']
   return isAmong(['set', 'setMany', 'delete'], kind) ? ['write'] : ['read']
 }

@@ -223,7 +223,7 @@ export abstract class Store {
     const before =
       present.leader === true ? this.#inEffect(present) : withCopies(present, wantedCopies(present, layout.now))
     const wanted = checked(() => {
-      const definition = alteredDefinition(before, options, membership)
+      const definition = alteredDefinition(before, options, membership, this.#parts)
       // The keys stay on the same members, which may differ from those of a new keyspace with these options.
       const now = { ...layout.now, copies: { [definitionFingerprint(present)]: definition.n } }
       proveQuorums({ definition: firstStep(present, definition) }, settledIn(layout, now))

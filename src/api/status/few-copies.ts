@@ -8,6 +8,10 @@ import {
 import { USUAL_COPIES } from '../../core/model/options/quorum-options.ts'
 import { namesOf } from '../../core/fleet/replica-view.ts'
 import { debtsIn, keyspacesOf, whyUnreadable } from '../../core/model/membership/owed-writes.ts'
+import { setOf } from '../../core/model/membership/member-set.ts'
+import { indexOf } from '../../core/model/membership/membership.ts'
+import { partsOf, placementOf, positionsOf, wantedCopies } from '../../core/model/membership/placement.ts'
+import { quorumsOn } from '../../core/recovery/recovery-quorum.ts'
 
 /** One warning for each such keyspace. The definitions have the `n` that is in effect. */
 export function fewCopies(definitions: readonly KeyspaceDefinition[], { now }: ClusterLayout): readonly string[] {
@@ -36,11 +40,31 @@ export function fleetWarnings(
     ...(isGrowing
       ? ['the fleet has one copy of each key, until its new processes have copied them and run for a while']
       : []),
-    ...(fleet === undefined ? [] : missingMembers(layout, unreached)),
+    ...(fleet === undefined ? [] : missingMembers(layout, unreached, definitions)),
     ...owedWrites(layout, definitions),
     ...pinnedSize(layout, definitions),
     ...(fleet?.claim === undefined ? [] : [RIVAL_WARNING]),
   ]
+}
+
+/** One warning for each keyspace of which some key lacks a quorum without these members, in any zone. */
+export function lackingQuorums(
+  layout: ClusterLayout,
+  unreached: readonly string[],
+  definitions: readonly KeyspaceDefinition[],
+): readonly string[] {
+  const reached = ~setOf(unreached.map((id) => indexOf(layout, id)))
+  return definitions.flatMap((definition) => {
+    const lists = placementOf(definition, { layout }).distinct.flatMap(partsOf)
+    const sides = (['reads', 'writes'] as const).filter((side) =>
+      lists.some((list) =>
+        quorumsOn(list, definition, layout)[side].some((quorum) => !quorum.met(positionsOf(list, reached))),
+      ),
+    )
+    return sides.length === 0
+      ? []
+      : [`keyspace ${definition.name}: too few replicas can be reached for the ${sides.join(' and ')} of every key`]
+  })
 }
 
 function owedWrites(layout: ClusterLayout, definitions: readonly KeyspaceDefinition[]): readonly string[] {
@@ -62,7 +86,11 @@ function listOf(definitions: readonly KeyspaceDefinition[]): string {
   return `${names.length === 1 ? 'keyspace' : 'keyspaces'} ${names.join(', ')}`
 }
 
-function missingMembers(layout: ClusterLayout, unreached: readonly string[]): readonly string[] {
+function missingMembers(
+  layout: ClusterLayout,
+  unreached: readonly string[],
+  definitions: readonly KeyspaceDefinition[],
+): readonly string[] {
   const { members, now, next, fleet } = layout
   const count = now.holders.length
   const missing = now.holders.filter((holder) => {
@@ -74,7 +102,13 @@ function missingMembers(layout: ClusterLayout, unreached: readonly string[]): re
       count === 2
         ? 'One of two members is never replaced automatically: start it on its data, and check the network to it. Only if it is lost for good, give it up with quorate recover'
         : 'Start each on its data, or start a successor. If they may have the only copies of a key, successors wait for quorate recover'
-    return [`the fleet misses ${missing.length} of its ${count} members: ${namesOf(layout, missing)}. ${remedy}`]
+    const wide = definitions.filter(
+      (one) => count > USUAL_COPIES && one.leader !== true && wantedCopies(one, now) >= count,
+    )
+    const limit = wide.length === 0 ? '' : `. The fleet does not shrink if that would lower a quorum of ${listOf(wide)}`
+    return [
+      `the fleet misses ${missing.length} of its ${count} members: ${namesOf(layout, missing)}. ${remedy}${limit}`,
+    ]
   }
   if (fleet?.hasShrunk !== true || fleet.size !== undefined || count >= USUAL_COPIES || next !== undefined) return []
   const remedy = `Run three processes, or set QUORATE_SIZE to ${count} if that is intended`

@@ -5,7 +5,7 @@
  * failure may make keys unavailable, and -1 that some already are.
  */
 import type { Coordinator } from '../../core/coordinator/coordinator.ts'
-import { Keyspace } from '../../core/requests/keyspace.ts'
+import { Keyspace, type Choice } from '../../core/requests/keyspace.ts'
 import { definitionText, type KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
 import type { Membership } from '../../core/model/membership/membership.ts'
 import type { PreferenceList } from '../../core/model/membership/placement.ts'
@@ -15,6 +15,7 @@ import { isCount } from '../../core/model/options/copies.ts'
 import { QuorateError } from '../../core/base/errors.ts'
 import type { Duty } from '../../runtime/links/replica-refusals.ts'
 import type { Engine } from '../../runtime/engine.ts'
+import { UNCONFIRMED } from '../../core/recovery/recovery.ts'
 
 /**
  * The margins of reads and writes at the keyspace's own quorums, and in AP keyspaces also at the named levels, where they
@@ -70,11 +71,14 @@ export class MarginGauge {
       const least = (asked: Asked, spare: number): void => {
         margins[asked] = Math.min(margins[asked] ?? Infinity, spare)
       }
-      least('read', keyspace.readChoice(list, undefined).quorum.spare(readable))
-      least('write', this.#spareOfWrites(keyspace, list, writable, nowMs))
+      const unconfirmed = definition.mode === 'ap' ? this.#unconfirmed(list) : 0
+      const alsoFor = ({ strict }: Choice): number => (strict ? 0 : unconfirmed)
+      const [read, write] = [keyspace.readChoice(list, undefined), keyspace.writeChoice(list, undefined)]
+      least('read', read.quorum.spare(readable | alsoFor(read)))
+      least('write', this.#spareOfWrites(keyspace, list, writable | alsoFor(write), nowMs))
       for (const level of levels) {
-        const { quorum } = keyspace.readChoice(list, level)
-        least(level, Math.min(quorum.spare(readable), quorum.spare(writable)))
+        const [get, put] = [keyspace.readChoice(list, level), keyspace.writeChoice(list, level)]
+        least(level, Math.min(get.quorum.spare(readable | alsoFor(get)), put.quorum.spare(writable | alsoFor(put))))
       }
     }
     return margins
@@ -120,6 +124,14 @@ export class MarginGauge {
       keyspace.coveringLists().some((list) => keyspace.readChoice(list, asked === 'read' ? undefined : asked).strict)
     const failing = (['read', ...LEVELS] as const).filter(isStrict)
     return { ...margins, ...Object.fromEntries(failing.map((asked) => [asked, -1])) }
+  }
+
+  /** The position of the local replica as a bit mask, while no peer has confirmed its data. It then serves levels that are not strict. */
+  #unconfirmed({ replicas }: PreferenceList): number {
+    const { local, localIndex } = this.#config.engine.refusals
+    return local?.replica.recovery?.refusalReason === UNCONFIRMED && replicas.includes(localIndex)
+      ? 1 << replicas.indexOf(localIndex)
+      : 0
   }
 
   /** A bit mask of the positions whose replicas are reachable and do not refuse this duty. */

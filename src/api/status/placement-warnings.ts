@@ -39,7 +39,11 @@ function findMissingCopies(definition: KeyspaceDefinition, layout: ClusterLayout
   const wanted = wantedCopies(definition, layout.now)
   const { n, read, write, leader } = inEffect(definition, layout)
   if (leader === true || wanted <= Math.max(n, USUAL_COPIES)) return undefined
-  return `has n = ${wanted}, and keeps ${copiesText(n)} of each key on these members, with the quorums ${read} and ${write}: run ${wanted} processes, or lower n`
+  const remedy =
+    layout.target.length >= wanted
+      ? 'the other members are getting their copies'
+      : `run ${wanted} processes, or lower n`
+  return `has n = ${wanted}, and keeps ${copiesText(n)} of each key on these members, with the quorums ${read} and ${write}: ${remedy}`
 }
 
 function findCallerWithoutCopies(level: string, layout: ClusterLayout, { zone }: KeyspaceUse): string | undefined {

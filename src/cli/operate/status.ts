@@ -1,7 +1,7 @@
 /** `quorate status`: the reachability and latency of the replicas, from this process. */
 import type { Client } from '../../api/node/client.ts'
 import { environment, secretIn } from '../../api/service/environment.ts'
-import { fewCopies, fleetWarnings, RIVAL_WARNING } from '../../api/status/few-copies.ts'
+import { fewCopies, fleetWarnings, lackingQuorums, RIVAL_WARNING } from '../../api/status/few-copies.ts'
 import { placementWarnings } from '../../api/status/placement-warnings.ts'
 import type { ReplicaStatus } from '../../api/status/store-monitor.ts'
 import { majorityOf } from '../../core/model/quorum/quorum.ts'
@@ -66,7 +66,12 @@ async function copiesWarnings(client: Client): Promise<readonly string[]> {
   const { layout, unreached } = client.memberChanges
   const counted = keyspaces.map((definition) => inEffect(definition, layout))
   const placement = keyspaces.flatMap((definition) => placementWarnings(definition, layout))
-  return [...fleetWarnings(layout, unreached, keyspaces), ...fewCopies(counted, layout), ...placement]
+  return [
+    ...fleetWarnings(layout, unreached, keyspaces),
+    ...lackingQuorums(layout, unreached, keyspaces),
+    ...fewCopies(counted, layout),
+    ...placement,
+  ]
 }
 
 /** Empty if the members cannot be asked, for lack of the right or of time. */

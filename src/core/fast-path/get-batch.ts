@@ -121,6 +121,7 @@ export class GetBatch extends Batch<PendingGet> {
       key,
       list: route.list,
       read: route.need as Choice,
+      mayStayUnsettled: call.mayStayUnsettled,
       repair: repairOf(call, route),
       preferred: 0,
       atLeast: call.atLeast,

@@ -5,7 +5,7 @@ import { rolesFor } from '../reconfiguration/roles.ts'
 import { MovingKeys } from '../recovery/moving-keys.ts'
 import type { Roster, TargetRules } from './roster.ts'
 import type { ClusterLayout } from '../model/membership/layout.ts'
-import { placementOf, positionsOf, settledIn } from '../model/membership/placement.ts'
+import { placementOf, positionsOf, settledIn, wantedCopies } from '../model/membership/placement.ts'
 import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import { quorumsOn } from '../recovery/recovery-quorum.ts'
 
@@ -81,11 +81,16 @@ function canSpare(roster: Roster, member: number): boolean {
   return new MovingKeys(unsure, { ...layout, next }).findOldQuorumGap(~only(member)) === undefined
 }
 
-/** Whether a stopping member keeps its keys although enough others could take them. No call may fail for that. */
+/**
+ * Whether a stopping member keeps its keys although enough others could take them. No call may fail for that, unless a handover
+ * would lower its quorum.
+ */
 function mayRestart(roster: Roster, member: number): boolean {
   const { layout, facts } = roster
   if (roster.at(member).lingers !== true || !roster.is(member, 'up') || layout.next !== undefined) return false
-  return canSpare(roster, member) && facts.definitions.every((one) => isServedWithout(member, one, layout))
+  const allows = (definition: KeyspaceDefinition): boolean =>
+    wantedCopies(definition, layout.now) >= layout.now.holders.length || isServedWithout(member, definition, layout)
+  return canSpare(roster, member) && facts.definitions.every(allows)
 }
 
 /** Whether each key keeps its read and write quorums, as seen from every zone. */

@@ -17,7 +17,9 @@ import { findRoleProblem, rolesFor } from '../reconfiguration/roles.ts'
 export function withFleetTarget(layout: ClusterLayout, facts: FleetFacts): Outcome {
   const roster = new Roster(layout, facts)
   const rules = layout.fleet?.size === undefined ? ELASTIC : FIXED_SIZE
-  const changed = retargeted(roster, rules.holders(roster))
+  const holders = rules.holders(roster)
+  const wanted = retargeted(roster, holders)
+  const changed = 'verdict' in wanted && rules === ELASTIC ? (besideSilent(roster, holders) ?? wanted) : wanted
   if (changed !== layout && !('verdict' in changed)) return withShrinking(changed)
   const resting = mayRest(roster, rules)
   if (resting.length === 0) return changed
@@ -25,6 +27,15 @@ export function withFleetTarget(layout: ClusterLayout, facts: FleetFacts): Outco
     resting.includes(at) ? { ...member, intent: 'rests' } : member,
   )
   return { ...layout, members }
+}
+
+/** A silent member that cannot be left out does not keep a stopping one from leaving. */
+function besideSilent(roster: Roster, holders: readonly number[]): ClusterLayout | undefined {
+  const out = roster.lostHolders.filter((member) => !holders.includes(member))
+  const silent = out.filter((member) => roster.at(member).intent === undefined)
+  if (silent.length !== 1 || out.length === 1 || holders.length < USUAL_COPIES) return undefined
+  const outcome = retargeted(roster, [...holders, ...silent])
+  return 'verdict' in outcome ? undefined : outcome
 }
 
 function retargeted(roster: Roster, kept: readonly number[]): Outcome {

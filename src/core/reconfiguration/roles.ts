@@ -2,13 +2,14 @@
 import { QuorateError } from '../base/errors.ts'
 import type { ClusterLayout, Roles } from '../model/membership/layout.ts'
 import { isIn, setOf, type MemberSet } from '../model/membership/member-set.ts'
-import { hasChosenCopies, settledIn, staysOnVoters, wantedCopies } from '../model/membership/placement.ts'
+import { hasChosenCopies, placementOf, settledIn, staysOnVoters, wantedCopies } from '../model/membership/placement.ts'
 import { proveQuorums } from '../model/membership/prove-quorums.ts'
 import { voterCount } from '../model/membership/voters.ts'
 import { isCount } from '../model/options/copies.ts'
 import { definitionFingerprint, type KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import { isWide, USUAL_COPIES, WIDE_COPIES_MAX } from '../model/options/quorum-options.ts'
 import { POSITIONS_MAX } from '../model/quorum/quorum.ts'
+import { quorumsOn } from '../recovery/recovery-quorum.ts'
 
 export interface RoleFacts {
   readonly definitions: readonly KeyspaceDefinition[]
@@ -77,12 +78,14 @@ export function findRoleProblem(
   if (new Set([...layout.now.voters, ...next.voters]).size > POSITIONS_MAX) {
     return `the voters before and after would be more than ${POSITIONS_MAX}: let more of the present ones stay at first`
   }
-  // A fleet has fewer copies than `n` while it runs fewer processes, but never because members have fallen silent.
+  // A fleet has fewer copies than `n` while it runs fewer processes, but silent members never lower a quorum.
   const isMissed = (member: number): boolean => !isIn(reached, member) && layout.members[member]?.intent === undefined
-  const expected =
-    layout.fleet === undefined
-      ? Infinity
-      : layout.now.holders.filter((member) => next.holders.includes(member) || isMissed(member)).length
+  const missed = layout.now.holders.filter((member) => !next.holders.includes(member) && isMissed(member))
+  const expected = layout.now.holders.filter((member) => next.holders.includes(member) || missed.includes(member))
+  const mayShrink = (definition: KeyspaceDefinition): boolean =>
+    layout.fleet !== undefined &&
+    (expected.length <= Math.max(length, USUAL_COPIES) ||
+      sizesOf(definition, layout, next) === sizesOf(definition, layout, { ...next, holders: expected }))
   const hasLimit = isWide({ members: layout.members, layout: { ...layout, next } })
   for (const definition of definitions) {
     const { name } = definition
@@ -91,7 +94,7 @@ export function findRoleProblem(
       return `keyspace ${name} would have ${most} copies of each key, and more than ${POSITIONS_MAX} replicas allow ${WIDE_COPIES_MAX}: lower its n first`
     }
     const n = staysOnVoters(definition, layout) ? 0 : wantedCopies(definition, next)
-    if (Math.min(n, expected) > Math.max(length, USUAL_COPIES)) {
+    if (n > Math.max(length, USUAL_COPIES) && !mayShrink(definition)) {
       return `keyspace ${name} has ${n} copies of each key, and ${length} replicas would be left: lower its n first`
     }
     // A keyspace that is already unusable does not block the change.
@@ -100,6 +103,12 @@ export function findRoleProblem(
     }
   }
   return undefined
+}
+
+/** The sizes of the quorums of a keyspace, as a text to compare. */
+function sizesOf(definition: KeyspaceDefinition, layout: ClusterLayout, roles: Roles): string {
+  const { reads, writes } = quorumsOn(placementOf(definition, settledIn(layout, roles)).listAt(0), definition, layout)
+  return [reads, writes].map((quorums) => quorums.map(({ required }) => required).toSorted((a, b) => a - b)).join(' ')
 }
 
 function fits(definition: KeyspaceDefinition, layout: ClusterLayout, roles: Roles): boolean {

@@ -3,7 +3,7 @@
  *
  * A strict read sees every write that was acknowledged before it *began*, so its age counts from then, on this process's
  * monotonic clock. The strict reads of a key follow each other and repair what they find, so none shows less than the one
- * before. A write of this process ends the use of all reads that began before its end.
+ * before while a write quorum can be reached. A write of this process ends the use of all reads that began before its end.
  *
  * The host calls `wrote` before the application learns of a write's end, and `tick` by `wakeAtMs`.
  */
@@ -268,7 +268,16 @@ function strictReadOf(call: BoundedCall, leftMs: number): ReadCall {
   const timeoutMs = Math.max(1, Math.round(leftMs))
   return call.kind === 'register-get'
     ? { kind: 'register-get', tag: undefined, keyspace, key, timeoutMs, stale: false }
-    : { kind: 'get', tag: undefined, keyspace, key, timeoutMs, level: call.level, repair: 'blocking' }
+    : {
+        kind: 'get',
+        tag: undefined,
+        keyspace,
+        key,
+        timeoutMs,
+        level: call.level,
+        repair: 'blocking',
+        mayStayUnsettled: true,
+      }
 }
 
 function suffices({ result, expires }: Remembered, call: BoundedCall, now: Now): boolean {

@@ -39,6 +39,8 @@ export interface GetCall extends KeyCall {
   readonly ordererZone?: string | undefined
   /** For the read before a write: without a quorum, or after half of the timeout, the answers so far are the result. */
   readonly mayBePartial?: boolean | undefined
+  /** For the read behind a bound: its repair blocks only while a write quorum can be reached. */
+  readonly mayStayUnsettled?: boolean | undefined
 }
 
 /** Also a delete, with `null` for the value. */

@@ -55,16 +55,19 @@ export function alteredDefinition(
   before: KeyspaceDefinition,
   options: AlterOptions,
   cluster: ClusterShape,
+  { isFleet = false }: { readonly isFleet?: boolean } = {},
 ): KeyspaceDefinition {
   checkObject(options, 'the argument with the new options')
   const { length } = cluster.layout?.now.holders ?? cluster.members
   // A fleet may have fewer members than the lower `n` too.
   if (before.n > USUAL_COPIES && (options.n ?? before.n) < before.n && before.n > length)
     return withChanges(before, options, withUsualMembers(cluster, before.n))
+  if (isFleet && (options.n ?? 0) > Math.max(length, before.n))
+    return withChanges(before, options, withUsualMembers(cluster, options.n))
   if (before.n <= length || (options.n ?? before.n) !== before.n) return withChanges(before, options, cluster)
-  // The keyspace has more copies than there are members. The options have to work now, and once it has them all.
+  // The keyspace has more copies than there are members. With fixed ids the options have to work now, too.
   const forPresentMembers = (): KeyspaceDefinition => withChanges(withCopies(before, length), options, cluster)
-  if (before.n > copiesMax(cluster)) forPresentMembers()
+  if (!isFleet && before.n > copiesMax(cluster)) forPresentMembers()
   const grown = withChanges(before, options, withUsualMembers(cluster, before.n))
   return hasDisjointPhases(grown) ? forPresentMembers() : grown
 }
