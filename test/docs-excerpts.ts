@@ -35,6 +35,21 @@ const shares = async (writer, reader) => {
 }
 `
 
+/** The types of the names that pages use without declaring them. */
+export const ASSUMED = `
+import type * as quorate from 'quorate'
+declare global {
+  const { connect, open, openNode, startLocalCluster }: typeof quorate
+  const store: Awaited<ReturnType<typeof quorate.open>>
+  const app: import('express').Express
+  const server: import('node:http').Server
+  const secret: string, shopSecret: string
+  const { listen, peers }: quorate.NodeOptions
+  const orders: quorate.ReplicatedMap
+  const loadCursor: () => Promise<string | undefined>
+  const { saveCursor, clearIndex, index, unindex }: Record<'saveCursor' | 'clearIndex' | 'index' | 'unindex', (...all: unknown[]) => void>
+}`
+
 const EXPRESS = `
 import express from 'express'
 const app = express().get('/', (_, response) => response.send('shop'))`

@@ -102,7 +102,12 @@ function briefTable(words: string): string {
 /** Name, type, default, limits and description. */
 function optionCells(owner: string, file: SourceFile, member: Syntax): readonly string[] {
   const name = file.line(member['key'] as Syntax)
-  const type = file.line((member['typeAnnotation'] as Syntax)['typeAnnotation'] as Syntax)
+  // Every option takes `undefined`.
+  const type = file
+    .line((member['typeAnnotation'] as Syntax)['typeAnnotation'] as Syntax)
+    .replaceAll(' | undefined', '')
+    .replace(/^\((\(.*)\)$/, '$1')
+    .replace(/^.* in keyof (\w+)\].*$/, 'Partial<$1>')
   const bounds = boundsOf(owner, name)
   const text = textCell(file.docOf(member))
   const [, said = '', limits = ''] = /(?:^|[.:;>] ?)((?:[^.:;>]|\.\d)*?) by default(?:, (\d[^.;]*))?/.exec(text) ?? []

@@ -16,28 +16,28 @@ export type { DueTimes } from './schedule/timetable.ts'
 
 export interface ScheduleOptions {
   /** The interval in milliseconds. Due times are its multiples since 1970, in UTC, so they do not depend on when a process starts. */
-  readonly every?: number
+  readonly every?: number | undefined
   /** Due times by the wall clock: a `Cron` of the package croner, with a time zone. Instead of `every`. */
-  readonly at?: DueTimes
+  readonly at?: DueTimes | undefined
   /**
    * The maximum delay of a run, in milliseconds. `Infinity` by default: after an outage the job runs once, for the
    * latest due time that was missed. Otherwise 1,000 or more, and due times that are missed by more are skipped.
    */
-  readonly lateMs?: number
+  readonly lateMs?: number | undefined
   /**
    * Runs the job again for a due time during which its process died or lost the lock. False by default: then a due time
    * can be without a run, and never has two.
    */
-  readonly atLeastOnce?: boolean
+  readonly atLeastOnce?: boolean | undefined
   /**
    * The lease of the job's lock: how long an unresponsive process blocks other runs. Three heartbeats by default, 50 ms
    * to `leaseMsMax`.
    */
-  readonly leaseMs?: number
+  readonly leaseMs?: number | undefined
   /**
    * Receives the job's exceptions, and errors that keep it from running for half a minute. Process warnings by default.
    */
-  readonly onError?: (error: unknown) => void
+  readonly onError?: ((error: unknown) => void) | undefined
 }
 
 /** The argument of a job. */

@@ -4,7 +4,7 @@ import { ttlOf, setItems } from './set-items.ts'
 
 export interface ItemOptions {
   /** The time to live, in seconds as in other drivers. No expiry by default, or with 0. */
-  readonly ttl?: number
+  readonly ttl?: number | undefined
 }
 
 export interface DriverItem {

@@ -20,13 +20,13 @@ import { inBackground } from '../runtime/async-context.ts'
 
 export interface LocalClusterOptions extends CoreOptions {
   /** The number of replicas, named `a`, `b`, `c` and so on. 3 by default, 26 at most. */
-  readonly replicas?: number
+  readonly replicas?: number | undefined
   /** The zone of each replica, in order. None by default. */
-  readonly zones?: readonly string[]
+  readonly zones?: readonly string[] | undefined
   /** The directory for records, with a folder for each replica. In memory by default. */
-  readonly dataDir?: string
+  readonly dataDir?: string | undefined
   /** The `secret` of the cluster. None by default. */
-  readonly secret?: string
+  readonly secret?: string | undefined
 }
 
 /** A direction between two replicas, by id. */

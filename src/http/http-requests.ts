@@ -48,16 +48,16 @@ export interface RequestOptions {
   /** The secret that requests have to send. None by default. */
   readonly secret?: string | readonly string[] | undefined
   /** Whether `/ready` and `/metrics` need no `secret`, as on a dedicated port. False by default. */
-  readonly isProbed?: boolean
+  readonly isProbed?: boolean | undefined
   /** Whether other machines can reach it. False by default. */
-  readonly isExposed?: boolean
+  readonly isExposed?: boolean | undefined
   /** The body of `GET /status`. `store.status()` by default. */
-  readonly status?: () => object
+  readonly status?: (() => object) | undefined
   /** The source of the dashboard. Only this process by default. */
-  readonly cluster?: ClusterView
-  readonly limits?: Partial<HttpLimits>
+  readonly cluster?: ClusterView | undefined
+  readonly limits?: { readonly [Name in keyof HttpLimits]?: number | undefined } | undefined
   /** The prefix of all paths. None by default. */
-  readonly path?: string
+  readonly path?: string | undefined
 }
 
 /** A request whose sender has been checked. */

@@ -17,22 +17,22 @@ import { HttpRequests } from './http-requests.ts'
 export interface HttpOptions {
   readonly store: Store
   /** 127.0.0.1 by default. */
-  readonly host?: string
+  readonly host?: string | undefined
   /** A free one by default. */
-  readonly port?: number
+  readonly port?: number | undefined
   /**
    * Names in the `Host` header that mean this server, besides `localhost`, addresses, and `host` itself. None by default.
    *
    * Other names are refused, to prevent DNS rebinding.
    */
-  readonly hostNames?: readonly string[]
+  readonly hostNames?: readonly string[] | undefined
   /** The secret that requests have to send, except probes and scrapes. None by default. */
   readonly secret?: string | readonly string[] | undefined
   /** The body of `GET /status`. `store.status()` by default. */
-  readonly status?: () => object
+  readonly status?: (() => object) | undefined
   /** The source of the dashboard. Only this process by default. */
-  readonly cluster?: ClusterView
-  readonly limits?: Partial<HttpLimits>
+  readonly cluster?: ClusterView | undefined
+  readonly limits?: { readonly [Name in keyof HttpLimits]?: number | undefined } | undefined
 }
 
 export interface HttpSide {

@@ -20,7 +20,7 @@ export interface MountOptions {
   /** The server of `node:http` or `node:https`. Requests outside `path` still reach the application. */
   readonly server: Server
   /** The prefix of all paths. `/quorate` by default, which is also where a node on the same server accepts WebSockets. */
-  readonly path?: string
+  readonly path?: string | undefined
   /**
    * The secret that requests have to send, as a bearer token or as the password of any user: at least 16 characters. Do not use
    * the `secret` of the cluster, since this one is sent with each request.

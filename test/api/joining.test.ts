@@ -157,9 +157,8 @@ test('a replica over its data: returns to its place under the same name, at anot
 })
 
 const MISTAKES: readonly (readonly [string, Partial<Record<keyof JoinOptions | 'id' | 'peers', unknown>>, RegExp])[] = [
-  ['no size', { size: undefined }, /size is undefined/],
   ['a size of 27', { size: 27 }, /1 to 26/],
-  ['no name of the cluster', { cluster: undefined }, /cluster is undefined/],
+  ['a number as the name of the cluster', { cluster: 7 }, /cluster is 7/],
   ['a name without a port', { discover: 'shop' }, /discover is "shop": give a name with a port/],
   ['an empty list', { discover: [] }, /discover is \[\]/],
   ['an address without a scheme', { discover: ['10.0.0.1:7101'] }, /did you mean ws:\/\/10\.0\.0\.1:7101/],

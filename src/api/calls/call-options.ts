@@ -12,54 +12,54 @@ import { checkSignal, onAbort } from '../../runtime/system/abort-signals.ts'
 /** What every call takes. */
 export interface CallOptions {
   /** Cancels the call. What was already sent can still take effect; the error's `outcome` says so. */
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
   /** How long the call, or each page of a scan, can take, in milliseconds. The keyspace's `timeoutMs` by default, 1 to 3,600,000. */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: number | undefined
 }
 
 export interface GetOptions extends CallOptions {
   /** How many replicas must answer, or which. The keyspace's read quorum by default. */
-  readonly level?: Level
+  readonly level?: Level | undefined
   /** The same as a number. */
-  readonly r?: number
+  readonly r?: number | undefined
   /** The same under the name that it has in the options of a keyspace. */
-  readonly read?: Level
+  readonly read?: Level | undefined
   /** What to do about stale replicas. The keyspace's `repair` by default. */
-  readonly repair?: Repair
+  readonly repair?: Repair | undefined
   /**
    * How old the answer may be, in milliseconds. No bound by default: every call asks the replicas. Calls with one share
    * strict reads that began so recently.
    */
-  readonly maxStaleMs?: number
+  readonly maxStaleMs?: number | undefined
 }
 
 export interface PutOptions extends CallOptions {
   /** How many replicas must store the write, or which. The keyspace's write quorum by default. */
-  readonly level?: Level
+  readonly level?: Level | undefined
   /** The same as a number. */
-  readonly w?: number
+  readonly w?: number | undefined
   /** The same under the name that it has in the options of a keyspace. */
-  readonly write?: Level
+  readonly write?: Level | undefined
   /**
    * What the writer has seen, from an entry or an earlier put: the write replaces it. Without a context it replaces
    * nothing (a blind write).
    */
-  readonly context?: string
+  readonly context?: string | undefined
   /** The identity of this write, from `operation(key)` or from an error. A retry with it applies at most once. */
-  readonly operation?: string
+  readonly operation?: string | undefined
   /**
    * How long the value stays, in milliseconds; `Infinity` for always. The keyspace's `ttlMs` by default. `'keep'` keeps
    * the time that the present value has left, and reads the key for that. A retry must give the same. Not for deletes.
    */
-  readonly ttlMs?: number | 'keep'
+  readonly ttlMs?: number | 'keep' | undefined
 }
 
 /** The level of the read in a call that reads and then writes. `level` names both steps, and `w` or `write` the second. */
 export interface ReadStepOptions {
   /** How many replicas must answer the read. The handle's level or the keyspace's read quorum by default. */
-  readonly r?: number
+  readonly r?: number | undefined
   /** The same as a level or an expression. */
-  readonly read?: Level
+  readonly read?: Level | undefined
 }
 
 /** Contexts and operations belong to one key: in `putMany` a session threads the contexts. */
@@ -67,44 +67,44 @@ export type PutManyOptions = Omit<PutOptions, 'context' | 'operation'>
 
 export interface ScanOptions extends CallOptions {
   /** Only keys that begin with this. All by default. */
-  readonly prefix?: string
+  readonly prefix?: string | undefined
   /** Only keys above this one. */
-  readonly after?: string
+  readonly after?: string | undefined
   /** The number of entries. All by default. */
-  readonly limit?: number
+  readonly limit?: number | undefined
   /** The level at which every key is read. The keyspace's read quorum by default. */
-  readonly level?: Level
+  readonly level?: Level | undefined
   /** The same as a number. */
-  readonly r?: number
+  readonly r?: number | undefined
   /** The same under the name that it has in the options of a keyspace. */
-  readonly read?: Level
+  readonly read?: Level | undefined
 }
 
 /** Options of a read in a CP keyspace. */
 export interface LookOptions extends CallOptions {
   /** `linearizable` by default. `stale` asks the nearest replica, whose value can be old. */
-  readonly level?: 'linearizable' | 'stale'
+  readonly level?: 'linearizable' | 'stale' | undefined
   /**
    * How old the answer may be, in milliseconds. No bound by default: every call asks the replicas. Calls with one share
    * strict reads that began so recently.
    */
-  readonly maxStaleMs?: number
+  readonly maxStaleMs?: number | undefined
 }
 
 /** Of an update of a register. */
 export interface UpdateOptions extends CallOptions {
   /** The identity of this change, from `operation(key)` or from an error: a retry with it applies at most once. */
-  readonly operation?: string
+  readonly operation?: string | undefined
   /**
    * A fencing token: a lock's `token` or a leader's `generation`. The change is refused with `QUORATE_FENCED` if a
    * change of the same key has carried a higher one.
    */
-  readonly fence?: number
+  readonly fence?: number | undefined
   /**
    * How long the value stays, in milliseconds; `Infinity` for always. By default a put takes the keyspace's `ttlMs`, and
    * an update keeps the time that was left, as every write does with `'keep'`. A retry must give the same. Not for deletes.
    */
-  readonly ttlMs?: number | 'keep'
+  readonly ttlMs?: number | 'keep' | undefined
 }
 
 /** Of a transaction. A `ttlMs` is for all values that it writes. */
@@ -112,7 +112,7 @@ export type TransactOptions = Pick<UpdateOptions, 'fence' | 'ttlMs' | 'signal' |
 
 export interface ChangeOptions extends UpdateOptions {
   /** Changes the key only if it has this revision; 0 if it must not exist. Otherwise `QUORATE_CONDITION_FAILED`. */
-  readonly ifRevision?: number
+  readonly ifRevision?: number | undefined
 }
 
 /** Of a scan over registers. */
@@ -273,11 +273,11 @@ export interface ApHandleOptions extends Pick<GetOptions, 'level' | 'maxStaleMs'
    * write does, and goes on with `strict: false` if no read quorum answers. With `true` it always reads, and fails without a read
    * quorum. With `false` it waits only for its write quorum, and an earlier write from a clock that is ahead can win.
    */
-  readonly readFirst?: boolean
+  readonly readFirst?: boolean | undefined
 }
 
 /** The options that a map's handle has for its calls. They are not registered. */
-export type CallDefaults = { readonly [Name in keyof ApHandleOptions]?: ApHandleOptions[Name] | undefined }
+export type CallDefaults = ApHandleOptions
 
 /** What is wrong with an argument, as an error with a code: getters, iterators and proxies may throw anything. */
 function argumentError(thrown: unknown): QuorateError {

@@ -16,9 +16,9 @@ export interface FleetClientOptions extends Omit<ClientOptions, 'replicas' | 'cl
   /** The addresses of the processes, as for `openNode`. A function is called with an empty string. */
   readonly discover: Discover
   /** The name of the cluster. `quorate` by default. */
-  readonly cluster?: string
+  readonly cluster?: string | undefined
   /** The `size` of the cluster. A client does not need it. */
-  readonly size?: number
+  readonly size?: number | undefined
 }
 
 /** These options with a required cluster name and size. */

@@ -17,7 +17,7 @@ import { isWildcard } from './own-addresses.ts'
 /** The options of a process that discovers the others and chooses its own id. */
 export interface FleetOptions extends Omit<NodeOptions, 'id' | 'process' | 'peers' | 'join' | 'clusterId'> {
   /** The name of the cluster, the same for all its processes. `quorate` by default. Clients pass it as `clusterId`. */
-  readonly cluster?: string
+  readonly cluster?: string | undefined
   /**
    * The addresses of the processes: a name with a port that resolves to them, such as `shop:7101`; an SRV name, such as
    * `_quorate._tcp.shop`; a list of addresses; or a function that receives the address of this process and returns such a list.
@@ -32,19 +32,19 @@ export interface FleetOptions extends Omit<NodeOptions, 'id' | 'process' | 'peer
    * With `size` the cluster starts only when that many processes see each other, and never has fewer replicas. The `size` of the
    * process that has started last counts.
    */
-  readonly size?: number
+  readonly size?: number | undefined
   /** Whether the process never creates a cluster, and waits for one instead. False by default. */
-  readonly joinOnly?: boolean
+  readonly joinOnly?: boolean | undefined
   /** Whether to wait if the cluster is full (128 members), or no address is free. False by default: the call then fails at once. */
-  readonly wait?: boolean
+  readonly wait?: boolean | undefined
   /** The time limit for finding the others and agreeing with them, in milliseconds. 120,000 by default, 1 to 3,600,000. */
-  readonly joinMs?: number
+  readonly joinMs?: number | undefined
   /** The time after which another process may replace a silent one, in milliseconds. Ten heartbeats by default. */
-  readonly silentMs?: number
+  readonly silentMs?: number | undefined
   /** Called with the reason for waiting, once it has lasted for four heartbeats. */
-  readonly onWaiting?: (why: string) => void
+  readonly onWaiting?: ((why: string) => void) | undefined
   /** Aborts the attempt to join. */
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
 }
 
 /** These options with a required cluster name and size. */
@@ -89,8 +89,7 @@ export interface JoinPlan {
 
 /** Checks `cluster`, `size` and `discover`. Throws `QUORATE_INVALID_OPTION`. */
 export function checkDiscovery(meant: DiscoveryOptions): void {
-  // An explicit `undefined` is refused: it usually comes from an unset variable.
-  const { cluster, discover, size } = { cluster: CLUSTER_ID, size: 1, ...meant }
+  const { cluster = CLUSTER_ID, discover, size = 1 } = meant
   checkSize(size)
   if (typeof cluster !== 'string') throw invalid(`cluster is ${shown(cluster)}: name the cluster`)
   checkDiscover(discover)

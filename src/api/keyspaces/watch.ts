@@ -22,25 +22,25 @@ import { versionOf, type Feed, type WatchedRead, type Sink } from './watch-feed.
 /** Options of `watch`. */
 export interface WatchOptions {
   /** The key to watch. Without it, all keys that begin with `prefix` are watched. */
-  readonly key?: string
+  readonly key?: string | undefined
   /** All keys by default. */
-  readonly prefix?: string
+  readonly prefix?: string | undefined
   /** Whether the current values come first. True by default; with `false` only changes are reported. */
-  readonly initial?: boolean
+  readonly initial?: boolean | undefined
   /** The level at which keys are read, in an AP keyspace. The handle's level or the keyspace's read quorum by default. */
-  readonly level?: Level
+  readonly level?: Level | undefined
   /** The same as a number. */
-  readonly r?: number
+  readonly r?: number | undefined
   /** The same under the name that it has in the options of a keyspace. */
-  readonly read?: Level
+  readonly read?: Level | undefined
   /** Ends the watcher. The loop then ends without an error. */
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
 }
 
 /** Options of `changes`. */
 export interface ChangesOptions extends WatchOptions {
   /** The `cursor` of the last change that was handled. Omitted to begin with the current state. */
-  readonly since?: string
+  readonly since?: string | undefined
 }
 
 /** An event of `changes` that concerns the feed, and not one key. */

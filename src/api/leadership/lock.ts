@@ -25,16 +25,16 @@ export interface LockOptions {
    * The lease: how long the holder keeps the lock without hearing from a majority. Three heartbeats by default, 50 ms
    * to `leaseMsMax`.
    */
-  readonly leaseMs?: number
+  readonly leaseMs?: number | undefined
   /** The timeout for acquiring the lock, in milliseconds. The store's `timeoutMs` by default, 1 to 3,600,000. */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: number | undefined
   /** Whether to wait for a lock that is taken. True by default; with `false` the call fails at once with `QUORATE_CONDITION_FAILED`. */
-  readonly wait?: boolean
+  readonly wait?: boolean | undefined
   /**
    * Stops waiting. Once the lock is held, it aborts the function's own signal, and the lock is held until the function
    * ends.
    */
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
 }
 
 /** The argument of the function that runs under a lock. */

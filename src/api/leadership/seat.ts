@@ -21,17 +21,17 @@ export interface CampaignOptions {
    *
    * Longer leases ride out pauses; shorter ones let another process take over sooner.
    */
-  readonly leaseMs?: number
+  readonly leaseMs?: number | undefined
   /**
    * Makes sure that the previous leader cannot act any more (STONITH), for example by cutting its power. None by
    * default: resources then rely on fencing tokens. This process leads only after the function has resolved. If it
    * rejects, or takes longer than `fenceMs`, the seat emits `failed` and campaigns again.
    */
-  readonly onFence?: (old: Leader) => unknown
+  readonly onFence?: ((old: Leader) => unknown) | undefined
   /** The timeout of `onFence`. 30,000 ms by default, 1 ms to an hour. */
-  readonly fenceMs?: number
+  readonly fenceMs?: number | undefined
   /** Closes the seat. */
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
 }
 
 export interface Elected {

@@ -17,11 +17,11 @@ import {
 /** In an AP map the keys are listed at `r` or `read`, and deleted at `w` or `write`. `level` names both. */
 export interface ClearOptions extends CallOptions, ReadStepOptions, Pick<PutOptions, 'level' | 'w' | 'write'> {
   /** Only keys that begin with this. All by default. */
-  readonly prefix?: string
+  readonly prefix?: string | undefined
   /** A fencing token for each delete. In a CP keyspace. */
-  readonly fence?: number
+  readonly fence?: number | undefined
   /** Called periodically with the number of deleted keys. */
-  readonly onProgress?: (deleted: number) => void
+  readonly onProgress?: ((deleted: number) => void) | undefined
 }
 
 const FIELDS: readonly string[] = [

@@ -196,7 +196,7 @@ export class KeyspaceHandles {
     const level = given === undefined ? undefined : levelIn({ level: given })
     // A handle without options asks the registry before its first call, which a bounded read must not wait for.
     const request =
-      Object.keys(others).length === 0 && maxStaleMs === undefined
+      Object.values(others).every((value) => value === undefined) && maxStaleMs === undefined
         ? withoutOptions(name)
         : this.#requestFor(name, others)
     const apLevel = level === 'stale' || level === 'linearizable' ? undefined : level

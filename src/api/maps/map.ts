@@ -50,16 +50,16 @@ import { readLevelOf, type Level } from '../../core/model/quorum/level.ts'
  */
 export type MapOptions<V = unknown> =
   | (CpKeyspaceOptions & Pick<LookOptions, 'level' | 'maxStaleMs'>)
-  | (Omit<KeyspaceOptions<V>, 'mode'> & { readonly mode?: 'ap' } & ApHandleOptions)
+  | (Omit<KeyspaceOptions<V>, 'mode'> & { readonly mode?: 'ap' | undefined } & ApHandleOptions)
 
 /** Options of a read, by the keyspace's mode. `level` is `linearizable` or `stale` in a CP keyspace. */
 export type MapGetOptions = GetOptions | LookOptions
 
 export interface MapSetOptions extends PutManyOptions {
   /** A fencing token, such as a lock's `token`: see `ChangeOptions`. In a CP keyspace. */
-  readonly fence?: number
+  readonly fence?: number | undefined
   /** `set` and `delete` only if the key has this revision, which `details` returns; 0 if it must not exist. In a CP keyspace. */
-  readonly ifRevision?: number
+  readonly ifRevision?: number | undefined
 }
 
 /** Options of a scan. */

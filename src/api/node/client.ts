@@ -29,28 +29,28 @@ export interface ClientOptions extends CoreOptions {
   /** The addresses of replicas by id. One member is enough: it reports the addresses of the others. */
   readonly replicas: Readonly<Record<string, Peer>>
   /** Its name in logs and in the versions that it writes. `client-` and random characters by default. */
-  readonly id?: string
+  readonly id?: string | undefined
   /** The zone of this client, for levels such as `local-quorum`. None by default. */
-  readonly zone?: string
+  readonly zone?: string | undefined
   /**
    * The `secret` of the cluster, or this client's own if the nodes have `clients`. With a list, the first is used. None by
    * default.
    */
-  readonly secret?: string | readonly string[]
+  readonly secret?: string | readonly string[] | undefined
   /**
    * Whether links are encrypted, with a key derived from the `secret`. Only links to other machines by default.
    *
    * `true` encrypts all links, and refuses processes that do not encrypt. `false` encrypts none.
    */
-  readonly encrypt?: boolean
+  readonly encrypt?: boolean | undefined
   /** The certificate authorities to trust at `wss://` addresses. Node's own list by default. */
-  readonly tls?: Pick<Certificates, 'ca'>
+  readonly tls?: Pick<Certificates, 'ca'> | undefined
   /** The `clusterId` of the cluster. `quorate` by default. */
-  readonly clusterId?: string
+  readonly clusterId?: string | undefined
   /** The limits of the WebSocket links. */
-  readonly transport?: Partial<TransportLimits>
+  readonly transport?: { readonly [Name in keyof TransportLimits]?: number | undefined } | undefined
   /** Receives a line for events such as a lost majority, a full disk, or a replica that goes down or returns. None by default. */
-  readonly logger?: Logger
+  readonly logger?: Logger | undefined
 }
 
 const FIELDS: readonly string[] = [

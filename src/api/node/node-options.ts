@@ -32,12 +32,12 @@ export interface NodeOptions extends CoreOptions {
    * With a new name, no data and `advertise`, it asks the other replicas to accept it instead of the earlier process, which they
    * refuse from then on. Give the same name at every later start.
    */
-  readonly process?: string
+  readonly process?: string | undefined
   /**
    * The address on which to listen for members and clients. 127.0.0.1 and a free port by default. A host other than loopback
    * needs a `secret`. Excludes `server`.
    */
-  readonly listen?: { readonly host?: string; readonly port?: number }
+  readonly listen?: { readonly host?: string | undefined; readonly port?: number | undefined } | undefined
   /**
    * An HTTP or HTTPS server of the application, for a node without a port of its own. None by default. Needs a `secret`, and
    * excludes `listen`.
@@ -46,9 +46,9 @@ export interface NodeOptions extends CoreOptions {
    * the application. With an `id`, the server can start to listen later; discovery waits two seconds for that. Closing the node
    * leaves it running.
    */
-  readonly server?: Server
+  readonly server?: Server | undefined
   /** The path on the `server`. `/quorate` by default. Nodes that share a server need different paths. */
-  readonly path?: string
+  readonly path?: string | undefined
   /**
    * The address at which members and clients reach this replica, such as `ws://10.0.0.4:7101`. None by default: they use the
    * address that they are configured with.
@@ -56,7 +56,7 @@ export interface NodeOptions extends CoreOptions {
    * With it, the replica can restart at another address without reconfiguring the others: it sends the new address to the members
    * that it reaches, and they store it and pass it on. A host other than loopback needs a `secret`.
    */
-  readonly advertise?: string
+  readonly advertise?: string | undefined
   /**
    * The addresses of the other replicas by id. None by default: a cluster of one. A replica that advertises another address is
    * dialed there first.
@@ -64,37 +64,37 @@ export interface NodeOptions extends CoreOptions {
    * The replicas of a new cluster all list each other, with the same zones. If the node already has data, an additional peer is
    * added to the cluster: start that peer afterwards.
    */
-  readonly peers?: Readonly<Record<string, Peer>>
+  readonly peers?: Readonly<Record<string, Peer>> | undefined
   /**
    * The address of any member of a running cluster, or several. None by default. The replica then becomes a member, and serves
    * calls at once. It gets keys when `setMembers` names it, before or after its start. Needs `advertise`, or a port in `listen`.
    */
-  readonly join?: string | readonly string[]
+  readonly join?: string | readonly string[] | undefined
   /**
    * Whether this replica waits to be added to the running cluster of its `peers`, by `addMember` or `setMembers`. False by
    * default. Needs `advertise`.
    */
-  readonly joins?: boolean
+  readonly joins?: boolean | undefined
   /** The directory for records. In memory by default: they are lost when the process ends. */
-  readonly dataDir?: string
+  readonly dataDir?: string | undefined
   /**
    * The memory for records of `dataDir` that were used lately, in bytes. 24 MiB by default, and at least 1 MiB.
    *
    * Reading any other record blocks the process until the disk answers. Without a data directory it has no effect.
    */
-  readonly cacheBytesMax?: number
+  readonly cacheBytesMax?: number | undefined
   /**
    * The zone of this replica, for placement and for levels such as `local-quorum`. None by default. Zones have an
    * effect once every member has one.
    */
-  readonly zone?: string
+  readonly zone?: string | undefined
   /**
    * The secret that all members and clients share: at least 16 random characters. None by default, which allows loopback
    * addresses only.
    *
    * With a list, the first is used and all are accepted, so that the secret can be rotated one process at a time.
    */
-  readonly secret?: string | readonly string[]
+  readonly secret?: string | readonly string[] | undefined
   /**
    * Clients with a secret and rights of their own, the same on all nodes. None by default: then every client uses the `secret`
    * and has full access.
@@ -102,25 +102,25 @@ export interface NodeOptions extends CoreOptions {
    * Such a client connects with its own secret. It never counts as a member, and calls for which it has no right fail with
    * `QUORATE_FORBIDDEN`. Needs a `secret`. `setClients` replaces the list.
    */
-  readonly clients?: readonly ClientAccess[]
+  readonly clients?: readonly ClientAccess[] | undefined
   /**
    * Whether links are encrypted, with a key derived from the `secret`. Only links to other machines by default.
    *
    * `true` encrypts all links, and refuses processes that do not encrypt. `false` encrypts none.
    */
-  readonly encrypt?: boolean
+  readonly encrypt?: boolean | undefined
   /**
    * Certificates, for members that connect over `wss://`. None by default: links are encrypted with the `secret`.
    *
    * With `key` and `cert` the node accepts only `wss://`. `setSecureContext` replaces them.
    */
-  readonly tls?: Certificates
+  readonly tls?: Certificates | undefined
   /** The name that separates clusters on the same machines. `quorate` by default. */
-  readonly clusterId?: string
+  readonly clusterId?: string | undefined
   /** The limits of the WebSocket links. */
-  readonly transport?: Partial<TransportLimits>
+  readonly transport?: { readonly [Name in keyof TransportLimits]?: number | undefined } | undefined
   /** Receives a line for events such as a lost majority, a full disk, or a replica that goes down or returns. None by default. */
-  readonly logger?: Logger
+  readonly logger?: Logger | undefined
   /**
    * Called once if the storage fails or an invariant is violated. The replica has then stopped for good, and the outcome of
    * calls in flight is unknown. Without this function the error is thrown as an uncaught exception, so the process ends.
@@ -129,7 +129,7 @@ export interface NodeOptions extends CoreOptions {
    * Without this function that only emits a process warning. With `discover` such a process joins again instead, and the function
    * is called if its cluster gives way to another one of its name.
    */
-  readonly onFatal?: (error: QuorateError) => void
+  readonly onFatal?: ((error: QuorateError) => void) | undefined
 }
 
 export const NODE_FIELDS: readonly string[] = [

@@ -165,7 +165,9 @@ export class Node extends Store {
    * may use half of `withinMs` as well. If they still need it when the time is over, the result has an `error`. A node in memory
    * emits a process warning if it has to close while other replicas do not serve.
    */
-  async drain(options: { readonly withinMs?: number; readonly othersWithinMs?: number } = {}): Promise<DrainLeft> {
+  async drain(
+    options: { readonly withinMs?: number | undefined; readonly othersWithinMs?: number | undefined } = {},
+  ): Promise<DrainLeft> {
     const plan = checked(() => {
       checkObject(options, 'the argument with the options of a drain')
       const { withinMs, othersWithinMs } = options

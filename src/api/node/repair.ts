@@ -23,9 +23,9 @@ export interface RepairProgress {
 
 export interface RepairOptions {
   /** Called several times a second with the progress. */
-  readonly onProgress?: (progress: RepairProgress) => unknown
+  readonly onProgress?: ((progress: RepairProgress) => unknown) | undefined
   /** Stops waiting. A running session continues. */
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
 }
 
 /** The result of each anti-entropy session, by replica. */

@@ -42,8 +42,13 @@ const DEFAULTS: HttpLimits = {
 const WHOLE_MAX = Math.floor((2 ** 31 - 1) / 4)
 
 /** Fills in the defaults. Throws `QUORATE_INVALID_OPTION` for an invalid limit. */
-export function resolveHttpLimits(given: Partial<HttpLimits> = {}): HttpLimits {
-  const limits = { ...DEFAULTS, ...given }
+export function resolveHttpLimits(
+  given: { readonly [Name in keyof HttpLimits]?: number | undefined } = {},
+): HttpLimits {
+  const limits = {
+    ...DEFAULTS,
+    ...Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined)),
+  }
   for (const [name, value] of Object.entries(limits)) {
     if (!Object.hasOwn(DEFAULTS, name)) {
       throw invalid(`${name} is not a limit of the HTTP server: use ${Object.keys(DEFAULTS).join(', ')}`)

@@ -17,7 +17,6 @@ import {
   type Link,
   type LinkIdentity,
   type Network,
-  type TransportLimits,
   type TransportOptions,
 } from '../transport/transport.ts'
 import { webSockets } from '../transport/web-sockets.ts'
@@ -31,7 +30,7 @@ export interface LinkOptions extends Omit<TransportOptions, 'local'> {
 /** The options of a node or client that concern its links. */
 interface GivenLinkOptions extends Pick<TransportOptions, 'secret' | 'encrypt' | 'faults'> {
   readonly tls?: Certificates | undefined
-  readonly transport?: Partial<TransportLimits> | undefined
+  readonly transport?: TransportOptions['limits']
   /** WebSockets by default. */
   readonly network?: Network | undefined
 }

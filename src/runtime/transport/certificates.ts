@@ -12,11 +12,11 @@ import { checkFields } from '../../core/model/options/options.ts'
 /** In PEM format, as `node:tls` takes them. */
 export interface Certificates {
   /** The private key of this replica. Only with `cert`. */
-  readonly key?: string | Buffer
+  readonly key?: string | Buffer | undefined
   /** The certificate of this replica, with any intermediate certificates. None by default. */
-  readonly cert?: string | Buffer
+  readonly cert?: string | Buffer | undefined
   /** The authorities whose certificates are accepted from other replicas. Those that Node.js knows by default. */
-  readonly ca?: string | Buffer
+  readonly ca?: string | Buffer | undefined
 }
 
 const ASKED_FOR = Symbol('the name that was asked for')

@@ -30,10 +30,15 @@ const DEFAULTS: TransportLimits = {
 const WHOLE_MAX = 2 ** 31 - 1
 
 /** Fills in the defaults. Throws `QUORATE_INVALID_OPTION` for an invalid limit. */
-export function resolveLimits(given: Partial<TransportLimits> = {}): TransportLimits {
+export function resolveLimits(
+  given: { readonly [Name in keyof TransportLimits]?: number | undefined } = {},
+): TransportLimits {
   checkObject(given, 'transport')
   checkFields(given, Object.keys(DEFAULTS), 'transport')
-  const limits = { ...DEFAULTS, ...given }
+  const limits = {
+    ...DEFAULTS,
+    ...Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined)),
+  }
   for (const [name, value] of Object.entries(limits)) {
     if (!Number.isInteger(value) || value < 1 || value > WHOLE_MAX) {
       throw invalid(`\`${name}\` must be a whole number from 1 to ${WHOLE_MAX}, and is ${String(value)}.`)

@@ -137,7 +137,7 @@ export interface TransportOptions {
   readonly tls?: (() => Certificates | undefined) | undefined
   /** Faults to inject into the frames sent from here. */
   readonly faults?: LinkFaults | undefined
-  readonly limits?: Partial<TransportLimits> | undefined
+  readonly limits?: { readonly [Name in keyof TransportLimits]?: number | undefined } | undefined
 }
 
 export interface DialOptions extends TransportOptions {

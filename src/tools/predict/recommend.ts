@@ -14,11 +14,11 @@ export interface FreshnessPromise {
 export interface RecommendOptions extends Omit<TrialsOptions, 'rs' | 'ws'> {
   readonly promise: FreshnessPromise
   /** 0.5 by default: the share of operations that are reads. */
-  readonly readFraction?: number
+  readonly readFraction?: number | undefined
   /** 0.999 by default: the percentile of read and write latency that is to be low. */
-  readonly percentile?: number
+  readonly percentile?: number | undefined
   /** 1 by default: the minimum number of copies of an acknowledged write. A single copy is lost with one disk. */
-  readonly wMin?: number
+  readonly wMin?: number | undefined
 }
 
 /** One pair of r and w, and its figures. */
@@ -89,7 +89,11 @@ export function adviceFrom(trials: Trials, options: AdviceOptions): Advice {
 
 function candidateOf(
   prediction: Prediction,
-  { promise, readFraction, percentile }: Required<Omit<AdviceOptions, 'wMin'>>,
+  {
+    promise,
+    readFraction,
+    percentile,
+  }: Pick<AdviceOptions, 'promise'> & Readonly<Record<'readFraction' | 'percentile', number>>,
 ): Candidate {
   const { r, w, strict, trials } = prediction
   const pFresh = prediction.pFresh(promise.withinMs)

@@ -46,21 +46,21 @@ export interface TrialsOptions {
    * replicas and waits for them, as this store does while nothing is late: the first r of the list of latencies, so
    * the nearest should stand first; with `remoteMs` the reader's own and the next ones.
    */
-  readonly reads?: 'all' | 'quorum'
+  readonly reads?: 'all' | 'quorum' | undefined
   /**
    * `all` by default, as in the paper: a write goes to every replica at once. `home`: it goes to one replica first, and
    * to the others once that one has acknowledged, as siblings do in this store: the first of the list of latencies, or
    * with `remoteMs` the writer's own.
    */
-  readonly writes?: 'all' | 'home'
+  readonly writes?: 'all' | 'home' | undefined
   /** 100,000 by default, at most ten million. The 99.9th percentile is steady within a few percent from a million on. */
-  readonly trials?: number
+  readonly trials?: number | undefined
   /** 1 by default. The same seed gives the same prediction. */
-  readonly seed?: number
+  readonly seed?: number | undefined
   /** The values of r to evaluate; all from 1 to n by default. Fewer take less memory. */
-  readonly rs?: readonly number[]
+  readonly rs?: readonly number[] | undefined
   /** The values of w to evaluate; all from 1 to n by default. */
-  readonly ws?: readonly number[]
+  readonly ws?: readonly number[] | undefined
 }
 
 /** The results of every trial for one r: the read latency, and how far the write may lag behind the read. */

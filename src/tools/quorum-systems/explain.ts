@@ -16,14 +16,14 @@ import { latenciesOf } from './workload.ts'
 
 export interface ExplainOptions {
   /** The nodes that answer. All by default. */
-  readonly alive?: readonly string[]
+  readonly alive?: readonly string[] | undefined
   /** Milliseconds to every node and back. Without it all are equally far. */
-  readonly latencies?: Readonly<Record<string, number>>
+  readonly latencies?: Readonly<Record<string, number>> | undefined
   /**
    * A level for this call in place of what the system asks for: a number of nodes, or `one`, `two`, `three`, `quorum`,
    * `all`; the same for both sides, or for one of them. None by default.
    */
-  readonly level?: Level | { readonly read?: Level; readonly write?: Level }
+  readonly level?: Level | { readonly read?: Level | undefined; readonly write?: Level | undefined } | undefined
 }
 
 /** One side of the system. */

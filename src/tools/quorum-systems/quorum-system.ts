@@ -23,7 +23,7 @@ export interface QuorumSystemOptions {
    * False by default: building a system whose quorums do not intersect throws. True leaves it to `check` and
    * `intersects`, for tools that show what is wrong with one.
    */
-  readonly unchecked?: boolean
+  readonly unchecked?: boolean | undefined
 }
 
 export class QuorumSystem {

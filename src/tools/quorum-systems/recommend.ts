@@ -21,13 +21,13 @@ export interface RecommendOptions extends Omit<StrategyOptions, 'failuresToSurvi
   /** The names of the nodes, at most 31. */
   readonly nodes: readonly string[]
   /** The nodes of each zone; together all nodes. Without it zones play no part. */
-  readonly zones?: Readonly<Record<string, readonly string[]>>
+  readonly zones?: Readonly<Record<string, readonly string[]>> | undefined
   /** Failures after which reads and writes must both stay available, whichever nodes they strike. 1 by default. */
-  readonly failuresToSurvive?: number
+  readonly failuresToSurvive?: number | undefined
   /** False by default. True also requires reads and writes to survive the loss of any one zone. */
-  readonly zoneToSurvive?: boolean
+  readonly zoneToSurvive?: boolean | undefined
   /** The maximum number of systems returned. 5 by default. */
-  readonly most?: number
+  readonly most?: number | undefined
 }
 
 export interface Recommendation extends Omit<Figures, 'nodeLoads'> {

@@ -13,15 +13,15 @@ export interface StrategyOptions extends WorkloadOptions {
   /**
    * The figure to minimise: `load` by default, so that the busiest node has least to do. `latency` needs `latencies`.
    */
-  readonly objective?: Objective
+  readonly objective?: Objective | undefined
   /** Ask sets that are still quorums after any so many of their members failed. 0 by default. */
-  readonly failuresToSurvive?: number
+  readonly failuresToSurvive?: number | undefined
   /** No limit by default, and likewise for the two below. */
-  readonly loadMax?: number
+  readonly loadMax?: number | undefined
   /** Nodes asked per operation. */
-  readonly networkMax?: number
+  readonly networkMax?: number | undefined
   /** Average milliseconds. */
-  readonly latencyMaxMs?: number
+  readonly latencyMaxMs?: number | undefined
 }
 
 /** One quorum and how often it is asked. */

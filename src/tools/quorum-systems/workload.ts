@@ -25,15 +25,15 @@ export interface WorkloadOptions {
    *
    * A list stands for a workload that changes: one strategy serves all of it, and figures are averages over time.
    */
-  readonly readFraction?: number | readonly FractionShare[]
+  readonly readFraction?: number | readonly FractionShare[] | undefined
   /**
    * Operations a second for every node, a number when reads and writes cost the same. 1 by default, so that load is the
    * probability that the busiest node takes part, and capacity is in units of what one node does. The largest may be
    * a million times the smallest; likewise for latencies above 0.
    */
-  readonly capacities?: Readonly<Record<string, number | Capacity>>
+  readonly capacities?: Readonly<Record<string, number | Capacity>> | undefined
   /** Milliseconds to every node and back. Without it nothing is said about latency. */
-  readonly latencies?: Readonly<Record<string, number>>
+  readonly latencies?: Readonly<Record<string, number>> | undefined
 }
 
 /** The options with nodes as positions. */

@@ -19,25 +19,25 @@ import {
 /** New options of a keyspace. Omitted options keep their values. */
 export interface AlterOptions {
   /** Replicas of each key. Omitted quorums are scaled: a majority stays a majority. */
-  readonly n?: number
+  readonly n?: number | undefined
   /** Replicas that a read waits for. */
-  readonly r?: number
+  readonly r?: number | undefined
   /** Replicas that a write waits for. */
-  readonly w?: number
+  readonly w?: number | undefined
   /** The read quorum as a level or an expression. Replaces `r`. */
-  readonly read?: Level
+  readonly read?: Level | undefined
   /** The write quorum as a level or an expression. Replaces `w`. */
-  readonly write?: Level
+  readonly write?: Level | undefined
   /** Both sides at once; with `mode: 'cp'` both phases. */
-  readonly quorums?: QuorumTexts | NonNullable<PhaseOptions['quorums']>
+  readonly quorums?: QuorumTexts | NonNullable<PhaseOptions['quorums']> | undefined
   /** With `mode: 'cp'`: the quorum of Paxos phase 1. If only one phase is given, the other one is derived. */
-  readonly phase1?: Level
+  readonly phase1?: Level | undefined
   /** With `mode: 'cp'`: the quorum of Paxos phase 2. */
-  readonly phase2?: Level
+  readonly phase2?: Level | undefined
   /** Whether other members store writes for replicas that cannot be reached. Not with `mode: 'cp'`. */
-  readonly sloppy?: boolean
+  readonly sloppy?: boolean | undefined
   /** With `mode: 'cp'`: whether a change without a fencing token is refused. */
-  readonly requireFence?: boolean
+  readonly requireFence?: boolean | undefined
 }
 
 const AP_FIELDS = ['n', 'r', 'w', 'read', 'write', 'quorums', 'sloppy']

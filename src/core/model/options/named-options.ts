@@ -26,7 +26,7 @@ import { copiesMax, USUAL_COPIES, withUsualMembers, type ClusterShape } from './
 
 /** The options of any kind of handle. A map can omit `mode`. */
 export type HandleOptions<V = never> =
-  | (Omit<KeyspaceOptions<V>, 'mode'> & { readonly mode?: 'ap' })
+  | (Omit<KeyspaceOptions<V>, 'mode'> & { readonly mode?: 'ap' | undefined })
   | CpKeyspaceOptions
   | TypedKeyspaceOptions
 

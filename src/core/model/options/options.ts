@@ -33,12 +33,12 @@ export interface KeyspaceOptions<V = unknown> extends QuorumOptions {
    * that answers fastest. With a strategy the load is spread as computed; if the drawn quorum cannot be reached, the
    * fastest one is asked.
    */
-  readonly strategy?: QuorumStrategy
+  readonly strategy?: QuorumStrategy | undefined
   /**
    * `siblings` by default: concurrent writes are all kept. `lww` (last writer wins) keeps the one with the highest
    * timestamp and *loses the others*, acknowledged or not; writes take one round trip from any process.
    */
-  readonly conflicts?: Conflicts
+  readonly conflicts?: Conflicts | undefined
   /**
    * Merges siblings whenever a read finds them. None by default: a map then gives the newest version, and `entry.value`
    * of a keyspace is `undefined` while `entry.conflict` is true.
@@ -46,27 +46,27 @@ export interface KeyspaceOptions<V = unknown> extends QuorumOptions {
    * The result must not depend on the order of the siblings and must not be a promise. `undefined` leaves the conflict
    * as it is. If the function throws, reading the value throws the same error, and the siblings stay.
    */
-  readonly resolve?: (siblings: V[]) => V
+  readonly resolve?: ((siblings: V[]) => V) | undefined
   /**
    * `blocking` by default if every read quorum contains a write quorum (r ≥ w): a value is on a write quorum before the
    * read returns it, so no later strict read can miss it. Otherwise `background`. `off` leaves stale replicas to
    * anti-entropy.
    */
-  readonly repair?: Repair
+  readonly repair?: Repair | undefined
   /**
    * False by default. With `true`, other members store writes for replicas that cannot be reached, and deliver them
    * later (hinted handoff). These copies count towards the keyspace's own write level and `any`, and the receipt says
    * `sloppy: true`. More writes succeed, and reads can miss them until they are delivered. Siblings still need one
    * replica of the key.
    */
-  readonly sloppy?: boolean
+  readonly sloppy?: boolean | undefined
   /**
    * The time to live of values written through this store, in milliseconds. No expiry by default, 1 to
    * 3,155,760,000,000.
    */
-  readonly ttlMs?: number
+  readonly ttlMs?: number | undefined
   /** The timeout of a call, in milliseconds. The node's `timeoutMs` by default, 1 to 3,600,000. */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: number | undefined
 }
 
 /**
@@ -77,7 +77,7 @@ export interface TypedKeyspaceOptions<Type extends Datatype = Datatype> extends 
   KeyspaceOptions,
   'mode' | 'conflicts' | 'resolve' | 'ttlMs'
 > {
-  readonly mode?: 'ap'
+  readonly mode?: 'ap' | undefined
   /** The CRDT type of the values. It cannot be changed once the keyspace is registered. */
   readonly type: Type
 }
@@ -90,16 +90,16 @@ export interface CpKeyspaceOptions extends PhaseOptions {
    * False by default. With `true` one elected node serves all keys: a write takes one round trip from it, a read none
    * while its lease lasts. All voters store all keys.
    */
-  readonly leader?: boolean
+  readonly leader?: boolean | undefined
   /** False by default. With `true` a change without a fencing token (`fence`) is refused. */
-  readonly requireFence?: boolean
+  readonly requireFence?: boolean | undefined
   /**
    * The time to live of values written through this store, in milliseconds. No expiry by default, 1 to
    * 3,155,760,000,000.
    */
-  readonly ttlMs?: number
+  readonly ttlMs?: number | undefined
   /** The timeout of a call, in milliseconds. The node's `timeoutMs` by default, 1 to 3,600,000. */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: number | undefined
 }
 
 export type AnyKeyspaceOptions<V = unknown> = KeyspaceOptions<V> | CpKeyspaceOptions
@@ -192,6 +192,8 @@ export function checkFields(options: object, allowed: readonly string[], what: s
   checkObject(options, `the argument with the options of ${what}`)
   for (const field of Object.keys(options)) {
     if (allowed.includes(field)) continue
+    // An AP map has the revision `undefined`, and a write must not drop that condition in silence.
+    if (field !== 'ifRevision' && (options as Record<string, unknown>)[field] === undefined) continue
     throw invalid(`${shown(field)} is not an option of ${what}: use ${allowed.join(', ')}`)
   }
 }
@@ -238,7 +240,7 @@ function oneOf<T extends string | boolean>(option: string, value: unknown, allow
 /** Options that nodes, clients and local clusters share. */
 export interface CoreOptions {
   /** The timeout of a call, in milliseconds: 5,000 by default. */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: number | undefined
   /**
    * A replica that has not answered for two heartbeats counts as unreachable; it is pinged twice per heartbeat: 1,000
    * ms by default.
@@ -246,62 +248,62 @@ export interface CoreOptions {
    * Every further 30 members beyond 31 add half a heartbeat between pings, up to 2,000 ms, and delay failure detection
    * by as much. `transport.idleMsMax` has to leave room for it.
    */
-  readonly heartbeatMs?: number
+  readonly heartbeatMs?: number | undefined
   /** The maximum lead of an `lww` timestamp over a replica's clock: 10,000 ms by default. */
-  readonly driftMsMax?: number
+  readonly driftMsMax?: number | undefined
   /**
    * The maximum rate error of a monotonic clock: 0.1 by default, which is what time services on Linux can do to it.
    * Leaders give up this share of their lease early, and voters wait this much longer. Beyond it two processes can
    * believe that they lead; their fencing tokens still differ. Must be the same in all processes.
    */
-  readonly clockDriftMax?: number
+  readonly clockDriftMax?: number | undefined
   /** The longest lease that a replica grants: 60,000 ms by default. Must be the same in all processes. */
-  readonly leaseMsMax?: number
+  readonly leaseMsMax?: number | undefined
   /** Groups and locks for which a replica stores votes: 65,536 by default. Locks that are not in use are removed, and leave room. */
-  readonly groupsMax?: number
+  readonly groupsMax?: number | undefined
   /** Campaigns, locks and observers that one process can have at a time: 1,024 by default. */
-  readonly seatsMax?: number
+  readonly seatsMax?: number | undefined
   /** Calls in flight in one process: 8,192 by default. More are refused with `QUORATE_OVERLOADED`. */
-  readonly inFlightMax?: number
+  readonly inFlightMax?: number | undefined
   /**
    * The interval between anti-entropy sessions with each other replica: 10,000 ms by default. A random part of up to a
    * quarter is subtracted. 0 turns the schedule off. Clients do not use it.
    */
-  readonly exchangeMs?: number
+  readonly exchangeMs?: number | undefined
   /**
    * Siblings of one key: 64 by default. Beyond it a write must replace some, with the context of a read. Each replica
    * counts the siblings that it coordinated, so there can be more after a partition.
    */
-  readonly siblingsMax?: number
+  readonly siblingsMax?: number | undefined
   /**
    * Bytes of all siblings of one key together: 4 MiB by default. Beyond it a write must replace them. A single value
    * can have `valueBytesMax`.
    */
-  readonly siblingBytesMax?: number
+  readonly siblingBytesMax?: number | undefined
   /** Keyspaces that a replica registers: 256 by default. */
-  readonly keyspacesMax?: number
+  readonly keyspacesMax?: number | undefined
   /**
    * Bytes that a replica stores for each replica that cannot be reached (hints): 64 MiB by default. Beyond it another
    * member is asked.
    */
-  readonly hintBytesMax?: number
+  readonly hintBytesMax?: number | undefined
   /**
    * The maximum age of a hint: 3 hours by default. An older one no longer counts towards `hintBytesMax`. Its record
    * stays until the replicas of its key have it.
    */
-  readonly hintAgeMsMax?: number
+  readonly hintAgeMsMax?: number | undefined
   /**
    * The grace period of tombstones: a day by default. A deleted or expired key is removed this long afterwards, once all of its replicas
    * agree. 0 keeps tombstones for ever.
    */
-  readonly horizonMs?: number
+  readonly horizonMs?: number | undefined
   /** UTF-8 bytes of a key: 1,024 by default. */
-  readonly keyBytesMax?: number
+  readonly keyBytesMax?: number | undefined
   /** Encoded bytes of a value: 1 MiB by default. */
-  readonly valueBytesMax?: number
+  readonly valueBytesMax?: number | undefined
 }
 
-export type ResolvedCore = Required<CoreOptions>
+export type ResolvedCore = { readonly [Name in keyof CoreOptions]-?: number }
 
 interface Bound {
   readonly default: number

@@ -16,23 +16,23 @@ export interface QuorumOptions {
   /**
    * Replicas of each key. 3 by default, or all members while there are fewer. With an expression: all initial members, or 3.
    */
-  readonly n?: number
+  readonly n?: number | undefined
   /** Replicas that a read waits for. A majority by default. */
-  readonly r?: number
+  readonly r?: number | undefined
   /** Replicas that a write waits for. A majority by default. */
-  readonly w?: number
+  readonly w?: number | undefined
   /**
    * The read quorum as a level, or as an expression such as `2 of (a, b, c) or all of @eu`. Replaces `r`. If only
    * `write` is an expression, the read quorum is derived: the smallest sets that intersect every write quorum.
    */
-  readonly read?: Level
+  readonly read?: Level | undefined
   /** The write quorum as a level or an expression. Replaces `w`. Derived from `read` in the same way. */
-  readonly write?: Level
+  readonly write?: Level | undefined
   /**
    * Both sides at once, for example a `QuorumSystem`. Replaces the four options above. Refused with
    * `QUORATE_QUORUMS_DISJOINT` if they do not intersect.
    */
-  readonly quorums?: QuorumTexts
+  readonly quorums?: QuorumTexts | undefined
 }
 
 /** The members that quorums are made of. */
@@ -135,16 +135,16 @@ export interface PhaseOptions {
   /**
    * Replicas of each key. 3 by default, or all members while there are fewer. With an expression: all initial members, or 3.
    */
-  readonly n?: number
+  readonly n?: number | undefined
   /**
    * The quorum of Paxos phase 1, as a number, a level or an expression. A majority by default; if only the other phase
    * is given, the smallest quorum that intersects it. A smaller quorum in one phase makes the other one larger.
    */
-  readonly phase1?: Level
+  readonly phase1?: Level | undefined
   /** The quorum of Paxos phase 2, which every write needs. A majority by default, or derived from `phase1`. */
-  readonly phase2?: Level
+  readonly phase2?: Level | undefined
   /** Both phases at once. Replaces the two options above. */
-  readonly quorums?: { readonly phase1?: Level; readonly phase2?: Level }
+  readonly quorums?: { readonly phase1?: Level | undefined; readonly phase2?: Level | undefined } | undefined
 }
 
 /**

@@ -35,7 +35,7 @@ export interface ApHistoryOptions extends JudgeOptions {
    *
    * Background repair, or none, gives regular reads only: a half-done write may show, and then not show again.
    */
-  readonly monotonic?: boolean
+  readonly monotonic?: boolean | undefined
 }
 
 export interface ApViolation extends Violation {

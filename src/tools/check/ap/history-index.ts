@@ -16,7 +16,7 @@ export interface JudgeOptions {
    * acknowledged; writes closer in time may have been stamped in either order. Attempts at a write that name its `op`
    * are taken to keep its stamp, others not.
    */
-  readonly conflicts?: 'siblings' | 'lww'
+  readonly conflicts?: 'siblings' | 'lww' | undefined
   /**
    * For `lww`, the most by which timestamps may contradict real time. 1 by default: hybrid time counts in whole
    * milliseconds.
@@ -24,13 +24,13 @@ export interface JudgeOptions {
    * Give twice the largest offset of one clock, plus 1. Give `Infinity` if clocks jump, so that only what a write saw
    * counts, and 0 if one coordinator stamped everything.
    */
-  readonly skewMs?: number
+  readonly skewMs?: number | undefined
   /**
    * Whether operations whose lines do not say so were strict. False by default.
    *
    * Checkers of strict guarantees ignore all other operations; make sure that `checked` is not 0.
    */
-  readonly strict?: boolean
+  readonly strict?: boolean | undefined
 }
 
 export class HistoryIndex {

@@ -13,13 +13,13 @@ export interface LeadershipOptions {
    * False for a history in which clocks ran apart by more than the lease allows for: then only the tokens keep holders
    * apart.
    */
-  readonly exclusive?: boolean
+  readonly exclusive?: boolean | undefined
   /**
    * The instant from which leader changes are counted, in milliseconds. 0 by default.
    *
    * Give the end of the first elections, where only what comes after them is bounded.
    */
-  readonly fromMs?: number
+  readonly fromMs?: number | undefined
 }
 
 /** The stability of a group's leadership. */

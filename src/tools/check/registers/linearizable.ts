@@ -10,9 +10,9 @@ export interface LinearizableOptions {
    * The step budget of the search for one key. Two million by default, which is some seconds; a history of 300
    * operations on distinct values takes about ten thousand.
    */
-  readonly workMax?: number
+  readonly workMax?: number | undefined
   /** The initial value of every register. `null`, which is absent, by default. */
-  readonly initial?: RegisterValue
+  readonly initial?: RegisterValue | undefined
 }
 
 export interface LinearizableVerdict extends Verdict {
