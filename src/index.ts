@@ -14,6 +14,7 @@ export type {
   MapOptions,
   MapRangeOptions,
   MapSetOptions,
+  RetryOptions,
   ReplicatedMap,
 } from './api/maps/map.ts'
 export type { MapEvent } from './api/maps/watch-values.ts'

@@ -1,5 +1,6 @@
 /** Request counters for express-rate-limit, `rateLimit({ limit: 100, store: new QuorateRateLimit(hits) })`. */
 import type { CpKeyspace } from '../api/keyspaces/cp-keyspace.ts'
+import { throwRepeatable, unrepeatable } from '../api/calls/call-errors.ts'
 
 /** The stored state of each client. */
 export interface Hits {
@@ -39,21 +40,29 @@ export class QuorateRateLimit {
 
   /** Counts each request once, in whichever process it arrives. The first one after a window begins the next. */
   async increment(key: string): Promise<HitInfo> {
-    const { value } = await this.#hits.update(key, (hits) => this.#plus(hits, 1), { ttlMs: 2 * this.#windowMs })
-    return infoOf(value as Hits)
+    return infoOf(await this.#count(key, 1))
   }
 
   /** For requests that are not to be counted, as `skipFailedRequests` asks. */
   async decrement(key: string): Promise<void> {
-    await this.#hits.update(key, (hits) => this.#plus(hits, -1), { ttlMs: 2 * this.#windowMs })
+    await this.#count(key, -1)
   }
 
   async resetKey(key: string): Promise<void> {
-    await this.#hits.delete(key)
+    await this.#hits.delete(key).catch(throwRepeatable)
   }
 
   async resetAll(): Promise<void> {
-    for await (const { key } of this.#hits.scan()) await this.#hits.delete(key)
+    for await (const { key } of this.#hits.scan()) await this.resetKey(key)
+  }
+
+  async #count(key: string, change: number): Promise<Hits> {
+    try {
+      const { value } = await this.#hits.update(key, (hits) => this.#plus(hits, change), { ttlMs: 2 * this.#windowMs })
+      return value as Hits
+    } catch (error) {
+      throw unrepeatable(error, 'another call could count the request twice')
+    }
   }
 
   #plus(hits: Hits | undefined, change: number): Hits {

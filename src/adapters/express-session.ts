@@ -6,6 +6,7 @@ import type { EventEmitter } from 'node:events'
 import { errorFrom } from '../core/base/shape.ts'
 import { TTL_MS_MAX } from '../core/model/options/options.ts'
 import type { ReplicatedMap } from '../api/maps/map.ts'
+import { throwRepeatable } from '../api/calls/call-errors.ts'
 
 /** The part of a session that determines its expiry. */
 export interface SessionData {
@@ -43,7 +44,7 @@ export function quorateSessions<Base extends EventEmitter>(
   const sessions = map as ReplicatedMap<SessionData>
   const write = async (id: string, given: SessionData): Promise<void> => {
     // Sessions have methods, and define their stored form with `toJSON`.
-    await sessions.set(id, JSON.parse(JSON.stringify(given)) as SessionData, ttlOf(given))
+    await sessions.set(id, JSON.parse(JSON.stringify(given)) as SessionData, ttlOf(given)).catch(throwRepeatable)
   }
   const touch = async (id: string, given: SessionData): Promise<void> => {
     const { cookie } = JSON.parse(JSON.stringify(given)) as SessionData
@@ -52,7 +53,7 @@ export function quorateSessions<Base extends EventEmitter>(
       return { ...stored, cookie }
     }
     await sessions.update(id, change, ttlOf(given)).catch((error: unknown) => {
-      if (!(error instanceof SessionGone)) throw error
+      if (!(error instanceof SessionGone)) throwRepeatable(error)
     })
   }
   const calls: SessionCalls = {
@@ -65,7 +66,10 @@ export function quorateSessions<Base extends EventEmitter>(
     touch: (id, given, answer) => callBack(touch(id, given), answer),
     destroy: (id, answer) =>
       callBack(
-        sessions.delete(id).then(() => undefined),
+        sessions
+          .delete(id)
+          .catch(throwRepeatable)
+          .then(() => undefined),
         answer,
       ),
     clear: (answer) =>

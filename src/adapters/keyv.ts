@@ -6,12 +6,18 @@
 import type { ReplicatedMap } from '../api/maps/map.ts'
 import { invalid } from '../core/base/errors.ts'
 import { ttlOf, setItems } from './set-items.ts'
+import { throwRepeatable } from '../api/calls/call-errors.ts'
 
 export interface KeyvItem {
   readonly key: string
   readonly value: unknown
   readonly ttl?: number | undefined
 }
+
+/** For each store, by the name of the map: the namespace whose keys have no prefix there. */
+const UNPREFIXED = new WeakMap<object, Map<string, string | undefined>>()
+const OWN_MAP =
+  "leave out Keyv's useKeyPrefix: false, or set keyv.namespace = undefined and give that Keyv a map of its own"
 
 export class KeyvQuorate {
   /** Keyv 5 identifies the kind of storage here, and iterates only over kinds that it knows. */
@@ -23,6 +29,7 @@ export class KeyvQuorate {
   declare namespace?: string | undefined
   readonly #map: ReplicatedMap
   readonly #earlierNamespaces = new Set<string>()
+  #hasUnprefixedKeys = false
 
   constructor(map: ReplicatedMap) {
     this.#map = map
@@ -45,7 +52,7 @@ export class KeyvQuorate {
 
   /** @param ttl The time to live in milliseconds. No expiry by default. */
   async set(key: string, value: unknown, ttl?: number): Promise<boolean> {
-    await this.#map.set(this.#checked(key), value, ttlOf(ttl))
+    await this.#map.set(this.#checked(key), value, ttlOf(ttl)).catch(throwRepeatable)
     return true
   }
 
@@ -67,18 +74,18 @@ export class KeyvQuorate {
 
   /** Returns whether the key existed. It is read before the delete, so two concurrent deletes can both return true. */
   async delete(key: string): Promise<boolean> {
-    const isThere = await this.#map.has(this.#checked(key))
-    if (isThere) await this.#map.delete(key)
+    const isThere = await this.#map.hasAny([this.#checked(key)])
+    // A read at a weak level can miss the value, so it does not decide whether to delete.
+    await this.#map.delete(key).catch(throwRepeatable)
     return isThere
   }
 
   /** Whether any of the keys was there. */
   async deleteMany(keys: readonly string[]): Promise<boolean> {
     const unique = [...new Set(keys.map(this.#checked))]
-    const values = await this.#map.getMany(unique)
-    const there = unique.filter((key) => values.get(key) !== undefined)
-    await this.#map.deleteMany(there)
-    return there.length > 0
+    const isAnyThere = await this.#map.hasAny(unique)
+    await this.#map.deleteMany(unique)
+    return isAnyThere
   }
 
   /** Deletes all keys, or with Keyv 5 those of its namespace. */
@@ -93,18 +100,31 @@ export class KeyvQuorate {
     yield* this.#map.entries({ prefix: prefixOf(namespace) })
   }
 
-  /** With `useKeyPrefix: false`, namespaces would share their keys, and `clear` would find none. */
+  /** With `useKeyPrefix: false`, a map serves one namespace, since two would share their keys. */
   readonly #checked = (key: string): string => {
     if ([this.namespace, ...this.#earlierNamespaces].some((namespace) => key.startsWith(prefixOf(namespace))))
       return key
-    throw invalid(
-      `a key lacks the prefix of its namespace ${this.namespace}: leave out Keyv's useKeyPrefix: false, ` +
-        'or set keyv.namespace = undefined and give that Keyv a map of its own',
-    )
+    const { owner, name } = this.#map
+    const namespaces = UNPREFIXED.get(owner) ?? new Map<string, string | undefined>()
+    const all = new Set([namespaces.get(name) ?? this.namespace, ...this.#earlierNamespaces, this.namespace])
+    if (all.size > 1)
+      throw invalid(`the namespaces ${[...all].join(' and ')} would share the keys of ${name}: ${OWN_MAP}`)
+    if (!namespaces.has(name))
+      process.emitWarning(
+        `Keyv cannot clear ${name}, whose keys lack the prefix of their namespace: ${OWN_MAP}`,
+        'QuorateWarning',
+      )
+    UNPREFIXED.set(owner, namespaces.set(name, this.namespace))
+    this.#hasUnprefixedKeys = true
+    return key
   }
 
   /** Keyv does not say which of its instances is calling. */
   #checkOneNamespace(action: string): void {
+    if (this.#hasUnprefixedKeys && prefixOf(this.namespace) !== '')
+      throw invalid(
+        `keys lack the prefix of the namespace ${this.namespace}, so the adapter does not know which to ${action}: ${OWN_MAP}`,
+      )
     const all = new Set([...this.#earlierNamespaces, this.namespace])
     if (all.size === 1) return
     throw invalid(

@@ -16,6 +16,7 @@ import {
   type KeyRange,
   type RangeOptions,
 } from './key-range.ts'
+import { throwRepeatable } from '../api/calls/call-errors.ts'
 
 export type { AbstractDatabaseOptions, AbstractLevel } from 'abstract-level'
 
@@ -62,12 +63,12 @@ export class QuorateLevel<K = string, V = string> extends AbstractLevel<Buffer, 
 
   /** @internal */
   async _put(key: Buffer, value: Buffer): Promise<void> {
-    await this.#map.set(textOfKey(key), value)
+    await this.#map.set(textOfKey(key), value).catch(throwRepeatable)
   }
 
   /** @internal */
   async _del(key: Buffer): Promise<void> {
-    await this.#map.delete(textOfKey(key))
+    await this.#map.delete(textOfKey(key)).catch(throwRepeatable)
   }
 
   /** @internal Of several operations on one key only the last takes place. */
@@ -75,8 +76,9 @@ export class QuorateLevel<K = string, V = string> extends AbstractLevel<Buffer, 
     const last = [...new Map(operations.map((operation) => [textOfKey(operation.key), operation]))]
     for (let at = 0; at < last.length; at += BULK_KEYS) {
       const part = last.slice(at, at + BULK_KEYS)
-      await this.#map.setMany(part.flatMap(([text, one]) => (one.type === 'put' ? [[text, one.value] as const] : [])))
-      await this.#map.deleteMany(part.flatMap(([text, { type }]) => (type === 'del' ? [text] : [])))
+      await this.#map.batch(
+        part.map(([text, one]) => [text, one.type === 'put' ? { kind: 'set', value: one.value } : { kind: 'delete' }]),
+      )
     }
   }
 

@@ -1,6 +1,7 @@
 /** A replicated map as a driver of unstorage, `createStorage({ driver: quorateDriver(store.map('files')) })`. */
 import type { ReplicatedMap } from '../api/maps/map.ts'
 import { ttlOf, setItems } from './set-items.ts'
+import { throwRepeatable } from '../api/calls/call-errors.ts'
 
 export interface ItemOptions {
   /** The time to live, in seconds as in other drivers. No expiry by default, or with 0. */
@@ -34,7 +35,7 @@ export interface QuorateDriver {
 /** The map stays open when the storage is disposed of: it belongs to its store. */
 export function quorateDriver(map: ReplicatedMap): QuorateDriver {
   const set = async (key: string, value: unknown, { ttl }: ItemOptions = {}): Promise<void> => {
-    await map.set(key, value, ttlOf(ttl && ttl * 1_000))
+    await map.set(key, value, ttlOf(ttl && ttl * 1_000)).catch(throwRepeatable)
   }
   const get = async (key: string): Promise<string | null> => ((await map.get(key)) ?? null) as string | null
   return {
@@ -57,7 +58,7 @@ export function quorateDriver(map: ReplicatedMap): QuorateDriver {
     },
     setItemRaw: set,
     removeItem: async (key) => {
-      await map.delete(key)
+      await map.delete(key).catch(throwRepeatable)
     },
     getKeys: async (base = '') => {
       const keys: string[] = []

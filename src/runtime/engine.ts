@@ -353,6 +353,16 @@ export class Engine {
     void this.now
   }
 
+  /** Starts the waiting writes of a key, for a later write that takes its place before it calls the engine. */
+  hastenWrites(keyspace: string, key: string): void {
+    if (this.#backlog.calls > 0 && this.isCallable) this.#backlog.hasten(keyspace, key)
+  }
+
+  /** As `WriteBacklog.endOf`. */
+  endOfWrites(keyspace: string): Promise<unknown> | undefined {
+    return this.#backlog.endOf(keyspace)
+  }
+
   /** The remembered result of a bounded get, if `call` would answer with it at once. */
   recall(call: BoundedCall & GetCall): KeptGet | undefined {
     const isAllowed = this.isCallable && this.granted.refusalOf(call) === undefined

@@ -3,7 +3,7 @@
  *
  * To start a thousand writes at once would hold the application's event loop, so each turn starts only some of those that are
  * ready. Further ones get ready as earlier ones end (api/calls/many.ts). Calls of other keys can overtake them, but no later call
- * of their own key. The ready ones also start before a scan, before a lock is given up, and before the engine stops.
+ * of their own key. Scans wait for them. The ready ones also start before a lock is given up, and before the engine stops.
  */
 import type { Call } from '../core/requests/coordinator-calls.ts'
 
@@ -18,6 +18,8 @@ export interface WaitingWrites {
   readonly dueAtMs: number
   /** Whether none is left to start. */
   readonly isOver: boolean
+  /** Resolves when all have ended. */
+  readonly ended: Promise<unknown>
   /** Starts the oldest ones. */
   start(count: number): void
   /** Starts the write of one of its keys, unless it has started. */
@@ -69,13 +71,28 @@ export class WriteBacklog {
   precede(call: Call, room: number): void {
     if (call.kind === 'drop' || call.kind === 'alter' || (!this.isStarting && this.size >= room)) this.startAll()
     if (!('keyspace' in call)) return
+    const { name } = call.keyspace
+    if ('key' in call) this.hasten(name, call.key)
+    else if (this.#callsOn(name).length > 0) this.startAll()
+    if (call.kind === 'change') for (const key of call.others ?? []) this.hasten(name, key)
+  }
+
+  /** Starts the earlier writes of one key. */
+  hasten(keyspace: string, key: string): void {
     for (const writes of this.#calls) {
       if (writes === this.#starting) return
-      if (writes.keyspace !== call.keyspace.name) continue
-      if (!('key' in call)) return this.startAll()
-      this.#hasten(writes, call.key)
-      if (call.kind === 'change') for (const key of call.others ?? []) this.#hasten(writes, key)
+      if (writes.keyspace === keyspace) this.#hasten(writes, key)
     }
+  }
+
+  /** The end of the calls that have writes of this keyspace to start; `undefined` if there are none. */
+  endOf(keyspace: string): Promise<unknown> | undefined {
+    const calls = this.#callsOn(keyspace)
+    return calls.length === 0 ? undefined : Promise.all(calls.map(({ ended }) => ended))
+  }
+
+  #callsOn(keyspace: string): readonly WaitingWrites[] {
+    return [...this.#calls].filter((writes) => writes.keyspace === keyspace)
   }
 
   /** Starts all that are ready. */

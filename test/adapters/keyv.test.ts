@@ -5,6 +5,7 @@ import Keyv from 'keyv'
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest'
 import { KeyvQuorate } from '../../src/adapters/keyv.ts'
 import { startLocalCluster, type LocalCluster } from '../../src/index.ts'
+import { caughtWarnings } from '../warnings.ts'
 
 let cluster: LocalCluster
 let adapter: KeyvQuorate
@@ -78,9 +79,14 @@ test('the iterator: gives the keys of one namespace, or all, in order', async ()
   expect(await keysOf()).toEqual(['one:a', 'one:b', 'two::a'])
 })
 
-test('without the key prefix: is refused, and works once there is no namespace', async () => {
+test('without the key prefix: serves one namespace, and clears once there is no namespace', async () => {
   const bare = new Keyv({ store: new KeyvQuorate(cluster.store.map('bare')), useKeyPrefix: false, throwOnErrors: true })
-  await expect(bare.set('price', 5)).rejects.toThrow('useKeyPrefix')
+  const warnings = caughtWarnings()
+  await bare.set('price', 4)
+  expect([await bare.get('price'), warnings]).toEqual([4, [expect.stringContaining('useKeyPrefix')]])
+  await expect(bare.clear()).rejects.toThrow('useKeyPrefix')
+  const other = Object.assign(new KeyvQuorate(cluster.store.map('bare')), { namespace: 'other' })
+  await expect(other.set('price', 6)).rejects.toThrow('would share the keys')
   bare.namespace = undefined
   await bare.set('price', 5)
   expect(await bare.get('price')).toBe(5)

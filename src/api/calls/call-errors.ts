@@ -4,7 +4,7 @@
  * No stack is captured when a call begins. V8 finds the functions that await a promise, if the stack is taken in a reaction that
  * leads to that promise (https://v8.dev/docs/stack-trace-api, "Async stack traces").
  */
-import { QuorateError, type ErrorDetail } from '../../core/base/errors.ts'
+import { QuorateError, restated, type ErrorDetail } from '../../core/base/errors.ts'
 import { isThenable } from '../../core/base/shape.ts'
 import { outsideSpan } from '../../runtime/telemetry/telemetry.ts'
 
@@ -83,4 +83,35 @@ export function withCallersStack(error: unknown): never {
 /** The error of one key of a `getMany`. */
 export function errorOfKey(error: QuorateError, handle: { readonly name: string }, key: string): QuorateError {
   return errorOfCall(error, new CallName('getMany', handle, key)) as QuorateError
+}
+
+function isInDoubt(error: unknown): error is QuorateError {
+  if (!(error instanceof QuorateError) || isOwnError(error)) return false
+  return error.outcome !== 'none' && error.code !== 'QUORATE_KEYSPACE_DROPPED'
+}
+
+/** An error of a subclass belongs to one call, and keeps its methods. */
+function advising(error: QuorateError, advice: Pick<QuorateError, 'retry' | 'message'>): QuorateError {
+  return error.constructor === QuorateError
+    ? restated(error, { ...advice, operation: undefined })
+    : Object.assign(error, advice)
+}
+
+/** The error of an idempotent write that takes no `operation`. */
+export function repeatable<Thrown>(error: Thrown): Thrown | QuorateError {
+  return isInDoubt(error) ? advising(error, { retry: 'safe', message: error.message }) : error
+}
+
+/** `repeatable` as the handler of a rejection. */
+export function throwRepeatable(error: unknown): never {
+  throw repeatable(error)
+}
+
+/** The error of a write that takes no `operation`, and that a repetition could apply twice. `advice` continues the message. */
+export function unrepeatable(error: unknown, advice: string): unknown {
+  if (!isInDoubt(error)) return error
+  return advising(error, {
+    retry: 'no',
+    message: `${error.message}; it may have been applied, or may be later: ${advice}`,
+  })
 }

@@ -135,6 +135,11 @@ export function within<T>(opening: Promise<T>, { signal, timeoutMs }: CallOption
   return waitFor(opening, { signal, timeoutMs, tooLate: OPENS_TOO_LATE })
 }
 
+/** The earlier bulk writes of this process, for a scan. */
+export function behindWrites(ended: Promise<unknown>, { signal, timeoutMs }: CallOptions): Promise<unknown> {
+  return waitFor(ended, { signal, timeoutMs, tooLate: 'an earlier write of many keys did not end in time' })
+}
+
 const OPENS_TOO_LATE =
   'the keyspace could not be opened in time: too few replicas agreed on its options; nothing was sent'
 

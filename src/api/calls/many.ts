@@ -5,6 +5,7 @@
  * that the rest of the application still finds room among the calls in flight, and in the send buffers.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import { inspect } from 'node:util'
 import { invalid, QuorateError, restated } from '../../core/base/errors.ts'
 import { errorFrom, shown } from '../../core/base/shape.ts'
 import type { Ends } from './tickets.ts'
@@ -223,16 +224,17 @@ function tooMany(): QuorateError {
 }
 
 /**
- * The values of many keys: a `Map` of those that are there. Asking it for a key that could not be read throws that key's
- * error, so that a failure does not pass for an absent key.
+ * The values of many keys: a `Map` of those that are there. `get` of a key that could not be read throws that key's error.
+ * Until the program has read `errors`, so do `has`, `size`, iteration and JSON, so that a failure does not pass for an absent key.
  */
 export class MapValues<V> extends Map<string, V> implements Many<V> {
   /** Keys that could not be read, and why. */
   readonly errors: ReadonlyMap<string, QuorateError>
+  readonly #errors: ReadonlyMap<string, QuorateError>
 
   constructor(values: Iterable<readonly [string, V]>, errors: ReadonlyMap<string, QuorateError>) {
     super(values)
-    this.errors = errors
+    this.errors = this.#errors = errors
   }
 
   /** The same map, by the name that results have in `getMany` of a keyspace. */
@@ -246,19 +248,62 @@ export class MapValues<V> extends Map<string, V> implements Many<V> {
   }
 
   override get(key: string): V | undefined {
-    const error = this.errors.get(key)
+    const error = this.#errors.get(key)
     if (error !== undefined) throw error
     return super.get(key)
   }
 }
 
-/** For calls that are to have succeeded for every key: throws the first error, with the number of keys that failed. */
-export function allOf<T>(outcome: Many<T>): Many<T> {
+const USES_OF_ALL_KEYS = ['keys', 'values', 'entries', 'forEach', 'toJSON', Symbol.iterator] as const
+
+/**
+ * Makes each use of the results throw that would leave out a failed key, until the program reads `errors`.
+ * @internal
+ */
+export function guarded<Read extends Many<unknown>>(read: Read): Read {
+  const { results, errors } = read
+  const [first] = errors
+  if (first === undefined) return read
+  const rest = new Map(results)
+  const refuse = (): never => {
+    const [key, error] = first
+    const message = `${error.message}; ${errors.size} of the keys could not be read: check \`errors\` before using the others`
+    throw restated(error, { message, key })
+  }
+  const unlessFailed = (key: string): string => {
+    if (errors.has(key)) throw errors.get(key) as QuorateError
+    return key
+  }
+  const { get, has } = Object.getPrototypeOf(results) as Record<'get' | 'has', (key: string) => unknown>
+  const guards = new Map<PropertyKey, PropertyDescriptor>([
+    ...USES_OF_ALL_KEYS.map((use) => [use, { value: refuse }] as const),
+    ['size', { get: refuse }],
+    ['get', { value: (key: string) => get.call(results, unlessFailed(key)) }],
+    ['has', { value: (key: string) => has.call(results, unlessFailed(key)) }],
+    [inspect.custom, { value: () => ({ results: rest, errors }) }],
+  ])
+  for (const [use, guard] of guards) Object.defineProperty(results, use, { ...guard, configurable: true })
+  return Object.defineProperty(read, 'errors', {
+    get: () => {
+      for (const use of guards.keys()) Reflect.deleteProperty(results, use)
+      return errors
+    },
+  })
+}
+
+/**
+ * For writes that are to have succeeded for every key: throws the first error, with the number of keys that failed. The call can be
+ * repeated as a whole, unless a key is refused for good, or its condition would fail on the keys that are written.
+ */
+export function allOf<T>(outcome: Many<T>, { isConditional } = { isConditional: false }): Many<T> {
   const { errors, results } = outcome
   const [first] = errors
   if (first === undefined) return outcome
   const [key, error] = first
+  const all = [...errors.values()]
   const message = `${errors.size} of ${errors.size + results.size} keys failed, the first of them ${JSON.stringify(key)}: ${error.message}`
-  const isUniform = results.size === 0 && [...errors.values()].every((other) => other.outcome === error.outcome)
-  throw restated(error, { message, key, outcome: isUniform ? error.outcome : 'unknown' })
+  const isUniform = results.size === 0 && all.every((other) => other.outcome === error.outcome)
+  const ofAll = isUniform ? error.outcome : 'unknown'
+  const isFinal = all.some(({ retry }) => retry === 'no') || (isConditional && ofAll !== 'none')
+  throw restated(error, { message, key, outcome: ofAll, retry: isFinal ? 'no' : 'safe', operation: undefined })
 }

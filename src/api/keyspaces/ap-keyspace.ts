@@ -39,7 +39,7 @@ import { parseContextToken } from './context-token.ts'
 import { Entry, type Put } from './entry.ts'
 import { ApGet, ApPut, asEntry, asNewest, type Reading } from './ap-calls.ts'
 import { checkKey } from '../calls/key-text.ts'
-import { AnswerSizes, distinctKeys, gathered, runAll, type Many } from '../calls/many.ts'
+import { AnswerSizes, distinctKeys, gathered, guarded, runAll, type Many } from '../calls/many.ts'
 import { checkSession, type Session } from './session.ts'
 import { answered, called, isObserved, start, startAmong } from '../calls/tickets.ts'
 import { decodeValue, encodeValue } from '../values/value-codec.ts'
@@ -205,13 +205,13 @@ export class ApKeyspace<V = unknown> {
   }
 
   /**
-   * Reads many keys with the same options. Keys that fail are in `errors`. A key that is given twice is read once.
-   * Rejects only if there are more than 100,000.
+   * Reads many keys with the same options. Keys that fail are in `errors`, and `results` throws for them until that is read.
+   * A key that is given twice is read once. Rejects only if there are more than 100,000.
    */
   getMany<_L extends Level>(keys: readonly string[], given: GetOptions = NOTHING): Promise<Many<Entry<V>>> {
     return called('getMany', this, undefined, async () => {
       const checkedKeys = checked(() => distinctKeys(keys))
-      return gathered(checkedKeys, await this.readMany<Entry<V>>(checkedKeys, given, asEntry))
+      return guarded(gathered(checkedKeys, await this.readMany<Entry<V>>(checkedKeys, given, asEntry)))
     })
   }
 
@@ -252,7 +252,7 @@ export class ApKeyspace<V = unknown> {
       return writeMany(entries, {
         config: this.#config,
         options,
-        write: (key, value, ends, index) => ends.resolve(this.#write(key, value, options), index),
+        write: ({ key, value, ends, index }) => ends.resolve(this.#write(key, value, options), index),
       })
     })
   }

@@ -16,7 +16,7 @@ import type { Keyspace } from '../../core/requests/keyspace.ts'
 import type { ChangeCall } from '../../core/requests/coordinator-calls.ts'
 import { parseOperationName } from '../../core/requests/operation-name.ts'
 import type { ScanResult } from '../../core/ap/scan.ts'
-import { ownFunction } from '../calls/call-errors.ts'
+import { ownFunction, unrepeatable } from '../calls/call-errors.ts'
 import {
   Allowance,
   asAttempt,
@@ -37,7 +37,7 @@ import {
   type UpdateOptions,
 } from '../calls/call-options.ts'
 import { checkKey } from '../calls/key-text.ts'
-import { AnswerSizes, checkKeys, distinctKeys, many, type Many, type ReadyCall } from '../calls/many.ts'
+import { AnswerSizes, checkKeys, distinctKeys, guarded, many, type Many, type ReadyCall } from '../calls/many.ts'
 import {
   ChangeFinisher,
   RegisterGet,
@@ -71,6 +71,7 @@ export interface CpKeyspaceConfig extends KeyspaceConfig {
   readonly leader: () => Leader | undefined
 }
 
+const SETTLE_FIRST = "repeat the transaction only if the error's settle() reports cannot-land"
 const LEVELS: ReadonlySet<unknown> = new Set(['linearizable', 'stale'])
 
 export class CpKeyspace<V = unknown> {
@@ -183,7 +184,7 @@ export class CpKeyspace<V = unknown> {
         return value as (V | undefined)[]
       } catch (error) {
         if (error instanceof Unchanged) return error.values as (V | undefined)[]
-        throw error
+        throw unrepeatable(error, SETTLE_FIRST)
       }
     })
   }
@@ -242,13 +243,13 @@ export class CpKeyspace<V = unknown> {
     })
   }
 
-  /** Reads many keys with the same options. Keys that fail are in `errors`. */
+  /** Reads many keys with the same options. Keys that fail are in `errors`, and `results` throws for them until that is read. */
   getMany(keys: readonly string[], given: LookOptions = NOTHING): Promise<Many<Register<V>>> {
     return called('getMany', this, undefined, () =>
       this.#readMany(
         checked(() => distinctKeys(keys)),
         checked(() => readOptions(given)),
-      ),
+      ).then(guarded),
     )
   }
 

@@ -5,6 +5,7 @@ import type { ScanCall } from '../../core/requests/coordinator-calls.ts'
 import type { Keyspace } from '../../core/requests/keyspace.ts'
 import { operationName, type OperationId } from '../../core/requests/operation-name.ts'
 import {
+  behindWrites,
   checked,
   levelIn,
   NOTHING,
@@ -75,6 +76,8 @@ export async function* pagesOf(
   const { prefix, isLive, omitsValues } = range
   let after: string | undefined = range.after
   let limit = isLive === true ? Math.min(range.limit, SCAN_PAGE) : SCAN_PAGE
+  const earlier = config.engine.endOfWrites(config.name)
+  if (earlier !== undefined) await behindWrites(earlier, options)
   while (after !== undefined && range.limit > 0) {
     const page = await pageOf(config, { prefix, after, limit, isLive, omitsValues }, options)
     yield page.entries

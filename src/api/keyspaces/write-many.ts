@@ -1,5 +1,5 @@
 /**
- * Writes many keys. A call encodes its first values before it returns, and leaves the writes that it has not started by then to
+ * Writes many keys. A call encodes all its values before it returns, and leaves the writes that it has not started by then to
  * runtime/write-backlog.ts.
  */
 import type { QuorateError } from '../../core/base/errors.ts'
@@ -20,11 +20,28 @@ const WAIT_TIMEOUTS = 0.1
 export interface ManyWrites<T> {
   readonly config: KeyspaceConfig
   readonly options: PutManyOptions
-  /** Refuses a key before its value is encoded. */
+  /** Refuses a key before its write starts. */
   readonly check?: (key: string) => void
   /** Starts the write of one key, which reports to `ends`. */
-  readonly write: (key: string, value: Uint8Array, ends: Ends<T>, index: number) => void
+  readonly write: (write: EncodedWrite<T>) => void
 }
+
+/** In place of a value, for the batches of adapters: a value with its own options, or a delete. */
+export class BatchValue {
+  readonly #write: BatchWrite
+
+  constructor(write: BatchWrite) {
+    this.#write = write
+  }
+
+  static writeOf(value: unknown): BatchWrite | undefined {
+    return typeof value === 'object' && value !== null && #write in value ? value.#write : undefined
+  }
+}
+
+export type BatchWrite =
+  | { readonly kind: 'delete' }
+  | { readonly kind: 'set'; readonly value: unknown; readonly options?: PutManyOptions }
 
 export async function writeMany<T>(entries: unknown, writes: ManyWrites<T>): Promise<Many<T>> {
   const pairs = checked(() => checkPairs(entries))
@@ -34,12 +51,14 @@ export async function writeMany<T>(entries: unknown, writes: ManyWrites<T>): Pro
 /** No literal, like all that lives as long as a call (ap-calls.ts). */
 class EncodedWrite<T> {
   readonly key: string
-  readonly value: Uint8Array
+  readonly value: Uint8Array | null
+  readonly options: PutManyOptions
   readonly ends: Ends<T>
   readonly index: number
   dueAtMs = Infinity
 
-  constructor(key: string, value: Uint8Array, ends: Ends<T>, index: number) {
+  constructor(key: string, value: Uint8Array | null, options: PutManyOptions, ends: Ends<T>, index: number) {
+    this.options = options
     this.key = key
     this.value = value
     this.ends = ends
@@ -50,8 +69,13 @@ class EncodedWrite<T> {
 class ManyWriter<T> implements WaitingWrites {
   readonly keyspace: string
   readonly keys: ReadonlySet<string>
+  ended: Promise<unknown> = Promise.resolve()
   readonly #writes: ManyWrites<T>
-  readonly #pairs: ReturnType<typeof checkPairs>
+  readonly #keys: readonly string[]
+  /** By index: the encoded value until its write is ready, `null` for a delete, or why it is refused. */
+  readonly #values: (Uint8Array | null | Error)[]
+  /** By index: the options of the keys that have their own. */
+  readonly #options = new Map<number, PutManyOptions>()
   readonly #context = new CallContext()
   readonly #ready: EncodedWrite<T>[] = []
   /** The index of the next key to get ready. */
@@ -67,11 +91,12 @@ class ManyWriter<T> implements WaitingWrites {
     this.keyspace = writes.config.name
     this.keys = checkDistinct(pairs.keys)
     this.#writes = writes
-    this.#pairs = pairs
+    this.#keys = pairs.keys
+    this.#values = pairs.values.map((value, index) => this.#encode(value, index))
   }
 
   get size(): number {
-    return this.#ready.length
+    return this.#writes.config.opened() === undefined ? 0 : this.#ready.length
   }
 
   get dueAtMs(): number {
@@ -79,7 +104,7 @@ class ManyWriter<T> implements WaitingWrites {
   }
 
   get isOver(): boolean {
-    return this.size === 0 && this.#next === this.keys.size
+    return this.#ready.length === 0 && this.#next === this.keys.size
   }
 
   run(): Promise<(T | QuorateError)[]> {
@@ -91,6 +116,9 @@ class ManyWriter<T> implements WaitingWrites {
     const outcomes = runAll<T>({ count, inFlightMax: limits.inFlightMax }, (index, ends) => this.#prepare(index, ends))
     if (this.isOver || (!this.#waits && !engine.isCallable)) return outcomes
     this.#waits = true
+    this.ended = Promise.allSettled([outcomes])
+    // Later calls have to find these writes also while the keyspace opens. Its opening begins the turn that starts them.
+    engine.startSoon(this)
     whenOpen(config, options, async () => engine.startSoon(this)).catch((error: unknown) => {
       this.#failure = errorFrom(error)
       for (const { ends, index } of this.#ready.splice(0)) ends.reject(error, index)
@@ -105,10 +133,10 @@ class ManyWriter<T> implements WaitingWrites {
   }
 
   hasten(key: string): void {
-    this.#indexes ??= new Map(this.#pairs.keys.map((one, index) => [one, index]))
+    this.#indexes ??= new Map(this.#keys.map((one, index) => [one, index]))
     const index = this.#indexes.get(key) as number
     if (index < this.#next) return this.start(this.#ready.findIndex((write) => write.index === index) + 1)
-    if (this.#hastened.has(index)) return
+    if (this.#hastened.has(index) || this.#failure !== undefined) return
     const written = this.#context.run(
       () => new Promise<T>((resolve, reject) => this.#start(this.#encoded(index, { resolve, reject }))),
     )
@@ -129,7 +157,7 @@ class ManyWriter<T> implements WaitingWrites {
     const write = this.#encoded(index, ends)
     if (this.#waits) this.#queue(write)
     else this.#start(write)
-    return write.value.length
+    return (write.value ?? write.key).length
   }
 
   #queue(write: EncodedWrite<T>): void {
@@ -140,18 +168,32 @@ class ManyWriter<T> implements WaitingWrites {
     this.#ready.push(write)
   }
 
-  #encoded(index: number, ends: Ends<T>): EncodedWrite<T> {
-    const { check, config } = this.#writes
-    const key = this.#pairs.keys[index] as string
-    check?.(key)
-    return new EncodedWrite(key, encodeValue(this.#pairs.values[index], config.limits.valueBytesMax), ends, index)
+  #encode(value: unknown, index: number): Uint8Array | null | Error {
+    const own = BatchValue.writeOf(value)
+    if (own?.kind === 'delete') return null
+    if (own?.options !== undefined) this.#options.set(index, own.options)
+    try {
+      return encodeValue(own === undefined ? value : own.value, this.#writes.config.limits.valueBytesMax)
+    } catch (error) {
+      return errorFrom(error)
+    }
   }
 
-  #start({ key, value, ends, index }: EncodedWrite<T>): void {
+  #encoded(index: number, ends: Ends<T>): EncodedWrite<T> {
+    const { check, options } = this.#writes
+    const key = this.#keys[index] as string
+    const value = this.#values[index] as Uint8Array | null | Error
+    check?.(key)
+    if (value !== null && !ArrayBuffer.isView(value)) throw value
+    this.#values[index] = null
+    return new EncodedWrite(key, value, this.#options.get(index) ?? options, ends, index)
+  }
+
+  #start(write: EncodedWrite<T>): void {
     try {
-      this.#writes.write(key, value, ends, index)
+      this.#writes.write(write)
     } catch (error) {
-      ends.reject(error, index)
+      write.ends.reject(error, write.index)
     }
   }
 }

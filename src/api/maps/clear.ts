@@ -13,6 +13,7 @@ import {
   type PutOptions,
   type ReadStepOptions,
 } from '../calls/call-options.ts'
+import { repeatable } from '../calls/call-errors.ts'
 
 /** In an AP map the keys are listed at `r` or `read`, and deleted at `w` or `write`. `level` names both. */
 export interface ClearOptions extends CallOptions, ReadStepOptions, Pick<PutOptions, 'level' | 'w' | 'write'> {
@@ -93,5 +94,5 @@ export async function clearKeys(
   if (errors.length === 0) return deleted
   const isUntouched =
     deleted === 0 && errors.every((error) => error instanceof QuorateError && error.outcome === 'none')
-  throw isUntouched ? errors[0] : afterProgress(errors[0], '; other keys may be deleted')
+  throw isUntouched ? errors[0] : afterProgress(repeatable(errors[0]), '; other keys may be deleted')
 }

@@ -1,7 +1,7 @@
 /** A map over a CP keyspace. Register writes already replace the value, so this only unwraps the results. */
 import { QuorateError } from '../../core/base/errors.ts'
 import type { Receipt } from '../../core/requests/receipt.ts'
-import { errorOfKey } from '../calls/call-errors.ts'
+import { errorOfKey, unrepeatable } from '../calls/call-errors.ts'
 import {
   Allowance,
   CHANGE_FIELDS,
@@ -18,7 +18,7 @@ import type { CpKeyspace } from '../keyspaces/cp-keyspace.ts'
 import type { MapBackend, MapChange, MapDetails, MapEntry, MapSetOptions } from './map.ts'
 import type { TransactionChange } from '../values/transaction-values.ts'
 import type { MapFound } from './watch-values.ts'
-import { allOf, MapValues, type Many } from '../calls/many.ts'
+import { allOf, guarded, MapValues, type Many } from '../calls/many.ts'
 import { writeMany } from '../keyspaces/write-many.ts'
 import type { FollowSource } from '../keyspaces/watch.ts'
 
@@ -65,7 +65,7 @@ export class CpMap<V> implements MapBackend<V> {
   }
 
   setIfAbsent(key: string, value: V, given: MapSetOptions): Promise<boolean> {
-    const options = optionsOf(given, ['ttlMs', ...DELETE_FIELDS], 'a write')
+    const options = optionsOf(given, ['ttlMs', 'operation', ...DELETE_FIELDS], 'a write')
     return isApplied(this.#keyspace.put(key, value, { ...options, ifRevision: 0 }))
   }
 
@@ -76,8 +76,15 @@ export class CpMap<V> implements MapBackend<V> {
     for (;;) {
       const { found, value, revision } = await this.#keyspace.get(key, allowance.left)
       if (!found) return undefined
-      if (await isApplied(this.#keyspace.delete(key, { ...options, ...allowance.left, ifRevision: revision })))
-        return value
+      try {
+        if (await isApplied(this.#keyspace.delete(key, { ...options, ...allowance.left, ifRevision: revision })))
+          return value
+      } catch (error) {
+        throw unrepeatable(
+          error,
+          "another call cannot return a value that this one has deleted; the error's settle() tells whether it has",
+        )
+      }
     }
   }
 
@@ -93,22 +100,21 @@ export class CpMap<V> implements MapBackend<V> {
     const { results, errors } = await this.#keyspace.getMany(keys, this.#reading(options))
     const values: [string, V][] = []
     for (const [key, { found, value }] of results) if (found) values.push([key, value as V])
-    return new MapValues(
-      values,
-      new Map([...errors].map(([key, error]) => [key, errorOfKey(error, this.#keyspace, key)])),
+    return guarded(
+      new MapValues(values, new Map([...errors].map(([key, error]) => [key, errorOfKey(error, this.#keyspace, key)]))),
     )
   }
 
   async setMany(entries: Iterable<readonly [string, V]>, given: MapSetOptions = NOTHING): Promise<Many<Receipt>> {
     const options = checked(() => optionsOf(given, CHANGE_FIELDS, 'a change'))
-    const write = async (key: string, value: Uint8Array): Promise<Receipt> =>
-      (await this.#keyspace.write(key, value, options)).receipt
+    const write = async (key: string, value: Uint8Array | null, how: ChangeOptions): Promise<Receipt> =>
+      (await this.#keyspace.write(key, value, how)).receipt
     const written = writeMany<Receipt>(entries, {
       config: this.#keyspace.source.config,
       options,
-      write: (key, value, ends, index) => ends.resolve(write(key, value), index),
+      write: ({ key, value, options: how, ends, index }) => ends.resolve(write(key, value, how), index),
     })
-    return allOf(await written)
+    return allOf(await written, { isConditional: options.ifRevision !== undefined })
   }
 
   get source(): FollowSource<MapFound<V>> {

@@ -22,6 +22,22 @@ export class MapMemory {
   })
   /** The keys that are being updated, each with the updates that wait for it. */
   readonly #queues = new Map<string, Set<() => void> | undefined>()
+  /** The number of sets and deletes in the queue of each key. */
+  readonly #queuedWrites = new Map<string, number>()
+
+  hasQueuedWrite(key: string): boolean {
+    return this.#queuedWrites.size > 0 && this.#queuedWrites.has(key)
+  }
+
+  /** Records a write that has entered the queue of its key, until it ends. */
+  queued<T>(key: string, write: Promise<T>): Promise<T> {
+    this.#queuedWrites.set(key, (this.#queuedWrites.get(key) ?? 0) + 1)
+    return write.finally(() => {
+      const left = (this.#queuedWrites.get(key) as number) - 1
+      if (left === 0) this.#queuedWrites.delete(key)
+      else this.#queuedWrites.set(key, left)
+    })
+  }
 
   seen(key: string): CausalContext | undefined {
     return this.#seen.get(key)

@@ -30,7 +30,7 @@ import {
 import { called } from '../calls/tickets.ts'
 import { clearingOf, clearKeys, type ClearOptions } from './clear.ts'
 import type { VersionInfo } from '../keyspaces/entry.ts'
-import { allOf, checkKeys, checkPairs, many, type MapValues, type Many, type ReadyCall } from '../calls/many.ts'
+import { checkPairs, type MapValues, type Many } from '../calls/many.ts'
 import { checkSession, type Session } from '../keyspaces/session.ts'
 import type { TransactionChange } from '../values/transaction-values.ts'
 import {
@@ -43,6 +43,7 @@ import {
 } from '../keyspaces/watch.ts'
 import { changesOfValues, watchValues, type MapEvent, type MapFound } from './watch-values.ts'
 import { readLevelOf, type Level } from '../../core/model/quorum/level.ts'
+import { BatchValue, type BatchWrite } from '../keyspaces/write-many.ts'
 
 /**
  * The options of a keyspace. Without `mode`, the map has the registered one, and a new keyspace has `ap`. `level`,
@@ -60,6 +61,12 @@ export interface MapSetOptions extends PutManyOptions {
   readonly fence?: number | undefined
   /** `set` and `delete` only if the key has this revision, which `details` returns; 0 if it must not exist. In a CP keyspace. */
   readonly ifRevision?: number | undefined
+}
+
+/** The option with which a write of a CP map is repeated. */
+export interface RetryOptions {
+  /** The `operation` of an error with `retry: 'same-operation'`. The write then applies at most once. */
+  readonly operation?: string | undefined
 }
 
 /** Options of a scan. */
@@ -187,7 +194,7 @@ export class ReplicatedMap<V = unknown> {
   }
 
   /** Writes a value, replacing any earlier one. The receipt says which replicas have it. */
-  set<_L extends Level>(key: string, value: V, options?: MapSetOptions): Promise<Receipt> {
+  set<_L extends Level>(key: string, value: V, options?: MapSetOptions & RetryOptions): Promise<Receipt> {
     return called('set', this, key, () => {
       if (value === undefined) throw invalid(NO_VALUE)
       if (this.#known !== undefined) return this.#known.write(key, value, this.#leveled(options, 'write'))
@@ -198,7 +205,7 @@ export class ReplicatedMap<V = unknown> {
   }
 
   /** Deletes a key, whether it exists or not. */
-  delete<_L extends Level>(key: string, options?: MapSetOptions): Promise<Receipt> {
+  delete<_L extends Level>(key: string, options?: MapSetOptions & RetryOptions): Promise<Receipt> {
     return called('delete', this, key, () =>
       this.#run(options, (backend) => backend.write(key, undefined, this.#leveled(options, 'write'))),
     )
@@ -208,7 +215,11 @@ export class ReplicatedMap<V = unknown> {
    * Writes the value only if the key has none, and resolves to whether it did. Of concurrent callers at most one gets `true`. Only
    * with `{ mode: 'cp' }`.
    */
-  setIfAbsent(key: string, value: V, options: Omit<MapSetOptions, 'level' | 'w'> = NOTHING): Promise<boolean> {
+  setIfAbsent(
+    key: string,
+    value: V,
+    options: Omit<MapSetOptions, 'level' | 'w'> & RetryOptions = NOTHING,
+  ): Promise<boolean> {
     return called('setIfAbsent', this, key, () => {
       if (value === undefined) throw invalid(NO_VALUE)
       const given = this.#settings.copierUntilOpen?.()?.(value) ?? value
@@ -247,12 +258,44 @@ export class ReplicatedMap<V = unknown> {
     })
   }
 
-  /** @internal Deletes many keys, as `setMany` sets them. */
-  async deleteMany(keys: readonly string[]): Promise<void> {
-    const prepare = (key: string): ReadyCall<Receipt> => ({ bytes: key.length, run: () => this.delete(key) })
-    allOf(await many({ keys: checked(() => checkKeys(keys)), inFlightMax: this.#settings.inFlightMax, prepare }))
+  /** @internal Sets and deletes distinct keys, as `setMany` sets them. */
+  batch(writes: readonly (readonly [key: string, write: BatchWrite])[]): Promise<unknown> {
+    return called('setMany', this, undefined, () => {
+      const copy = this.#settings.copierUntilOpen?.() ?? ((value: unknown) => value)
+      const pairs = writes.map(([key, write]) => {
+        const own = write.kind === 'set' ? { ...write, value: copy(write.value) } : write
+        return [key, new BatchValue(own) as V] as const
+      })
+      return this.#run(undefined, (backend) => backend.setMany(pairs, this.#leveled(undefined, 'write')))
+    })
   }
 
+  /** @internal Deletes many keys, as `setMany` sets them. */
+  async deleteMany(keys: readonly string[]): Promise<void> {
+    await this.batch(keys.map((key) => [key, { kind: 'delete' }]))
+  }
+
+  /** @internal Whether any of the keys exists. It ignores the map's `maxStaleMs`, since it is part of a write. */
+  async hasAny(keys: readonly string[]): Promise<boolean> {
+    const unbounded = new ReplicatedMap(this.name, this.#backend, this.#timeoutMs, {
+      ...this.#settings,
+      maxStaleMs: undefined,
+    })
+    const values = await unbounded.getMany(keys)
+    return keys.filter((key) => values.has(key)).length > 0
+  }
+
+  /** @internal An object that all maps of one store share. */
+  get owner(): object {
+    return this.#settings.engine ?? this
+  }
+
+  /** Repeats an update of a CP map. It resolves to `undefined` if an earlier attempt was applied. */
+  update(
+    key: string,
+    change: MapChange<V>,
+    options: MapSetOptions & ReadStepOptions & Required<RetryOptions>,
+  ): Promise<V | undefined>
   /**
    * Replaces the value by the function's result, and resolves to the new value. The function is called again if another
    * write came first, so no change is lost; an error that it throws ends the update, and nothing is written. If the
@@ -262,7 +305,8 @@ export class ReplicatedMap<V = unknown> {
    * In an AP keyspace, updates during a partition can become siblings, and at level `one` both sides accept them; `lww` keeps
    * one of two updates that overlap. For exact counts across partitions use `mode: 'cp'`.
    */
-  update<_L extends Level>(key: string, change: MapChange<V>, options?: MapSetOptions & ReadStepOptions): Promise<V> {
+  update<_L extends Level>(key: string, change: MapChange<V>, options?: MapSetOptions & ReadStepOptions): Promise<V>
+  update(key: string, change: MapChange<V>, options?: MapSetOptions & ReadStepOptions): Promise<V> {
     return called('update', this, key, () => {
       const hasLimit = checked(() => typeof change !== 'function' || options?.timeoutMs !== undefined)
       const made = hasLimit ? ownFunction(change) : givenUpAfter(this.#timeoutMs, ownFunction(change))
@@ -286,7 +330,7 @@ export class ReplicatedMap<V = unknown> {
     })
   }
 
-  /** The value of each existing key. A key that could not be read is in `errors`, and `get` throws its error. */
+  /** The value of each existing key. A key that could not be read is in `errors`, and a use that would take it for absent throws. */
   getMany<_L extends Level>(keys: readonly string[], options?: MapGetOptions): Promise<MapValues<V>> {
     return called('getMany', this, undefined, () => {
       const waits = this.#settings.copierUntilOpen?.() !== undefined

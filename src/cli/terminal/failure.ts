@@ -6,6 +6,7 @@
 import { UsageError, environment } from '../../api/service/environment.ts'
 import { QuorateError } from '../../core/base/errors.ts'
 import { errorFrom } from '../../core/base/shape.ts'
+import { repeatable } from '../../api/calls/call-errors.ts'
 
 export const EXIT_FAILED = 1
 const EXIT_USAGE = 2
@@ -49,7 +50,11 @@ export function failureOf(error: unknown, { onTerminal, takesOperation }: Settin
   }
   if (error instanceof QuorateError) {
     const line = oneLine(`${error.code}: ${sentence(error.message)}${nextStep(error, takesOperation)}`)
-    return { exitCode: EXIT_FAILED, line, data: { error } }
+    return {
+      exitCode: EXIT_FAILED,
+      line,
+      data: { error: takesOperation || error.retry !== 'same-operation' ? error : repeatable(error) },
+    }
   }
   const message = oneLine(errorFrom(error).message)
   const stack = environment()['QUORATE_DEBUG'] !== undefined && error instanceof Error ? `\n${error.stack ?? ''}` : ''
@@ -60,15 +65,15 @@ export function failureOf(error: unknown, { onTerminal, takesOperation }: Settin
 /** The outcome of a call and the next step, unless the message already has them. */
 function nextStep({ code, outcome, retry, operation, required }: QuorateError, takesOperation: boolean): string {
   if (required === undefined) return ''
-  const again = operation === undefined ? '' : howToRepeat(operation, takesOperation)
+  const again = retry === 'no' ? '' : howToRepeat(takesOperation ? operation : undefined)
   if (outcome === 'unknown') return ` The write may have happened.${again}`
   if (outcome === 'below-level') return ` Some replicas have stored the write, and it may spread to the others.${again}`
   if (code === 'QUORATE_UNAVAILABLE') return ' See quorate status, or try a lower --level.'
   return retry === 'safe' ? ' Try again.' : ''
 }
 
-function howToRepeat(operation: string, takesOperation: boolean): string {
-  if (!takesOperation) return ' Repeat the same command: it replaces the value.'
+function howToRepeat(operation: string | undefined): string {
+  if (operation === undefined) return ' Repeat the same command: it replaces the value.'
   return ` Retry with --operation ${operation}: the write is then applied at most once.`
 }
 

@@ -37,7 +37,7 @@ export type Outcome = 'none' | 'unknown' | 'below-level'
 
 /**
  * `safe`: the call can be repeated as it is; only `outcome` says whether anything was applied. `same-operation`: repeat it
- * with the error's `operation`, and it is applied at most once. `no`: repeating it cannot help.
+ * with the error's `operation`, and it is applied at most once. `no`: repeating it cannot help, or could apply it twice.
  */
 export type Retry = 'safe' | 'same-operation' | 'no'
 

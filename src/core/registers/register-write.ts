@@ -194,6 +194,7 @@ export class RegisterWrite extends RegisterOperation {
 const OUTCOME_UNKNOWN: Failure = {
   code: 'QUORATE_UNAVAILABLE',
   why: 'so many changes followed the first attempt that its outcome is unknown; read the key',
+  isFinal: true,
 }
 
 const VALUE_UNKNOWN: Failure = {

@@ -26,6 +26,8 @@ export interface Failure {
   /** Continues the message "put in carts: …". */
   readonly why: string
   readonly retryAfterMs?: number
+  /** Set if no retry of the operation can learn its outcome. */
+  readonly isFinal?: boolean
 }
 
 /** The number of replicas that an error reports, and the part of its message about the quorum. */
@@ -257,7 +259,7 @@ export abstract class Operation {
     const { received, shortfall } = this.tallied(code, names)
     const outcome = this.outcome()
     const isPermanent = PERMANENT.has(code)
-    const inDoubt = code === DROPPED.code ? 'no' : 'same-operation'
+    const inDoubt = code === DROPPED.code || failure.isFinal === true ? 'no' : 'same-operation'
     const retry = outcome !== 'none' ? inDoubt : isPermanent ? 'no' : 'safe'
     const reasons = this.#reasons(names)
     const details = listed({ ...reasons, ...this.#refusalsBy(names) })

@@ -8,7 +8,7 @@
  * `POST` changes typed keys: the body is `{"add":…}` or `{"remove":…}`. With `?type=` it registers the map.
  */
 import type { GetOptions } from '../../api/calls/call-options.ts'
-import type { MapEntry, MapSetOptions, ReplicatedMap } from '../../api/maps/map.ts'
+import type { MapEntry, MapSetOptions, ReplicatedMap, RetryOptions } from '../../api/maps/map.ts'
 import { TypedKeyspace } from '../../api/maps/typed-keyspace.ts'
 import type { Store } from '../../api/node/store.ts'
 import { invalid } from '../../core/base/errors.ts'
@@ -73,7 +73,7 @@ export class MapRoutes {
         `the values of ${name} have the type ${map.type}: change them with POST and {"add":…} or {"remove":…}`,
       )
     }
-    const receipt = await map.set(request.key, value, options)
+    const receipt = await map.set(request.key, value, { ...options, ...(await this.#retryOf(request)) })
     this.#registered.set(name, map)
     if (isCp) this.#registers.set(name, map)
     return jsonAnswer(200, { receipt })
@@ -97,7 +97,9 @@ export class MapRoutes {
     const options = this.#setOptions(request)
     const map = await this.#existing(request.keyspace)
     if (map === undefined) return jsonAnswer(404, { reason: 'no-such-map' })
-    return jsonAnswer(200, { receipt: await map.delete(request.key, options) })
+    return jsonAnswer(200, {
+      receipt: await map.delete(request.key, { ...options, ...(await this.#retryOf(request)) }),
+    })
   }
 
   /** A page of entries in key order. `next` is the `after` of the following page, if there is one. */
@@ -119,6 +121,14 @@ export class MapRoutes {
     const map = this.#store.typedAs(definition) ?? this.#store.map(name)
     this.#registered.set(name, map)
     return map
+  }
+
+  /** The writes of an AP map without a type are repeated as they are, so they ignore the header. */
+  async #retryOf({ headers, keyspace }: KeyRequest): Promise<RetryOptions> {
+    const operation = headers[OPERATION_HEADER]
+    if (operation === undefined) return {}
+    const definition = await this.#store.registered(keyspace)
+    return definition?.mode === 'cp' || definition?.type !== undefined ? { operation: String(operation) } : {}
   }
 
   #setOptions(request: KeyRequest): MapSetOptions {

@@ -162,7 +162,7 @@ class Workload {
     const reading = { timeoutMs: 120_000, ...(name === 'visits' && { level: 'all' }) }
     let lost = keys
     for (let from = 0; from < keys; from += READ_KEYS) {
-      const { size, errors } = await map.getMany(written.slice(from, from + READ_KEYS), reading)
+      const { errors, size } = await map.getMany(written.slice(from, from + READ_KEYS), reading)
       for (const { message } of errors.values()) failed.push(message)
       lost -= size + errors.size
     }
