@@ -30,7 +30,11 @@ type AskedPut = Omit<
 >
 
 /** Converts the result of a read. */
-export type Reading<V, Out> = (result: GetResult, call: ApGet<V, Out>) => Out
+export type Reading<V, Out> = (result: GetResult, call: EntryMaker<V>) => Out
+
+interface EntryMaker<V> {
+  entryOf(result: GetResult): Entry<V>
+}
 
 export class ApGet<V, Out> extends Finisher<Out> implements GetCall {
   readonly kind = 'get'
@@ -75,17 +79,17 @@ export class ApGet<V, Out> extends Finisher<Out> implements GetCall {
   }
 }
 
-export function asEntry<V>(result: GetResult, call: ApGet<V, Entry<V>>): Entry<V> {
+export function asEntry<V>(result: GetResult, call: EntryMaker<V>): Entry<V> {
   return call.entryOf(result)
 }
 
 /** The encoded value where that says all, and otherwise the entry. */
-export function asBytesOrEntry<V>(result: GetResult, call: ApGet<V, Uint8Array | Entry<V>>): Uint8Array | Entry<V> {
+export function asBytesOrEntry<V>(result: GetResult, call: EntryMaker<V>): Uint8Array | Entry<V> {
   return liveValueOf(result.record) ?? call.entryOf(result)
 }
 
 /** `Entry.newest`, usually without building an entry. Not for a keyspace with `resolve`: this runs in the engine's turn. */
-export function asNewest<V>(result: GetResult, call: ApGet<V, V | undefined>): V | undefined {
+export function asNewest<V>(result: GetResult, call: EntryMaker<V>): V | undefined {
   if (result.record === undefined) return undefined
   const value = liveValueOf(result.record)
   return value === undefined ? call.entryOf(result).newest : (decodeValue(value) as V)

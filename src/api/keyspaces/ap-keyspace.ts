@@ -28,6 +28,7 @@ import {
   refused,
   SCAN_FIELDS,
   UPDATE_FIELDS,
+  within,
   writeLevelIn,
   type GetOptions,
   type PutManyOptions,
@@ -43,7 +44,7 @@ import { AnswerSizes, distinctKeys, gathered, guarded, runAll, type Many } from 
 import { checkSession, type Session } from './session.ts'
 import { answered, called, isObserved, start, startAmong } from '../calls/tickets.ts'
 import { decodeValue, encodeValue } from '../values/value-codec.ts'
-import { newOperation, pagesOf, whenOpen, type KeyspaceConfig } from './keyspace-calls.ts'
+import { absenceOf, newOperation, pagesOf, whenOpen, type KeyspaceConfig } from './keyspace-calls.ts'
 import { writeMany } from './write-many.ts'
 import {
   changes,
@@ -124,8 +125,18 @@ export class ApKeyspace<V = unknown> {
 
   #readOnceOpen<Out>(key: string, options: GetOptions, reading: Reading<V, Out>): Promise<Out> {
     this.#checkRead(key, options)
-    return whenOpen(this.#config, options, (keyspace) =>
-      start(this.#config.engine, this.#getOf(keyspace, key, options, reading), options.signal),
+    const read = (): Promise<Out> =>
+      whenOpen(this.#config, options, (keyspace) =>
+        start(this.#config.engine, this.#getOf(keyspace, key, options, reading), options.signal),
+      )
+    const absence = absenceOf(
+      this.#config,
+      this.#config.session === undefined ? options : { ...options, maxStaleMs: 0 },
+    )
+    if (absence === undefined) return read()
+    const entryOf = (result: GetResult): Entry<V> => this.source.entryOf(key, result)
+    return absence.then((receipt) =>
+      receipt === undefined ? read() : reading({ kind: 'get', record: undefined, receipt }, { entryOf }),
     )
   }
 
@@ -185,6 +196,7 @@ export class ApKeyspace<V = unknown> {
     const { r: _, read: __, ...options } = given
     const startedAtMs = this.#config.engine.now.monoMs
     const allowance = new Allowance(options)
+    if (this.#config.opened() === undefined) await within(this.#config.open(), allowance.left)
     const entry = await this.get(key, { ...allowance.left, ...atLevel(readLevelIn(given)) })
     const { value } = entry
     if (entry.conflict && value === undefined) {
@@ -324,7 +336,7 @@ export class ApKeyspace<V = unknown> {
     const allowance = new Allowance(options)
     const startedAtMs = this.#config.engine.now.monoMs
     // Not through the session, whose write would then replace versions that the program has not seen.
-    const reader = new ApKeyspace<V>({ ...this.#config, session: undefined })
+    const reader = new ApKeyspace<V>({ ...this.#config, session: undefined, finder: undefined })
     const read = await reader.get(key, { ...allowance.left, ...atLevel(readLevelIn(options)) })
     return this.#afterRead(await this.#write(key, value, { ...options, ...allowance.left }, read), read, startedAtMs)
   }

@@ -13,12 +13,14 @@ import {
   SCAN_PAGE_MAX,
   within,
   type CallOptions,
+  type GetOptions,
   type ScanOptions,
 } from '../calls/call-options.ts'
 import type { Engine } from '../../runtime/engine.ts'
 import { checkKey } from '../calls/key-text.ts'
 import { called, PassThrough, start } from '../calls/tickets.ts'
 import type { Feeds } from './watch-feed.ts'
+import type { Receipt } from '../../core/requests/receipt.ts'
 
 export interface KeyspaceConfig {
   readonly name: string
@@ -31,6 +33,24 @@ export interface KeyspaceConfig {
   readonly newOperation: (keyspace: Keyspace, key: string) => OperationId
   /** The change feeds that the watchers of this process share. */
   readonly feeds: Feeds
+  /** Set if reads do not create the keyspace. */
+  readonly finder?: Finder | undefined
+}
+
+/** As in keyspace-finder.ts. */
+export interface Finder {
+  absence(maxStaleMs?: number): Promise<Receipt | undefined>
+  pause(): Promise<void>
+}
+
+/** For a read: resolves to a receipt if the keyspace does not exist. There is no promise if the read can go ahead. */
+export function absenceOf(
+  { finder, opened }: Pick<KeyspaceConfig, 'finder' | 'opened'>,
+  options: GetOptions,
+): Promise<Receipt | undefined> | undefined {
+  return finder === undefined || opened() !== undefined
+    ? undefined
+    : within(finder.absence(options.maxStaleMs), options)
 }
 
 type Openable = Pick<KeyspaceConfig, 'open' | 'opened'>
@@ -69,7 +89,7 @@ export function pageOf(
 
 /** The records of a scan, page by page. */
 export async function* pagesOf(
-  config: Openable & Pick<KeyspaceConfig, 'engine' | 'name'>,
+  config: Openable & Pick<KeyspaceConfig, 'engine' | 'name' | 'finder'>,
   range: Scanned,
   options: ScanOptions,
 ): AsyncGenerator<ScanResult['entries']> {
@@ -78,6 +98,8 @@ export async function* pagesOf(
   let limit = isLive === true ? Math.min(range.limit, SCAN_PAGE) : SCAN_PAGE
   const earlier = config.engine.endOfWrites(config.name)
   if (earlier !== undefined) await behindWrites(earlier, options)
+  const absence = absenceOf(config, options)
+  if (absence !== undefined && (await absence) !== undefined) return
   while (after !== undefined && range.limit > 0) {
     const page = await pageOf(config, { prefix, after, limit, isLive, omitsValues }, options)
     yield page.entries

@@ -14,10 +14,11 @@ import { wallClockMs } from '../../runtime/system/wall-clock.ts'
 import { CallName, errorOfCall } from '../calls/call-errors.ts'
 import { atLevel, checked, levelIn, NOTHING, optionsOf, rangeOf, SCAN_PAGE } from '../calls/call-options.ts'
 import { checkKey } from '../calls/key-text.ts'
-import { pageOf, whenOpen, type KeyspaceConfig } from './keyspace-calls.ts'
+import { absenceOf, pageOf, whenOpen, type KeyspaceConfig } from './keyspace-calls.ts'
 import { onAbort } from '../../runtime/system/abort-signals.ts'
 import { cursorText, parseCursor, type Cursor } from './watch-cursor.ts'
 import { versionOf, type Feed, type WatchedRead, type Sink } from './watch-feed.ts'
+import type { Receipt } from '../../core/requests/receipt.ts'
 
 /** Options of `watch`. */
 export interface WatchOptions {
@@ -77,6 +78,8 @@ export interface FollowSource<Entry> {
   readonly level?: Level | undefined
   readonly entryOf: (key: string, found: WatchedRead) => Entry
   readonly isThere: (entry: Entry) => boolean
+  /** Looks for the keyspace again, for a map that learns its mode only once that exists. */
+  readonly renewed?: () => Promise<FollowSource<Entry>>
 }
 
 const WATCH_FIELDS = ['key', 'prefix', 'initial', 'signal', 'level', 'r', 'read'] as const
@@ -141,13 +144,13 @@ export async function* changes<Entry>(
 }
 
 class Watcher<Entry> implements Sink {
-  readonly #source: FollowSource<Entry>
+  #source: FollowSource<Entry>
   readonly #range: WatchedRange
   /** The application's signal, and that of `watching`. */
   readonly #signals: readonly AbortSignal[]
-  readonly #cursor: Cursor | undefined
+  #cursor: Cursor | undefined
   readonly #remembers: boolean
-  readonly #isChangesOnly: boolean
+  #isChangesOnly: boolean
   readonly #level: Level | undefined
   /** When a watcher fails that could not read its first value. */
   #givesUpAtMs = Infinity
@@ -191,12 +194,71 @@ class Watcher<Entry> implements Sink {
   }
 
   async *run(): AsyncGenerator<FeedEvent<Entry>> {
+    if (this.#isStopped) return
+    const looking = absenceOf(this.#source.config, NOTHING)
+    const absence = looking && (await looking)
+    if (absence === undefined) return yield* this.#follow()
+    yield* this.#emptyState(absence)
+    await this.#creation()
+    // All that the new keyspace holds is a change.
+    this.#cursor = undefined
+    this.#isChangesOnly = false
+    let [isSynced, hasValues] = [false, false]
+    for await (const event of this.#follow({ hasBegun: true })) {
+      const isRepeated = event.kind === 'delete' ? !hasValues : event.kind === 'synced' && !isSynced
+      if (!isRepeated) yield event
+      hasValues ||= event.kind === 'set'
+      isSynced ||= !('entry' in event)
+    }
+  }
+
+  /** The first events in a keyspace that does not exist. A watcher that resumes from their cursor begins with a gap. */
+  *#emptyState(receipt: Receipt): Generator<FeedEvent<Entry>> {
+    const { name, feeds } = this.#source.config
+    const { prefix: key, isKey } = this.#range
+    const scope = { ...this.#range, clusterId: feeds.clusterId, name }
+    const cursor = cursorText(scope, { positions: [] }, { epoch: feeds.epoch, keyspace: { fingerprint: 0 } })
+    if (this.#cursor !== undefined) yield { kind: 'gap', cursor }
+    if (isKey && !this.#isChangesOnly)
+      yield {
+        kind: 'delete',
+        key,
+        entry: this.#source.entryOf(key, { kind: 'get', record: undefined, receipt }),
+        cursor,
+      }
+    yield { kind: 'synced', cursor }
+  }
+
+  /** Resolves once the keyspace exists, or the watcher has stopped. */
+  async #creation(): Promise<void> {
+    const look = async (): Promise<Receipt | undefined> => {
+      await this.#source.config.finder?.pause()
+      if (this.#isStopped) return undefined
+      this.#source = (await this.#source.renewed?.()) ?? this.#source
+      return absenceOf(this.#source.config, NOTHING)
+    }
+    const lookUntilFound = async (): Promise<void> => {
+      while ((await this.#retry(look)) !== undefined);
+    }
+    if (this.#isStopped) return
+    let listening: (() => void)[] = []
+    const stopped = new Promise<void>(
+      (resolve) => (listening = this.#signals.map((signal) => onAbort(signal, resolve))),
+    )
+    try {
+      await Promise.race([lookUntilFound(), stopped])
+    } finally {
+      for (const unlisten of listening) unlisten()
+    }
+  }
+
+  async *#follow({ hasBegun } = { hasBegun: false }): AsyncGenerator<FeedEvent<Entry>> {
     const { config } = this.#source
     if (this.#isStopped) return
     this.#keyspace = await whenOpen(config, NOTHING, (keyspace) => Promise.resolve(keyspace))
     if (this.#level !== undefined && this.#keyspace.definition.mode === 'cp')
       throw invalid('a watcher of a CP keyspace takes no level: its reads are always linearizable')
-    if (this.#cursor === undefined && !this.#isChangesOnly)
+    if (this.#cursor === undefined && !this.#isChangesOnly && !hasBegun)
       this.#givesUpAtMs = performance.now() + this.#keyspace.timeoutMs
     this.#join()
     const listening = this.#signals.map((signal) => onAbort(signal, () => this.#wake?.()))
@@ -311,7 +373,7 @@ class Watcher<Entry> implements Sink {
         return await read()
       } catch (error) {
         if (this.#isStopped) return undefined
-        if (!(error instanceof QuorateError) || error.retry === 'no') throw error
+        if (!(error instanceof QuorateError) || error.retry === 'no' || error.code === 'QUORATE_CLOSED') throw error
         if (performance.now() + PAUSE_MS >= this.#givesUpAtMs) throw cannotBegin(error)
         await new Promise((resolve) => setTimeout(resolve, PAUSE_MS))
       }

@@ -1,6 +1,7 @@
 /**
  * Creates the keyspace and map handles of one store. Handles with the same name and options share one registration, which is sent
- * with the first call. A handle asserts only the options that it names (core/model/options/named-options.ts).
+ * with the first call; a handle without registered options sends it with its first write.
+ * A handle asserts only the options that it names (core/model/options/named-options.ts).
  */
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { RecentMap } from '../../core/base/recent-map.ts'
@@ -48,6 +49,8 @@ import { CpMap } from './cp-map.ts'
 import { MapMemory } from './map-memory.ts'
 import { ReplicatedMap, type Copier, type MapBackend, type MapOptions } from './map.ts'
 import { typedKeyspace, type TypedKeyspaces } from './typed-keyspace.ts'
+import type { Receipt } from '../../core/requests/receipt.ts'
+import { KeyspaceFinder } from '../keyspaces/keyspace-finder.ts'
 
 export type AnyTyped<V> = TypedKeyspaces<V>[Datatype]
 
@@ -77,6 +80,8 @@ const NO_LOCAL_OPTIONS: LocalOptions = { repair: undefined, timeoutMs: undefined
 
 /** The registration of one keyspace name with one set of options. */
 interface Opening {
+  readonly name: string
+  finder?: KeyspaceFinder
   opening: Promise<Keyspace> | undefined
   opened: Keyspace | undefined
 }
@@ -140,7 +145,7 @@ export class KeyspaceHandles {
   /** Looks a name up in the registry. Registers nothing. */
   registered(name: string): Promise<KeyspaceDefinition | undefined> {
     checked(() => checkName(name))
-    return this.#register({ name, named: {}, local: NO_LOCAL_OPTIONS }, undefined)
+    return this.#register({ name, named: {}, local: NO_LOCAL_OPTIONS }, undefined).then(({ definition }) => definition)
   }
 
   keyspace<V>(
@@ -207,7 +212,14 @@ export class KeyspaceHandles {
     const backend = this.#backendFor(request, { resolve, level: apLevel, readFirst })
     const copierUntilOpen = (): Copier | undefined =>
       backend.isKnown() ? undefined : (value) => copyOfValue(value, valueBytesMax)
-    const settings = { inFlightMax, level, maxStaleMs, copierUntilOpen, engine: this.#parts.engine }
+    const settings = {
+      inFlightMax,
+      level,
+      maxStaleMs,
+      copierUntilOpen,
+      reader: backend.reader,
+      engine: this.#parts.engine,
+    }
     return new ReplicatedMap(name, backend.get, request.local.timeoutMs ?? timeoutMs, settings)
   }
 
@@ -218,10 +230,18 @@ export class KeyspaceHandles {
     const { named, adopts = false } = request
     let known = named.mode === undefined ? undefined : backendIn(named.mode, this.#config(request))
     let asked: Promise<MapBackend<V>> | undefined
+    /** The last read that looks for the keyspace. A write does not overtake it. */
+    let looking: Promise<unknown> | undefined
+    let checking: Promise<unknown> | undefined
+    // The keyspace that other handles have opened may have been dropped without this process hearing of it.
+    const check = (): Promise<unknown> | undefined =>
+      adopts && this.#openings.get(keyOf(request))?.opened !== undefined
+        ? (checking ??= this.registered(request.name).finally(() => (checking = undefined)))
+        : undefined
     const open = async (): Promise<MapBackend<V>> => {
       try {
-        // The keyspace that other handles have opened may have been dropped without this process hearing of it.
-        if (adopts && this.#openings.get(keyOf(request))?.opened !== undefined) await this.registered(request.name)
+        const before = looking ?? check()
+        if (before !== undefined) await before
         const config = this.#config(request)
         return (known = backendIn((await config.open()).definition.mode, config))
       } finally {
@@ -235,7 +255,29 @@ export class KeyspaceHandles {
         ? (asked = inBackground(open))
         : (known = backendIn(opened.definition.mode, this.#config(request)))
     }
-    return { get, isKnown: () => known !== undefined }
+    const look = async (maxStaleMs: number | undefined): Promise<MapBackend<V>> => {
+      const before = check()
+      if (before !== undefined) await before
+      const config = this.#config(request)
+      const absence = await config.finder?.absence(maxStaleMs)
+      if (absence !== undefined) return this.#apMap(absent(config, absence), own)
+      const found = backendIn((config.opened() as Keyspace).definition.mode, config)
+      if (asked === undefined) known ??= found
+      return found
+    }
+    const reader: LazyBackend<V>['reader'] = (maxStaleMs) => {
+      if (
+        (known ?? asked) !== undefined ||
+        namesOptions(request) ||
+        (!adopts && this.#openingOf(request).opened !== undefined)
+      )
+        return get()
+      const looked = (looking = inBackground(() => look(maxStaleMs)))
+      const forget = (): void => void (looking === looked && (looking = undefined))
+      looked.then(forget, forget)
+      return looked
+    }
+    return { get, reader, isKnown: () => known !== undefined }
   }
 
   #apMap<V>(config: KeyspaceConfig, own: OwnOptions<V>): ApMap<V> {
@@ -272,6 +314,9 @@ export class KeyspaceHandles {
       opened: () => opening.opened,
       newOperation: (keyspace, key) => coordinator.newOperation(keyspace, key, engine.now),
       feeds: this.#feeds,
+      finder: namesOptions(request)
+        ? undefined
+        : (opening.finder ??= new KeyspaceFinder(() => this.#lookUp(request, opening))),
       leader: () => opening.opened && coordinator.leaders.leader(opening.opened, engine.system.monotonicMs()),
     }
   }
@@ -281,17 +326,25 @@ export class KeyspaceHandles {
     const known = this.#openings.get(key)
     const isOver = known?.opened !== undefined && this.#parts.coordinator.hasDropped(known.opened)
     if (known !== undefined && !isOver) return known
-    const opening: Opening = { opening: undefined, opened: undefined }
+    const opening: Opening = { name: request.name, opening: undefined, opened: undefined }
     this.#openings.set(key, opening)
     return opening
   }
 
+  /** Opens the keyspace if it is registered, or a write is registering it. Otherwise resolves to the receipt of its absence. */
+  async #lookUp(request: Request, opening: Opening): Promise<Receipt | undefined> {
+    const result = opening.opening === undefined ? await this.#register(request, undefined) : undefined
+    if (result?.absence === undefined) await this.#open(request, opening, result?.definition)
+    return result?.absence
+  }
+
   /** A failed opening is forgotten, so that the next call tries again. */
-  #open(request: Request, opening: Opening): Promise<Keyspace> {
+  #open(request: Request, opening: Opening, found?: KeyspaceDefinition): Promise<Keyspace> {
     opening.opening ??= inBackground(() =>
-      this.#agree(request).then(
+      this.#agree(request, found).then(
         (keyspace) => {
           this.#warnOf(keyspace.definition)
+          for (const { name, finder } of this.#openings.values()) if (name === request.name) finder?.created()
           return (opening.opened = keyspace)
         },
         (error: unknown) => {
@@ -304,7 +357,7 @@ export class KeyspaceHandles {
   }
 
   /** Options that do not work with the defaults can still fit a keyspace that is registered. */
-  async #agree(request: Request): Promise<Keyspace> {
+  async #agree(request: Request, found: KeyspaceDefinition | undefined): Promise<Keyspace> {
     const { coordinator, membership } = this.#parts
     const opened = (definition: KeyspaceDefinition): ResolvedKeyspace => {
       const { timeoutMs, ttlMs } = request.local
@@ -312,9 +365,9 @@ export class KeyspaceHandles {
         ? { definition, repair: undefined, timeoutMs, ttlMs }
         : { ...request.local, definition }
     }
-    let offer = request.adopts === true ? undefined : this.#offerOf(request)
+    let offer = request.adopts === true || found !== undefined ? undefined : this.#offerOf(request)
     if (offer === undefined || offer instanceof QuorateError) {
-      const registered = await this.#register(request, undefined)
+      const registered = found ?? (await this.#register(request, undefined)).definition
       if (registered !== undefined) {
         proveQuorums(opened(registered), membership)
         return coordinator.keyspace(opened(registered))
@@ -322,7 +375,7 @@ export class KeyspaceHandles {
       offer = this.#offerOf(request)
       if (offer instanceof QuorateError) throw offer
     }
-    return coordinator.keyspace(opened((await this.#register(request, offer)) ?? offer))
+    return coordinator.keyspace(opened((await this.#register(request, offer)).definition ?? offer))
   }
 
   /** The definition to register among the present members, or the reason why there is none. */
@@ -341,12 +394,11 @@ export class KeyspaceHandles {
   #register(
     { name, named, local }: Pick<Request, 'name' | 'named' | 'local'>,
     definition: KeyspaceDefinition | undefined,
-  ): Promise<KeyspaceDefinition | undefined> {
+  ): Promise<OpenResult> {
     const tag = new PassThrough<OpenResult>()
     // A short timeout of the handle is meant for calls, which take fewer round trips than a registration.
     const timeoutMs = Math.max(local.timeoutMs ?? 0, this.#parts.limits.timeoutMs)
-    const opened = start(this.#parts.engine, { kind: 'open', tag, timeoutMs, name, definition, named }, undefined)
-    return opened.then((result) => result.definition)
+    return start(this.#parts.engine, { kind: 'open', tag, timeoutMs, name, definition, named }, undefined)
   }
 }
 
@@ -362,7 +414,21 @@ function checkReadFirst(readFirst: unknown, mode: unknown): void {
 
 interface LazyBackend<V> {
   readonly get: () => MapBackend<V> | Promise<MapBackend<V>>
+  /** As `MapSettings.reader`. */
+  readonly reader: (maxStaleMs: number | undefined) => MapBackend<V> | Promise<MapBackend<V>>
   readonly isKnown: () => boolean
+}
+
+/** Whether the handle names an option that is registered, so that its reads create the keyspace too. */
+function namesOptions({ named: { type, ...others }, adopts, offer }: Request): boolean {
+  if (adopts === true) return offer !== undefined
+  return type !== false || Object.values(others).some((value) => value !== undefined)
+}
+
+/** The keyspace as one read has found it: absent. */
+function absent(config: KeyspaceConfig, absence: Receipt): KeyspaceConfig {
+  const finder = { absence: async () => absence, pause: async () => config.finder?.pause() }
+  return { ...config, opened: () => undefined, finder }
 }
 
 /** Equal for requests that can share an opening. JSON has no `Infinity`. */

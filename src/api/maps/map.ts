@@ -132,12 +132,15 @@ export interface MapSettings {
    * caller may change those as soon as the call has returned.
    */
   readonly copierUntilOpen?: () => Copier | undefined
+  /** @internal The backend for one call that must not create the keyspace. That of an absent one reads no keys. */
+  readonly reader?: (maxStaleMs: number | undefined) => unknown
   /** @internal Ends the bounded reads from before a call that has emptied keys. */
   readonly engine?: Pick<Engine, 'emptied'>
 }
 
 export type Copier = <T>(value: T) => T
 
+type Later<V> = MapBackend<V> | Promise<MapBackend<V>>
 type Listing = 'entries' | 'keys' | 'values'
 
 const NO_VALUE = 'a value is undefined: use null, or delete the key'
@@ -167,24 +170,18 @@ export class ReplicatedMap<V = unknown> {
 
   /** The same map through a session, which gives read-your-writes and monotonic reads. */
   with(session: Session): ReplicatedMap<V> {
-    const backend = this.#backend
     const given = checked(() => checkSession(session))
-    return new ReplicatedMap(
-      this.name,
-      () => {
-        const known = backend()
-        return known instanceof Promise ? known.then((later) => later.with(given)) : known.with(given)
-      },
-      this.#timeoutMs,
-      this.#settings,
-    )
+    const through = (known: Later<V>): Later<V> =>
+      known instanceof Promise ? known.then((later) => later.with(given)) : known.with(given)
+    const settings = { ...this.#settings, reader: () => through(this.#reader()) }
+    return new ReplicatedMap(this.name, () => through(this.#backend()), this.#timeoutMs, settings)
   }
 
   /** The value, or `undefined` if the key does not exist. */
   get<_L extends Level>(key: string, options?: MapGetOptions): Promise<V | undefined> {
     return called('get', this, key, () => {
       if (this.#known !== undefined) return this.#known.get(key, this.#leveled(options, 'read'))
-      return this.#run(options, (backend) => backend.get(key, this.#leveled(options, 'read')))
+      return this.#read(options, (backend) => backend.get(key, this.#leveled(options, 'read')))
     })
   }
 
@@ -223,7 +220,7 @@ export class ReplicatedMap<V = unknown> {
     return called('setIfAbsent', this, key, () => {
       if (value === undefined) throw invalid(NO_VALUE)
       const given = this.#settings.copierUntilOpen?.()?.(value) ?? value
-      return this.#run(options, (backend) => backend.setIfAbsent?.(key, given, options) ?? needsCp())
+      return this.#runInCp(options, (backend) => backend.setIfAbsent?.(key, given, options) ?? needsCp())
     })
   }
 
@@ -236,7 +233,7 @@ export class ReplicatedMap<V = unknown> {
     options: Pick<MapSetOptions, 'fence' | 'timeoutMs' | 'signal'> = NOTHING,
   ): Promise<V | undefined> {
     return called('getAndDelete', this, key, () =>
-      this.#run(options, (backend) => backend.getAndDelete?.(key, options) ?? needsCp()).then((value) => {
+      this.#runInCp(options, (backend) => backend.getAndDelete?.(key, options) ?? needsCp()).then((value) => {
         this.#settings.engine?.emptied({ keyspace: this, key, isPrefix: false })
         return value
       }),
@@ -326,7 +323,7 @@ export class ReplicatedMap<V = unknown> {
     return called('transact', this, undefined, () => {
       const hasLimit = checked(() => typeof change !== 'function' || options?.timeoutMs !== undefined)
       const made = hasLimit ? change : givenUpAfter(this.#timeoutMs, change)
-      return this.#run(options, (backend) => backend.transact(keys, made, options))
+      return this.#runInCp(options, (backend) => backend.transact(keys, made, options))
     })
   }
 
@@ -335,7 +332,7 @@ export class ReplicatedMap<V = unknown> {
     return called('getMany', this, undefined, () => {
       const waits = this.#settings.copierUntilOpen?.() !== undefined
       const given = waits && Array.isArray(keys) ? [...(keys as readonly string[])] : keys
-      return this.#run(options, (backend) => backend.getMany(given, this.#leveled(options, 'read')))
+      return this.#read(options, (backend) => backend.getMany(given, this.#leveled(options, 'read')))
     })
   }
 
@@ -359,7 +356,7 @@ export class ReplicatedMap<V = unknown> {
   /** The receipt, siblings and versions behind a value. */
   details<_L extends Level>(key: string, options?: MapGetOptions): Promise<MapDetails<V>> {
     return called('details', this, key, () =>
-      this.#run(options, (backend) => backend.details(key, this.#leveled(options, 'read'))),
+      this.#read(options, (backend) => backend.details(key, this.#leveled(options, 'read'))),
     )
   }
 
@@ -411,7 +408,10 @@ export class ReplicatedMap<V = unknown> {
     return watching([options, ...more], (stop) => changesOfValues(this.#source, options, stop))
   }
 
-  readonly #source = async (): Promise<FollowSource<MapFound<V>>> => (await this.#backend()).source
+  readonly #source = async (): Promise<FollowSource<MapFound<V>>> => ({
+    ...(await this.#reader()).source,
+    renewed: this.#source,
+  })
 
   /** Keys in order. */
   async *keys<_L extends Level>(options?: MapRangeOptions): AsyncGenerator<string> {
@@ -425,7 +425,7 @@ export class ReplicatedMap<V = unknown> {
 
   async *#pages(options: MapRangeOptions | undefined, method: Listing): AsyncGenerator<Iterable<MapEntry<V>>> {
     try {
-      const backend = await this.#backend()
+      const backend = await this.#reader()
       yield* backend.pages(this.#leveled(options, 'scan'), method === 'keys' ? method : undefined)
     } catch (error) {
       throw errorOfCall(error, new CallName(method, this))
@@ -463,9 +463,26 @@ export class ReplicatedMap<V = unknown> {
     }
   }
 
+  #reader(maxStaleMs?: number): Later<V> {
+    return this.#known ?? (this.#settings.reader?.(maxStaleMs) as Later<V> | undefined) ?? this.#backend()
+  }
+
+  #read<T>(options: MapGetOptions | undefined, run: (backend: MapBackend<V>) => Promise<T>): Promise<T> {
+    const bound = this.#known === undefined ? this.#leveled(options, 'read')?.maxStaleMs : undefined
+    return this.#run(options, run, this.#reader(typeof bound === 'number' ? bound : undefined))
+  }
+
+  /** For a call that an AP map refuses, and that therefore must not create one. */
+  #runInCp<T>(options: CallOptions | undefined, run: (backend: MapBackend<V>) => Promise<T>): Promise<T> {
+    return this.#run(options, run, this.#reader())
+  }
+
   /** Looking up the registered definition counts towards the call's timeout, and its signal aborts it. */
-  #run<T>(options: CallOptions | undefined, run: (backend: MapBackend<V>) => Promise<T>): Promise<T> {
-    const backend = this.#known ?? this.#backend()
+  #run<T>(
+    options: CallOptions | undefined,
+    run: (backend: MapBackend<V>) => Promise<T>,
+    backend = this.#known ?? this.#backend(),
+  ): Promise<T> {
     if (!(backend instanceof Promise)) return run((this.#known = backend))
     const { signal, timeoutMs } = checked((): CallOptions => ({ ...(options ?? NOTHING) }))
     const isBounded = signal instanceof AbortSignal || typeof timeoutMs === 'number'
