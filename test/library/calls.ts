@@ -16,6 +16,7 @@ import {
 import { BackupKeyspace, keyspaceToRestore, type KeyCopy } from '../../src/api/backup/backup.ts'
 import { originOf } from '../../src/api/backup/restore-options.ts'
 import { afterDrops, type KeyspaceDefinition } from '../../src/core/model/options/keyspace-definition.ts'
+import { invalid } from '../../src/core/base/errors.ts'
 
 export const BRIEF_MS = 2_000
 
@@ -53,7 +54,19 @@ export const mergedIn = (store: Store): ReplicatedMap<string[]> =>
 interface Place {
   readonly name: string
   readonly key: string
+  /** That of the error whose advice the call follows. */
+  readonly operation?: string | undefined
 }
+
+const TAKE_OPERATION: ReadonlySet<string> = new Set([
+  'update',
+  'slow-update',
+  'set-new',
+  'count',
+  'tag',
+  'tag-many',
+  'merge',
+])
 
 function get(map: ReplicatedMap, way: Way, key: string): Promise<unknown> {
   if (way === 'many') return map.getMany([key, 'none', key]).then((values) => values.get(key))
@@ -72,7 +85,7 @@ export function fillersOf(call: Call, name: string): readonly string[] {
 
 function set(map: ReplicatedMap, way: Way, [key, value]: readonly [string, string]): Promise<unknown> {
   if (way === 'keyv') return new KeyvQuorate(map).setMany([{ key, value }])
-  return way === 'map' ? map.set(key, value) : quorateDriver(map).setItem(key, value)
+  return quorateDriver(map).setItem(key, value)
 }
 
 /** The time that a value has left, by the writer's clock. Nothing if the value cannot be read, which is no failure of the write. */
@@ -84,7 +97,7 @@ async function expiryOf(map: ReplicatedMap<string>, key: string): Promise<number
 function onMap(
   map: ReplicatedMap<string>,
   call: Extract<PlainCall, { readonly map: MapName }>,
-  { name, key }: Place,
+  { name, key, operation }: Place,
 ): Promise<unknown> {
   const append = (value = 'none'): string => `${value}+${name}`
   const untyped = map as ReplicatedMap
@@ -95,19 +108,19 @@ function onMap(
       return map.get(key, { maxStaleMs: call.maxStaleMs })
     case 'set':
       if (call.way === 'many') return map.setMany([...fillersOf(call, name), key].map((one) => [one, name]))
-      return set(untyped, call.way, [key, name])
+      return call.way === 'map' ? map.set(key, name, { operation }) : set(untyped, call.way, [key, name])
     case 'delete':
-      return call.way === 'map' ? map.delete(key) : quorateDriver(untyped).removeItem(key)
+      return call.way === 'map' ? map.delete(key, { operation }) : quorateDriver(untyped).removeItem(key)
     case 'set-brief':
       return map.set(name, name, { ttlMs: BRIEF_MS }).then(() => expiryOf(map, name))
     case 'take':
       return map.getAndDelete(key)
     case 'set-new':
-      return map.setIfAbsent(key, name)
+      return map.setIfAbsent(key, name, { operation })
     case 'update':
-      return map.update(key, append)
+      return map.update(key, append, { operation })
     case 'slow-update':
-      return map.update(key, (value) => sleep(15, append(value)))
+      return map.update(key, (value) => sleep(15, append(value)), { operation })
     case 'scan':
       return map
         .values({ prefix: key })
@@ -144,15 +157,17 @@ async function restoreLater(store: Store): Promise<void> {
 }
 
 /** A job is started by run.ts, which has to stop it. */
-export function carryOut({ store, maps }: Process, call: PlainCall, { name, key }: Place): Promise<unknown> {
-  if ('map' in call) return onMap(maps[call.map], call, { name, key })
+export function carryOut({ store, maps }: Process, call: PlainCall, { name, key, operation }: Place): Promise<unknown> {
+  if (operation !== undefined && !('way' in call ? call.way === 'map' : TAKE_OPERATION.has(call.kind)))
+    return Promise.reject(invalid(`${call.kind} takes no operation`))
+  if ('map' in call) return onMap(maps[call.map], call, { name, key, operation })
   switch (call.kind) {
     case 'count':
-      return store.map('counts', { type: 'counter' }).add(key, 1)
+      return store.map('counts', { type: 'counter' }).add(key, 1, { operation })
     case 'tag':
-      return store.map<string>('tags', { type: 'set' }).add(key, name)
+      return store.map<string>('tags', { type: 'set' }).add(key, name, { operation })
     case 'tag-many':
-      return store.map<string>('tags', { type: 'set' }).addMany(key, [name, `${name}+too`])
+      return store.map<string>('tags', { type: 'set' }).addMany(key, [name, `${name}+too`], { operation })
     case 'transfer':
       return accountsIn(store).transact(['from', 'to'], ([from = 0, to = 0]) => [from - 1, to + 1])
     case 'lock':
@@ -167,7 +182,7 @@ export function carryOut({ store, maps }: Process, call: PlainCall, { name, key 
       return limit.increment(key).then(({ totalHits }) => totalHits)
     }
     case 'merge':
-      return mergedIn(store).update(key, (names = []) => [...names, name])
+      return mergedIn(store).update(key, (names = []) => [...names, name], { operation })
     case 'session':
       return readOwnWrite(store, name)
     case 'note':

@@ -23,6 +23,8 @@ export interface Recorded {
   result?: unknown
   error?: unknown
   isKilled?: boolean
+  /** Whether it repeats a call as that one's error has said. */
+  isAdvised?: boolean
   /** What it leaves for later calls. */
   operation?: string | undefined
   context?: string

@@ -35,7 +35,12 @@ function keyCallOf(recorded: Recorded, { areReadsFinal, sinceMs }: OrderOptions)
     if (call.kind === 'set' || call.kind === 'delete') return call.kind === 'set' ? name : undefined
     // A retry that finds its update applied has no value.
     const made = `${value ?? 'none'}+${name}`
-    return (isInDoubt || made === result || (call.kind === 'append' && result === undefined)) && made
+    return (
+      (isInDoubt ||
+        made === result ||
+        ((call.kind === 'append' || recorded.error !== undefined) && result === undefined)) &&
+      made
+    )
   }
   // A scan reads only the keys that it lists.
   return { beganAtMs, endedAtMs, isInDoubt, isFinal: areReadsFinal && isRead(recorded) && call.kind !== 'scan', apply }

@@ -140,6 +140,18 @@ function callsEnd({ calls }: Observed): readonly string[] {
   })
 }
 
+/** docs/reference/errors.md: the repetition that an error advises is accepted, and applies no update twice. */
+function adviceHolds({ calls, maps, merged }: Observed): readonly string[] {
+  const stored = [...maps.values()].flatMap((views) => Object.values(views['client'] ?? {}))
+  const texts = [...calls.map(({ result }) => result), ...stored].filter((value) => typeof value === 'string')
+  const lists = [merged, ...texts.map((text) => text.split('+'))]
+  return calls.flatMap(({ isAdvised, call, name, error }) => {
+    if (isAdvised !== true) return []
+    if (hasCode(error, 'QUORATE_INVALID_OPTION')) return [`the advised retry of ${call.kind} ${name} is refused`]
+    return lists.some((names) => names.indexOf(name) !== names.lastIndexOf(name)) ? [`${name} counts twice`] : []
+  })
+}
+
 /** Whether the manual lets this call fail although every replica is reachable. */
 function mayFail(one: Recorded, { calls, beganAtMs }: Observed, { steps, hasShortGrace }: Program): boolean {
   const { call, error, first, source } = one
@@ -200,7 +212,7 @@ function failedWritesStayAway({ calls: attempts, maps, tags, merged, notes }: Ob
 /** docs/guide/datatypes.md and docs/guide/transactions.md: each change counts once, and a transaction is whole. */
 function changesCountOnce({ calls, count, tags, accounts: [from = 0, to = 0] }: Observed): readonly string[] {
   const counts = (kind: string, total: number): readonly string[] => {
-    const made = calls.filter(({ call, outcome }) => call.kind === kind && outcome !== 'none')
+    const made = withoutRetries(calls).filter(({ call, outcome }) => call.kind === kind && outcome !== 'none')
     const sure = made.filter(({ outcome }) => outcome === 'ok').length
     return total >= sure && total <= made.length ? [] : [`${sure} to ${made.length} of ${kind} came to ${total}`]
   }
@@ -264,6 +276,7 @@ function jobsRunOnce({ dues }: Observed): readonly string[] {
 const RULES: Readonly<Record<string, (observed: Observed, program: Program) => readonly string[]>> = {
   ...late,
   callsEnd,
+  adviceHolds,
   failedWritesStayAway,
   registersAreLinearizable,
   boundsHold,

@@ -32,6 +32,19 @@ interface Mirrors {
 
 /** The most updates of a busy program. */
 const PUSHES_MAX = 400
+const REPLACING: ReadonlySet<Call['kind']> = new Set(['set', 'delete', 'clear'])
+const COUNTED: ReadonlySet<Call['kind']> = new Set([
+  'update',
+  'slow-update',
+  'set-new',
+  'take',
+  'count',
+  'tag',
+  'tag-many',
+  'transfer',
+  'hit',
+  'merge',
+])
 const PROGRAM_MS_MAX = 5 * HANG_MS
 
 class Run {
@@ -189,6 +202,18 @@ class Run {
       this.#begin({ by, call: first.call, name: of, key: first.key, source: first.source, first })
   }
 
+  /** Repeats a plain write once, as its error says. Late calls have drawn retries. */
+  #followAdvice(failed: Recorded, { retry, outcome }: QuorateError): void {
+    const { by, call, name, key, isAdvised } = failed
+    if (retry === 'no' || isAdvised === true || !(REPLACING.has(call.kind) || COUNTED.has(call.kind))) return
+    // docs/reference/errors.md: a repeated `set` is a new write. The others still have to count once.
+    const isNew = retry === 'safe' && (outcome === 'none' || REPLACING.has(call.kind))
+    const again = { by, call, key, ...(isNew ? { name: `${name}r` } : { name, first: failed }) }
+    const recorded = failed.isKilled === true ? undefined : this.#begin(again)
+    if (recorded !== undefined)
+      Object.assign(recorded, { isAdvised: true, operation: retry === 'safe' ? undefined : failed.operation })
+  }
+
   #begin({ by, call, name, key, source, first, isLast = false }: Beginning): Recorded | undefined {
     const { world } = this.#fleet
     const isOwn = (one: Pick<Recorded, 'call' | 'key'>): boolean => one.call.kind.startsWith('own-') && one.key === key
@@ -210,6 +235,7 @@ class Run {
         outcome: known?.outcome === 'none' ? 'none' : 'unknown',
         operation: recorded.operation ?? known?.operation,
       })
+      if (known !== undefined) this.#followAdvice(recorded, known)
     }
     const cutOff = (): void =>
       void (by !== 'client' && !this.#isHealed && this.#operator.strike({ kind: 'isolate', replica: by }))
