@@ -25,7 +25,7 @@ export interface MountOptions {
    * The secret that requests have to send, as a bearer token or as the password of any user: at least 16 characters. Do not use
    * the `secret` of the cluster, since this one is sent with each request.
    */
-  readonly secret: string
+  readonly secret: string | undefined
 }
 
 export interface MountedHttp {

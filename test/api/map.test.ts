@@ -172,6 +172,7 @@ test('a resolve that throws for one key of many: that key fails, and the others 
   const blind = cluster().store.keyspace<string>(map.name)
   await Promise.all([blind.put('b', 'one'), blind.put('b', 'two'), map.set('a', 'fine'), map.set('c', 'fine')])
   const values = await map.getMany(['a', 'b', 'c'])
+  expect([...values.errors.keys()]).toEqual(['b'])
   expect(JSON.stringify(values)).toBe('{"a":"fine","c":"fine"}')
   expect(() => values.get('b')).toThrow('not these')
   const seen: string[] = []

@@ -21,14 +21,14 @@ describe('a call on many keys', () => {
     expect(await map.get('k', { level: 'one' })).toBe(2)
   })
 
-  test('setMany: the error has all fields of the key that it names', async () => {
+  test('setMany: the error has the counts of the key that it names, and the advice of the call', async () => {
     const cluster = await start()
     const map = cluster.node('a').map('m')
     await map.set('k', 0)
     cutOffSilently(cluster, 'a')
     const error = await errorOf(map.setMany({ k: 2 }, { timeoutMs: 100 }))
-    expect(error).toMatchObject({ outcome: 'below-level', retry: 'same-operation', required: 2, received: 1 })
-    expect(error.operation).toBeTypeOf('string')
+    expect(error).toMatchObject({ outcome: 'below-level', retry: 'safe', required: 2, received: 1 })
+    expect(error.operation).toBeUndefined()
   })
 
   test.for([

@@ -12,7 +12,7 @@ import { addressAmong, hostOf, isWildcard, nearestAddress } from './own-addresse
 
 export interface BindPlan extends Pick<ListenOptions, 'local' | 'handlers'> {
   readonly links: LinkOptions
-  readonly listen: { readonly host?: string; readonly port?: number } | undefined
+  readonly listen: { readonly host?: string | undefined; readonly port?: number | undefined } | undefined
   readonly advertise: string | undefined
   readonly shared: SharedServer | undefined
 }

@@ -134,10 +134,13 @@ export class ApKeyspace<V = unknown> {
       this.#config.session === undefined ? options : { ...options, maxStaleMs: 0 },
     )
     if (absence === undefined) return read()
-    const entryOf = (result: GetResult): Entry<V> => this.source.entryOf(key, result)
-    return absence.then((receipt) =>
-      receipt === undefined ? read() : reading({ kind: 'get', record: undefined, receipt }, { entryOf }),
-    )
+    return absence.then((receipt) => {
+      if (receipt === undefined) return read()
+      const result = { kind: 'get', record: undefined, receipt } as const
+      this.#config.checkLevel?.(key, levelIn(options))
+      this.#config.engine.telemetry.ended({ kind: 'get', keyspace: this }, result, performance.now() - receipt.ms)
+      return reading(result, { entryOf: () => this.source.entryOf(key, result) })
+    })
   }
 
   /** Returns the level of the read. */

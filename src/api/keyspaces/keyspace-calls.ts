@@ -35,6 +35,8 @@ export interface KeyspaceConfig {
   readonly feeds: Feeds
   /** Set if reads do not create the keyspace. */
   readonly finder?: Finder | undefined
+  /** For a read of an absent keyspace: throws for a level that a new one would refuse in either mode. */
+  readonly checkLevel?: (key: string, level: GetOptions['level']) => void
 }
 
 /** As in keyspace-finder.ts. */

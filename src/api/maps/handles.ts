@@ -33,7 +33,7 @@ import {
 } from '../../core/model/options/options.ts'
 import type { Level } from '../../core/model/quorum/level.ts'
 import type { OpenResult } from '../../core/registry/open.ts'
-import type { Keyspace } from '../../core/requests/keyspace.ts'
+import { Keyspace } from '../../core/requests/keyspace.ts'
 import { inBackground } from '../../runtime/async-context.ts'
 import type { Engine } from '../../runtime/engine.ts'
 import { checkBound, checked, levelIn, type ApHandleOptions, type CallDefaults } from '../calls/call-options.ts'
@@ -314,11 +314,24 @@ export class KeyspaceHandles {
       opened: () => opening.opened,
       newOperation: (keyspace, key) => coordinator.newOperation(keyspace, key, engine.now),
       feeds: this.#feeds,
+      checkLevel: (key, level) => this.#checkLevel(request, key, level),
       finder: namesOptions(request)
         ? undefined
         : (opening.finder ??= new KeyspaceFinder(() => this.#lookUp(request, opening))),
       leader: () => opening.opened && coordinator.leaders.leader(opening.opened, engine.system.monotonicMs()),
     }
+  }
+
+  #checkLevel(request: Request, key: string, level: Level | undefined): void {
+    if (level === undefined || level === 'stale' || level === 'linearizable') return
+    const definition = this.#offerOf(request)
+    if (definition instanceof QuorateError) return
+    const { membership, zone, isFleet, limits } = this.#parts
+    const keyspace = new Keyspace(
+      { ...request.local, definition },
+      { membership, zone, isFleet, timeoutMs: limits.timeoutMs },
+    )
+    keyspace.readChoice(keyspace.listOf(key), level)
   }
 
   #openingOf(request: Request): Opening {
