@@ -23,7 +23,7 @@ export interface MountOptions {
   readonly path?: string | undefined
   /**
    * The secret that requests have to send, as a bearer token or as the password of any user: at least 16 characters. Do not use
-   * the `secret` of the cluster, since this one is sent with each request.
+   * the `secret` of the cluster, since this one is sent with each request. `undefined` is refused.
    */
   readonly secret: string | undefined
 }

@@ -35,7 +35,7 @@ function rowsOf(name: keyof typeof MAPS): readonly Row[] {
   const map = ({ store }: Attempt) => store.map<number>(name, MAPS[name])
   const untyped = ({ store }: Attempt) => store.map(name, MAPS[name])
   const keyspace = ({ store }: Attempt) => store.keyspace<number>(name, { mode: isCp ? 'cp' : 'ap' } as { mode: 'ap' })
-  const value: Step = async (at) => Number((await map(at).get(at.key)) ?? 0)
+  const value: Step = async (at) => Number((await untyped(at).get(at.key)) ?? 0)
   const fill: Step = (at) => map(at).set(at.key, 1)
   const plain = isCp ? 'same-operation' : 'safe'
   const rows: Row[] = [

@@ -257,7 +257,7 @@ export function getOptionsOf(options: GetOptions): GetOptions {
   const { signal, timeoutMs, level, r, read, repair, maxStaleMs } = options
   const taken = { signal, timeoutMs, level, r, read, repair, maxStaleMs } satisfies Record<keyof GetOptions, unknown>
   checkTaken(taken)
-  return taken as GetOptions
+  return taken
 }
 
 function checkTaken({ signal, timeoutMs, maxStaleMs }: Readonly<Record<string, unknown>>): void {

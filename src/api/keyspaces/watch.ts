@@ -197,7 +197,10 @@ class Watcher<Entry> implements Sink {
     if (this.#isStopped) return
     const looking = absenceOf(this.#source.config, NOTHING)
     const absence = looking && (await looking)
-    if (absence === undefined) return yield* this.#follow()
+    yield* absence === undefined ? this.#follow() : this.#followOnceCreated(absence)
+  }
+
+  async *#followOnceCreated(absence: Receipt): AsyncGenerator<FeedEvent<Entry>> {
     yield* this.#emptyState(absence)
     await this.#creation()
     // All that the new keyspace holds is a change.

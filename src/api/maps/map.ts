@@ -486,7 +486,7 @@ export class ReplicatedMap<V = unknown> {
     if (!(backend instanceof Promise)) return run((this.#known = backend))
     const { signal, timeoutMs } = checked((): CallOptions => ({ ...(options ?? NOTHING) }))
     const isBounded = signal instanceof AbortSignal || typeof timeoutMs === 'number'
-    return (isBounded ? within(backend, { signal, timeoutMs } as CallOptions) : backend).then(run)
+    return (isBounded ? within(backend, { signal, timeoutMs }) : backend).then(run)
   }
 }
 

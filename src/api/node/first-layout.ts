@@ -13,7 +13,7 @@ import { askMembers, wasRemoved, type LayoutQueryPlan } from '../../runtime/memb
 import { readTransitions, withTransitions } from '../../runtime/upgrade/member-transitions.ts'
 
 /** The address of a replica, optionally with its zone. */
-export type Peer = string | { readonly url: string; readonly zone?: string }
+export type Peer = string | { readonly url: string; readonly zone?: string | undefined }
 
 /** The options of a node that concern the members. */
 export interface MemberOptions {
