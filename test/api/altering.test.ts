@@ -99,7 +99,7 @@ test('calls of all processes go on: none fails, and strict reads show what was a
     ]
     for (const change of changes) {
       await client.alterKeyspace(name, change)
-      await here.node('b').alterKeyspace(`${name}-cp`, { phase1: change.r as number, phase2: change.w as number })
+      await here.node('b').alterKeyspace(`${name}-cp`, { phase1: change.r, phase2: change.w })
     }
   } finally {
     load.isOver = true

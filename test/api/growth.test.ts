@@ -165,7 +165,7 @@ test('a key of 128 bytes after twenty sets: takes at most 300 bytes once its ret
 
 test('watchers that began at different times, beside steady writes: are each visited twice in a heartbeat', async () => {
   await using cluster = await startLocalCluster({ replicas: 3, heartbeatMs: 1_000 })
-  const rooms = cluster.node('a').map<number>('rooms')
+  const rooms = cluster.node('a').map<number>('rooms', { mode: 'ap' })
   const watchers = Array.from({ length: 100 }, (_, at) => rooms.watch({ key: `room-${at}` }))
   for (const watcher of watchers) await Promise.all([watcher.next(), sleep(40)])
   using visits = vi.spyOn(ChangeListener.prototype, 'begin')

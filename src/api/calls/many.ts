@@ -295,7 +295,10 @@ export function guarded<Read extends Many<unknown>>(read: Read): Read {
  * For writes that are to have succeeded for every key: throws the first error, with the number of keys that failed. The call can be
  * repeated as a whole, unless a key is refused for good, or its condition would fail on the keys that are written.
  */
-export function allOf<T>(outcome: Many<T>, { isConditional } = { isConditional: false }): Many<T> {
+export function allOf<T>(
+  outcome: Many<T>,
+  { isConditional = false }: { readonly isConditional?: boolean } = {},
+): Many<T> {
   const { errors, results } = outcome
   const [first] = errors
   if (first === undefined) return outcome

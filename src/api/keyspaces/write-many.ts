@@ -55,7 +55,7 @@ class EncodedWrite<T> {
   readonly options: PutManyOptions
   readonly ends: Ends<T>
   readonly index: number
-  dueAtMs = Infinity
+  dueAtMs: number = Infinity
 
   constructor(key: string, value: Uint8Array | null, options: PutManyOptions, ends: Ends<T>, index: number) {
     this.options = options

@@ -67,7 +67,8 @@ test('what a client has no right for: keys, keyspaces that are new, locks, group
   const forbidden = expect.objectContaining(refused) as Error
   await expect(shop.map('secrets').get('a')).rejects.toMatchObject(refused)
   const message = matching('new is not registered yet, and client shop lacks the right "write new/*"')
-  await expect(shop.map('new').get('a')).rejects.toMatchObject({ ...refused, message })
+  expect(await shop.map('new').get('a')).toBeUndefined()
+  await expect(shop.map('new', { mode: 'ap' }).get('a')).rejects.toMatchObject({ ...refused, message })
   await expect(shop.withLock('nightly', () => 1)).rejects.toMatchObject(refused)
   expect(() => shop.campaign('nightly')).toThrow(forbidden)
   expect(() => shop.observe('nightly')).toThrow(forbidden)
