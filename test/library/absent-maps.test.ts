@@ -57,3 +57,16 @@ test.for(['ap', 'cp'] as const)(
       await Promise.all([one.return(undefined), all.return(undefined)])
     }),
 )
+
+test('a watcher that lacks its replicas when the map is created: waits for them', () =>
+  explore(ONCE, async ({ nodes: [page, shop], faults }) => {
+    const events = page.map('seats').watch({ key: '1a' })
+    await events.next()
+    await shop.map('seats').set('1a', 'alice', { level: 'all' })
+    faults.partition(['a'])
+    const waiting = events.next()
+    await sleep(20_000)
+    await faults.heal()
+    expect((await waiting).value).toMatchObject({ value: 'alice' })
+    await events.return(undefined)
+  }))

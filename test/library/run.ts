@@ -121,7 +121,11 @@ class Run {
     const names = new Set(['plain', ...used, ...(this.#program.isBusy ? ['lists'] : [])])
     const keyspaces = Object.entries({ ...MAPS, ...KEYSPACES }).filter(([name]) => names.has(name))
     const store = this.#fleet.store('a')
-    await Promise.all(keyspaces.map(([name, options]) => store.map(name, options as MapOptions).get('none', PATIENTLY)))
+    await Promise.all(
+      keyspaces.map(([name, options]) =>
+        store.map(name, { mode: 'ap', ...options } as MapOptions).get('none', PATIENTLY),
+      ),
+    )
     this.#isBusy = this.#program.isBusy
     if (this.#isBusy) void this.#keepBusy()
   }

@@ -207,11 +207,24 @@ class Watcher<Entry> implements Sink {
     this.#cursor = undefined
     this.#isChangesOnly = false
     let [isSynced, hasValues] = [false, false]
-    for await (const event of this.#follow({ hasBegun: true })) {
+    for await (const event of this.#followAsRunning()) {
       const isRepeated = event.kind === 'delete' ? !hasValues : event.kind === 'synced' && !isSynced
       if (!isRepeated) yield event
       hasValues ||= event.kind === 'set'
       isSynced ||= !('entry' in event)
+    }
+  }
+
+  /** A watcher that has given events waits for replicas, where one that begins would fail. */
+  async *#followAsRunning(): AsyncGenerator<FeedEvent<Entry>> {
+    while (!this.#isStopped) {
+      try {
+        yield* this.#follow({ hasBegun: true })
+      } catch (error) {
+        if (!(error instanceof QuorateError) || error.code !== 'QUORATE_UNAVAILABLE' || error.retry === 'no')
+          throw error
+        this.#error = undefined
+      }
     }
   }
 
