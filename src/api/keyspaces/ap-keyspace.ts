@@ -42,7 +42,7 @@ import { ApGet, ApPut, asEntry, asNewest, type Reading } from './ap-calls.ts'
 import { checkKey } from '../calls/key-text.ts'
 import { AnswerSizes, distinctKeys, gathered, guarded, runAll, type Many } from '../calls/many.ts'
 import { checkSession, type Session } from './session.ts'
-import { answered, called, isObserved, start, startAmong } from '../calls/tickets.ts'
+import { answered, called, isObserved, PassThrough, start, startAmong } from '../calls/tickets.ts'
 import { decodeValue, encodeValue } from '../values/value-codec.ts'
 import { absenceOf, newOperation, pagesOf, whenOpen, type KeyspaceConfig } from './keyspace-calls.ts'
 import { writeMany } from './write-many.ts'
@@ -166,6 +166,25 @@ export class ApKeyspace<V = unknown> {
   /** Deletes a key: the tombstone replaces what `context` has seen; other versions stay. */
   delete<_L extends Level>(key: string, options: PutOptions = NOTHING): Promise<Put> {
     return called('delete', this, key, () => this.#write(key, null, options))
+  }
+
+  /**
+   * @internal Without a `context`, deletes the versions that a read finds. As in a map, that read needs no more
+   * replicas than the delete.
+   */
+  async deleteCurrent(key: string, options: PutOptions): Promise<Put> {
+    if (options.context !== undefined) return this.delete(key, options)
+    const { engine, limits } = this.#config
+    const { signal, timeoutMs, level = options.w } = options
+    const startedAtMs = engine.now.monoMs
+    checkKey(key, limits)
+    const found = await whenOpen(this.#config, options, (keyspace) => {
+      const mayBePartial = !keyspace.writeChoice(keyspace.listOf(key), level).containsReadQuorum
+      const read = { kind: 'get', tag: new PassThrough<GetResult>(), keyspace, key, timeoutMs, mayBePartial } as const
+      return start(engine, read, signal)
+    })
+    const entry = this.source.entryOf(key, found)
+    return this.#afterRead(await this.delete(key, { ...options, context: entry.context }), entry, startedAtMs)
   }
 
   /**

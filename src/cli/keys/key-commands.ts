@@ -29,7 +29,6 @@ import {
   ttlOf,
 } from './register-commands.ts'
 import { deleteTyped, getTyped, scanTyped, typedIn } from './typed-commands.ts'
-import { readLevelOf } from '../../core/model/quorum/level.ts'
 
 const WRITE_OPTIONS: Readonly<Record<string, Option>> = {
   level: LEVEL_OPTION,
@@ -163,10 +162,7 @@ ${CLIENT_NOTES}`,
       if (typed !== undefined) return deleteTyped(typed, input, output)
       const keyspace = await existing(client, input.positional(0))
       if (keyspace.mode === 'cp') return deleteRegister(keyspace, input, output)
-      const options = putOptions(input)
-      const context =
-        options.context ?? (await keyspace.get(key, withoutUndefined({ level: readLevelOf(options.level) }))).context
-      printPut(await keyspace.delete(key, { ...options, context }), output)
+      printPut(await keyspace.deleteCurrent(key, putOptions(input)), output)
     }),
 }
 

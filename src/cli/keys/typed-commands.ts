@@ -82,6 +82,6 @@ export async function scanTyped(keyspace: AnyTyped, input: Input, output: Output
 }
 
 export async function deleteTyped(keyspace: AnyTyped, input: Input, output: Output): Promise<void> {
-  const receipt = await keyspace.delete(input.positional(1), levelOf(input))
+  const receipt = await keyspace.delete(input.positional(1), { ...levelOf(input), operation: input.text('operation') })
   output.print({ receipt }, okText(receipt))
 }

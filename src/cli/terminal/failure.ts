@@ -68,7 +68,8 @@ function nextStep({ code, outcome, retry, operation, required }: QuorateError, t
   const again = retry === 'no' ? '' : howToRepeat(takesOperation ? operation : undefined)
   if (outcome === 'unknown') return ` The write may have happened.${again}`
   if (outcome === 'below-level') return ` Some replicas have stored the write, and it may spread to the others.${again}`
-  if (code === 'QUORATE_UNAVAILABLE') return ' See quorate status, or try a lower --level.'
+  if (code === 'QUORATE_UNAVAILABLE')
+    return required > 1 ? ' See quorate status, or try a lower --level.' : ' See quorate status.'
   return retry === 'safe' ? ' Try again.' : ''
 }
 

@@ -73,15 +73,11 @@ export class KvRoutes {
   }
 
   async delete(request: KeyRequest): Promise<Answer> {
-    const { key, signal } = request
     const keyspace = await this.#existing(request.keyspace)
     if (keyspace?.mode === 'cp') return deleteRegister(keyspace, this.#bounded(request))
     const options = this.#putOptions(request)
     if (keyspace === undefined) return noSuchKeyspace()
-    const { timeoutMs } = options
-    const read = { signal, ...(timeoutMs !== undefined && { timeoutMs }) }
-    const context = options.context ?? (await keyspace.get(key, read)).context
-    return putAnswer(await keyspace.delete(key, { ...options, context }))
+    return putAnswer(await keyspace.deleteCurrent(request.key, options))
   }
 
   /** A page of a keyspace in key order. `next` is the `after` of the following page, if there is one. */
