@@ -78,3 +78,29 @@ test('the options of a fleet: can be altered while one process runs', () =>
     await settledFleet(rack, 'bcd')
     expect((await flags.set('sale', true)).reached).toBe(4)
   }))
+
+test('the delete of commands and of /kv: needs only the write quorum', () =>
+  inRack({}, async (rack) => {
+    await rack.named('abc')
+    const events = rack.node('a').keyspace('events', { mode: 'ap', r: 3, w: 1 })
+    await events.put('door', 'open')
+    rack.crash('c')
+    await sleep(3_000)
+    expect((await events.deleteCurrent('door', {})).receipt.strict).toBe(false)
+    expect((await events.get('door', { level: 2 })).deleted).toBe(true)
+  }))
+
+test('a read that waits for longer than a record may travel: still repairs and answers', () =>
+  inRack({ horizonMs: 8_000, hintAgeMsMax: 2_000 }, async (rack) => {
+    await rack.named('abc')
+    const carts = rack.node('a').map('carts')
+    await carts.set('first', 1)
+    rack.crash('c')
+    rack.machine('b').disk.isFull = true
+    await carts.set('alice', 1, { level: 'one' })
+    await sleep(100)
+    rack.machine('b').disk.isFull = false
+    rack.machine('b').pause()
+    setTimeout(() => rack.machine('b').resume(), 1_950)
+    expect(await carts.get('alice')).toBe(1)
+  }))

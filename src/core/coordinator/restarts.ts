@@ -104,6 +104,11 @@ export class Restarts {
     }
   }
 
+  /** A read has waited for so long that no replica takes its record as a repair any more (tombstones/message-age.ts). */
+  afterAging(operation: Operation, now: Now, step: Step): void {
+    if (operation.call?.kind === 'get') this.#restart(operation, now, step)
+  }
+
   #restart(operation: Operation, now: Now, step: Step): void {
     const call = operation.renewal
     this.#config.remove(operation)
