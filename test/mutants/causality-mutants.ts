@@ -195,7 +195,7 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
   {
     name: 'erased-timestamp-forgotten',
     file: 'core/tombstones/erased-floor.ts',
-    before: 'return at <= this.newestOf(kind)',
+    before: 'return at <= newest',
     after: 'return at < 0',
     breaks: 'a late retry does not bring back a deleted key',
     tests: TOMBSTONE_GC,

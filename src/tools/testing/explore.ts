@@ -14,22 +14,22 @@ import { runOnce, type Failure, type Simulation } from './run.ts'
 /** The options of `CoreOptions`, such as `timeoutMs`, apply to every node. */
 export interface ExploreOptions extends CoreOptions {
   /** The number of nodes, named `a`, `b`, `c` and so on. 3 by default, 1 to 9. */
-  readonly replicas?: number
+  readonly replicas?: number | undefined
   /** The zone of each node, in order. None by default. */
-  readonly zones?: readonly string[]
+  readonly zones?: readonly string[] | undefined
   /**
    * False by default. With `true`, `faults.during` also destroys one disk in some runs, which loses writes that only one replica has
    * acknowledged.
    */
   readonly losesDisks?: boolean | undefined
   /** The number of runs, with the seeds 1, 2, 3 and so on. 100 by default. */
-  readonly runs?: number
+  readonly runs?: number | undefined
   /**
    * Runs only this seed, as a failure has printed it. The environment variable `QUORATE_SEED` by default.
    *
    * `'17:3,9'` is seed 17 with only its faults 3 and 9.
    */
-  readonly seed?: number | string
+  readonly seed?: number | string | undefined
 }
 
 interface Plan {

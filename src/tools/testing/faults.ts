@@ -11,7 +11,7 @@ export interface PartitionOptions {
    * False by default: the nodes find out after two heartbeats, and calls until then time out. With `true` they know at
    * once, and a call that needs the other side fails at once with `QUORATE_UNAVAILABLE`.
    */
-  readonly noticed?: boolean
+  readonly noticed?: boolean | undefined
 }
 
 /** Faults drawn from the seed or injected by hand. Nodes are named by their ids. Faults add up until `heal`. */

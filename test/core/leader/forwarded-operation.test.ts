@@ -139,7 +139,7 @@ test('a repeated attempt of which the leader cannot tell whether it was applied:
   submitted()
   submitted()
   answer(resultOf({ kind: 'forgotten' }))
-  expect(turn.result).toMatchObject({ code: 'QUORATE_UNAVAILABLE', outcome: 'unknown', retry: 'same-operation' })
+  expect(turn.result).toMatchObject({ code: 'QUORATE_UNAVAILABLE', outcome: 'unknown', retry: 'no' })
 })
 
 const MISSING = { value: null, revision: 0 }
