@@ -32,7 +32,7 @@ test('full disks: status, metrics, notices and margins tell it, here and elsewhe
   disk.isFull = true
   expect(node.status()).toMatchObject({ standing: 'serving', refuses: ['writes', 'cp-votes', 'leader-votes'] })
   await until(() => Object.values(store.status().replicas).every(({ refuses }) => refuses.includes('writes')))
-  expect(marginsOf(store, 'ap')).toMatchObject({ read: 1, write: -1, all: 0 })
+  expect(marginsOf(store, 'ap')).toMatchObject({ read: 1, write: -1, all: -1 })
   expect(marginsOf(store, 'cp')).toMatchObject({ write: -1 })
   expect(store.health().obstacles[0]).toMatchObject({ code: 'no-quorum' })
   expect(store.health().obstacles[0]?.message).toContain('; a refuses writes, cp-votes, leader-votes')

@@ -1,4 +1,4 @@
-/** The margins of a process follow the members, and say what its calls meet. */
+/** What calls, margins and the fleet do while some replicas of a map are missing. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { connect, startLocalCluster } from '../../src/index.ts'
