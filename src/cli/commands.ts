@@ -21,6 +21,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Loader>>>> = {
     put: async () => (await import('./keys/key-commands.ts')).putCommand,
     add: async () => (await import('./keys/typed-commands.ts')).addCommand,
     remove: async () => (await import('./keys/typed-commands.ts')).removeCommand,
+    inspect: async () => (await import('./keys/inspect.ts')).inspectCommand,
     import: async () => (await import('./transfer/import.ts')).importCommand,
     export: async () => (await import('./transfer/export.ts')).exportCommand,
     quorums: async () => (await import('./tools/quorums.ts')).quorumsCommand,

@@ -144,6 +144,11 @@ export const once: readonly [Promise<boolean>, Promise<string | undefined>, Prom
   map.watch({ initial: false }),
 ]
 
+export const vectors: Promise<string | undefined>[] = [
+  map.details('k').then(({ vector }) => vector),
+  counter.details('k').then(({ vector }) => vector),
+]
+
 export const ifUnchanged = [map.set('k', 'v', { ifRevision: 1 }), map.delete('k', { ifRevision: 1 })]
 
 export const leveled = [

@@ -111,6 +111,11 @@ export class Entry<V> {
     return value === undefined ? this.highest : value
   }
 
+  /** @internal */
+  get record(): StoredRecord | undefined {
+    return this.#record
+  }
+
   /** @internal The value of the version with the highest rank, without `resolve`. */
   get highest(): V | undefined {
     const value = this.#newestVersion()?.value

@@ -75,6 +75,7 @@ export async function newOperation(config: KeyspaceConfig, key: string): Promise
 
 type Scanned = Pick<ScanCall, 'prefix' | 'after' | 'limit' | 'isLive' | 'omitsValues'>
 
+/** @internal */
 export function pageOf(
   config: Openable & Pick<KeyspaceConfig, 'engine' | 'name'>,
   where: Scanned,
@@ -89,7 +90,7 @@ export function pageOf(
   return called('scan', config, undefined, () => whenOpen(config, options, read))
 }
 
-/** The records of a scan, page by page. */
+/** @internal The records of a scan, page by page. */
 export async function* pagesOf(
   config: Openable & Pick<KeyspaceConfig, 'engine' | 'name' | 'finder'>,
   range: Scanned,

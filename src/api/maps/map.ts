@@ -82,6 +82,8 @@ export interface MapDetails<V> {
   readonly siblings: readonly V[]
   /** When and by whom each version was written, tombstones included. Empty in a CP keyspace. */
   readonly versions: readonly VersionInfo<V>[]
+  /** The version vector by replica names, such as `a:2 b:1`. `undefined` with `lww`, in a CP keyspace, and for a key without a record. */
+  readonly vector?: string | undefined
   /** The register's revision, in a CP keyspace. */
   readonly revision: number | undefined
   /** When the value expires. `undefined` if it does not, or if there is none. */

@@ -34,6 +34,8 @@ export interface TypedDetails<Value> {
   readonly found: boolean
   /** The result of `get`. */
   readonly value: Value
+  /** The version vector by replica names, such as `a:2 b:1`. `undefined` for a key without a record. */
+  readonly vector?: string | undefined
   /** The receipt of the read. */
   readonly receipt: Receipt
   /** Always `undefined`: counters, sets and maps of fields do not expire. */
@@ -63,7 +65,10 @@ export abstract class TypedKeyspace<Value> {
 
   /** The value: 0 or empty if the key does not exist. */
   get<_L extends Level>(key: string, options?: GetOptions): Promise<Value> {
-    return called('get', this, key, async () => (await this.details(key, options)).value)
+    return called('get', this, key, async () => {
+      const { record } = await this.calls.get(key, options)
+      return (typedValue(this.type, versionsOf(record)) ?? emptyValue(this.type)) as Value
+    })
   }
 
   /** The value, whether the key exists, and the receipt. */
@@ -71,7 +76,8 @@ export abstract class TypedKeyspace<Value> {
     return called('details', this, key, async () => {
       const { record, receipt } = await this.calls.get(key, options)
       const value = typedValue(this.type, versionsOf(record))
-      return { found: value !== undefined, value: (value ?? emptyValue(this.type)) as Value, receipt }
+      const vector = this.config.coordinator.peers.vectorOf(record)
+      return { found: value !== undefined, value: (value ?? emptyValue(this.type)) as Value, vector, receipt }
     })
   }
 

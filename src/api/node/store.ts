@@ -41,6 +41,7 @@ import { membersOf, type ClusterMember, type ReplaceOptions } from '../members/m
 import type { Health, KeyspaceHealth } from '../status/health.ts'
 import type { Obstacle } from '../status/readiness.ts'
 import { StoreMonitor, type StoreStatus } from '../status/store-monitor.ts'
+import { inspectKey, type InspectedCopy } from './inspect.ts'
 import type { Wiring } from './wiring.ts'
 
 const CALL_FIELDS = ['signal', 'timeoutMs'] as const
@@ -155,6 +156,12 @@ export abstract class Store {
   async registered(name: string): Promise<KeyspaceDefinition | undefined> {
     const definition = await this.#handles.registered(name)
     return definition && this.#inEffect(definition)
+  }
+
+  /** @internal Each replica's copy of a key, or `undefined` if the keyspace is not registered. Repairs and registers nothing. */
+  async inspectKey(name: string, key: string): Promise<readonly InspectedCopy[] | undefined> {
+    const definition = await this.#handles.registered(name)
+    return definition && inspectKey(this.#parts, definition, key)
   }
 
   /** Applications see the `n` and the quorums that calls currently use. */

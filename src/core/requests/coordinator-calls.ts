@@ -82,6 +82,13 @@ export interface RestoreCall extends CallBase {
   readonly skipsAbsent?: boolean
 }
 
+/** Reads the copy of each replica, and repairs none. */
+export interface InspectCall extends CallBase {
+  readonly kind: 'inspect'
+  readonly keyspace: Keyspace
+  readonly key: string
+}
+
 export interface CollectionsCall extends CallBase {
   readonly kind: 'collections'
   readonly keyspace: Keyspace
@@ -168,5 +175,13 @@ export interface EnumerateCall extends CallBase {
 }
 
 /** Calls for a keyspace that is open. */
-export type KeyspaceCall = GetCall | PutCall | RestoreCall | CollectionsCall | RegisterReadCall | ChangeCall | ScanCall
+export type KeyspaceCall =
+  | GetCall
+  | PutCall
+  | RestoreCall
+  | CollectionsCall
+  | InspectCall
+  | RegisterReadCall
+  | ChangeCall
+  | ScanCall
 export type Call = KeyspaceCall | OpenCall | DropCall | AlterCall | EnumerateCall

@@ -104,6 +104,7 @@ function missingIn(rights: KeyspaceRights, call: Exclude<Call, EnumerateCall>): 
       return rights.toReadFrom(call.prefix)
     case 'get':
     case 'register-get':
+    case 'inspect':
       return rights.toRead(call.key)
     case 'put':
     case 'restore':

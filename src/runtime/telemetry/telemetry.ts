@@ -17,13 +17,14 @@ import { Tallies } from './tallies.ts'
 
 /** A finished call on a keyspace. Register changes and deletes count as puts. */
 interface EndedCall {
-  readonly kind: 'get' | 'put' | 'register-get' | 'change' | 'scan' | 'restore' | 'collections'
+  readonly kind: 'get' | 'put' | 'register-get' | 'change' | 'scan' | 'restore' | 'collections' | 'inspect'
   readonly keyspace: { readonly name: string }
 }
 
 const OPERATION: Readonly<Record<EndedCall['kind'], string>> = {
   get: 'get',
   'register-get': 'get',
+  inspect: 'get',
   put: 'put',
   restore: 'put',
   change: 'put',
