@@ -1,6 +1,7 @@
 /**
  * A real Chromium for tests of the page, where one is installed; whatever it says on its console fails them.
  */
+import path from 'node:path'
 import { chromium, type Browser, type Page } from 'playwright-core'
 import { chromiumPath } from '../machine.ts'
 
@@ -13,6 +14,9 @@ export const ARGS = [
   '--disable-component-update',
   '--disable-sync',
 ]
+
+/** Where pictures of the page go, for those who want to look; none by default. */
+const PICTURES = process.env['EXPLORER_PICTURES']
 
 /** What a window shows: by default, of a desk. */
 export interface Look {
@@ -35,6 +39,19 @@ export class Window {
     })
     page.on('pageerror', (error) => this.complaints.push(error.message))
     page.setDefaultTimeout(30_000)
+  }
+
+  /** Saves the page as a phone and a desk show it, if pictures are wanted. */
+  async pictures(name: string): Promise<void> {
+    const before = this.page.viewportSize()
+    if (PICTURES === undefined || before === null) return
+    for (const width of [390, 1280]) {
+      await this.page.setViewportSize({ width, height: 800 })
+      // The replicas glide to their new places.
+      await this.page.waitForTimeout(1_000)
+      await this.page.screenshot({ path: path.join(PICTURES, `${name}-${width}.png`), fullPage: true })
+    }
+    await this.page.setViewportSize(before)
   }
 
   /** Presses what is named so, in the menu of what is named so. */

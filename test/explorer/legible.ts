@@ -58,7 +58,7 @@ export const OVERFLOWING = `(() => {
     return left >= box.left - 1 && right <= box.right + 1
   }
   const found = []
-  for (const panel of document.querySelectorAll('.panel, .summaries, header, #call')) {
+  for (const panel of document.querySelectorAll('.panel, .summaries, header, #call, #quorum-choice, .telling, .board-row')) {
     for (const element of panel.querySelectorAll('*')) {
       if (element.closest('.scroll, pre, .hidden, .segments, svg') || !element.checkVisibility()) continue
       if (!inside(element, panel.getBoundingClientRect())) found.push(element.outerHTML.slice(0, 80))

@@ -1,17 +1,12 @@
 /**
  * The explorer in a real browser, over real processes: cut with the mouse, write on both sides, heal, and see it merge.
  */
-import { mkdirSync } from 'node:fs'
-import path from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { freePlace, Started, type Place } from '../cli/harness.ts'
 import { openBrowser, type Window, type Windows } from './browser.ts'
 import { OVERFLOWING, PALE } from './legible.ts'
 import { PATIENTLY, until } from '../patience.ts'
 import { needs } from '../machine.ts'
-
-/** Where pictures of the page go, for those who want to look; none by default. */
-const PICTURES = process.env['EXPLORER_PICTURES']
 
 describe('explorer', needs('Chromium'), () => {
   let place: Place
@@ -33,12 +28,6 @@ describe('explorer', needs('Chromium'), () => {
     await started?.stop('SIGTERM')
     place?.remove()
   })
-
-  async function picture(shown: Window, name: string): Promise<void> {
-    if (PICTURES === undefined) return
-    mkdirSync(PICTURES, { recursive: true })
-    await shown.page.screenshot({ path: path.join(PICTURES, `${name}.png`), fullPage: true })
-  }
 
   const everywhere = (side: 'ap' | 'cp', ...values: string[]): Promise<void> =>
     until(
@@ -68,7 +57,7 @@ describe('explorer', needs('Chromium'), () => {
     expect(await window.copies('ap')).toEqual({ a: ['plum'], b: ['lemon'], c: ['plum'] })
     expect(await window.copies('cp')).toEqual({ a: ['plum'], b: ['pear'], c: ['plum'] })
     expect(window.page.url()).toMatch(/#step-3$/)
-    await picture(window, 'story-3')
+    await window.pictures('story-3')
     isHeld = false
     await step(5)
     await everywhere('ap', 'lemon + plum')
@@ -140,7 +129,7 @@ describe('explorer', needs('Chromium'), () => {
     await everywhere('ap', 'W'.repeat(64))
     expect(await window.page.title()).toBe('quorate explorer')
     expect(await window.page.evaluate(OVERFLOWING)).toEqual([])
-    await picture(window, 'long')
+    await window.pictures('long')
     await window.page.fill('#key', 'fruit')
     await window.page.locator('#key').blur()
     await window.page.locator('#ap-copies caption', { hasText: 'fruit' }).waitFor()
@@ -176,7 +165,7 @@ describe('explorer', needs('Chromium'), () => {
       .waitFor()
     await window.page.getByRole('button', { name: `${old}: token ${before}` }).click()
     await window.page.locator('.visits .bad', { hasText: `${old} with token ${before}` }).waitFor()
-    await picture(window, 'fenced')
+    await window.pictures('fenced')
     await window.page.getByRole('button', { name: 'Heal everything' }).click()
     // The refusal is an answer of the server with a status of its own, which browsers put on their console.
     expect(window.complaints.filter((text) => !text.includes('409'))).toEqual([])
@@ -221,9 +210,9 @@ describe('explorer', needs('Chromium'), () => {
     for (const { page } of [window, phone]) await page.locator('#chart .line.cp[d*=L]').waitFor({ state: 'attached' })
     await phone.page.locator('#ap-copies .chip').first().waitFor()
     expect(await phone.page.evaluate(OVERFLOWING)).toEqual([])
-    await picture(phone, 'phone')
+    await phone.pictures('phone')
     await phone.page.close()
-    await picture(window, 'steady')
+    await window.pictures('steady')
     await window.page.getByRole('checkbox', { name: 'steady writes' }).uncheck()
     expect(phone.complaints).toEqual([])
   })
@@ -234,7 +223,7 @@ describe('explorer', needs('Chromium'), () => {
     await dashboard.page.getByText('Further failures without loss of availability').waitFor()
     expect(await dashboard.page.getByRole('button', { name: 'Heal everything' }).isVisible()).toBe(false)
     expect(await dashboard.page.locator('svg [role=button]').count()).toBe(0)
-    await picture(dashboard, 'dashboard')
+    await dashboard.pictures('dashboard')
     expect(dashboard.complaints).toEqual([])
     await dashboard.page.close()
   })

@@ -56,7 +56,8 @@ test('a browser: it sends the secret as a password, and finds the parts of the p
     headers: { location: '/quorate/' },
   })
   const page = await ask(`${home}/quorate/`, { headers: basic })
-  const parts = [...page.text.matchAll(/(?:src|href)="([^":]+)"/g)].map(([, part = '']) => part)
+  // A browser does not send the fragment of a link.
+  const parts = [...page.text.matchAll(/(?:src|href)="([^":#]*)(?:#[^"]*)?"/g)].map(([, part = '']) => part)
   expect(parts).toContain('page/main.js')
   for (const part of parts) {
     expect(await ask(`${home}/quorate/${part}`, { headers: basic })).toMatchObject({ status: 200 })

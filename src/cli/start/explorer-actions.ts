@@ -5,12 +5,14 @@ import { invalid } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
 import type { BothAnswers, Question } from './explorer-calls.ts'
 import { STEPS, type Story } from './explorer-story.ts'
+import type { QuorumStory } from './quorum-story.ts'
 import type { Supervisor } from './supervisor.ts'
 
 /** The part of the explorer that the actions use. */
 export interface Stage {
   readonly supervisor: Supervisor
   readonly story: Story
+  readonly quorumStory: QuorumStory
   /** The key whose copies are shown. */
   key: string
   ask(via: string, question: Question): Promise<BothAnswers>
@@ -38,6 +40,8 @@ const CALL_MS = 2_500
 const ACTIONS = ['kill', 'pause', 'revive'] as const
 const LINK_STATES = ['open', 'cut', 'slow'] as const
 const LEVELS = ['one', 'two', 'three', 'quorum', 'all'] as const
+/** All other actions end the story of quorums, since they need or change the links that it cuts. */
+const BESIDE_QUORUMS: ReadonlySet<string> = new Set(['quorum', 'key', 'visit'])
 
 /** The actions by name: `POST /admin/…`. */
 export function actionsOf(stage: Stage): (name: string) => Action | undefined {
@@ -50,6 +54,7 @@ export function actionsOf(stage: Stage): (name: string) => Action | undefined {
     key: async (body) => chooseKey(stage, fieldsOf(body, ['key'])),
     visit: async (body) => stage.visit(textIn(fieldsOf(body, ['replica']), 'replica')),
     story: (body) => playStory(stage, fieldsOf(body, ['step'])),
+    quorum: (body) => playQuorums(stage, fieldsOf(body, ['step', 'write', 'read'])),
     steady: async (body) => steady(stage, fieldsOf(body, ['via'])),
     add: async (body) => {
       fieldsOf(body, [])
@@ -58,7 +63,14 @@ export function actionsOf(stage: Stage): (name: string) => Action | undefined {
     remove: async (body) => stage.remove(textIn(fieldsOf(body, ['id']), 'id')),
     replace: async (body) => stage.replace(textIn(fieldsOf(body, ['id']), 'id')),
   }
-  return (name) => (Object.hasOwn(actions, name) ? actions[name] : undefined)
+  return (name) => {
+    const action = Object.hasOwn(actions, name) ? actions[name] : undefined
+    if (action === undefined || BESIDE_QUORUMS.has(name)) return action
+    return (body) => {
+      stage.quorumStory.leave()
+      return action(body)
+    }
+  }
 }
 
 function setLink({ supervisor, story, emit }: Stage, body: Fields): object {
@@ -105,6 +117,25 @@ async function playStory({ story }: Stage, { step }: Fields): Promise<object> {
   }
   if (story.view === undefined) throw invalid('the story needs three replicas: use --replicas 3')
   return story.play(step)
+}
+
+async function playQuorums({ story, quorumStory }: Stage, body: Fields): Promise<object> {
+  const { step } = body
+  const { length } = quorumStory.view.steps
+  if (typeof step !== 'number' || !Number.isInteger(step) || step < 0 || step > length) {
+    throw invalid(`step is ${shown(step)}: use 0 to ${length}`)
+  }
+  if ('write' in body || 'read' in body)
+    quorumStory.choose({ write: levelIn(body, 'write'), read: levelIn(body, 'read') })
+  if (step === 0) quorumStory.leave()
+  else story.leave()
+  const finished = step === 0 || (await quorumStory.play(step))
+  return { finished, story: quorumStory.view }
+}
+
+function levelIn(body: Fields, field: string): number | string {
+  const level = body[field]
+  return typeof level === 'number' ? level : textIn(body, field)
 }
 
 function act({ supervisor, story, emit }: Stage, body: Fields): object {

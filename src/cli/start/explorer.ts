@@ -17,6 +17,7 @@ import { askBoth, type BothAnswers, type Question, type SideAnswer } from './exp
 import { actionsOf, type Stage } from './explorer-actions.ts'
 import { Story } from './explorer-story.ts'
 import { Writes } from './explorer-writes.ts'
+import { QuorumStory, type Clients } from './quorum-story.ts'
 import type { ReplicaEvent } from './replica-process.ts'
 import type { Supervisor } from './supervisor.ts'
 import { PLAY_GROUP } from '../operate/supervision.ts'
@@ -53,6 +54,7 @@ export class Explorer implements Stage {
   readonly view: ClusterView
   readonly supervisor: Supervisor
   readonly story: Story
+  readonly quorumStory: QuorumStory
   key = 'fruit'
   readonly #changes: MemberChanges
   readonly #sources: ReportSource[]
@@ -68,7 +70,7 @@ export class Explorer implements Stage {
   #steadyVia: string | undefined
   #isClosed = false
 
-  constructor(supervisor: Supervisor, names: ExplorerNames, changes: MemberChanges) {
+  constructor(supervisor: Supervisor, names: ExplorerNames, changes: MemberChanges, clients: Clients) {
     this.supervisor = supervisor
     this.#names = names
     this.#changes = changes
@@ -81,6 +83,12 @@ export class Explorer implements Stage {
       actions: actionsOf(this),
     })
     this.view = this.#watch
+    this.quorumStory = new QuorumStory({
+      ...clients,
+      supervisor,
+      map: names.keyspaces.ap,
+      changed: () => this.#watch.refresh(),
+    })
     this.story = new Story({
       supervisor,
       poll: () => this.#watch.poll(),
@@ -202,6 +210,7 @@ export class Explorer implements Stage {
 
   close(): void {
     this.#isClosed = true
+    this.quorumStory.leave()
     this.#steadyVia = undefined
   }
 
@@ -269,6 +278,7 @@ export class Explorer implements Stage {
       sides: this.supervisor.links.sides,
       writes: this.#writes.of(this.key),
       story: this.story.view,
+      quorumStory: this.quorumStory.view,
       resource: { highest: this.#gate.highest(RESOURCE), visits: this.#visits },
       steadyVia: this.#steadyVia,
     }

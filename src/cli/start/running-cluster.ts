@@ -18,7 +18,7 @@ import {
   planWithout,
   type ClusterPlan,
 } from './cluster-plan.ts'
-import type { ExplorerNames, Explorer } from './explorer.ts'
+import type { ExplorerNames, Explorer, MemberChanges } from './explorer.ts'
 import type { ReplicaEvent, ReplicaProcessStatus } from './replica-process.ts'
 import { Supervisor } from './supervisor.ts'
 
@@ -60,19 +60,25 @@ export class RunningCluster {
     const { explorerNames, Explorer } = await import('./explorer.ts')
     await keepPlan(this.#plan)
     const secret = secretIn(environment(), 'QUORATE_SECRET')
-    const client = await connect({
-      id: 'start',
-      replicas: this.#members,
-      ...(secret !== undefined && { secret }),
-      ...(clusterId !== undefined && { clusterId }),
-    })
+    const connectAs = (id: string): Promise<Client> =>
+      connect({
+        id,
+        replicas: this.#members,
+        ...(secret !== undefined && { secret }),
+        ...(clusterId !== undefined && { clusterId }),
+      })
+    const client = await connectAs('start')
     this.#client = client
     const names = explorerNames(this.#isLed)
     await fit(client, names, replicas.length)
-    const explorer = new Explorer(this.#supervisor, names, {
+    const changes: MemberChanges = {
       add: () => this.#add(client, names),
       remove: (id) => this.#remove(client, id, names),
       replace: (id) => this.#replace(client, id),
+    }
+    const explorer = new Explorer(this.#supervisor, names, changes, {
+      observer: client,
+      connect: () => connectAs('story'),
     })
     this.#explorer = explorer
     const status = (): object => ({ ...client.status(), members: this.#members, processes: this.processes })

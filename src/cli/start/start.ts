@@ -101,6 +101,7 @@ ${output.style('green', `${replicas.length} replicas run`)}, with their data in 
 ${rows.join('\n')}
 
 Open ${output.style('bold', http)} in a browser and press Play: the network breaks, and AP and CP differ.
+Its second story shows a stale read, and the quorum that repairs it.
 
 Or try, in another terminal:
 
@@ -108,6 +109,7 @@ Or try, in another terminal:
   curl ${key}
   ${quorate} set carts alice '["jam"]'${same}
   ${quorate} get carts alice${same}
+  ${quorate} inspect carts alice${same}
   ${quorate} status${same}
 
 curl ${http} lists more. Kill a process (kill -9 ${listed[0]?.pid}), and it is restarted.

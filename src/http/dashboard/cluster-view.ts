@@ -2,6 +2,7 @@
  * The data of the dashboard: the state of the cluster, combined from the reports of its replicas, and the actions of the
  * explorer.
  */
+import type { InspectedCopy } from '../../api/node/inspect.ts'
 import type { Copy } from '../../api/node/local-copy.ts'
 import type { Report } from '../routes/report.ts'
 
@@ -83,6 +84,38 @@ export interface StoryView {
   readonly via: string
 }
 
+/** @internal One call of the story of quorums. */
+export interface QuorumStep {
+  /** A number of replicas, or a quorum expression. */
+  readonly level: number | string
+  /** The replicas that the client can reach during the call. */
+  readonly reaches: readonly string[]
+  /** Omitted for a read. */
+  readonly writes?: string
+}
+
+/** @internal The result of such a call, from its receipt and from an inspection after it. */
+export interface QuorumOutcome {
+  readonly value: unknown
+  readonly asked: readonly string[]
+  readonly repaired: readonly string[]
+  readonly copies: readonly InspectedCopy[]
+}
+
+/** @internal The second story of the page: two writes and two reads, at quorums that the user chooses. */
+export interface QuorumStoryView {
+  /** Orders the views, which reach a page both as events and as answers to its actions. */
+  readonly atMs: number
+  readonly key: string
+  /** Whether every read quorum meets every write quorum. */
+  readonly isStrict: boolean
+  readonly steps: readonly QuorumStep[]
+  /** One for each step that was played. */
+  readonly outcomes: readonly QuorumOutcome[]
+  /** Whether the story has cut the links between the replicas, to hold anti-entropy back. */
+  readonly isHolding: boolean
+}
+
 /** Only in the explorer. */
 export interface PlayView {
   readonly key: string
@@ -95,6 +128,8 @@ export interface PlayView {
   readonly writes: readonly WriteView[]
   /** Omitted with fewer than three replicas, where no side of a cut has a majority and another has not. */
   readonly story?: StoryView | undefined
+  /** @internal */
+  readonly quorumStory: QuorumStoryView
   readonly resource: ResourceView
   /** The replica through which steady writes go; `undefined` while they are off. */
   readonly steadyVia: string | undefined

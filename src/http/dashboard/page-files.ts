@@ -5,7 +5,7 @@ import type { Answer } from '../request/answer.ts'
 
 const SCRIPTS =
   'actions chart colours connection dom events health lane leader main ' +
-  'menu picture places reach sides story summary traffic values'
+  'menu picture places quorum reach sides story summary traffic values'
 
 /** Content types by file name. */
 const FILES: ReadonlyMap<string, string> = new Map([

@@ -3,13 +3,14 @@ import { act, onRefusal, pull } from './actions.js'
 import { Chart } from './chart.js'
 import { SUGGESTED } from './colours.js'
 import { listen } from './connection.js'
-import { byId, el, paced, show } from './dom.js'
+import { byId, el, paced, set, show } from './dom.js'
 import { addEvent } from './events.js'
 import { showHealth, showNumbers } from './health.js'
 import { showLane } from './lane.js'
 import { leaderOf, showLeader } from './leader.js'
 import { listenForMenu } from './menu.js'
 import { Picture } from './picture.js'
+import { QuorumBoard } from './quorum.js'
 import { showAnswer, showCopies } from './sides.js'
 import { StoryBar } from './story.js'
 import { showSummary } from './summary.js'
@@ -35,6 +36,7 @@ let chart
 const picture = new Picture(byId('picture'), { onVia: (id) => choose(id) })
 const traffic = new Traffic(picture)
 const story = new StoryBar(showProblem)
+const quorums = new QuorumBoard()
 const key = /** @type {HTMLInputElement} */ (byId('key'))
 const value = /** @type {HTMLInputElement} */ (byId('value'))
 const level = /** @type {HTMLSelectElement} */ (byId('level'))
@@ -52,6 +54,7 @@ function showState(next) {
   // The page may be older than the cluster: after a restart there may be other replicas.
   if (!replicas.some(({ id }) => id === via)) via = replicas[0]?.id ?? ''
   if (hasNewKey && document.activeElement !== key) key.value = play.key
+  if (play !== undefined && showChosenStory()) return quorums.show(play)
   const leader = play && leaderOf(replicas, play.group)
   const leads = replicas.some(({ id, state: how, report }) => {
     const groups = report?.groups ?? []
@@ -74,6 +77,18 @@ function showState(next) {
   if (performance.now() - steadyAtMs > 1_500) steady.checked = play.steadyVia !== undefined
 }
 
+/** Shows the story that the address names, and returns whether it is that of quorums. */
+function showChosenStory() {
+  const isQuorum = location.hash === '#quorum'
+  document.body.classList.toggle('with-quorum', isQuorum)
+  document.body.classList.remove('lost')
+  set(byId('to-partition'), { 'aria-current': !isQuorum && 'page' })
+  set(byId('to-quorum'), { 'aria-current': isQuorum && 'page' })
+  const title = isQuorum ? 'When does a read see the last write?' : 'When the network breaks, who may still write?'
+  show(byId('title'), title, () => [title])
+  return isQuorum
+}
+
 /**
  * The first state says whether this is the explorer or the dashboard.
  * @param {ClusterState} state
@@ -82,7 +97,7 @@ function begin({ play }) {
   const isPlay = play !== undefined
   document.body.classList.toggle('playing', isPlay)
   document.title = isPlay ? 'quorate explorer' : 'quorate dashboard'
-  byId('title').textContent = isPlay ? 'When the network breaks, who may still write?' : 'quorate dashboard'
+  if (!isPlay) show(byId('title'), document.title, () => [document.title])
   if (!isPlay) more.open = true
   chart = new Chart(byId('chart'), isPlay ? STEADY_HINT : 'nothing yet')
 }
@@ -217,6 +232,9 @@ byId('heal').addEventListener('click', () => act('heal', { replicas: true }))
 byId('add').addEventListener('click', () => void add())
 byId('isolate').addEventListener('click', isolate)
 more.addEventListener('toggle', () => document.body.classList.toggle('with-more', more.open))
+byId('to-partition').addEventListener('click', () => act('quorum', { step: 0 }))
+byId('to-quorum').addEventListener('click', () => story.stop())
+addEventListener('hashchange', () => state !== undefined && showState(state))
 onRefusal(showProblem)
 theme()
 listenForMenu()
@@ -228,6 +246,7 @@ listen({
   },
   onMessage: take,
   onLost: () => {
+    document.body.classList.add('lost')
     const pill = byId('health')
     pill.className = 'pill bad'
     pill.textContent = 'The server does not respond. Reconnecting …'
