@@ -174,7 +174,7 @@ function useTarball(folder: string, tarball: string): void {
   for (const at of programs.keys()) run(folder, process.execPath, [`program-${at}.js`])
   const command = path.join(folder, 'node_modules/.bin/quorate')
   run(folder, command, ['--help'])
-  run(folder, command, ['bench', '--only', 'answer', '--runs', '1'])
+  run(folder, command, ['bench', '--r', '1,2', '--runs', '1'])
   cpSync(path.join(folder, 'node_modules/quorate/examples/cart'), path.join(folder, 'cart'), { recursive: true })
   run(folder, process.execPath, [path.join('cart', 'main.mjs')])
 }

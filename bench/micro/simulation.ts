@@ -5,17 +5,15 @@ import { HistoryIndex } from '../../src/tools/check/ap/history-index.ts'
 import { checkApHistory } from '../../src/tools/check/ap/ap-history.ts'
 import { measureStaleness } from '../../src/tools/check/ap/staleness.ts'
 import { simulate } from '../../src/tools/sim/index.ts'
-import { play } from '../../src/tools/bench/matrix/run.ts'
-import { cellNamed } from '../../src/tools/bench/matrix/selection.ts'
+import { calmRun } from '../harness/calm-run.ts'
 import type { Task } from './tasks.ts'
 
-const CELL = cellNamed('n3-r2-w2/LAN/healthy/ycsb-a', [])
-const { history } = play(CELL, 1)
+const { history } = calmRun(1)
 
 let seed = 0
 
 export const simulationTasks: readonly Task[] = [
-  { name: 'a history of 400 operations, nothing wrong', run: () => play(CELL, ++seed), runs: 1 },
+  { name: 'a history of 400 operations, nothing wrong', run: () => calmRun(++seed), runs: 1 },
   { name: 'a history of `quorate sim`, with its faults', run: () => simulate({ seed: ++seed % 50 }), runs: 1 },
   {
     name: 'staleness of 400 operations',

@@ -2,8 +2,7 @@
  * Two promises of speed that no other system is needed for, by processor time, which stands on a busy machine as well.
  */
 import { predict, profiles } from '../../src/tools/predict/index.ts'
-import { play } from '../../src/tools/bench/matrix/run.ts'
-import { cellNamed } from '../../src/tools/bench/matrix/selection.ts'
+import { calmRun } from '../harness/calm-run.ts'
 import { GOAL_COLUMNS, goalRow, type Section } from '../../src/tools/bench/report/section.ts'
 import { median } from '../harness/statistics.ts'
 
@@ -15,12 +14,11 @@ const WARM = { quick: 50, full: 120 } as const
 
 export function measureSpeed(quick: boolean): Section {
   const rounds = Array.from({ length: quick ? 2 : 5 }, (_, round) => round)
-  const cell = cellNamed('n3-r2-w2/LAN/healthy/ycsb-a', [])
   // Until its code has been compiled.
-  for (let seed = 1; seed <= WARM[quick ? 'quick' : 'full']; seed++) play(cell, seed)
+  for (let seed = 1; seed <= WARM[quick ? 'quick' : 'full']; seed++) calmRun(seed)
   const perSecond = rounds.map((round) => {
     const seconds = cpuSeconds(() => {
-      for (let seed = 1; seed <= HISTORIES; seed++) play(cell, round * HISTORIES + seed)
+      for (let seed = 1; seed <= HISTORIES; seed++) calmRun(round * HISTORIES + seed)
     })
     return HISTORIES / seconds
   })

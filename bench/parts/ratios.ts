@@ -10,8 +10,7 @@ import type { Message } from '../../src/core/protocol/message.ts'
 import { ByteReader, ByteWriter } from '../../src/runtime/codec/bytes.ts'
 import { readAnswer, readRequest, writeMessage, type MessageLimits } from '../../src/runtime/codec/message-codec.ts'
 import { keyAt, VALUE } from '../harness/cells.ts'
-import { play } from '../../src/tools/bench/matrix/run.ts'
-import { cellNamed } from '../../src/tools/bench/matrix/selection.ts'
+import { calmRun } from '../harness/calm-run.ts'
 import { bytes } from '../harness/units.ts'
 import { MachineBed } from '../micro/machines.ts'
 import { outliving } from './outliving.ts'
@@ -27,7 +26,8 @@ const DIFFERENCES = 200
 const ROUNDS = 15
 /** Of each kind in one round; some tens of milliseconds. */
 const CALLS = 4_000
-const HISTORIES = 2
+/** Of one simulated run. It ends with half a minute of heartbeats, which must not outweigh them. */
+const OPERATIONS = 1_600
 const WARM = 3
 const TRIES = 3
 
@@ -126,15 +126,14 @@ function processorTime(): Row[] {
   const plain = plainPuts()
   const bed = new MachineBed('lww')
   bed.onMessage = passed
-  const cell = cellNamed('n3-r2-w2/LAN/healthy/ycsb-a', [])
   let seed = 0
   const works: readonly Work[] = [
     { name: 'a put, core and codec', run: repeat(CALLS, () => bed.put()), beside: CALLS, bound: 3 },
     { name: 'a get, core and codec', run: repeat(CALLS, () => bed.get()), beside: CALLS, bound: 2 },
     {
       name: 'a simulated operation',
-      run: repeat(HISTORIES, () => play(cell, ++seed)),
-      beside: 400 * HISTORIES,
+      run: () => calmRun(++seed, OPERATIONS),
+      beside: OPERATIONS,
       bound: 9,
     },
   ]

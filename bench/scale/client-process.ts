@@ -107,7 +107,7 @@ async function answer(question: ClientQuestion): Promise<unknown> {
   const startedAt = performance.now()
   const opened = await Promise.all(Array.from({ length: question.clients }, () => connect({ replicas: question.urls })))
   clients.push(...opened)
-  await Promise.all(opened.map(seesAll))
+  await Promise.all(opened.map((one) => seesAll(one)))
   return performance.now() - startedAt
 }
 

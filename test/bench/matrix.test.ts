@@ -6,14 +6,14 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { UsageError } from '../../src/api/service/environment.ts'
 import { drawMs } from '../../src/tools/bench/matrix/draws.ts'
 import { legTrials } from '../../src/tools/bench/matrix/freshness.ts'
-import { measure } from '../../src/tools/bench/matrix/measure.ts'
+import { measure, type Judged } from '../../src/tools/bench/matrix/measure.ts'
 import { legOf, profileFrom, PROFILES, type Profile } from '../../src/tools/bench/matrix/profiles.ts'
-import { play, type Observed } from '../../src/tools/bench/matrix/run.ts'
+import { simulated } from '../../src/tools/bench/matrix/lab.ts'
 import { cellNamed, cellsOf, nameOf } from '../../src/tools/bench/matrix/selection.ts'
 import { SETTINGS } from '../../src/tools/bench/matrix/settings.ts'
-import { Tally, type CellResult } from '../../src/tools/bench/matrix/tally.ts'
+import type { CellResult } from '../../src/tools/bench/matrix/tally.ts'
 import { asApHistory, asRegisterHistory } from '../../src/tools/bench/matrix/translate.ts'
-import { Steps, WORKLOADS } from '../../src/tools/bench/matrix/workloads.ts'
+import { numberOf, Steps, WORKLOADS } from '../../src/tools/bench/matrix/workloads.ts'
 import { parseOptions } from '../../bench/options.ts'
 import { PARTS } from '../../src/tools/bench/suite.ts'
 import type { HistoryLine } from '../../src/tools/check/history/history.ts'
@@ -22,11 +22,8 @@ import { predict, type Latencies } from '../../src/tools/predict/index.ts'
 
 const ALL = { quick: false, extra: [] } as const
 
-function resultOf(name: string, seeds: readonly number[], operations = 300): CellResult {
-  const cell = cellNamed(name, [])
-  const tally = new Tally(cell, seeds[0] as number)
-  for (const seed of seeds) tally.add(seed, play(cell, seed, operations))
-  return tally.result()
+function resultOf(name: string, firstSeed: number, calls = 300): Promise<CellResult> {
+  return simulated(cellNamed(name, []), { firstSeed, runs: 1, calls })
 }
 
 describe('selection', () => {
@@ -79,9 +76,9 @@ describe('profiles from files', () => {
     return file
   }
 
-  it('legs: become a profile with what a call takes about', async () => {
+  it('legs: become a profile', async () => {
     const file = await fileWith('{"w":{"kind":"constant","ms":3},"ars":{"kind":"constant","ms":1}}')
-    await expect(profileFrom(file)).resolves.toMatchObject({ name: 'file', usualMs: 4, zones: [''] })
+    await expect(profileFrom(file)).resolves.toMatchObject({ name: 'file', legs: { w: { ms: 3 } }, zones: [''] })
   })
 
   it.each([
@@ -104,7 +101,7 @@ describe('workloads', () => {
     const count = 4_000
     for (let i = 0; i < count; i++) {
       const { kind, key } = steps.next()
-      expect(steps.keys).toContain(key)
+      expect(steps.keys[numberOf(key)]).toBe(key)
       counts.set(kind, (counts.get(kind) ?? 0) + 1)
     }
     for (const [kind, share] of workload.mix) expect((counts.get(kind) ?? 0) / count).toBeCloseTo(share, 1)
@@ -153,8 +150,8 @@ const get = (process: number, value: readonly string[], times: readonly [number,
   { type: 'invoke', f: 'get', process, key: 'k', time: times[0] * 1e6, session: `c${process}` },
   { type: 'ok', f: 'get', process, key: 'k', value, time: times[1] * 1e6, session: `c${process}` },
 ]
-const observed = (history: readonly HistoryLine[], more: Partial<Observed> = {}): Observed => {
-  return { history, isCp: false, conflicts: 'lww', startNs: 0, healedNs: undefined, endNs: 1e9, ...more }
+const observed = (history: readonly HistoryLine[], more: Partial<Judged> = {}): Judged => {
+  return { history, isCp: false, conflicts: 'lww', skewMs: 1, ...more }
 }
 
 describe('measuring', () => {
@@ -165,14 +162,8 @@ describe('measuring', () => {
       ...put(1, 'c', [40, 50]),
       ...get(2, ['a'], [60, 61]),
     ]
-    const { reads, calls, linearizable } = measure(observed(history), { informed: false, linearizability: true })
+    const { reads, linearizable } = measure(observed(history), { informed: false, linearizability: true })
     expect(reads).toMatchObject([{ versionsBehind: 2, behindNs: 30e6, ageNs: 10e6 }])
-    expect(calls.map(({ isRead, tookNs, end }) => [isRead, tookNs / 1e6, end])).toEqual([
-      [false, 10, 'ok'],
-      [false, 10, 'ok'],
-      [false, 10, 'ok'],
-      [true, 1, 'ok'],
-    ])
     expect(linearizable).toBe('no')
   })
 
@@ -181,6 +172,13 @@ describe('measuring', () => {
     const history = [...put(1, 'a', [0, 10]), ...put(1, 'b', [20, 30], ['a']), ...put(2, 'c', [20.1, 31], ['a']), final]
     const seen = measure(observed(history), { informed: true, linearizability: false })
     expect(seen).toMatchObject({ acknowledged: 3, lost: 0, overwritten: 1 })
+  })
+
+  it('a chain of updates that the final value does not descend from: each of them is lost', () => {
+    const final: HistoryLine = { type: 'final', replica: 'all', key: 'k', value: ['d'] }
+    const chain = [...put(1, 'a', [0, 10]), ...put(1, 'b', [20, 30], ['a']), ...put(1, 'c', [40, 50], ['b'])]
+    const history = [...chain, ...put(2, 'd', [60, 70], ['a']), final]
+    expect(measure(observed(history), { informed: true, linearizability: false }).overwritten).toBe(2)
   })
 
   it('an acknowledged write of which only something older is left: is lost', () => {
@@ -195,7 +193,7 @@ describe('measuring', () => {
   it('several values at once: are no register', () => {
     const history = [...put(1, 'a', [0, 10]), ...put(2, 'b', [0, 10.5]), ...get(3, ['a', 'b'], [20, 21])]
     const seen = measure(observed(history, { conflicts: 'siblings' }), { informed: false, linearizability: true })
-    expect(seen).toMatchObject({ linearizable: 'siblings', siblingReads: 1, siblingsMax: 2 })
+    expect(seen).toMatchObject({ linearizable: 'siblings' })
   })
 
   it('there and back between both kinds of histories: nothing but sessions is added', () => {
@@ -211,17 +209,17 @@ describe('measuring', () => {
 })
 
 describe('cells', () => {
-  it('one seed: one result', () => {
+  it('one seed: one result', async () => {
     const name = 'n3-r1-w1/LAN/healing/carts'
-    expect(resultOf(name, [5], 120)).toEqual(resultOf(name, [5], 120))
+    expect(await resultOf(name, 5, 120)).toEqual(await resultOf(name, 5, 120))
   })
 
-  it('any replica on slow disks: reads are stale, and the seed that is named shows it', () => {
-    const result = resultOf('n3-r1-w1/LNKD-DISK/healthy/ycsb-a', [1, 2])
+  it('any replica on slow disks: reads are stale, and the seed that is named shows it', async () => {
+    const result = await resultOf('n3-r1-w1/LNKD-DISK/healthy/ycsb-a', 1)
     expect(result.staleShare).toBeGreaterThan(0.01)
     const breach = result.breaches.find(({ guarantee }) => guarantee === 'fresh reads')
     expect(breach).toMatchObject({ promised: false })
-    const again = resultOf('n3-r1-w1/LNKD-DISK/healthy/ycsb-a', [breach?.seed as number])
+    const again = await resultOf('n3-r1-w1/LNKD-DISK/healthy/ycsb-a', breach?.seed as number)
     expect(again.breaches.map(({ guarantee }) => guarantee)).toContain('fresh reads')
   })
 
@@ -235,26 +233,49 @@ describe('cells', () => {
     'cp',
     'cp-flexible',
     'cp-leader',
-  ])('%s in a partition that heals: nothing that is promised breaks, and calls fail meanwhile', (setting) => {
-    const result = resultOf(`${setting}/LAN/healing/carts`, [1], 200)
+  ])('%s in a partition that heals: nothing that is promised breaks, and calls fail meanwhile', async (setting) => {
+    const cell = cellNamed(`${setting}/LAN/healing/carts`, [], { load: { readPercent: 50 } })
+    const result = await simulated(cell, { firstSeed: 1, runs: 1, calls: 250 })
     expect(result.breaches.filter(({ promised }) => promised)).toEqual([])
     expect(result.readsChecked).toBeGreaterThan(50)
     expect(result.unavailableShare).toBeGreaterThan(0)
     expect(result.recoveryMs).toBeDefined()
   })
 
-  it('stale reads of registers, in a partition: are stale, though registers promise nothing less with others', () => {
-    expect(resultOf('cp-stale-read/LAN/partition/hot-key', [1], 200).staleShare).toBeGreaterThan(0)
-    expect(resultOf('cp/LAN/partition/hot-key', [1], 200)).toMatchObject({ staleShare: 0, linearizable: 'yes' })
+  it('updates of a map with R = W = 1, in a partition: are lost, as in a program', async () => {
+    const result = await resultOf('map-r1-w1/LAN/healing/carts', 1, 200)
+    expect(result).toMatchObject({
+      call: 'map(name, { r: 1, w: 1 })',
+      alwaysFresh: false,
+      keysUnread: 0,
+    })
+    expect(result.lostShare + result.overwrittenShare).toBeGreaterThan(0.05)
+  })
+
+  it('sets of one key with R = 3 and W = 1: reads find siblings and repair copies, and none is stale', async () => {
+    const { siblingReadShare, readRepairs, staleReads } = await resultOf('map-r3-w1/LNKD-DISK/healthy/hot-key', 1, 100)
+    expect([siblingReadShare > 0, readRepairs > 0, staleReads]).toEqual([true, true, 0])
+  })
+
+  it('R = 1 and W = 3 with a dead replica: reads go on and writes fail, as the row says', async () => {
+    const { survives, read, write, calls, failedCalls } = await resultOf('map-r1-w3/LAN/one-dead/hot-key', 1, 200)
+    expect(survives).toEqual({ read: 2, write: 0 })
+    expect([calls, read.samples + write.samples + failedCalls]).toEqual([200, 200])
+    expect(write.samples).toBeLessThan(read.samples / 2)
+  })
+
+  it('stale reads of registers, in a partition: are stale, though registers promise nothing less with others', async () => {
+    expect((await resultOf('cp-stale-read/LAN/partition/hot-key', 1, 200)).staleShare).toBeGreaterThan(0)
+    expect(await resultOf('cp/LAN/partition/hot-key', 1, 200)).toMatchObject({ staleShare: 0, linearizable: 'yes' })
   })
 })
 
 describe('freshness in virtual time', () => {
-  it('LNKD-DISK with R = W = 1: is what is predicted, within what chance leaves open', () => {
+  it('LNKD-DISK with R = W = 1: is what is predicted, within what chance leaves open', async () => {
     const profile = PROFILES.find(({ name }) => name === 'LNKD-DISK') as Profile
     const latencies = profile.legs as Latencies
     const tsMs = [0, 2, 8, 20]
-    const { fresh, writeMs } = legTrials({ profile, r: 1, w: 1, trials: 2_000, tsMs, seed: 1 })
+    const { fresh, writeMs } = await legTrials({ profile, r: 1, w: 1, trials: 2_000, tsMs, seed: 1 })
     const expected = predict({ n: 3, r: 1, w: 1, latencies, trials: 50_000, reads: 'quorum' })
     expect(writeMs).toHaveLength(2_000)
     tsMs.forEach((tMs, at) => {

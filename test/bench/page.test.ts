@@ -7,20 +7,13 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { htmlReport } from '../../src/tools/bench/report/html.ts'
 import { cellColumns, cellDetails, cellRow } from '../../src/tools/bench/matrix/cell-row.ts'
 import { distributionPlots, frontPlots, timelinePlots } from '../../src/tools/bench/matrix/pictures.ts'
-import { play } from '../../src/tools/bench/matrix/run.ts'
+import { simulated } from '../../src/tools/bench/matrix/lab.ts'
 import { cellNamed } from '../../src/tools/bench/matrix/selection.ts'
-import { Tally, type CellResult } from '../../src/tools/bench/matrix/tally.ts'
+import type { CellResult } from '../../src/tools/bench/matrix/tally.ts'
 import { chromiumPath, needs } from '../machine.ts'
 
 const FLAGS = ['--no-sandbox', '--disable-gpu', '--disable-quic', '--no-first-run', '--disable-background-networking']
 const MORE_FLAGS = ['--disable-component-update', '--disable-sync']
-
-function resultOf(setting: string): CellResult {
-  const cell = cellNamed(`${setting}/LAN/healing/ycsb-a`, [])
-  const tally = new Tally(cell, 1)
-  tally.add(1, play(cell, 1, 150))
-  return tally.result()
-}
 
 describe('the page in a browser', needs('Chromium'), () => {
   let browser: Browser
@@ -28,7 +21,11 @@ describe('the page in a browser', needs('Chromium'), () => {
   let url: string
   beforeAll(async () => {
     folder = await mkdtemp(path.join(tmpdir(), 'quorate-page-'))
-    const cells = ['n3-r1-w1', 'n3-r2-w2', 'cp'].map(resultOf)
+    const cells: CellResult[] = []
+    for (const setting of ['n3-r1-w1', 'n3-r2-w2', 'cp']) {
+      const cell = cellNamed(`${setting}/LAN/healing/ycsb-a`, [], { load: { keys: 20 } })
+      cells.push(await simulated(cell, { firstSeed: 1, runs: 1, calls: 150 }))
+    }
     const group = 'LAN, healing, ycsb-a'
     const section = {
       part: 'matrix',

@@ -16,7 +16,7 @@ import { randomId, isRefusal, linkOptionsOf } from '../../runtime/membership/tem
 import { checkLogger, type Logger } from '../../runtime/telemetry/log.ts'
 import { checkAddresses, checkClusterId } from '../../runtime/transport/address.ts'
 import { checkCertificates, type Certificates } from '../../runtime/transport/certificates.ts'
-import type { TransportLimits, ReplicaSettings, Sizes } from '../../runtime/transport/transport.ts'
+import type { Network, TransportLimits, ReplicaSettings, Sizes } from '../../runtime/transport/transport.ts'
 import { memberOf, urlsOf, type Peer } from './first-layout.ts'
 import { CloseHooks } from './close-hooks.ts'
 import { warn } from './notices.ts'
@@ -149,6 +149,7 @@ export async function connect(
   options: ClientOptions,
   reported?: ReportedLayout,
   discovery?: { readonly awaitsReturn: boolean; readonly bootstrapNumber: number },
+  network?: Network,
 ): Promise<Client> {
   checkFields(options, FIELDS, 'a client')
   checkLogger(options.logger)
@@ -173,7 +174,7 @@ export async function connect(
     epoch: membership.epoch,
     ...numbered,
   } as const
-  const links = linkOptionsOf(options, limits)
+  const links = linkOptionsOf({ ...options, network }, limits)
   const config = {
     identity,
     membership,
@@ -198,7 +199,7 @@ export async function connect(
     )
     if (other === undefined) return client
     await client.close()
-    return await connect({ ...options, id }, other)
+    return await connect({ ...options, id }, other, undefined, network)
   } catch (error) {
     await client.close()
     throw error

@@ -1,22 +1,38 @@
 /**
- * `quorate bench`: what each setting costs and what it gives, on simulated networks and on replica processes of this machine.
+ * `quorate bench`: what each setting costs and what it gives, in virtual time, on processes that it starts, or on a running cluster.
  */
-import { BENCH_OPTIONS, planOf, type BenchPlan } from '../../tools/bench/report/options.ts'
+import type { Client } from '../../api/node/client.ts'
+import type { Part } from '../../tools/bench/report/section.ts'
+import { CLIENT_OPTIONS, withClient } from '../connection/cluster-client.ts'
+import { BENCH_OPTIONS, CLUSTER_PART, planOf, type BenchPlan } from '../../tools/bench/report/options.ts'
 import { usage, type Command, type Input } from '../terminal/command.ts'
 import { UsageError, Failed } from '../terminal/failure.ts'
 import type { Output } from '../terminal/output.ts'
+
+/** Only these flags lead to a running cluster. Variables alone never do. */
+const CLUSTER_FLAGS = ['discover', 'replica', 'port']
+const CLIENTS = 3
+const SIGNALS = { SIGINT: 130, SIGTERM: 143, SIGHUP: 129 } as const
 
 export const benchCommand: Command = {
   name: 'bench',
   summary: 'Compare what settings cost and give: latency, stale reads, lost writes.',
   positionals: [],
-  options: BENCH_OPTIONS,
-  notes: `Parts: answer (what W = 2 costs and gives, for the default map and for lww), matrix (settings, networks, faults and
-workloads in virtual time) and real (three replica processes on this machine) run by default; prediction compares predicted
-freshness with measured freshness.
-NAMES are separated by commas, and all stands for every one. The command exits with 1 if the store broke a guarantee.`,
+  options: {
+    ...BENCH_OPTIONS,
+    ...CLIENT_OPTIONS,
+    port: { value: 'N', help: 'port of a quorate start on this machine' },
+  },
+  notes: `Parts: answer (R against W in virtual time), matrix (presets, networks, faults and workloads in virtual time) and real
+(replica processes on this machine) run by default; prediction compares predicted freshness with measured freshness.
+With any flag from --n to --duration only the answer runs, for every combination; --only real runs them on processes.
+--discover, --replica or --port measure a running cluster instead, in keyspaces that the command creates and drops.
+Variables alone never name that cluster. If it has a secret, set QUORATE_SECRET.
+Lists are separated by commas, and all stands for all NAMES. The command exits with 1 if the store broke a guarantee.`,
   examples: [
-    'quorate bench --only answer',
+    'quorate bench --n 3 --r 1,2,3 --w 1,2,3',
+    "quorate bench --write '2 of (a, b, c) or 1 of (d, e)'",
+    'quorate bench --discover shop:7101 --r 1,2 --w 2 --rate 500',
     'quorate bench --quick --html report.html',
     'quorate bench --only answer --profile-file latencies.json',
     'quorate bench --only matrix --settings map-r2-w2,n3-r1-w1,cp --situations all',
@@ -25,31 +41,71 @@ NAMES are separated by commas, and all stands for every one. The command exits w
     try {
       await bench(input, output)
     } catch (error) {
-      throw error instanceof UsageError ? usage(benchCommand, error.message) : error
+      throw error instanceof UsageError && !error.message.endsWith('--help.')
+        ? usage(benchCommand, error.message)
+        : error
     }
   },
 }
 
 async function bench(input: Input, output: Output): Promise<void> {
   // Loaded here, so that the other commands do without the simulator.
-  const [{ PARTS, runSuite }, { checkWritable, documentOf, pageOf, writeResult }, { renderEnd, renderSections }] =
-    await Promise.all([
-      import('../../tools/bench/suite.ts'),
-      import('../../tools/bench/report/results.ts'),
-      import('../../tools/bench/report/report.ts'),
-    ])
-  const plan = planOf(input, PARTS)
+  const { PARTS, checkWritable } = await import('../../tools/bench/suite.ts')
+  const named = CLUSTER_FLAGS.find((flag) => input.has(flag))
+  const idle = Object.keys(CLIENT_OPTIONS).find((flag) => input.has(flag))
+  if (named !== undefined) input.rejectConflicts(named, ['only', 'replay'])
+  else if (idle !== undefined)
+    throw new UsageError(`--${idle} needs a running cluster: name it with --discover, --replica or --port`)
+  const plan = named === undefined ? planOf(input, PARTS) : planOf(input, [{ name: CLUSTER_PART }], [CLUSTER_PART])
   const html = input.text('html')
   if (html !== undefined) await checkWritable(html)
   if (plan.replay !== undefined) return printReplay(plan.replay, { plan, output })
-  const { Progress } = await import('../../tools/bench/report/progress.ts')
+  const job = { plan, html, output }
+  return named === undefined ? report(PARTS, job) : withClients(input, (clients) => visit(clients, job))
+}
+
+interface Job {
+  readonly plan: BenchPlan
+  readonly html: string | undefined
+  readonly output: Output
+}
+
+function withClients(
+  input: Input,
+  run: (clients: readonly Client[]) => Promise<void>,
+  clients: readonly Client[] = [],
+): Promise<void> {
+  return clients.length === CLIENTS
+    ? run(clients)
+    : withClient(input, (client) => withClients(input, run, [...clients, client]))
+}
+
+/** A signal ends the run and lets it drop its keyspace. So does a second one, since npx passes on what the terminal has sent too. */
+async function visit(clients: readonly Client[], job: Job): Promise<void> {
+  const { guestPart } = await import('../../tools/bench/suite.ts')
+  const stop = new AbortController()
+  const interrupt = (signal: keyof typeof SIGNALS): void => {
+    stop.abort(new Error(`${signal} has ended it, and its keyspaces are dropped`))
+    process.once('exit', () => (process.exitCode = SIGNALS[signal]))
+  }
+  for (const signal of Object.keys(SIGNALS)) process.on(signal, interrupt)
+  try {
+    await report([guestPart({ clients, signal: stop.signal })], job)
+  } finally {
+    for (const signal of Object.keys(SIGNALS)) process.off(signal, interrupt)
+  }
+}
+
+async function report(parts: readonly Part[], { plan, html, output }: Job): Promise<void> {
+  const { runSuite, documentOf, pageOf, writeResult, renderEnd, renderSections, Progress } =
+    await import('../../tools/bench/suite.ts')
   const startedAt = new Date()
   const colour = { colour: output.forPerson && !process.env['NO_COLOR'] }
   const print = (text: string): void => {
     if (!output.json && text !== '') output.print({}, text.trimEnd() + '\n')
   }
   const sections = await runSuite({
-    parts: PARTS,
+    parts,
     plan,
     progress: new Progress(process.stderr),
     onSections: (some) => print(renderSections(some, colour)),

@@ -16,6 +16,12 @@ import type { BenchPlan } from './report/options.ts'
 import type { Progress } from './report/progress.ts'
 import type { Part, Section } from './report/section.ts'
 
+// The command loads these with the suite, which keeps them in one file of the package.
+export { guestPart } from './matrix/guest.ts'
+export { Progress } from './report/progress.ts'
+export { renderEnd, renderSections } from './report/report.ts'
+export { checkWritable, documentOf, pageOf, writeResult } from './report/results.ts'
+
 /** The parts that need only the installed package. */
 export const PARTS: readonly Part[] = [answer, matrix, real, prediction]
 
@@ -39,12 +45,15 @@ export async function runSuite({ parts, plan, progress, onSections }: Suite): Pr
     sections.push(...some)
     onSections(some)
   }
+  let closing: readonly Section[] = []
   for (const part of parts) {
     if (!plan.only.includes(part.name)) continue
     const startedAt = performance.now()
     const failing = childFailure()
     try {
-      add(await Promise.race([part.run(plan, progress), failing]))
+      const some = await Promise.race([part.run(plan, progress), failing])
+      add(some.filter(({ isClosing }) => isClosing !== true))
+      if (closing.length === 0) closing = some.filter(({ isClosing }) => isClosing === true)
     } catch (error) {
       if (error instanceof UsageError) throw error
       // A process's own error is more precise than its callers' errors, and may arrive after them.
@@ -54,7 +63,7 @@ export async function runSuite({ parts, plan, progress, onSections }: Suite): Pr
     }
     times.push([part.name, performance.now() - startedAt])
   }
-  add([timesSection(times)])
+  add([...closing, timesSection(times)])
   return sections
 }
 

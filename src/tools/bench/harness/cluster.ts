@@ -18,6 +18,8 @@ const POLL_MS = 5
 
 export interface ClusterOptions {
   readonly storage: 'memory' | 'durable'
+  /** The replicas: a, b and c by default. */
+  readonly ids?: readonly string[]
   /** Whether one of the three replicas is a node in this process. */
   readonly embedded?: boolean
   readonly faulty?: boolean
@@ -139,12 +141,12 @@ function replicaProcess(id: string): Child {
   return new Child({ module: 'replica-process', beside: import.meta.url, name: `replica ${id}` })
 }
 
-/** Starts three replicas and waits until an embedded node, if there is one, sees the others. */
+/** Starts the replicas and waits until an embedded node, if there is one, sees the others. */
 export async function startCluster(options: ClusterOptions): Promise<Cluster> {
-  const { storage, embedded = false, faulty = false, bare = false, exchangeMs } = options
+  const { storage, ids = IDS, embedded = false, faulty = false, bare = false, exchangeMs } = options
   const directory = storage === 'durable' ? await temporaryDirectory() : undefined
   const dataDirOf = (id: string): string | undefined => directory && path.join(directory, id)
-  const peersOf = (id: string): string[] => IDS.filter((other) => other !== id)
+  const peersOf = (id: string): string[] => ids.filter((other) => other !== id)
   const questionOf = (id: string): OpenReplica => {
     const core = exchangeMs === undefined ? {} : { exchangeMs }
     return { kind: 'open', id, peers: peersOf(id), dataDir: dataDirOf(id), faulty, bare, ...core }
@@ -152,7 +154,7 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
   const children = new Map<string, Child>()
   const urls: Record<string, string> = {}
   let node: Node | undefined
-  for (const id of IDS) {
+  for (const id of ids) {
     if (!embedded || id !== EMBEDDED_ID) {
       children.set(id, replicaProcess(id))
     }
@@ -172,10 +174,14 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
   return new Cluster({ node, children, questionOf, urls, directory })
 }
 
-/** Waits until a coordinator reaches every replica. */
-export async function seesAll(store: Pick<Client, 'status'>): Promise<void> {
+/** Waits until a coordinator reaches every replica, and with `inSync` until none of them refuses requests. */
+export async function seesAll(
+  store: Pick<Client, 'status' | 'members'>,
+  { inSync = false }: { readonly inSync?: boolean } = {},
+): Promise<void> {
   const endsAt = performance.now() + READY_MS
-  while (!Object.values(store.status().replicas).every(({ state }) => state === 'reachable')) {
+  const recovers = (): boolean => inSync && store.members().some(({ refuses }) => refuses.length > 0)
+  while (recovers() || !Object.values(store.status().replicas).every(({ state }) => state === 'reachable')) {
     if (performance.now() > endsAt) throw new Error(`the replicas do not see each other after ${READY_MS} ms`)
     await new Promise((resolve) => setTimeout(resolve, POLL_MS))
   }

@@ -1,16 +1,7 @@
 /**
- * Latencies as they come in, in constant memory: buckets that grow with the value, after HdrHistogram (Gil Tene).
- *
- * A sample costs a few instructions and is kept with an error below 1.6 %, from an eighth of a microsecond to more than
- * an hour, so that recording a million calls changes neither the heap nor what is measured.
+ * Latencies as they come in, in constant memory: the HdrHistogram of Node.js, with three significant digits.
  */
-
-/** Values are counted in eighths of a microsecond. */
-const STEPS_PER_US = 8
-/** Buckets in each doubling of the value. */
-const FINE_BITS = 6
-const FINE = 1 << FINE_BITS
-const DOUBLINGS = 31 - FINE_BITS
+import { createHistogram } from 'node:perf_hooks'
 
 /** The summary that the report shows. */
 export interface Latencies {
@@ -21,7 +12,8 @@ export interface Latencies {
 }
 
 export class LatencyRecorder {
-  readonly #counts = new Float64Array((DOUBLINGS + 1) * FINE)
+  /** It counts nanoseconds plus one, since it takes no zero. */
+  readonly #histogram = createHistogram()
   #samples = 0
   #maxUs = 0
 
@@ -31,9 +23,7 @@ export class LatencyRecorder {
 
   /** Adds one sample. Negative ones, which a clock may give, count as 0. */
   record(us: number): void {
-    const steps = Math.min(0x7fffffff, Math.max(0, Math.round(us * STEPS_PER_US)))
-    const index = bucketOf(steps)
-    this.#counts[index] = (this.#counts[index] as number) + 1
+    this.#histogram.record(1 + Math.max(0, Math.round(us * 1000)))
     this.#samples++
     if (us > this.#maxUs) this.#maxUs = us
   }
@@ -42,19 +32,12 @@ export class LatencyRecorder {
   quantileUs(share: number): number {
     if (this.#samples === 0) return NaN
     const rank = Math.max(1, Math.ceil(share * this.#samples))
-    let seen = 0
-    for (let index = 0; index < this.#counts.length; index++) {
-      seen += this.#counts[index] as number
-      if (seen >= rank) return middleOf(index) / STEPS_PER_US
-    }
-    return this.#maxUs
+    return (this.#histogram.percentile(100 * (rank / this.#samples)) - 1) / 1000
   }
 
   /** Adds another recorder's samples to these. */
   add(other: LatencyRecorder): void {
-    for (let index = 0; index < this.#counts.length; index++) {
-      this.#counts[index] = (this.#counts[index] as number) + (other.#counts[index] as number)
-    }
+    this.#histogram.add(other.#histogram)
     this.#samples += other.#samples
     this.#maxUs = Math.max(this.#maxUs, other.#maxUs)
   }
@@ -63,18 +46,4 @@ export class LatencyRecorder {
     const { samples } = this
     return { samples, p50Us: this.quantileUs(0.5), p99Us: this.quantileUs(0.99), maxUs: this.#maxUs }
   }
-}
-
-/** Small values have a bucket each; larger ones share one with those that agree in their highest bits. */
-function bucketOf(steps: number): number {
-  if (steps < 2 * FINE) return steps
-  const shift = 31 - Math.clz32(steps) - FINE_BITS
-  return shift * FINE + (steps >>> shift)
-}
-
-function middleOf(index: number): number {
-  if (index < 2 * FINE) return index
-  const shift = Math.floor(index / FINE) - 1
-  const low = (index - shift * FINE) * 2 ** shift
-  return low + (2 ** shift - 1) / 2
 }

@@ -1,15 +1,17 @@
 /**
- * The first question about quorums: what does W = 2 cost, and what does it give? Measured in virtual time for the default map and
- * for `lww`, and compared with what the model behind `quorate predict` says about the same latencies.
+ * The answer to the user's question, in virtual time. Without one it is the first question about quorums: what do R and W cost, and
+ * what do they give? That is measured for maps and for `lww`, and compared with the model behind `quorate predict`.
  */
 import { predict, type Prediction } from '../../predict/index.ts'
-import { span, type Part, type Row, type Section } from '../report/section.ts'
+import { chosenFor } from '../report/options.ts'
+import { span, type MatrixOptions, type Part, type Row, type Section } from '../report/section.ts'
 import { percent } from './cell-row.ts'
 import { extraProfiles } from './part.ts'
 import { dialPlots } from './pictures.ts'
 import { askAll } from './pool.ts'
-import type { Profile } from './profiles.ts'
-import { cellsOf, nameOf, type Wanted } from './selection.ts'
+import { brokenPromises, comparedSections, comparisonsOf } from './comparison.ts'
+import type { Cell } from './run.ts'
+import { cellsOf, nameOf } from './selection.ts'
 import type { AgeSlice, CellResult } from './tally.ts'
 
 const PAIRS = [
@@ -17,17 +19,22 @@ const PAIRS = [
   { r: 1, w: 2 },
   { r: 2, w: 2 },
 ] as const
-const RUNS = { quick: 8, full: 20 } as const
-/** The pictures have fewer runs, which outlast the longest bound. */
-const DIAL = { share: 0.1, operations: 3_000, workload: 'ycsb-b' } as const
+const RUNS = { quick: 1, full: 3 } as const
+const SOURCE = { part: 'answer' } as const
+const GRID = { r: [1, 2, 3], w: [1, 2, 3] } as const
+/** At this rate few writes of a key overlap, as the model of the prediction assumes. */
+const LOAD = { rate: 400 } as const
+/** The pictures have one run, which outlasts the longest bound. */
+const DIAL = { workload: 'ycsb-b', load: { rate: 1_000, durationMs: 3_000, keys: 20 } } as const
 const TRIALS = 200_000
 /** From the end of a slice of ages to its middle: there are five in each power of ten. */
 const MIDDLE = 10 ** -0.1
 const COLUMNS = ['write p50', 'p99', 'read p99', 'stale'] as const
 
-/** The cells of the table, and those of the pictures, where most calls are reads. */
-export const ANSWER_CELLS: readonly Wanted[] = [
-  { settings: PAIRS.flatMap(({ r, w }) => [`map-r${r}-w${w}`, `n3-r${r}-w${w}`]) },
+/** The cells of the grid, those of `lww`, and those of the pictures, where most calls are reads. */
+export const ANSWER_CELLS: readonly MatrixOptions[] = [
+  { question: GRID, load: LOAD },
+  { settings: PAIRS.map(({ r, w }) => `n3-r${r}-w${w}`), load: LOAD },
   {
     settings: [
       'map-r2-w2',
@@ -40,6 +47,7 @@ export const ANSWER_CELLS: readonly Wanted[] = [
       'cp-leader',
     ],
     workloads: [DIAL.workload],
+    load: DIAL.load,
   },
 ]
 
@@ -61,37 +69,43 @@ interface Predicted {
 
 export const answer: Part = {
   name: 'answer',
-  about: 'what W = 2 costs and gives, for the default map and for lww',
+  about: 'what R and W cost and give, or the settings and the load that you choose, in virtual time',
   byDefault: true,
-  run: async ({ quick, seed, matrix: wanted }, progress) => {
-    const extra = await extraProfiles(wanted)
-    const { runs = RUNS[quick ? 'quick' : 'full'] } = wanted
-    const profiles = wanted.profiles?.slice(0, 1)
-    const cells = ANSWER_CELLS.flatMap((some) =>
-      cellsOf({ ...some, profiles }, { quick: false, extra }).slice(0, some.settings?.length),
-    )
-    progress.part('answer', cells.length)
-    const questions = cells.map((cell) => {
-      const size =
-        cell.workload.name === DIAL.workload
-          ? { runs: Math.ceil(runs * DIAL.share), operations: DIAL.operations }
-          : { runs }
-      return { kind: 'cell' as const, name: nameOf(cell), extra, firstSeed: seed, ...size }
+  run: async (scale, progress) => {
+    const { quick, seed } = scale
+    const chosen = chosenFor(scale)
+    const extra = await extraProfiles(chosen)
+    const { runs = RUNS[quick ? 'quick' : 'full'], question, settings, situations, workloads, load, profiles } = chosen
+    const hasSettings = (question ?? settings) !== undefined
+    const hasNetworks = profiles !== undefined && (profiles.length > 1 || profiles.includes('all'))
+    const isAsked = hasSettings || hasNetworks || (situations ?? workloads ?? load) !== undefined
+    const wishes = isAsked
+      ? [hasSettings ? chosen : { ...chosen, question: GRID }]
+      : ANSWER_CELLS.map((some) => ({ ...some, profiles }))
+    const jobs = wishes.flatMap((wanted) => cellsOf(wanted, { quick: false, extra }).map((cell) => ({ cell, wanted })))
+    progress.part('answer', jobs.length)
+    const questions = jobs.map(({ cell, wanted }) => {
+      return {
+        kind: 'cell' as const,
+        name: nameOf(cell),
+        extra,
+        wanted,
+        firstSeed: seed,
+        runs: wanted.load === DIAL.load ? 1 : runs,
+      }
     })
     const results = await askAll<CellResult>(questions, (at) => progress.step(questions[at]?.name ?? ''))
-    const { profile } = cells[0] as (typeof cells)[number]
-    return answerSections(results, { profile, runs, seed })
+    const cells = jobs.map(({ cell }) => cell)
+    return isAsked ? comparedSections(comparisonsOf(cells, results), SOURCE) : answerSections(cells, results)
   },
 }
 
-export interface AnswerConditions {
-  readonly profile: Profile
-  readonly runs: number
-  readonly seed: number
-}
-
-/** The answer, and the prediction if there is one. `results` are those of `ANSWER_CELLS`, in order. */
-export function answerSections(results: readonly CellResult[], { profile, runs, seed }: AnswerConditions): Section[] {
+/** The answer, the prediction if there is one, and all pairs. The cells are those of `ANSWER_CELLS`, in order. */
+export function answerSections(cells: readonly Cell[], results: readonly CellResult[]): Section[] {
+  const { profile } = cells[0] as Cell
+  const { firstSeed: seed } = results[0] as CellResult
+  const pairs = cells.slice(0, GRID.r.length * GRID.w.length)
+  const [table, ...advice] = comparedSections(comparisonsOf(pairs, results), SOURCE) as [Section, ...Section[]]
   const { legs: latencies } = profile
   const resultOf = (name: string): CellResult => results.find(({ setting }) => setting === name) as CellResult
   const compared = PAIRS.map(({ r, w }): Compared => {
@@ -102,6 +116,8 @@ export function answerSections(results: readonly CellResult[], { profile, runs, 
   const measured: Section = {
     part: 'answer',
     title: 'What does W = 2 cost, and what does it give?',
+    grid: table.grid,
+    failures: results.slice(pairs.length).flatMap((result) => brokenPromises(result, SOURCE)),
     lead: sentencesOf(compared),
     groups: ['store.map', "conflicts: 'lww'"].map((title) => ({ title, columns: COLUMNS.length })),
     columns: ['N = 3', ...COLUMNS, ...COLUMNS],
@@ -109,12 +125,12 @@ export function answerSections(results: readonly CellResult[], { profile, runs, 
       return { name, cells: [...cellTexts(map), ...cellTexts(lww)], figures: { ...lww, predicted, map } }
     }),
     notes: [
-      `R = 2, W = 2 is the default. ${profile.title} (${profile.about}), half reads and half writes, ${runs} runs in ` +
+      `R = 2, W = 2 is the default. ${profile.title} (${profile.about}), ${LOAD.rate} calls a second, half of them reads, in ` +
         'virtual time. A stale read misses a write that was acknowledged before it began. --profile-file FILE answers ' +
         'for your own latencies.',
     ],
     opening: dialPlots(
-      `${profile.title}, three replicas, 95\u00a0% reads`,
+      `Simulated: ${profile.title}, three replicas, ${DIAL.load.rate} calls a second on ${DIAL.load.keys} keys, 95\u00a0% reads`,
       results.filter(({ workload }) => workload === DIAL.workload),
     ),
   }
@@ -124,6 +140,8 @@ export function answerSections(results: readonly CellResult[], { profile, runs, 
   return [
     measured,
     ...(rows.length > 0 ? [{ part: 'answer', title, columns: ['N = 3', ...COLUMNS], rows, notes }] : []),
+    { ...table, title: 'All pairs of R and W', grid: undefined },
+    ...advice,
   ]
 }
 

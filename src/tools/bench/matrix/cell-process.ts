@@ -4,9 +4,9 @@
 import { answerQuestions } from '../../processes/child.ts'
 import { legTrials, type LegTrials } from './freshness.ts'
 import type { Profile } from './profiles.ts'
-import { play } from './run.ts'
+import { simulated } from './lab.ts'
+import type { MatrixOptions } from '../report/section.ts'
 import { cellNamed } from './selection.ts'
-import { Tally, type CellResult } from './tally.ts'
 
 export interface CellQuestion {
   readonly kind: 'cell'
@@ -16,20 +16,14 @@ export interface CellQuestion {
   readonly extra: readonly Profile[]
   readonly firstSeed: number
   readonly runs: number
-  /** Of each run. The usual number by default. */
-  readonly operations?: number
+  readonly wanted: MatrixOptions
 }
 
 export type MatrixQuestion = CellQuestion | ({ readonly kind: 'freshness' } & LegTrials)
 
-export function playCell({ name, extra, firstSeed, runs, operations }: Omit<CellQuestion, 'kind'>): CellResult {
-  const cell = cellNamed(name, extra)
-  const tally = new Tally(cell, firstSeed)
-  for (let seed = firstSeed; seed < firstSeed + runs; seed++) tally.add(seed, play(cell, seed, operations))
-  return tally.result()
-}
-
 answerQuestions(async (asked) => {
   const question = asked as MatrixQuestion
-  return question.kind === 'cell' ? playCell(question) : legTrials(question)
+  return question.kind === 'cell'
+    ? simulated(cellNamed(question.name, question.extra, question.wanted), question)
+    : legTrials(question)
 })

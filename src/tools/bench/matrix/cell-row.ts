@@ -1,8 +1,7 @@
 /**
- * A cell as a line of two tables: what a setting costs and gives, which fits a terminal, and how reads and writes erred.
+ * A cell as a line of three tables: two that fit a terminal with what a setting costs and gives, and how reads and writes erred.
  */
 import { span, type ColumnGroup, type MoreColumns, type Row } from '../report/section.ts'
-import { callOf } from './settings.ts'
 import type { CellResult, LatencySummary } from './tally.ts'
 
 export const CELL_GROUPS: readonly ColumnGroup[] = [
@@ -11,8 +10,9 @@ export const CELL_GROUPS: readonly ColumnGroup[] = [
 ]
 
 export const CELL_LEGEND: string =
-  'Stale: reads that missed an acknowledged write. Lost: acknowledged writes that a write which had not seen them ' +
-  'replaced, or of which nothing is left. Unanswered: calls that failed.'
+  'Stale: reads that missed an acknowledged write, by at most the time shown. Lost: acknowledged updates that the final ' +
+  'value lacks, and sets that lost to an older one. Unanswered: calls that failed. Siblings, repairs: reads that found ' +
+  'several values, or repaired a copy. Survive: replicas that may be down for reads, and for writes.'
 
 export function cellColumns(cells: readonly CellResult[]): string[] {
   const columns = ['setting', 'p50', 'p99', 'p50', 'p99', 'stale', 'lost', 'unanswered']
@@ -23,7 +23,7 @@ export function cellRow(cell: CellResult, isHealing: boolean = cell.recoveryMs !
   const { read, write, staleShare, lostShare, overwrittenShare, unavailableShare, recoveryMs } = cell
   return {
     name: cell.setting,
-    label: callOf(cell.setting),
+    label: cell.call,
     cells: [
       ...latencies(read),
       ...latencies(write),
@@ -36,14 +36,33 @@ export function cellRow(cell: CellResult, isHealing: boolean = cell.recoveryMs !
   }
 }
 
+export function cellCounts(cells: readonly CellResult[]): Pick<MoreColumns, 'columns' | 'rows'> {
+  return {
+    columns: ['setting', 'calls/s', 'p99.9 read', 'write', 'stale', 'by', 'siblings', 'repairs', 'survive'],
+    rows: cells.map((cell) => [
+      cell.setting,
+      cell.callsPerSecond.toFixed(0),
+      ...[cell.read, cell.write].map(({ samples, p999Us }) => (samples === 0 ? '-' : shortSpan(p999Us))),
+      `${cell.staleReads}/${cell.readsChecked}`,
+      cell.staleReads === 0 ? '-' : shortSpan(1000 * cell.behindMaxMs),
+      percent(cell.siblingReadShare),
+      String(cell.readRepairs),
+      `${cell.survives.read}, ${cell.survives.write}`,
+    ]),
+  }
+}
+
+/** A duration in at most seven characters. */
+export function shortSpan(us: number): string {
+  return us >= 99_950 && us < 1e6 ? `${(us / 1000).toFixed(0)} ms` : span(us)
+}
+
 /** @param seeds whether a seed replays a run. */
 export function cellDetails(cells: readonly CellResult[], { seeds }: { readonly seeds: boolean }): MoreColumns {
   return {
     title: 'Staleness, siblings and broken guarantees',
     columns: [
       'setting',
-      'read p99.9',
-      'write p99.9',
       'versions behind',
       'stale for',
       'went back',
@@ -68,9 +87,7 @@ function detailsOf(cell: CellResult, seeds: boolean): string[] {
     return `${guarantee}${seeds ? ` (${seed})` : ''}${promised ? ' PROMISED' : ''}`
   })
   return [
-    callOf(cell.setting),
-    cell.read.samples === 0 ? '-' : span(cell.read.p999Us),
-    cell.write.samples === 0 ? '-' : span(cell.write.p999Us),
+    cell.call,
     isStale ? `${versionsBehindMean.toFixed(1)}, ${versionsBehindMax}` : '-',
     isStale ? `${span(behindP50Ms * 1000)}, ${span(behindMaxMs * 1000)}` : '-',
     percent(cell.nonMonotonicShare + cell.ownMissedShare),
@@ -90,5 +107,5 @@ function latencies({ samples, p50Us, p99Us }: LatencySummary): string[] {
 }
 
 export function percent(share: number): string {
-  return share === 0 ? '-' : `${(100 * share).toPrecision(2)} %`
+  return share === 0 ? '-' : `${(100 * share).toPrecision(share < 0.995 ? 2 : 3)} %`
 }

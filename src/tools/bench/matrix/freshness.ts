@@ -5,11 +5,9 @@
  * Nothing but the legs of a profile is random: no repair, no anti-entropy, last writer wins, so that a write goes to all
  * replicas at once and a read to the nearest, as the WARS model with `reads: 'quorum'` has it.
  */
-import type { Random } from '../../../core/base/random.ts'
-import type { GetResult } from '../../../core/ap/get.ts'
-import type { Host } from '../../sim/world/host.ts'
-import { isResult } from '../../sim/workloads/caller.ts'
-import { Lab } from './lab.ts'
+import { Random } from '../../../core/base/random.ts'
+import { runVirtual } from '../../virtual/world.ts'
+import { openLab } from './lab.ts'
 import type { Profile } from './profiles.ts'
 import { SITUATIONS, type Situation } from './situations.ts'
 
@@ -31,75 +29,38 @@ export interface Freshness {
   readonly readMs: readonly number[]
 }
 
-/** Trials under way at a time: enough to be quick, too few to be in each other's way, which they are not here anyway. */
-const BATCH = 50
-const PAUSE_MS = 50
-const TIMEOUT_MS = 60_000
+/** Trials that are under way at a time. Each has its own key, so none is in another's way. */
+const LANES = 10
+const OPTIONS = { mode: 'ap', n: 3, conflicts: 'lww', repair: 'off', timeoutMs: 60_000 } as const
 const HEALTHY = SITUATIONS[0] as Situation
 
-export function legTrials({ profile, r, w, trials, tsMs, seed }: LegTrials): Freshness {
-  const keyspace = { mode: 'ap', n: 3, r, w, conflicts: 'lww', repair: 'off' } as const
+export function legTrials({ profile, r, w, trials, tsMs, seed }: LegTrials): Promise<Freshness> {
+  const keyspace = { ...OPTIONS, r, w }
   const setting = { name: 'trials', about: '', replicas: 3, keyspace, exchanges: false, promises: [] } as const
-  const lab = new Lab({ setting, profile, situation: HEALTHY, seed, keys: [] })
-  lab.open()
-  const random = lab.random.fork()
-  const fresh = tsMs.map(() => 0)
-  const writeMs: number[] = []
-  const readMs: number[] = []
-  const under = { way: 0 }
-  const trial = (key: string): void => {
-    under.way++
-    const startUs = lab.simulator.nowUs
-    write(lab, pickHost(lab, random), key, () => {
-      writeMs.push((lab.simulator.nowUs - startUs) / 1000)
-      tsMs.forEach((tMs, at) => {
-        lab.simulator.after(tMs, () => {
-          const readUs = lab.simulator.nowUs
-          read(pickHost(lab, random), key, (found) => {
-            readMs.push((lab.simulator.nowUs - readUs) / 1000)
-            if (found) fresh[at] = (fresh[at] as number) + 1
-            under.way--
-          })
-        })
-      })
-      under.way += tsMs.length - 1
-    })
-  }
-  for (let from = 0; from < trials; from += BATCH) {
-    for (let index = from; index < Math.min(trials, from + BATCH); index++) trial(`t${index}`)
-    while (under.way > 0) lab.simulator.runFor(PAUSE_MS)
-  }
-  const rising = (values: number[]): number[] => values.toSorted((a, b) => a - b)
-  return { fresh: fresh.map((count) => count / trials), writeMs: rising(writeMs), readMs: rising(readMs) }
-}
-
-function pickHost(lab: Lab, random: Random): Host {
-  return random.pick(lab.clientHosts)
-}
-
-function write(lab: Lab, host: Host, key: string, done: () => void): void {
-  const value = lab.around.texts.bytesOf('v')
-  host.ask(
-    ({ keyspace, tag }) => {
-      const none = { level: undefined, context: undefined, operation: undefined }
-      return { kind: 'put', tag, keyspace, key, value, timeoutMs: TIMEOUT_MS, ...none }
-    },
-    (result) => {
-      if (!isResult(result)) throw new Error('a write of a trial failed')
-      done()
-    },
-  )
-}
-
-function read(host: Host, key: string, done: (found: boolean) => void): void {
-  host.ask(
-    ({ keyspace, tag }) => {
-      const none = { level: undefined, repair: undefined, atLeast: undefined }
-      return { kind: 'get', tag, keyspace, key, timeoutMs: TIMEOUT_MS, ...none }
-    },
-    (result) => {
-      if (!isResult(result)) throw new Error('a read of a trial failed')
-      done((result as GetResult).record !== undefined)
-    },
-  )
+  return runVirtual({ seed }, async (world) => {
+    const { clients, sleep } = await openLab(world, { setting, profile, situation: HEALTHY })
+    const handles = clients.map((client) => client.keyspace<number>('trials', keyspace))
+    for (const handle of handles) await handle.get('opening')
+    const random = new Random(seed)
+    const fresh = tsMs.map(() => 0)
+    const [writeMs, readMs]: [number[], number[]] = [[], []]
+    const read = async (key: string, at: number): Promise<void> => {
+      await sleep(tsMs[at] as number)
+      const startMs = world.elapsedMs
+      const { value } = await random.pick(handles).get(key)
+      readMs.push(world.elapsedMs - startMs)
+      if (value !== undefined) fresh[at] = (fresh[at] as number) + 1
+    }
+    const lane = async (first: number): Promise<void> => {
+      for (let trial = first; trial < trials; trial += LANES) {
+        const startMs = world.elapsedMs
+        await random.pick(handles).put(`t${trial}`, trial)
+        writeMs.push(world.elapsedMs - startMs)
+        await Promise.all(tsMs.map((_, at) => read(`t${trial}`, at)))
+      }
+    }
+    await Promise.all(Array.from({ length: LANES }, (_, first) => lane(first)))
+    const rising = (values: number[]): number[] => values.toSorted((a, b) => a - b)
+    return { fresh: fresh.map((count) => count / trials), writeMs: rising(writeMs), readMs: rising(readMs) }
+  })
 }

@@ -10,17 +10,8 @@ import { registersOf } from '../../check/registers/register-operations.ts'
 import { checkSessions } from '../../check/ap/sessions.ts'
 import { noteMissed } from '../../check/ap/staleness.ts'
 import { Findings } from '../../check/history/verdict.ts'
-import type { Observed } from './run.ts'
+import { LOADED, type Observed } from './run.ts'
 import { asApHistory, asRegisterHistory } from './translate.ts'
-
-/** A call that ended, or was given up. */
-export interface CallSeen {
-  readonly isRead: boolean
-  readonly startNs: number
-  readonly tookNs: number
-  /** `conflict`: a compare failed, as it should. */
-  readonly end: 'ok' | 'failed' | 'conflict'
-}
 
 export interface ReadSeen {
   readonly startNs: number
@@ -36,7 +27,6 @@ export interface ReadSeen {
 export type Linearizability = 'yes' | 'no' | 'undecided' | 'siblings'
 
 export interface Seen {
-  readonly calls: readonly CallSeen[]
   readonly reads: readonly ReadSeen[]
   /** Reads of one client that went back behind an earlier one, and that missed its own writes. */
   readonly backwards: number
@@ -47,8 +37,6 @@ export interface Seen {
   readonly lost: number
   /** Acknowledged writes that others replaced without having seen them. */
   readonly overwritten: number
-  readonly siblingReads: number
-  readonly siblingsMax: number
   readonly linearizable: Linearizability | undefined
 }
 
@@ -61,27 +49,29 @@ export interface MeasureOptions {
   readonly linearizability: boolean
 }
 
-export function measure(observed: Observed, { informed, linearizability }: MeasureOptions): Seen {
-  const { history, isCp, conflicts, startNs, endNs } = observed
+export type Judged = Pick<Observed, 'history' | 'isCp' | 'conflicts' | 'skewMs'>
+
+export function measure(
+  { history, isCp, conflicts, skewMs }: Judged,
+  { informed, linearizability }: MeasureOptions,
+): Seen {
   const ap = isCp ? asApHistory(history) : history
-  const index = new HistoryIndex(ap, { conflicts })
+  const index = new HistoryIndex(ap, { conflicts, skewMs })
   const sessions = checkSessions(index)
   const count = (rule: string): number => sessions.violations.filter((found) => found.rule === rule).length
   const gets = index.keys.flatMap((key) => key.gets)
-  const shown = gets.map(({ ids }) => ids.length)
   const lost = checkNoLostWrites(index).violations.length
-  const unseen = informed ? checkNoLostWrites(ap, { conflicts: 'siblings' }).violations.length : lost
+  const unseen = informed ? index.keys.reduce((sum, key) => sum + lostUpdates(key), 0) : lost
   return {
-    calls: callsOf(ap, { startNs, endNs }),
     reads: readsOf(index),
     backwards: count('mr'),
     ownMissed: count('ryw'),
     sessionReads: gets.filter(({ session }) => session !== undefined).length,
-    acknowledged: index.keys.flatMap((key) => key.writes).filter(({ ackRank }) => ackRank < Infinity).length,
+    acknowledged: index.keys
+      .flatMap((key) => key.writes)
+      .filter(({ ackRank, value }) => ackRank < Infinity && value !== LOADED).length,
     lost,
     overwritten: Math.max(0, unseen - lost),
-    siblingReads: shown.filter((values) => values > 1).length,
-    siblingsMax: shown.reduce((most, values) => Math.max(most, values), 0),
     linearizable: linearizability ? checkRegisters(isCp ? history : asRegisterHistory(history)) : undefined,
   }
 }
@@ -97,27 +87,12 @@ function checkRegisters(history: History | undefined): Linearizability {
   return verdict
 }
 
-/** Calls that began while clients worked. */
-function callsOf(history: History, within: { readonly startNs: number; readonly endNs: number }): CallSeen[] {
-  const open = new Map<number, { readonly startNs: number; readonly isRead: boolean }>()
-  const calls: CallSeen[] = []
-  for (const line of history) {
-    if (line.type === 'session' || line.type === 'final' || !('f' in line)) continue
-    const { process, time, f, type } = line as { process: number; time: number; f: string; type: string }
-    if (type === 'invoke') {
-      if (time >= within.startNs && time < within.endNs) open.set(process, { startNs: time, isRead: f === 'get' })
-      continue
-    }
-    const begun = open.get(process)
-    if (begun === undefined) continue
-    open.delete(process)
-    const isConflict = 'reason' in line && (line as { reason?: string }).reason === 'precondition'
-    const end = type === 'ok' ? 'ok' : isConflict ? 'conflict' : 'failed'
-    calls.push({ ...begun, tookNs: time - begun.startNs, end })
-  }
-  // A call that never ended counts as failed.
-  for (const begun of open.values()) calls.push({ ...begun, tookNs: within.endNs - begun.startNs, end: 'failed' })
-  return calls
+/** Counts the acknowledged updates that the final value does not descend from: the items that a cart would lack. */
+function lostUpdates(key: KeyHistory): number {
+  if (key.finals.length === 0) return 0
+  const kept = new Set([LOADED, ...key.finals.flatMap(({ values }) => values)])
+  for (const value of kept) for (const seen of key.find(value)?.saw ?? []) kept.add(seen)
+  return key.writes.filter(({ ackRank, value }) => ackRank < Infinity && !kept.has(value)).length
 }
 
 function readsOf(index: HistoryIndex): ReadSeen[] {

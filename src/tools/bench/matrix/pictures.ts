@@ -4,7 +4,7 @@
 import { paretoFront, type Plot, type PlotPoint, type PlotSeries } from '../report/plot.ts'
 import { span } from '../report/section.ts'
 import { percent } from './cell-row.ts'
-import { callOf, optionsOf } from './settings.ts'
+import { optionsText } from './settings.ts'
 import { SITUATIONS } from './situations.ts'
 import type { CellResult } from './tally.ts'
 
@@ -46,7 +46,7 @@ export function frontPlots(group: string, cells: readonly CellResult[]): Plot[] 
       x: refuses ? unavailableShare : all.p99Us / 1000,
       y: Math.max(floor, staleShare),
       setting,
-      label: labelOf(setting),
+      label: labelOf(cell),
       hint,
     }
   })
@@ -74,11 +74,10 @@ export function frontPlots(group: string, cells: readonly CellResult[]): Plot[] 
   return [plot]
 }
 
-function labelOf(setting: string): string {
-  return (
-    optionsOf(setting).replace("mode: 'cp', leader", 'leader') ||
-    (setting.startsWith('map') ? 'default map' : 'default keyspace')
-  )
+/** A quorum set is too long for a picture, so the name of its setting stands for it. */
+function labelOf({ setting, options }: CellResult): string {
+  const text = optionsText(options).replace("mode: 'cp', leader", 'leader').replace("mode: 'ap'", 'keyspace')
+  return text.includes('(') ? setting : text || 'default map'
 }
 
 /** The time of a read against how often it is stale, and against how stale. A line joins the bounds. */
@@ -95,36 +94,35 @@ export function dialPlots(conditions: string, cells: readonly CellResult[]): Plo
       cells
         .filter(({ setting }) => names.test(setting))
         .map((cell) => {
-          const { setting, readMeanUs, staleShare, behindMaxMs } = cell
+          const { readMeanUs, staleShare, behindMaxMs } = cell
           const stale =
             staleShare === 0 ? 'never stale' : `${percent(staleShare)} stale, by up to ${span(1000 * behindMaxMs)}`
           return {
             x: msOf(cell),
             y: yOf(cell),
-            label: labelOf(setting),
-            hint: `${callOf(setting)}: ${span(readMeanUs)}, ${stale}`,
+            label: labelOf(cell),
+            hint: `${cell.call}: ${span(readMeanUs)}, ${stale}`,
           }
         })
     return [
-      { name: 'the dial', style: 'dashed', colour: 1, points: pointsOf(/^map-stale/) },
-      { name: 'bounded', style: 'points', colour: 1, points: pointsOf(/^map-stale/) },
-      { name: 'AP', style: 'points', colour: 0, points: pointsOf(/^(map-r|n3)/) },
-      { name: 'CP', style: 'points', colour: 6, points: pointsOf(/^cp/) },
+      { name: 'the dial', style: 'dashed', colour: 1, points: pointsOf(/stale-\d/) },
+      { name: 'bounded', style: 'points', colour: 1, points: pointsOf(/stale-\d/) },
+      { name: 'AP', style: 'points', colour: 0, points: pointsOf(/^(?!cp|.*stale-\d)/) },
+      { name: 'CP', style: 'points', colour: 6, points: pointsOf(/^cp(?!.*stale-\d)/) },
     ]
   }
   const from = floorOf(cells.map(({ staleShare }) => staleShare))
   return [
     {
       title: 'How often is a read stale?',
-      about: `Simulated: ${conditions}. Labels are options of store.map. Left and down is better.`,
+      about: `${conditions}. Labels are options of store.map. Left and down is better.`,
       x,
       y: { label: 'reads that missed a write', scale: 'log', unit: 'share', from, to: 1, floor: 'none' },
       series: seriesOf(({ staleShare }) => staleShare),
     },
     {
       title: 'How stale, at worst?',
-      about:
-        'The same runs, without faults. A bound also holds in a partition, where a read of one replica can be of any age.',
+      about: 'The same runs. A bound also holds in a partition, where a read of one replica can be of any age.',
       x,
       y: { label: 'age of the oldest missed write', scale: 'log', unit: 'ms', from: 0.1, to: 4_000, floor: 'none' },
       series: seriesOf(({ behindMaxMs }) => behindMaxMs),
@@ -139,11 +137,11 @@ function floorOf(shares: readonly number[]): number {
 }
 
 export function distributionPlots(group: string, cells: readonly CellResult[]): Plot[] {
-  const series = picked(cells, CURVES).map(({ setting, distribution }): PlotSeries => {
-    const points = distribution
+  const series = picked(cells, CURVES).map((cell): PlotSeries => {
+    const points = cell.distribution
       .filter(({ share }) => share < 1)
       .map(({ share, us }) => ({ x: us / 1000, y: 1 - share }))
-    return { name: labelOf(setting), style: 'line', points }
+    return { name: labelOf(cell), style: 'line', points }
   })
   const plot: Plot = {
     title: `Latency of all calls: ${group}`,
@@ -157,11 +155,11 @@ export function distributionPlots(group: string, cells: readonly CellResult[]): 
 }
 
 export function agePlots(group: string, cells: readonly CellResult[]): Plot[] {
-  const series = picked(cells, CURVES).map(({ setting, byAge }): PlotSeries => {
-    const points = byAge
+  const series = picked(cells, CURVES).map((cell): PlotSeries => {
+    const points = cell.byAge
       .filter(({ reads }) => reads >= 30)
       .map(({ ageMs, reads, stale }) => ({ x: ageMs, y: stale / reads }))
-    return { name: labelOf(setting), style: 'line', points }
+    return { name: labelOf(cell), style: 'line', points }
   })
   const some = series.filter(({ points }) => points.length > 1)
   const plot: Plot = {
@@ -176,14 +174,15 @@ export function agePlots(group: string, cells: readonly CellResult[]): Plot[] {
 }
 
 export function timelinePlots(group: string, cells: readonly CellResult[]): Plot[] {
-  return picked(cells, TIMELINES).map(({ setting, byTime, situation, recoveryMs }): Plot => {
+  return picked(cells, TIMELINES).map((cell): Plot => {
+    const { byTime, situation, recoveryMs } = cell
     const { fromMs = 0, forMs = 0 } = SITUATIONS.find(({ name }) => name === situation) ?? {}
     const during = byTime.filter(({ ok, failed }) => ok + failed > 0)
     const lastMs = during.at(-1)?.atMs ?? fromMs
     const healed =
       recoveryMs === undefined ? '' : `. Its last trace was seen ${span(recoveryMs * 1000)} after it healed`
     return {
-      title: `${labelOf(setting)}: a partition`,
+      title: `${labelOf(cell)}: a partition`,
       about: `${group}. Shares of calls without an answer and of stale reads, in each quarter of a second${healed}.`,
       small: true,
       x: { label: 'seconds', scale: 'linear' },
@@ -209,7 +208,7 @@ export function timelinePlots(group: string, cells: readonly CellResult[]): Plot
 
 function picked(cells: readonly CellResult[], names: readonly string[]): CellResult[] {
   const found = names.flatMap((name) => cells.filter(({ setting }) => setting === name))
-  return found.length > 0 ? found : cells.slice(0, 6)
+  return found.length > 1 ? found : cells.slice(0, 6)
 }
 
 function xEnds(series: readonly PlotSeries[]): { readonly from?: number } {

@@ -6,7 +6,7 @@ import type { Random } from '../../../core/base/random.ts'
 import { profiles as PUBLISHED, type Latencies, type ReplicaLatencies } from '../../predict/index.ts'
 import { LATENCY_FILE } from '../../predict/file-limits.ts'
 import { parseLatencies } from '../../predict/latency-file.ts'
-import type { Message } from '../../../core/protocol/message.ts'
+import type { WireMessage } from '../../../runtime/codec/message-codec.ts'
 import { drawMs } from './draws.ts'
 
 export interface Profile {
@@ -21,26 +21,23 @@ export interface Profile {
   readonly farMs: number
   /** The legs of the WARS model, disks included; each message is then delayed on its own, without keeping order. */
   readonly legs?: Latencies | readonly ReplicaLatencies[]
-  /** Mean time of a flush. */
+  /** The time of a flush. */
   readonly flushMs: number
-  /** The typical time of a call. A client's think time is a multiple of it. */
-  readonly usualMs: number
 }
 
 const PLAIN = { zones: [''], farMs: 0 } as const
 const FITTED = { zones: [''], nearMs: 0, farMs: 0, flushMs: 0 } as const
 
 const FITS: readonly Profile[] = [
-  { name: 'LNKD-SSD', title: "LinkedIn's SSDs", about: 'fit of LinkedIn, solid state disks', ...FITTED, usualMs: 1 },
-  { name: 'LNKD-DISK', title: "LinkedIn's disks", about: 'fit of LinkedIn, spinning disks', ...FITTED, usualMs: 6 },
-  { name: 'YMMR', title: "Yammer's servers", about: 'fit of Yammer', ...FITTED, usualMs: 10 },
+  { name: 'LNKD-SSD', title: "LinkedIn's SSDs", about: 'fit of LinkedIn, solid state disks', ...FITTED },
+  { name: 'LNKD-DISK', title: "LinkedIn's disks", about: 'fit of LinkedIn, spinning disks', ...FITTED },
+  { name: 'YMMR', title: "Yammer's servers", about: 'fit of Yammer', ...FITTED },
   {
     name: 'WAN',
     title: "LinkedIn's disks 75 ms apart",
     about: 'LNKD-DISK, 75 ms between replicas',
     ...FITTED,
     zones: ['1', '2', '3'],
-    usualMs: 60,
   },
 ].map((profile) => ({ ...profile, legs: PUBLISHED[profile.name as keyof typeof PUBLISHED] }))
 
@@ -52,7 +49,6 @@ export const PROFILES: readonly Profile[] = [
     ...PLAIN,
     nearMs: 0.03,
     flushMs: 0,
-    usualMs: 0.2,
   },
   {
     name: 'LAN',
@@ -61,7 +57,6 @@ export const PROFILES: readonly Profile[] = [
     ...PLAIN,
     nearMs: 0.25,
     flushMs: 0.5,
-    usualMs: 1.5,
   },
   {
     name: 'three-regions',
@@ -71,7 +66,6 @@ export const PROFILES: readonly Profile[] = [
     nearMs: 0.25,
     farMs: 40,
     flushMs: 0.5,
-    usualMs: 40,
   },
   ...FITS,
 ]
@@ -81,10 +75,8 @@ const NAME = /^[\w.-]{1,32}$/
 /** A profile from a file as `quorate predict --file` takes it; throws a sentence that says what is wrong with it. */
 export async function profileFrom(file: string, name?: string): Promise<Profile> {
   const legs = parseLatencies(await readText(file, LATENCY_FILE), name)
+  if (Array.isArray(legs) && legs.length === 0) throw new Error('the list has the latencies of no replica')
   if (name !== undefined && !NAME.test(name)) throw new Error(`${JSON.stringify(name)} is not a name of a profile`)
-  const random = { fraction: () => 0.5 } as Random
-  const first = Array.isArray(legs) ? (legs[0] as ReplicaLatencies) : (legs as Latencies)
-  const usualMs = Math.min(100, drawMs(random, first.w) + drawMs(random, first.a))
   return {
     name: name ?? 'file',
     title: name ?? 'Your latencies',
@@ -92,7 +84,6 @@ export async function profileFrom(file: string, name?: string): Promise<Profile>
     ...FITTED,
     ...zonesFor(legs),
     legs,
-    usualMs,
   }
 }
 
@@ -101,10 +92,12 @@ function zonesFor(legs: Latencies | readonly ReplicaLatencies[]): { readonly zon
 }
 
 /** The leg of the WARS model that a message belongs to. */
-export function legOf(kind: Message['kind']): 'w' | 'a' | 'r' | 's' {
+export function legOf(kind: WireMessage['kind']): 'w' | 'a' | 'r' | 's' {
   switch (kind) {
     case 'write':
+    case 'write-many':
     case 'assign':
+    case 'assign-many':
     case 'accept':
     case 'amend':
     case 'prepare':
@@ -115,6 +108,7 @@ export function legOf(kind: Message['kind']): 'w' | 'a' | 'r' | 's' {
     case 'promised':
       return 'a'
     case 'read-answer':
+    case 'read-answers':
     case 'scan-page':
     case 'live-page':
     case 'keys-read':
@@ -133,7 +127,7 @@ export function legOf(kind: Message['kind']): 'w' | 'a' | 'r' | 's' {
 export function legMs(
   random: Random,
   legs: NonNullable<Profile['legs']>,
-  at: { readonly kind: Message['kind']; readonly replica: number; readonly isRemote: boolean },
+  at: { readonly kind: WireMessage['kind']; readonly replica: number; readonly isRemote: boolean },
 ): number {
   const isList = Array.isArray(legs)
   const one = (isList ? legs[at.replica % legs.length] : legs) as ReplicaLatencies

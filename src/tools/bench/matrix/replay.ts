@@ -9,9 +9,9 @@ import { printHistory } from '../../check/history/history-text.ts'
 import type { BenchPlan } from '../report/options.ts'
 import { percent } from './cell-row.ts'
 import { extraProfiles } from './part.ts'
-import { play } from './run.ts'
+import { simulated } from './lab.ts'
+import type { Observed } from './run.ts'
 import { cellNamed, nameOf } from './selection.ts'
-import { brokenIn, Tally } from './tally.ts'
 import { asApHistory, asRegisterHistory } from './translate.ts'
 
 const SHOWN = 5
@@ -24,13 +24,14 @@ export interface Replayed {
 }
 
 export async function replay(name: string, { seed, matrix }: Pick<BenchPlan, 'seed' | 'matrix'>): Promise<Replayed> {
-  const cell = cellNamed(name, await extraProfiles(matrix))
-  const observed = play(cell, seed)
-  const tally = new Tally(cell, seed)
-  const broken = brokenIn(tally.add(seed, observed))
-  const { calls, staleShare, versionsBehindMax } = tally.result()
+  const cell = cellNamed(name, await extraProfiles(matrix), matrix)
+  const runs: Observed[] = []
+  const result = await simulated(cell, { firstSeed: seed, runs: 1, onRun: (run) => runs.push(run) })
+  const observed = runs[0] as Observed
+  const { calls, staleShare, versionsBehindMax, breaches } = result
+  const broken = breaches.map(({ guarantee }) => guarantee)
   const ap = observed.isCp ? asApHistory(observed.history) : observed.history
-  const index = new HistoryIndex(ap, { conflicts: observed.conflicts })
+  const index = new HistoryIndex(ap, { conflicts: observed.conflicts, skewMs: observed.skewMs })
   const registers = observed.isCp ? observed.history : asRegisterHistory(observed.history)
   const order = registers === undefined ? [] : checkLinearizable(registers, { workMax: 500_000 }).violations
   const found = [...checkNoLostWrites(index).violations, ...checkSessions(index).violations, ...order]

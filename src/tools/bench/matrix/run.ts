@@ -1,15 +1,17 @@
 /**
- * One run of a cell in virtual time: loading, work, faults, healing, and final reads.
+ * One run of a cell through the public API: loading, calls, faults, healing, and final reads. It is the same in virtual time, on
+ * replica processes and on a running cluster.
  */
+import { setTimeout as pause } from 'node:timers/promises'
+import { Random } from '../../../core/base/random.ts'
+import type { Client, KeyspaceOptions, MapOptions } from '../../../index.ts'
 import type { HistoryLine } from '../../check/history/history.ts'
-import { Caller } from '../../sim/workloads/caller.ts'
-import { RegisterCaller } from '../../sim/workloads/register-caller.ts'
-import { Lab, TIMEOUT_MS } from './lab.ts'
-import { ApLabClient, RegisterLabClient, type LabClient } from './lab-client.ts'
+import { Caller, Log, namesOf, nowNs, type CallSeen, type Handles } from './caller.ts'
+import { drive, type Pace } from './pace.ts'
 import type { Profile } from './profiles.ts'
-import type { Setting } from './settings.ts'
+import { opensKeyspace, optionsOf, type Setting } from './settings.ts'
 import type { Situation } from './situations.ts'
-import { Steps, type Workload } from './workloads.ts'
+import { numberOf, Steps, takes, type Workload } from './workloads.ts'
 
 /** One combination of the matrix. */
 export interface Cell {
@@ -19,11 +21,45 @@ export interface Cell {
   readonly workload: Workload
 }
 
+/** A cluster to measure. */
+export interface Target {
+  readonly clients: readonly Client[]
+  /** The name of a keyspace that does not exist yet. */
+  readonly keyspace: string
+  /** It applies where the workload names none. */
+  readonly usualPace: Pace
+  /** The time between the last call and the final reads. */
+  readonly settleMs: number
+  readonly sleep: (ms: number) => Promise<void>
+  /** Omitted for a cluster that takes no faults. `heal` ends a partition. */
+  readonly faults?: Readonly<Record<'slow' | 'dead' | 'partition' | 'heal', () => Promise<void> | void>>
+  /** Ends the run, which then rejects once no call is in flight. */
+  readonly signal?: AbortSignal
+}
+
+/** What the store itself says about the quorums of a setting, before any fault. */
+export interface Quorums {
+  readonly n: number
+  /** Whether each read overlaps each write. */
+  readonly isStrict: boolean
+  /** The fewest replicas that had a write when it was acknowledged. */
+  readonly copiesMin: number
+  /** The number of replicas that may fail, whichever they are. */
+  readonly survives: { readonly read: number; readonly write: number }
+}
+
 /** The record of one run. Times are nanoseconds of the history's clock. */
 export interface Observed {
   readonly history: readonly HistoryLine[]
+  readonly calls: readonly CallSeen[]
   readonly isCp: boolean
+  /** How the history is judged. A map returns one value, as `lww` does. */
   readonly conflicts: 'siblings' | 'lww'
+  /** With `lww`, writes that are closer than this may be stamped in either order. */
+  readonly skewMs: number
+  readonly counts: Readonly<Record<'conflicts' | 'siblingReads' | 'siblingsMax' | 'readRepairs' | 'keysUnread', number>>
+  readonly quorums: Quorums
+  readonly pace: Pace
   /** The time at which clients began to work. */
   readonly startNs: number
   /** The time of healing, if clients still worked then. */
@@ -32,152 +68,200 @@ export interface Observed {
   readonly endNs: number
 }
 
-export const OPERATIONS = 400
-const CLIENTS = 6
-const LOADER = 1_000
-const OTHERS_FROM = 10_000
-/** Clients think for about so many calls between two of theirs where time does not matter. */
-const THINK_CALLS = 2
-const PAUSE_MS = 100
+export const CLIENT_IDS = ['client1', 'client2', 'client3'] as const
+/** The options of the clusters that the benchmark starts. */
+export const TIMING = { heartbeatMs: 500, timeoutMs: 2_000 } as const
+/** The calls before and after the measured ones may wait for an election, or for the slowest replica. */
+const UNMEASURED = { timeoutMs: 5 * TIMING.timeoutMs } as const
+const BATCH = { keys: 100, bytes: 2 ** 20 } as const
+/** The name of each key's first value. */
+export const LOADED = 'load'
+const LOADED_PAUSE_MS = 200
 
 /** Whether a cell makes sense: registers are not scanned. */
 export function isPossible({ setting, workload }: Pick<Cell, 'setting' | 'workload'>): boolean {
-  return setting.keyspace.mode === 'ap' || !workload.mix.some(([kind]) => kind === 'scan')
+  return setting.keyspace.mode !== 'cp' || !takes(workload, 'scan')
 }
 
-export function play(cell: Cell, seed: number, operations: number = OPERATIONS): Observed {
-  const { stackTraceLimit } = Error
-  // Many calls fail, as they should, and their stack traces are never read.
-  Error.stackTraceLimit = 0
-  try {
-    return new Run(cell, seed, operations).play()
-  } finally {
-    Error.stackTraceLimit = stackTraceLimit
-  }
+/** Timers have whole milliseconds. This one rather ends early, since its lateness would count as the store's. */
+export async function realSleep(ms: number, signal?: AbortSignal): Promise<void> {
+  if (ms > 1) await pause(Math.max(1, ms - 1), undefined, { signal }).catch(() => {})
+}
+
+export function play(cell: Cell, target: Target, seed: number): Promise<Observed> {
+  return new Run(cell, target).play(new Random(seed))
 }
 
 class Run {
   readonly #cell: Cell
-  readonly #lab: Lab
-  readonly #steps: Steps
-  #left: number
-  #others = OTHERS_FROM
+  readonly #target: Target
+  readonly #handles: readonly Handles[]
+  /** The last client loads the keys and reads them at the end. No partition cuts it off. */
+  readonly #last: Handles
+  readonly #isCp: boolean
+  readonly #log = new Log()
 
-  constructor(cell: Cell, seed: number, operations: number) {
+  constructor(cell: Cell, target: Target) {
+    const options: object = optionsOf(cell.setting)
     this.#cell = cell
-    this.#left = operations
-    const keys: string[] = []
-    this.#lab = new Lab({ ...cell, seed, keys })
-    this.#steps = new Steps(cell.workload, this.#lab.random.fork())
-    // The lab was made with a list that the steps have to share.
-    keys.push(...this.#steps.keys)
-    this.#keys = keys
+    this.#target = target
+    this.#isCp = cell.setting.keyspace.mode === 'cp'
+    this.#handles = target.clients.map((client) => ({
+      map: client.map<string>(target.keyspace, options as MapOptions<string>),
+      keyspace: opensKeyspace(cell.setting)
+        ? client.keyspace<string>(target.keyspace, options as KeyspaceOptions<string>)
+        : undefined,
+    }))
+    this.#last = this.#handles.at(-1) as Handles
   }
 
-  readonly #keys: string[]
-
-  play(): Observed {
-    const { situation } = this.#cell
-    const lab = this.#lab
-    lab.open()
-    this.#load()
-    const { simulator, recorder } = lab
-    const startNs = simulator.nowNs
-    lab.trouble()
-    const { durationMs, forMs, fromMs } = situation
-    const total = this.#left
-    const clients = this.#clients(total)
-    for (const client of clients) client.start()
-    if (durationMs === undefined) while (this.#left > 0) simulator.runFor(PAUSE_MS)
-    else simulator.runFor(durationMs)
-    this.#left = 0
-    simulator.runFor(2 * TIMEOUT_MS)
-    const endNs = simulator.nowNs
-    lab.settle()
-    this.#finish()
-    const isCp = this.#isCp
-    const heals = durationMs !== undefined && fromMs + forMs < durationMs
-    const { keyspace } = this.#cell.setting
+  async play(random: Random): Promise<Observed> {
+    const { workload, situation, setting } = this.#cell
+    const { sleep, signal, faults, settleMs } = this.#target
+    const [log, isCp] = [this.#log, this.#isCp]
+    const steps = new Steps(workload, random.fork())
+    const isStrict = await this.#open()
+    const copiesMin = await this.#load(steps.keys)
+    const loadedNs = nowNs()
+    await sleep(LOADED_PAUSE_MS)
+    const quorums = { isStrict, copiesMin, ...this.#margins() }
+    const clients = this.#handles.map(
+      (handles) => () => new Caller({ ...handles, log, isCp, valueBytes: workload.valueBytes }),
+    )
+    const pace = this.#pace()
+    const repairsBefore = this.#repairs()
+    const startNs = nowNs()
+    const [healedNs, endNs] = await Promise.all([
+      this.#trouble(),
+      drive(pace, { clients, steps, random, sleep, signal }).then(nowNs),
+    ])
+    const readRepairs = this.#repairs() - repairsBefore
+    if (situation.trouble === 'partition') await faults?.heal()
+    await sleep(settleMs)
+    signal?.throwIfAborted()
+    const { finals, keysUnread } = await this.#finals()
+    const timeOf = (line: HistoryLine): number => ('time' in line ? line.time : 0)
+    const { calls, conflicts, siblingReads, siblingsMax } = log
     return {
-      history: recorder.lines(),
+      history: [...this.#loads(loadedNs), ...log.history.toSorted((a, b) => timeOf(a) - timeOf(b)), ...finals],
+      calls,
       isCp,
-      conflicts: keyspace.mode === 'ap' ? (keyspace.conflicts ?? 'siblings') : 'lww',
+      conflicts: opensKeyspace(setting) ? 'siblings' : 'lww',
+      skewMs: optionsOf(setting)['conflicts'] === 'lww' ? 1 : 0,
+      counts: { conflicts, siblingReads, siblingsMax, readRepairs, keysUnread },
+      quorums,
+      pace,
       startNs,
-      healedNs: heals ? startNs + (fromMs + forMs) * 1e6 : undefined,
+      healedNs,
       endNs,
     }
   }
 
-  get #isCp(): boolean {
-    return this.#cell.setting.keyspace.mode === 'cp'
+  #pace(): Pace {
+    const { usualPace } = this.#target
+    const { workload, situation } = this.#cell
+    const { inFlight, rate = inFlight === undefined ? usualPace.rate : undefined } = workload
+    const durationMs = workload.durationMs ?? situation.durationMs ?? usualPace.durationMs
+    return { rate, inFlight, durationMs, calls: durationMs === undefined ? usualPace.calls : undefined }
   }
 
-  #clients(operations: number): LabClient[] {
-    const { situation, profile, setting } = this.#cell
-    const { clientHosts, random } = this.#lab
-    const { durationMs } = situation
-    const thinkMs = durationMs === undefined ? THINK_CALLS * profile.usualMs : (durationMs * CLIENTS) / operations
-    return Array.from({ length: CLIENTS }, (_, process) => {
-      const parts = {
-        lab: this.#lab,
-        process,
-        host: clientHosts[process % clientHosts.length] as (typeof clientHosts)[number],
-        random: random.fork(),
-        stale: setting.stale === true,
-        maxStaleMs: setting.maxStaleMs,
-        isMap: setting.isMap === true,
-        thinkMs,
-        take: () => {
-          if (this.#left <= 0) return undefined
-          this.#left--
-          const step = this.#steps.next()
-          if (step.kind === 'insert') this.#keys.push(step.key)
-          return step
-        },
-        others: () => this.#others++,
-      }
-      return this.#isCp ? new RegisterLabClient(parts) : new ApLabClient(parts)
-    })
-  }
-
-  /** Every record once, on all replicas. */
-  #load(): void {
-    const lab = this.#lab
-    const host = lab.clientHosts.at(-1) as (typeof lab.clientHosts)[number]
-    const how = { host, session: undefined, timeoutMs: 5 * TIMEOUT_MS, giveUpMs: 10 * TIMEOUT_MS }
-    const under = { way: this.#keys.length }
-    const done = (): void => void under.way--
-    this.#keys.forEach((key, index) => {
-      const value = `load.${index}`
-      const what = { key, value, operation: undefined }
-      const process = LOADER + index
-      if (this.#isCp) {
-        const caller = new RegisterCaller(process, () => this.#others++, lab.around)
-        caller.change({ how: { ...how, level: undefined }, ...what, expected: undefined }, done)
-      } else {
-        const caller = new Caller(process, lab.around)
-        caller.put({ how: { ...how, level: 'all' }, ...what, isDelete: false, follows: undefined }, done)
-      }
-    })
-    while (under.way > 0) lab.simulator.runFor(PAUSE_MS)
-    lab.simulator.runFor(2 * PAUSE_MS)
-  }
-
-  #finish(): void {
-    const lab = this.#lab
-    if (!this.#isCp) {
-      for (const key of this.#keys) lab.final(key)
-      return
+  /** Opens the keyspace in every client, so that no measured call has to. Returns whether its reads are strict. */
+  async #open(): Promise<boolean> {
+    let isStrict = true
+    for (const { map, keyspace } of this.#handles) {
+      if (!(await map.details('opening', UNMEASURED)).receipt.strict) isStrict = false
+      await keyspace?.get('opening', UNMEASURED)
     }
-    const how = { session: undefined, level: undefined, timeoutMs: TIMEOUT_MS, giveUpMs: 2 * TIMEOUT_MS }
-    const host = lab.clientHosts[0] as (typeof lab.clientHosts)[number]
-    for (const key of this.#keys) {
-      const caller = new RegisterCaller(this.#others++, () => this.#others++, lab.around)
-      caller.read({ host, ...how }, key, ({ held }) => {
-        if (held !== undefined)
-          lab.recorder.final({ replica: 'all', key, value: held.value === null ? [] : [held.value] })
-      })
+    return isStrict
+  }
+
+  #margins(): Pick<Quorums, 'n' | 'survives'> {
+    const { setting, workload } = this.#cell
+    const { definition, margins: { read = -1, write = -1 } = {} } = this.#health()
+    const both = Math.min(read, write)
+    const cpRead = setting.stale === true ? definition.n - 1 : both
+    const survives = { read: this.#isCp ? cpRead : read, write: this.#isCp || takes(workload, 'modify') ? both : write }
+    return { n: definition.n, survives }
+  }
+
+  /** Writes each key once, and returns the fewest copies that a write waited for. */
+  async #load(all: readonly string[]): Promise<number> {
+    const value = LOADED.padEnd(this.#cell.workload.valueBytes)
+    let copiesMin = Infinity
+    for (const keys of this.#batches(all)) {
+      const receipts = await this.#last.map.setMany(
+        keys.map((key) => [key, value] as const),
+        UNMEASURED,
+      )
+      for (const { reached } of receipts.results.values()) copiesMin = Math.min(copiesMin, reached)
     }
-    lab.simulator.runFor(2 * TIMEOUT_MS)
+    return copiesMin
+  }
+
+  #health(): ReturnType<Client['health']>['keyspaces'][number] {
+    const { clients, keyspace } = this.#target
+    const health = clients
+      .at(-1)
+      ?.health()
+      .keyspaces.find(({ definition }) => definition.name === keyspace)
+    if (health === undefined) throw new Error(`the keyspace ${keyspace} was dropped during the run`)
+    return health
+  }
+
+  #repairs(): number {
+    const { clients, keyspace } = this.#target
+    return clients.reduce((sum, client) => sum + (client.health().repairs[keyspace] ?? 0), 0)
+  }
+
+  /** Injects the fault of the situation. Returns the time of healing, if it heals. */
+  async #trouble(): Promise<number | undefined> {
+    const { trouble, fromMs, forMs } = this.#cell.situation
+    const { faults, sleep } = this.#target
+    if (trouble === 'none') return undefined
+    if (faults === undefined) throw new Error('this cluster takes no faults')
+    await sleep(fromMs)
+    await faults[trouble]()
+    if (forMs === Infinity) return undefined
+    await sleep(forMs)
+    await faults.heal()
+    return nowNs()
+  }
+
+  *#batches(keys: readonly string[]): Generator<readonly string[]> {
+    const size = Math.min(BATCH.keys, Math.ceil(BATCH.bytes / this.#cell.workload.valueBytes))
+    for (let from = 0; from < keys.length; from += size) {
+      this.#target.signal?.throwIfAborted()
+      yield keys.slice(from, from + size)
+    }
+  }
+
+  #usedKeys(): string[] {
+    return [...new Set(this.#log.history.flatMap((line) => ('key' in line ? [line.key] : [])))]
+  }
+
+  /** The history needs the first value only of the keys that the calls have used. */
+  #loads(time: number): HistoryLine[] {
+    const [f, process] = [this.#isCp ? 'write' : 'put', this.#log.nextProcess()]
+    return this.#usedKeys()
+      .filter((key) => numberOf(key) < this.#cell.workload.keys)
+      .flatMap((key) => ['invoke', 'ok'].map((type) => ({ type, f, process, key, time, value: LOADED }) as HistoryLine))
+  }
+
+  /** Reads each key that the calls have used from all replicas that are left. */
+  async #finals(): Promise<{ readonly finals: HistoryLine[]; readonly keysUnread: number }> {
+    const { map, keyspace } = this.#last
+    const level = this.#isCp ? 'linearizable' : Math.max(1, 1 + (this.#health().margins?.one ?? 0))
+    const used = this.#usedKeys()
+    const finals: HistoryLine[] = []
+    const options = { ...UNMEASURED, level }
+    for (const keys of this.#batches(used)) {
+      const values = keyspace === undefined ? await map.getMany(keys, options) : undefined
+      const read = async (key: string): Promise<void> => {
+        const found = keyspace === undefined ? [values?.get(key)] : (await keyspace.get(key, options)).siblings
+        finals.push({ type: 'final', replica: 'all', key, value: namesOf(found) })
+      }
+      await Promise.allSettled(keys.map(read))
+    }
+    return { finals, keysUnread: used.length - finals.length }
   }
 }

@@ -2,19 +2,14 @@
  * The selection of cells to measure: by default three slices through it, and the full product of what is asked for.
  */
 import { UsageError } from '../../../api/service/environment.ts'
+import type { ZonedReplica } from '../../../core/model/quorum/quorum-text.ts'
+import type { MatrixOptions } from '../report/section.ts'
+import { checkSetting, pairNamed, settingsOf } from './question.ts'
 import { PROFILES, type Profile } from './profiles.ts'
 import { isPossible, type Cell } from './run.ts'
-import { SETTINGS, type Setting } from './settings.ts'
+import { membersOf, SETTINGS, type Setting } from './settings.ts'
 import { SITUATIONS, type Situation } from './situations.ts'
-import { WORKLOADS, type Workload } from './workloads.ts'
-
-/** Names, as they stand on the command line; `all` for every one. Left out: what the slices have. */
-export interface Wanted {
-  readonly settings?: readonly string[] | undefined
-  readonly profiles?: readonly string[] | undefined
-  readonly situations?: readonly string[] | undefined
-  readonly workloads?: readonly string[] | undefined
-}
+import { adjusted, WORKLOADS, type Workload } from './workloads.ts'
 
 interface Named {
   readonly name: string
@@ -24,6 +19,7 @@ interface Named {
 const USUAL = { profile: 'LNKD-DISK', situation: 'healthy', workload: 'ycsb-a' } as const
 /** Situations are compared where nothing else takes long. */
 const CALM_PROFILE = 'LAN'
+const NO_SCANS = 'the benchmark does not scan CP maps: choose another workload'
 const QUICK = {
   settings: [
     'map-r2-w2',
@@ -44,15 +40,44 @@ const QUICK = {
   workloads: ['carts'],
 }
 
-/** @throws UsageError for an unknown name, and lists the known ones. */
-export function cellsOf(
-  wanted: Wanted,
-  options: { readonly quick: boolean; readonly extra: readonly Profile[] },
-): Cell[] {
+export interface Choosing {
+  readonly quick: boolean
+  /** A profile from a file. */
+  readonly extra: readonly Profile[]
+  /** Those of a running cluster. By default each setting gets the replicas that it needs. */
+  readonly members?: readonly ZonedReplica[]
+}
+
+/** @throws UsageError for an unknown name, with the known ones, and for a cell that cannot run. */
+export function cellsOf(wanted: MatrixOptions, options: Choosing): Cell[] {
+  const cells = distinct(combinations(wanted, options))
+  if (cells.length === 0) throw new UsageError(NO_SCANS)
+  return cells.map((cell) => prepared(cell, wanted, options.members))
+}
+
+function prepared(cell: Cell, { load }: MatrixOptions, members?: readonly ZonedReplica[]): Cell {
+  checkSetting(cell.setting, members ?? membersOf(cell.setting, cell.profile.zones))
+  const { name, fromMs, forMs } = cell.situation
+  const lastMs = fromMs + (forMs === Infinity ? 0 : forMs)
+  if ((load?.durationMs ?? Infinity) <= lastMs)
+    throw new UsageError(`${name} needs a --duration above ${lastMs / 1000} seconds`)
+  return { ...cell, workload: adjusted(cell.workload, load) }
+}
+
+function settingsNamed(names: readonly string[]): Setting[] {
+  const pairs = names.flatMap((name) => (SETTINGS.some((known) => known.name === name) ? [] : (pairNamed(name) ?? [])))
+  return pick('setting', [...SETTINGS, ...pairs], names)
+}
+
+function combinations(wanted: MatrixOptions, options: Choosing): Cell[] {
+  const { question, load } = wanted
   const profiles = [...PROFILES, ...options.extra]
-  const asked = [wanted.settings, wanted.profiles, wanted.situations, wanted.workloads]
+  const asked = [wanted.settings, wanted.profiles, wanted.situations, wanted.workloads, question, load]
   const isAsked = asked.some((names) => names !== undefined) || options.extra.length > 0
-  const settings = pick('setting', SETTINGS, wanted.settings ?? (options.quick ? QUICK.settings : ['all']))
+  const settings =
+    question === undefined
+      ? settingsNamed(wanted.settings ?? (options.quick ? QUICK.settings : ['all']))
+      : [...settingsNamed(wanted.settings ?? []), ...settingsOf(question)]
   if (isAsked) {
     const usual = options.extra.length > 0 ? options.extra.map(({ name }) => name) : [USUAL.profile]
     return product({
@@ -66,25 +91,29 @@ export function cellsOf(
   const [healthy, usual] = [named(SITUATIONS, USUAL.situation), named(WORKLOADS, USUAL.workload)]
   const some = <T extends Named>(all: readonly T[], names: readonly string[]): readonly T[] =>
     options.quick ? all.filter(({ name }) => names.includes(name)) : all
-  return distinct([
+  return [
     ...product({ settings, profiles: some(profiles, QUICK.profiles), situations: [healthy], workloads: [usual] }),
     ...product({ settings, profiles: [calm], situations: some(SITUATIONS, QUICK.situations), workloads: [usual] }),
     ...product({ settings, profiles: [one], situations: [healthy], workloads: some(WORKLOADS, QUICK.workloads) }),
-  ])
+  ]
 }
 
-/** A cell by its name, `setting/profile/situation/workload`. */
-export function cellNamed(text: string, extra: readonly Profile[]): Cell {
+/** A cell by its name, `setting/profile/situation/workload`, with the settings and the load that flags have given. */
+export function cellNamed(text: string, extra: readonly Profile[], wanted: MatrixOptions = {}): Cell {
   const [setting, profile, situation, workload, more] = text.split('/')
   if (workload === undefined || more !== undefined) {
     throw new UsageError(`${JSON.stringify(text)} is not a cell: use SETTING/PROFILE/SITUATION/WORKLOAD`)
   }
-  return {
-    setting: pick('setting', SETTINGS, [setting as string])[0] as Setting,
+  const asked = wanted.question && settingsOf(wanted.question).find(({ name }) => name === setting)
+  const [chosen] = asked === undefined ? settingsNamed([setting as string]) : [asked]
+  const cell = {
+    setting: chosen as Setting,
     profile: pick('profile', [...PROFILES, ...extra], [profile as string])[0] as Profile,
     situation: pick('situation', SITUATIONS, [situation as string])[0] as Situation,
     workload: pick('workload', WORKLOADS, [workload])[0] as Workload,
   }
+  if (!isPossible(cell)) throw new UsageError(NO_SCANS)
+  return prepared(cell, wanted)
 }
 
 export function nameOf({ setting, profile, situation, workload }: Cell): string {

@@ -2,6 +2,7 @@
  * The settings that the matrix compares: what an application may choose for a keyspace, and for a read of it.
  */
 import type { AnyKeyspaceOptions, KeyspaceOptions } from '../../../core/model/options/options.ts'
+import type { ZonedReplica } from '../../../core/model/quorum/quorum-text.ts'
 import { grid } from '../../quorum-systems/index.ts'
 
 /** The guarantees that each run is checked for. */
@@ -30,16 +31,20 @@ export interface Setting {
   readonly stale?: true
   /** The bound of plain reads in an AP keyspace. */
   readonly maxStaleMs?: number
-  /** Whether writes are a map's `set`, which replaces what it finds. They are puts with the last context by default. */
+  /** Whether a setting with siblings opens a map. By default it opens a keyspace, and puts with the last context. */
   readonly isMap?: true
+  /** Whether it comes from flags. Its call then names each option that was given, even a default. */
+  readonly isAsked?: true
+  /** The replicas that quorum sets name. */
+  readonly named?: readonly string[]
   /** Its guarantees while no disk is lost. Breaking one is a bug of the store. */
   readonly promises: readonly Guarantee[]
-  /** Whether real processes can run it: three replicas. */
+  /** Whether real processes run it by default. */
   readonly real?: true
 }
 
 const KEPT: readonly Guarantee[] = ['acknowledged writes kept']
-const FRESH: readonly Guarantee[] = ['fresh reads', 'own writes seen']
+export const FRESH: readonly Guarantee[] = ['fresh reads', 'own writes seen']
 const REGULAR: readonly Guarantee[] = [...KEPT, ...FRESH]
 const STEADY: readonly Guarantee[] = [...REGULAR, 'monotonic reads']
 
@@ -60,7 +65,7 @@ function lww(n: number, r: number, w: number): Setting {
 const LWW = { mode: 'ap', n: 3, conflicts: 'lww' } as const
 const SIBLINGS = { mode: 'ap', n: 3, conflicts: 'siblings' } as const
 const ALL_KEPT: readonly Guarantee[] = ['concurrent writes kept']
-const LINEARIZABLE: readonly Guarantee[] = [...STEADY, 'linearizable']
+export const LINEARIZABLE: readonly Guarantee[] = [...STEADY, ...ALL_KEPT, 'linearizable']
 const SIX = grid([
   ['a', 'b', 'c'],
   ['d', 'e', 'f'],
@@ -153,7 +158,7 @@ export const SETTINGS: readonly Setting[] = [
     name: 'grid-2x3',
     about: 'a quorum system: a grid of two columns of three',
     replicas: 6,
-    keyspace: { ...LWW, n: 6, quorums: SIX },
+    keyspace: { ...LWW, n: 6, read: SIX.read, write: SIX.write },
     promises: REGULAR,
   },
   {
@@ -227,27 +232,40 @@ export const SETTINGS: readonly Setting[] = [
   },
 ]
 
-/** The options that a user writes for the setting of this name, without those that are defaults. */
-export function optionsOf(name: string): string {
-  const setting = SETTINGS.find((one) => one.name === name)
-  if (setting === undefined) return name
-  const { keyspace, maxStaleMs, stale } = setting
+/** Only with siblings do the writes of a map and of a keyspace differ. */
+export function opensKeyspace({ isMap, keyspace }: Setting): boolean {
+  return isMap !== true && keyspace.mode !== 'cp' && keyspace.conflicts !== 'lww'
+}
+
+/** The options that a run passes to the store, and that its label shows. */
+export function optionsOf(setting: Setting): Readonly<Record<string, unknown>> {
+  const { keyspace, maxStaleMs, stale, isAsked } = setting
   const { n, r, w } = keyspace as KeyspaceOptions
-  const defaults: Readonly<Record<string, unknown>> = { ...SIBLINGS, ...(n === 3 && r === 2 && w === 2 && { r, w }) }
+  const defaults: Readonly<Record<string, unknown>> = {
+    ...(isAsked !== true && { ...SIBLINGS, ...(n === 3 && r === 2 && w === 2 && { r, w }) }),
+    mode: opensKeyspace(setting) ? undefined : 'ap',
+  }
   const all = Object.entries({ ...keyspace, maxStaleMs, level: stale && 'stale' })
-  const textOf = (value: unknown): string =>
-    typeof value === 'object' ? 'grid(…)' : JSON.stringify(value).replaceAll('"', "'")
-  return all
-    .flatMap(([option, value]) => (value === defaults[option] ? [] : [`${option}: ${textOf(value)}`]))
+  return Object.fromEntries(all.filter(([option, value]) => value !== defaults[option]))
+}
+
+/** Options as source code, without the braces. */
+export function optionsText(options: object): string {
+  return Object.entries(options)
+    .map(([option, value]) => `${option}: ${JSON.stringify(value).replaceAll('"', "'")}`)
     .join(', ')
 }
 
-/** The call that opens it. Only with siblings do the writes of a map and of a keyspace differ. */
-export function callOf(name: string): string {
-  const { isMap = false, keyspace } = SETTINGS.find((one) => one.name === name) ?? {}
-  const options = optionsOf(name)
-  if (keyspace === undefined) return name
-  if (isMap || keyspace.mode === 'cp' || keyspace.conflicts === 'lww')
-    return `map(name${options && `, { ${options} }`})`
-  return `keyspace(name, { mode: 'ap'${options && `, ${options}`} })`
+/** The call that opens it. */
+export function callOf(setting: Setting): string {
+  const options = optionsText(optionsOf(setting))
+  return `${opensKeyspace(setting) ? 'keyspace' : 'map'}(name${options && `, { ${options} }`})`
+}
+
+/** The replicas of a cluster that is started for it: those that it names, and then a, b, c and so on. */
+export function membersOf(setting: Setting, usualZones: readonly string[]): ZonedReplica[] {
+  const { replicas, named = [], zones = usualZones } = setting
+  const letters = Array.from({ length: replicas }, (_, index) => String.fromCharCode(97 + index))
+  const ids = [...new Set([...named, ...letters])].slice(0, replicas).toSorted()
+  return ids.map((id, index) => ({ id, zone: zones[index % zones.length] as string }))
 }

@@ -3,8 +3,10 @@
  */
 import { LatencyRecorder } from '../harness/latency-recorder.ts'
 import { measure, type Linearizability, type Seen } from './measure.ts'
-import type { Cell, Observed } from './run.ts'
-import type { Guarantee } from './settings.ts'
+import type { Pace } from './pace.ts'
+import type { Cell, Observed, Quorums } from './run.ts'
+import { callOf, FRESH, optionsOf, type Guarantee } from './settings.ts'
+import { takes } from './workloads.ts'
 
 export interface LatencySummary {
   readonly samples: number
@@ -39,21 +41,36 @@ export interface Breach {
   readonly promised: boolean
 }
 
-export interface CellResult {
+export interface CellResult extends Omit<Quorums, 'isStrict'> {
   readonly setting: string
+  /** The call that opened the handles, and its options. */
+  readonly call: string
+  readonly options: Readonly<Record<string, unknown>>
+  /** Whether no read can be stale, whatever these runs have shown. */
+  readonly alwaysFresh: boolean
+  readonly pace: Pace
+  readonly keys: number
   readonly profile: string
   readonly situation: string
   readonly workload: string
   readonly runs: number
   readonly firstSeed: number
   readonly calls: number
+  /** Only calls that succeeded count. */
+  readonly callsPerSecond: number
+  readonly failedCalls: number
   readonly conflicts: number
   readonly unavailableShare: number
   readonly all: LatencySummary
   readonly read: LatencySummary
   readonly write: LatencySummary
   readonly readMeanUs: number
+  readonly meanUs: number
+  readonly readRepairs: number
+  /** Keys whose final read failed. */
+  readonly keysUnread: number
   readonly readsChecked: number
+  readonly staleReads: number
   readonly staleShare: number
   /** Versions that stale reads were behind. */
   readonly versionsBehindMean: number
@@ -87,6 +104,7 @@ export class Tally {
   readonly #cell: Cell
   readonly #firstSeed: number
   #runs = 0
+  #conditions: Pick<Observed, 'quorums' | 'pace'> | undefined
   readonly #latencies = { read: new LatencyRecorder(), write: new LatencyRecorder() }
   readonly #behind = new LatencyRecorder()
   readonly #sums = {
@@ -95,6 +113,10 @@ export class Tally {
     conflicts: 0,
     reads: 0,
     readUs: 0,
+    allUs: 0,
+    seconds: 0,
+    readRepairs: 0,
+    keysUnread: 0,
     stale: 0,
     versions: 0,
     backwards: 0,
@@ -112,36 +134,36 @@ export class Tally {
   readonly #recoveriesMs: number[] = []
   readonly #breaches = new Map<Guarantee, { readonly seed: number; runs: number }>()
   readonly #ages = AGES_MS.map((ageMs) => ({ ageMs, reads: 0, stale: 0 }))
-  readonly #times = new Map<
-    number,
-    { ok: number; failed: number; reads: number; stale: number; took: LatencyRecorder }
-  >()
+  readonly #times = new Map<number, { ok: number; failed: number; reads: number; stale: number; tookUs: number[] }>()
 
   constructor(cell: Cell, firstSeed: number) {
     this.#cell = cell
     this.#firstSeed = firstSeed
   }
 
-  add(seed: number, observed: Observed): Seen {
-    const informed = this.#cell.workload.mix.some(([kind]) => kind === 'modify')
+  add(seed: number, observed: Observed): void {
+    const { quorums, pace, counts, startNs, endNs } = observed
+    this.#conditions = { quorums, pace }
+    const informed = takes(this.#cell.workload, 'modify')
     const linearizability = this.#searched < SEARCHED && this.#linearizable !== 'no'
     const seen = measure(observed, { informed, linearizability })
     this.#runs++
-    this.#addCalls(seen, observed)
+    this.#addCalls(observed)
     this.#addReads(seen, observed)
     const sums = this.#sums
     for (const field of ['backwards', 'ownMissed', 'sessionReads', 'acknowledged', 'lost', 'overwritten'] as const) {
       sums[field] += seen[field]
     }
-    sums.siblingReads += seen.siblingReads
-    this.#siblingsMax = Math.max(this.#siblingsMax, seen.siblingsMax)
+    for (const field of ['conflicts', 'siblingReads', 'readRepairs', 'keysUnread'] as const)
+      sums[field] += counts[field]
+    sums.seconds += (endNs - startNs) / 1e9
+    this.#siblingsMax = Math.max(this.#siblingsMax, counts.siblingsMax)
     if (seen.linearizable !== undefined) {
       this.#searched++
       if (this.#searched === 1 || seen.linearizable !== 'yes') this.#linearizable = seen.linearizable
     }
-    if (observed.healedNs !== undefined) this.#recoveriesMs.push(recoveryMs(seen, observed.healedNs))
-    for (const guarantee of brokenIn(seen)) this.#break(guarantee, seed)
-    return seen
+    if (observed.healedNs !== undefined) this.#recoveriesMs.push(recoveryMs(seen, observed, observed.healedNs))
+    for (const guarantee of brokenIn(seen, observed)) this.#break(guarantee, seed)
   }
 
   result(): CellResult {
@@ -156,16 +178,24 @@ export class Tally {
       profile: profile.name,
       situation: situation.name,
       workload: workload.name,
+      keys: workload.keys,
+      ...this.#described(),
       runs: this.#runs,
       firstSeed: this.#firstSeed,
       calls: sums.calls,
+      callsPerSecond: share(all.samples, sums.seconds),
+      failedCalls: sums.failed,
       conflicts: sums.conflicts,
       unavailableShare: share(sums.failed, sums.calls),
       all: summaryOf(all),
       read: summaryOf(read),
       write: summaryOf(write),
       readMeanUs: share(sums.readUs, read.samples),
+      meanUs: share(sums.allUs, all.samples),
+      readRepairs: sums.readRepairs,
+      keysUnread: sums.keysUnread,
       readsChecked: sums.reads,
+      staleReads: sums.stale,
       staleShare: share(sums.stale, sums.reads),
       versionsBehindMean: share(sums.versions, sums.stale),
       versionsBehindMax: this.#versionsMax,
@@ -185,17 +215,29 @@ export class Tally {
       }),
       distribution: all.samples === 0 ? [] : SHARES.map((at) => ({ share: at, us: all.quantileUs(at) })),
       byAge: this.#ages.filter(({ reads }) => reads > 0),
-      byTime: [...this.#times]
-        .toSorted(([a], [b]) => a - b)
-        .map(([slice, { took, ...counts }]) => ({
-          atMs: slice * SLICE_MS,
-          ...counts,
-          p99Us: took.quantileUs(0.99) || 0,
-        })),
+      byTime: this.#byTime(),
     }
   }
 
-  #addCalls({ calls }: Seen, { startNs }: Observed): void {
+  #byTime(): TimeSlice[] {
+    return [...this.#times]
+      .toSorted(([a], [b]) => a - b)
+      .map(([slice, { tookUs, ...counts }]) => {
+        const p99Us = tookUs.toSorted((a, b) => a - b)[Math.ceil(0.99 * tookUs.length) - 1] ?? 0
+        return { atMs: slice * SLICE_MS, ...counts, p99Us }
+      })
+  }
+
+  #described(): Pick<CellResult, 'call' | 'options' | 'alwaysFresh' | 'pace' | 'n' | 'copiesMin' | 'survives'> {
+    if (this.#conditions === undefined) throw new Error('a cell has no result before its first run')
+    const { setting } = this.#cell
+    const { isStrict, ...quorums } = this.#conditions.quorums
+    const options = optionsOf(setting)
+    const alwaysFresh = isStrict && !['sloppy', 'maxStaleMs', 'level'].some((option) => option in options)
+    return { call: callOf(setting), options, alwaysFresh, pace: this.#conditions.pace, ...quorums }
+  }
+
+  #addCalls({ calls, startNs }: Observed): void {
     for (const { isRead, startNs: atNs, tookNs, end } of calls) {
       this.#sums.calls++
       const slice = this.#sliceAt((atNs - startNs) / 1e6)
@@ -205,16 +247,15 @@ export class Tally {
         continue
       }
       slice.ok++
-      if (end === 'conflict') this.#sums.conflicts++
       this.#latencies[isRead ? 'read' : 'write'].record(tookNs / 1000)
       if (isRead) this.#sums.readUs += tookNs / 1000
-      slice.took.record(tookNs / 1000)
+      this.#sums.allUs += tookNs / 1000
+      slice.tookUs.push(tookNs / 1000)
     }
   }
 
-  #addReads({ reads }: Seen, { startNs, endNs }: Observed): void {
+  #addReads({ reads }: Seen, { startNs }: Observed): void {
     for (const { startNs: atNs, versionsBehind, behindNs, ageNs } of reads) {
-      if (atNs < startNs || atNs >= endNs) continue
       const isStale = versionsBehind > 0
       const slice = this.#sliceAt((atNs - startNs) / 1e6)
       const age = this.#ages.find(({ ageMs }) => ageNs / 1e6 <= ageMs) ?? this.#ages.at(-1)
@@ -231,11 +272,11 @@ export class Tally {
     }
   }
 
-  #sliceAt(ms: number): { ok: number; failed: number; reads: number; stale: number; took: LatencyRecorder } {
-    const at = Math.floor(ms / SLICE_MS)
+  #sliceAt(ms: number): { ok: number; failed: number; reads: number; stale: number; tookUs: number[] } {
+    const at = Math.max(0, Math.floor(ms / SLICE_MS))
     let slice = this.#times.get(at)
     if (slice === undefined) {
-      slice = { ok: 0, failed: 0, reads: 0, stale: 0, took: new LatencyRecorder() }
+      slice = { ok: 0, failed: 0, reads: 0, stale: 0, tookUs: [] }
       this.#times.set(at, slice)
     }
     return slice
@@ -249,14 +290,17 @@ export class Tally {
 
   #isPromised(guarantee: Guarantee): boolean {
     const { setting, workload } = this.#cell
+    const { alwaysFresh, copiesMin } = this.#described()
+    if (alwaysFresh && (FRESH.includes(guarantee) || (guarantee === 'acknowledged writes kept' && copiesMin > 1)))
+      return true
     // Two scans are not monotonic, whatever the level: what the one repaired the other did not.
-    const isScanned = workload.mix.some(([kind]) => kind === 'scan')
+    const isScanned = takes(workload, 'scan')
     return setting.promises.includes(guarantee) && !(isScanned && guarantee === 'monotonic reads')
   }
 }
 
 /** The guarantees that a run broke. */
-export function brokenIn(seen: Seen): Guarantee[] {
+function brokenIn(seen: Seen, { calls }: Observed): Guarantee[] {
   const broken: [Guarantee, boolean][] = [
     ['fresh reads', seen.reads.some(({ versionsBehind }) => versionsBehind > 0)],
     ['monotonic reads', seen.backwards > 0],
@@ -264,13 +308,13 @@ export function brokenIn(seen: Seen): Guarantee[] {
     ['acknowledged writes kept', seen.lost > 0],
     ['concurrent writes kept', seen.overwritten > 0],
     ['linearizable', seen.linearizable === 'no' || seen.linearizable === 'siblings'],
-    ['every call answered', seen.calls.some(({ end }) => end === 'failed')],
+    ['every call answered', calls.some(({ end }) => end === 'failed')],
   ]
   return broken.flatMap(([guarantee, isBroken]) => (isBroken ? [guarantee] : []))
 }
 
 /** A stale read counts as an effect of the partition only if the missed write was acknowledged before healing. */
-function recoveryMs({ calls, reads }: Seen, healedNs: number): number {
+function recoveryMs({ reads }: Seen, { calls }: Observed, healedNs: number): number {
   let lastNs = healedNs
   for (const { startNs, tookNs, end } of calls) {
     if (end === 'failed' && startNs + tookNs > healedNs) lastNs = Math.max(lastNs, startNs + tookNs)

@@ -1,12 +1,12 @@
 /**
- * Workloads, as streams of steps that are independent of the client: virtual time and real processes
- * run the very same ones.
+ * Workloads, as streams of steps that are independent of the client: all targets run the very same ones.
  *
  * A to F are the core workloads of YCSB (Cooper and others, "Benchmarking Cloud Serving Systems with YCSB", SoCC 2010)
- * on few records, so that they meet often enough for their consistency to show.
+ * with its default of 1,000 records.
  */
 import type { Random } from '../../../core/base/random.ts'
 import { Zipfian } from '../harness/zipfian.ts'
+import type { Load } from '../report/section.ts'
 
 /** `update` writes without reading; `modify` reads, and writes what follows from what it saw. */
 export type StepKind = 'read' | 'update' | 'insert' | 'modify' | 'scan'
@@ -18,7 +18,7 @@ export interface Step {
   readonly limit: number
 }
 
-export interface Workload {
+export interface Workload extends Pick<Load, 'rate' | 'inFlight' | 'durationMs'> {
   readonly name: string
   /** Its name in titles. */
   readonly title: string
@@ -26,11 +26,13 @@ export interface Workload {
   /** Shares of the kinds; they add up to 1. */
   readonly mix: readonly (readonly [StepKind, number])[]
   readonly keys: number
+  readonly valueBytes: number
   /** The distribution of keys. */
   readonly choice: 'zipfian' | 'uniform' | 'latest'
 }
 
-const KEYS = 20
+const KEYS = 1_000
+const VALUE_BYTES = 100
 const ycsb = (
   letter: string,
   title: string,
@@ -38,7 +40,7 @@ const ycsb = (
   mix: Workload['mix'],
   choice: Workload['choice'] = 'zipfian',
 ): Workload => {
-  return { name: `ycsb-${letter}`, title, about, mix, keys: KEYS, choice }
+  return { name: `ycsb-${letter}`, title, about, mix, keys: KEYS, valueBytes: VALUE_BYTES, choice }
 }
 
 export const WORKLOADS: readonly Workload[] = [
@@ -78,6 +80,7 @@ export const WORKLOADS: readonly Workload[] = [
       ['update', 0.5],
     ],
     keys: 1,
+    valueBytes: VALUE_BYTES,
     choice: 'uniform',
   },
   {
@@ -89,9 +92,34 @@ export const WORKLOADS: readonly Workload[] = [
       ['modify', 0.8],
     ],
     keys: 3,
+    valueBytes: VALUE_BYTES,
     choice: 'uniform',
   },
 ]
+
+export function takes({ mix }: Workload, wanted: StepKind): boolean {
+  return mix.some(([kind]) => kind === wanted)
+}
+
+/** A workload with the changes that the user has asked for. It keeps its name. */
+export function adjusted(workload: Workload, load: Load = {}): Workload {
+  const { readPercent, call, rate, inFlight, durationMs } = load
+  const { keys = workload.keys, valueBytes = workload.valueBytes, distribution: choice = workload.choice } = load
+  const sized = { ...workload, keys, valueBytes, choice, rate, inFlight, durationMs }
+  if (readPercent === undefined && call === undefined) return sized
+  const [[read, usualShare] = ['read', 1] as const, [usualWrite] = ['update'] as const] = workload.mix
+  const percent = readPercent ?? Math.round(100 * usualShare)
+  const write = call === undefined ? usualWrite : call === 'set' ? 'update' : 'modify'
+  const title = `${percent} % ${read}s, ${100 - percent} % ${write === 'modify' ? 'update' : 'set'}`
+  return {
+    ...sized,
+    title,
+    mix: [
+      [read, percent / 100],
+      [write, 1 - percent / 100],
+    ],
+  }
+}
 
 const THETA = 0.99
 const SCAN_MAX = 10
@@ -142,6 +170,10 @@ export class Steps {
   }
 }
 
-function keyOf(index: number): string {
-  return `k${String(index).padStart(5, '0')}`
+export function keyOf(index: number): string {
+  return `k${String(index).padStart(7, '0')}`
+}
+
+export function numberOf(key: string): number {
+  return Number(key.slice(1))
 }

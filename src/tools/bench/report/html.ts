@@ -1,6 +1,7 @@
 /**
  * The report as one HTML file that needs nothing from outside: every table, and the charts as SVG.
  */
+import { GRID_STYLE, gridHtml } from './grid.ts'
 import { escaped, PLOT_STYLE, plotSvg } from './plot-svg.ts'
 import type { Plot } from './plot.ts'
 import type { ColumnGroup, MoreColumns, Section } from './section.ts'
@@ -15,7 +16,7 @@ const STYLE = [
   `:root{color-scheme:light dark;${LIGHT}}@media (prefers-color-scheme:dark){:root{${DARK}}}`,
   'body{font:15px/1.5 system-ui,sans-serif;background:var(--page);color:var(--ink);max-width:84em;margin:1em auto;padding:0 1.2em}',
   'h1{font-size:1.7em;margin:0 0 .2em}h2{font-size:1.25em;margin:2.2em 0 .5em}h3{font-size:1.05em;margin:1.4em 0 .4em}',
-  'a{color:var(--c0)}p,li{max-width:60em}.note{color:var(--soft)}.wide{overflow-x:auto}',
+  'a{color:var(--c0)}p,li{max-width:60em}.note{color:var(--soft)}.wide{overflow-x:auto}.wide+.wide{margin-top:1.2em}',
   'table{border-collapse:collapse;font-variant-numeric:tabular-nums;font-size:14px}',
   'td,th{padding:.22em .7em;text-align:right;border-bottom:1px solid var(--rule);white-space:nowrap}',
   'th{color:var(--soft);font-weight:600}td:first-child,th:first-child,.words td:last-child,.words th:last-child{text-align:left}',
@@ -44,23 +45,25 @@ export interface PageAbout {
 /** The ids of sections, by their titles. */
 type Anchors = ReadonlyMap<string, string>
 
-/** The first section opens the page, and the others are folded. */
+/** The first section opens the page, the advice ends it, and the others are folded. */
 export function htmlReport(sections: readonly Section[], about: PageAbout): string {
   const meta = '<meta charset="utf-8"><meta name="viewport" content="width=device-width,initial-scale=1">'
-  const head = `<!doctype html><html lang="en">${meta}<title>quorate bench</title><style>${STYLE}${PLOT_STYLE}</style>`
+  const head = `<!doctype html><html lang="en">${meta}<title>quorate bench</title><style>${STYLE}${GRID_STYLE}${PLOT_STYLE}</style>`
   const failures = sections.flatMap((section) => section.failures ?? [])
   const alarm = failures.map((text) => `<p class="failed">${escaped(text)}</p>`).join('')
   const anchors: Anchors = new Map(sections.map(({ title }, at) => [title, `s${at}`]))
-  const [first, ...others] = sections.filter(({ isDetail }) => isDetail !== true)
+  const [first, ...others] = sections.filter(({ isDetail, isClosing }) => isDetail !== true && isClosing !== true)
   const details = sections.filter(({ isDetail }) => isDetail === true)
   const body = [
     `<h1>quorate bench</h1>${alarm}`,
+    first?.grid === undefined ? '' : gridHtml(first.grid),
     `<div class="opening">${(first?.opening ?? []).map((plot) => figureOf(plot, plotSvg(plot, 'narrow'))).join('')}</div>`,
     first === undefined ? '' : sectionHtml(first, anchors),
     others.length === 0 ? '' : '<h2>Further results</h2>',
     ...others.map((section) => detailHtml(section, anchors)),
     details.length === 0 ? '' : '<h2>More tables</h2>',
     ...details.map((section) => detailHtml(section, anchors)),
+    ...sections.filter(({ isClosing }) => isClosing === true).map((section) => sectionHtml(section, anchors)),
     aboutHtml(about),
   ]
   return `${head}<body><main>${body.join('')}</main></body></html>\n`
@@ -80,7 +83,7 @@ function sectionHtml(section: Section, anchors: Anchors): string {
 function detailHtml(section: Section, anchors: Anchors): string {
   const { title } = section
   // Browsers open it when a link leads into it.
-  const inside = `<div id="${anchors.get(title)}">${contents(section, anchors)}</div>`
+  const inside = `<div id="${anchors.get(title)}">${section.grid === undefined ? '' : gridHtml(section.grid)}${contents(section, anchors)}</div>`
   return `<details><summary>${escaped(title)}</summary>${inside}</details>`
 }
 
@@ -99,6 +102,7 @@ function contents(section: Section, anchors: Anchors): string {
   return [
     ...opening,
     sectionTable(section, anchors),
+    continuedHtml(section),
     ...notesHtml(notes),
     more === undefined ? '' : moreHtml(more),
     ...large,
@@ -126,6 +130,15 @@ function sectionTable({ groups = [], columns, rows, endsInWords }: Section, anch
     // Verdicts are words as well.
     endsInWords: endsInWords === true || rows.some(({ goal }) => goal !== undefined),
   })
+}
+
+function continuedHtml({ continued, rows }: Section): string {
+  if (continued === undefined) return ''
+  const { columns } = continued
+  const lines = continued.rows.map(([name = '', ...cells], at) => {
+    return `<tr><td>${escaped(rows[at]?.label ?? name)}</td>${cellsHtml(cells, columns.slice(1))}</tr>`
+  })
+  return tableHtml(`${headsHtml(columns)}${lines.join('')}`, { endsInWords: false })
 }
 
 function moreHtml({ title, columns, rows, notes }: MoreColumns): string {

@@ -3,7 +3,7 @@
  */
 import { UsageError } from '../../../api/service/environment.ts'
 import { type Settings, type SettingTable } from '../../../api/service/settings.ts'
-import type { MatrixOptions, Part } from './section.ts'
+import type { Load, MatrixOptions, Part, Question, Scale } from './section.ts'
 
 export interface BenchPlan {
   readonly quick: boolean
@@ -16,13 +16,46 @@ export interface BenchPlan {
   readonly replay: string | undefined
 }
 
+/** The part that measures a running cluster, and its load unless flags say otherwise. */
+export const CLUSTER_PART = 'cluster'
+export const GUEST_PACE = { rate: 100, durationMs: 5_000 } as const
+/** A run keeps its history in memory, so it ends after this many calls. */
+export const CALLS_MAX = 200_000
+
+const QUESTION_OPTIONS: SettingTable = {
+  n: { value: 'COUNTS', multiple: true, help: 'copies of each key, such as 3,5' },
+  r: { value: 'QUORUMS', multiple: true, help: 'read quorums: counts, levels or expressions; also --read' },
+  w: { value: 'QUORUMS', multiple: true, help: 'write quorums: counts, levels or expressions; also --write' },
+  'max-stale-ms': { value: 'BOUNDS', multiple: true, help: 'how stale reads may be, such as 0,100; 0 is no bound' },
+  conflicts: { value: 'NAMES', multiple: true, help: 'siblings, lww' },
+  sloppy: { help: 'sloppy quorums; a cluster that is started gets two fallback replicas' },
+  mode: { value: 'NAMES', multiple: true, help: 'ap, cp' },
+  leader: { help: 'CP with a leader' },
+}
+
+const LOAD_OPTIONS: SettingTable = {
+  'read-percent': { value: 'N', help: 'share of reads, 50 by default' },
+  call: { value: 'NAME', help: 'the call that writes: set, the default, or update' },
+  keys: { value: 'N', help: 'number of keys, 1000 by default' },
+  distribution: { value: 'NAME', help: 'choice of keys: zipfian, the default, or uniform' },
+  'value-bytes': { value: 'N', help: 'size of values, 100 by default' },
+  'in-flight': { value: 'N', help: 'calls under way at a time; 6 by default in virtual time' },
+  rate: { value: 'N', help: `calls a second instead; ${GUEST_PACE.rate} by default on a running cluster` },
+  duration: {
+    value: 'SECONDS',
+    help: `length of each run; ${GUEST_PACE.durationMs / 1000} by default on a running cluster`,
+  },
+}
+
 export const BENCH_OPTIONS: SettingTable = {
-  quick: { help: 'shorter, with fewer settings: less than a minute' },
+  ...QUESTION_OPTIONS,
+  ...LOAD_OPTIONS,
+  quick: { help: 'shorter, with fewer settings: about a minute' },
   only: { value: 'PART', multiple: true, help: 'run this part; all runs every part' },
   html: { value: 'FILE', help: 'write a page with all tables and charts' },
   seed: { value: 'N', help: 'seed of the first run, 1 by default' },
-  runs: { value: 'N', help: 'runs of each setting: 20 for the answer, 10 for the matrix by default' },
-  settings: { value: 'NAMES', multiple: true, help: 'settings of the matrix, such as map-r2-w2,n3-r1-w1,cp' },
+  runs: { value: 'N', help: 'runs of each setting: 3 for the answer and 1 elsewhere by default' },
+  settings: { value: 'NAMES', multiple: true, help: 'settings by name, such as map-r2-w2,n3-r1-w1,cp' },
   profiles: {
     value: 'NAMES',
     multiple: true,
@@ -32,16 +65,31 @@ export const BENCH_OPTIONS: SettingTable = {
   workloads: { value: 'NAMES', multiple: true, help: 'ycsb-a to ycsb-f, hot-key, carts' },
   'profile-file': { value: 'FILE', help: 'your own latencies, as quorate predict --file reads them' },
   'profile-name': { value: 'NAME', help: 'a profile of that file, if it has several' },
-  replay: { value: 'CELL', help: 'run one cell again, with --seed, and show what broke in it' },
+  replay: { value: 'CELL', help: 'run one cell again, with --seed and the flags of its run, and show what broke' },
 }
 
 const RUNS_MAX = 100_000
 const ALL = 'all'
+const COPIES_MAX = 15
+const DURATION_SECONDS_MAX = 3_600
+const DATA_BYTES_MAX = 2 ** 28
+
+const SIMULATED = ['answer', 'matrix']
+/** The parts that can honour each of these flags. */
+const TAKEN_BY: readonly (readonly [flags: readonly string[], parts: readonly string[]])[] = [
+  [
+    [...Object.keys({ ...QUESTION_OPTIONS, ...LOAD_OPTIONS }), 'settings', 'workloads'],
+    [...SIMULATED, 'real', CLUSTER_PART],
+  ],
+  [['situations'], [...SIMULATED, 'real']],
+  [['profiles'], SIMULATED],
+  [['profile-file'], [...SIMULATED, 'prediction']],
+]
 
 /** @throws UsageError for a value that is not valid. Names of the matrix are checked when it runs. */
 export function planOf(
   given: Settings,
-  parts: readonly Part[],
+  parts: readonly Pick<Part, 'name' | 'byDefault'>[],
   only: readonly string[] | undefined = names(given, 'only'),
 ): BenchPlan {
   const profileFile = given.text('profile-file')
@@ -49,12 +97,26 @@ export function planOf(
   if (profileName !== undefined && profileFile === undefined) {
     throw new UsageError('--profile-name needs --profile-file')
   }
+  const has = (table: SettingTable): boolean => Object.keys(table).some((flag) => given.has(flag))
+  const question = has(QUESTION_OPTIONS) ? questionOf(given) : undefined
+  const load = has(LOAD_OPTIONS) ? loadOf(given) : undefined
+  const running = partsOf(only ?? ((question ?? load) && ['answer']), parts)
+  for (const [flags, takers] of TAKEN_BY) {
+    const flag = flags.find((name) => given.has(name))
+    if (flag === undefined || running.some((part) => takers.includes(part))) continue
+    const target = running.includes(CLUSTER_PART) ? 'a running cluster' : `--only ${running.join(',')}`
+    throw new UsageError(
+      `${target} takes no --${flag}, which is for the parts ${takers.filter((part) => part !== CLUSTER_PART).join(', ')}`,
+    )
+  }
   return {
     quick: given.flag('quick'),
-    only: partsOf(only, parts),
+    only: running,
     seed: wholeNumber(given, 'seed', { min: 0, max: Number.MAX_SAFE_INTEGER }) ?? 1,
     replay: given.text('replay'),
     matrix: {
+      question,
+      load,
       settings: names(given, 'settings'),
       profiles: names(given, 'profiles'),
       situations: names(given, 'situations'),
@@ -66,13 +128,96 @@ export function planOf(
   }
 }
 
-function partsOf(only: readonly string[] | undefined, parts: readonly Part[]): string[] {
+/** The selection for the parts `answer` and `real`. While the matrix runs too, the lists of names are meant for it. */
+export function chosenFor({ only, matrix }: Scale): MatrixOptions {
+  if (!only.includes('matrix')) return matrix
+  const profiles = matrix.profiles?.filter((name) => name !== ALL).slice(0, 1)
+  return {
+    ...matrix,
+    settings: undefined,
+    situations: undefined,
+    workloads: undefined,
+    profiles: profiles?.length === 1 ? profiles : undefined,
+  }
+}
+
+function questionOf(given: Settings): Question {
+  const numbers = (option: string, bounds: Bounds): number[] | undefined =>
+    names(given, option)?.map((text) => numberIn(text, option, bounds))
+  const [sloppy, leader] = [given.flag('sloppy') || undefined, given.flag('leader') || undefined]
+  const modes = choices(given, 'mode', ['ap', 'cp']) ?? [leader === true ? 'cp' : 'ap']
+  if (leader === true && !modes.includes('cp')) throw new UsageError('--leader needs --mode cp')
+  const idle = ['r', 'w', 'conflicts', 'sloppy'].find((flag) => given.has(flag) && !modes.includes('ap'))
+  if (idle !== undefined) throw new UsageError(`--${idle} is for AP maps: compare both modes with --mode ap,cp`)
+  return {
+    n: numbers('n', { min: 1, max: COPIES_MAX }),
+    r: quorums(given, 'r'),
+    w: quorums(given, 'w'),
+    maxStaleMs: numbers('max-stale-ms', { min: 0, max: 1000 * DURATION_SECONDS_MAX }),
+    conflicts: choices(given, 'conflicts', ['siblings', 'lww']),
+    modes,
+    sloppy,
+    leader,
+  }
+}
+
+/** Commas inside parentheses belong to an expression. */
+function quorums(given: Settings, option: string): (number | string)[] | undefined {
+  if (!given.has(option)) return undefined
+  const texts: string[] = []
+  for (const piece of given.texts(option).join(',').split(',')) {
+    const last = texts.at(-1) ?? ''
+    texts.push(last.split('(').length > last.split(')').length ? `${texts.pop()},${piece}` : piece)
+  }
+  return texts.map((text) => (/[a-z]/i.test(text) ? text.trim() : numberIn(text, option, { min: 1, max: COPIES_MAX })))
+}
+
+function choices<const Choice extends string>(
+  given: Settings,
+  option: string,
+  known: readonly Choice[],
+): Choice[] | undefined {
+  return names(given, option)?.flatMap((name) => {
+    const chosen = known.filter((choice) => choice === name || name === ALL)
+    if (chosen.length === 0)
+      throw new UsageError(`--${option} takes ${known.join(' or ')}, not ${JSON.stringify(name)}`)
+    return chosen
+  })
+}
+
+function loadOf(given: Settings): Load {
+  if (given.has('rate')) given.rejectConflicts('rate', ['in-flight'])
+  const text = given.text('duration')
+  const seconds = text === undefined ? undefined : Number(text)
+  if (seconds !== undefined && !(seconds >= 0.1 && seconds <= DURATION_SECONDS_MAX)) {
+    throw new UsageError(`--duration takes seconds from 0.1 to ${DURATION_SECONDS_MAX}, not ${JSON.stringify(text)}`)
+  }
+  const load = {
+    readPercent: wholeNumber(given, 'read-percent', { min: 0, max: 100 }),
+    call: given.choice('call', ['set', 'update']),
+    keys: wholeNumber(given, 'keys', { min: 1, max: 1_000_000 }),
+    distribution: given.choice('distribution', ['uniform', 'zipfian']),
+    valueBytes: wholeNumber(given, 'value-bytes', { min: 16, max: 1_000_000 }),
+    inFlight: wholeNumber(given, 'in-flight', { min: 1, max: 1_024 }),
+    rate: wholeNumber(given, 'rate', { min: 1, max: 20_000 }),
+    durationMs: seconds && Math.round(1000 * seconds),
+  }
+  if ((load.rate ?? 0) * (seconds ?? 0) > CALLS_MAX) {
+    throw new UsageError(`a run has at most ${CALLS_MAX} calls: lower --rate or --duration, and repeat it with --runs`)
+  }
+  if ((load.keys ?? 1_000) * (load.valueBytes ?? 0) > DATA_BYTES_MAX) {
+    throw new UsageError(`the values take more than ${DATA_BYTES_MAX / 2 ** 20} MiB: lower --keys or --value-bytes`)
+  }
+  return load
+}
+
+function partsOf(only: readonly string[] | undefined, parts: readonly Pick<Part, 'name' | 'byDefault'>[]): string[] {
   const unknown = only?.find((name) => name !== ALL && !parts.some((part) => part.name === name))
   if (unknown !== undefined) {
     const known = parts.map(({ name }) => name).join(', ')
     throw new UsageError(`there is no part ${JSON.stringify(unknown)}: use ${known}, or ${ALL}`)
   }
-  const isWanted = ({ name, byDefault }: Part): boolean => {
+  const isWanted = ({ name, byDefault }: (typeof parts)[number]): boolean => {
     return only === undefined ? byDefault === true : only.includes(name) || only.includes(ALL)
   }
   return parts.filter(isWanted).map(({ name }) => name)
@@ -84,14 +229,18 @@ export function names(given: Settings, option: string): readonly string[] | unde
   return texts.length === 0 ? undefined : texts.flatMap((text) => text.split(',').map((name) => name.trim()))
 }
 
+interface Bounds {
+  readonly min: number
+  readonly max: number
+}
+
 /** Unlike `Settings.number`, this takes `1e3` too. */
-export function wholeNumber(
-  given: Settings,
-  option: string,
-  { min, max }: { readonly min: number; readonly max: number },
-): number | undefined {
+export function wholeNumber(given: Settings, option: string, bounds: Bounds): number | undefined {
   const text = given.text(option)
-  if (text === undefined) return undefined
+  return text === undefined ? undefined : numberIn(text, option, bounds)
+}
+
+function numberIn(text: string, option: string, { min, max }: Bounds): number {
   const value = Number(text)
   if (text.trim() !== '' && Number.isSafeInteger(value) && value >= min && value <= max) return value
   throw new UsageError(`--${option} takes a whole number from ${min} to ${max}, not ${JSON.stringify(text)}`)

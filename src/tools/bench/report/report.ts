@@ -2,6 +2,7 @@
  * The report on a terminal: one aligned table for each section, and what was missed or failed at the end.
  */
 import { styleText } from 'node:util'
+import { GRID_LEGEND, gridLines } from './grid.ts'
 import type { ColumnGroup, Row, Section } from './section.ts'
 
 type Paint = (style: 'bold' | 'dim' | 'green' | 'red', text: string) => string
@@ -39,19 +40,34 @@ function painter({ colour }: ReportOptions): Paint {
 }
 
 function renderSection(section: Section, paint: Paint): string {
-  const { title, lead = [], groups = [], columns, rows, notes, endsInWords } = section
-  const table = [columns, ...rows.map(({ name, cells }) => [name, ...cells])]
-  const widths = columns.map((_, column) => Math.max(...table.map((line) => width(line[column] ?? ''))))
+  const { title, lead = [], groups = [], columns, rows, notes, endsInWords, grid, continued } = section
+  const widths = widthsOf([columns, ...rows.map(({ name, cells }) => [name, ...cells])])
   const lines = rows.map((row) => paintGoal(row, alignedLine([row.name, ...row.cells], widths, endsInWords), paint))
   const heads = [...(groups.length > 0 ? [groupLine(groups, widths)] : []), alignedLine(columns, widths, endsInWords)]
   return [
+    ...(grid === undefined
+      ? []
+      : [paint('bold', grid.title), ...gridLines(grid, WIDTH), paint('dim', GRID_LEGEND), '']),
     paint('bold', title),
     ...lead.flatMap(wrapped),
     ...(lead.length > 0 ? [''] : []),
     ...(rows.length > 0 ? heads : []).map((head) => paint('dim', head)),
     ...lines,
+    ...(continued === undefined ? [] : ['', ...tableLines([continued.columns, ...continued.rows], paint)]),
     ...notes.flatMap(wrapped).map((note) => paint('dim', note)),
   ].join('\n')
+}
+
+type Table = readonly (readonly string[])[]
+
+function widthsOf(table: Table): number[] {
+  return (table[0] ?? []).map((_, column) => Math.max(...table.map((line) => width(line[column] ?? ''))))
+}
+
+function tableLines(table: Table, paint: Paint): string[] {
+  const widths = widthsOf(table)
+  const [head = '', ...lines] = table.map((cells) => alignedLine(cells, widths))
+  return [paint('dim', head), ...lines]
 }
 
 /** "R = 2" and "7 ms" stay in one line. */

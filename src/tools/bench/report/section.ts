@@ -4,8 +4,36 @@
 import type { Plot } from './plot.ts'
 import type { Progress } from './progress.ts'
 
-/** The selection of cells of the matrix. */
+/** The settings that flags describe: every combination of these. */
+export interface Question {
+  readonly n?: readonly number[] | undefined
+  /** Counts, levels or expressions. */
+  readonly r?: readonly (number | string)[] | undefined
+  readonly w?: readonly (number | string)[] | undefined
+  /** 0 stands for no bound. */
+  readonly maxStaleMs?: readonly number[] | undefined
+  readonly conflicts?: readonly ('siblings' | 'lww')[] | undefined
+  readonly modes?: readonly ('ap' | 'cp')[] | undefined
+  readonly sloppy?: true | undefined
+  readonly leader?: true | undefined
+}
+
+/** The changes that flags make to each workload. */
+export interface Load {
+  readonly readPercent?: number | undefined
+  readonly call?: 'set' | 'update' | undefined
+  readonly keys?: number | undefined
+  readonly distribution?: 'uniform' | 'zipfian' | undefined
+  readonly valueBytes?: number | undefined
+  readonly inFlight?: number | undefined
+  readonly rate?: number | undefined
+  readonly durationMs?: number | undefined
+}
+
+/** The selection of cells. Names are those of the command line, where `all` stands for every one. */
 export interface MatrixOptions {
+  readonly question?: Question | undefined
+  readonly load?: Load | undefined
   readonly settings?: readonly string[] | undefined
   readonly profiles?: readonly string[] | undefined
   readonly situations?: readonly string[] | undefined
@@ -51,6 +79,20 @@ export interface MoreColumns {
   readonly notes: readonly string[]
 }
 
+/** Figures by R and W. */
+export interface Grid {
+  readonly title: string
+  readonly about: string
+  readonly n: number
+  /** The title of each figure of a cell. */
+  readonly panels: readonly string[]
+  readonly cells: readonly {
+    readonly r: number
+    readonly w: number
+    readonly figures: readonly { readonly value: number; readonly text: string }[]
+  }[]
+}
+
 export interface Section {
   readonly part: string
   readonly title: string
@@ -63,6 +105,12 @@ export interface Section {
   /** Headings, that of the name first. */
   readonly columns: readonly string[]
   readonly rows: readonly Row[]
+  /** It stands before everything else of the section. */
+  readonly grid?: Grid | undefined
+  /** The columns that do not fit beside the others, as a second table of the same rows. */
+  readonly continued?: Pick<MoreColumns, 'columns' | 'rows'>
+  /** Whether it ends the report. Only the first part that has such sections gets them shown. */
+  readonly isClosing?: true
   /** Sentences that belong under the table. */
   readonly notes: readonly string[]
   /** More about the same rows. Only the page has it. */
@@ -81,6 +129,8 @@ export interface Section {
 
 /** The size of a run. */
 export interface Scale {
+  /** The parts that run. */
+  readonly only: readonly string[]
   readonly quick: boolean
   readonly seed: number
   readonly matrix: MatrixOptions

@@ -51,7 +51,6 @@ export interface GetSetting {
   readonly key: string
   readonly repair: Repair | undefined
   readonly atLeast: Seen | undefined
-  readonly maxStaleMs?: number | undefined
 }
 
 export interface PutSetting {
@@ -120,13 +119,13 @@ export class Caller {
   }
 
   get(setting: GetSetting, done: (outcome: GetOutcome) => void): void {
-    const { how, key, atLeast, repair, maxStaleMs } = setting
+    const { how, key, atLeast, repair } = setting
     const { level, timeoutMs } = how
     const { recorder, texts, isStrict } = this.#around
     const fields = this.#fields(how, { f: 'get', key, value: undefined, saw: atLeast?.values, op: undefined })
     recorder.invoke(fields)
     const make: CallMaker = ({ keyspace, tag }) => {
-      return { kind: 'get', tag, keyspace, key, level, repair, atLeast: atLeast?.context, timeoutMs, maxStaleMs }
+      return { kind: 'get', tag, keyspace, key, level, repair, atLeast: atLeast?.context, timeoutMs }
     }
     this.#call(how, make, (result) => {
       if (!isResult(result)) {
@@ -137,7 +136,7 @@ export class Caller {
       }
       const { record, receipt } = result as GetResult
       const values = texts.valuesOf(record)
-      const strict = maxStaleMs === undefined && isStrict('read', receipt)
+      const strict = isStrict('read', receipt)
       recorder.complete(fields, { type: 'ok', values, strict })
       done({ seen: { context: contextOf(record), values }, why: '' })
     })

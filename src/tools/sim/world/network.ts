@@ -82,9 +82,6 @@ export class Parcel extends SimEvent implements Letter {
   }
 }
 
-/** The delay of a message in milliseconds, instead of the one that the conditions give. */
-export type DelayOf = (letter: Letter, random: Random) => number
-
 export interface Receiver {
   receive(parcel: Parcel): void
 }
@@ -108,7 +105,6 @@ export class Network {
   readonly #receivers: Receiver[] = []
   readonly #zones: readonly string[]
   readonly #freezes: boolean
-  readonly #delayOf: DelayOf | undefined
   /** By link: the number of cuts, the number of those that hold messages back, and the held messages. */
   readonly #cuts: Uint8Array
   readonly #holds: Uint8Array
@@ -124,7 +120,6 @@ export class Network {
     readonly zones: readonly string[]
     readonly conditions: NetworkConditions
     readonly freezes: boolean
-    readonly delayOf?: DelayOf
   }) {
     const hosts = parts.zones.length
     this.#simulator = parts.simulator
@@ -132,7 +127,6 @@ export class Network {
     this.#zones = parts.zones
     this.#conditions = parts.conditions
     this.#freezes = parts.freezes
-    this.#delayOf = parts.delayOf
     this.#cuts = new Uint8Array(hosts * hosts)
     this.#holds = new Uint8Array(hosts * hosts)
     this.#lastAtUs = new Float64Array(hosts * hosts)
@@ -212,7 +206,7 @@ export class Network {
     const to = parcel.to.host
     const meanMs = this.#zones[from] === this.#zones[to] ? this.#conditions.nearMs : this.#conditions.farMs
     const slowness = (this.#slowness[from] as number) * (this.#slowness[to] as number)
-    const usualMs = this.#delayOf?.(parcel, this.#random) ?? delayMs(this.#random, meanMs)
+    const usualMs = delayMs(this.#random, meanMs)
     const tookMs = Math.min(usualMs * slowness, DELAY_MS_MAX)
     let atUs = simulator.nowUs + Math.ceil((tookMs + extraMs) * 1000)
     if (this.#conditions.inOrder && extraMs === 0) {
