@@ -58,6 +58,9 @@ export const real: Part = {
     }
     // Latencies count in cells without faults, so each runs alone.
     const calm = cells.filter(({ situation }) => situation.trouble === 'none').length
+    // The first calls of this process are slow, and would count against the first setting.
+    const first = cells[0] as Cell
+    if (calm > 0) await playReal({ ...first, workload: { ...first.workload, durationMs: undefined } }, { seed, quick })
     for (let at = 0; at < calm; at++) await measure(at)
     let next = calm
     const work = async (): Promise<void> => {
