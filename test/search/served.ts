@@ -43,10 +43,12 @@ export class ServedLaw {
     const { pods, rewirings } = this.#site
     const states = this.#pods.map(({ name, run, node, isPaused, deleted, machine }) => {
       const { isFull, flushMs, changesMax } = machine.disk
+      const isRecovered = node?.host.wiring.replica?.recovery?.isWhole
       return [
         name,
         run,
         node?.memberChanges.layout.number,
+        isRecovered,
         isPaused,
         deleted === undefined,
         isFull,

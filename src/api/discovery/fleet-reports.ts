@@ -22,8 +22,8 @@ const OUTGROWN =
   'A deploy that stops several processes at once, or does not wait for health().ready, can lose keys. Use volumes, or raise ' +
   'QUORATE_OTHERS_MS and the grace period'
 const UNTRIED =
-  'several new processes have got keys at once, and one of them has failed. If their release crashes, keep their data ' +
-  'until the fleet is healthy again: they may have the only copies of some keys'
+  'several new processes have got keys at once, so a release that crashes can have the only copies of some. Keep their ' +
+  'data if it does. Use volumes, or replace one process at a time (maxSurge: 1, maxUnavailable: 0, minReadySeconds: 20)'
 
 export class FleetReports {
   readonly #plan: JoinPlan

@@ -9,7 +9,17 @@ import { placementOf, positionsOf, settledIn, wantedCopies } from '../model/memb
 import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import { quorumsOn } from '../recovery/recovery-quorum.ts'
 
-export const ELASTIC: TargetRules = { holders, canSpare }
+export const ELASTIC: TargetRules = { holders: (roster) => withUnreplaced(roster, holders(roster)), canSpare }
+
+/** A silent third member that was left out for a successor stays after all if that successor has gone. */
+function withUnreplaced(roster: Roster, kept: readonly number[]): readonly number[] {
+  const unreplaced = roster.layout.now.holders.filter((member) => {
+    const { isLeaving, isMissed, isGivenUp, intent } = roster.at(member)
+    return isLeaving === true && isMissed === true && isGivenUp !== true && intent === undefined
+  })
+  const hasLostSuccessor = kept.length === USUAL_COPIES - 1 && roster.layout.target.length >= USUAL_COPIES
+  return hasLostSuccessor ? [...kept, ...unreplaced.slice(0, 1)] : kept
+}
 
 function holders(roster: Roster): readonly number[] {
   const { fit, unfit, lostHolders: lost } = roster

@@ -61,6 +61,7 @@ export interface FleetInputs {
 
 interface StewardConfig extends Pick<MoveConfig, 'index' | 'definitions' | 'antiEntropy'> {
   readonly membership: { readonly layout: ClusterLayout }
+  readonly boot: { readonly incarnation: number }
   readonly options: { readonly heartbeatMs: number }
   readonly recovery: Pick<MoveConfig['recovery'], 'isWhole' | 'lastIncarnationOf'>
   readonly voter: { readonly voted: number }
@@ -74,7 +75,7 @@ const STARTED_HOLDERS = 4
 const UNAVAILABLE_SHARE = 0.25
 
 export class FleetSteward implements Steward {
-  /** True once a newcomer has failed that got keys together with others, and without a trial. */
+  /** True once a deploy has put keys at risk by giving them to several newcomers without a trial. */
   hasSkippedTrial = false
   readonly #config: StewardConfig
   readonly #inputs: FleetInputs
@@ -197,7 +198,9 @@ export class FleetSteward implements Steward {
     return debtors.reduce((indebted, debtor) => {
       const member = layout.members[debtor] as Member
       // No layout has the first incarnation of an initial member.
-      const { incarnation = this.#config.recovery.lastIncarnationOf(debtor) } = member
+      const { index, boot, recovery } = this.#config
+      const isOwn = debtor === index && !isReplaced(debtor)
+      const { incarnation = isOwn ? boot.incarnation : recovery.lastIncarnationOf(debtor) } = member
       return withDebt(indebted, { ...member, incarnation }, owedBy(debtor, definitions, layout), this.#now.wallMs)
     }, proposal)
   }
@@ -323,7 +326,11 @@ export class FleetSteward implements Steward {
     this.#untried = (hasty.length > 1 ? hasty : this.#untried).filter(
       (member) => stays(member) && this.#isYoung(member),
     )
-    this.hasSkippedTrial ||= this.#untried.some((member) => this.#attendanceOf(member) === 'missed')
+    // A first start is no deploy. It is over once a member has left or stops.
+    const isEarlyDeploy =
+      !this.#hasStarted && members.some(({ intent, removedIn }) => (intent ?? removedIn) !== undefined)
+    const isRisky = hasty.length > 1 && (isEarlyDeploy || hasty.length === next?.holders.length)
+    this.hasSkippedTrial ||= isRisky || this.#untried.some((member) => this.#attendanceOf(member) === 'missed')
   }
 
   #attendanceOf(member: number): Attendance {

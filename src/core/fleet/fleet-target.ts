@@ -53,7 +53,7 @@ function withMissed(roster: Roster, holders: readonly number[]): ClusterLayout {
   const { layout, facts } = roster
   const missed = layout.now.holders.filter((member) => {
     const { isMissed = false, intent } = roster.at(member)
-    const isAway = intent === 'rests' || roster.is(member, 'closed', 'silent', 'gone')
+    const isAway = intent === 'rests' ? !roster.is(member, 'up') : roster.is(member, 'closed', 'silent', 'gone')
     return isAway && !isMissed && !holders.includes(member)
   })
   if (missed.length === 0 || !facts.knowsDebts || layout.jointSince !== undefined) return layout

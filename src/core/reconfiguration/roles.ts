@@ -80,8 +80,7 @@ export function findRoleProblem(
   }
   // A fleet has fewer copies than `n` while it runs fewer processes, but silent members never lower a quorum.
   const isMissed = (member: number): boolean => !isIn(reached, member) && layout.members[member]?.intent === undefined
-  const missed = layout.now.holders.filter((member) => !next.holders.includes(member) && isMissed(member))
-  const expected = layout.now.holders.filter((member) => next.holders.includes(member) || missed.includes(member))
+  const expected = layout.now.holders.filter((member) => next.holders.includes(member) || isMissed(member))
   const mayShrink = (definition: KeyspaceDefinition): boolean =>
     layout.fleet !== undefined &&
     (expected.length <= Math.max(length, USUAL_COPIES) ||

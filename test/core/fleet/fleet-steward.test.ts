@@ -57,6 +57,11 @@ test.for<[string, Case, string]>([
   ['DNS dropped one of three', { ...UNLISTED, silentMs: { c: 31_000 } }, 'a b c'],
   ['DNS dropped one that rests', { ...FOUR, ...UNLISTED, rests: 'd', silentMs: { d: 31_000 } }, 'a b c (d)'],
   ['it is back, and not reached yet', { ...FOUR, closed: 'd', after: [{ ...FOUR, rests: 'd' }] }, 'a b c d'],
+  [
+    'the successor of a silent third has gone',
+    { spares: 'd', next: 'a b d', leaving: 'c', members: { c: { isMissed: true } }, silentMs: { d: 11_000 } },
+    'a b c',
+  ],
   ['one of four may restart', RESTART, 'a b c (d)'],
   ['it may restart beside a weak map', { ...RESTART, write: '1' }, 'a b c (d)'],
   ['it may restart, and writes need it', { ...RESTART, write: '3' }, 'a b c'],
@@ -132,6 +137,15 @@ test.for<[string, Watched, boolean]>([
   ['no move', {}, false],
 ])('the trial: %s', ([, given, isOnTrial]) => {
   expect(stewardOf(given).trial !== undefined).toBe(isOnTrial)
+})
+
+test('a member that may rest, and still runs when its successor comes: is waited for', () => {
+  expect(decided({ holders: 'a', spares: 'b', rests: 'a', size: 1 })).toHaveProperty('members.0', {
+    id: 'a',
+    zone: '',
+    intent: 'rests',
+    isLeaving: true,
+  })
 })
 
 test('the start of a cluster: ends when four holders are at rest', () => {

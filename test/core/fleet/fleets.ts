@@ -132,6 +132,7 @@ export function stewardOf(given: Watched): FleetSteward {
   const replica = {
     recovery: { isWhole: !refusing.includes(IDS.charAt(index)), lastIncarnationOf: () => 1 },
     voter: { voted: 0 },
+    boot: { incarnation: 1 },
     antiEntropy: IN_SYNC,
   }
   const steward = new FleetSteward(
