@@ -326,10 +326,8 @@ export class FleetSteward implements Steward {
     this.#untried = (hasty.length > 1 ? hasty : this.#untried).filter(
       (member) => stays(member) && this.#isYoung(member),
     )
-    // A first start is no deploy. It is over once a member has left or stops.
-    const isEarlyDeploy =
-      !this.#hasStarted && members.some(({ intent, removedIn }) => (intent ?? removedIn) !== undefined)
-    const isRisky = hasty.length > 1 && (isEarlyDeploy || hasty.length === next?.holders.length)
+    // A rolling deploy brings fewer newcomers at once than there are holders.
+    const isRisky = hasty.length > 1 && hasty.length >= now.holders.length
     this.hasSkippedTrial ||= isRisky || this.#untried.some((member) => this.#attendanceOf(member) === 'missed')
   }
 
