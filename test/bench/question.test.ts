@@ -122,4 +122,20 @@ describe('a running cluster', () => {
       expect(await keyspaces()).toEqual(names)
       for (const name of names) expect(await store.map(name).get('k0000001')).toBe(name)
     }))
+
+  it('a majority that is lost during a run: leaves the figures of that run, and names the keyspace', () =>
+    runVirtual({ seed: 1 }, async () => {
+      const cluster = await startLocalCluster({ replicas: 3 })
+      const { urls } = cluster
+      const clients = [await connect({ replicas: urls }), await connect({ replicas: urls })]
+      const progress = new Progress({ write: () => true } as unknown as NodeJS.WriteStream)
+      const part = guestPart({ clients, signal: new AbortController().signal })
+      const running = part.run(planFor('--r 1,2 --w 2 --keys 5 --duration 10'), progress)
+      await realSleep(6_000)
+      await Promise.all(cluster.ids.slice(1).map((id) => cluster.kill(id)))
+      const [table] = await running
+      expect(table?.rows).toHaveLength(1)
+      expect(table?.rows[0]?.figures?.['failedCalls']).toBeGreaterThan(0)
+      expect(table?.failures).toEqual([expect.stringContaining('ended early'), expect.stringContaining('quorate drop')])
+    }))
 })

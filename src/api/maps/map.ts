@@ -329,7 +329,7 @@ export class ReplicatedMap<V = unknown> {
     })
   }
 
-  /** The value of each existing key. A key that could not be read is in `errors`, and a use that would take it for absent throws. */
+  /** The value of each existing key. A key that could not be read is in `errors`, and a method that would take it for absent throws. */
   getMany<_L extends Level>(keys: readonly string[], options?: MapGetOptions): Promise<MapValues<V>> {
     return called('getMany', this, undefined, () => {
       const waits = this.#settings.copierUntilOpen?.() !== undefined

@@ -5,7 +5,8 @@ import type { Receipt } from '../../core/requests/receipt.ts'
 import { parseValue } from '../../http/json/json-value.ts'
 import { textOf } from '../../runtime/system/text-file.ts'
 
-export const STDIN_NOTE = 'With - as VALUE, the value is read from a pipe or a file on the standard input.'
+export const STDIN_NOTE =
+  'With - as VALUE, the value is read as text from the standard input, without its last line break.'
 
 /** The value of an argument. A dash stands for the standard input, unless that is a terminal or the null device. */
 export async function valueIn(word: string, sizeBytesMax: number): Promise<unknown> {

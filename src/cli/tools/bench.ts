@@ -28,7 +28,8 @@ export const benchCommand: Command = {
 With any flag from --n to --duration only the answer runs, for every combination; --only real runs them on processes.
 --discover, --replica or --port measure a running cluster instead, in keyspaces that the command creates and drops.
 Variables alone never name that cluster. If it has a secret, set QUORATE_SECRET.
-Lists are separated by commas, and all stands for all NAMES. The command exits with 1 if the store broke a guarantee.`,
+Lists are separated by commas, and all stands for all NAMES. The command exits with 1 if the store broke a guarantee,
+or if a run could not be completed.`,
   examples: [
     'quorate bench --n 3 --r 1,2,3 --w 1,2,3',
     "quorate bench --write '2 of (a, b, c) or 1 of (d, e)'",

@@ -43,9 +43,7 @@ async function measure(visit: Visit, scale: Scale, progress: Progress): Promise<
   progress.part(CLUSTER_PART, cells.length * runs)
   const left = (await client.listKeyspaces())
     .filter(({ name }) => name.startsWith(PREFIX))
-    .map(
-      ({ name }) => `Another benchmark has left a keyspace. Unless it still runs, remove it with: quorate drop ${name}`,
-    )
+    .map(({ name }) => `Another benchmark has left a keyspace. Unless it still runs, ${removal(name)}`)
   for (const line of left) progress.log(line)
   const durationMs = quick ? QUICK_MS : GUEST_PACE.durationMs
   // Replicas remember each name that was dropped, so all runs use the same one.
@@ -57,20 +55,43 @@ async function measure(visit: Visit, scale: Scale, progress: Progress): Promise<
     keys: Math.min(100, workload.keys),
     durationMs: Math.min(WARM_MS, workload.durationMs ?? WARM_MS),
   }
-  progress.log('warming up')
-  await playOwn({ ...first, workload: warming }, visit, { seed, durationMs, keyspace })
+  // A client without the right to drop fails here, before it has created anything.
+  await client.dropKeyspace(keyspace)
   const results: CellResult[] = []
-  for (const [at, cell] of cells.entries()) {
-    const tally = new Tally(cell, seed)
-    for (let run = 0; run < runs; run++) {
-      progress.log(`${at * runs + run + 1} of ${cells.length * runs}, ${callOf(cell.setting)}`)
-      tally.add(seed + run, await playOwn(cell, visit, { seed: seed + run, durationMs, keyspace }))
+  const failures: string[] = []
+  try {
+    progress.log('warming up')
+    await playOwn({ ...first, workload: warming }, visit, { seed, durationMs, keyspace })
+    for (const [at, cell] of cells.entries()) {
+      const tally = new Tally(cell, seed)
+      for (let run = 0; run < runs; run++) {
+        progress.log(`${at * runs + run + 1} of ${cells.length * runs}, ${callOf(cell.setting)}`)
+        tally.add(seed + run, await playOwn(cell, visit, { seed: seed + run, durationMs, keyspace }))
+        results[at] = tally.result()
+      }
     }
-    results.push(tally.result())
+  } catch (error) {
+    // The runs that have ended keep their figures.
+    if (results.length === 0) throw error
+    failures.push(`The benchmark has ended early: ${errorFrom(error).message}`)
+  } finally {
+    await client.dropKeyspace(keyspace).catch((error: unknown) => {
+      const line = `The benchmark has left its keyspace (${errorFrom(error).message}). Once a majority is up, ${removal(keyspace)}`
+      progress.log(line)
+      failures.push(line)
+    })
   }
   const where = `Measured on a cluster of ${client.members().length}`
-  const sections = comparedSections(comparisonsOf(cells, results), { part: CLUSTER_PART, where })
-  return sections.map((section, at) => (at === 0 ? { ...section, notes: [...section.notes, ...left] } : section))
+  const comparisons = comparisonsOf(cells.slice(0, results.length), results)
+  return comparedSections(comparisons, { part: CLUSTER_PART, where }).map((section, at) =>
+    at === 0
+      ? { ...section, notes: [...section.notes, ...left], failures: [...(section.failures ?? []), ...failures] }
+      : section,
+  )
+}
+
+function removal(keyspace: string): string {
+  return `remove it with 'quorate drop ${keyspace}' and the flags that name this cluster.`
 }
 
 /** Without a choice of settings, R and W are 1 and 2. */
@@ -95,8 +116,7 @@ async function playOwn(
   { seed, durationMs, keyspace }: { readonly keyspace: string; readonly seed: number; readonly durationMs: number },
 ): Promise<Observed> {
   signal.throwIfAborted()
-  const client = clients[0] as Client
-  // Each client learns of the last drop. One without the right to drop fails here, before it has created anything.
+  // The first client drops the keyspace of the last run, and the others learn of that.
   for (const each of clients) await each.dropKeyspace(keyspace)
   const usualPace = { rate: GUEST_PACE.rate, durationMs }
   const sleep = (ms: number): Promise<void> => realSleep(ms, signal)
@@ -106,9 +126,5 @@ async function playOwn(
     throw error instanceof QuorateError
       ? new Error(`${callOf(cell.setting)}: ${error.message}`, { cause: error })
       : error
-  } finally {
-    await client.dropKeyspace(keyspace).catch((error: unknown) => {
-      throw new Error(`its keyspace is left (${errorFrom(error).message}). Remove it with: quorate drop ${keyspace}`)
-    })
   }
 }
