@@ -111,10 +111,10 @@ describe.for(['siblings', 'lww'] as const)('deletes that a replica misses, %s', 
     await here.exchanged()
     const files = await here.files(definition)
     const left = KEYS.filter((key) => !DELETED.includes(key) || AGAIN.includes(key))
-    expect(copies(files)).toEqual(new Map(left.map((key) => [key, 3])))
     expect(valuesOf(files)).toEqual(
       Object.fromEntries(left.map((key) => [key, [AGAIN.includes(key) ? 'again' : 'before']])),
     )
+    expect(copies(files)).toEqual(new Map(left.map((key) => [key, 3])))
   })
 
   test('cut off and written to, and back past the horizon: only what was written there stays', async () => {
