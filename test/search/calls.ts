@@ -42,10 +42,13 @@ function onMap(
     const [{ key }, how, value] = [operation, levelIn(operation), padded(operation)]
     const saw = (found: unknown): Result => ({ seen: valuesOf(key, found) })
     let last: unknown
+    // Paxos can choose an earlier result of the function than its last, so the padding of a CP value numbers the attempt.
+    const [inputs, isCp] = [[] as unknown[], options.mode === 'cp']
     const change = (old: unknown): string => {
-      last = old
-      return value
+      const attempt = inputs.push(old) - 1
+      return isCp ? value + ' '.repeat(attempt) : value
     }
+    const changed = (result = ''): Result => saw(inputs.at(isCp ? result.length - value.length : -1))
     switch (operation.kind) {
       case 'set':
         return stored(await map.set(key, value, how))
@@ -55,9 +58,9 @@ function onMap(
           how,
         )).then(() => ({}))
       case 'update':
-        return map.update(key, change, how).then(() => saw(last))
+        return map.update(key, change, how).then(changed)
       case 'transact':
-        return map.transact([key], ([old]) => [change(old)]).then(() => saw(last))
+        return map.transact([key], ([old]) => [change(old)]).then(([result]) => changed(result))
       case 'setIfAbsent':
         return (await map.setIfAbsent(key, value)) ? { seen: [] } : { outcome: 'declined' }
       case 'delete':
