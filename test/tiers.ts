@@ -47,7 +47,7 @@ export const TIERS = {
     'runtime/storage/{commit-log-format,crc32c,group-commit,key-table,live-pages,record-arena,record-table,sorted-keys}',
     'cli/transfer/{csv,json}',
     'cli/output',
-    'virtual/{world,cluster,files}',
+    'virtual/{world,wire,cluster,files}',
     'api/{unflushed-dots,batches,own-replica}',
     'bench/counts',
     '{library,platform,search}/*',

@@ -9,6 +9,7 @@ import { invalid } from '../../core/base/errors.ts'
 import type { Random } from '../../core/base/random.ts'
 import { shown } from '../../core/base/shape.ts'
 import type { Scheduler } from './scheduler.ts'
+import type { Wire } from './wire.ts'
 
 /** A direction between two machines, by name. */
 export interface Direction {
@@ -27,6 +28,8 @@ export class Pipe {
   readonly direction: Direction
   /** Sent and not delivered, the oldest first. */
   readonly segments: { readonly dueUs: number; readonly deliver: () => void }[] = []
+  /** Whether nothing arrives any more. */
+  isBroken = false
 
   constructor(direction: Direction) {
     this.direction = direction
@@ -44,6 +47,10 @@ export class VirtualNetwork {
   bytesPerMs = Infinity
   /** @internal The bytes of all connections so far. */
   sentBytes = 0
+  /** @internal The line that a direction shares with others, if any. It has to stay the same, and `heal` does not change it. */
+  wireOf: ((direction: Direction) => Wire | undefined) | undefined
+  /** @internal The pipes of the open sockets, each with a function that resets the socket that writes to it. */
+  readonly open: Map<Pipe, () => void> = new Map()
   readonly #scheduler: Scheduler
   readonly #random: Random
   readonly #isMachine: (name: string) => boolean
@@ -110,18 +117,47 @@ export class VirtualNetwork {
     this.#losses.set(machine, (this.#losses.get(machine) ?? 0) + 1)
   }
 
+  /** @internal Resets both ends of the connections of which a direction matches, as a proxy does when it reloads. */
+  reset(matches: (direction: Direction) => boolean): void {
+    for (const pipe of this.#break(matches)) this.#scheduler.at(this.#dueUs(pipe), () => this.open.get(pipe)?.())
+  }
+
+  /** @internal The connections of which a direction matches stay silent for ever, as when a NAT has forgotten them. New ones work. */
+  forget(matches: (direction: Direction) => boolean): void {
+    this.#break(matches)
+  }
+
+  #break(matches: (direction: Direction) => boolean): readonly Pipe[] {
+    const pipes = [...this.open.keys()].filter(
+      ({ direction: { from, to } }) => matches({ from, to }) || matches({ from: to, to: from }),
+    )
+    for (const pipe of pipes) {
+      pipe.isBroken = true
+      this.wireOf?.(pipe.direction)?.drop(pipe)
+    }
+    return pipes
+  }
+
   /** @internal Calls `deliver` when the segment arrives. */
   send(pipe: Pipe, bytes: Buffer | undefined, deliver: () => void): void {
     if (this.isTraced) this.#trace.update(`${this.#scheduler.nowUs} ${keyOf(pipe.direction)} `)
     if (this.isTraced && bytes !== undefined) this.#trace.update(withoutNonce(bytes))
-    const sendsUs = Math.floor((1_000 * (bytes?.length ?? 0)) / this.bytesPerMs)
-    const dueUs = Math.max(this.#dueUs(pipe), pipe.segments.at(-1)?.dueUs ?? 0) + sendsUs
-    this.sentBytes += bytes?.length ?? 0
+    const sizeBytes = bytes?.length ?? 0
+    this.sentBytes += sizeBytes
+    if (pipe.isBroken) return
     const losses = this.#losses.get(pipe.direction.from)
     const unlessLost = (): void => {
-      if (bytes === undefined || losses === this.#losses.get(pipe.direction.from)) deliver()
+      if (!pipe.isBroken && (bytes === undefined || losses === this.#losses.get(pipe.direction.from))) deliver()
     }
-    if (pipe.segments.push({ dueUs, deliver: unlessLost }) === 1) this.#scheduleOldest(pipe, 0)
+    const wire = this.wireOf?.(pipe.direction)
+    const travel = (): void => {
+      const arrivesUs = this.#dueUs(pipe) + Math.ceil(1_000 * (wire?.delayMs ?? 0))
+      const sendsUs = Math.floor((1_000 * sizeBytes) / this.bytesPerMs)
+      const dueUs = Math.max(arrivesUs, pipe.segments.at(-1)?.dueUs ?? 0) + sendsUs
+      if (pipe.segments.push({ dueUs, deliver: unlessLost }) === 1) this.#scheduleOldest(pipe, 0)
+    }
+    if (wire === undefined) travel()
+    else wire.send(pipe, sizeBytes, travel)
   }
 
   #dueUs({ direction }: Pipe): number {

@@ -60,6 +60,7 @@ export class VirtualSocket extends Duplex {
     this.#link = { peer, pipe }
     this.remotePort = peer.localPort
     if (this.#isClosed || this.#owner.isDead) this.#sendReset()
+    else this.#network.open.set(pipe, () => this.#receiveReset())
   }
 
   /** The handshake is over. */
@@ -151,7 +152,8 @@ export class VirtualSocket extends Duplex {
 
   /** On a slow link the reader sees a large write arrive bit by bit, and so knows that the writer lives. */
   #segmentsOf(bytes: Buffer | undefined): readonly (Buffer | undefined)[] {
-    if (bytes === undefined || this.#network.bytesPerMs === Infinity) return [bytes]
+    const { bytesPerMs, wireOf } = this.#network
+    if (bytes === undefined || (bytesPerMs === Infinity && wireOf === undefined)) return [bytes]
     const length = Math.ceil(bytes.length / SEGMENT_BYTES)
     return Array.from({ length }, (_, at) => bytes.subarray(at * SEGMENT_BYTES, (at + 1) * SEGMENT_BYTES))
   }
@@ -163,11 +165,13 @@ export class VirtualSocket extends Duplex {
   }
 
   #sendReset(): void {
-    this.#send(undefined, (peer) => {
-      peer.#owner.dispatch('io', () => {
-        peer.#isClosed = true
-        peer.destroy(systemError('read', 'ECONNRESET'))
-      })
+    this.#send(undefined, (peer) => peer.#receiveReset())
+  }
+
+  #receiveReset(): void {
+    this.#owner.dispatch('io', () => {
+      this.#isClosed = true
+      this.destroy(systemError('read', 'ECONNRESET'))
     })
   }
 
@@ -212,6 +216,7 @@ export class VirtualSocket extends Duplex {
 
   readonly #close = (): void => {
     this.#idle?.close()
+    if (this.#link !== undefined) this.#network.open.delete(this.#link.pipe)
     if (this.#isClosed) return
     this.#isClosed = true
     if (!this.writableFinished) this.#send(undefined, (peer) => peer.#receive(undefined))
