@@ -164,6 +164,7 @@ export class Admission {
 
   #ping(replica: number, now: Now, step: Step): void {
     this.#window.pinged(replica, now.monoMs)
+    this.#config.peers.linkTo(replica).pinged(now.monoMs)
     step.send(replica, { kind: 'ping', sentAt: now.monoMs })
   }
 }

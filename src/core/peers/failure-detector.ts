@@ -1,5 +1,5 @@
 /**
- * The failure detector: which replicas can be reached, and their round-trip times.
+ * The failure detector: which replicas can be reached.
  *
  * Only an answer to a message of this process proves both directions. A replica counts as reached at the time when the
  * answered message was *sent*, so a slow link does not look better than it is. If answers take longer than the limit
@@ -19,7 +19,6 @@ export interface FailureDetectorOptions {
   readonly heartbeatMs: number
 }
 
-const SMOOTHING = 1 / 8
 /** The most replicas that are pinged in half a heartbeat. */
 const PINGS_MAX = 30
 /** Idle links are closed after `idleMsMax`, whose default allows for this pause. */
@@ -54,7 +53,6 @@ export class FailureDetector {
   readonly #heardAt: number[] = []
   /** Those from which nothing has arrived since their link was lost, as after a crash. */
   readonly #unheard = new Set<number>()
-  readonly #latencyMs: number[] = []
   /** How long an unreachable replica is expected; -Infinity if it is not. */
   readonly #expectedUntil: number[] = []
   #checkedAt = -Infinity
@@ -84,7 +82,6 @@ export class FailureDetector {
     for (const times of [this.#reachedAt, this.#provenAt, this.#answeredAt, this.#heardAt, this.#expectedUntil]) {
       times.push(-Infinity)
     }
-    this.#latencyMs.push(0)
   }
 
   /**
@@ -119,23 +116,6 @@ export class FailureDetector {
       this.#provenAt[replica] = sentAtMs
       this.#answeredAt[replica] = nowMs
     }
-    const tookMs = nowMs - sentAtMs
-    const before = this.#latencyMs[replica] as number
-    this.#latencyMs[replica] = before === 0 ? tookMs : before + (tookMs - before) * SMOOTHING
-  }
-
-  /**
-   * The replica has not answered for this long. Its latency rises already, so that it is not preferred for the next
-   * call.
-   */
-  overdue(replica: number, ms: number): void {
-    const before = this.#latencyMs[replica] as number
-    if (ms > before) this.#latencyMs[replica] = before + (ms - before) * SMOOTHING
-  }
-
-  /** The smoothed round-trip time, including queueing at the replica; 0 before the first answer. */
-  latencyMs(replica: number): number {
-    return this.#latencyMs[replica] as number
   }
 
   /**

@@ -1,8 +1,6 @@
 /** The fault detector: evidence of both directions, of one, of none, and its own pauses. */
-import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { FailureDetector } from '../../../src/core/peers/failure-detector.ts'
-import { holds } from '../../property.ts'
 
 const HEARTBEAT = 100
 
@@ -223,40 +221,5 @@ describe('a pause of this process', () => {
     subject.answered(0, 0, 1)
     subject.check(1_000_000)
     expect(subject.usable(0, 1_000_000)).toBe(false)
-  })
-})
-
-describe('latency', () => {
-  test('no answer: 0; one answer: its time; more: move it an eighth of the way', () => {
-    const subject = detector()
-    expect(subject.latencyMs(0)).toBe(0)
-    subject.answered(0, 0, 8)
-    expect(subject.latencyMs(0)).toBe(8)
-    subject.answered(0, 100, 116)
-    expect(subject.latencyMs(0)).toBe(9)
-    expect(subject.latencyMs(1)).toBe(0)
-  })
-
-  test('silence: counts as an answer that took as long, and never as a faster one', () => {
-    const subject = detector()
-    subject.answered(0, 0, 8)
-    subject.overdue(0, 88)
-    expect(subject.latencyMs(0)).toBe(18)
-    subject.overdue(0, 10)
-    expect(subject.latencyMs(0)).toBe(18)
-    subject.overdue(1, 80)
-    expect(subject.latencyMs(1)).toBe(10)
-    expect(subject.usable(1, 0)).toBe(false)
-  })
-
-  test('any answers: stays between the shortest and the longest', () => {
-    holds(
-      fc.property(fc.array(fc.integer({ min: 1, max: 1_000 }), { minLength: 1 }), (times) => {
-        const subject = detector()
-        for (const ms of times) subject.answered(0, 5_000, 5_000 + ms)
-        expect(subject.latencyMs(0)).toBeGreaterThanOrEqual(Math.min(...times) - 1e-9)
-        expect(subject.latencyMs(0)).toBeLessThanOrEqual(Math.max(...times) + 1e-9)
-      }),
-    )
   })
 })
