@@ -8,16 +8,14 @@
  */
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
-import type { TurnedDown } from '../../core/elections/campaigns.ts'
-import { listed } from '../../core/requests/operation.ts'
-import { majorityOf } from '../../core/model/quorum/quorum.ts'
 import type { ResolvedCore } from '../../core/model/options/options.ts'
 import { outsideSpan } from '../../runtime/telemetry/telemetry.ts'
 import { withCallersStack } from '../calls/call-errors.ts'
 import { checked, optionsOf } from '../calls/call-options.ts'
 import { onAbort } from '../../runtime/system/abort-signals.ts'
 import { checkText } from '../calls/key-text.ts'
-import { checkLease, Seat, type Elected, type SeatSetting } from './seat.ts'
+import { acquire, type LockRequest, type LockSetting } from './lock-queue.ts'
+import { checkLease } from './seat.ts'
 import { bound } from '../../runtime/async-context.ts'
 
 export interface LockOptions {
@@ -47,28 +45,6 @@ export interface Lock {
   readonly remainingMs: () => number
 }
 
-/**
- * The number of voters, of reachable ones and of those that refuse this process, and why the others are unreachable.
- */
-export interface Reach {
-  readonly voters: number
-  readonly reached: number
-  readonly refusing: number
-  readonly reasons: Readonly<Record<string, string>>
-}
-
-export interface LockSetting extends SeatSetting {
-  readonly reach: () => Reach
-  /** Calls back when a replica refuses this process, until the returned function is called. */
-  readonly watch: (refused: () => void) => () => void
-}
-
-interface Waiting extends Pick<LockSetting, 'reach' | 'watch'> {
-  readonly wait: boolean
-  readonly timeoutMs: number
-  readonly signal: AbortSignal | undefined
-}
-
 const FIELDS = ['leaseMs', 'timeoutMs', 'wait', 'signal']
 
 /**
@@ -77,6 +53,7 @@ const FIELDS = ['leaseMs', 'timeoutMs', 'wait', 'signal']
  * - `QUORATE_TIMEOUT` or `QUORATE_UNAVAILABLE` if the lock was not acquired in time, and `QUORATE_ABORTED` if the
  *   signal aborted first. The work has not started then.
  * - `QUORATE_CONDITION_FAILED` if it is taken and `wait` is false, and `QUORATE_LIMIT` if the voters can take no further lock.
+ * - `QUORATE_OVERLOADED` if `seatsMax` calls of this process wait for it already.
  * - `QUORATE_FENCED`, outcome `unknown`, if the lock was lost before the work finished. Another process may have run
  *   concurrently from then on.
  * - Any error that the work throws.
@@ -87,19 +64,16 @@ export async function withLock<T>(
   work: (lock: Lock) => T | PromiseLike<T>,
   options: LockOptions,
 ): Promise<T> {
-  const { leaseMs, timeoutMs, wait, signal } = checked(() => {
+  const request = checked(() => {
     checkLockName(name, setting.limits)
     if (typeof work !== 'function') throw invalid(`the work is ${shown(work)}: give a function`)
     return optionsOfLock(options, setting.limits)
   })
-  if (signal?.aborted) throw aborted(name)
-  const seat = new Seat({ ...setting, isTrying: !wait }, 'lock', name, leaseMs === undefined ? {} : { leaseMs })
+  const { signal } = request
+  const { seat, generation, signal: held } = await acquire(setting, name, request).catch(withCallersStack)
   const stop = new AbortController()
   let removeAbortListener: (() => void) | undefined
   try {
-    const { generation, signal: held } = await acquired(seat, { timeoutMs, wait, signal, ...setting }).catch(
-      withCallersStack,
-    )
     // The work's listeners to its signal belong to this call as well.
     const abort = bound((reason: unknown) => stop.abort(reason))
     removeAbortListener = signal && onAbort(signal, () => abort(signal.reason))
@@ -122,69 +96,11 @@ export function checkLockName(name: string, limits: Pick<ResolvedCore, 'keyBytes
   checkText('the name of a lock', name, limits)
 }
 
-function optionsOfLock(
-  options: LockOptions,
-  limits: ResolvedCore,
-): Omit<Waiting, 'reach' | 'watch'> & { readonly leaseMs: number | undefined } {
+function optionsOfLock(options: LockOptions, limits: ResolvedCore): LockRequest {
   const { leaseMs, timeoutMs = limits.timeoutMs, wait = true, signal } = optionsOf(options, FIELDS, 'a lock')
   checkLease(leaseMs, limits)
   if (typeof wait !== 'boolean') throw invalid(`wait is ${shown(wait)}: use true or false`)
   return { leaseMs, timeoutMs, wait, signal }
-}
-
-function acquired(seat: Seat, { timeoutMs, wait, signal, reach, watch }: Waiting): Promise<Elected> {
-  return new Promise((resolve, reject) => {
-    const late = (): QuorateError => notAcquired(seat, reach(), timeoutMs)
-    const timer = setTimeout(() => end(() => reject(late())), timeoutMs)
-    const removeAbortListener = signal && onAbort(signal, () => end(() => reject(aborted(seat.group))))
-    // Replicas that refuse this process will not vote for it, however long it waits.
-    const checkRefusals = (): void => {
-      const { voters, refusing } = reach()
-      if (voters - refusing < majorityOf(voters)) end(() => reject(late()))
-    }
-    const unwatch = watch(checkRefusals)
-    const end = (settle: () => void): void => {
-      clearTimeout(timer)
-      clearImmediate(first)
-      unwatch()
-      removeAbortListener?.()
-      settle()
-    }
-    seat.onTurnedDown = (event) => {
-      if (event.kind === 'limit' || !wait) end(() => reject(turnedDown(seat.group, event)))
-    }
-    seat.once('elected', (elected) => end(() => resolve(elected)))
-    // Deferred, so that a tight retry loop lets the process read its sockets.
-    const first = setImmediate(checkRefusals)
-  })
-}
-
-function notAcquired(
-  { group, leader, refusal }: Seat,
-  { voters, reached, reasons }: Reach,
-  timeoutMs: number,
-): QuorateError {
-  const required = majorityOf(voters)
-  if (reached < required) {
-    const has = `needs a majority of ${voters}, has ${reached}`
-    const message = `lock ${group}: too few replicas can be reached (${has})${listed(reasons)}`
-    return new QuorateError('QUORATE_UNAVAILABLE', message, { retry: 'safe', required, received: reached, reasons })
-  }
-  const by = leader === undefined ? '' : `; held by ${leader.id} (token ${leader.generation})`
-  const why = refusal === undefined ? '' : `; a replica refused: ${refusal}`
-  const message = `lock ${group}: timed out after ${timeoutMs} ms${by}${why}`
-  return new QuorateError('QUORATE_TIMEOUT', message, { retry: 'safe' })
-}
-
-function turnedDown(name: string, event: TurnedDown): QuorateError {
-  if (event.kind === 'limit') return new QuorateError('QUORATE_LIMIT', `lock ${name}: ${event.refusal.detail}`)
-  const { leader } = event
-  const message = `lock ${name}: held by ${leader.id} (token ${leader.generation})`
-  return new QuorateError('QUORATE_CONDITION_FAILED', message, { retry: 'safe', leader })
-}
-
-function aborted(name: string): QuorateError {
-  return new QuorateError('QUORATE_ABORTED', `lock ${name}: the signal was aborted before the lock was acquired`)
 }
 
 function lost(name: string): QuorateError {

@@ -29,7 +29,8 @@ import { ApKeyspace } from '../keyspaces/ap-keyspace.ts'
 import { CpKeyspace } from '../keyspaces/cp-keyspace.ts'
 import type { KeyspaceConfig } from '../keyspaces/keyspace-calls.ts'
 import { Session } from '../keyspaces/session.ts'
-import { withLock, type Lock, type LockOptions, type Reach } from '../leadership/lock.ts'
+import { withLock, type Lock, type LockOptions } from '../leadership/lock.ts'
+import type { LockQueue, Reach } from '../leadership/lock-queue.ts'
 import { raise } from '../leadership/raise-generation.ts'
 import { lockGroup, GroupObserver, Seat, type CampaignOptions, type SeatSetting } from '../leadership/seat.ts'
 import { KeyspaceHandles, type AnyTyped } from '../maps/handles.ts'
@@ -75,6 +76,7 @@ export abstract class Store {
   readonly #parts: Wiring
   readonly #handles: KeyspaceHandles
   readonly #monitor: StoreMonitor
+  readonly #lockQueues = new Map<string, LockQueue>()
   #voters: Voters | undefined
 
   constructor(parts: Wiring) {
@@ -274,7 +276,7 @@ export abstract class Store {
     const watch = (refused: () => void): (() => void) => {
       return this.#parts.notices.observe((notice) => void (notice.kind === 'refused' && refused()))
     }
-    const setting = { ...this.#seatSetting, reach: () => this.#reach(name), watch }
+    const setting = { ...this.#seatSetting, queues: this.#lockQueues, reach: () => this.#reach(name), watch }
     return traced({ method: 'withLock', keyspace: 'locks' }, () => withLock(setting, name, work, options))
   }
 

@@ -32,7 +32,6 @@ import {
   type GroupRecord,
 } from '../model/leases/group.ts'
 import { voterMs } from '../model/leases/lease.ts'
-import { TURN_MS } from '../model/leases/timing.ts'
 import { isVoteRecoveryQuorum, FLOOR_GAP, VoteRecovery } from './vote-recovery.ts'
 import { mergeVotes, VoteTransfer, type TransferredVote } from './vote-transfer.ts'
 import type { ResolvedCore } from '../model/options/options.ts'
@@ -452,7 +451,7 @@ export class ElectionVoter {
       invariant(isSame ? generation >= record.generation : generation > record.generation, 'a term has one vote')
       invariant(isSame || !isLeased || request.kind === 'renew', "no vote is given during another candidate's lease")
     }
-    if (request.kind === 'renew' && ruling.granted) line.won(request.proposer)
+    if (request.kind === 'renew') line.won(request.proposer)
     if (ruling.write !== undefined) {
       // The lease stays granted in memory. It only delays other candidates.
       if (this.#config.isFull()) return { code: 'storage-full', detail: '' }
@@ -480,8 +479,9 @@ export class ElectionVoter {
     const group = this.#groupOf(request.group, record)
     if (!group.voter.resign(request, record, nowMs)) return
     const { generation, led } = record
-    for (const [rank, { from, id }] of group.line.resigned(request.proposer, nowMs).entries()) {
-      const leftMs = rank * TURN_MS
+    for (const [rank, { from, id, proposer }] of group.line.resigned(nowMs).entries()) {
+      if (proposer === request.proposer) continue
+      const leftMs = group.line.turnInMs(rank)
       step.send(from, { kind: 'voter-response', id, round: 0, granted: rank === 0, generation, led, leftMs })
     }
   }

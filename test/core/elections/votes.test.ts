@@ -145,6 +145,7 @@ describe('a voter', () => {
       bench.ask(vote(1))
       const [one, other] = [preVote(first), preVote(5 - first)]
       bench.ask(one, first)
+      bench.monoMs += 11
       bench.ask(other, 5 - first)
       const resign: ElectionRequest = { kind: 'resign', ...head(), generation: 1, proposer: 1 }
       expect(bench.sent(resign)).toMatchObject([
@@ -152,6 +153,18 @@ describe('a voter', () => {
         { to: 5 - first, message: { id: other.id, granted: false, leftMs: 100 } },
       ])
       expect(bench.sent(resign)).toEqual([])
+    },
+  )
+
+  test.for(['234', '432', '342'])(
+    'a burst of candidates that arrives as %s: has the same order at every voter',
+    (order) => {
+      const bench = new Bench()
+      bench.ask(vote(1))
+      for (const id of order) bench.ask(preVote(Number(id)), Number(id))
+      expect(bench.sent({ kind: 'resign', ...head(), generation: 1, proposer: 1 }).map(({ to }) => to)).toEqual([
+        2, 3, 4,
+      ])
     },
   )
 

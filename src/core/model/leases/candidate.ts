@@ -127,6 +127,10 @@ export class Candidate {
   #vote = 0
   #granted = 0
   #refused = 0
+  /** When it last asked for pre-votes, the positions that have answered, and how long a quorum of answers last took. */
+  #askedAtMs = 0
+  #heard = 0
+  #roundTripMs = 0
   /** Whether the previous leader is fenced, or there is none; whether the caller was asked to fence it. */
   #acts = false
   #isFencing = false
@@ -280,8 +284,8 @@ export class Candidate {
 
   /** Steps down for good. */
   retire(nowMs: number, agenda: CampaignAgenda): void {
-    // Its turn in the voters' queues would make a free lock look taken. No candidate has this term, so no lease ends.
-    if (this.#config.isTrying === true && this.#role !== 'retired' && !this.#hasVotes)
+    // Its turn in the voters' queues would keep others from a free lock. No candidate has this term, so no lease ends.
+    if (this.#role !== 'retired' && !this.#hasVotes)
       agenda.asks.push({ kind: 'resign', generation: GENERATION_MAX, acts: false, attempt: ++this.#attempt })
     if (this.#role !== 'retired') this.#stepDown('closed', nowMs, agenda)
     this.#role = 'retired'
@@ -297,7 +301,8 @@ export class Candidate {
   }
 
   get #electionMs(): number {
-    return Math.min(ELECTION_MS * 2 ** this.#failures, this.#config.leaseMs * ELECTION_SHARE)
+    const neededMs = Math.max(ELECTION_MS * 2 ** this.#failures, 2 * this.#roundTripMs)
+    return Math.min(neededMs, this.#config.leaseMs * ELECTION_SHARE)
   }
 
   /**
@@ -325,23 +330,28 @@ export class Candidate {
 
   #askPreVote(nowMs: number, agenda: CampaignAgenda): void {
     this.#role = 'pre-candidate'
-    this.#granted = this.#refused = 0
+    this.#granted = this.#refused = this.#heard = 0
+    this.#askedAtMs = nowMs
     this.#dueAtMs = nowMs + this.#electionMs
     this.#preVote = this.#ask('pre-vote', agenda)
   }
 
   #preVoted(position: number, { granted }: VoterAnswer, nowMs: number, agenda: CampaignAgenda): void {
     const bit = 1 << position
+    const { electing } = this.#config
+    if (!electing.met(this.#heard) && electing.met(this.#heard | bit)) this.#roundTripMs = nowMs - this.#askedAtMs
+    const hasLostVote = this.#vote > this.#preVote
+    const isLate = ((hasLostVote ? this.#heard : this.#refused) & bit) === 0
+    this.#heard |= bit
     if (this.#role === 'follower') {
-      const isLate = (this.#refused & bit) === 0
       if (!granted) this.#refused |= bit
       if (!granted && isLate) return
-      // A voter that had refused reports that the lease ended early. Campaign soon, in turn with the other candidates.
+      // With a second answer, a voter reports that the lease ended early. Campaign soon, in turn with the other candidates.
       // A first answer does not imply that: a voter that voted for a loser grants every pre-vote while the winner
       // leads.
       const hasEnded = granted && !isLate
-      const freeAtMs = hasEnded ? nowMs : Math.max(nowMs, quorumFreeAtMs(this.#freeAtMs, this.#config.electing))
-      this.#dueAtMs = Math.min(this.#dueAtMs, freeAtMs + this.#delayMs(DELAY_SPAN_MS))
+      const freeAtMs = Math.max(nowMs, quorumFreeAtMs(this.#freeAtMs, electing))
+      this.#dueAtMs = Math.min(this.#dueAtMs, hasEnded ? nowMs : freeAtMs + this.#delayMs(DELAY_SPAN_MS))
       return
     }
     if (this.#role !== 'pre-candidate') return

@@ -1,6 +1,6 @@
 /** Election timing: all timeouts, intervals and random delays. Shares are shares of the lease. */
 
-/** The time for the first attempt at an election. Each further one has twice as long, up to `ELECTION_SHARE`. */
+/** The least time for the first attempt at an election. Each further one has twice as long, up to `ELECTION_SHARE`. */
 export const ELECTION_MS = 200
 export const ELECTION_SHARE: number = 1 / 4
 /** The span of the random delay before a campaign. It doubles after each vote without a winner. */
@@ -21,6 +21,11 @@ export const LOW_LEASE_SHARE: number = 1 / 4
 
 /** After a resignation the waiting candidates campaign one after the other, at this interval. */
 export const TURN_MS = 100
+/** The turn of a far candidate lasts so many of its round trips, up to a limit: for the pre-vote, the vote, and one to spare. */
+export const TURN_ROUND_TRIPS = 3
+export const TURN_MS_MAX = 1_500
+/** Candidates that reach a voter at shorter intervals count as simultaneous. */
+export const BURST_GAP_MS = 10
 /** The rate at which an observer polls the voters. */
 export const CHECKS_PER_HEARTBEAT = 2
 /** An observer that is awake anyway asks this share of its interval early, so that it wakes once for all voters. */

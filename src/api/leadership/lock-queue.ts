@@ -1,0 +1,185 @@
+/**
+ * The calls of one process that wait for one lock.
+ *
+ * The queue has one candidate at the voters, whose term goes to the call that is first at that moment. A call that gives up
+ * therefore does not cost its process the place. The next candidate lines up behind those of other processes, so processes
+ * take turns, and every holder has a term of its own.
+ */
+import { QuorateError } from '../../core/base/errors.ts'
+import { errorFrom } from '../../core/base/shape.ts'
+import type { TurnedDown } from '../../core/elections/campaigns.ts'
+import { majorityOf } from '../../core/model/quorum/quorum.ts'
+import { listed } from '../../core/requests/operation.ts'
+import { inBackground } from '../../runtime/async-context.ts'
+import { onAbort } from '../../runtime/system/abort-signals.ts'
+import { Seat, type Elected, type SeatSetting } from './seat.ts'
+
+/**
+ * The number of voters, of reachable ones and of those that refuse this process, and why the others are unreachable.
+ */
+export interface Reach {
+  readonly voters: number
+  readonly reached: number
+  readonly refusing: number
+  readonly reasons: Readonly<Record<string, string>>
+}
+
+export interface LockSetting extends SeatSetting {
+  /** The queues of this store, by the name of their lock. */
+  readonly queues: Map<string, LockQueue>
+  readonly reach: () => Reach
+  /** Calls back when a replica refuses this process, until the returned function is called. */
+  readonly watch: (refused: () => void) => () => void
+}
+
+export interface LockRequest {
+  readonly leaseMs: number | undefined
+  readonly wait: boolean
+  readonly timeoutMs: number
+  readonly signal: AbortSignal | undefined
+}
+
+/** A lock that is held until its seat is closed. */
+interface Acquired extends Elected {
+  readonly seat: Seat
+}
+
+interface Waiter extends LockRequest {
+  readonly setting: LockSetting
+  readonly end: (result: Acquired | Error) => void
+}
+
+/** Rejects as `withLock` does before its work has started. */
+export function acquire(setting: LockSetting, name: string, request: LockRequest): Promise<Acquired> {
+  if (request.signal?.aborted) throw aborted(name)
+  const { queues, engine } = setting
+  // A call that does not wait, or that the store refuses, gets its answer at once.
+  if (!request.wait || !engine.isCallable) return new LockQueue(name, () => {}).add(setting, request)
+  let queue = queues.get(name)
+  if (queue === undefined) queues.set(name, (queue = new LockQueue(name, () => queues.delete(name))))
+  return queue.add(setting, request)
+}
+
+export class LockQueue {
+  readonly #name: string
+  readonly #onEmpty: () => void
+  readonly #waiters = new Set<Waiter>()
+  #campaign: { readonly seat: Seat; readonly leaseMs: number | undefined; readonly unwatch: () => void } | undefined
+
+  constructor(name: string, onEmpty: () => void) {
+    this.#name = name
+    this.#onEmpty = onEmpty
+  }
+
+  add(setting: LockSetting, request: LockRequest): Promise<Acquired> {
+    const { seatsMax } = setting.limits
+    if (this.#waiters.size >= seatsMax) {
+      const message = `lock ${this.#name}: ${seatsMax} calls of this process wait for it already: try later, or raise seatsMax`
+      throw new QuorateError('QUORATE_OVERLOADED', message, { retry: 'safe' })
+    }
+    return new Promise((resolve, reject) => {
+      const { signal, timeoutMs } = request
+      const timer = setTimeout(() => this.#end(waiter, this.#late(waiter)), timeoutMs)
+      const removeAbortListener = signal && onAbort(signal, () => this.#end(waiter, aborted(this.#name)))
+      const end = (result: Acquired | Error): void => {
+        this.#waiters.delete(waiter)
+        clearTimeout(timer)
+        removeAbortListener?.()
+        if (result instanceof Error) reject(result)
+        else resolve(result)
+      }
+      const waiter: Waiter = { ...request, setting, end }
+      this.#waiters.add(waiter)
+      this.#advance()
+    })
+  }
+
+  get #first(): Waiter {
+    return this.#waiters.values().next().value as Waiter
+  }
+
+  #end(waiter: Waiter, result: Acquired | Error): void {
+    waiter.end(result)
+    this.#advance()
+  }
+
+  /** Makes sure that a candidate asks for the lease of the first call, and that none is left without a call. */
+  #advance(): void {
+    if (this.#waiters.size === 0 || this.#first.leaseMs !== this.#campaign?.leaseMs) this.#takeSeat()?.close()
+    while (this.#campaign === undefined && this.#waiters.size > 0) {
+      try {
+        inBackground(() => this.#campaignFor(this.#first))
+      } catch (error) {
+        this.#first.end(errorFrom(error))
+      }
+    }
+    if (this.#waiters.size === 0) this.#onEmpty()
+  }
+
+  #takeSeat(): Seat | undefined {
+    const campaign = this.#campaign
+    this.#campaign = undefined
+    campaign?.unwatch()
+    return campaign?.seat
+  }
+
+  #campaignFor({ setting, wait, leaseMs }: Waiter): void {
+    const seat = new Seat({ ...setting, isTrying: !wait }, 'lock', this.#name, { leaseMs })
+    const isCurrent = (): boolean => this.#campaign?.seat === seat
+    seat.onTurnedDown = (event) => {
+      if (!isCurrent() || (event.kind !== 'limit' && wait)) return
+      this.#takeSeat()?.close()
+      this.#end(this.#first, turnedDown(this.#name, event))
+    }
+    seat.once('elected', (elected) => {
+      if (isCurrent()) this.#end(this.#first, { ...elected, seat: this.#takeSeat() as Seat })
+    })
+    // Replicas that refuse this process will not vote for it, however long it waits.
+    const checkRefusals = (): void => {
+      const { voters, refusing } = setting.reach()
+      if (!isCurrent() || voters - refusing >= majorityOf(voters)) return
+      for (const waiter of this.#waiters) waiter.end(this.#late(waiter))
+      this.#advance()
+    }
+    // Deferred, so that a tight retry loop lets the process read its sockets.
+    const firstCheck = setImmediate(checkRefusals)
+    const endChecks = setting.watch(checkRefusals)
+    const unwatch = (): void => {
+      clearImmediate(firstCheck)
+      endChecks()
+    }
+    this.#campaign = { seat, leaseMs, unwatch }
+  }
+
+  #late({ setting, timeoutMs }: Waiter): QuorateError {
+    return notAcquired(this.#campaign?.seat as Seat, setting.reach(), timeoutMs)
+  }
+}
+
+function notAcquired(
+  { group, leader, refusal }: Seat,
+  { voters, reached, reasons }: Reach,
+  timeoutMs: number,
+): QuorateError {
+  const required = majorityOf(voters)
+  if (reached < required) {
+    const has = `needs a majority of ${voters}, has ${reached}`
+    const message = `lock ${group}: too few replicas can be reached (${has})${listed(reasons)}`
+    return new QuorateError('QUORATE_UNAVAILABLE', message, { retry: 'safe', required, received: reached, reasons })
+  }
+  const by = leader === undefined ? '' : `; held by ${leader.id} (token ${leader.generation})`
+  const why = refusal === undefined ? '' : `; a replica refused: ${refusal}`
+  const message = `lock ${group}: timed out after ${timeoutMs} ms${by}${why}`
+  return new QuorateError('QUORATE_TIMEOUT', message, { retry: 'safe' })
+}
+
+function turnedDown(name: string, event: TurnedDown): QuorateError {
+  if (event.kind === 'limit') return new QuorateError('QUORATE_LIMIT', `lock ${name}: ${event.refusal.detail}`)
+  const { leader } = event
+  const message = `lock ${name}: held by ${leader.id} (token ${leader.generation})`
+  return new QuorateError('QUORATE_CONDITION_FAILED', message, { retry: 'safe', leader })
+}
+
+function aborted(name: string): QuorateError {
+  return new QuorateError('QUORATE_ABORTED', `lock ${name}: the signal was aborted before the lock was acquired`)
+}
