@@ -5,12 +5,16 @@ import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { openNode, type FleetOptions, type Node } from '../../src/index.ts'
+import { Wire } from '../../src/tools/virtual/wire.ts'
 import { runVirtual, type Machine, type VirtualWorld } from '../../src/tools/virtual/world.ts'
 
 const NAMES = 'abcdef'.split('')
 
 type Settings = Partial<
-  Pick<FleetOptions, 'horizonMs' | 'hintAgeMsMax' | 'exchangeMs' | 'leaseMsMax' | 'size' | 'discover' | 'zone'>
+  Pick<
+    FleetOptions,
+    'horizonMs' | 'hintAgeMsMax' | 'exchangeMs' | 'leaseMsMax' | 'size' | 'discover' | 'zone' | 'secret' | 'encrypt'
+  >
 > & {
   readonly isInMemory?: boolean
 }
@@ -96,6 +100,12 @@ export class Rack {
       names.split(''),
       NAMES.filter((name) => !names.includes(name)),
     )
+  }
+
+  /** Puts the same distance between any two machines. Call it before they start. */
+  spread(roundTripMs: number): void {
+    const wire = new Wire(this.#world.scheduler, { delayMs: roundTripMs / 2 - 1 })
+    this.#world.network.wireOf = ({ from, to }) => (from === to ? undefined : wire)
   }
 
   /** The bytes of all connections so far. */

@@ -54,7 +54,7 @@ export async function discoverAndConnect(
     try {
       const result = await decided(() => {
         signal?.throwIfAborted()
-        return machine.next(search.sighting(), performance.now())
+        return machine.next(search.sighting(), { nowMs: performance.now(), quietMs: search.quietMs })
       })
       if (result instanceof QuorateError) throw result
       return result

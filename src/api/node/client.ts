@@ -140,7 +140,8 @@ export class Client extends Store {
 }
 
 /**
- * Connects to a cluster without storing data. Waits briefly for all replicas, then up to `timeoutMs` for at least one.
+ * Connects to a cluster without storing data. Waits briefly for all replicas, then up to `timeoutMs` for at least one. That time
+ * counts from the last step of a handshake that a replica has answered.
  *
  * Throws `QUORATE_UNAVAILABLE` if no replica answers, with the reason for each, `QUORATE_UNAUTHORIZED` or
  * `QUORATE_PROTOCOL` if the replicas refuse this client, and `QUORATE_INVALID_OPTION` for invalid options.
@@ -191,9 +192,7 @@ export async function connect(
   try {
     const urls = urlsOf(options.replicas)
     wiring.mesh.dialAll({ ...urls, ...reported?.urls })
-    const plan = { identity, urls: Object.values(urls), links }
-    const ask = async (): Promise<ReportedLayout | undefined> =>
-      matchingLayout(urls, membership.epoch, await askForLayout(plan))
+    const ask = (): Promise<ReportedLayout | undefined> => actualLayout(wiring, urls)
     const other = await wiring.notices.deferUntil(
       reachable(client, wiring.mesh, limits.timeoutMs, reported === undefined ? ask : undefined),
     )
@@ -204,6 +203,18 @@ export async function connect(
     await client.close()
     throw error
   }
+}
+
+/** Asks the configured replicas for their layout. They refuse any partial list of members, so if they fall silent, that is the error. */
+async function actualLayout(
+  { mesh, limits, membership }: Wiring,
+  urls: ReportedLayout['urls'],
+): Promise<ReportedLayout | undefined> {
+  const { identity, links } = mesh
+  const answer = await askForLayout({ identity, links, urls: Object.values(urls) }, limits.timeoutMs)
+  if (!(answer instanceof QuorateError)) return matchingLayout(urls, membership.epoch, answer)
+  if (mesh.linkedUrls.length === 0) throw unreachable([answer])
+  return undefined
 }
 
 /** Waits until enough replicas are reachable. Returns the result of `ask` if they refuse the configured member list. */
@@ -222,6 +233,7 @@ async function reachable(
       refusing: mesh.problems.filter(isRefusal).length,
       mayAsk: ask !== undefined && mesh.hasOtherMembers,
       waitedMs,
+      quietMs: mesh.quietMs,
       timeoutMs,
     })
   }, POLL_MS)

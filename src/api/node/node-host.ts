@@ -69,7 +69,9 @@ type Stop =
 const STATES = ['starting', 'running', 'leaving', 'draining', 'closing', 'closed'] as const
 type State = (typeof STATES)[number]
 
+/** The default time for each part of a drain. Distance adds round trips: a handover takes several layouts and sessions. */
 const DRAIN_MS = 3_000
+const DRAIN_ROUND_TRIPS = { leaving: 80, draining: 6 } as const
 const MEET_POLL_MS = 5
 const MEET_MS_MAX = 2_000
 
@@ -156,8 +158,8 @@ export class NodeHost {
   }
 
   /**
-   * Waits until every dialed replica has answered or is unreachable, for at most two heartbeats. A replica without keyspaces waits
-   * for `atLeastMs` in any case. Rejects if a member refuses this process.
+   * Waits until every dialed replica has answered or is unreachable, or all have been silent for two heartbeats. A replica without
+   * keyspaces waits for `atLeastMs` in any case. Rejects if a member refuses this process.
    */
   meet(atLeastMs: number): Promise<void> {
     return this.wiring.notices.deferUntil(this.#meet(atLeastMs))
@@ -165,11 +167,21 @@ export class NodeHost {
 
   async #meet(atLeastMs: number): Promise<void> {
     const { wiring } = this
-    const earliestMs = performance.now() + atLeastMs
+    const beganAtMs = performance.now()
+    const earliestMs = beganAtMs + atLeastMs
     const hasMet = (): boolean =>
       wiring.mesh.hasMet && (performance.now() >= earliestMs || wiring.replica?.keyspaces().length !== 0)
     const withinMs = Math.min(2 * wiring.limits.heartbeatMs, MEET_MS_MAX)
-    await until(() => this.isClosing || hasMet(), { withinMs, everyMs: MEET_POLL_MS })
+    // A member needs three round trips to find out that the id is in use, which is about half as long as the handshake.
+    const quietMs = (): number => {
+      const sinceStepMs = wiring.mesh.quietMs
+      return sinceStepMs - Math.max(0, performance.now() - beganAtMs - sinceStepMs) / 2
+    }
+    await until(() => this.isClosing || hasMet(), {
+      withinMs,
+      everyMs: MEET_POLL_MS,
+      quietMs,
+    })
     this.#enter('running')
     if (this.refusal === undefined) return
     await this.#stopping
@@ -312,10 +324,18 @@ export class NodeHost {
     return this.#handingOver
   }
 
+  /** What the distance to the members adds to the default times of a drain. */
+  get distanceMs(): Readonly<Record<'leaving' | 'draining', number>> {
+    const { farthestMs } = this.wiring.changes
+    return { leaving: DRAIN_ROUND_TRIPS.leaving * farthestMs, draining: DRAIN_ROUND_TRIPS.draining * farthestMs }
+  }
+
   /** Takes the steps of a graceful stop in order. Each is skipped or cut short if something else stops the node. */
-  async drain({ withinMs = DRAIN_MS, othersWithinMs = 0 }: DrainPlan): Promise<DrainLeft> {
+  async drain({ withinMs: givenMs, othersWithinMs = 0 }: DrainPlan): Promise<DrainLeft> {
     const { wiring } = this
-    const leaveMs = othersWithinMs || withinMs
+    const { leaving, draining } = this.distanceMs
+    const withinMs = givenMs ?? DRAIN_MS + draining
+    const leaveMs = othersWithinMs || (givenMs ?? DRAIN_MS + leaving)
     const endsAtMs = performance.now() + leaveMs + withinMs
     // A process that has just returned may have the only copy of writes, on a disk that ends with it.
     const hasOffered = (): boolean =>
@@ -328,6 +348,7 @@ export class NodeHost {
       heartbeatMs: wiring.limits.heartbeatMs,
       withinMs: endsAtMs - withinMs - performance.now(),
       overtimeMs: withinMs / 2,
+      roundTripMs: wiring.changes.farthestMs,
       awaitsOthers: othersWithinMs > 0,
     }
     const waits = !this.isClosing && (plan.awaitsOthers || plan.isFleet)

@@ -156,7 +156,8 @@ export class Node extends Store {
 
   /**
    * Closes gracefully: resigns all leaderships, refuses new calls, waits for calls in flight, delivers hints to reachable
-   * replicas, and then closes. Resolves with the work that was left after `withinMs`, 3,000 ms by default.
+   * replicas, and then closes. Resolves with the work that was left after `withinMs`: by default 3,000 ms and six round
+   * trips to the farthest member.
    *
    * With `othersWithinMs` it first waits up to that long for all other replicas to serve, and works as usual meanwhile: a
    * recovering replica may need data that only this one still has.

@@ -9,7 +9,7 @@ import { resolveCore, type ResolvedCore } from '../../core/model/options/options
 import { GROWTH_MS, hasChanged, ownCluster, type ReportedLayout } from '../../core/reconfiguration/entry.ts'
 import { ClientTable } from '../../runtime/access/client-table.ts'
 import { warnOfShortSecret } from '../../runtime/access/short-secret.ts'
-import { askForLayout, rejectionOf, type LayoutQueryPlan } from '../../runtime/membership/layout-query.ts'
+import { askForLayout, askMembers, rejectionOf, type LayoutQueryPlan } from '../../runtime/membership/layout-query.ts'
 import { FIRST_START_BEATS } from '../../runtime/membership/removed-founders.ts'
 import { replacementsFor } from '../../runtime/membership/take-over.ts'
 import { randomId, linkOptionsOf, type LinkOptions } from '../../runtime/membership/temporary-link.ts'
@@ -50,8 +50,8 @@ export async function openNamed(given: NodeOptions, hosting: HostSettings = {}):
       urls: Object.values(urlsOf(options.peers ?? {})),
     })
     const other =
-      mayBootstrap && host.isRefused ? await askForLayout(asking(), ownCluster(options.id, layout)) : undefined
-    if (other !== undefined) {
+      mayBootstrap && host.isRefused ? await askMembers(asking(), ownCluster(options.id, layout)) : undefined
+    if (other !== undefined && !(other instanceof QuorateError)) {
       await host.close()
       return await openNamed(options, { ...hosting, reported: other })
     }
@@ -237,6 +237,7 @@ async function identityOf(options: NodeOptions, around: IdentityParts): Promise<
   const replacements = await replacementsFor(storage, plan).catch(async (error: unknown) => {
     const isOutdated = reported === undefined && rejectionOf(error) === 'other-members'
     const later = isOutdated ? await askForLayout({ ...asking, urls: Object.values(peers) }) : undefined
+    if (later instanceof QuorateError) throw later
     if (later === undefined || !hasChanged(later)) throw error
     return later
   })

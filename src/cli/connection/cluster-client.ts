@@ -32,7 +32,7 @@ export const CLIENT_OPTIONS: Readonly<Record<string, Option>> = {
   ...FIND_SETTINGS,
   ...LINK_SETTINGS,
   zone: { value: 'NAME', help: 'zone of this client, for levels such as local-quorum; QUORATE_ZONE by default' },
-  timeout: { value: 'MS', help: 'time limit for connecting, and for the call; 5000 by default' },
+  timeout: { value: 'MS', help: 'time limit for each step of connecting, and for the call; 5000 by default' },
 }
 
 export const LEVEL_OPTION: Option = {

@@ -115,7 +115,8 @@ async function serve(input: Input, output: Output): Promise<void> {
     signals.onHurry = () => process.exit(1)
     const isBroken = reason instanceof Error
     const waits = isBroken || othersWithinMs === undefined ? {} : { othersWithinMs }
-    const closed = await closeReplica(replica, isBroken ? CLOSE_BROKEN_MS : CLOSE_MS, waits)
+    const closeMs = isBroken ? CLOSE_BROKEN_MS : CLOSE_MS + replica.node.host.distanceMs.draining
+    const closed = await closeReplica(replica, closeMs, waits)
     if (reason instanceof Error) throw reason
     if (!supervised)
       output.print(

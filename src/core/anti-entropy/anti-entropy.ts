@@ -29,6 +29,7 @@ import {
   type DroppedName,
   type KeyspaceDefinition,
 } from '../model/options/keyspace-definition.ts'
+import type { LinkEstimate } from '../peers/link-estimate.ts'
 import type { Scan } from '../protocol/message.ts'
 import type { Recovery } from '../recovery/recovery.ts'
 import type { ExchangeSummary } from '../protocol/notice.ts'
@@ -50,6 +51,8 @@ export interface AntiEntropySetting {
   readonly supports?: (replica: number, capability: Capability) => boolean
   /** The number of times that the link to the replica has broken. */
   readonly breaksOf?: (replica: number) => number
+  /** The estimate of the link to the replica. By default nothing is known of it. */
+  readonly linkTo?: (replica: number) => LinkEstimate
   /** A lower bound of the other replica's clock at `sinceMs`; 0 if unknown. */
   readonly asOf: (replica: number, sinceMs: number, nowMs: number) => number
   /**

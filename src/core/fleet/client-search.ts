@@ -23,8 +23,11 @@ export class ClientSearch {
     this.#startedAtMs = nowMs
   }
 
-  /** Returns `undefined` to wait. */
-  next(sighting: Sighting, nowMs: number): Discovered | QuorateError | undefined {
+  /** Returns `undefined` to wait. The timeout counts from the last step of a handshake, which was `quietMs` ago. */
+  next(
+    sighting: Sighting,
+    { nowMs, quietMs }: Readonly<Record<'nowMs' | 'quietMs', number>>,
+  ): Discovered | QuorateError | undefined {
     const { heartbeatMs, timeoutMs } = this.#times
     const elapsedMs = nowMs - this.#startedAtMs
     const [cluster] = largestFirst(sighting.clusters.filter(({ layout }) => layout.fleet?.hasYielded !== true))
@@ -45,7 +48,7 @@ export class ClientSearch {
     const why = [there, sighting.problem, reasonsOf(sighting.probes)].filter(Boolean).join('; ')
     const code = refusalOfAll(sighting, { heartbeatMs, nowMs })
     if (code !== undefined) return new QuorateError(code, `all replicas refuse this client: ${why}`)
-    if (elapsedMs < timeoutMs) return undefined
+    if (Math.min(elapsedMs, quietMs) < timeoutMs) return undefined
     return new QuorateError('QUORATE_UNAVAILABLE', `no majority was found within ${timeoutMs} ms: ${why}`, {
       retry: 'safe',
     })
@@ -83,15 +86,17 @@ interface Connecting {
   /** Whether a replica refuses the configured member list, and has not been asked for its own yet. */
   readonly mayAsk: boolean
   readonly waitedMs: number
+  /** The time since a handshake last advanced, from which the timeout counts. */
+  readonly quietMs: number
   readonly timeoutMs: number
 }
 
 /** `ask`: the client has to learn the layout first. `undefined` to wait. */
 export function connectionOutcome(facts: Connecting): 'open' | 'ask' | 'failed' | undefined {
-  const { holders, reached, refusing, mayAsk, waitedMs, timeoutMs } = facts
+  const { holders, reached, refusing, mayAsk, waitedMs, quietMs, timeoutMs } = facts
   if (reached === holders || (2 * reached > holders && waitedMs > CLIENT_LINKS_MS)) return 'open'
   if (mayAsk && reached === 0) return 'ask'
-  if (waitedMs <= timeoutMs && reached + refusing !== holders) return undefined
+  if (Math.min(waitedMs, quietMs) <= timeoutMs && reached + refusing !== holders) return undefined
   return reached > 0 ? 'open' : 'failed'
 }
 

@@ -7,7 +7,7 @@
 import { hasRole, presentIn, type Member } from '../model/membership/layout.ts'
 import { isIn } from '../model/membership/member-set.ts'
 import { hasMajority, namesOf, notServing, type ReplicaView } from './replica-view.ts'
-import { LINGER_BEATS, STEADY_BEATS } from './timing.ts'
+import { LINGER_BEATS, STEADY_BEATS, STEP_ROUND_TRIPS } from './timing.ts'
 import { USUAL_COPIES } from '../model/options/quorum-options.ts'
 
 export interface DeparturePlan {
@@ -15,8 +15,10 @@ export interface DeparturePlan {
   readonly heartbeatMs: number
   /** The time limit. */
   readonly withinMs: number
-  /** A handover that the others need may take so much longer, as long as its steps follow each other within a heartbeat. */
+  /** A handover that the others need may take so much longer, as long as its steps follow each other closely. */
   readonly overtimeMs: number
+  /** To the farthest member. 0 by default. */
+  readonly roundTripMs?: number
   /** Whether it also waits for processes that have yet to start or recover. */
   readonly awaitsOthers: boolean
 }
@@ -110,8 +112,9 @@ export class Departure {
 
   /** A long copy takes no steps, so its failure is still reported on time, before the platform kills the process. */
   #isAdvancing({ layout: { next }, reached }: ReplicaView, nowMs: number): boolean {
-    const { withinMs, overtimeMs, heartbeatMs } = this.#plan
-    const hasTime = nowMs - this.#beganAtMs < withinMs + overtimeMs && nowMs - this.#step.atMs < heartbeatMs
+    const { withinMs, overtimeMs, heartbeatMs, roundTripMs = 0 } = this.#plan
+    const stepMs = heartbeatMs + STEP_ROUND_TRIPS * roundTripMs
+    const hasTime = nowMs - this.#beganAtMs < withinMs + overtimeMs && nowMs - this.#step.atMs < stepMs
     return hasTime && next?.holders.every((holder) => isIn(reached, holder)) === true
   }
 

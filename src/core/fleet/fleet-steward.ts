@@ -56,6 +56,8 @@ export interface FleetInputs {
   readonly presence: () => Presence
   readonly isDiskFull: () => boolean
   readonly hasSaidGoodbye: (member: number) => boolean
+  /** Whether the member has just answered a step of its first handshake. Omitted by a host without handshakes. */
+  readonly isConnecting?: (member: number) => boolean
   readonly isRefusing: (member: number, nowMs: number) => boolean
 }
 
@@ -66,6 +68,7 @@ interface StewardConfig extends Pick<MoveConfig, 'index' | 'definitions' | 'anti
   readonly recovery: Pick<MoveConfig['recovery'], 'isWhole' | 'lastIncarnationOf'>
   readonly voter: { readonly voted: number }
   readonly usable: (member: number, nowMs: number) => boolean
+  readonly roundTripsMs?: (nowMs: number) => readonly number[]
   readonly supports?: ((member: number, capability: Capability) => boolean) | undefined
 }
 
@@ -135,9 +138,10 @@ export class FleetSteward implements Steward {
       const { awayMs, upMs } = this.#spans[member] ?? { awayMs: 0, upMs: 0 }
       if (this.#layout.members[member]?.intent === 'rests') this.#rested.add(member)
       else if (usable(member, monoMs)) this.#rested.delete(member)
+      const isArriving = !hasRole(this.#layout, member) && this.#inputs.isConnecting?.(member) === true
       this.#spans[member] = usable(member, monoMs)
         ? { awayMs: 0, upMs: upMs + passedMs }
-        : { awayMs: hasMajority ? awayMs + passedMs : 0, upMs: 0 }
+        : { awayMs: hasMajority && !isArriving ? awayMs + passedMs : 0, upMs: 0 }
     }
     this.#noteStops(monoMs)
     this.#noteGrowth(monoMs)

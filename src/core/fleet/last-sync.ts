@@ -1,11 +1,13 @@
 /** The last anti-entropy sessions of a stopping member. Afterwards the other replicas have all its writes, and it may rest. */
 import type { Member } from '../model/membership/layout.ts'
 import { SessionRounds, type CopySessions } from '../reconfiguration/session-round.ts'
-import { SYNC_BEATS } from './timing.ts'
+import { STEP_ROUND_TRIPS, SYNC_BEATS } from './timing.ts'
 
 interface SyncConfig {
   readonly antiEntropy: CopySessions
   readonly options: { readonly heartbeatMs: number }
+  /** The round trips to the members that can be reached. None by default. */
+  readonly roundTripsMs?: (nowMs: number) => readonly number[]
 }
 
 interface SyncFacts {
@@ -24,7 +26,8 @@ export class LastSync {
 
   constructor(config: SyncConfig, nowMs: number) {
     this.#rounds = new SessionRounds(config, 'all')
-    this.#endsAtMs = nowMs + SYNC_BEATS * config.options.heartbeatMs
+    const roundTripsMs = config.roundTripsMs?.(nowMs).reduce((sum, ms) => sum + ms, 0) ?? 0
+    this.#endsAtMs = nowMs + SYNC_BEATS * config.options.heartbeatMs + STEP_ROUND_TRIPS * roundTripsMs
   }
 
   tick({ nowMs, isPossible, lingers }: SyncFacts): void {

@@ -1,4 +1,4 @@
-/** The durations of the fleet's rules, in the order of a process's life. All but one are counted in heartbeats. */
+/** The durations of the fleet's rules, in the order of a process's life. Most are counted in heartbeats. */
 
 /** The list has to be stable for this long, so that processes with data can appear. */
 export const STABLE_BEATS = 3
@@ -59,5 +59,7 @@ export const STEADY_BEATS = 2
 export const LINGER_BEATS = 10
 /** A stopping member tries for this long to give the other replicas the writes that they lack. */
 export const SYNC_BEATS = 5
+/** A session that finds few differences, or a step of a move, takes up to so many round trips. */
+export const STEP_ROUND_TRIPS = 6
 /** A member that stops within this time after its fleet has grown makes room for the newcomer, and is not expected back. */
 export const SURGE_BEATS = 30

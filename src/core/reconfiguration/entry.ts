@@ -22,6 +22,8 @@ export interface Replies {
   /** Whether a link is up, and whether one has ever been. */
   readonly isLinked: boolean
   readonly wasLinked: boolean
+  /** The time since a handshake last advanced. Time limits count from then, so distance does not use them up. */
+  readonly quietMs: number
   /** Whether all addresses have failed, and whether one has refused the handshake. */
   readonly hasFailed: boolean
   readonly isRefused: boolean
@@ -55,8 +57,8 @@ export interface Joiner {
 
 /** The time that a replica may take to add the `peers` that were started with it. */
 export const GROWTH_MS = 2_000
-/** Members send the layout as soon as a link is up. */
-const ANSWER_MS = 1_000
+/** Members send the layout as soon as a link is up. They get as long for it as for a step of the handshake. */
+const ANSWER_MS = 3_000
 const JOIN_MS = 10_000
 const REQUEST_INTERVAL_MS = 250
 const REDIAL_MS = 50
@@ -70,9 +72,10 @@ export function hasChanged({ layout: { number, members, founders } }: ReportedLa
 
 /** Takes the first layout. With a time limit it also waits for addresses at which no process listens yet. */
 export function firstLayout(withinMs?: number): EntryRule {
-  return ({ known, hasFailed, isRefused }, elapsedMs) => {
+  return ({ known, hasFailed, isRefused, quietMs }, elapsedMs) => {
     if (known !== undefined) return { kind: 'found', known }
-    const isOver = elapsedMs >= (withinMs ?? ANSWER_MS) || (hasFailed && (isRefused || withinMs === undefined))
+    const isOver =
+      Math.min(elapsedMs, quietMs) >= (withinMs ?? ANSWER_MS) || (hasFailed && (isRefused || withinMs === undefined))
     if (!isOver) return undefined
     return isRefused ? { kind: 'refused' } : SILENCE
   }
@@ -81,14 +84,15 @@ export function firstLayout(withinMs?: number): EntryRule {
 /** Asks until a layout has this process as a member. It gets keys once the target lists it. */
 export function joining({ id, zone, url, addsItself, hasDrawnId }: Joiner): EntryRule {
   let askAtMs = 0
-  return ({ known, response, isLinked, wasLinked, isRefused }, elapsedMs) => {
+  return ({ known, response, isLinked, wasLinked, isRefused, quietMs }, elapsedMs) => {
     const member = known?.layout.members[indexOf(known.layout, id)]
     if (known && member && (!hasDrawnId || member.url === url)) return { kind: 'found', known }
     if (known === undefined && isRefused) return { kind: 'refused' }
     const mayAsk = addsItself || known?.layout.target.includes(id) === true
     if (!mayAsk && known?.layout.members.some((other) => other.id === id) === true) return { kind: 'removed' }
     if (response?.verdict === 'refused') return { kind: 'declined', why: response.why }
-    if (elapsedMs >= JOIN_MS) return { kind: 'none', why: (response ?? (wasLinked ? NOT_LISTED : SILENCE)).why }
+    if (Math.min(elapsedMs, quietMs) >= JOIN_MS)
+      return { kind: 'none', why: (response ?? (wasLinked ? NOT_LISTED : SILENCE)).why }
     if (known === undefined || !mayAsk || !isLinked || elapsedMs < askAtMs) return undefined
     askAtMs = elapsedMs + REQUEST_INTERVAL_MS
     const urls = known.layout.members.map((other) => known.urls[other.id] ?? '')
@@ -103,6 +107,7 @@ export function joining({ id, zone, url, addsItself, hasDrawnId }: Joiner): Entr
 export function ownCluster(id: string, assumed: ClusterLayout): EntryRule {
   const first = firstLayout()
   let dialedAtMs = 0
+  let linkedAtMs: number | undefined
   return (replies, elapsedMs) => {
     const step = first(replies, elapsedMs - dialedAtMs)
     if (step?.kind !== 'found') return step
@@ -112,7 +117,8 @@ export function ownCluster(id: string, assumed: ClusterLayout): EntryRule {
     if (member !== undefined)
       return hasChanged(step.known) && (isOther || member.since !== undefined) ? step : NOT_LISTED
     const mayGrow = isOther && layout.target.every((other) => other !== id && indexOf(assumed, other) >= 0)
-    if (!mayGrow || elapsedMs >= GROWTH_MS) return NOT_LISTED
+    linkedAtMs ??= Math.max(0, elapsedMs - replies.quietMs)
+    if (!mayGrow || elapsedMs - linkedAtMs >= GROWTH_MS) return NOT_LISTED
     if (elapsedMs - dialedAtMs < REDIAL_MS) return undefined
     dialedAtMs = elapsedMs
     return { kind: 'redial' }

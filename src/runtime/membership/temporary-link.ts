@@ -81,6 +81,14 @@ export function dialTemporary(links: LinkOptions, temporary: TemporaryLink): Dia
   })
 }
 
+/**
+ * The time since a handshake of these dialers last advanced; `Infinity` if none has. A handshake takes up to six round trips, so time
+ * limits count from then, and hold at any distance.
+ */
+export function quietMsOf(dialers: Iterable<Dialer>): number {
+  return performance.now() - Math.max(...Array.from(dialers, ({ advancedAtMs = -Infinity }) => advancedAtMs))
+}
+
 /** Whether the other side refused the handshake, as opposed to not answering. */
 export function isRefusal(problem: QuorateError | undefined): problem is QuorateError {
   return problem !== undefined && problem.code !== 'QUORATE_UNAVAILABLE'

@@ -14,10 +14,17 @@ export async function decided<Result>(
   }
 }
 
+interface Limit {
+  readonly withinMs: number
+  readonly everyMs?: number
+  /** The time since the last progress, from which the limit then counts. */
+  readonly quietMs?: () => number
+}
+
 /** Resolves once `isDone` returns true or the time is over, whichever comes first. Rejects if `isDone` throws. */
 export async function until(
   isDone: () => boolean,
-  { withinMs, everyMs }: { readonly withinMs: number; readonly everyMs?: number },
+  { withinMs, everyMs, quietMs = () => Infinity }: Limit,
 ): Promise<void> {
-  await decided((elapsedMs) => isDone() || elapsedMs >= withinMs || undefined, everyMs)
+  await decided((elapsedMs) => isDone() || Math.min(elapsedMs, quietMs()) >= withinMs || undefined, everyMs)
 }

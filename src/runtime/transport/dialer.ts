@@ -63,6 +63,10 @@ class WebSocketDialer implements Dialer {
   readonly remoteId: string
   url: string
   refusal: number | undefined
+  advancedAtMs: number = -Infinity
+  /** The steps that the peer has answered in this handshake, and in the one that got furthest. */
+  #steps = 0
+  #stepsMax = 0
   readonly #options: DialOptions
   readonly #limits: TransportLimits
   #ws: WebSocket | undefined
@@ -131,10 +135,10 @@ class WebSocketDialer implements Dialer {
     this.#isEncrypted = this.#encryptionOverride?.isEncrypted ?? this.#encrypts
     const { local } = this.#options
     const secret = this.#untrimmed ?? this.#options.secret
-    const under = this.#isEncrypted
-      ? encryptedConnection(this.url, usedOf(secret) as string, { agreed: () => this.#deadline?.advance() })
-      : undefined
-    const ws = openWebSocket(this.url, this.#limits, { tls: this.#options.tls?.(), under, by: local.id })
+    const advanced = (): void => this.#advanced()
+    this.#steps = 0
+    const under = this.#isEncrypted ? encryptedConnection(this.url, usedOf(secret) as string, { advanced }) : undefined
+    const ws = openWebSocket(this.url, this.#limits, { tls: this.#options.tls?.(), under, by: local.id, advanced })
     this.#ws = ws
     if (this.#isLikelyUp) this.#options.handlers.trying?.()
     let socket: Socket | undefined
@@ -146,14 +150,13 @@ class WebSocketDialer implements Dialer {
       if (this.#connection === undefined) ws.terminate()
       else this.#connection.abort(CLOSE.handshakeTimeout, reason)
     }
-    const deadline = new StepDeadline(handshakeMsMax, tooLate)
-    this.#deadline = deadline
+    this.#deadline = new StepDeadline(handshakeMsMax, tooLate)
     const unreached = (): void => this.#unreached(cause)
     ws.on('error', (error) => (cause ??= error))
     ws.once('close', unreached)
     ws.once('upgrade', (response) => (socket = response.socket))
     ws.once('open', () => {
-      deadline.advance()
+      advanced()
       // From here on the connection reports its own end.
       ws.off('close', unreached)
       if (this.#problem === undefined || this.#problem.code === 'QUORATE_UNAVAILABLE') {
@@ -161,6 +164,13 @@ class WebSocketDialer implements Dialer {
       }
       this.#startHandshake(ws, socket as Socket)
     })
+  }
+
+  #advanced(): void {
+    this.#deadline?.advance()
+    if (++this.#steps <= this.#stepsMax) return
+    this.#stepsMax = this.#steps
+    this.advancedAtMs = performance.now()
   }
 
   /** Whether links are encrypted unless the other side cannot. */
@@ -188,6 +198,8 @@ class WebSocketDialer implements Dialer {
   }
 
   #redial(): true {
+    // The first attempt goes on in another way.
+    if (this.#problem === undefined) this.#stepsMax = 0
     this.#deadline?.clear()
     this.#ws = undefined
     this.#connection = undefined
@@ -220,9 +232,10 @@ class WebSocketDialer implements Dialer {
   #connectionHandlers(): ConnectionHandlers {
     const { handlers, local } = this.#options
     return {
-      advanced: () => this.#deadline?.advance(),
+      advanced: () => this.#advanced(),
       admit: () => true,
       up: (link) => {
+        this.#advanced()
         this.#deadline?.clear()
         this.#link = link
         this.#problem = this.refusal = undefined

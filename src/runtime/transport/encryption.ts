@@ -116,12 +116,12 @@ export interface EncryptedConnection {
 /**
  * Fails with `CannotEncrypt`, `NoSharedKeys`, `OtherKey`, or a network error.
  *
- * @param how `agreed`: called when the peer has agreed to encrypt, and TLS starts
+ * @param how `advanced`: called when TCP has connected, and when the peer has agreed to encrypt
  */
 export function encryptedConnection(
   url: string,
   secret: string,
-  { agreed }: { readonly agreed?: () => void } = {},
+  { advanced = () => {} }: { readonly advanced?: () => void } = {},
 ): EncryptedConnection {
   const identity = `${IDENTITY}:${keyIdOf(secret)}`
   const headers = {
@@ -136,6 +136,7 @@ export function encryptedConnection(
   const open = (_options: unknown, done: Connected): void => {
     request = openRequest(url.replace(/^ws:/i, 'http:'), { headers, agent: false })
     request.on('error', done)
+    request.once('socket', (socket) => socket.once('connect', advanced))
     request.once('response', ({ statusCode }) => {
       request?.destroy()
       done(new Error(`Unexpected server response: ${statusCode}`))
@@ -143,7 +144,7 @@ export function encryptedConnection(
     request.once('upgrade', (response, socket) => {
       raw = socket
       if (response.headers[HEADER] === METHOD) {
-        agreed?.()
+        advanced()
         secure(socket, { psk: keyOf(secret), identity }, done)
       } else {
         socket.destroy()

@@ -161,6 +161,8 @@ export interface Dialer {
   readonly problem: QuorateError | undefined
   /** The close code with which either side has refused the last handshake. */
   readonly refusal?: number | undefined
+  /** When a handshake last got further than all earlier ones, by `performance.now()`. Each step takes one round trip. */
+  readonly advancedAtMs?: number
   /**
    * Skips the backoff if there is no link, because the replica has shown that it is up. With `anew`, an attempt in
    * progress is restarted, since its frames may have been lost.

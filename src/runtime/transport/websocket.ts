@@ -5,7 +5,7 @@
  * by itself. Automatic pongs are off, because injected faults must be able to suppress them: connection.ts answers
  * pings. The caller owns the returned sockets and handles their errors.
  */
-import type { IncomingMessage } from 'node:http'
+import type { ClientRequest, IncomingMessage } from 'node:http'
 import type { Duplex } from 'node:stream'
 import { checkServerIdentity, type PeerCertificate } from 'node:tls'
 import { nameAskedFor, type Certificates } from './certificates.ts'
@@ -50,15 +50,25 @@ export function openWebSocket(
     tls,
     under,
     by,
+    advanced = () => {},
   }: {
     readonly tls?: Certificates | undefined
     readonly under?: EncryptedConnection | undefined
     /** The id of this process. */
     readonly by: string
+    /** Called after each round trip that precedes the upgrade. */
+    readonly advanced?: () => void
   },
 ): WebSocket {
   const headers = { 'user-agent': userAgentOf(by) }
-  const shared = { ...sharedOptions(limits), headers, followRedirects: false, generateMask: () => {} }
+  const finishRequest = (request: ClientRequest): void => {
+    request.once('socket', (socket) => {
+      if (under === undefined) socket.once('connect', advanced).once('secureConnect', advanced)
+      else advanced()
+    })
+    request.end()
+  }
+  const shared = { ...sharedOptions(limits), headers, finishRequest, followRedirects: false, generateMask: () => {} }
   const [ca, name] = [tls?.ca, nameAskedFor(tls)]
   const byName = name !== undefined && {
     checkServerIdentity: (host: string, certificate: PeerCertificate) =>

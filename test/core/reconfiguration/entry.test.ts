@@ -14,6 +14,7 @@ const SILENT: Replies = {
   response: undefined,
   isLinked: false,
   wasLinked: false,
+  quietMs: Infinity,
   hasFailed: false,
   isRefused: false,
 }
@@ -35,6 +36,7 @@ test('joining: a request is repeated four times a second, until a layout has the
 test.each([
   ['silence waits', {}, SILENT, 9_999, undefined],
   ['silence ends', {}, SILENT, 10_000, 'none'],
+  ['a handshake that advances is no silence', {}, { ...SILENT, quietMs: 1_200 }, 10_000, undefined],
   ['a refused handshake ends at once', {}, { ...SILENT, isRefused: true }, 0, 'refused'],
   ['one that an operator has to add asks nothing', { addsItself: false }, clusterOf(['a']), 0, undefined],
   ['a drawn id at another address is not its own', { hasDrawnId: true }, clusterOf(['a'], 'ws://x:1'), 0, 'request'],

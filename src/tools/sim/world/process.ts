@@ -171,6 +171,7 @@ export class Process {
       random: random.fork(),
       usable: (replica: number, nowMs: number) => peers.usable(replica, nowMs),
       supports: peers.supports.bind(peers),
+      linkTo: (replica: number) => peers.linkTo(replica),
       breaksOf: (replica: number) => peers.breaksOf(replica),
       asOf: (replica: number, sinceMs: number, nowMs: number) => peers.asOf(replica, sinceMs, nowMs),
       // Some replicas keep no log of changes, so their differences are found through the hash trees.
