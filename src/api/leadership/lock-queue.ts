@@ -1,13 +1,15 @@
 /**
  * The calls of one process that wait for one lock.
  *
- * The queue has one candidate at the voters, whose term goes to the call that is first at that moment. A call that gives up
- * therefore does not cost its process the place. The next candidate lines up behind those of other processes, so processes
- * take turns, and every holder has a term of its own.
+ * Candidates belong to the queue, and each term goes to the call that is first at that moment. A call that gives up therefore
+ * does not cost its process the place, and every holder has a term of its own. A few calls that come one by one each bring a
+ * candidate, which keeps their order among those of other processes. A burst or a long queue has one candidate at a time. The
+ * next one lines up behind those of other processes, so processes take turns.
  */
 import { QuorateError } from '../../core/base/errors.ts'
 import { errorFrom } from '../../core/base/shape.ts'
 import type { TurnedDown } from '../../core/elections/campaigns.ts'
+import { BURST_GAP_MS } from '../../core/model/leases/timing.ts'
 import { majorityOf } from '../../core/model/quorum/quorum.ts'
 import { listed } from '../../core/requests/operation.ts'
 import { inBackground } from '../../runtime/async-context.ts'
@@ -49,6 +51,8 @@ interface Waiter extends LockRequest {
   readonly end: (result: Acquired | Error) => void
 }
 
+const CANDIDATES_MAX = 4
+
 /** Rejects as `withLock` does before its work has started. */
 export function acquire(setting: LockSetting, name: string, request: LockRequest): Promise<Acquired> {
   if (request.signal?.aborted) throw aborted(name)
@@ -64,7 +68,11 @@ export class LockQueue {
   readonly #name: string
   readonly #onEmpty: () => void
   readonly #waiters = new Set<Waiter>()
-  #campaign: { readonly seat: Seat; readonly leaseMs: number | undefined; readonly unwatch: () => void } | undefined
+  /** Oldest first, each with the function that ends its checks. */
+  readonly #seats = new Map<Seat, () => void>()
+  /** The lease that all of them ask for. */
+  #leaseMs: number | undefined
+  #addedAtMs = -Infinity
 
   constructor(name: string, onEmpty: () => void) {
     this.#name = name
@@ -89,8 +97,11 @@ export class LockQueue {
         else resolve(result)
       }
       const waiter: Waiter = { ...request, setting, end }
-      this.#waiters.add(waiter)
-      this.#advance()
+      const { size } = this.#waiters.add(waiter)
+      const nowMs = setting.engine.system.monotonicMs()
+      const bringsCandidate = size <= CANDIDATES_MAX && nowMs - this.#addedAtMs > BURST_GAP_MS
+      this.#addedAtMs = nowMs
+      this.#advance(bringsCandidate ? this.#seats.size + 1 : 1)
     })
   }
 
@@ -103,36 +114,38 @@ export class LockQueue {
     this.#advance()
   }
 
-  /** Makes sure that a candidate asks for the lease of the first call, and that none is left without a call. */
-  #advance(): void {
-    if (this.#waiters.size === 0 || this.#first.leaseMs !== this.#campaign?.leaseMs) this.#takeSeat()?.close()
-    while (this.#campaign === undefined && this.#waiters.size > 0) {
+  /** Makes sure that so many candidates ask for the lease of the first call, and that none is left without a call. */
+  #advance(wanted = 1): void {
+    const { size } = this.#waiters
+    const kept = size > 0 && this.#first.leaseMs === this.#leaseMs ? size : 0
+    for (const seat of [...this.#seats.keys()].slice(kept)) this.#take(seat).close()
+    while (this.#seats.size < wanted && this.#waiters.size > 0) {
       try {
         inBackground(() => this.#campaignFor(this.#first))
       } catch (error) {
+        if (this.#seats.size > 0) break
         this.#first.end(errorFrom(error))
       }
     }
     if (this.#waiters.size === 0) this.#onEmpty()
   }
 
-  #takeSeat(): Seat | undefined {
-    const campaign = this.#campaign
-    this.#campaign = undefined
-    campaign?.unwatch()
-    return campaign?.seat
+  #take(seat: Seat): Seat {
+    this.#seats.get(seat)?.()
+    this.#seats.delete(seat)
+    return seat
   }
 
   #campaignFor({ setting, wait, leaseMs }: Waiter): void {
     const seat = new Seat({ ...setting, isTrying: !wait }, 'lock', this.#name, { leaseMs })
-    const isCurrent = (): boolean => this.#campaign?.seat === seat
+    const isCurrent = (): boolean => this.#seats.has(seat)
     seat.onTurnedDown = (event) => {
       if (!isCurrent() || (event.kind !== 'limit' && wait)) return
-      this.#takeSeat()?.close()
+      this.#take(seat).close()
       this.#end(this.#first, turnedDown(this.#name, event))
     }
     seat.once('elected', (elected) => {
-      if (isCurrent()) this.#end(this.#first, { ...elected, seat: this.#takeSeat() as Seat })
+      if (isCurrent()) this.#end(this.#first, { ...elected, seat: this.#take(seat) })
     })
     // Replicas that refuse this process will not vote for it, however long it waits.
     const checkRefusals = (): void => {
@@ -148,11 +161,12 @@ export class LockQueue {
       clearImmediate(firstCheck)
       endChecks()
     }
-    this.#campaign = { seat, leaseMs, unwatch }
+    this.#seats.set(seat, unwatch)
+    this.#leaseMs = leaseMs
   }
 
   #late({ setting, timeoutMs }: Waiter): QuorateError {
-    return notAcquired(this.#campaign?.seat as Seat, setting.reach(), timeoutMs)
+    return notAcquired(this.#seats.keys().next().value as Seat, setting.reach(), timeoutMs)
   }
 }
 
