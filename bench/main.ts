@@ -11,6 +11,7 @@ import { checkWritable, documentOf, pageOf, writeResult, type Results } from '..
 import { PARTS as PACKAGED, runSuite } from '../src/tools/bench/suite.ts'
 import type { Part } from '../src/tools/bench/report/section.ts'
 import { compareSection, gateFailures, isEarlierRun, type EarlierRun } from './compare.ts'
+import { busyKeys } from './parts/busy-keys.ts'
 import { leaders } from './parts/leaders.ts'
 import { memory } from './parts/memory.ts'
 import { micro } from './micro/part.ts'
@@ -23,7 +24,19 @@ import { scale } from './scale/part.ts'
 import { soak } from './parts/soak.ts'
 import { trouble } from './parts/trouble.ts'
 
-const PARTS: readonly Part[] = [...PACKAGED, trouble, leaders, memory, repair, micro, ratios, scale, overload, soak]
+const PARTS: readonly Part[] = [
+  ...PACKAGED,
+  trouble,
+  leaders,
+  memory,
+  repair,
+  micro,
+  ratios,
+  busyKeys,
+  scale,
+  overload,
+  soak,
+]
 /** The benchmark could not do all, an invalid command line, and a gate that is shut. */
 const EXIT = { failed: 1, usage: 2, gate: 3 } as const
 

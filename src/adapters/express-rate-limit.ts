@@ -22,7 +22,7 @@ export class QuorateRateLimit {
   readonly #hits: CpKeyspace<Hits>
   #windowMs = 60_000
 
-  /** @param hits a CP keyspace. With `leader: true` processes that count the same client do not contend. */
+  /** @param hits a CP keyspace. With `leader: true` processes that count the same client take turns. */
   constructor(hits: CpKeyspace<Hits>) {
     this.#hits = hits
     this.prefix = `${hits.name}:`

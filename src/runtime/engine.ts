@@ -51,7 +51,7 @@ import { LinkTable } from './links/link-table.ts'
 import { OwnRequests, type OwnRequest } from './links/own-requests.ts'
 import { isMemberRequest, MemberLinks, type MemberLinksConfig } from './membership/member-links.ts'
 import { inBackground } from './async-context.ts'
-import { WriteBacklog, type WaitingWrites } from './write-backlog.ts'
+import { WriteBacklog, type HeldWrites, type WaitingWrites } from './write-backlog.ts'
 
 /** Receives the outcome of a call: the `tag` of every call is one of these. An exception in `done` affects no other call. */
 export interface Ticket {
@@ -107,6 +107,8 @@ export class Engine {
   readonly refusals: ReplicaRefusals
   readonly #localRequests = new OwnRequests(() => this.system.monotonicMs())
   readonly #backlog = new WriteBacklog(() => this.system.monotonicMs())
+  /** The maps that hold writes back at the moment. */
+  readonly heldWrites: Set<HeldWrites> = this.#backlog.held
   readonly #localAnswers: (ToCoordinator | ChangeResponse | LayoutChosen)[] = []
   /** Made for the first bounded read. */
   #cache: ReadCache | undefined

@@ -26,6 +26,13 @@ export interface WaitingWrites {
   hasten(key: string): void
 }
 
+/** Writes that wait for an earlier one of their key (api/maps/folded-writes.ts). Its methods never throw. */
+export interface HeldWrites {
+  /** Starts those that this call must not overtake. */
+  precede(call: Call): void
+  startAll(): void
+}
+
 /** A turn starts writes for this long, and at most so many. The clock is read after each step. */
 const TURN_MS = 6
 const TURN_WRITES = 512
@@ -34,6 +41,7 @@ const STEP_WRITES = 16
 const WAITING_MAX = 4_096
 
 export class WriteBacklog {
+  readonly held: Set<HeldWrites> = new Set()
   /** Oldest first. */
   readonly #calls = new Set<WaitingWrites>()
   readonly #clockMs: () => number
@@ -47,7 +55,7 @@ export class WriteBacklog {
   }
 
   get calls(): number {
-    return this.#calls.size
+    return this.#calls.size + this.held.size
   }
 
   /** The number of writes that are ready. */
@@ -63,6 +71,7 @@ export class WriteBacklog {
   }
 
   add(writes: WaitingWrites): void {
+    for (const held of this.held) held.startAll()
     this.#isNew ||= this.calls === 0
     this.#calls.add(writes)
   }
@@ -70,6 +79,7 @@ export class WriteBacklog {
   /** Starts the writes that this call must not overtake. `room` is the number of further calls that the coordinator takes. */
   precede(call: Call, room: number): void {
     if (call.kind === 'drop' || call.kind === 'alter' || (!this.isStarting && this.size >= room)) this.startAll()
+    for (const held of this.held) held.precede(call)
     if (!('keyspace' in call)) return
     const { name } = call.keyspace
     if ('key' in call) this.hasten(name, call.key)
@@ -97,12 +107,13 @@ export class WriteBacklog {
 
   /** Starts all that are ready. */
   startAll(): void {
+    for (const held of this.held) held.startAll()
     this.#startWhile(() => true)
   }
 
   /** Starts the share of this turn. The first one has spent it on encoding. */
   endTurn(): void {
-    if (this.calls === 0) return
+    if (this.#calls.size === 0) return
     const excess = this.size - WAITING_MAX
     const share = this.#isNew ? 0 : (this.#share = Math.min(TURN_WRITES, this.#share + STEP_WRITES))
     const nowMs = this.#clockMs()

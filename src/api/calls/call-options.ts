@@ -168,48 +168,86 @@ async function waitFor<T>(
   }
 }
 
+/** The clock and the default timeout of a handle. */
+interface Timing {
+  readonly engine: { readonly system: { monotonicMs(): number } }
+  readonly limits: { readonly timeoutMs: number }
+  readonly opened: () => { readonly timeoutMs: number } | undefined
+}
+
 /**
  * The time of a call that is made of several: its `timeoutMs` and its `signal` count for all of it, and so while a
- * function of the application runs in between.
+ * function of the application runs in between. Without a `timeoutMs` it has that of its keyspace. The opening of the keyspace and
+ * the first run of the function then do not count.
  */
 export class Allowance {
-  readonly #signal: AbortSignal | undefined
-  readonly #endsAtMs: number | undefined
+  readonly signal: AbortSignal | undefined
+  readonly #ownMs: number | undefined
+  readonly #timing: Timing
+  #startedAtMs: number | undefined
+  #pausedAtMs: number | undefined
+  #hasRun = false
 
-  constructor({ signal, timeoutMs }: CallOptions) {
-    this.#signal = signal
-    this.#endsAtMs = timeoutMs === undefined ? undefined : performance.now() + timeoutMs
+  constructor(
+    { signal, timeoutMs }: CallOptions,
+    timing: Timing,
+    startedAtMs: number = timing.engine.system.monotonicMs(),
+  ) {
+    this.signal = signal
+    this.#ownMs = timeoutMs
+    this.#timing = timing
+    this.#startedAtMs = this.#isLimited ? startedAtMs : undefined
   }
 
-  get signal(): AbortSignal | undefined {
-    return this.#signal
+  get #isLimited(): boolean {
+    return this.#ownMs !== undefined || this.#timing.opened() !== undefined
+  }
+
+  get #nowMs(): number {
+    return this.#timing.engine.system.monotonicMs()
+  }
+
+  /** The time of the whole call. */
+  get timeoutMs(): number {
+    return this.#ownMs ?? (this.#timing.opened() ?? this.#timing.limits).timeoutMs
+  }
+
+  get leftMs(): number {
+    const nowMs = this.#pausedAtMs ?? this.#nowMs
+    if (this.#startedAtMs === undefined && this.#isLimited) this.#startedAtMs = nowMs
+    return this.timeoutMs - (nowMs - (this.#startedAtMs ?? nowMs))
   }
 
   /** For the next of its calls. */
   get left(): CallOptions {
-    if (this.#signal === undefined && this.#endsAtMs === undefined) return NOTHING
-    const { signal, timeoutMs } = this.#until
-    return { ...(signal && { signal }), ...(timeoutMs !== undefined && { timeoutMs }) }
+    return { signal: this.signal, timeoutMs: this.#isLimited ? Math.max(1, Math.ceil(this.leftMs)) : undefined }
   }
 
-  /** What the application's function comes to. Rejects as the function does, or when it takes too long. */
-  spentOn<T>(made: T | PromiseLike<T>): Promise<T> {
-    return waitFor(Promise.resolve(made), { ...this.#until, tooLate: MAKES_TOO_LATE })
+  /** Runs the application's function. Fails as the function does, or when it takes too long. */
+  spentOn<T>(run: () => T | PromiseLike<T>): T | Promise<T> {
+    const isFree = this.#ownMs === undefined && !this.#hasRun
+    this.#hasRun = true
+    if (isFree) this.#pausedAtMs = this.#nowMs
+    let waiting: Promise<T> | undefined
+    try {
+      const made = run()
+      if (!isThenable(made)) return made
+      const timeoutMs = isFree ? undefined : this.left.timeoutMs
+      waiting = waitFor(Promise.resolve(made), { signal: this.signal, timeoutMs, tooLate: MAKES_TOO_LATE })
+      return waiting.finally(() => this.#resume())
+    } finally {
+      if (waiting === undefined) this.#resume()
+    }
   }
 
-  /** The earlier updates of the same key in this process. */
-  spentBehind(before: Promise<void>): Promise<void> {
-    return waitFor(before, { ...this.#until, tooLate: WAITS_TOO_LATE })
-  }
-
-  get #until(): { readonly signal: AbortSignal | undefined; readonly timeoutMs: number | undefined } {
-    const timeoutMs = this.#endsAtMs === undefined ? undefined : Math.max(1, this.#endsAtMs - performance.now())
-    return { signal: this.#signal, timeoutMs }
+  #resume(): void {
+    if (this.#pausedAtMs !== undefined && this.#startedAtMs !== undefined)
+      this.#startedAtMs += this.#nowMs - this.#pausedAtMs
+    this.#pausedAtMs = undefined
   }
 }
 
 const MAKES_TOO_LATE = 'the function of the update did not finish in time; nothing was written'
-const WAITS_TOO_LATE = 'earlier updates of this key in this process did not end in time; nothing was written'
 
 /**
  * The function of an update, given up after `timeoutMs` where the call has no limit of its own: updates of a key take turns,

@@ -217,7 +217,7 @@ export class ApKeyspace<V = unknown> {
   ): Promise<Put> {
     const { r: _, read: __, ...options } = given
     const startedAtMs = this.#config.engine.now.monoMs
-    const allowance = new Allowance(options)
+    const allowance = new Allowance(options, this.#config)
     if (this.#config.opened() === undefined) await within(this.#config.open(), allowance.left)
     const entry = await this.get(key, { ...allowance.left, ...atLevel(readLevelIn(given)) })
     const { value } = entry
@@ -228,7 +228,7 @@ export class ApKeyspace<V = unknown> {
           'set one that merges them, or use get and put; nothing was written',
       )
     }
-    const made = await allowance.spentOn(change(value))
+    const made = await allowance.spentOn(() => change(value))
     const bytes = checked(() => encodeValue(made, this.#config.limits.valueBytesMax))
     const put = await this.#write(key, bytes, { context: entry.context, ...options, ...allowance.left }, entry)
     return this.#afterRead(put, entry, startedAtMs)
@@ -355,7 +355,7 @@ export class ApKeyspace<V = unknown> {
   }
 
   async #writeKeeping(key: string, value: Uint8Array, options: PutOptions): Promise<Put> {
-    const allowance = new Allowance(options)
+    const allowance = new Allowance(options, this.#config)
     const startedAtMs = this.#config.engine.now.monoMs
     // Not through the session, whose write would then replace versions that the program has not seen.
     const reader = new ApKeyspace<V>({ ...this.#config, session: undefined, finder: undefined })

@@ -36,6 +36,7 @@ import {
   type TransactOptions,
   type UpdateOptions,
 } from '../calls/call-options.ts'
+import { QueuedCall, type CallQueues } from '../calls/call-queues.ts'
 import { checkKey } from '../calls/key-text.ts'
 import { AnswerSizes, checkKeys, distinctKeys, guarded, many, type Many, type ReadyCall } from '../calls/many.ts'
 import {
@@ -69,6 +70,8 @@ import { bound } from '../../runtime/async-context.ts'
 export interface CpKeyspaceConfig extends KeyspaceConfig {
   /** Returns the last known leader. */
   readonly leader: () => Leader | undefined
+  /** Shared by the CP keyspaces of a store. */
+  readonly queues: CallQueues
 }
 
 const SETTLE_FIRST = "repeat the transaction only if the error's settle() reports cannot-land"
@@ -213,21 +216,26 @@ export class CpKeyspace<V = unknown> {
     options: UpdateOptions,
   ): Promise<Updated<T>> {
     const apply = this.#applying(where.coding, change)
-    const allowance = new Allowance(options)
-    for (;;) {
+    const allowance = new Allowance(options, this.#config)
+    const { queues, limits } = this.#config
+    const queueName = `${this.name}/${where.key}`
+    const attempt = async ({ hasTurn }: { readonly hasTurn: boolean }): Promise<Updated<T> | undefined> => {
       try {
         return await this.#change(where, { kind: 'update', change: apply }, { ...options, ...allowance.left })
       } catch (error) {
         if (!(error instanceof AsyncChange)) throw error
-        const value = (await allowance.spentOn(error.made)) as T
+        const value = (await allowance.spentOn(() => error.made)) as T
+        if (!hasTurn && queues.has(queueName)) return undefined
         const changed = await this.#writeUnlessChanged(where, value, error.replaced, { ...options, ...allowance.left })
-        if (changed === undefined) continue
+        if (changed === undefined) return undefined
         // Another call with the same operation can have applied it meanwhile, to a later value.
         const { revision } = error.replaced
         const isForeign = options.operation !== undefined && revision > 0 && changed.revision !== revision + 1
         return { ...changed, value: isForeign ? undefined : value }
       }
     }
+    const updated = await attempt({ hasTurn: false })
+    return updated ?? queues.add(queueName, new RepeatedUpdate(allowance, () => attempt({ hasTurn: true })), limits)
   }
 
   /** Wraps the function for a round, which calls it in the middle of the engine's turn. It must not call the store. */
@@ -357,7 +365,7 @@ export class CpKeyspace<V = unknown> {
     }
     if (ifRevision === undefined) return this.#change(where, { kind: 'update', change: () => value }, options)
     // The condition on the revision also covers the expiry time.
-    const allowance = new Allowance(options)
+    const allowance = new Allowance(options, this.#config)
     return this.#read(key, allowance.left).then(({ expiresAt }) => {
       const set = { kind: 'set', value, ifRevision, expires: expiresAt?.getTime() } as const
       return this.#change(where, set, { ...options, ...allowance.left, ttlMs: Infinity })
@@ -404,7 +412,9 @@ export class CpKeyspace<V = unknown> {
     const keepsExpiry = typeof options.ttlMs !== 'number' && revision > 0 && where.others === undefined
     const bytes = checked(() => where.coding.encode(value))
     // A leader cancels an operation whose condition fails. That must not happen to one that the next attempt uses again.
-    const set = { kind: 'set', value: bytes, ifRevision: revision, isUpdate: options.operation !== undefined } as const
+    // It is needed only for revision 0, which can come back. Other attempts get a turn at the leader instead.
+    const isUpdate = options.operation !== undefined || revision > 0
+    const set = { kind: 'set', value: bytes, ifRevision: revision, isUpdate } as const
     try {
       // A value without an expiry time stays without one, regardless of the keyspace's `ttlMs`.
       if (keepsExpiry) return await this.#change(where, { ...set, expires }, { ...options, ttlMs: Infinity })
@@ -455,6 +465,23 @@ function likelyToHold(entries: ScanResult['entries'], wanted: number): readonly 
     return found === wanted
   })
   return (enough < 0 ? entries : entries.slice(0, enough + 1)).map(({ key }) => key)
+}
+
+/** An update with an asynchronous function that has met another change. Those of one process would only defeat each other. */
+class RepeatedUpdate<Out> extends QueuedCall<Out> {
+  readonly #attempt: () => Promise<Out | undefined>
+
+  constructor(allowance: Allowance, attempt: () => Promise<Out | undefined>) {
+    super(allowance)
+    this.#attempt = attempt
+  }
+
+  override async serve(): Promise<void> {
+    this.unwatch()
+    const updated = await this.#attempt()
+    if (updated === undefined) this.watch()
+    else this.resolve(updated)
+  }
 }
 
 /** Thrown when the function of an update returns a promise. The round continues without the update. */

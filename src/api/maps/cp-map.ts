@@ -14,6 +14,7 @@ import {
   type RangeOptions,
   type TransactOptions,
 } from '../calls/call-options.ts'
+import { lateWrite } from '../calls/call-queues.ts'
 import type { CpKeyspace } from '../keyspaces/cp-keyspace.ts'
 import type { MapBackend, MapChange, MapDetails, MapEntry, MapSetOptions } from './map.ts'
 import type { TransactionChange } from '../values/transaction-values.ts'
@@ -72,8 +73,8 @@ export class CpMap<V> implements MapBackend<V> {
   /** It takes effect with the delete, whose condition is that the key has not changed since the read. */
   async getAndDelete(key: string, given: MapSetOptions): Promise<V | undefined> {
     const options = checked(() => optionsOf(given, DELETE_FIELDS, 'a delete'))
-    const allowance = new Allowance(options)
-    for (;;) {
+    const allowance = new Allowance(options, this.#keyspace.source.config)
+    do {
       const { found, value, revision } = await this.#keyspace.get(key, allowance.left)
       if (!found) return undefined
       try {
@@ -85,7 +86,8 @@ export class CpMap<V> implements MapBackend<V> {
           "another call cannot return a value that this one has deleted; the error's settle() tells whether it has",
         )
       }
-    }
+    } while (allowance.leftMs > 0)
+    throw lateWrite({ isSent: false })
   }
 
   transact(

@@ -41,6 +41,7 @@ import { PassThrough, start } from '../calls/tickets.ts'
 import { ApKeyspace } from '../keyspaces/ap-keyspace.ts'
 import { CpKeyspace, type CpKeyspaceConfig } from '../keyspaces/cp-keyspace.ts'
 import type { KeyspaceConfig } from '../keyspaces/keyspace-calls.ts'
+import { CallQueues } from '../calls/call-queues.ts'
 import { Feeds } from '../keyspaces/watch-feed.ts'
 import { placementWarnings } from '../status/placement-warnings.ts'
 import { copyOfValue } from '../values/value-codec.ts'
@@ -102,6 +103,7 @@ export class KeyspaceHandles {
   /** State shared by all maps of a keyspace, by name. */
   readonly #maps = new Map<string, MapMemory>()
   readonly #usages = new RecentMap<string, Usage>(USAGES_MAX)
+  readonly #cpQueues = new CallQueues()
   readonly #feeds: Feeds
 
   constructor(parts: HandleParts) {
@@ -314,6 +316,7 @@ export class KeyspaceHandles {
       opened: () => opening.opened,
       newOperation: (keyspace, key) => coordinator.newOperation(keyspace, key, engine.now),
       feeds: this.#feeds,
+      queues: this.#cpQueues,
       checkLevel: (key, level) => this.#checkLevel(request, key, level),
       finder: namesOptions(request)
         ? undefined

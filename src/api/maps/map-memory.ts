@@ -1,8 +1,10 @@
 /**
- * The state of a map between calls: the contexts of its writes, and the queue of updates for each key.
+ * The state of a map between calls: the contexts of its writes, and the calls that wait for each key.
  */
 import { LRUCache } from 'lru-cache'
 import type { CausalContext } from '../../core/model/records/causal-context.ts'
+import { CallQueues } from '../calls/call-queues.ts'
+import type { FoldedWrites } from './folded-writes.ts'
 
 const CONTEXTS_MAX = 10_000
 const CONTEXT_BYTES_MAX = 4 * 1024 * 1024
@@ -20,8 +22,9 @@ export class MapMemory {
     maxSize: CONTEXT_BYTES_MAX,
     sizeCalculation: ({ vector, cloud }, key) => OVERHEAD_BYTES + 2 * key.length + 8 * (vector.length + cloud.length),
   })
-  /** The keys that are being updated, each with the updates that wait for it. */
-  readonly #queues = new Map<string, Set<() => void> | undefined>()
+  readonly queues: CallQueues = new CallQueues()
+  /** Made by the first handle. */
+  writes: FoldedWrites | undefined
   /** The number of sets and deletes in the queue of each key. */
   readonly #queuedWrites = new Map<string, number>()
 
@@ -55,30 +58,5 @@ export class MapMemory {
   seeIfRoom(key: string, context: CausalContext): void {
     const hasRoom = this.#seen.size < CONTEXTS_MAX && this.#seen.calculatedSize < FULL_BYTES
     if (hasRoom || this.#seen.has(key)) this.see(key, context)
-  }
-
-  /**
-   * Begins an update. Returns a promise if it has to wait for earlier ones of the key, with which it would conflict.
-   * Unless `wait` rejects, `endUpdate` has to follow.
-   */
-  beginUpdate(key: string, wait: (turn: Promise<void>) => Promise<void>): Promise<void> | undefined {
-    const queue = this.#queues.has(key) ? (this.#queues.get(key) ?? new Set()) : undefined
-    this.#queues.set(key, queue)
-    if (queue === undefined) return undefined
-    let wake = (): void => {}
-    const turn = new Promise<void>((resolve) => queue.add((wake = resolve)))
-    return wait(turn).catch((error: unknown) => {
-      // Its turn may have come at the same moment.
-      if (!queue.delete(wake)) this.endUpdate(key)
-      throw error
-    })
-  }
-
-  endUpdate(key: string): void {
-    const queue = this.#queues.get(key)
-    const next = queue?.values().next().value
-    if (next === undefined) return void this.#queues.delete(key)
-    queue?.delete(next)
-    next()
   }
 }

@@ -298,7 +298,8 @@ export class ReplicatedMap<V = unknown> {
   /**
    * Replaces the value by the function's result, and resolves to the new value. The function is called again if another
    * write came first, so no change is lost; an error that it throws ends the update, and nothing is written. If the
-   * call has no `timeoutMs`, an asynchronous function is limited by the map's timeout. In a CP keyspace the function must not
+   * call has no `timeoutMs`, the map's timeout limits an asynchronous function, and separately the rest of the call.
+   * In a CP keyspace the function must not
    * call the store. In an AP keyspace the key's expiry is replaced, as by `set`, unless `ttlMs` is `'keep'`.
    *
    * In an AP keyspace, updates during a partition can become siblings, and at level `one` both sides accept them; `lww` keeps

@@ -45,6 +45,7 @@ import { actorOfRun } from '../model/records/actor.ts'
 import { numbersIn, numbersRecord, writeOwn } from '../model/records/own-records.ts'
 import { UNFLUSHED } from '../requests/operation-name.ts'
 import type { DotReservation } from './dot-reservation.ts'
+import { UpdateTurns } from './update-turns.ts'
 
 export interface DotAssignerConfig {
   readonly boot: Boot
@@ -80,6 +81,7 @@ const WAIVED_KEY = '/waived'
 export const DOTS_PER_KEYSPACE: number = 2 ** 32
 
 export class DotAssigner {
+  readonly turns: UpdateTurns = new UpdateTurns()
   readonly #config: DotAssignerConfig
   readonly #guard = new ReplayGuard()
   /** A request with a waiver has been refused without one, so it is known to `#guard`. */
@@ -135,7 +137,7 @@ export class DotAssigner {
       step.send(from, { kind: 'assigned', id, round, actor, counter, floor: 0, record: current })
       return undefined
     }
-    const reason = this.#whyNot(request, { from, wallMs: now.wallMs }, current, state) ?? whyNotYet(request, state)
+    const reason = this.#whyNot(request, { from, now }, current, state) ?? whyNotYet(request, state)
     // The answer to an earlier copy may wait for the disk. It tells what happened, so this one must not overtake it.
     if (reason?.code === 'too-late') step.dependsOnAll = true
     if (reason !== undefined) return reason
@@ -213,7 +215,7 @@ export class DotAssigner {
   /** The refusal of a write without a dot, if any. A request that was refused once is never accepted later. */
   #whyNot(
     request: Assign,
-    { from, wallMs }: { readonly from: Address; readonly wallMs: number },
+    { from, now: { wallMs, monoMs: nowMs } }: { readonly from: Address; readonly now: Now },
     current: DottedRecord,
     state: AssignState,
   ): Refusal | undefined {
@@ -244,7 +246,10 @@ export class DotAssigner {
     }
     if (request.replaces === 'held' || request.replaces === 'merges') return undefined
     if (request.replaces === 'ordered' && state.isOrderer !== true) return { code: 'not-current', detail: '' }
-    if (isConditional(request.replaces) && hasUnseen(current, request.context))
+    if (
+      isConditional(request.replaces) &&
+      !this.turns.admits(request, { from, isCurrent: !hasUnseen(current, request.context), nowMs })
+    )
       return { code: 'not-current', detail: '' }
     const over = whyOverBudget(current, request, this.#config.options)
     return over === undefined ? undefined : { code: 'too-many-siblings', detail: `${over}; read the key first` }

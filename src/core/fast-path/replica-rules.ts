@@ -82,6 +82,7 @@ export class FastPathRules {
   assignsIn(keyspace: number, partition: number, replaces: Replaces | undefined): boolean {
     const { keyspaces, dots, placements, index } = this.#parts
     if (dots.away.size > 0 && dots.away.get(keyspace)?.has(partition) === true) return false
+    if (replaces === 'ordered' && this.#parts.dotAssigner.turns.hasTurns(keyspace)) return false
     const definition = replaces === 'ordered' ? keyspaces.definitionOf(keyspace) : undefined
     return definition === undefined || ordererOf(placements.of(definition).listAt(partition)) === index
   }

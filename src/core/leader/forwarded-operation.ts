@@ -28,7 +28,8 @@ import { NOBODY, Receipt } from '../requests/receipt.ts'
 import type { Turn } from '../requests/turn.ts'
 import type { Round, Rounds } from '../registers/register-operation.ts'
 import { RegisterWrite, type RegisterWritePlan } from '../registers/register-write.ts'
-import { LEADER_POLL_MS, LEADER_RETRY_MS } from '../registers/retry.ts'
+import { LEADER_POLL_MS, LEADER_RETRY_MS, UPDATE_TURN_MS_MAX, UPDATE_WAIT_ROUND_TRIPS } from '../registers/retry.ts'
+import type { UpdateChain, UpdateChains } from './update-chains.ts'
 
 const ROUNDS = 256
 /** In units of hybrid time. */
@@ -42,6 +43,10 @@ const PROBE = { kind: 'set', value: null, ifRevision: Number.MAX_SAFE_INTEGER, i
 
 /** Finds the leader, and sends it the operations that are enqueued. */
 export interface LeaderSearch extends Rounds {
+  /** @internal */
+  readonly chains: UpdateChains
+  /** As `Peers.latencyMs`. */
+  latencyMs(replica: number): number
   /** The process to which the operation was sent has answered. */
   answered(operation: ForwardedOperation, result: SubmitResult): void
 }
@@ -78,6 +83,11 @@ export class ForwardedOperation extends RegisterWrite {
   /** For an update: the value that was read, and the new value computed from it. */
   #read: Visible | undefined
   #newValue: Uint8Array | undefined
+  #chain: UpdateChain | undefined
+  /** Whether `#read` is the expected result of another update. */
+  #isPredicted = false
+  /** How long the leader may keep its attempt waiting (key-turns.ts). */
+  #turnWaitMs = 0
 
   constructor(plan: RegisterWritePlan, leaders: LeaderSearch) {
     super(plan, leaders)
@@ -112,7 +122,7 @@ export class ForwardedOperation extends RegisterWrite {
   }
 
   override get hedgeMsMin(): number {
-    return LEADER_RETRY_MS
+    return LEADER_RETRY_MS + this.#turnWaitMs
   }
 
   override outcome(): Outcome {
@@ -138,6 +148,7 @@ export class ForwardedOperation extends RegisterWrite {
     if (answer.kind !== 'submitted' || answer.round !== this.round || this.stage !== 'sent') return
     const { result } = answer
     this.#leaders.answered(this, result)
+    this.leaveChain()
     switch (result.kind) {
       case 'verdict':
         return this.#receiveResult(result.verdict, result.by, turn)
@@ -210,6 +221,8 @@ export class ForwardedOperation extends RegisterWrite {
     step: Step,
   ): void {
     const { generation } = leader
+    // A prediction is sent once, and only to the leader that is known to understand it.
+    if (this.#isPredicted && (generation !== this.sentIn || via !== to)) this.#newValue = undefined
     this.stage = 'sent'
     this.round = (this.round + 1) % ROUNDS
     this.#position = this.list.replicas.indexOf(via)
@@ -219,12 +232,18 @@ export class ForwardedOperation extends RegisterWrite {
     this.serial = serial
     const { others } = this.plan
     const asked = this.#nextRequest()
+    if (this.#isPredicted) this.#read = undefined
     const operation = others === undefined ? asked : { others, ...asked }
     this.#isAttempt = asked.kind !== 'read' && asked !== PROBE
     if (this.#isAttempt) this.#unanswered++
     const { id, round, key, keyspaceFingerprint: keyspace } = this
     const { op, at, isRetry, token = 0 } = this.#attempt
     step.send(via, { kind: 'submit', id, round, keyspace, key, generation, serial, op, at, isRetry, token, operation })
+  }
+
+  leaveChain(): void {
+    if (this.#chain !== undefined) this.#leaders.chains.close(this.#chain)
+    this.#chain = undefined
   }
 
   /** The leader did not apply the last request, and never will. Earlier attempts can still take effect. */
@@ -313,6 +332,7 @@ export class ForwardedOperation extends RegisterWrite {
           ifRevision: this.#read.revision,
           expires,
           isUpdate: true,
+          ...(this.#isPredicted && { ifContent: { value: this.#read.value, expires: this.#read.expires } }),
           ...(change.renews && { renews: true }),
         }
       }
@@ -323,20 +343,49 @@ export class ForwardedOperation extends RegisterWrite {
   #computeValue(now: Visible, by: number, turn: Turn): void {
     const change = this.#change
     if (change.kind !== 'update') return
+    const { others } = this.plan
+    const isNew = this.#unanswered === 0 && !this.#wasRetry
+    const mayChain = !this.isRelayed && turn.supports(this.#position, 'chained-updates')
+    const chain = (this.#chain = mayChain ? this.#leaders.chains.join(this.plan, now) : undefined)
     try {
-      const made = change.change(now)
+      const { from, made } = computeFrom(change.change, {
+        expected: isNew && chain !== undefined ? chain.expected : now,
+        now,
+      })
+      if (from === chain?.expected) {
+        const expires = others === undefined ? updatedExpiry(change, from) : undefined
+        chain.expected = { value: made, revision: from.revision + 1 + (others?.length ?? 0), expires }
+      }
       // The revision of a transaction never comes back, as 0 does for a key that is deleted.
-      if (this.plan.others !== undefined) this.computed?.clear()
-      this.computed?.add({ from: now.revision, counter: undefined, value: made })
+      if (others !== undefined) this.computed?.clear()
+      else if (isNew && this.#isPredicted) this.computed?.dropLast()
+      this.computed?.add({ from: from.revision, counter: undefined, value: made })
       // `at` moves forward, because under many changes an operation that began long ago would count as forgotten.
-      const isNew = this.#unanswered === 0 && !this.#wasRetry
       if (isNew) this.#attempt.at = this.#firstAt + Math.floor((turn.view.nowMs - this.startedAtMs) * STAMPS_PER_MS)
-      this.#read = now
+      this.#isPredicted = from !== now
+      const isContended = this.#isPredicted || this.#newValue !== undefined
+      const roundTripMs = this.#leaders.latencyMs(this.list.replicas[this.#position] as number)
+      this.#turnWaitMs = Math.max(isContended ? UPDATE_TURN_MS_MAX : 0, UPDATE_WAIT_ROUND_TRIPS * roundTripMs)
+      turn.restartHedgeTimer()
+      this.#read = from
       this.#newValue = made
       turn.queue()
     } catch (error) {
       this.conclude({ kind: 'threw', error }, new LeaderRound(this, by, this.#leaderPosition), turn)
     }
+  }
+}
+
+/** Calls the function of an update with the expected state. Only an error for the state that was read ends the update. */
+function computeFrom(
+  change: (current: Visible) => Uint8Array,
+  { expected, now }: Readonly<Record<'expected' | 'now', Visible>>,
+): { readonly from: Visible; readonly made: Uint8Array } {
+  try {
+    return { from: expected, made: change(expected) }
+  } catch (error) {
+    if (expected === now) throw error
+    return { from: now, made: change(now) }
   }
 }
 

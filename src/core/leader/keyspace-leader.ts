@@ -11,6 +11,7 @@
  */
 import { AppliedHistory } from './applied-history.ts'
 import { isJournalKey } from '../model/records/journal-key.ts'
+import { KeyTurns } from './key-turns.ts'
 import { LeaderEntry, type LeaderCall } from './leader-entry.ts'
 import { Transactions } from './transactions.ts'
 import { NO_BALLOT, type Ballot } from '../base/ballot.ts'
@@ -59,6 +60,17 @@ export class KeyspaceLeader implements RoundRunner {
   /** Retries that were answered as not applied. An earlier attempt that arrives afterwards must not be applied. */
   readonly #cancelled = new Retried()
   readonly #transactions: Transactions
+  readonly #turns = new KeyTurns({
+    isIdle: (key) => {
+      const entry = this.#table.get(key)
+      return entry === undefined || !(entry.isBusy || entry.waiting.length > 0 || this.#transactions.waitsFor(key))
+    },
+    revisionOf: (key) => this.#table.get(key)?.state?.revision ?? 0,
+    serve: (calls, now, step) => {
+      for (const call of calls) this.#admit(call, now, step)
+      for (const { key } of calls) this.#beginIfWaiting(key, now, step)
+    },
+  })
 
   constructor(host: KeyspaceLeaderHost) {
     this.#host = host
@@ -94,6 +106,25 @@ export class KeyspaceLeader implements RoundRunner {
   }
 
   serve(call: LeaderCall, now: Now, step: Step): void {
+    if (!this.#turns.holds(call, now.monoMs)) {
+      this.#admit(call, now, step)
+      this.#beginIfWaiting(call.key, now, step)
+    }
+    this.#turns.advance(call.others === undefined ? call.key : undefined, now, step)
+  }
+
+  /** Ends the term and the turns whose time is over. */
+  tick(now: Now, step: Step): void {
+    if (this.check(now, step)) this.#turns.advance(undefined, now, step)
+  }
+
+  #beginIfWaiting(key: string, now: Now, step: Step): void {
+    const entry = this.#table.get(key)
+    if (entry?.isBusy === false && entry.waiting.length > 0) this.#begin(entry, now, step)
+  }
+
+  /** Answers the call, or lets it wait for the next round of its key. */
+  #admit(call: LeaderCall, now: Now, step: Step): void {
     if (!this.check(now, step)) return call.failed('not-leader', now, step)
     const { change } = call.attempt
     if (change.kind !== 'read' && this.#isCancelled(call))
@@ -111,7 +142,6 @@ export class KeyspaceLeader implements RoundRunner {
     // An empty list would grow to room for seventeen.
     if (entry.waiting.length === 0) entry.waiting = [call]
     else entry.waiting.push(call)
-    if (!entry.isBusy) this.#begin(entry, now, step)
   }
 
   #serveTransaction(call: LeaderCall, others: readonly string[], now: Now, step: Step): void {
@@ -142,6 +172,7 @@ export class KeyspaceLeader implements RoundRunner {
   ended(round: Proposal, end: ProposalEnd, now: Now, step: Step): void {
     try {
       this.#ended(round, end, now, step)
+      this.#turns.advance(isJournalKey(round.plan.key) ? undefined : round.plan.key, now, step)
     } catch (error) {
       this.#stepDown(now, step)
       throw error
@@ -196,6 +227,7 @@ export class KeyspaceLeader implements RoundRunner {
     for (const { round } of entries) if (round !== undefined) this.#host.drop(round)
     this.#transactions.reset(now, step)
     for (const entry of entries) failWaiting(entry, 'not-leader', now, step)
+    for (const call of this.#turns.clear()) call.failed('not-leader', now, step)
   }
 
   /** Begins the next round of a key, unless a transaction has the next turn. */
@@ -242,6 +274,7 @@ export class KeyspaceLeader implements RoundRunner {
   #roundSucceeded(entry: LeaderEntry, round: Proposal, now: Now, step: Step): void {
     const { decided } = round
     if (round.isAccepting) {
+      this.#turns.roundMs = now.monoMs - round.startedAtMs
       if (entry.state !== undefined) this.#history.changed(entry.state, round.state, appliedIn(round))
       this.#setState(entry, round.state)
       entry.accepted = round.ballot
@@ -272,6 +305,11 @@ export class KeyspaceLeader implements RoundRunner {
     if (kind !== 'applied' && kind !== 'repeated') {
       // This result describes the current state, which is certain only during the lease.
       if (!this.leads(now.monoMs)) return call.failed('not-leader', now, step)
+      if (kind === 'condition-failed' && this.#turns.defers(call, verdict.now, now.monoMs)) {
+        // A transaction can lose after a round of another of its keys.
+        if (call.others !== undefined) step.wakeAt = Math.min(step.wakeAt, now.monoMs + 1)
+        return
+      }
       const { attempt } = call
       const { change } = attempt
       const isFinal = change.kind === 'cancel' || (change.kind === 'set' && change.isUpdate !== true)

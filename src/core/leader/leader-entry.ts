@@ -2,7 +2,7 @@
  * A leader's entry for each key that it has used: the calls that wait, the round under way, and the last chosen state.
  */
 import type { Ballot } from '../base/ballot.ts'
-import type { Now, Step } from '../protocol/step.ts'
+import type { Address, Now, Step } from '../protocol/step.ts'
 import type { RegisterState } from '../model/records/record.ts'
 import type { Attempt, OperationHistory, Verdict } from '../model/paxos/change.ts'
 import { KeyQueue, type Queued } from '../registers/key-queue.ts'
@@ -11,6 +11,8 @@ import type { Proposal } from '../registers/proposal.ts'
 /** A call as the leader serves it, from this process or another. */
 export interface LeaderCall extends Queued {
   readonly key: string
+  /** The sender, if it is another process. */
+  readonly from?: Address
   /**
    * The other keys of a transaction. Its value and revision are those of the joined register
    * (paxos/joined-registers.ts).

@@ -12,6 +12,7 @@ import { groupName, type Leader } from '../model/leases/group.ts'
 import type { Submit, SubmitResult, LeaderVerdict } from '../protocol/submit-message.ts'
 import { KeyspaceLeader, type KeyspaceLeaderHost } from './keyspace-leader.ts'
 import { Relay } from './relay.ts'
+import { UpdateChains } from './update-chains.ts'
 import type { LeaderCall } from './leader-entry.ts'
 import { indexOf, nameIn, type Membership } from '../model/membership/membership.ts'
 import type { Seat, Campaigns, Watch } from '../elections/campaigns.ts'
@@ -72,6 +73,8 @@ interface LeaderRoute {
 export class Leaders implements LeaderSearch {
   /** @internal */
   readonly relay: Relay
+  /** @internal */
+  readonly chains: UpdateChains
   readonly #host: LeadersHost
   readonly #localCallHost: LocalCallHost
   readonly #leaderHost: Pick<KeyspaceLeaderHost, 'run' | 'drop' | 'resign' | 'valueBytesMax'>
@@ -88,6 +91,7 @@ export class Leaders implements LeaderSearch {
 
   constructor(host: LeadersHost) {
     this.#host = host
+    this.chains = new UpdateChains(host.options.valueBytesMax)
     this.relay = new Relay(host.options.inFlightMax, () => host.random.uint32())
     this.#leaderHost = {
       valueBytesMax: host.options.valueBytesMax,
@@ -118,6 +122,10 @@ export class Leaders implements LeaderSearch {
     return led && leaderOf(led, nowMs)
   }
 
+  latencyMs(replica: number): number {
+    return this.#host.peers.latencyMs(replica)
+  }
+
   /** The value of a key, if this process leads and knows it. No replica is asked while the lease lasts. */
   readUnderLease(keyspace: Keyspace, key: string, now: Now, step: Step): Visible | undefined {
     return this.#led.get(keyspace.fingerprint)?.lead?.read(key, now, step)
@@ -144,6 +152,7 @@ export class Leaders implements LeaderSearch {
   /** The operation has ended. Returns whether a caller waits for the result. */
   left(operation: ForwardedOperation): boolean {
     operation.isOver = true
+    operation.leaveChain()
     if (operation.stage === 'waiting') this.#led.get(operation.plan.keyspace.fingerprint)?.waiting.delete(operation)
     return !this.#repairs.ended(operation)
   }
@@ -233,7 +242,7 @@ export class Leaders implements LeaderSearch {
   /** Called after every event that can change the leader. */
   check(now: Now, step: Step): void {
     for (const led of this.#led.values()) {
-      led.lead?.check(now, step)
+      led.lead?.tick(now, step)
       const { generation = 0 } = leaderOf(led, now.monoMs) ?? {}
       if (generation > led.knownTerm) {
         led.knownTerm = generation
@@ -467,7 +476,7 @@ class RemoteCall implements LeaderCall {
   readonly isOver = false
   readonly attempt: Attempt & { isRetry: boolean; history?: OperationHistory | undefined }
   readonly #request: Submit
-  readonly #from: Address
+  readonly from: Address
   readonly #host: RemoteCallHost
   #mayLand = false
   /** The last result of a round that applied this very request. */
@@ -475,7 +484,7 @@ class RemoteCall implements LeaderCall {
 
   constructor(request: Submit, from: Address, host: RemoteCallHost) {
     this.#request = request
-    this.#from = from
+    this.from = from
     this.#host = host
     const { op, at, isRetry, token, operation: change } = request
     this.attempt = { op, at, isRetry, token: token === 0 ? undefined : token, change, proposed: undefined }
@@ -519,7 +528,7 @@ class RemoteCall implements LeaderCall {
   #answer(result: SubmitResult, step: Step): void {
     this.#host.ended()
     const { id, round } = this.#request
-    step.send(this.#from, { kind: 'submitted', id, round, result })
+    step.send(this.from, { kind: 'submitted', id, round, result })
   }
 }
 

@@ -26,6 +26,7 @@ const CAPABILITIES = {
   offers: '0.5.0',
   debts: '0.5.0',
   'unconfirmed-data': '0.5.0',
+  'chained-updates': '0.5.0',
   'relayed-calls': '0.5.0',
   'collection-progress': '0.5.0',
 } as const

@@ -27,6 +27,8 @@ type SingleKeyOperation =
       /** When the value expires, in Unix milliseconds. */
       readonly expires?: number | undefined
       readonly isUpdate: boolean
+      /** As in `RegisterChange`. It needs the capability `chained-updates`. */
+      readonly ifContent?: Omit<Visible, 'revision'>
       /** As in `Change`. */
       readonly renews?: boolean
     }

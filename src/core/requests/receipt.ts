@@ -99,7 +99,7 @@ export class Receipt {
       ms: earlierMs + facts.ms,
       tookMs,
     })
-    receipt.#read = read
+    receipt.#read = read ?? this.#read
     return receipt
   }
 

@@ -24,6 +24,7 @@ const OPERATION_KINDS = oneOf(
 const HAS_CONDITION = 1
 const IS_UPDATE = 2
 const RENEWS = 4
+const HAS_CONTENT = 8
 
 /** The further keys of a transaction, which precede the operation. */
 const otherKeys = list(
@@ -47,10 +48,12 @@ const operation: Field<LeaderOperation> = {
     if (asked.kind === 'read') flag.write(writer, asked.isFresh)
     if (asked.kind === 'restore') visible.write(writer, asked)
     if (asked.kind !== 'set') return
-    const { ifRevision, isUpdate, renews } = asked
-    writer.uint8((ifRevision === undefined ? 0 : HAS_CONDITION) | (isUpdate ? IS_UPDATE : 0) | (renews ? RENEWS : 0))
+    const { ifRevision, ifContent, isUpdate, renews } = asked
+    const conditions = (ifRevision === undefined ? 0 : HAS_CONDITION) | (ifContent === undefined ? 0 : HAS_CONTENT)
+    writer.uint8(conditions | (isUpdate ? IS_UPDATE : 0) | (renews ? RENEWS : 0))
     if (ifRevision !== undefined) writer.float64(ifRevision)
     writeExpiring(writer, asked)
+    if (ifContent !== undefined) writeExpiring(writer, ifContent)
   },
   read: (reader, limits, earlier) => {
     let kind = OPERATION_KINDS.read(reader, limits, earlier)
@@ -65,12 +68,14 @@ const operation: Field<LeaderOperation> = {
       return { kind: 'restore', ...dated, ...visible.read(reader, limits, earlier) }
     }
     const flags = reader.uint8()
-    if (flags > (HAS_CONDITION | IS_UPDATE | RENEWS)) throw new Malformed(`unknown flags ${flags} in a change`)
+    if (flags > (HAS_CONDITION | IS_UPDATE | RENEWS | HAS_CONTENT))
+      throw new Malformed(`unknown flags ${flags} in a change`)
     const ifRevision = flags & HAS_CONDITION ? reader.whole() : undefined
     const isUpdate = (flags & IS_UPDATE) !== 0
     const { value, expires } = readExpiring(reader, limits)
-    if (flags & RENEWS) return { kind, value, expires, ifRevision, isUpdate, others, renews: true }
-    return { kind, value, expires, ifRevision, isUpdate, others }
+    const set = { kind, value, expires, ifRevision, isUpdate, others }
+    const chained = flags & HAS_CONTENT ? { ...set, ifContent: readExpiring(reader, limits) } : set
+    return flags & RENEWS ? { ...chained, renews: true } : chained
   },
 }
 

@@ -1,6 +1,7 @@
 /** An update of a keyspace with a leader, in the process that made it: which value it returns, and when it is in doubt. */
 import { expect, test } from 'vitest'
 import { ForwardedOperation, type LeaderSearch } from '../../../src/core/leader/forwarded-operation.ts'
+import { UpdateChains } from '../../../src/core/leader/update-chains.ts'
 import { resolveCore } from '../../../src/core/model/options/options.ts'
 import { Step } from '../../../src/core/protocol/step.ts'
 import type { SubmitResult, LeaderVerdict } from '../../../src/core/protocol/submit-message.ts'
@@ -9,7 +10,13 @@ import { WriteClock } from '../../../src/core/requests/write-clock.ts'
 import { HostedCoordinator } from '../host.ts'
 import { matching } from '../matching.ts'
 
-const NO_SEARCH: LeaderSearch = { enqueue: () => {}, left: () => true, answered: () => {} }
+const NO_SEARCH: LeaderSearch = {
+  chains: new UpdateChains(1_024),
+  latencyMs: () => 0,
+  enqueue: () => {},
+  left: () => true,
+  answered: () => {},
+}
 
 const TO = 0
 

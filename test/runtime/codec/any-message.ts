@@ -255,6 +255,13 @@ const anyRuling: fc.Arbitrary<VoterResponse> = fc.record({
 const oneWish: fc.Arbitrary<LeaderOperation> = fc.oneof(
   fc.record({ kind: fc.constant('read' as const), isFresh: fc.boolean() }),
   fc.record({ kind: fc.constant('set' as const), value, ifRevision: opt(whole), isUpdate: fc.boolean() }),
+  fc.record({
+    kind: fc.constant('set' as const),
+    value,
+    ifRevision: whole,
+    isUpdate: fc.boolean(),
+    ifContent: fc.record({ value }),
+  }),
   fc.record({ kind: fc.constant('cancel' as const) }),
 )
 /** Some concern several keys. */

@@ -6,6 +6,7 @@
  * and is not applied again.
  */
 import type { Ballot } from '../../base/ballot.ts'
+import { isSameBytes } from '../../base/same-bytes.ts'
 import type { RegisterState } from '../records/record.ts'
 import { ruleOnToken } from './fencing-token.ts'
 import {
@@ -42,6 +43,8 @@ export type RegisterChange =
       readonly expires?: number | undefined
       /** An attempt of an `update`, which is repeated if the revision has changed. */
       readonly isUpdate?: boolean
+      /** A further condition, for a revision that the sender has only predicted: another change may have made it. */
+      readonly ifContent?: Omit<Visible, 'revision'>
       /** In a transaction: whether `expires` is for all of its values, and not only for new keys. */
       readonly renews?: boolean
     }
@@ -199,8 +202,10 @@ export function decide(state: RegisterState, attempt: Attempt, passed: readonly 
   }
   const now = visibleIn(state)
   if (change.kind === 'set') {
-    const { value, ifRevision } = change
-    if (ifRevision !== undefined && ifRevision !== now.revision) {
+    const { value, ifRevision, ifContent } = change
+    // A prediction can come true after a later attempt has got its final answer, so it counts only for the first.
+    const isMispredicted = ifContent !== undefined && (attempt.isRetry || !hasContent(now, ifContent))
+    if (isMispredicted || (ifRevision !== undefined && ifRevision !== now.revision)) {
       return { state, verdict: { kind: 'condition-failed', now } }
     }
     return applied(state, value, attempt, change.expires)
@@ -210,6 +215,10 @@ export function decide(state: RegisterState, attempt: Attempt, passed: readonly 
   } catch (error) {
     return { state, verdict: { kind: 'threw', error } }
   }
+}
+
+function hasContent(now: Visible, { value, expires }: Omit<Visible, 'revision'>): boolean {
+  return now.expires === expires && now.value !== null && value !== null && isSameBytes(now.value, value)
 }
 
 /**

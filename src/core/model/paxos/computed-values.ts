@@ -38,6 +38,11 @@ export class ComputedValues {
     this.#all.push(computed)
   }
 
+  /** The latest value cannot be stored any more. */
+  dropLast(): void {
+    this.#all.pop()
+  }
+
   /** None of the values so far can be stored any more. */
   clear(): void {
     this.#all = []

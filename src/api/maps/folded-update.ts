@@ -1,0 +1,220 @@
+/**
+ * An update of an AP map. Those that wait for one key in this process are *folded*: they share one read and one write, and each
+ * function gets the result of the one before it.
+ *
+ * Only updates that began before the read share it, so each sees all that was acknowledged before it. None ends before the
+ * value that its function saw is stored, and the change of one that has ended with the outcome `none` is never written.
+ */
+import { setImmediate as nextTurn, setTimeout as pause } from 'node:timers/promises'
+import { isSameBytes } from '../../core/base/same-bytes.ts'
+import type { Level } from '../../core/model/quorum/level.ts'
+import type { Keyspace } from '../../core/requests/keyspace.ts'
+import type { Receipt } from '../../core/requests/receipt.ts'
+import { checked, keeping, type Allowance, type CallOptions, type Lifetime } from '../calls/call-options.ts'
+import { QueuedCall } from '../calls/call-queues.ts'
+import { liveValueOf, type Entry } from '../keyspaces/entry.ts'
+import type { Session } from '../keyspaces/session.ts'
+import { decodeValue, encodeValue } from '../values/value-codec.ts'
+import type { StoredRecord } from '../../core/model/records/record.ts'
+import type { MapChange } from './map.ts'
+
+/** What an update has read. */
+export interface Basis {
+  readonly record: StoredRecord | undefined
+  readonly receipt: Receipt
+  /** Resolves to `undefined` if another write came first. */
+  write(value: Uint8Array, lifetime: Lifetime, options: CallOptions): Promise<Receipt | undefined>
+}
+
+/** The options of one update. */
+export interface UpdatePlan {
+  /** As its handle has opened it. */
+  readonly keyspace: Keyspace | undefined
+  readonly key: string
+  readonly level: Level | undefined
+  readonly readLevel: Level | undefined
+  readonly session: Session | undefined
+  readonly ttlMs: number | 'keep' | undefined
+  readonly allowance: Allowance
+}
+
+/** The services of the handle through which an update was made. */
+export interface UpdateSteps<V, Plan> {
+  readonly valueBytesMax: number
+  /** Resolves to `undefined` if it has to be repeated: the key has changed meanwhile, or the keyspace has only just opened. */
+  read(plan: Plan, options: CallOptions): Promise<Basis | undefined>
+  entryOf(plan: Plan, basis: Basis): Entry<V>
+}
+
+export interface Updated<V> {
+  readonly value: V | undefined
+  readonly read: Receipt
+  readonly write: Receipt
+  /** Whether the steps were those of another call. */
+  readonly isShared: boolean
+}
+
+type Computed<V> = { readonly value: V | undefined; readonly bytes: Uint8Array } | { readonly error: unknown }
+
+/** The results of the functions of one round, and the value after all of them. */
+interface Fold<V, Plan extends UpdatePlan> {
+  readonly results: (readonly [FoldedUpdate<V, Plan>, Computed<V>])[]
+  readonly writers: FoldedUpdate<V, Plan>[]
+  bytes: Uint8Array | undefined
+  lifetime: Lifetime | undefined
+}
+
+const ROUND_UPDATES_MAX = 1_024
+/** The functions of a round get twice the time of its read, and at least this. Slower ones are left to the next round. */
+const FUNCTIONS_MS_MIN = 10
+/** After so many conflicts an update pauses, for up to this share of the time that it has lost. */
+const ATTEMPTS_AT_ONCE = 3
+const PAUSE_SHARE = 1 / 8
+const PAUSE_MS_MAX = 128
+
+export class FoldedUpdate<V, Plan extends UpdatePlan> extends QueuedCall<Updated<V>> {
+  readonly #plan: Plan
+  readonly #steps: UpdateSteps<V, Plan>
+  /** A `set` that keeps the expiry time has its value in place of a function. */
+  readonly #change: MapChange<V> | Uint8Array
+  #conflicts = 0
+  #firstConflictAtMs: number | undefined
+  /** A run of the function that a round did not wait for. It counts if the next round has the same argument. */
+  #running: { readonly given: Uint8Array; readonly result: Promise<Computed<V>> } | undefined
+
+  constructor(plan: Plan, change: MapChange<V> | Uint8Array, steps: UpdateSteps<V, Plan>) {
+    super(plan.allowance)
+    this.#plan = plan
+    this.#change = change
+    this.#steps = steps
+  }
+
+  override async serve(queue: ReadonlySet<QueuedCall>): Promise<void> {
+    if (this.#running !== undefined) await this.#running.result
+    let calls = this.#withFollowers(queue)
+    if (calls.length === 0) return
+    try {
+      const basis = await this.#steps.read(this.#plan, optionsFor(calls))
+      if (basis === undefined) return await this.#backOff()
+      const { results, writers, bytes, lifetime = {} } = await this.#fold(calls, basis)
+      if (bytes === undefined || writers.some(({ isOver }) => isOver)) return
+      calls = writers
+      for (const call of writers) call.isSent = true
+      const write = await basis.write(bytes, lifetime, optionsFor(writers))
+      if (write === undefined) {
+        for (const call of writers) call.isSent = false
+        for (const call of writers) call.watch()
+        return await this.#backOff()
+      }
+      for (const [call, result] of results) {
+        if ('error' in result) call.reject(result.error)
+        else call.resolve({ value: result.value, read: basis.receipt, write, isShared: call !== this })
+      }
+      // The callers' next updates then share one round.
+      if (queue.size > 0 || results.length > 1) await nextTurn()
+    } catch (error) {
+      for (const call of calls) call.reject(error)
+    }
+  }
+
+  /** The first calls of the queue, as far as they ask the same of the replicas. */
+  #withFollowers(queue: ReadonlySet<QueuedCall>): readonly FoldedUpdate<V, Plan>[] {
+    const { keyspace, level, readLevel, session } = this.#plan
+    if (this.isOver) return []
+    if (keyspace === undefined) return [this]
+    const calls: FoldedUpdate<V, Plan>[] = []
+    for (const call of queue) {
+      if (!(call instanceof FoldedUpdate) || calls.length === ROUND_UPDATES_MAX) break
+      const plan = call.#plan as Plan
+      if (
+        plan.keyspace !== keyspace ||
+        plan.level !== level ||
+        plan.readLevel !== readLevel ||
+        plan.session !== session
+      )
+        break
+      calls.push(call as FoldedUpdate<V, Plan>)
+    }
+    return calls
+  }
+
+  async #backOff(): Promise<void> {
+    this.watch()
+    const nowMs = performance.now()
+    this.#firstConflictAtMs ??= nowMs
+    if (++this.#conflicts < ATTEMPTS_AT_ONCE) return
+    await pause(Math.random() * Math.min(PAUSE_MS_MAX, PAUSE_SHARE * (nowMs - this.#firstConflictAtMs)))
+  }
+
+  async #fold(calls: readonly FoldedUpdate<V, Plan>[], basis: Basis): Promise<Fold<V, Plan>> {
+    const fold: Fold<V, Plan> = { results: [], writers: [], bytes: undefined, lifetime: undefined }
+    const endsAtMs = calls.length === 1 ? 0 : performance.now() + Math.max(FUNCTIONS_MS_MIN, 2 * basis.receipt.ms)
+    for (const call of calls) {
+      const { bytes: given } = fold
+      if (given !== undefined && performance.now() >= endsAtMs) break
+      if (call.isOver) continue
+      const computing = call.run(() => call.#compute(basis, given))
+      let result: Computed<V> | undefined
+      if (!(computing instanceof Promise)) result = computing
+      else result = await (given === undefined ? computing : until(endsAtMs, computing))
+      if (result === undefined) {
+        call.#running = { given: given as Uint8Array, result: Promise.resolve(computing) }
+        break
+      }
+      if ('bytes' in result) {
+        fold.writers.push(call)
+        fold.bytes = result.bytes
+        fold.lifetime = call.#lifetimeAfter(fold.lifetime, basis)
+      } else if (given === undefined) call.reject(result.error)
+      fold.results.push([call, result])
+    }
+    return fold
+  }
+
+  #lifetimeAfter(before: Lifetime | undefined, basis: Basis): Lifetime {
+    const { ttlMs } = this.#plan
+    if (ttlMs !== 'keep') return { ttlMs }
+    return before ?? keeping(this.#steps.entryOf(this.#plan, basis).newestExpires)
+  }
+
+  /** @param given the result of the update before this one, if there is one */
+  #compute(basis: Basis, given: Uint8Array | undefined): Computed<V> | Promise<Computed<V>> {
+    const change = this.#change
+    if (typeof change !== 'function') return { value: undefined, bytes: change }
+    const running = this.#running
+    this.#running = undefined
+    const bytes = running && (given ?? liveValueOf(basis.record))
+    if (running !== undefined && bytes !== undefined && isSameBytes(bytes, running.given)) return running.result
+    try {
+      const value = given === undefined ? this.#steps.entryOf(this.#plan, basis).newest : (decodeValue(given) as V)
+      const made = this.allowance.spentOn(() => change(value))
+      if (!(made instanceof Promise)) return this.#encoded(made)
+      return made.then((later: V) => this.#encoded(later)).catch((error: unknown) => ({ error }))
+    } catch (error) {
+      return { error }
+    }
+  }
+
+  #encoded(value: V): Computed<V> {
+    return { value, bytes: checked(() => encodeValue(value, this.#steps.valueBytesMax)) }
+  }
+}
+
+/** A step for one call has its timeout and signal. A shared step goes on for as long as any of its calls can wait. */
+function optionsFor(calls: readonly Pick<QueuedCall, 'allowance' | 'watch' | 'unwatch'>[]): CallOptions {
+  const [first] = calls
+  if (first !== undefined && calls.length === 1) {
+    first.unwatch()
+    return first.allowance.left
+  }
+  for (const call of calls) call.watch()
+  return { timeoutMs: Math.max(...calls.map(({ allowance }) => allowance.left.timeoutMs ?? 0)) || undefined }
+}
+
+/** The result, or `undefined` if it comes later. */
+function until<T>(atMs: number, result: Promise<T>): Promise<T | undefined> {
+  return new Promise((resolve) => {
+    const timer = setTimeout(resolve, Math.max(0, atMs - performance.now()), undefined)
+    void result.then(resolve).finally(() => clearTimeout(timer))
+  })
+}

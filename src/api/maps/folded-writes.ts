@@ -1,0 +1,174 @@
+/**
+ * Folds the sets and deletes of a busy key in an AP map.
+ *
+ * While a write of a key is under way, further ones with the same options are held. Only the last of them is then sent, since it
+ * replaces the others, and all end with its result. Held writes start early before any other call of this process on their key,
+ * so no call overtakes them, and after a share of their timeout, so a write that hangs does not take their time.
+ */
+import type { Level } from '../../core/model/quorum/level.ts'
+import type { Call } from '../../core/requests/coordinator-calls.ts'
+import type { Keyspace } from '../../core/requests/keyspace.ts'
+import type { Receipt } from '../../core/requests/receipt.ts'
+import { bound, inBackground } from '../../runtime/async-context.ts'
+import type { Engine } from '../../runtime/engine.ts'
+import { onAbort } from '../../runtime/system/abort-signals.ts'
+import type { HeldWrites } from '../../runtime/write-backlog.ts'
+import type { Allowance } from '../calls/call-options.ts'
+import { abortedWrite, tooManyWrites } from '../calls/call-queues.ts'
+import type { Session } from '../keyspaces/session.ts'
+
+/** The options of one write. */
+export interface WritePlan {
+  /** As its handle has opened it. */
+  readonly keyspace: Keyspace | undefined
+  readonly key: string
+  readonly level: Level | undefined
+  readonly session: Session | undefined
+  readonly readFirst: boolean | undefined
+  readonly signal: AbortSignal | undefined
+  readonly allowance: Allowance
+  /** Whether it is the last write of its key that has started, and has not ended. */
+  isLatest: boolean
+}
+
+/** Starts a write without its signal. It has the time that is left to the write that has waited longest. */
+type Send = (oldest: Allowance) => Promise<Receipt>
+
+interface Held {
+  readonly plan: WritePlan
+  readonly send: Send
+  readonly resolve: (receipt: Receipt) => void
+  readonly reject: (error: unknown) => void
+  isSent: boolean
+}
+
+interface FoldConfig {
+  readonly name: string
+  readonly engine: Engine
+  readonly limits: { readonly inFlightMax: number }
+  /** Whether a call is a further step of a write that has started. */
+  readonly isStep: (call: Call) => boolean
+}
+
+const HOLD_TIMEOUTS = 0.1
+
+export class FoldedWrites implements HeldWrites {
+  readonly #config: FoldConfig
+  readonly #latest = new Map<string, WritePlan>()
+  readonly #held = new Map<string, { readonly writes: Set<Held>; readonly timer: NodeJS.Timeout }>()
+
+  constructor(config: FoldConfig) {
+    this.#config = config
+  }
+
+  /** Returns false if the write has to be held. Otherwise the caller starts it, and reports its end. */
+  admits(plan: WritePlan): boolean {
+    const latest = this.#latest.get(plan.key)
+    if (latest !== undefined) {
+      if (!this.#config.engine.isCallable || plan.signal?.aborted === true) return true
+      if (isAlike(latest, plan)) return false
+      this.#start(plan.key)
+      this.#demote(plan.key)
+    }
+    this.#promote(plan)
+    return true
+  }
+
+  #demote(key: string): void {
+    const latest = this.#latest.get(key)
+    if (latest !== undefined) latest.isLatest = false
+  }
+
+  #promote(plan: WritePlan): void {
+    plan.isLatest = true
+    this.#latest.set(plan.key, plan)
+  }
+
+  /** May be called while the engine handles an input. */
+  ended(plan: WritePlan): void {
+    if (!plan.isLatest) return
+    plan.isLatest = false
+    if (this.#held.size === 0 || !this.#held.has(plan.key)) this.#latest.delete(plan.key)
+    else this.#startNext(plan)
+  }
+
+  #startNext(ended: WritePlan): void {
+    queueMicrotask(() => {
+      if (this.#latest.get(ended.key) !== ended) return
+      this.#latest.delete(ended.key)
+      this.#start(ended.key)
+    })
+  }
+
+  hold(plan: WritePlan, send: Send): Promise<Receipt> {
+    const { signal } = plan
+    const writes = this.#writesOf(plan)
+    let removeAbortListener: (() => void) | undefined
+    return new Promise<Receipt>((resolve, reject) => {
+      // Deferred, so that a tight retry loop lets the process read its sockets.
+      if (writes.size >= this.#config.limits.inFlightMax) return void setImmediate(reject, tooManyWrites(writes.size))
+      const write = { plan, send: bound(send), resolve, reject, isSent: false }
+      writes.add(write)
+      const abort = (): void => {
+        writes.delete(write)
+        reject(abortedWrite(write))
+      }
+      removeAbortListener = signal && onAbort(signal, abort)
+    }).finally(removeAbortListener)
+  }
+
+  #writesOf({ key, allowance }: WritePlan): Set<Held> {
+    const known = this.#held.get(key)
+    if (known !== undefined) return known.writes
+    const { engine } = this.#config
+    const writes = new Set<Held>()
+    const holdMs = HOLD_TIMEOUTS * Math.max(0, allowance.leftMs)
+    this.#held.set(key, {
+      writes,
+      timer: inBackground(() => setTimeout(() => this.#start(key), holdMs), engine.system),
+    })
+    engine.heldWrites.add(this)
+    return writes
+  }
+
+  /** Starts the held writes of a key. */
+  #start(key: string): void {
+    const held = this.#held.get(key)
+    if (held === undefined) return
+    this.#held.delete(key)
+    clearTimeout(held.timer)
+    if (this.#held.size === 0) this.#config.engine.heldWrites.delete(this)
+    const writes = [...held.writes]
+    const [oldest, last] = [writes[0], writes.at(-1)]
+    if (oldest === undefined || last === undefined) return
+    this.#demote(key)
+    this.#promote(last.plan)
+    const sent = last.send(oldest.plan.allowance).finally(() => this.ended(last.plan))
+    for (const write of writes) {
+      write.isSent = true
+      sent.then(write.resolve, write.reject)
+    }
+  }
+
+  precede(call: Call): void {
+    if (!('keyspace' in call) || call.keyspace.name !== this.#config.name) return
+    if (!('key' in call)) this.startAll()
+    else if (!this.#config.isStep(call)) this.#start(call.key)
+  }
+
+  startAll(): void {
+    // Each write that starts would otherwise call this again, if the coordinator is full.
+    this.#config.engine.heldWrites.delete(this)
+    for (const key of this.#held.keys()) this.#start(key)
+  }
+}
+
+function isAlike(one: WritePlan, other: WritePlan): boolean {
+  return (
+    one.keyspace === other.keyspace &&
+    one.level === other.level &&
+    one.session === other.session &&
+    one.readFirst === other.readFirst &&
+    one.allowance.timeoutMs === other.allowance.timeoutMs
+  )
+}
