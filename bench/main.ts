@@ -13,6 +13,7 @@ import type { Part } from '../src/tools/bench/report/section.ts'
 import { compareSection, gateFailures, isEarlierRun, type EarlierRun } from './compare.ts'
 import { busyKeys } from './parts/busy-keys.ts'
 import { leaders } from './parts/leaders.ts'
+import { links } from './parts/links.ts'
 import { memory } from './parts/memory.ts'
 import { micro } from './micro/part.ts'
 import { helpText, parseOptions, type BenchOptions } from './options.ts'
@@ -33,6 +34,7 @@ const PARTS: readonly Part[] = [
   micro,
   ratios,
   busyKeys,
+  links,
   scale,
   overload,
   soak,

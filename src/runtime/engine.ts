@@ -133,7 +133,11 @@ export class Engine {
     this.awaitsReturn = config.awaitsReturn ?? false
     this.#localIndex = config.local?.index ?? -1
     this.refusals = new ReplicaRefusals({ localIndex: this.#localIndex, heartbeatMs: config.heartbeatMs })
-    this.#links = new LinkTable(config.membership.epoch, (error) => this.#unexpectedErrors.warn(error))
+    this.#links = new LinkTable({
+      epoch: config.membership.epoch,
+      fateOf: (id) => config.coordinator.fateOf(id),
+      onError: (error) => this.#unexpectedErrors.warn(error),
+    })
     this.members = new MemberLinks(config, {
       links: this.#links,
       refusals: this.refusals,
@@ -290,7 +294,8 @@ export class Engine {
   }
 
   /** The link to a replica has ended. To be called before `drained` and `dialed`. */
-  lostLink(): void {
+  lostLink(replica: number, { mayReturn }: { readonly mayReturn: boolean }): void {
+    if (mayReturn) this.#config.coordinator.peers.interrupted.add(replica)
     this.#lostLinkAtMs = this.system.monotonicMs()
   }
 

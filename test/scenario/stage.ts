@@ -360,7 +360,11 @@ export class Stage {
     const ping = { kind: 'ping', sentAt: this.#monoMs - replica.distanceMs } as const
     replica.machine.receive(ping, FIRST_COORDINATOR, this.now(replica.wallAheadMs), step)
     const pong = step.messages[0] as Answer
-    this.act(name, (coordinator, now, then) => coordinator.receive(pong, replica.index, now, then))
+    this.act(name, (coordinator, now, then) => {
+      // No time passes here, so the ping is dated back by the distance.
+      coordinator.peers.linkTo(replica.index).pinged(ping.sentAt)
+      coordinator.receive(pong, replica.index, now, then)
+    })
   }
 
   /** A coordinator looks after hints behind the scenes as well; what it then does about them is told. */

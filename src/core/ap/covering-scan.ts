@@ -9,6 +9,7 @@ import type { Keyspace } from '../requests/keyspace.ts'
 import type { Turn } from '../requests/turn.ts'
 import { WideOperation } from '../requests/wide-operation.ts'
 import { whyUnreadable } from '../model/membership/owed-writes.ts'
+import type { RefusalCode } from '../protocol/refusal.ts'
 
 export interface ScanPlan {
   readonly keyspace: Keyspace
@@ -80,6 +81,11 @@ export abstract class CoveringScan extends WideOperation {
   override lost(position: number, turn: Turn): void {
     this.members.failed |= this.at(position)
     if (!this.hasAnswered(position)) this.#askFurther(turn)
+  }
+
+  /** A replica reads only so many pages at a time. It is asked again when answers are overdue. */
+  override refused(position: number, code: RefusalCode, turn: Turn): void {
+    if (code !== 'overloaded') this.lost(position, turn)
   }
 
   override again(position: number, turn: Turn): void {

@@ -31,7 +31,7 @@ import {
   type UnassignedWrite,
 } from '../model/records/dotted-record.ts'
 import { assignChange, type Datatype } from '../model/datatypes/datatype.ts'
-import { isConditional, type Boot, type Assign } from '../protocol/message.ts'
+import { isConditional, SMALL_VALUE_BYTES, type Boot, type Assign } from '../protocol/message.ts'
 import type { ResolvedCore } from '../model/options/options.ts'
 import type { DottedRecord, RecordChange, RecordWrite, StoredRecord } from '../model/records/record.ts'
 import type { Refusal } from '../protocol/refusal.ts'
@@ -76,6 +76,7 @@ export interface AssignState {
 }
 
 const WAIVED_KEY = '/waived'
+const ECHO = { isEcho: true } as const
 
 /** A keyspace's dots lie above those of dropped keyspaces of its name, so old contexts replace nothing. */
 export const DOTS_PER_KEYSPACE: number = 2 ** 32
@@ -163,7 +164,8 @@ export class DotAssigner {
     // The coordinator can add the skipped counters itself, unless they leave a gap in its context.
     const skipped = above < floor && seenUpTo(context, actor) >= floor ? floor : 0
     const record = held || by !== request.by || (above < floor && skipped === 0) ? delta : undefined
-    if (!isUnflushed) step.send(from, { kind: 'assigned', id, round, actor, counter, floor: skipped, record })
+    const echo = record !== undefined && state.type === undefined && (value?.length ?? 0) >= SMALL_VALUE_BYTES && ECHO
+    if (!isUnflushed) step.send(from, { kind: 'assigned', id, round, actor, counter, floor: skipped, record, ...echo })
     else {
       step.send(from, { kind: 'assigned', id, round, actor, counter, floor: skipped, record, isUnflushed })
       step.send(from, { kind: 'written', id, round })

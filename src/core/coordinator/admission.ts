@@ -12,6 +12,7 @@ import type { Peers } from '../peers/peers.ts'
 import type { Now, Step } from '../protocol/step.ts'
 import type { Failure, Operation } from '../requests/operation.ts'
 import { CallWindow } from './call-window.ts'
+import { HEDGE_MS_MIN } from '../peers/link-estimate.ts'
 
 export interface AdmissionConfig {
   readonly membership: Membership
@@ -130,7 +131,7 @@ export class Admission {
 
   /** While calls are queued, each replica is pinged again as soon as it has answered. */
   ponged(replica: number, sentAtMs: number, now: Now, step: Step): void {
-    const isLast = this.#window.isLast(replica, sentAtMs)
+    const isLast = this.#config.peers.linkTo(replica).isLastPing(sentAtMs)
     const isNeeded = this.#queue.size > 0
     this.#window.ponged(replica, { sentAtMs, nowMs: now.monoMs, isNeeded, responseMs: this.#config.peers.responseMs })
     this.admit(now, step)
@@ -145,7 +146,7 @@ export class Admission {
 
   /** A call that came now would have waited so long. */
   get #retryAfterMs(): number {
-    return Math.ceil(Math.max(this.#waitedMs, this.#config.peers.hedgeTimeoutMs()))
+    return Math.ceil(Math.max(this.#waitedMs, this.#config.peers.responseMs, HEDGE_MS_MIN))
   }
 
   /** Calls that have requests at replicas. */
@@ -163,7 +164,6 @@ export class Admission {
   }
 
   #ping(replica: number, now: Now, step: Step): void {
-    this.#window.pinged(replica, now.monoMs)
     this.#config.peers.linkTo(replica).pinged(now.monoMs)
     step.send(replica, { kind: 'ping', sentAt: now.monoMs })
   }

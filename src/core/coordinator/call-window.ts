@@ -14,11 +14,12 @@
  * again and time out, and the replicas would work for nothing.
  */
 import { majorityOf } from '../model/quorum/quorum.ts'
+import type { Peers } from '../peers/peers.ts'
 
 export interface CallWindowOptions {
   readonly replicas: number
-  /** The index of the replica in this process, or -1. It is never behind: its answers come in the same turn. */
-  readonly peers: { readonly local: number }
+  /** The replica in this process is never behind: its answers come in the same turn. */
+  readonly peers: Pick<Peers, 'local' | 'linkTo'>
   readonly heartbeatMs: number
   /** The limit is never higher. */
   readonly inFlightMax: number
@@ -41,23 +42,14 @@ const STEP = 128
  * their turn, and each turn serves all requests that have come by then: fewer of them would not be faster.
  */
 const DELAY_HEARTBEATS = 1
-/** How much longer than the shortest round trip a response may take. Writes are sent again after about this time. */
+/** How much longer than the shortest round trip a response may take. */
 const RESPONSE_MS_MAX = 500
-/** The shortest round trip is that of the last one to two such spans, since routes change. */
-const LEAST_MS = 30_000
 
 export class CallWindow {
   limit: number
   readonly #options: CallWindowOptions
   /** By replica: how long its last ping waited behind requests; `Infinity` if that is not known for this limit. */
   readonly #delaysMs: number[]
-  /** By replica: when its last ping was sent, and when the first one that it has not answered. */
-  readonly #pingedAtMs: number[]
-  readonly #unansweredMs: number[]
-  /** By replica: the shortest round trip, of the current span and of the one before. */
-  readonly #leastMs: number[]
-  readonly #leastBeforeMs: number[]
-  #spanEndsAtMs = -Infinity
   /** Pings that were sent earlier do not show what the last change of the limit has led to. */
   #heedsFromMs = -Infinity
   /** Calls that have taken the place of one that ended, since the limit last changed. */
@@ -69,19 +61,11 @@ export class CallWindow {
     this.limit = Math.min(isAlone ? Infinity : LIMIT_AT_FIRST, options.inFlightMax)
     this.#delaysMs = Array.from({ length: options.replicas }, () => Infinity)
     this.#forget()
-    this.#pingedAtMs = this.#delaysMs.map(() => -Infinity)
-    this.#unansweredMs = this.#delaysMs.map(() => Infinity)
-    this.#leastMs = Array.from({ length: options.replicas }, () => Infinity)
-    this.#leastBeforeMs = [...this.#leastMs]
   }
 
   /** A member was added. */
   add(): void {
     this.#delaysMs.push(Infinity)
-    this.#pingedAtMs.push(-Infinity)
-    this.#unansweredMs.push(Infinity)
-    this.#leastMs.push(Infinity)
-    this.#leastBeforeMs.push(Infinity)
     // A lone replica had no limit, since its calls waited for no other.
     this.limit = Math.min(this.limit, LIMIT_AT_FIRST)
   }
@@ -90,9 +74,11 @@ export class CallWindow {
   hasRoom(sent: number, nowMs: number): boolean {
     if (sent >= this.limit) return false
     if (sent < LIMIT_MIN) return true
-    const sinceMs = nowMs - this.#delayMsMax
-    const overdue = this.#unansweredMs.filter((atMs) => atMs < sinceMs).length
-    return overdue < majorityOf(this.#delaysMs.length)
+    const overdue = this.#delaysMs.filter((_, replica) => {
+      const link = this.#options.peers.linkTo(replica)
+      return link.silentMs(nowMs) - link.leastMs > this.#delayMsMax
+    })
+    return overdue.length < majorityOf(this.#delaysMs.length)
   }
 
   /** Calls begin to wait for a higher limit. Only pings from now on show whether there is room for them. */
@@ -106,16 +92,6 @@ export class CallWindow {
     this.#passed++
   }
 
-  pinged(replica: number, nowMs: number): void {
-    this.#pingedAtMs[replica] = nowMs
-    this.#unansweredMs[replica] = Math.min(this.#unansweredMs[replica] as number, nowMs)
-  }
-
-  /** Whether this is the answer to the last ping to a replica. */
-  isLast(replica: number, sentAtMs: number): boolean {
-    return sentAtMs === this.#pingedAtMs[replica]
-  }
-
   get #delayMsMax(): number {
     return this.#options.heartbeatMs * DELAY_HEARTBEATS
   }
@@ -123,11 +99,11 @@ export class CallWindow {
   /** A replica answered a ping. */
   ponged(replica: number, { sentAtMs, nowMs, isNeeded, responseMs }: Pong): void {
     const tookMs = nowMs - sentAtMs
-    this.#unansweredMs[replica] = this.isLast(replica, sentAtMs) ? Infinity : (this.#pingedAtMs[replica] as number)
-    const leastMs = this.#least(replica, tookMs, nowMs)
+    const { leastMs, congestion } = this.#options.peers.linkTo(replica)
     const queuedMs = responseMs - leastMs
     if (sentAtMs < this.#heedsFromMs) return
-    this.#delaysMs[replica] = tookMs - leastMs
+    // A ping passes the requests that wait in this process.
+    this.#delaysMs[replica] = Math.max(tookMs - leastMs, congestion.lagMs)
     const delayMsMax = this.#delayMsMax
     if (this.#isMajority((ms) => ms > delayMsMax && ms < Infinity)) {
       // What was sent before has to be answered first.
@@ -168,16 +144,5 @@ export class CallWindow {
     this.#delaysMs.fill(Infinity)
     const { local } = this.#options.peers
     if (local >= 0) this.#delaysMs[local] = 0
-  }
-
-  #least(replica: number, tookMs: number, nowMs: number): number {
-    if (nowMs >= this.#spanEndsAtMs) {
-      this.#spanEndsAtMs = nowMs + LEAST_MS
-      for (let i = 0; i < this.#leastMs.length; i++) this.#leastBeforeMs[i] = this.#leastMs[i] as number
-      this.#leastMs.fill(Infinity)
-    }
-    const leastMs = Math.min(this.#leastMs[replica] as number, tookMs)
-    this.#leastMs[replica] = leastMs
-    return Math.min(leastMs, this.#leastBeforeMs[replica] as number)
   }
 }

@@ -15,12 +15,18 @@ const BURST = 32
 const PER_ANSWER = 1 / 16
 const PER_MS = 1 / 10
 
+/** The operations whose answers can have values. */
+const READS: ReadonlySet<Operation['kind']> = new Set(['get', 'scan', 'proposal'])
+
 export class Hedging {
   readonly #peers: Peers
+  readonly #timeoutMs: number
   #budget = BURST
   #filledAtMs = -Infinity
 
-  constructor(peers: Peers) {
+  /** @param timeoutMs that of the store, for rounds, which have none of their own */
+  constructor(peers: Peers, timeoutMs: number) {
+    this.#timeoutMs = timeoutMs
     this.#peers = peers
   }
 
@@ -30,6 +36,10 @@ export class Hedging {
 
   /** Whether the operation hedges now that its timer has run out. If not, the timer is set again. */
   isDue(operation: Operation, nowMs: number): boolean {
+    if (this.#mayBeArriving(operation, nowMs)) {
+      operation.hedgeAtMs = hedgeAtMs(operation, this.#peers, nowMs)
+      return false
+    }
     const askedAtMs = operation.startedAtMs + operation.waitedMs
     // Other operations than gets and puts wait for more than answers.
     const fasterAtMs = operation.isSampled ? askedAtMs + 2 * this.#nextLatencyMs(operation, nowMs) : -Infinity
@@ -54,6 +64,14 @@ export class Hedging {
   backOff(operation: Operation, nowMs: number): void {
     const askedAtMs = operation.startedAtMs + operation.waitedMs
     operation.hedgeAtMs = Math.max(hedgeAtMs(operation, this.#peers, nowMs), 2 * nowMs - askedAtMs)
+  }
+
+  /** A large answer takes its time, and a second one would probably share the same line. It gets half of the timeout. */
+  #mayBeArriving({ kind, list, sentAtMs, startedAtMs, timeoutMs }: Operation, nowMs: number): boolean {
+    if (!READS.has(kind) || nowMs - startedAtMs >= (timeoutMs < Infinity ? timeoutMs : this.#timeoutMs) / 2)
+      return false
+    const awaited = list.replicas.filter((_, position) => sentAtMs[position] !== undefined)
+    return awaited.some((replica) => this.#peers.linkTo(replica).congestion.isReceiving)
   }
 
   /** The round trip to the nearest replica that was not asked yet; `Infinity` if there is none. */

@@ -14,7 +14,7 @@ import type { Rounds } from '../registers/register-operation.ts'
 import type { PutCall } from '../requests/coordinator-calls.ts'
 import { unknownFor, type Operation } from '../requests/operation.ts'
 import { NOBODY, Receipt } from '../requests/receipt.ts'
-import { hedgeAtMs } from '../requests/turn.ts'
+import { onBeat } from '../requests/turn.ts'
 import type { WriteClock } from '../requests/write-clock.ts'
 import type { BatchCall, Route } from './route.ts'
 
@@ -76,6 +76,9 @@ export abstract class Batch<Call extends Pending = Pending> {
   readonly #counts: BatchCounts
   /** When each of `route.replicas` answered last. */
   readonly #answeredAtMs: number[]
+  /** When its last requests were sent, and when the first ones that followed an answer. */
+  #askedAtMs = -1
+  #followedAtMs = -1
   #bytes = 0
 
   constructor(id: number, route: Route, host: BatchHost, counts: BatchCounts) {
@@ -116,9 +119,14 @@ export abstract class Batch<Call extends Pending = Pending> {
     operation.tag = pending.call?.tag
     operation.hedgeAtMs = pending.dueAtMs
     operation.waitedMs = Math.max(0, this.sentAtMs - pending.startedAtMs)
-    operation.resume(this.tookMs(pending))
+    operation.resume(this.tookMs(pending), this.#askedAtMs)
     this.remove(pending)
     return operation
+  }
+
+  /** When the replica got its first request. In a write, all but one wait for the dot. */
+  firstAskedAtMs(replica: number): number {
+    return replica === this.route.replicas[0] ? this.sentAtMs : Math.max(this.sentAtMs, this.#followedAtMs)
   }
 
   /** An answer of this replica is about to be taken. */
@@ -143,9 +151,19 @@ export abstract class Batch<Call extends Pending = Pending> {
     this.#counts.calls--
   }
 
-  /** Requests for these calls have just been sent. */
-  protected asked(calls: readonly Call[], hedgeMsMin: number, now: Now, step: Step): void {
-    const dueAtMs = hedgeAtMs({ hedgeMsMin }, this.host.peers, now.monoMs)
+  /** Requests for these calls have just been sent to these replicas. */
+  protected asked(
+    calls: readonly Call[],
+    hedgeMsMin: number,
+    now: Now,
+    step: Step,
+    replicas: readonly number[] = this.route.replicas,
+  ): void {
+    let waitMs = hedgeMsMin
+    for (const replica of replicas) waitMs = Math.max(waitMs, this.host.peers.linkTo(replica).hedgeMs)
+    const dueAtMs = onBeat(now.monoMs + waitMs)
+    if (this.#askedAtMs >= 0 && this.#followedAtMs < 0) this.#followedAtMs = now.monoMs
+    this.#askedAtMs = now.monoMs
     for (const pending of calls) {
       pending.dueAtMs = dueAtMs
       this.wakeAtMs = Math.min(this.wakeAtMs, dueAtMs, pending.deadlineMs)

@@ -23,7 +23,7 @@ import { PutBatch } from './put-batch.ts'
 import { RegisterBatch } from './register-batch.ts'
 import { RestoreBatch } from './restore-batch.ts'
 import { routeOf, type BatchCall, type Route } from './route.ts'
-import { sizeOf } from './write-batch.ts'
+import { sizeOf } from '../model/records/record-size.ts'
 
 /** Ids for each batch. The number is odd, so that the lowest bits of ids vary (requests/replay-guard.ts). */
 const STRIDE = BATCH_KEYS_MAX + 1
@@ -92,8 +92,12 @@ export class Batcher {
     const lane = this.#laneOf(call, now)
     if (lane === undefined || (held !== undefined && held.list.replicas !== lane.route.list.replicas)) return 0
     const { route } = lane
-    // A large value travels alone, so that no frame outgrows its limit by the others.
-    if (call.kind === 'put' && (call.value?.length ?? 0) >= BATCH_BYTES) this.#seal(now, step)
+    if (call.kind === 'put' && (call.value?.length ?? 0) >= BATCH_BYTES) {
+      // The dot requests of batches keep their order on a link, so all later ones would wait for this value.
+      if (route.first >= 0 && route.first !== route.view.local) return 0
+      // A large value travels alone, so that no frame outgrows its limit by the others.
+      this.#seal(now, step)
+    }
     for (const other of this.#open) {
       if (other !== lane.batch && mayComeFirst(other, call)) this.#seal(now, step)
     }
@@ -214,7 +218,7 @@ export class Batcher {
       if (operation !== undefined) this.#host.answered(operation, singleAnswer(answer, index), from, now, step)
     }
     if (batch === undefined) return
-    if (isTaken) peers.took(from, now.monoMs - batch.sentAtMs, now.monoMs)
+    if (isTaken) peers.took(from, now.monoMs - batch.firstAskedAtMs(from), now.monoMs)
     if (batch.size === 0) {
       this.#batches.delete(numberOf(batch.id))
       // After a burst V8 allocates this list in the old generation, where it would keep the results alive.

@@ -5,7 +5,7 @@
  * this process, it may report a dot while its disk is still flushing (ap/dot-reservation.ts). The others then flush at the
  * same time, and the call waits for its `written` as well. The write of a key with one replica ends with its dot.
  */
-import { isWrite, PutOperation, RESEND_MS, type PutPlan, type PutResult } from '../ap/put.ts'
+import { assignedRecord, hasLargeValue, isWrite, PutOperation, type PutPlan, type PutResult } from '../ap/put.ts'
 import {
   clockContext,
   joinContexts,
@@ -22,7 +22,9 @@ import type { Operation } from '../requests/operation.ts'
 import type { Receipt } from '../requests/receipt.ts'
 import type { BatchAnswer, Pending } from './batch.ts'
 import type { Route } from './route.ts'
-import { sizeOfContext, WriteBatch } from './write-batch.ts'
+import { sizeOfContext } from '../model/records/record-size.ts'
+import { WriteBatch } from './write-batch.ts'
+import { STORE_MS } from '../peers/link-estimate.ts'
 
 export class PendingPut implements Pending, PutResult {
   readonly kind = 'put'
@@ -113,7 +115,7 @@ export class PutBatch extends WriteBatch<PendingPut> {
       entries,
     })
     // No message is lost within a process, and no other replica may be asked, so an early timer would be of no use.
-    this.asked(calls, isLocal ? RESEND_MS : 0, now, step)
+    this.asked(calls, isLocal || entries.some(hasLargeValue) ? STORE_MS : 0, now, step, route.replicas.slice(0, 1))
   }
 
   #sendRecords(now: Now, step: Step): void {
@@ -144,7 +146,7 @@ export class PutBatch extends WriteBatch<PendingPut> {
     pending.actor = actor
     pending.counter = counter
     if (answer.isUnflushed !== true) pending.answered = 1 << position
-    pending.assigned = record
+    pending.assigned = assignedRecord(answer, pending.plan as PutPlan)
     if (route.replicas.length === 1) this.succeed(pending, route.settles(pending.answered), step)
     else this.unsent.push(answer.id - this.id)
     return true

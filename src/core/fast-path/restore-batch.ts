@@ -53,7 +53,7 @@ export class RestoreBatch extends WriteBatch<PendingRestore> {
     route.readers.forEach((to, index) =>
       step.send(to, { kind: 'read-many', id, round: 0, keyspace, digest: index > 0, entries }),
     )
-    this.asked(entries, 0, now, step)
+    this.asked(entries, 0, now, step, this.route.readers)
   }
 
   override take(

@@ -1,13 +1,10 @@
 /** What batches of puts and of restores share: their records leave in as few messages as possible. */
-import { RESEND_MS } from '../ap/put.ts'
-import type { CausalContext } from '../model/records/causal-context.ts'
+import { STORE_MS } from '../peers/link-estimate.ts'
+import { sizeOf } from '../model/records/record-size.ts'
 import type { StoredRecord } from '../model/records/record.ts'
 import type { WriteMany } from '../protocol/message.ts'
 import type { Now, Step } from '../protocol/step.ts'
 import { Batch, BATCH_BYTES, type Pending } from './batch.ts'
-
-/** About what a sibling takes beside its writer and its value. */
-const SIBLING_BYTES = 40
 
 export interface PendingWrite extends Pending {
   readonly record: StoredRecord | undefined
@@ -39,19 +36,7 @@ export abstract class WriteBatch<Call extends PendingWrite> extends Batch<Call> 
         const asOf = this.host.peers.asOf(to, (calls[0] as Call).startedAtMs, now.monoMs)
         step.send(to, { kind: 'write-many', id: this.id + first, round: 0, keyspace, asOf, asksBeside, entries })
       }
-      this.asked(calls, RESEND_MS, now, step)
+      this.asked(calls, STORE_MS, now, step, replicas)
     }
   }
-}
-
-/** A record can be much larger than its request: it has the state that a change has led to, and all that it replaces. */
-export function sizeOf(record: StoredRecord | undefined): number {
-  if (record?.kind !== 'dotted') return record?.kind === 'lww' ? (record.value?.length ?? 0) : 0
-  let bytes = sizeOfContext(record.context)
-  for (const { value, by } of record.siblings) bytes += SIBLING_BYTES + (by?.length ?? 0) + (value?.length ?? 0)
-  return bytes
-}
-
-export function sizeOfContext({ vector, cloud }: CausalContext): number {
-  return Float64Array.BYTES_PER_ELEMENT * (vector.length + cloud.length)
 }

@@ -197,11 +197,19 @@ export class ForwardedOperation extends RegisterWrite {
   }
 
   override hedge(turn: Turn): void {
-    if (this.stage === 'sent') turn.queue()
+    if (this.stage === 'sent' && !this.#mayBeAnswered(turn)) turn.queue()
     if (this.stage !== 'waiting') return
     // No voter campaigns for a keyspace that the replicas have forgotten, or that was dropped.
     const { definition, name } = this.plan.keyspace
     turn.send(turn.view.usable, { kind: 'open', id: 0, round: 0, name, definition, confirmed: true })
+  }
+
+  #mayBeAnswered(turn: Turn): boolean {
+    return (turn.view.usable & (1 << this.#position)) !== 0 && turn.isUnderWay(this.#position)
+  }
+
+  override get outlastsLostLinks(): boolean {
+    return true
   }
 
   override proposed(verdict: Verdict, as: ProposedAs | undefined): void {

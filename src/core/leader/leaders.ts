@@ -420,6 +420,7 @@ export class Leaders implements LeaderSearch {
     if (now.monoMs < operation.notBeforeMs) return
     led.waiting.delete(operation)
     operation.submit({ leader, to, via, serial: ++this.#serial }, step)
+    operation.sentAtMs[operation.list.replicas.indexOf(via)] = now.monoMs
   }
 
   #serveHere(lead: KeyspaceLeader, operation: ForwardedOperation, now: Now, step: Step): void {

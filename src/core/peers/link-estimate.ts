@@ -32,12 +32,14 @@ export interface Congestion {
 export const NO_CONGESTION: Congestion = { lagMs: 0, isReceiving: false }
 
 export class LinkEstimate {
-  /** The smoothed round trip of pings and calls, with the time in queues; 0 before the first answer. */
+  /** The smoothed round trip of pings and calls, with the time in queues and of overdue answers; 0 before the first answer. */
   latencyMs = 0
   /** The round trip without queues; 0 before the first answer to a ping. */
   leastMs = 0
   /** The host keeps this up to date. */
   congestion: Congestion = NO_CONGESTION
+  /** As `latencyMs`, but only of answers that have come. */
+  #meanMs = 0
   #deviationMs = 0
   readonly #least = new RecentMinimum(LEAST_MS)
   /** When the last ping was sent, and when the first one that has no answer yet. */
@@ -47,18 +49,18 @@ export class LinkEstimate {
 
   /** Nearly all answers arrive within this time. After it, a call may ask another replica. */
   get hedgeMs(): number {
-    const usualMs = this.latencyMs + Math.max(4 * this.#deviationMs, MARGIN_SHARE * this.latencyMs)
+    const usualMs = this.#meanMs + Math.max(4 * this.#deviationMs, MARGIN_SHARE * this.#meanMs)
     return Math.min(this.leastMs + HEDGE_MS_MAX, Math.max(HEDGE_MS_MIN, usualMs))
   }
 
   /** The least time after which a request without an answer is sent again over the same connection. The sender backs off from it. */
   get resendMs(): number {
-    return Math.max(this.hedgeMs, 2 * this.latencyMs) + this.congestion.lagMs
+    return Math.max(this.hedgeMs, 2 * this.#meanMs) + this.congestion.lagMs
   }
 
   /** Whether a request without an answer has to count as lost: its connection has ended, or it cannot be waiting in a queue. */
   isLost(sentAtMs: number, nowMs: number): boolean {
-    if (sentAtMs <= this.#brokeAtMs) return true
+    if (sentAtMs < this.#brokeAtMs) return true
     return nowMs - sentAtMs >= this.resendMs && this.silentMs(nowMs) <= this.hedgeMs
   }
 
@@ -88,7 +90,9 @@ export class LinkEstimate {
     if (sentAtMs >= this.#unansweredAtMs) this.#unansweredAtMs = this.isLastPing(sentAtMs) ? Infinity : this.#pingedAtMs
     const tookMs = nowMs - sentAtMs
     if (this.latencyMs === 0) this.latencyMs = tookMs
-    this.#deviationMs += (Math.abs(tookMs - this.latencyMs) - this.#deviationMs) * DEVIATION_SMOOTHING
+    if (this.#meanMs === 0) this.#meanMs = tookMs
+    this.#deviationMs += (Math.abs(tookMs - this.#meanMs) - this.#deviationMs) * DEVIATION_SMOOTHING
+    this.#meanMs += (tookMs - this.#meanMs) * SMOOTHING
     this.latencyMs += (tookMs - this.latencyMs) * SMOOTHING
   }
 

@@ -29,6 +29,8 @@ const CAPABILITIES = {
   'chained-updates': '0.5.0',
   'relayed-calls': '0.5.0',
   'collection-progress': '0.5.0',
+  segments: '0.5.0',
+  'omitted-echoes': '0.5.0',
 } as const
 
 export type Capability = keyof typeof CAPABILITIES

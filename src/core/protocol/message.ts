@@ -145,7 +145,12 @@ export interface Assigned extends Numbered {
   readonly record: StoredRecord | undefined
   /** The write is not on disk yet, and `written` follows when it is. Only within a process (ap/dot-reservation.ts). */
   readonly isUnflushed?: boolean
+  /** True if the record has just the value of the request, and that is not small. A link then sends an empty value in its place. */
+  readonly isEcho?: boolean
 }
+
+/** A value below this size fits into a packet, so that sending it once more costs next to nothing. */
+export const SMALL_VALUE_BYTES = 1_024
 
 /** Requests for many keys (batch-message.ts). The id is that of the first key. */
 interface BatchHead extends Numbered {

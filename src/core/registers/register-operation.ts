@@ -72,6 +72,11 @@ export function missingReplicas(
   return choose(quorum, others, expected)
 }
 
+/** Whether the quorum is there once the connections that have just broken are replaced. */
+export function mayReconnect({ quorum, answered, failed }: Operation, { view, interrupted }: Turn): boolean {
+  return interrupted !== 0 && quorum.met(answered | (view.usable & ~failed) | interrupted)
+}
+
 /** An operation's view of the round that serves it. */
 export interface Round extends Pick<Operation, 'quorum' | 'asked' | 'answered' | 'failed' | 'refusals' | 'waitingFor'> {
   /** The receipt of an operation that this round served. */

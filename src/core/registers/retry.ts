@@ -4,11 +4,6 @@
 
 /** Phase 1 asks one more replica after this time. A promise is a disk write, so this is longer than for a read. */
 export const PREPARE_HEDGE_MS = 50
-/**
- * Phase 2 repeats its request after this time. All replicas have been asked, over links that report when they break, so
- * only a request that was lost without a trace is missing.
- */
-export const ACCEPT_RETRY_MS = 500
 /** A preempted round that cannot be won ends this soon at the earliest, so that the other acceptors can answer. */
 export const PREEMPTED_MS_MIN = 10
 

@@ -88,6 +88,10 @@ export abstract class Operation {
   round = 0
   /** Milliseconds until each position's first answer. */
   readonly tookMs: number[]
+  /** By position: when the request was sent that the replica has yet to answer. */
+  readonly sentAtMs: (number | undefined)[] = []
+  /** True once a request was repeated, so that an answer may be that of either copy. */
+  hasRepeated = false
   list: PreferenceList
   /** Why positions refused. Created with the first refusal. */
   refusals: Map<number, Refusal> | undefined = undefined
@@ -127,9 +131,12 @@ export abstract class Operation {
   /** If it failed because too few replicas can be reached: the positions that can. */
   #reached: number | undefined = undefined
 
-  /** Takes over a call from a batch, with the response times so far. */
-  resume(tookMs: readonly number[]): void {
-    for (let position = 0; position < tookMs.length; position++) this.tookMs[position] = tookMs[position] as number
+  /** Takes over a call from a batch, with the response times so far and the time of its last requests. */
+  resume(tookMs: readonly number[], sentAtMs: number): void {
+    for (let position = 0; position < tookMs.length; position++) {
+      this.tookMs[position] = tookMs[position] as number
+      if (this.wasAsked(position) && !this.hasAnswered(position)) this.sentAtMs[position] = sentAtMs
+    }
   }
 
   get timeoutMs(): number {
@@ -143,6 +150,11 @@ export abstract class Operation {
 
   /** Whether its round trips are samples for predictions. */
   get isSampled(): boolean {
+    return false
+  }
+
+  /** True if it has to hear of a lost link at once, and then waits by itself (coordinator/interruptions.ts). */
+  get outlastsLostLinks(): boolean {
     return false
   }
 
@@ -187,7 +199,7 @@ export abstract class Operation {
 
   /** The link to a replica is gone, so it cannot answer any more. */
   abstract lost(position: number, turn: Turn): void
-  /** Repeats the request to a replica that has just learned the keyspace. */
+  /** Repeats the request to a replica that has just learned the keyspace, or has a new connection. */
   abstract again(position: number, turn: Turn): void
   /** Answers are overdue: asks further replicas, or repeats requests. */
   abstract hedge(turn: Turn): void

@@ -28,7 +28,7 @@ import { NO_RECORD, type EncodedRecords } from '../storage/storage.ts'
 import { ordinalOf } from '../../core/model/records/actor.ts'
 import { invariant } from '../../core/base/invariant.ts'
 import { UNFLUSHED } from '../../core/requests/operation-name.ts'
-import type { Assigned, AssignMany } from '../../core/protocol/message.ts'
+import { SMALL_VALUE_BYTES, type Assigned, type AssignMany } from '../../core/protocol/message.ts'
 
 /** What stands behind the key of a request for a dot, before the context. */
 const ASSIGN = { opAt: 0, atAt: 8, vectorAt: 18 } as const
@@ -269,14 +269,20 @@ export class FastSiblings {
     asker: Asker | OwnAsker,
   ): void {
     const { outbox, written } = asker
-    if (outbox === undefined || written.hold !== undefined) {
+    const mayEcho = assigned.recordAt >= 0 && this.#built.length - assigned.recordAt >= SMALL_VALUE_BYTES
+    if (outbox === undefined || written.hold !== undefined || mayEcho) {
       const { id, round } = request
       const { actor, counter, floor, recordAt } = assigned
       const record = recordAt < 0 ? undefined : readRecord(new ByteReader(this.#built.copy(recordAt)), this.#limits)
       if (asker.outbox === undefined && assigned.isUnflushed === true) {
         asker.unflushed({ kind: 'assigned', id, round, actor, counter, floor, record, isUnflushed: true })
         written.addWritten(id, round)
-      } else written.hold?.({ kind: 'assigned', id, round, actor, counter, floor, record })
+        return
+      }
+      const isEcho = record?.kind === 'dotted' && (record.siblings[0]?.value?.length ?? 0) >= SMALL_VALUE_BYTES
+      const answer = { kind: 'assigned', id, round, actor, counter, floor, record, isEcho } as const
+      if (written.hold === undefined) outbox?.add(answer)
+      else written.hold(answer)
       return
     }
     const writer = outbox.begin()

@@ -24,3 +24,10 @@ export function withoutChecksum(bytes: Buffer): Buffer | undefined {
   const frame = bytes.subarray(0, length)
   return crc32(frame) === bytes.readUInt32LE(length) ? frame : undefined
 }
+
+/** Puts the checksum of the bytes before them into the last four. */
+export function sealed(bytes: Buffer): Buffer {
+  const length = bytes.length - CHECKSUM_BYTES
+  bytes.writeUInt32LE(crc32(bytes.subarray(0, length)), length)
+  return bytes
+}

@@ -46,6 +46,11 @@ export function isGoodbye(code: number): boolean {
   return code === CLOSE.goingAway || code === CLOSE.drained
 }
 
+/** Whether something between the two processes may have closed the link. Only processes of quorate use the other codes. */
+export function mayBeProxy(code: number): boolean {
+  return code < CLOSE.handshakeTimeout
+}
+
 /** The close codes of handshake refusals. */
 type RefusalCode = (typeof CLOSE)[
   | 'malformed'

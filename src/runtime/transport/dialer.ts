@@ -21,6 +21,8 @@ import { StepDeadline } from './step-deadline.ts'
 import type { Dialer, DialFailure, DialOptions, Link, LinkEnd, TransportLimits } from './transport.ts'
 import { openWebSocket } from './websocket.ts'
 import { untrimmedOf, usedOf } from './key-id.ts'
+import { PathProbe } from './path-probe.ts'
+import { hasCapability } from '../../core/protocol/features.ts'
 
 /** Starts to dial, and never gives up. Throws `QUORATE_INVALID_OPTION` for invalid options. */
 export function dial(options: DialOptions): Dialer {
@@ -69,6 +71,7 @@ class WebSocketDialer implements Dialer {
   #stepsMax = 0
   readonly #options: DialOptions
   readonly #limits: TransportLimits
+  readonly #probe: PathProbe
   #ws: WebSocket | undefined
   #connection: Connection | undefined
   #link: Link | undefined
@@ -96,6 +99,14 @@ class WebSocketDialer implements Dialer {
     this.#limits = resolveLimits(options.limits)
     this.remoteId = options.remoteId
     this.url = options.url
+    this.#probe = new PathProbe({
+      open: () => openWebSocket(this.url, this.#limits, { tls: options.tls?.(), by: options.local.id }),
+      timeoutMs: this.#limits.handshakeMsMax,
+      onDead: (connection) => {
+        this.#isRedialing = true
+        connection.abort(CLOSE.normal, 'the connection went silent, while a new one gets through')
+      },
+    })
     this.#dial()
   }
 
@@ -120,8 +131,16 @@ class WebSocketDialer implements Dialer {
     }
   }
 
+  doubt(): boolean {
+    const connection = this.#link && this.#connection
+    // The previous release is silent while it receives a large frame, and an injected cut lets new connections open.
+    if (connection === undefined || !hasCapability(connection.revision, 'segments')) return false
+    return !this.#closed && this.#options.faults?.quiet !== false && this.#probe.start(connection)
+  }
+
   close(): Promise<void> {
     this.#closed = true
+    this.#probe.stop()
     clearTimeout(this.#retry)
     if (this.#ws === undefined) return Promise.resolve()
     const gone = new Promise<void>((resolve) => this.#closeWaiters.push(resolve))
@@ -285,6 +304,7 @@ class WebSocketDialer implements Dialer {
   #ended(connection: Connection, end: LinkEnd, refusal: HandshakeRefusal | undefined): void {
     this.#link = undefined
     this.#connection = undefined
+    this.#probe.stop()
     if (refusal?.closeCode === CLOSE.notEncrypted && this.#redialToggled()) return
     if (refusal?.closeCode === CLOSE.secretWrong && this.#redialUntrimmed()) return
     // A short-lived link counts as a failure, so that a flapping one is not redialed without backoff.

@@ -60,22 +60,20 @@ export class LinkFaults {
 /** The poll interval for delayed frames, so that they do not wait out the delay of a cleared rule. */
 const POLL_MS = 50
 
+type Write = (frame: Uint8Array) => void
+
 /** The send side of one link, with the faults applied. The caller closes it with the link. */
 export class FaultyOutlet {
   readonly #faults: LinkFaults
   readonly #from: string
-  readonly #write: (frame: Uint8Array) => void
-  readonly #held: { readonly frame: Uint8Array; readonly sentAt: number }[] = []
+  readonly #write: Write
+  readonly #held: { readonly frame: Uint8Array; readonly sentAt: number; readonly write: Write }[] = []
   #heldBytes = 0
   #timer: NodeJS.Timeout | undefined
   /** The peer's id. No rule applies until it is known. */
   to: string | undefined
 
-  constructor(options: {
-    readonly faults: LinkFaults
-    readonly from: string
-    readonly write: (frame: Uint8Array) => void
-  }) {
+  constructor(options: { readonly faults: LinkFaults; readonly from: string; readonly write: Write }) {
     this.#faults = options.faults
     this.#from = options.from
     this.#write = options.write
@@ -90,12 +88,16 @@ export class FaultyOutlet {
     return this.to !== undefined && this.#faults.isCut({ from: this.#from, to: this.to })
   }
 
-  send(frame: Uint8Array): void {
-    if (this.#held.length === 0 && (this.to === undefined || this.#faults.quiet)) {
-      this.#write(frame)
-      return
-    }
-    this.#held.push({ frame, sentAt: performance.now() })
+  /** Whether a frame would be written at once. */
+  get isClear(): boolean {
+    if (this.#held.length > 0) return false
+    if (this.to === undefined || this.#faults.quiet) return true
+    return !this.isCut && this.#faults.delayMs({ from: this.#from, to: this.to }) === 0
+  }
+
+  send(frame: Uint8Array, write: Write = this.#write): void {
+    if (this.isClear) return write(frame)
+    this.#held.push({ frame, sentAt: performance.now(), write })
     this.#heldBytes += frame.length
     this.#release()
   }
@@ -113,11 +115,11 @@ export class FaultyOutlet {
     const delayMs = this.to === undefined ? 0 : this.#faults.delayMs({ from: this.#from, to: this.to })
     const cut = this.isCut
     let released = 0
-    for (const { frame, sentAt } of this.#held) {
+    for (const { frame, sentAt, write } of this.#held) {
       if (sentAt + delayMs > now) break
       released++
       this.#heldBytes -= frame.length
-      if (!cut) this.#write(frame)
+      if (!cut) write(frame)
     }
     this.#held.splice(0, released)
     const next = this.#held[0]

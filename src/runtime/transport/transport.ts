@@ -11,6 +11,8 @@ import type { QuorateError } from '../../core/base/errors.ts'
 import type { Certificates } from './certificates.ts'
 import type { LinkFaults } from './faults.ts'
 import type { Secret } from './key-id.ts'
+import type { Congestion } from '../../core/peers/link-estimate.ts'
+import type { Cargo } from '../../core/peers/send-queue.ts'
 
 /** The identity of one end of a link. */
 export interface LinkIdentity {
@@ -70,13 +72,16 @@ export interface Link {
   readonly bufferedBytes: number
   /** Total bytes received and sent. The count rises while a large frame is in transit. */
   readonly movedBytes?: number
+  /** Omitted by a network without queues. */
+  readonly congestion?: Congestion
   /** The largest frame that `send` takes. */
   readonly frameBytesMax: number
   /**
    * Sends a frame, or returns false: the buffer is full, the frame is too large, or the link is down. Nothing of a
    * refused frame is sent, so the caller may report it as certainly not sent. The link copies the bytes.
+   * A frame without a cargo takes the lane of calls.
    */
-  send(frame: Uint8Array): boolean
+  send(frame: Uint8Array, cargo?: Cargo): boolean
   /**
    * Closes the link with a valid WebSocket close code: 1000 to 1014 except 1004 to 1006, or 3000 to 4999. No more
    * frames are delivered, and `down` is called once the socket has closed, never synchronously. If the peer has closed
@@ -168,6 +173,8 @@ export interface Dialer {
    * progress is restarted, since its frames may have been lost.
    */
   hasten?(how: { readonly anew: boolean }): void
+  /** The link is silent. The dialer replaces it if a new connection gets through. Returns whether it has begun to try one. */
+  doubt?(): boolean
   /** Ends the link and all attempts, and waits until the socket is gone. Idempotent. */
   close(): Promise<void>
 }

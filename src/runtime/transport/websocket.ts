@@ -15,6 +15,7 @@ import type { EncryptedConnection } from './encryption.ts'
 import type { TransportLimits } from './transport.ts'
 import { userAgentOf } from './user-agent.ts'
 import { WebSocket, WebSocketServer } from './ws.ts'
+import { SEGMENT_HEAD_BYTES } from './segments.ts'
 
 /** The time that a closed connection waits for the peer's close frame. */
 const CLOSE_MS = 1000
@@ -32,7 +33,7 @@ function sharedOptions({ frameBytesMax }: TransportLimits): SharedOptions {
   return {
     perMessageDeflate: false,
     autoPong: false,
-    maxPayload: frameBytesMax + CHECKSUM_BYTES,
+    maxPayload: frameBytesMax + SEGMENT_HEAD_BYTES + CHECKSUM_BYTES,
     // Text frames are refused anyway.
     skipUTF8Validation: true,
     closeTimeout: CLOSE_MS,

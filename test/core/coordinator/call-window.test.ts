@@ -1,9 +1,16 @@
 /** The limit on sent calls, when pings return at once and only the calls show how busy the replicas are. */
 import { expect, test } from 'vitest'
 import { CallWindow } from '../../../src/core/coordinator/call-window.ts'
+import { LinkEstimate } from '../../../src/core/peers/link-estimate.ts'
 
 class Bench {
-  readonly window = new CallWindow({ replicas: 3, peers: { local: -1 }, heartbeatMs: 1_000, inFlightMax: 8_192 })
+  readonly #link = new LinkEstimate()
+  readonly window = new CallWindow({
+    replicas: 3,
+    peers: { local: -1, linkTo: () => this.#link },
+    heartbeatMs: 1_000,
+    inFlightMax: 8_192,
+  })
   #nowMs = 0
 
   constructor() {
@@ -15,7 +22,7 @@ class Bench {
     for (let call = 0; call < calls; call++) this.window.admitted()
     const sentAtMs = (this.#nowMs += afterMs)
     for (const replica of [0, 1, 2]) {
-      this.window.pinged(replica, sentAtMs)
+      this.#link.ponged(sentAtMs, sentAtMs + pingMs)
       this.window.ponged(replica, { sentAtMs, nowMs: sentAtMs + pingMs, isNeeded: true, responseMs })
     }
     return this.window.limit

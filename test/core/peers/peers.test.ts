@@ -161,10 +161,20 @@ describe('who is slow', () => {
     ['all slow alike', [900, 1_000, 1_100, 1_200], ''],
   ] as const)('%s: %j', ([, times, slow]) => {
     const { subject, step } = peers()
-    for (const [replica, ms] of times.entries()) ponged(subject, replica, { sentAtMs: 2_000 - ms, nowMs: 2_000 }, step)
+    for (const [replica, ms] of times.entries()) {
+      ponged(subject, replica, { sentAtMs: 2_000 - times[0], nowMs: 2_000 }, step)
+      for (let call = 0; call < 100; call++) subject.took(replica, ms, 2_000)
+    }
     const mask = subject.view(everybody, 2_000).slow
     const names = everybody.replicas.filter((_, position) => mask & (1 << position)).map((replica) => 'abcd'[replica])
     expect(new Set(names)).toEqual(new Set(slow))
+  })
+
+  test('a replica that is farther away by more than a quarter: is slow, though it answers at once', () => {
+    const { subject, step } = peers()
+    for (const [replica, ms] of [70, 75, 90, 150].entries())
+      ponged(subject, replica, { sentAtMs: 2_000 - ms, nowMs: 2_000 }, step)
+    expect(subject.view(everybody, 2_000).slow).toBe(1 << everybody.replicas.indexOf(3))
   })
 
   test('the replica in this process, which answers at once, is no measure for the others', () => {
@@ -176,30 +186,6 @@ describe('who is slow', () => {
   })
 
   test('no replica can be reached: none is slow', () => expect(peers().subject.view(everybody, 0).slow).toBe(0))
-})
-
-describe('pauseFraction', () => {
-  test('without experience: the least', () => expect(peers().subject.hedgeTimeoutMs()).toBe(10))
-
-  test('steady answers: about their time, once the deviation has settled', () => {
-    const { subject } = peers()
-    for (let i = 0; i < 500; i++) subject.took(1, 50, 1_000)
-    expect(subject.hedgeTimeoutMs()).toBeCloseTo(50, 0)
-  })
-
-  test('answers that scatter: more than their mean', () => {
-    const { subject } = peers()
-    for (let i = 0; i < 500; i++) subject.took(1, i % 2 === 0 ? 20 : 80, 1_000)
-    expect(subject.hedgeTimeoutMs()).toBeGreaterThan(120)
-  })
-
-  test('very slow answers: a second and no more; the local replica teaches nothing', () => {
-    const { subject } = peers(0)
-    for (let i = 0; i < 500; i++) subject.took(0, 500, 1_000)
-    expect(subject.hedgeTimeoutMs()).toBe(10)
-    for (let i = 0; i < 500; i++) subject.took(1, 60_000, 100_000)
-    expect(subject.hedgeTimeoutMs()).toBe(1_000)
-  })
 })
 
 describe('what observers are told', () => {

@@ -88,8 +88,7 @@ describe('delay', () => {
     faults.delay({ from: 'a', to: 'b', ms: 60 })
     const sentAt = performance.now()
     for (const text of ['one', 'two', 'three']) say(atDialer, text)
-    // Each has four bytes of checksum.
-    expect(atDialer.bufferedBytes).toBe(11 + 3 * 4)
+    expect(atDialer.bufferedBytes).toBe('onetwothree'.length)
     expect((await listener.watcher.next('frame')).toString()).toBe('one')
     expect(performance.now() - sentAt).toBeGreaterThanOrEqual(60)
     expect((await listener.watcher.next('frame')).toString()).toBe('two')

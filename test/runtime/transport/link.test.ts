@@ -17,6 +17,7 @@ import {
   stranger,
   until,
 } from './harness.ts'
+import { ACKNOWLEDGEMENT } from '../../../src/runtime/transport/segments.ts'
 
 afterEach(closeAll)
 
@@ -98,7 +99,7 @@ describe('link', () => {
     const link = await listener.watcher.next('up')
     ws.pause()
     const frame = new Uint8Array(65_536)
-    // The system's own buffers take some megabytes before the queue begins to fill.
+    ws.on('message', () => ws.send(withChecksum(ACKNOWLEDGEMENT)))
     await until(() => !link.send(frame))
     expect(link.bufferedBytes).toBeGreaterThan(limits.queueBytesMax - 2 * frame.length)
     expect(link.bufferedBytes).toBeLessThanOrEqual(limits.queueBytesMax + 1024)

@@ -10,7 +10,7 @@ export function withEmptyValues({ keyspace, key, record }: RecordWrite): RecordW
   return { keyspace, key, record: emptied(record) }
 }
 
-function emptied(record: StoredRecord): StoredRecord {
+export function emptied(record: StoredRecord): StoredRecord {
   if (record.kind === 'dotted') {
     const { context, siblings, replaced } = record
     return { kind: 'dotted', context, siblings: siblings.map(emptiedSibling), replaced }
