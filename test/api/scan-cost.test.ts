@@ -57,8 +57,9 @@ test('a scan of 24 members: a key comes from two of its replicas, about once eac
   const sent = received()
   expect(await listOf(map.keys())).toEqual(KEYS)
   const copies = new Set(sent().map(({ position, key }) => `${position} ${key}`))
-  expect(sent().length / copies.size).toBeLessThanOrEqual(1.1)
-  expect(copies.size).toBe(2 * KEYS.length)
+  // The keys after the end of a page come again with the next one, from whichever members are the nearest by then.
+  expect(sent().length / (2 * KEYS.length)).toBeLessThanOrEqual(1.1)
+  expect(copies.size).toBeGreaterThanOrEqual(2 * KEYS.length)
   expect(await listOf(map.keys({ limit: 10 }))).toEqual(KEYS.slice(0, 10))
 })
 

@@ -179,8 +179,8 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
   {
     name: 'erased-dots-unsent',
     file: 'core/ap/dot-assigner.ts',
-    before: 'counter, floor: skipped, record })',
-    after: 'counter, floor: 0, record })',
+    before: 'counter, floor: skipped, record, ...echo })',
+    after: 'counter, floor: 0, record, ...echo })',
     breaks: 'the replica that assigns a dot tells the coordinator which dots were removed',
     tests: TOMBSTONE_GC,
   },

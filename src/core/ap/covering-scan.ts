@@ -1,7 +1,7 @@
 /** The base of both kinds of scan: it asks members until a read quorum of every key's replicas has answered. */
 import type { Outcome } from '../base/errors.ts'
 import type { PreferenceList } from '../model/membership/placement.ts'
-import { isIn, NO_MEMBERS, only, type MemberQuorum, type MemberSet } from '../model/membership/member-set.ts'
+import { isIn, NO_MEMBERS, only, setOf, type MemberQuorum, type MemberSet } from '../model/membership/member-set.ts'
 import type { Level } from '../model/quorum/level.ts'
 import type { Scan, ScanLive } from '../protocol/message.ts'
 import { CoverQuorum } from '../requests/cover-quorum.ts'
@@ -9,7 +9,6 @@ import type { Keyspace } from '../requests/keyspace.ts'
 import type { Turn } from '../requests/turn.ts'
 import { WideOperation } from '../requests/wide-operation.ts'
 import { whyUnreadable } from '../model/membership/owed-writes.ts'
-import type { RefusalCode } from '../protocol/refusal.ts'
 
 export interface ScanPlan {
   readonly keyspace: Keyspace
@@ -49,6 +48,7 @@ export abstract class CoveringScan extends WideOperation {
     const omitsValues = this.plan.omitsValues === true
     this.members.asked |= this.at(position)
     turn.sendTo(position, omitsValues ? { ...request, omitsValues } : request)
+    turn.restartHedgeTimer()
   }
 
   /** A long page takes longer than the reads that measure round trips, and a repeated request reads it again. */
@@ -83,11 +83,6 @@ export abstract class CoveringScan extends WideOperation {
     if (!this.hasAnswered(position)) this.#askFurther(turn)
   }
 
-  /** A replica reads only so many pages at a time. It is asked again when answers are overdue. */
-  override refused(position: number, code: RefusalCode, turn: Turn): void {
-    if (code !== 'overloaded') this.lost(position, turn)
-  }
-
   override again(position: number, turn: Turn): void {
     this.ask(position, turn)
   }
@@ -106,6 +101,11 @@ export abstract class CoveringScan extends WideOperation {
     return 'too few replicas answered'
   }
 
+  /** A replica reads only so many pages at a time. If the scan needs it, it is asked again when answers are overdue. */
+  get #overloaded(): MemberSet {
+    return this.where((position) => this.refusals?.get(position)?.code === 'overloaded')
+  }
+
   #askEach(members: MemberSet, turn: Turn): void {
     for (const [position, member] of this.list.replicas.entries()) if (isIn(members, member)) this.ask(position, turn)
   }
@@ -120,6 +120,7 @@ export abstract class CoveringScan extends WideOperation {
       usable.filter((member) => !isIn(sure | failed, member)),
       sure,
     )
+    if (more === undefined && this.needs.met(sure | (setOf(usable) & (~failed | this.#overloaded)))) return
     if (more === undefined) return this.outOfReach('too few replicas can be reached', turn)
     if (asked === NO_MEMBERS && this.round === 0) this.divide(more)
     this.#askEach(more, turn)

@@ -30,6 +30,11 @@ export interface Waiting {
 }
 
 export interface Segment {
+  /** Segments and frames are numbered in the order in which they were made. */
+  readonly number: number
+  readonly frame: number
+  /** Where its bytes begin in the frame. */
+  readonly offset: number
   readonly lane: Lane
   /** They are valid only during the call. */
   readonly bytes: Uint8Array
@@ -67,7 +72,9 @@ export class SendQueue {
   }
 
   /** Whether the caller may send a frame of this size as it is, which is the usual case. If not, it calls `add`. */
-  bypasses(sizeBytes: number): boolean {
+  bypasses(sizeBytes: number, lane: Lane): boolean {
+    // The acknowledgement of a heartbeat makes up for an earlier one that a proxy has dropped.
+    if (lane === LANE.control && this.#window.awaitsAcknowledgement) return false
     return this.sizeBytes === 0 && this.#window.takes(sizeBytes)
   }
 
@@ -90,11 +97,10 @@ export class SendQueue {
     frame.waiting = cargo.wait?.()
   }
 
-  /** Returns false if no segment was under way. */
-  acknowledged(nowMs: number): boolean {
-    if (!this.#window.acknowledged(nowMs)) return false
+  /** The peer has received the segments up to this one. */
+  acknowledged(number: number, nowMs: number): void {
+    this.#window.acknowledged(number, nowMs)
     this.#pump(nowMs)
-    return true
   }
 
   /** Discards frames for which no caller waits, the oldest first, until at most so many bytes are left. */
@@ -162,12 +168,14 @@ export class SendQueue {
     const frame = this.#lanes[lane][0] as Frame
     const isHerald = lane === LANE.values && !hasBegun(frame) && frame.sizeBytes > this.#window.segmentBytes
     const bytes = frame.rest.subarray(0, isHerald ? HERALD_BYTES : this.#window.segmentBytes)
+    const offset = frame.sizeBytes - frame.rest.length
     frame.rest = frame.rest.subarray(bytes.length)
     this.sizeBytes -= bytes.length
     if (frame.rest.length === 0) this.#remove(lane)
-    this.#window.sent({ bytes: bytes.length, isOfCalls: lane === LANE.calls, sinceMs: frame.sinceMs }, nowMs)
+    const sinceMs = lane === LANE.control ? Infinity : frame.sinceMs
+    const number = this.#window.sent({ bytes: bytes.length, isOfCalls: lane === LANE.calls, sinceMs }, nowMs)
     const lagMs = this.sizeBytes === 0 ? undefined : nowMs - this.#sinceMs
-    this.#write({ lane, bytes, frameBytes: frame.sizeBytes, lagMs })
+    this.#write({ number, frame: frame.serial, offset, lane, bytes, frameBytes: frame.sizeBytes, lagMs })
   }
 
   #remove(lane: Lane): void {

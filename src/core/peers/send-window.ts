@@ -36,7 +36,7 @@ interface Mark {
   /** The bytes that were under way with it. */
   readonly flightBytes: number
   readonly sentAtMs: number
-  /** When its frame was made. */
+  /** When its frame was made; `Infinity` for a heartbeat or a vote. */
   readonly sinceMs: number
   /** True if no other segment was under way. */
   readonly isAlone: boolean
@@ -66,6 +66,8 @@ export class SendWindow {
   #markedBytes = 0
   #acknowledgedBytes = 0
   readonly #marks: Mark[] = []
+  /** The number of the first mark. Numbers have 32 bits, and start over. */
+  #number = 0
   /** The round trip of a segment without a queue of this connection. */
   #baseMs = 0
   /** The last round trip, and the mean difference between two that follow each other (RFC 3550). */
@@ -83,8 +85,9 @@ export class SendWindow {
     return this.#marks.length === 0 || (!this.#isMeasuring && this.#sentBytes - this.#acknowledgedBytes < this.#bytes)
   }
 
+  /** Whether more than heartbeats and votes is under way. */
   get awaitsAcknowledgement(): boolean {
-    return this.#marks.length > 0
+    return this.#marks.some(({ sinceMs }) => sinceMs < Infinity)
   }
 
   /** Counts a frame that needs no acknowledgement of its own, or returns false. */
@@ -94,10 +97,11 @@ export class SendWindow {
     return true
   }
 
+  /** Returns the number of the segment. */
   sent(
     segment: { readonly bytes: number; readonly isOfCalls: boolean; readonly sinceMs: number },
     nowMs: number,
-  ): void {
+  ): number {
     const isAlone = this.#marks.length === 0
     const callBytes = segment.isOfCalls ? segment.bytes : 0
     if (isAlone && this.#isStale(nowMs)) this.#set(FIRST_BYTES, nowMs)
@@ -112,16 +116,21 @@ export class SendWindow {
       sinceMs: segment.sinceMs,
       isAlone,
     })
-    if (!isAlone || !this.#isMeasuring) return
-    this.#isMeasuring = false
-    // The whole window would leave in one burst.
-    this.#set(Math.max(BYTES_MIN, (this.#bytes * 2 * QUEUE_MS) / (this.#baseMs + 2 * QUEUE_MS)), nowMs)
+    if (isAlone && this.#isMeasuring) {
+      this.#isMeasuring = false
+      // The whole window would leave in one burst.
+      this.#set(Math.max(BYTES_MIN, (this.#bytes * 2 * QUEUE_MS) / (this.#baseMs + 2 * QUEUE_MS)), nowMs)
+    }
+    return (this.#number + this.#marks.length - 1) | 0
   }
 
-  /** The peer has received the oldest segment. Returns false if none was under way. */
-  acknowledged(nowMs: number): boolean {
-    const mark = this.#marks.shift()
-    if (mark === undefined) return false
+  /** The peer has received the segments up to this one. A number that is not under way changes nothing. */
+  acknowledged(number: number, nowMs: number): void {
+    const index = (number - this.#number) | 0
+    const mark = this.#marks[index]
+    if (mark === undefined) return
+    this.#number = (number + 1) | 0
+    for (const { callBytes } of this.#marks.splice(0, index + 1)) this.callBytes -= callBytes
     const tookMs = nowMs - mark.sentAtMs
     const isQueued = this.#measure(mark, nowMs)
     const step = { atMs: nowMs, bytes: mark.upToBytes - this.#acknowledgedBytes }
@@ -134,9 +143,7 @@ export class SendWindow {
     else if (bytes >= this.#bytes) this.#set(bytes, nowMs)
     else if (this.#isStale(nowMs)) this.#set(Math.max(Math.min(this.#bytes, FIRST_BYTES), bytes), nowMs)
     this.#acknowledgedBytes = mark.upToBytes
-    this.callBytes -= mark.callBytes
     this.#settling.add(mark.sinceMs, nowMs)
-    return true
   }
 
   /** Updates the base of the round trip, and returns whether this segment or its burst has waited in a queue. */

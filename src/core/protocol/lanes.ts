@@ -31,10 +31,34 @@ export type Fate = 'awaited' | 'ended' | 'abandoned'
 export type Review = 'send' | 'later' | 'drop'
 
 const CONTROL: ReadonlySet<string> = new Set([
-  ...['ping', 'pong', 'refusing', 'advertise', 'addresses', 'granted', 'announce', 'announced'],
-  ...['inform', 'replacements', 'replace', 'replaced', 'inform-members', 'members', 'inform-layout', 'layout'],
-  ...['reconfigure', 'reconfigured', 'propose', 'proposed', 'survey', 'surveyed'],
-  ...['ask-leader', 'pre-vote', 'vote', 'renew', 'resign', 'voter-response'],
+  'ping',
+  'pong',
+  'refusing',
+  'advertise',
+  'addresses',
+  'granted',
+  'announce',
+  'announced',
+  'inform',
+  'replacements',
+  'replace',
+  'replaced',
+  'inform-members',
+  'members',
+  'inform-layout',
+  'layout',
+  'reconfigure',
+  'reconfigured',
+  'propose',
+  'proposed',
+  'survey',
+  'surveyed',
+  'ask-leader',
+  'pre-vote',
+  'vote',
+  'renew',
+  'resign',
+  'voter-response',
 ])
 const COPIES: ReadonlySet<string> = new Set<Message['kind']>(['differing', 'transfer', 'transferred', 'offer'])
 /** The requests that are of use to their caller alone, and those that still make a copy when the call has ended. */

@@ -135,7 +135,7 @@ export abstract class Operation {
   resume(tookMs: readonly number[], sentAtMs: number): void {
     for (let position = 0; position < tookMs.length; position++) {
       this.tookMs[position] = tookMs[position] as number
-      if (this.wasAsked(position) && !this.hasAnswered(position)) this.sentAtMs[position] = sentAtMs
+      if (this.round === 0 && this.wasAsked(position) && !this.hasAnswered(position)) this.sentAtMs[position] = sentAtMs
     }
   }
 

@@ -1,37 +1,57 @@
 /**
  * The segments in which frames travel when a link is busy (core/peers/send-queue.ts), and how the receiver joins them.
  *
- * A segment is the byte 255, its lane, the size of its frame, the sender's lag, and its bytes. The receiver answers each with the
- * byte 255 alone. Any other WebSocket message is a whole frame.
+ * A segment is the byte 255, the fields of `AT`, and its bytes. The receiver answers with its first five bytes, which acknowledges
+ * all earlier segments too. Any other WebSocket message is a whole frame. A proxy that drops, doubles or reorders messages can only
+ * do the same to frames.
  */
 import type { Segment } from '../../core/peers/send-queue.ts'
 import { LANE } from '../../core/protocol/lanes.ts'
 
 export const SEGMENT_MARK = 0xff
-export const ACKNOWLEDGEMENT: Uint8Array = Uint8Array.of(SEGMENT_MARK)
-export const SEGMENT_HEAD_BYTES = 10
-const AT = { lane: 1, frameBytes: 2, lag: 6 } as const
+export const ACKNOWLEDGEMENT_BYTES = 5
+export const SEGMENT_HEAD_BYTES = 22
+const AT = { number: 1, lane: 5, frame: 6, frameBytes: 10, offset: 14, lag: 18 } as const
 /** A value no longer counts as arriving after this time without a segment. */
 const STANDSTILL_MS = 1_000
+/** The most frames of one lane that are incomplete at a time. More than one takes a proxy that reorders messages. */
+const BEGUN_MAX = 16
+
+interface Begun {
+  readonly frame: number
+  readonly bytes: Buffer
+  readonly offsets: Set<number>
+  filled: number
+}
 
 /** The bytes of a segment, followed by so many that are left for a checksum. */
-export function packSegment({ lane, bytes, frameBytes, lagMs }: Segment, spareBytes: number): Buffer {
+export function packSegment(segment: Segment, spareBytes: number): Buffer {
+  const { bytes, lagMs } = segment
   const packed = Buffer.allocUnsafe(SEGMENT_HEAD_BYTES + bytes.length + spareBytes)
   packed[0] = SEGMENT_MARK
-  packed[AT.lane] = lane
-  packed.writeUInt32LE(frameBytes, AT.frameBytes)
+  packed[AT.lane] = segment.lane
+  packed.writeInt32LE(segment.number, AT.number)
+  packed.writeInt32LE(segment.frame | 0, AT.frame)
+  packed.writeUInt32LE(segment.frameBytes, AT.frameBytes)
+  packed.writeUInt32LE(segment.offset, AT.offset)
   packed.writeUInt32LE(lagMs === undefined ? 0 : (Math.floor(lagMs) + 1) >>> 0, AT.lag)
   packed.set(bytes, SEGMENT_HEAD_BYTES)
   return packed
 }
 
+/** The number in a segment or an acknowledgement. */
+export function numberIn(message: Buffer): number {
+  return message.readInt32LE(AT.number)
+}
+
 export class Reassembly {
   readonly #frameBytesMax: number
-  /** By lane: the frame that has begun. */
-  readonly #begun: ({ readonly bytes: Buffer; filled: number; readonly sinceMs: number } | undefined)[] = []
+  /** By lane. */
+  readonly #begun: readonly Begun[][] = Object.values(LANE).map(() => [])
   /** Since when the oldest frame of the sender has waited there; `Infinity` if none does. */
   #waitsSinceMs = Infinity
-  #heardAtMs = -Infinity
+  /** When a segment of a value came, if more was to follow. */
+  #valueAtMs = -Infinity
 
   constructor(frameBytesMax: number) {
     this.#frameBytesMax = frameBytesMax
@@ -39,21 +59,33 @@ export class Reassembly {
 
   /** Returns the frame if this segment completes it, or what is wrong with the segment. */
   add(segment: Buffer, nowMs: number): Buffer | undefined | 'malformed' | 'tooLarge' {
-    const lane = segment[AT.lane] as number
-    if (segment.length < SEGMENT_HEAD_BYTES || lane > LANE.copies) return 'malformed'
+    const lane = this.#begun[segment[AT.lane] as number]
+    if (segment.length < SEGMENT_HEAD_BYTES || lane === undefined) return 'malformed'
     const frameBytes = segment.readUInt32LE(AT.frameBytes)
+    const offset = segment.readUInt32LE(AT.offset)
+    const bytes = segment.subarray(SEGMENT_HEAD_BYTES)
     if (frameBytes > this.#frameBytesMax) return 'tooLarge'
+    if (offset + bytes.length > frameBytes) return 'malformed'
     const lagMs = segment.readUInt32LE(AT.lag)
     this.#waitsSinceMs = lagMs === 0 ? Infinity : nowMs - lagMs
-    this.#heardAtMs = nowMs
-    const bytes = segment.subarray(SEGMENT_HEAD_BYTES)
-    if (this.#begun[lane] === undefined && bytes.length === frameBytes) return bytes
-    const frame = (this.#begun[lane] ??= { bytes: Buffer.allocUnsafe(frameBytes), filled: 0, sinceMs: nowMs })
-    if (frame.bytes.length !== frameBytes || frame.filled + bytes.length > frameBytes) return 'malformed'
-    frame.filled += bytes.copy(frame.bytes, frame.filled)
-    if (frame.filled < frameBytes) return undefined
-    this.#begun[lane] = undefined
-    return frame.bytes
+    if (segment[AT.lane] === LANE.values) this.#valueAtMs = lagMs === 0 ? -Infinity : nowMs
+    if (bytes.length === frameBytes) return bytes
+    const frame = segment.readInt32LE(AT.frame)
+    const begun = lane.find((other) => other.frame === frame) ?? this.#begin(lane, { frame, frameBytes })
+    if (begun.bytes.length !== frameBytes || bytes.length === 0) return 'malformed'
+    if (!begun.offsets.has(offset)) begun.filled += bytes.copy(begun.bytes, offset)
+    begun.offsets.add(offset)
+    if (begun.filled < frameBytes) return undefined
+    lane.splice(lane.indexOf(begun), 1)
+    return begun.bytes
+  }
+
+  #begin(lane: Begun[], { frame, frameBytes }: Pick<Segment, 'frame' | 'frameBytes'>): Begun {
+    const begun = { frame, bytes: Buffer.alloc(frameBytes), offsets: new Set<number>(), filled: 0 }
+    lane.push(begun)
+    while (lane.length > BEGUN_MAX || lane.reduce((sum, { bytes }) => sum + bytes.length, 0) > this.#frameBytesMax)
+      lane.shift()
+    return begun
   }
 
   /** A whole frame has arrived, which shows that nothing waits at the sender. */
@@ -63,14 +95,10 @@ export class Reassembly {
 
   /** For how long the oldest frame has waited that the sender has made and this side lacks. */
   lagMs(nowMs: number): number {
-    const sinceMs = this.#begun.reduce(
-      (oldest, frame) => Math.min(oldest, frame?.sinceMs ?? Infinity),
-      this.#waitsSinceMs,
-    )
-    return Math.max(0, nowMs - sinceMs)
+    return Math.max(0, nowMs - this.#waitsSinceMs)
   }
 
   isReceivingValue(nowMs: number): boolean {
-    return this.#begun[LANE.values] !== undefined && nowMs - this.#heardAtMs < STANDSTILL_MS
+    return nowMs - this.#valueAtMs < STANDSTILL_MS
   }
 }

@@ -31,6 +31,8 @@ class Cluster {
     for (const replica of met) {
       this.#host.meet(replica, { sentAt: 99 - replica, incarnation: INCARNATIONS[replica] as number })
     }
+    // The pongs above are dated back, so these answer the pings.
+    for (const replica of met) this.#host.pong(replica, { incarnation: INCARNATIONS[replica] as number })
   }
 
   restore(keys: readonly string[], record: DottedRecord, skipsAbsent = false): void {

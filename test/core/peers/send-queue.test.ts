@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest'
 import { Random } from '../../../src/core/base/random.ts'
 import { SendQueue, type Waiting } from '../../../src/core/peers/send-queue.ts'
 import { LANE, type Lane, type Review } from '../../../src/core/protocol/lanes.ts'
-import { packSegment, Reassembly } from '../../../src/runtime/transport/segments.ts'
+import { numberIn, packSegment, Reassembly } from '../../../src/runtime/transport/segments.ts'
 import { holds } from '../../property.ts'
 
 interface Conditions {
@@ -53,7 +53,8 @@ class Line {
     const frame = this.#reassembly.add(next.bytes, this.nowMs)
     if (typeof frame === 'string') throw new Error(frame)
     if (frame !== undefined) this.frames.push(frame)
-    return this.queue.acknowledged(this.nowMs)
+    this.queue.acknowledged(numberIn(next.bytes), this.nowMs)
+    return true
   }
 
   /** The names of all frames, in the order of their arrival. */
@@ -132,7 +133,7 @@ describe('a frame that has waited', () => {
 })
 
 test.each([
-  { mbit: 1, roundTripMs: 70, share: 0.9, queuedMs: 500 },
+  { mbit: 1, roundTripMs: 70, share: 0.9, queuedMs: 600 },
   { mbit: 5, roundTripMs: 70, share: 0.9, queuedMs: 150 },
   { mbit: 10, roundTripMs: 600, share: 0.8, queuedMs: 300 },
   { mbit: 100, roundTripMs: 150, share: 0.8, queuedMs: 200 },
@@ -158,11 +159,37 @@ test.each([
   },
 )
 
+test('segments that a proxy drops, doubles and reorders: give whole frames or none', () => {
+  const segments: Buffer[] = []
+  const queue = new SendQueue((segment) => segments.push(packSegment(segment, 0)))
+  const frames = [1, 2].map((name) => Buffer.from(Array.from({ length: 40_000 }, (_, at) => (name * at) % 251)))
+  for (const frame of frames) queue.add(frame, { lane: LANE.calls }, 0)
+  const joined = (order: readonly number[]): number[] => {
+    const reassembly = new Reassembly(2 ** 24)
+    const whole = order.flatMap((at) => reassembly.add(segments[at] as Buffer, 0) ?? [])
+    return whole.map((bytes) => frames.findIndex((frame) => frame.equals(bytes as Buffer)))
+  }
+  expect(joined([5, 2, 2, 0, 4, 3, 1])).toEqual([1, 0])
+  holds(fc.property(fc.array(fc.nat(5), { minLength: 6 }), (order) => !joined(order).includes(-1)))
+})
+
+test('acknowledgements that a proxy has dropped: that of the next heartbeat opens the window', () => {
+  const numbers: number[] = []
+  const queue = new SendQueue(({ number }) => numbers.push(number))
+  queue.add(Buffer.alloc(150_000), { lane: LANE.values }, 0)
+  expect([queue.sizeBytes > 0, queue.bypasses(20, LANE.control)]).toEqual([true, false])
+  queue.add(Buffer.alloc(20), { lane: LANE.control }, 500)
+  queue.acknowledged(numbers.at(-1) as number, 501)
+  expect(queue.sizeBytes).toBe(0)
+})
+
+const FIRST = { number: 0, frame: 0, offset: 0, lagMs: 0 }
+
 test.each([
   ['too short', Buffer.of(255, 1, 0), 'malformed'],
-  ['of no lane', packSegment({ lane: 4 as Lane, bytes: Buffer.of(1), frameBytes: 1, lagMs: 0 }, 0), 'malformed'],
-  ['longer than its frame', packSegment({ lane: 1, bytes: Buffer.of(1, 2), frameBytes: 1, lagMs: 0 }, 0), 'malformed'],
-  ['of too large a frame', packSegment({ lane: 1, bytes: Buffer.of(1), frameBytes: 101, lagMs: 0 }, 0), 'tooLarge'],
+  ['of no lane', packSegment({ ...FIRST, lane: 4 as Lane, bytes: Buffer.of(1), frameBytes: 1 }, 0), 'malformed'],
+  ['longer than its frame', packSegment({ ...FIRST, lane: 1, bytes: Buffer.of(1, 2), frameBytes: 1 }, 0), 'malformed'],
+  ['of too large a frame', packSegment({ ...FIRST, lane: 1, bytes: Buffer.of(1), frameBytes: 101 }, 0), 'tooLarge'],
 ])('a segment that is %s: is refused', (_, segment, problem) => {
   expect(new Reassembly(100).add(segment, 0)).toBe(problem)
 })

@@ -17,7 +17,7 @@ import {
   stranger,
   until,
 } from './harness.ts'
-import { ACKNOWLEDGEMENT } from '../../../src/runtime/transport/segments.ts'
+import { ACKNOWLEDGEMENT_BYTES } from '../../../src/runtime/transport/segments.ts'
 
 afterEach(closeAll)
 
@@ -99,7 +99,7 @@ describe('link', () => {
     const link = await listener.watcher.next('up')
     ws.pause()
     const frame = new Uint8Array(65_536)
-    ws.on('message', () => ws.send(withChecksum(ACKNOWLEDGEMENT)))
+    ws.on('message', (segment: Buffer) => ws.send(withChecksum(segment.subarray(0, ACKNOWLEDGEMENT_BYTES))))
     await until(() => !link.send(frame))
     expect(link.bufferedBytes).toBeGreaterThan(limits.queueBytesMax - 2 * frame.length)
     expect(link.bufferedBytes).toBeLessThanOrEqual(limits.queueBytesMax + 1024)
