@@ -4,6 +4,7 @@
 import { membershipOf } from '../../src/core/model/membership/membership.ts'
 import { AntiEntropySession, SessionStep, type SessionProgress } from '../../src/core/anti-entropy/session.ts'
 import { SESSION_LIMITS, SessionResponder } from '../../src/core/anti-entropy/session-responder.ts'
+import { CopyWindow } from '../../src/core/peers/copy-window.ts'
 import { lookUpIn } from '../../src/core/model/hash-tree/record-lookup.ts'
 import { SharedPartitions } from '../../src/core/anti-entropy/shared-partitions.ts'
 import type { VastReplica } from './vast-replica.ts'
@@ -33,6 +34,7 @@ export function converse(
     definitionsHash: () => 0,
     asOf: () => 0,
     ageMsMax: Infinity,
+    window: new CopyWindow({ sizeBytesMax: 0 }),
     timeoutMs: 1000,
     attemptsMax: 1,
     pace: (_, nowMs) => nowMs,

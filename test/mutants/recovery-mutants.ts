@@ -146,7 +146,7 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
     name: 'hint-dropped-unacknowledged',
     file: 'core/hints/handoff.ts',
     before: 'pass.refused++\n    if (isFinal',
-    after: 'this.#drop(pass, flight.hint, flight.digest, step)\n    pass.refused++\n    if (isFinal',
+    after: 'this.#drop(pass, delivery.hint, delivery.digest, step)\n    pass.refused++\n    if (isFinal',
     breaks: 'a hint is dropped only after its owner has stored the record',
     tests: ['scenario/scenario.test.ts', 'api/sloppy.test.ts'],
   },

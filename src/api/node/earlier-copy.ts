@@ -1,4 +1,5 @@
 /** Reads one copy of a replica's data that was set aside, and remembers for each of its pages what has become of the records. */
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { compareKeys } from '../../core/base/key-order.ts'
 import { definitionFingerprint, type KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
 import { provenanceOf, type EarlierPage, type FormerReplica, type Provenance } from '../../core/offers/earlier-data.ts'
@@ -84,16 +85,24 @@ export class EarlierCopy {
   /** Offers the pages with records that wait for a receipt, and on an operator's order also those with undecided ones. */
   offer(
     send: (page: EarlierPage) => Promise<OfferResult>,
-    { isOrdered }: { readonly isOrdered: boolean },
+    { isOrdered, hasRoom }: { readonly isOrdered: boolean; readonly hasRoom: () => boolean },
   ): Promise<void> {
     return this.#reading(async (storage) => {
       const about = { provenance: this.provenance as Provenance, isDurable: storage.durable, isOrdered }
+      const open: Promise<unknown>[] = []
       for (const page of this.#pages.filter(({ tally }) => (isOrdered ? tally.left : tally.waiting) > 0)) {
         const { entries: records, damaged = [] } = await read(storage, page)
         const tally = Object.assign(new Tally(), { damaged: damaged.length })
-        tally.add(await send({ ...about, registered: page.registered, records }))
-        page.tally = tally
+        const offered = send({ ...about, registered: page.registered, records }).then((result) => {
+          tally.add(result)
+          return (page.tally = tally)
+        })
+        open.push(offered)
+        // Calls get the event loop between two pages. An offer that fails at once ends the pass.
+        await Promise.race([offered.then(() => nextTurn()), nextTurn()])
+        while (open.length > 0 && !hasRoom()) await open.shift()
       }
+      await Promise.all(open)
     })
   }
 

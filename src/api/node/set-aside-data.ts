@@ -75,7 +75,7 @@ export class SetAsideData {
   #isClosed = false
   #timer: NodeJS.Timeout | undefined
   #working: Promise<void> | undefined
-  #interrupt: () => void = () => {}
+  readonly #waits = new Set<(error: unknown) => void>()
   /** The last order of an operator, with the copies as it has left them. */
   #order: (SetAsideRequest & { result?: readonly SetAsideCopy[] }) | undefined
 
@@ -229,7 +229,8 @@ export class SetAsideData {
     const isOwn = earlier.isOfCluster(provenance) || (action === 'merge' && earlier.mayBeOlderCopy(provenance))
     const isOffered = !entry.isMerged && isOwn
     if (isOffered && (action !== undefined || (copy.tally.waiting > 0 && this.#mayOffer))) {
-      await copy.offer((page) => this.#offer(page), { isOrdered: action === 'merge' })
+      const hasRoom = (): boolean => this.#host.replica?.offers?.sender.hasRoom === true
+      await copy.offer((page) => this.#offer(page), { isOrdered: action === 'merge', hasRoom })
       this.#pause(entry, action === undefined ? copy.tally.pauseAfter(entry.pauseBeats) : WARNING_BEATS)
     }
     const left = entry.isMerged ? 0 : copy.tally.left
@@ -288,8 +289,7 @@ export class SetAsideData {
     return replica?.recovery?.hasHeardHistory === true && (hasShare || getsNone || hasWaited)
   }
 
-  async #offer(page: EarlierPage): Promise<OfferResult> {
-    await nextTurn()
+  #offer(page: EarlierPage): Promise<OfferResult> {
     const { engine, replica } = this.#host
     return this.#await((done) => engine.toReplica((now, step) => replica?.offers?.earlier.offer(page, done, now, step)))
   }
@@ -297,10 +297,19 @@ export class SetAsideData {
   /** A replica that stops never calls back, so the wait also ends when the next one starts or the process closes. */
   #await<Result>(begin: (done: (result: Result) => void) => void): Promise<Result> {
     return new Promise((resolve, reject) => {
-      this.#interrupt = () => reject(INTERRUPTED)
+      this.#waits.add(reject)
+      const done = (result: Result): void => {
+        this.#waits.delete(reject)
+        resolve(result)
+      }
       if (this.#isClosed || this.#host.replica === undefined) this.#interrupt()
-      else begin(resolve)
+      else begin(done)
     })
+  }
+
+  #interrupt(): void {
+    for (const reject of this.#waits) reject(INTERRUPTED)
+    this.#waits.clear()
   }
 
   #pause(entry: Entry, beats: number): void {

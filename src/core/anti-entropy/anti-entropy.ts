@@ -16,12 +16,11 @@ import { addHashes, HashTrees } from '../model/hash-tree/hash-tree.ts'
 import { MissedWrites } from './missed-writes.ts'
 import { SESSION_LIMITS, SessionResponder, type AnswerPlan } from './session-responder.ts'
 import { AntiEntropySession, SessionStep, type SessionProgress } from './session.ts'
-import { messageSizeBytes, type SessionAnswer, type SessionRequest } from '../model/hash-tree/session-message.ts'
+import type { SessionAnswer, SessionRequest } from '../model/hash-tree/session-message.ts'
 import { SessionSchedule } from './session-schedule.ts'
 import type { Found, Lookup, NamedLookup } from '../model/hash-tree/record-lookup.ts'
 import { treeNumberOf, SharedPartitions } from './shared-partitions.ts'
 import { SAVED_TREES_KEY } from './saved-trees.ts'
-import { TransferWindow } from './transfer-window.ts'
 import { TreeMaintenance } from './tree-maintenance.ts'
 import {
   droppedText,
@@ -29,6 +28,7 @@ import {
   type DroppedName,
   type KeyspaceDefinition,
 } from '../model/options/keyspace-definition.ts'
+import { CopyWindow, URGENT_MESSAGE_BYTES, type CopyWindowConfig } from '../peers/copy-window.ts'
 import type { LinkEstimate } from '../peers/link-estimate.ts'
 import type { Scan } from '../protocol/message.ts'
 import type { Recovery } from '../recovery/recovery.ts'
@@ -60,7 +60,7 @@ export interface AntiEntropySetting {
    * writes that a peer missed without a session.
    */
   readonly keepsChanges?: boolean
-  /** The size of the largest answer while a fleet moves keys. That of any session by default. */
+  /** The most bytes that a copy has in flight, if the buffers of the links hold less than its window. */
   readonly transferBytesMax?: number
   /** Replaces the hash trees, for tests and simulated faults. Empty trees by default. */
   readonly hashTrees?: (copiesOf: (keyspace: number) => number | undefined) => HashTrees
@@ -95,16 +95,19 @@ interface Running {
   wakeAtMs: number
   hasSentDefinitions: boolean
   readonly isRequested: boolean
+  readonly hasStartedOver?: boolean
   /** The reason why a record of the peer was refused here. The session then counts for no recovery and no move. */
   refusal: Refusal | undefined
   /** The remainder of an answer whose records are merged in batches. */
   rest: SessionEffects | undefined
+  /** The answers and the lookup that have arrived meanwhile. */
+  readonly inputs: ((nowMs: number) => void)[]
 }
 
 /** The effects of a session that wait until its records are merged. */
 type SessionEffects = Pick<SessionStep, 'merges' | 'question' | 'lookup' | 'wakeAt' | 'outcome'>
 
-/** A request whose offered records are merged in batches. */
+/** A request whose offered records are merged in batches, or that waits for its turn to look records up. */
 interface IncomingTransfer {
   readonly from: Address
   readonly peer: number
@@ -150,6 +153,8 @@ const BYTES_PER_MS = 8_192
 const MERGES_MAX = 64
 /** The longest pause of a session due to event loop lag. */
 const LAG_MS_MAX = 25
+/** From this size on, a copy holds up the sessions that would carry the same records. */
+const COPY_BYTES = 131_072
 
 export class AntiEntropy {
   readonly #setting: AntiEntropySetting
@@ -159,14 +164,16 @@ export class AntiEntropy {
   readonly #sharing: SharedPartitions
   readonly #responder: SessionResponder
   readonly #schedule: SessionSchedule
-  readonly #window: TransferWindow
   /** Storage lookups in progress, with their continuations. */
   readonly #lookups = new Map<number, LookupCallback>()
-  /** Peers whose request waits for a lookup, one request each. */
-  readonly #waitingForLookup = new Set<number>()
+  /** By peer: the request whose lookup is under way. One lookup may have to walk over all keys, so the next ones wait. */
+  readonly #lookingUp = new Map<number, number>()
+  /** The peers whose sessions have searched for differences here. */
+  readonly #searching = new Set<number>()
   readonly #missed: MissedWrites
   readonly #last = new Map<number, LastSession>()
   #running: Running | undefined
+  #isOwnTurn = false
   #sequence = 0
   #lookupIds = 0
   #requestIds: number | undefined
@@ -200,18 +207,12 @@ export class AntiEntropy {
     })
     const peers = membership.members.map((_, peer) => peer).filter((peer) => peer !== index)
     this.#schedule = new SessionSchedule({ peers, periodMs: options.exchangeMs, random, usable })
-    this.#window = new TransferWindow({
-      sizeBytesMin: SESSION_LIMITS.sizeBytesMax,
-      sizeBytesMax: setting.transferBytesMax ?? 0,
-      roundMsMax: options.heartbeatMs / 4,
-    })
     this.#missed = this.#missedWrites(owner.changes)
   }
 
   #missedWrites(log: ChangeLog): MissedWrites {
     const { index, membership, definitions, options } = this.#owner
     const { usable, asOf, breaksOf = () => 0 } = this.#setting
-    const { sizeBytesMax } = SESSION_LIMITS
     return new MissedWrites({
       index,
       membership,
@@ -223,9 +224,21 @@ export class AntiEntropy {
       asOf,
       sendDefinitions: (peer, step) => this.sendDefinitions(peer, step),
       nextId: () => this.#nextRequestId(),
-      lookUp: (names, step, then) => this.#request({ kind: 'named', names, sizeBytesMax }, step, then),
+      lookUp: (lookup, step, then) => this.#request(lookup, step, then),
+      windowTo: (peer) => this.windowTo(peer),
       pace: (sizeBytes, nowMs) => this.#pace(sizeBytes, nowMs),
     })
+  }
+
+  /** A new window for one copy to or from a peer. */
+  windowTo(peer: number, config: CopyWindowConfig = {}): CopyWindow {
+    const { linkTo, transferBytesMax } = this.#setting
+    return new CopyWindow({ link: () => linkTo?.(peer), sizeBytesMax: transferBytesMax, ...config })
+  }
+
+  /** 0.4.0 drops the requests that arrive during a lookup. */
+  #pipelinesWith(peer: number): boolean {
+    return this.#setting.supports?.(peer, 'pipelined-sessions') !== false
   }
 
   get maintenance(): TreeMaintenance {
@@ -365,44 +378,70 @@ export class AntiEntropy {
     const isTooOld = question.kind === 'transfer' && this.#owner.messageAge.isTooOld(question.asOf, now)
     const hasAll = this.#isReady && !this.#owner.recovery.withholdsRecords
     const isReady = hasAll || (question.kind === 'transfer' && question.wanted.length === 0)
-    if (peer < 0 || peer === this.#owner.index || !isReady || isTooOld) {
+    if (peer < 0 || peer === this.#owner.index || !isReady || isTooOld || this.#isRedundant(question, peer)) {
       step.send(from, { kind: 'declined', id: question.id })
       return
     }
-    // The missed writes are on their way. The peer will retry.
-    if (question.kind === 'compare' && this.#missed.isBringing(peer)) return
+    // The records that differ are on their way. The peer will retry.
+    if (question.kind === 'compare' && (this.#missed.isBringing(peer) || this.#isFetching)) return
+    if (question.kind === 'descend' || question.kind === 'list') this.#searching.add(peer)
     if (question.kind === 'compare' && question.known !== this.definitionsHash()) this.sendDefinitions(peer, step)
-    // The peer repeats the request, or sends a later one whose predecessor needs no answer any more.
-    if (this.#waitingForLookup.has(peer)) return
-    if (this.#incoming.has(`${peer} ${question.id}`)) return
+    if (this.#lookingUp.get(peer) === question.id || this.#incoming.has(`${peer} ${question.id}`)) return
+    // The earlier session of the peer is over, and needs no more answers.
+    if (question.kind === 'compare') {
+      for (const [name, other] of this.#incoming)
+        if (other.peer === peer && other.plan.kind === 'lookup') this.#incoming.delete(name)
+    }
     const plan = this.#responder.plan(question, peer)
-    this.#mergeIncoming({ from, peer, question, plan, merges: plan.merges }, now, step)
+    const isFirst = ![...this.#incoming.values()].some((other) => other.peer === peer)
+    const transfer = { from, peer, question, plan, merges: plan.merges }
+    this.#incoming.set(`${peer} ${question.id}`, transfer)
+    if (isFirst) this.#mergeIncoming(transfer, now, step)
+    if (this.#nextIncoming !== undefined) step.wakeAt = now.monoMs
+  }
+
+  /**
+   * Whether a transfer of the peer's session would repeat a copy that is under way. That session then starts over, and waits. A push
+   * of missed writes has the same messages, but no search precedes it.
+   */
+  #isRedundant(question: SessionRequest, peer: number): boolean {
+    if (question.kind !== 'transfer') return false
+    if (question.wanted.length > 0) return this.#missed.sentBytesTo(peer) >= COPY_BYTES
+    return this.#isFetching && this.#searching.delete(peer)
+  }
+
+  /** Whether this replica catches up in a session of its own. In a move, others have keys to fetch from it meanwhile. */
+  get #isFetching(): boolean {
+    const { received = 0, offered = 0, receivedBytes = 0 } = this.#running?.session.progress ?? {}
+    // Two sessions that wait for their comparisons must not hold each other up.
+    if (this.#running?.session.isComparing !== false) return false
+    return received > offered && receivedBytes >= COPY_BYTES && this.#owner.membership.layout.next === undefined
+  }
+
+  /** The oldest request that can go on. */
+  get #nextIncoming(): IncomingTransfer | undefined {
+    for (const transfer of this.#incoming.values()) if (!this.#isHeld(transfer)) return transfer
+    return undefined
+  }
+
+  #isHeld({ peer, plan, merges }: IncomingTransfer): boolean {
+    return merges.length === 0 && plan.kind === 'lookup' && this.#lookingUp.has(peer)
   }
 
   /** Merges the offered records, then answers. */
   #mergeIncoming(transfer: IncomingTransfer, now: Now, step: Step): void {
     const { from, peer, question, plan } = transfer
-    const name = `${peer} ${question.id}`
-    // Move to the back of the queue, so that other requests go first.
-    this.#incoming.delete(name)
     transfer.merges = this.#mergeSome(transfer.merges, now, step).rest
-    if (transfer.merges.length > 0) {
-      this.#incoming.set(name, transfer)
-      step.wakeAt = now.monoMs
-      return
-    }
-    if (plan.kind === 'ready') {
-      step.send(from, plan.answer)
-      return
-    }
-    this.#waitingForLookup.add(peer)
-    const isBulk = plan.lookup.kind === 'records' && this.#isFleetMoving
-    const lookup = isBulk ? { ...plan.lookup, sizeBytesMax: this.#window.sizeBytesFor(peer, now.monoMs) } : plan.lookup
-    this.#lookUp(lookup, step, (found, at, then) => {
-      const answer: SessionAnswer = found === undefined ? { kind: 'declined', id: question.id } : plan.answerWith(found)
-      this.#waitingForLookup.delete(peer)
-      if (isBulk) this.#window.answered(peer, { sizeBytes: messageSizeBytes(answer), atMs: at.monoMs })
-      then.send(from, answer)
+    if (transfer.merges.length > 0 || this.#isHeld(transfer)) return
+    this.#incoming.delete(`${peer} ${question.id}`)
+    if (plan.kind === 'ready') return step.send(from, plan.answer)
+    this.#lookingUp.set(peer, question.id)
+    const isUrgent = plan.lookup.kind === 'records' && this.#isFleetMoving && this.#pipelinesWith(peer)
+    const sizeBytesMax = Math.min(URGENT_MESSAGE_BYTES, this.#setting.transferBytesMax ?? Infinity)
+    this.#lookUp({ ...plan.lookup, ...(isUrgent && { sizeBytesMax }) }, step, (found, at, then) => {
+      this.#lookingUp.delete(peer)
+      then.send(from, found === undefined ? { kind: 'declined', id: question.id } : plan.answerWith(found))
+      if (this.#nextIncoming !== undefined) then.wakeAt = at.monoMs
     })
   }
 
@@ -410,13 +449,18 @@ export class AntiEntropy {
   answered(answer: SessionAnswer, peer: number, now: Now, step: Step): void {
     if (this.#missed.answered(answer, peer, now, step)) return
     const running = this.#running
-    // No request is outstanding while an answer is being merged.
-    if (running === undefined || running.peer !== peer || running.rest !== undefined) return
+    if (running?.peer !== peer) return
     if (answer.kind === 'compared' && answer.known !== this.definitionsHash() && !running.hasSentDefinitions) {
       running.hasSentDefinitions = true
       this.sendDefinitions(peer, step)
     }
-    running.session.answered(answer, now.monoMs, running.out)
+    this.#give(running, (nowMs) => running.session.answered(answer, nowMs, running.out), now, step)
+  }
+
+  /** The session gets an input once the records of all earlier ones are merged. */
+  #give(running: Running, input: (nowMs: number) => void, now: Now, step: Step): void {
+    if (running.rest !== undefined || running.inputs.length > 0) return void running.inputs.push(input)
+    input(now.monoMs)
     this.#applyEffects(running, now, step)
   }
 
@@ -447,9 +491,11 @@ export class AntiEntropy {
     if (this.#maintenance.isDeferred && !this.#isAlone) this.#rebuildTrees()
     this.#maintenance.eraseSaved(step)
     if (!this.#maintenance.complete) this.#continueScan(nowMs, step)
-    const [transfer] = this.#incoming.values()
+    // One step merges for one side only, so the two take turns.
+    this.#isOwnTurn = !this.#isOwnTurn && nowMs >= (this.#running?.wakeAtMs ?? Infinity)
+    const transfer = this.#isOwnTurn ? undefined : this.#nextIncoming
     if (transfer !== undefined) this.#mergeIncoming(transfer, now, step)
-    if (this.#incoming.size > 0) step.wakeAt = nowMs
+    if (this.#nextIncoming !== undefined) step.wakeAt = nowMs
     const running = this.#running
     if (running !== undefined) {
       if (!this.#setting.usable(running.peer, nowMs)) this.#end(running, 'unreachable', now, step)
@@ -463,7 +509,9 @@ export class AntiEntropy {
   #resume(running: Running, now: Now, step: Step): void {
     this.#lagMs = Math.min(LAG_MS_MAX, now.monoMs - running.wakeAtMs)
     if (running.rest === undefined) {
-      running.session.tick(now.monoMs, running.out)
+      const input = running.inputs.shift()
+      if (input === undefined) running.session.tick(now.monoMs, running.out)
+      else input(now.monoMs)
       this.#applyEffects(running, now, step)
     } else this.#proceed(running, running.rest, now, step)
   }
@@ -503,6 +551,7 @@ export class AntiEntropy {
       limits: SESSION_LIMITS,
       nextId: () => this.#nextRequestId(),
       definitionsHash: () => this.definitionsHash(),
+      window: this.windowTo(peer, this.#pipelinesWith(peer) ? { isUrgent: this.#isFleetMoving } : { sizeBytesMax: 0 }),
       timeoutMs: TIMEOUT_HEARTBEATS * this.#owner.options.heartbeatMs,
       attemptsMax: ATTEMPTS_MAX,
       asOf: (sinceMs, nowMs) => this.#setting.asOf(peer, sinceMs, nowMs),
@@ -519,6 +568,7 @@ export class AntiEntropy {
       isRequested,
       refusal: undefined,
       rest: undefined,
+      inputs: [],
     }
   }
 
@@ -559,7 +609,7 @@ export class AntiEntropy {
     // A full disk would refuse all further records too.
     if (refusal?.code === 'storage-full') return this.#end(running, 'failed', now, step)
     running.rest = rest.length > 0 ? { ...effects, merges: rest } : undefined
-    running.wakeAtMs = rest.length > 0 ? now.monoMs : wakeAt
+    running.wakeAtMs = rest.length + running.inputs.length > 0 ? now.monoMs : wakeAt
     if (rest.length > 0) {
       step.wakeAt = now.monoMs
       return
@@ -569,14 +619,23 @@ export class AntiEntropy {
       this.#lookUp(lookup, step, (found, at, then) => {
         if (this.#running !== running) return
         if (found === undefined) this.#end(running, 'failed', at, then)
-        else {
-          running.session.lookupDone(found, at.monoMs, out)
-          this.#applyEffects(running, at, then)
-        }
+        else this.#give(running, (nowMs) => running.session.lookupDone(found, nowMs, out), at, then)
       })
     }
+    if (outcome === 'declined' && running.session.progress.differing > 0 && running.hasStartedOver !== true)
+      return this.#startOver(running, now, step)
     if (outcome !== undefined) this.#end(running, outcome, now, step)
     step.wakeAt = Math.min(step.wakeAt, running.wakeAtMs)
+  }
+
+  /** The peer has declined a transfer, since the records travel in another way. A new comparison shows what that has left. */
+  #startOver({ peer, isRequested, sequence, beganAtMs, refusal, session }: Running, now: Now, step: Step): void {
+    const running = { ...this.#sessionWith(peer, isRequested, beganAtMs), sequence, refusal, hasStartedOver: true }
+    const { offered, received } = session.progress
+    Object.assign(running.session.progress, session.progress, { differing: Math.max(offered, received) })
+    this.#running = running
+    running.session.begin(now.monoMs, running.out)
+    this.#applyEffects(running, now, step)
   }
 
   #end(

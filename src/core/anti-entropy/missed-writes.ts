@@ -8,6 +8,7 @@
  * One of the reachable replicas of each key makes the offer. The log is in memory and bounded. The next anti-entropy
  * session finds whatever the log lacks or the network loses.
  */
+import { append } from '../base/append.ts'
 import type { ChangeLog } from '../base/change-log.ts'
 import type { Membership } from '../model/membership/membership.ts'
 import type { PreferenceList } from '../model/membership/placement.ts'
@@ -16,7 +17,8 @@ import type { Now, Step } from '../protocol/step.ts'
 import { partitionOf, type KeyName } from '../model/hash-tree/hash-tree.ts'
 import { treeNumberOf, placementFor } from './shared-partitions.ts'
 import { messageSizeBytes, type SessionAnswer, type Transfer } from '../model/hash-tree/session-message.ts'
-import type { Found } from '../model/hash-tree/record-lookup.ts'
+import type { Found, NamedLookup } from '../model/hash-tree/record-lookup.ts'
+import type { CopyWindow, Flight } from '../peers/copy-window.ts'
 
 export interface MissedWritesHost {
   readonly index: number
@@ -35,7 +37,8 @@ export interface MissedWritesHost {
   /** A peer cannot accept records of a keyspace that it does not know. */
   readonly sendDefinitions: (peer: number, step: Step) => void
   readonly nextId: () => number
-  readonly lookUp: (names: readonly KeyName[], step: Step, then: LookupCallback) => void
+  readonly lookUp: (lookup: NamedLookup, step: Step, then: LookupCallback) => void
+  readonly windowTo: (peer: number) => CopyWindow
   /** The earliest time for the next offer, given the size of the last one. */
   readonly pace: (sizeBytes: number, nowMs: number) => number
 }
@@ -45,7 +48,9 @@ type LookupCallback = (found: Found | undefined, now: Now, step: Step) => void
 /** Keys with the same n, which one offer can name together. */
 interface Batch {
   readonly copies: number
-  names: KeyName[]
+  readonly names: readonly KeyName[]
+  /** The part of the log that they come from. */
+  readonly span: Span
 }
 
 /** Changes after one position, up to another. */
@@ -57,9 +62,18 @@ interface Span {
 /** The push to a peer that has become reachable again. */
 interface Push {
   readonly peer: number
-  /** The spans that the peer may lack and no lane has taken yet. Later writes reach it directly. */
+  /** The spans that the peer may lack and that were not read from the log yet. Later writes reach it directly. */
   spans: readonly Span[]
-  readonly lanes: readonly Lane[]
+  /** The keys that were taken from the spans, and wait for an offer. */
+  readonly batches: Batch[]
+  readonly offers: Set<Offer>
+  readonly window: CopyWindow
+  /** The batches whose records are being read, and the size that each offer is expected to have. */
+  readonly reading: Set<Batch>
+  offerBytes: number
+  /** The offers that the peer has declined in a row, and the time until which it is left alone. */
+  declined: number
+  pausedUntilMs: number
   /** The earliest time for the next offer. */
   nextAtMs: number
   offered: number
@@ -67,23 +81,19 @@ interface Push {
   rounds: number
 }
 
-/** A sequence of offers. Several lanes run at once, to overlap disk waits. */
-interface Lane {
-  /** The spans that the batches come from. */
-  current: readonly Span[]
-  batches: Batch[]
-  isReading: boolean
-  offer: Transfer | undefined
-  /** The keys of the offer. */
-  names: KeyName[]
-  /** The time at which the offer's records were read. */
-  sinceMs: number
-  /** Attempts since the peer last accepted an offer. */
+/** The records of a batch on their way. */
+interface Offer extends Batch {
+  readonly transfer: Transfer
+  readonly flight: Flight
+  /** The time at which the records were read. */
+  readonly sinceMs: number
   attempts: number
+  sentAtMs: number
   dueAtMs: number
 }
 
-const LANES = 4
+/** Lookups at a time, so that waits for the disk overlap. */
+const READS_MAX = 4
 const BATCH_KEYS = 96
 /** Attempts for one offer. A peer that has just started may decline it at first. */
 const ATTEMPTS_MAX = 30
@@ -133,6 +143,11 @@ export class MissedWrites {
     return this.#pushes.has(peer)
   }
 
+  /** The size of the push in progress so far. */
+  sentBytesTo(peer: number): number {
+    return this.#pushes.get(peer)?.sentBytes ?? 0
+  }
+
   tick(now: Now, step: Step): void {
     const { index, heartbeatMs, usable, breaksOf, log } = this.#host
     const nowMs = now.monoMs
@@ -151,11 +166,8 @@ export class MissedWrites {
       if (isUsable && (wasAway || !wasUsable)) this.#returned(peer, log.last, step)
     }
     for (const push of this.#pushes.values()) {
-      for (const lane of push.lanes) {
-        if (lane.isReading || nowMs < lane.dueAtMs) continue
-        if (lane.offer === undefined) this.#continue(push, lane, now, step)
-        else this.#send(push, lane, now, step)
-      }
+      for (const offer of push.offers) this.#send(push, offer, now, step)
+      this.#continue(push, now, step)
     }
     step.wakeAt = Math.min(step.wakeAt, nowMs + heartbeatMs)
   }
@@ -163,22 +175,23 @@ export class MissedWrites {
   /** Returns whether the answer belongs to one of these offers. */
   answered(answer: SessionAnswer, peer: number, now: Now, step: Step): boolean {
     const push = this.#pushes.get(peer)
-    const lane = push?.lanes.find(({ offer }) => offer?.id === answer.id)
-    if (push === undefined || lane?.offer === undefined) return false
-    const { copies } = lane.offer
-    lane.offer = undefined
+    const offer = [...(push?.offers ?? [])].find(({ transfer }) => transfer.id === answer.id)
+    if (push === undefined || offer === undefined) return false
+    const { copies, names, span, flight } = offer
+    push.offers.delete(offer)
     if (answer.kind === 'transferred') {
+      push.window.answered(flight, now.monoMs)
       push.rounds++
-      lane.attempts = 0
-      lane.dueAtMs = -Infinity
-      this.#continue(push, lane, now, step)
+      push.declined = 0
     } else {
       // Either the peer has just started and its clock is unknown, or the records were read too long ago
       // (tombstones/message-age.ts). Such records would never be accepted, so they are read again.
-      lane.batches.unshift({ copies, names: lane.names })
-      lane.dueAtMs = now.monoMs + DECLINED_HEARTBEATS * this.#host.heartbeatMs
-      step.wakeAt = Math.min(step.wakeAt, lane.dueAtMs)
+      push.window.abandoned(flight)
+      push.batches.unshift({ copies, names, span })
+      if (now.monoMs >= push.pausedUntilMs) push.declined++
+      push.pausedUntilMs = now.monoMs + DECLINED_HEARTBEATS * this.#host.heartbeatMs
     }
+    this.#continue(push, now, step)
     return true
   }
 
@@ -192,8 +205,9 @@ export class MissedWrites {
   #lost(peer: number): void {
     const { last } = this.#host.log
     const before = this.#marks[0]?.position ?? 0
-    const { lanes = [], spans = [] } = this.#pushes.get(peer) ?? {}
-    const left = unionOf([...lanes.flatMap(({ current }) => current), ...spans], before)
+    const { batches = [], reading = [], offers = [], spans = [] } = this.#pushes.get(peer) ?? {}
+    const begun = [...batches, ...reading, ...offers].map(({ span }) => span)
+    const left = unionOf([...begun, ...spans], before)
     this.#missed[peer] = [{ from: last, upTo: Infinity }, { from: before, upTo: last }, ...left]
     this.#pushes.delete(peer)
   }
@@ -205,62 +219,73 @@ export class MissedWrites {
     this.#missed[peer] = []
     if (spans.length === 0) return
     this.#host.sendDefinitions(peer, step)
-    const lanes = Array.from({ length: LANES }, (): Lane => {
-      const nothing = { current: [], batches: [], isReading: false, offer: undefined, names: [] }
-      return { ...nothing, sinceMs: 0, attempts: 0, dueAtMs: -Infinity }
-    })
-    this.#pushes.set(peer, { peer, spans, lanes, nextAtMs: -Infinity, offered: 0, sentBytes: 0, rounds: 0 })
+    const window = this.#host.windowTo(peer)
+    const work = { spans, batches: [], reading: new Set<Batch>(), offers: new Set<Offer>() }
+    const pace = { window, offerBytes: window.sizeBytes, nextAtMs: -Infinity, declined: 0, pausedUntilMs: -Infinity }
+    this.#pushes.set(peer, { peer, ...work, ...pace, offered: 0, sentBytes: 0, rounds: 0 })
   }
 
-  /** Offers the next records. The last lane to run out ends the push. */
-  #continue(push: Push, lane: Lane, now: Now, step: Step): void {
-    if (lane.batches.length === 0) lane.current = []
-    while (lane.batches.length === 0 && push.spans.length > 0) this.#collect(push, lane, now.monoMs)
-    const [batch] = lane.batches
-    if (batch === undefined) {
-      if (push.lanes.every(({ batches, offer }) => batches.length === 0 && offer === undefined)) this.#end(push, step)
-      return
+  /** Reads the records of as many offers as the window takes, or ends the push. */
+  #continue(push: Push, { monoMs: nowMs }: Now, step: Step): void {
+    const { peer, batches, reading, offers, window } = push
+    if (push.declined >= ATTEMPTS_MAX) return this.#end(push, step)
+    if (nowMs < push.pausedUntilMs) return void (step.wakeAt = Math.min(step.wakeAt, push.pausedUntilMs))
+    while (
+      this.#pushes.get(peer) === push &&
+      reading.size < READS_MAX &&
+      window.hasRoom(reading.size * push.offerBytes)
+    ) {
+      while (batches.length === 0 && push.spans.length > 0) this.#collect(push, nowMs)
+      const batch = batches.shift()
+      if (batch === undefined) return reading.size + offers.size === 0 ? this.#end(push, step) : undefined
+      this.#read(push, batch, nowMs, step)
     }
-    lane.isReading = true
-    lane.sinceMs = now.monoMs
-    this.#host.lookUp(batch.names, step, (found, at, then) => {
+  }
+
+  #read(push: Push, batch: Batch, sinceMs: number, step: Step): void {
+    const { copies, names } = batch
+    push.reading.add(batch)
+    this.#host.lookUp({ kind: 'named', names, sizeBytesMax: push.window.messageBytes }, step, (found, at, then) => {
       if (this.#pushes.get(push.peer) !== push) return
-      lane.isReading = false
+      push.reading.delete(batch)
       if (found?.kind !== 'records') return this.#end(push, then)
-      lane.names = batch.names.slice(0, Math.max(1, found.done))
-      batch.names = batch.names.slice(lane.names.length)
-      if (batch.names.length === 0) lane.batches.shift()
-      if (found.records.length === 0) return this.#continue(push, lane, at, then)
-      push.offered += found.records.length
-      const what = { copies: batch.copies, offered: found.records, wanted: [], skip: 0, asOf: 0 }
-      lane.offer = { kind: 'transfer', id: this.#host.nextId(), ...what }
-      lane.dueAtMs = Math.max(push.nextAtMs, at.monoMs)
-      push.nextAtMs = this.#host.pace(messageSizeBytes(lane.offer), lane.dueAtMs)
-      if (lane.dueAtMs <= at.monoMs) this.#send(push, lane, at, then)
-      else then.wakeAt = Math.min(then.wakeAt, lane.dueAtMs)
+      const count = Math.max(1, found.done)
+      if (count < names.length) push.batches.unshift({ ...batch, names: names.slice(count) })
+      if (found.records.length > 0) {
+        const what = { copies, offered: found.records, wanted: [], skip: 0, asOf: 0 }
+        const transfer = { kind: 'transfer', id: this.#host.nextId(), ...what } as const
+        const dueAtMs = Math.max(push.nextAtMs, at.monoMs)
+        const flight = push.window.sent((push.offerBytes = messageSizeBytes(transfer)), dueAtMs)
+        const times = { sinceMs, attempts: 0, sentAtMs: dueAtMs, dueAtMs }
+        const offer = { ...batch, names: names.slice(0, count), transfer, flight, ...times }
+        push.offered += found.records.length
+        push.nextAtMs = dueAtMs + this.#host.pace(flight.sizeBytes, at.monoMs) - at.monoMs
+        push.offers.add(offer)
+        this.#send(push, offer, at, then)
+      }
+      this.#continue(push, at, then)
     })
   }
 
   /** Takes the next names of the first span. */
-  #collect(push: Push, lane: Lane, nowMs: number): void {
+  #collect(push: Push, nowMs: number): void {
     const { log, definitions } = this.#host
     const [{ from, upTo }, ...rest] = push.spans as readonly [Span, ...Span[]]
-    let left = BATCH_KEYS
+    const byCopies = new Map<number, KeyName[]>()
+    let [left, span] = [BATCH_KEYS, { from, upTo }]
     push.spans = rest
-    lane.current = [{ from, upTo }]
     log.eachKey(from, (keyspace, key, position) => {
       if (position > upTo) return false
       const definition = definitions.get(keyspace)
       const copies = definition && treeNumberOf(definition, this.#host.membership)
       if (copies === undefined || !this.#isOurs({ keyspace, key }, { copies, peer: push.peer }, nowMs)) return true
-      let batch = lane.batches.find((other) => other.copies === copies)
-      if (batch === undefined) lane.batches.push((batch = { copies, names: [] }))
-      batch.names.push({ keyspace, key })
+      append(byCopies, copies, { keyspace, key })
       if (--left > 0) return true
       push.spans = [{ from: position, upTo }, ...rest]
-      lane.current = [{ from, upTo: position }]
+      span = { from, upTo: position }
       return false
     })
+    for (const [copies, names] of byCopies) push.batches.push({ copies, names, span })
   }
 
   /** Whether this replica is the one that pushes the key to the peer. */
@@ -275,15 +300,16 @@ export class MissedWrites {
     return able[partition % able.length] === index
   }
 
-  #send(push: Push, lane: Lane, { monoMs: nowMs }: Now, step: Step): void {
-    const { offer, sinceMs } = lane
-    if (offer === undefined) return
-    if (lane.attempts >= ATTEMPTS_MAX) return this.#end(push, step)
-    lane.attempts++
-    push.sentBytes += messageSizeBytes(offer)
-    lane.dueAtMs = nowMs + TIMEOUT_HEARTBEATS * this.#host.heartbeatMs
-    step.send(push.peer, { ...offer, asOf: this.#host.asOf(push.peer, sinceMs, nowMs) })
-    step.wakeAt = Math.min(step.wakeAt, lane.dueAtMs)
+  /** Sends an offer that is due, unless its last attempt may still wait in a queue of the link. */
+  #send(push: Push, offer: Offer, { monoMs: nowMs }: Now, step: Step): void {
+    const isDue = nowMs >= offer.dueAtMs
+    if (isDue) offer.dueAtMs = nowMs + TIMEOUT_HEARTBEATS * this.#host.heartbeatMs
+    step.wakeAt = Math.min(step.wakeAt, offer.dueAtMs)
+    if (!isDue || (offer.attempts > 0 && !push.window.isLost(offer.sentAtMs, nowMs))) return
+    if (offer.attempts++ >= ATTEMPTS_MAX) return this.#end(push, step)
+    offer.sentAtMs = nowMs
+    push.sentBytes += offer.flight.sizeBytes
+    step.send(push.peer, { ...offer.transfer, asOf: this.#host.asOf(push.peer, offer.sinceMs, nowMs) })
   }
 
   #end(push: Push, step: Step): void {

@@ -2,16 +2,16 @@
  * The initiator of an anti-entropy session. Two replicas find the records that differ in their common partitions, and
  * both merge them.
  *
- * The session sends one request at a time. It compares the root hashes, then descends the hash tree (Merkle tree) where
- * they differ, two levels per round trip. Small subtrees are listed. At each hash position that differs, this side
- * sends its records and requests the peer's. Records are transferred before the search continues, so memory does not
- * grow with the difference.
+ * The session compares the root hashes, then descends the hash tree (Merkle tree) where they differ, two levels per round
+ * trip. Small subtrees are listed. At each hash position that differs, this side sends its records and requests the
+ * peer's. It has as many requests in flight as its window allows. The search runs only so far ahead of the transfers
+ * that they do not wait for it, so memory does not grow with the difference.
  *
  * An unanswered request is repeated unchanged; requests are idempotent. Writes continue on both sides meanwhile. They
  * can cause an unnecessary transfer, or leave a key to the next session, but never undo a merge.
  *
  * The host merges `merges` before the next call, performs the lookup in `lookup`, sends `question`, and calls `tick` by
- * `wakeAt`. After each call one of them is set, or `outcome` is.
+ * `wakeAt`. It may pass answers on while a lookup is under way.
  */
 import type { RecordWrite } from '../model/records/record.ts'
 import {
@@ -23,7 +23,7 @@ import {
   type PositionRange,
 } from '../model/hash-tree/hash-tree.ts'
 import { isSoundAnswer } from '../model/hash-tree/session-message.ts'
-import { messageSizeBytes } from '../model/hash-tree/session-message.ts'
+import { messageSizeBytes, recordSizeBytes } from '../model/hash-tree/session-message.ts'
 import type {
   Compared,
   Differing,
@@ -33,9 +33,10 @@ import type {
   Transferred,
 } from '../model/hash-tree/session-message.ts'
 import { childrenThatDiffer, isSmall, nodesIn, type SessionLimits } from './session-responder.ts'
-import type { Found, FoundHashes, Lookup } from '../model/hash-tree/record-lookup.ts'
+import type { Found, FoundHashes, FoundRecords, Lookup } from '../model/hash-tree/record-lookup.ts'
 import type { SharedPartitions } from './shared-partitions.ts'
-import { TransferQueue } from './transfer-queue.ts'
+import { OpenRequests, type RequestTiming } from './open-requests.ts'
+import { TransferQueue, type Batch } from './transfer-queue.ts'
 
 /**
  * `done`: no more differences were found. `silent`: the peer did not answer. `declined`: the peer refused.
@@ -70,7 +71,7 @@ export interface SessionProgress {
   received: number
 }
 
-export interface SessionConfig {
+export interface SessionConfig extends RequestTiming {
   readonly hashTrees: HashTrees
   readonly sharing: SharedPartitions
   /** The index of the other replica. */
@@ -80,8 +81,6 @@ export interface SessionConfig {
   readonly nextId: () => number
   /** The hash of the confirmed definitions. */
   readonly definitionsHash: () => number
-  /** A request is repeated after this time without an answer. */
-  readonly timeoutMs: number
   /** Attempts for one request. */
   readonly attemptsMax: number
   /** A lower bound of the peer's clock at `sinceMs`. */
@@ -90,8 +89,6 @@ export interface SessionConfig {
   readonly ageMsMax: number
   /** Whether clients are being served. Never, by default. */
   readonly isServing?: (nowMs: number) => boolean
-  /** The rate limit: the earliest time for the next request, given the size of the last round trip. */
-  readonly pace: (sizeBytes: number, nowMs: number) => number
 }
 
 interface Pending<Of> {
@@ -106,8 +103,16 @@ interface Listed {
   readonly lists: readonly RangeList[]
 }
 
-/** The search pauses once this many hash positions wait for transfer. */
-const TRANSFERS_QUEUED_MAX = 4_096
+/** A transfer, and the time at which its records were read. */
+interface Reading {
+  readonly batch: Batch
+  readonly sinceMs: number
+}
+
+/** Positions per transfer. Few enough that requesting the rest again costs little. */
+const BATCH_MAX = 256
+/** The size of an entry in a list. */
+const ENTRY_BYTES = 8
 /**
  * Nodes per message while clients are served. Both replicas compare a message's nodes in one go, which delays calls.
  */
@@ -126,44 +131,54 @@ export class AntiEntropySession {
   }
   readonly #config: SessionConfig
   readonly #shared: (copies: number) => readonly number[]
-  /** The remaining work. Transfers come first, then lists to compare, ranges to request, and nodes to compare. */
+  /** The remaining work: nodes to compare, ranges to request, lists to compare, and records to transfer. */
   readonly #nodes: Pending<number>[] = []
   readonly #ranges: Pending<PositionRange>[] = []
   readonly #lists: Listed[] = []
   readonly #transfers = new TransferQueue()
-  #question: SessionRequest | undefined = undefined
-  #lookup: Lookup | undefined = undefined
-  /** The lists of the peer that the current lookup is compared with. */
+  readonly #open: OpenRequests
+  /** What the current lookup is for: to be compared with lists of the peer, or to be offered. */
   #comparing: Listed | undefined = undefined
-  #attempts = 0
-  /** The times at which the request was created and its offered records were read. */
-  #askedAtMs = -Infinity
-  #readAtMs = -Infinity
-  /** The time of the next transmission of the request. */
-  #dueAt = Infinity
-  #roundBytes = 0
+  #reading: Reading | undefined = undefined
+  /** The open requests that descend or list. */
+  #searches = 0
+  /** Guesses from earlier messages: the ranges that fit into an answer, the differences in it, and the bytes at a position. */
+  #rangesPerList = Infinity
+  #foundPerSearch = Infinity
+  readonly #wantedBytes = new Map<number, number>()
+  #offeredBytes: number | undefined = undefined
   #isEnded = false
   /** The number of partitions that differed at the start. */
   #differingAtFirst = 0
 
   constructor(config: SessionConfig) {
     this.#config = config
+    this.#open = new OpenRequests(config)
     this.#shared = (copies) => config.sharing.of(copies, { peer: config.peer })
   }
 
   /** Progress from 0 to 1: the share of the initially differing partitions that are done. */
   get share(): number {
     if (this.#isEnded) return 1
-    const question = this.#question
-    const asked = question?.kind === 'list' ? question.ranges : []
+    const { questions } = this.#open
+    const asked = questions.flatMap((question) => (question.kind === 'list' ? question.ranges : []))
     const ranges = [...this.#ranges.map(({ of }) => of), ...asked]
-    const nodes = [...this.#nodes.map(({ of }) => of), ...(question?.kind === 'descend' ? question.nodes : [])]
+    const nodes = [
+      ...this.#nodes.map(({ of }) => of),
+      ...questions.flatMap((question) => (question.kind === 'descend' ? question.nodes : [])),
+    ]
     const lists = [...this.#lists, ...(this.#comparing === undefined ? [] : [this.#comparing])].flatMap(
       (of) => of.lists,
     )
     const left = new Set([...ranges, ...nodes.map(rangeOf), ...lists].map(({ partition }) => partition))
     for (const partition of this.#transfers.partitions()) left.add(partition)
+    for (const { partition } of this.#reading?.batch.entries ?? []) left.add(partition)
     return this.#differingAtFirst === 0 ? 0 : Math.max(0, 1 - left.size / this.#differingAtFirst)
+  }
+
+  /** Whether the first request has no answer yet. */
+  get isComparing(): boolean {
+    return this.#differingAtFirst === 0
   }
 
   begin(nowMs: number, step: SessionStep): void {
@@ -173,130 +188,136 @@ export class AntiEntropySession {
       const partitions = this.#shared(copies)
       if (partitions.length > 0) roots.push({ copies, sum: hashTrees.treeOf(copies).total(partitions) })
     }
-    this.#ask({ kind: 'compare', id: this.#config.nextId(), roots, known: definitionsHash() }, nowMs, step)
+    const question = { kind: 'compare', id: this.#config.nextId(), roots, known: definitionsHash() } as const
+    this.#open.add(question, { answerBytes: 0, nowMs })
+    this.tick(nowMs, step)
   }
 
   /** Handles an answer. Duplicates and answers to earlier requests are ignored. */
   answered(answer: SessionAnswer, nowMs: number, step: SessionStep): void {
-    const question = this.#question
-    if (this.#isEnded || question === undefined || this.#attempts === 0 || answer.id !== question.id) {
-      step.wakeAt = this.#dueAt
-      return
-    }
+    const sizeBytes = messageSizeBytes(answer)
+    const request = this.#isEnded ? undefined : this.#open.answered({ id: answer.id, sizeBytes }, nowMs)
+    if (request === undefined) return this.tick(nowMs, step)
+    const { question, askedAtMs } = request
     if (answer.kind === 'declined') return this.#end('declined', step)
     if (!isSoundAnswer(answer, question, this.#shared)) return this.#end('bad-answer', step)
-    if (answer.kind === 'transferred' && nowMs - this.#askedAtMs > this.#config.ageMsMax)
-      return this.#end('silent', step)
-    const size = messageSizeBytes(answer)
-    this.progress.receivedBytes += size
-    this.#roundBytes += size
+    if (answer.kind === 'transferred' && nowMs - askedAtMs > this.#config.ageMsMax) return this.#end('silent', step)
+    this.progress.receivedBytes += sizeBytes
     this.progress.rounds++
-    this.#question = undefined
-    this.#dueAt = Infinity
     if (answer.kind === 'compared') this.#compared(answer)
     else if (answer.kind === 'differing') this.#differing(answer, question)
     else this.#transferred(answer, question, step)
-    this.#next(nowMs, step)
+    this.tick(nowMs, step)
   }
 
   /** The host has finished the lookup. */
   lookupDone(found: Found, nowMs: number, step: SessionStep): void {
-    const lookup = this.#lookup
-    if (this.#isEnded || lookup === undefined) return
-    this.#lookup = undefined
-    if (found.kind === 'digests') {
-      this.#compareLists(found)
-      this.#next(nowMs, step)
-    } else {
-      const { copies } = lookup
-      const { wanted, skip } = this.#transfers.taken(found)
-      this.progress.offered += found.records.length
-      const asOf = this.#config.asOf(this.#readAtMs, nowMs)
-      const what = { copies, offered: found.records, wanted, skip, asOf }
-      this.#ask({ kind: 'transfer', id: this.#config.nextId(), ...what }, nowMs, step)
+    if (this.#isEnded) return
+    if (found.kind === 'digests') this.#compareLists(found)
+    else if (this.#reading !== undefined) {
+      this.#offeredBytes = averaged(this.#offeredBytes, found)
+      this.#askTransfer(this.#reading, found, nowMs)
+      this.#reading = undefined
     }
-  }
-
-  tick(nowMs: number, step: SessionStep): void {
-    if (this.#question !== undefined && nowMs >= this.#dueAt) this.#send(this.#question, nowMs, step)
-    else step.wakeAt = this.#dueAt
-  }
-
-  #ask(question: SessionRequest, nowMs: number, step: SessionStep): void {
-    this.#question = question
-    this.#attempts = 0
-    this.#askedAtMs = nowMs
-    this.#dueAt = Math.max(nowMs, this.#config.pace(this.#roundBytes, nowMs))
-    this.#roundBytes = 0
     this.tick(nowMs, step)
   }
 
-  #send(question: SessionRequest, nowMs: number, step: SessionStep): void {
-    const { attemptsMax, timeoutMs } = this.#config
-    if (this.#attempts >= attemptsMax) return this.#end('silent', step)
-    this.#attempts++
-    const size = messageSizeBytes(question)
-    this.progress.sentBytes += size
-    this.#roundBytes += size
-    this.#dueAt = nowMs + timeoutMs
-    step.question = question
-    step.wakeAt = this.#dueAt
+  /** Begins at most one piece of work, and sends at most one request. */
+  tick(nowMs: number, step: SessionStep): void {
+    if (this.#isEnded) return
+    if (this.#canBegin) this.#beginNext(nowMs, step)
+    else if (this.#open.isEmpty && !this.#isLookingUp) return this.#end('done', step)
+    const due = this.#open.takeDue(nowMs)
+    if (due !== undefined) {
+      if (due.attempts > this.#config.attemptsMax) return this.#end('silent', step)
+      this.progress.sentBytes += due.sizeBytes
+      step.question = due.question
+    }
+    step.wakeAt = this.#canBegin ? nowMs : this.#open.wakeAtMs
   }
 
   #end(outcome: SessionOutcome, step: SessionStep): void {
     this.#isEnded = true
-    this.#question = this.#lookup = undefined
-    this.#dueAt = Infinity
     step.outcome = outcome
   }
 
-  #next(nowMs: number, step: SessionStep): void {
-    if (this.#lists.length > 0 && this.#transfers.length < TRANSFERS_QUEUED_MAX) {
-      const listed = this.#lists.pop() as Listed
-      const { copies, salt, lists } = listed
-      this.#comparing = listed
-      const ranges = lists.map(({ partition, from, to }) => ({ partition, from, to }))
-      this.#lookUp({ kind: 'digests', copies, ranges, salt, entriesMax: this.#config.limits.entriesMax }, step)
-    } else if (this.#transfers.length > 0) {
-      this.#transfer(nowMs, step)
-    } else if (this.#ranges.length > 0) {
-      const { copies, all } = lastOf(this.#ranges, this.#nodesAt(nowMs))
-      this.#ask({ kind: 'list', id: this.#config.nextId(), copies, ranges: all }, nowMs, step)
-    } else if (this.#nodes.length > 0) {
-      const isServing = this.#config.isServing?.(nowMs) === true
-      const { copies, all } = lastOf(this.#nodes, this.#nodesAt(nowMs), (node) =>
-        isServing && node === partitionNode(rangeOf(node).partition) ? ROOT_NODES : 1,
-      )
-      const tree = this.#config.hashTrees.treeOf(copies)
-      const id = this.#config.nextId()
-      const hashes = all.flatMap((node) => tree.childSums(node).map((sum) => shortHash(sum, id)))
-      this.#ask({ kind: 'descend', id, copies, nodes: all, hashes }, nowMs, step)
-    } else {
-      this.#end('done', step)
-    }
+  get #isLookingUp(): boolean {
+    return this.#comparing !== undefined || this.#reading !== undefined
   }
 
-  /** The number of nodes or ranges in one request. */
-  #nodesAt(nowMs: number): number {
-    const { limits, isServing } = this.#config
-    return Math.min(nodesIn(limits), isServing?.(nowMs) === true ? NODES_SERVING : Infinity)
+  /** Without open requests and a lookup, it is true unless all work is done. */
+  get #canBegin(): boolean {
+    if (this.#isLookingUp || !this.#open.hasRoom) return false
+    return this.#transfers.length + this.#lists.length > 0 || this.#maySearch
+  }
+
+  /** Whether the transfers of the next two round trips need more positions than are queued, and than so many searches may find. */
+  #needs(searches: number): boolean {
+    const { window, limits } = this.#config
+    const positionBytes = Math.max(this.#offeredBytes ?? 0, ...this.#wantedBytes.values()) || limits.sizeBytesMax
+    const found = Math.min(limits.entriesMax, this.#foundPerSearch)
+    return (this.#transfers.length + searches * found) * positionBytes <= 2 * window.sizeBytes
+  }
+
+  #beginNext(nowMs: number, step: SessionStep): void {
+    const listed = this.#needs(0) ? this.#lists.pop() : undefined
+    if (listed !== undefined) {
+      const { copies, salt, lists } = (this.#comparing = listed)
+      const ranges = lists.map(({ partition, from, to }) => ({ partition, from, to }))
+      step.lookup = { kind: 'digests', copies, ranges, salt, entriesMax: this.#config.limits.entriesMax }
+    } else if (this.#maySearch) {
+      this.#searches++
+      this.#open.add(this.#nextSearch(nowMs), { answerBytes: ENTRY_BYTES * this.#config.limits.entriesMax, nowMs })
+    } else this.#transfer(nowMs, step)
+  }
+
+  get #maySearch(): boolean {
+    return this.#ranges.length + this.#nodes.length > 0 && this.#needs(this.#searches)
+  }
+
+  #nextSearch(nowMs: number): SessionRequest {
+    const { hashTrees, limits, nextId } = this.#config
+    const [id, isServing] = [nextId(), this.#config.isServing?.(nowMs) === true]
+    const countMax = Math.min(nodesIn(limits), isServing ? NODES_SERVING : Infinity)
+    if (this.#ranges.length > 0) {
+      const { copies, all } = lastOf(this.#ranges, Math.min(countMax, this.#rangesPerList))
+      return { kind: 'list', id, copies, ranges: all }
+    }
+    const { copies, all } = lastOf(this.#nodes, countMax, (node) =>
+      isServing && node === partitionNode(rangeOf(node).partition) ? ROOT_NODES : 1,
+    )
+    const tree = hashTrees.treeOf(copies)
+    const hashes = all.flatMap((node) => tree.childSums(node).map((sum) => shortHash(sum, id)))
+    return { kind: 'descend', id, copies, nodes: all, hashes }
   }
 
   #transfer(nowMs: number, step: SessionStep): void {
-    const { copies, offers, skip } = this.#transfers.take()
-    if (offers.length > 0) {
-      const { sizeBytesMax } = this.#config.limits
-      this.#readAtMs = nowMs
-      this.#lookUp({ kind: 'records', copies, places: offers, skip, sizeBytesMax }, step)
-      return
-    }
-    const taken = this.#transfers.taken({ done: 0, skip: 0 })
-    const asOf = this.#config.asOf(nowMs, nowMs)
-    this.#ask({ kind: 'transfer', id: this.#config.nextId(), copies, offered: [], asOf, ...taken }, nowMs, step)
+    const { window, limits } = this.#config
+    const sizeBytesMax = Math.min(window.isUrgent ? Infinity : limits.sizeBytesMax, window.messageBytes)
+    // The peer would fill a large answer to an urgent copy, so that begins with one position.
+    const guessBytes = window.isUrgent ? (this.#offeredBytes ?? sizeBytesMax) : 0
+    // A peer that takes one request at a time sizes its answers itself.
+    const positionBytes = window.sizeBytes === 0 ? 0 : (this.#wantedBytes.get(this.#transfers.copies) ?? guessBytes)
+    const batch = this.#transfers.take(Math.min(BATCH_MAX, Math.floor(sizeBytesMax / positionBytes)))
+    const { copies, offers, skip } = batch
+    if (offers.length === 0)
+      return this.#askTransfer({ batch, sinceMs: nowMs }, { records: [], done: 0, skip: 0 }, nowMs)
+    this.#reading = { batch, sinceMs: nowMs }
+    step.lookup = { kind: 'records', copies, places: offers, skip, sizeBytesMax }
   }
 
-  #lookUp(lookup: Lookup, step: SessionStep): void {
-    this.#lookup = step.lookup = lookup
+  #askTransfer({ batch, sinceMs }: Reading, found: Omit<FoundRecords, 'kind'>, nowMs: number): void {
+    const { window, nextId, asOf } = this.#config
+    const { copies } = batch
+    const { wanted, skip } = this.#transfers.taken(batch, found)
+    const positionBytes = this.#wantedBytes.get(copies)
+    // Records of an unknown size get the window to themselves.
+    const expectedBytes = positionBytes === undefined ? window.sizeBytes : (positionBytes * wanted.length) / 2
+    const answerBytes =
+      wanted.length === 0 ? 0 : Math.min(expectedBytes, Math.max(window.messageBytes, positionBytes ?? Infinity))
+    const what = { copies, offered: found.records, wanted, skip, asOf: asOf(sinceMs, nowMs) }
+    this.progress.offered += found.records.length
+    this.#open.add({ kind: 'transfer', id: nextId(), ...what }, { answerBytes, nowMs })
   }
 
   /** A node whose hash differs between the replicas. */
@@ -321,6 +342,8 @@ export class AntiEntropySession {
   #differing({ id, nodes, hashes, lists, left, done }: Differing, question: SessionRequest): void {
     if (question.kind !== 'descend' && question.kind !== 'list') return
     const { copies } = question
+    this.#searches--
+    if (question.kind === 'list') this.#listed(lists)
     const tree = this.#config.hashTrees.treeOf(copies)
     if (question.kind === 'descend') {
       for (const node of question.nodes.slice(done)) this.#nodes.push({ copies, of: node })
@@ -333,10 +356,19 @@ export class AntiEntropySession {
     if (lists.length > 0) this.#lists.push({ copies, salt: id, lists })
   }
 
+  #listed(lists: readonly RangeList[]): void {
+    const entries = lists.reduce((sum, list) => sum + list.entries.length / 2, 0)
+    this.#rangesPerList = Math.max(
+      1,
+      Math.floor((lists.length * this.#config.limits.entriesMax) / Math.max(1, entries)),
+    )
+  }
+
   /** Compares the peer's lists with the local ones. Parts that the lookup did not reach are queued again. */
   #compareLists(found: FoundHashes): void {
     const { copies, salt, lists } = this.#comparing ?? { copies: 0, salt: 0, lists: [] }
     this.#comparing = undefined
+    const before = this.progress.differing
     const rest = lists.slice(found.lists.length)
     for (const [i, own] of found.lists.entries()) {
       const their = lists[i]
@@ -344,16 +376,24 @@ export class AntiEntropySession {
       this.progress.differing += this.#transfers.compare(copies, own, their)
       if (own.to < their.to) rest.push(after(their, own.to))
     }
+    this.#foundPerSearch = this.progress.differing - before
     if (rest.length > 0) this.#lists.push({ copies, salt, lists: rest })
   }
 
   #transferred({ records, done, skip }: Transferred, question: SessionRequest, step: SessionStep): void {
     if (question.kind !== 'transfer') return
     const { copies, wanted } = question
+    if (wanted.length > 0) this.#wantedBytes.set(copies, averaged(this.#wantedBytes.get(copies), { records, done }))
     step.merges = records.filter(({ keyspace }) => this.#config.hashTrees.holds(keyspace, { copies }))
     this.progress.received += records.length
     this.#transfers.again(copies, wanted.slice(2 * done), skip)
   }
+}
+
+/** The moving average of the bytes at a hash position, after another transfer. */
+function averaged(before: number | undefined, { records, done }: Pick<Transferred, 'records' | 'done'>): number {
+  const sizeBytes = records.reduce((sum, write) => sum + recordSizeBytes(write), 0) / Math.max(1, done)
+  return before === undefined ? sizeBytes : before + (sizeBytes - before) / 8
 }
 
 /** Removes entries with the same n from the end of a list, until they count as `countMax`. */

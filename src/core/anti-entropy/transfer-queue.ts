@@ -12,21 +12,29 @@ interface Entry {
   readonly position: number
   readonly offer: boolean
   readonly want: boolean
+  /** The records already transferred: those of this side while it has some to offer, and then the peer's. */
+  readonly skip: number
 }
 
-/** Positions per message. Few enough that requesting the rest again costs little. */
-const BATCH_MAX = 256
+/** The positions of one transfer. Only the first can have records to skip. */
+export interface Batch {
+  readonly copies: number
+  readonly entries: readonly Entry[]
+  /** The positions to offer, and the number of records to skip in the first one. */
+  readonly offers: readonly number[]
+  readonly skip: number
+}
 
 export class TransferQueue {
-  #entries: Entry[] = []
-  /** The number of leading entries that the current transfer may cover. */
-  #batch = 0
-  /** Records already transferred of the first offered position, and of the first wanted one. */
-  #offerSkip = 0
-  #wantSkip = 0
+  readonly #entries: Entry[] = []
 
   get length(): number {
     return this.#entries.length
+  }
+
+  /** The n of the keyspaces of the next transfer. */
+  get copies(): number {
+    return this.#entries[0]?.copies ?? 0
   }
 
   partitions(): readonly number[] {
@@ -47,41 +55,40 @@ export class TransferQueue {
       const offer = mine === position
       const want = other === position
       if (!offer || !want || own.entries[i + 1] !== their.entries[j + 1]) {
-        this.#entries.push({ copies, partition, position, offer, want })
+        this.#entries.push({ copies, partition, position, offer, want, skip: 0 })
       }
       if (offer) i += 2
       if (want) j += 2
     }
   }
 
-  /** Begins a transfer. Returns the positions to offer, and the number of records to skip in the first one. */
-  take(): { readonly copies: number; readonly offers: readonly number[]; readonly skip: number } {
-    const copies = this.#entries[0]?.copies ?? 0
-    let batch = 0
-    while (batch < BATCH_MAX && this.#entries[batch]?.copies === copies) batch++
-    this.#batch = batch
-    const offers = hashPositionsOf(this.#entries.slice(0, batch).filter(({ offer }) => offer))
-    return { copies, offers, skip: this.#offerSkip }
+  /** Begins a transfer of up to `countMax` positions. */
+  take(countMax: number): Batch {
+    const { copies } = this
+    let count = 1
+    while (count < countMax && this.#entries[count]?.copies === copies && this.#entries[count]?.skip === 0) count++
+    const entries = this.#entries.splice(0, count)
+    const offering = entries.filter(({ offer }) => offer)
+    return { copies, entries, offers: hashPositionsOf(offering), skip: offering[0]?.skip ?? 0 }
   }
 
   /**
-   * The offer covers `done` positions and `skip` records of the next one. Returns the wanted positions that go into the
-   * same message, so the peer does not send back what it just received.
+   * The offer covers `done` positions and `skip` records of the next one, and the rest is queued again. Returns the wanted positions
+   * that go into the same message, so the peer does not send back what it just received.
    */
-  taken(found: { readonly done: number; readonly skip: number }): {
-    readonly wanted: readonly number[]
-    readonly skip: number
-  } {
+  taken(
+    { entries }: Batch,
+    found: { readonly done: number; readonly skip: number },
+  ): { readonly wanted: readonly number[]; readonly skip: number } {
     let offered = 0
     let covered = 0
-    while (covered < this.#batch) {
-      if ((this.#entries[covered] as Entry).offer && ++offered > found.done) break
+    while (covered < entries.length) {
+      if ((entries[covered] as Entry).offer && ++offered > found.done) break
       covered++
     }
-    const wanted = hashPositionsOf(this.#entries.slice(0, covered).filter(({ want }) => want))
-    this.#entries = this.#entries.slice(covered)
-    this.#offerSkip = found.skip
-    return { wanted, skip: wanted.length > 0 ? this.#wantSkip : 0 }
+    const wanting = entries.slice(0, covered).filter(({ want }) => want)
+    this.#putBack(entries.slice(covered), found.skip)
+    return { wanted: hashPositionsOf(wanting), skip: wanting[0]?.offer === false ? wanting[0].skip : 0 }
   }
 
   /** Puts wanted positions that the answer did not cover at the front of the queue. */
@@ -89,10 +96,13 @@ export class TransferQueue {
     const entries: Entry[] = []
     for (let i = 0; i < wanted.length; i += 2) {
       const [partition = 0, position = 0] = [wanted[i], wanted[i + 1]]
-      entries.push({ copies, partition, position, offer: false, want: true })
+      entries.push({ copies, partition, position, offer: false, want: true, skip: 0 })
     }
-    this.#entries = [...entries, ...this.#entries]
-    this.#wantSkip = entries.length > 0 ? skip : 0
+    this.#putBack(entries, skip)
+  }
+
+  #putBack([first, ...rest]: readonly Entry[], skip: number): void {
+    if (first !== undefined) this.#entries.unshift({ ...first, skip }, ...rest)
   }
 }
 

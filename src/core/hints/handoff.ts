@@ -12,6 +12,7 @@ import { isIn, NO_MEMBERS, type MemberSet } from '../model/membership/member-set
 import { HINTS_KEYSPACE, hintBytes, hintPrefix, parseHintKey, type HintedKey } from './hint.ts'
 import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import type { Answer, Hinted, ReadAnswer, Refused, ScanPage } from '../protocol/message.ts'
+import { CopyWindow, type Flight } from '../peers/copy-window.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { ResolvedCore } from '../model/options/options.ts'
 import type { StoredRecord } from '../model/records/record.ts'
@@ -20,9 +21,6 @@ import type { Now, Step } from '../protocol/step.ts'
 import { HANDOFF_IDS } from '../protocol/request-ids.ts'
 
 const PAGE = 512
-/** Limits on the records in flight to one owner, by count and by size. */
-const WINDOW = 1_024
-const WINDOW_BYTES = 1_048_576
 /** The limit on records that are still being read, whose size is unknown. */
 const READS = 16
 /** Heartbeats until the next attempt, after an owner did not answer and after it refused a record. */
@@ -49,14 +47,14 @@ interface Waiting extends HintedKey {
 }
 
 /** A hint that is being delivered. */
-interface Flight {
+interface Delivery {
   readonly hint: HintedKey
   /** The receiving replica. */
   to: number
   /** The time at which the record was requested from the local replica. */
   readonly sinceMs: number
   record: StoredRecord | undefined
-  sizeBytes: number
+  flight: Flight | undefined
   digest: number
   hasSentDefinition: boolean
 }
@@ -70,10 +68,11 @@ interface Pass {
   after: string
   isLast: boolean
   readonly waiting: Waiting[]
-  readonly flights: Map<number, Flight>
-  /** The number of flights without a record yet, and the size of the others. */
+  readonly deliveries: Map<number, Delivery>
+  /** The number of deliveries without a record yet, and the size that each is expected to have. */
   reads: number
-  sizeBytes: number
+  recordBytes: number
+  readonly window: CopyWindow
   delivered: number
   refused: number
   isAnnounced: boolean
@@ -115,7 +114,8 @@ export class Handoff {
       this.#wasUsable[owner] = usable
       const pass = this.#passes.get(owner)
       if (pass === undefined) continue
-      const isStuck = now.monoMs - pass.progressAtMs > options.timeoutMs
+      const isStuck =
+        now.monoMs - pass.progressAtMs > options.timeoutMs && pass.window.isLost(pass.progressAtMs, now.monoMs)
       if (isStuck || usable === pass.isSweep) this.#end(pass, RETRY_BEATS, now, step)
     }
     if (now.monoMs < this.#askAtMs) return
@@ -130,12 +130,12 @@ export class Handoff {
     }
     const isLocal = from === this.#config.local
     for (const pass of this.#passes.values()) {
-      const flight = pass.flights.get(answer.id)
-      if (flight === undefined && pass.pageId !== answer.id) continue
+      const delivery = pass.deliveries.get(answer.id)
+      if (delivery === undefined && pass.pageId !== answer.id) continue
       pass.progressAtMs = now.monoMs
       if (answer.kind === 'scan-page' && isLocal) this.#paged(pass, answer, now, step)
       else if (answer.kind === 'read-answer' && isLocal) this.#read(pass, answer, now, step)
-      else if (answer.kind === 'written' && from === flight?.to) this.#written(pass, answer.id, now, step)
+      else if (answer.kind === 'written' && from === delivery?.to) this.#written(pass, answer.id, now, step)
       else if (answer.kind === 'refused') this.#refused(pass, answer, now, step)
       return
     }
@@ -168,6 +168,9 @@ export class Handoff {
   }
 
   #begin(owner: number, isSweep: boolean, now: Now, step: Step): void {
+    // The hints of a removed member go to several replicas, and the oldest delivery tells of their links.
+    const receiver = (): number => pass.deliveries.values().next().value?.to ?? this.#config.local
+    const window = new CopyWindow({ link: () => this.#config.peers.linkTo(receiver()) })
     const pass: Pass = {
       owner,
       isSweep,
@@ -175,9 +178,10 @@ export class Handoff {
       after: '',
       isLast: false,
       waiting: [],
-      flights: new Map(),
+      deliveries: new Map(),
       reads: 0,
-      sizeBytes: 0,
+      recordBytes: window.sizeBytes,
+      window,
       delivered: 0,
       refused: 0,
       isAnnounced: false,
@@ -210,56 +214,55 @@ export class Handoff {
 
   /** Fills the window of records in flight, asks for the next page, or ends the pass. */
   #continue(pass: Pass, now: Now, step: Step): void {
-    const { flights, waiting } = pass
+    const { deliveries, waiting } = pass
     const oldest = stampOf(now.wallMs - this.#config.options.hintAgeMsMax)
-    while (flights.size < WINDOW && pass.reads < READS && pass.sizeBytes < WINDOW_BYTES) {
+    while (pass.reads < READS && pass.window.hasRoom(pass.reads * pass.recordBytes)) {
       const hint = waiting.shift()
       if (hint === undefined) break
       if (hint.at < oldest) this.#drop(pass, hint, undefined, step)
       if (hint.at < oldest || pass.isSweep) continue
       const id = this.#nextId++
       const { keyspace, key } = hint
-      const about = { sinceMs: now.monoMs, record: undefined, sizeBytes: 0, digest: 0, hasSentDefinition: false }
-      const flight = { hint, to: pass.owner, ...about }
-      flights.set(id, flight)
+      const about = { sinceMs: now.monoMs, record: undefined, flight: undefined, digest: 0, hasSentDefinition: false }
+      const delivery = { hint, to: pass.owner, ...about }
+      deliveries.set(id, delivery)
       pass.reads++
       step.send(this.#config.local, { kind: 'read', id, round: 0, keyspace, key, digest: false })
     }
     if (waiting.length > 0 || pass.pageId !== 0) return
     if (!pass.isLast) this.#ask(pass, step)
-    else if (flights.size === 0) this.#end(pass, pass.refused > 0 ? REFUSED_BEATS : 0, now, step)
+    else if (deliveries.size === 0) this.#end(pass, pass.refused > 0 ? REFUSED_BEATS : 0, now, step)
   }
 
-  /** A record is no longer in flight. */
-  #endFlight(pass: Pass, id: number, { record, sizeBytes }: Flight): void {
-    pass.flights.delete(id)
-    pass.sizeBytes -= sizeBytes
-    if (record === undefined) pass.reads--
+  #endDelivery(pass: Pass, id: number, { flight }: Delivery, now: Now): void {
+    if (flight === undefined) pass.reads--
+    else pass.window.answered(flight, now.monoMs)
+    pass.deliveries.delete(id)
   }
 
   /** The local replica returned the record of a hint. Without a record there is nothing to deliver. */
   #read(pass: Pass, { id, record, digest }: ReadAnswer, now: Now, step: Step): void {
-    const flight = pass.flights.get(id)
-    if (flight === undefined || flight.record !== undefined) return
-    const to = this.#receiverOf(pass, flight.hint, now.monoMs)
+    const delivery = pass.deliveries.get(id)
+    if (delivery === undefined || delivery.record !== undefined) return
+    if (record !== undefined) pass.recordBytes = hintBytes(delivery.hint.key, record)
+    const to = this.#receiverOf(pass, delivery.hint, now.monoMs)
     if (record === undefined || to === undefined || to === this.#config.local) {
-      this.#endFlight(pass, id, flight)
+      this.#endDelivery(pass, id, delivery, now)
       if (to === undefined) pass.refused++
-      else this.#drop(pass, flight.hint, digest, step)
+      else this.#drop(pass, delivery.hint, digest, step)
       this.#continue(pass, now, step)
       return
     }
-    flight.to = to
-    flight.record = record
-    flight.digest = digest
-    flight.sizeBytes = hintBytes(flight.hint.key, record)
+    delivery.to = to
+    delivery.record = record
+    delivery.digest = digest
+    delivery.flight = pass.window.sent(pass.recordBytes, now.monoMs)
     pass.reads--
-    pass.sizeBytes += flight.sizeBytes
-    this.#send(id, flight, now, step)
+    this.#send(id, delivery, now, step)
     this.#continue(pass, now, step)
   }
 
-  #send(id: number, { hint, to, record, sinceMs }: Flight, now: Now, step: Step): void {
+  #send(id: number, { hint, to, record, sinceMs }: Delivery, now: Now, step: Step): void {
     const { keyspace, key } = hint
     if (record === undefined) return
     const asOf = this.#config.peers.asOf(to, sinceMs, now.monoMs)
@@ -267,11 +270,11 @@ export class Handoff {
   }
 
   #written(pass: Pass, id: number, now: Now, step: Step): void {
-    const flight = pass.flights.get(id)
-    if (flight?.record === undefined) return
-    this.#endFlight(pass, id, flight)
+    const delivery = pass.deliveries.get(id)
+    if (delivery?.record === undefined) return
+    this.#endDelivery(pass, id, delivery, now)
     pass.delivered++
-    this.#drop(pass, flight.hint, flight.digest, step)
+    this.#drop(pass, delivery.hint, delivery.digest, step)
     this.#continue(pass, now, step)
   }
 
@@ -280,26 +283,26 @@ export class Handoff {
    * next pass.
    */
   #refused(pass: Pass, { id, code }: Refused, now: Now, step: Step): void {
-    const flight = pass.flights.get(id)
-    if (flight === undefined) return this.#end(pass, REFUSED_BEATS, now, step)
-    const definition = this.#config.opened.get(flight.hint.keyspace)
-    const lacksDefinition = code === 'unknown-keyspace' && flight.record !== undefined && !flight.hasSentDefinition
+    const delivery = pass.deliveries.get(id)
+    if (delivery === undefined) return this.#end(pass, REFUSED_BEATS, now, step)
+    const definition = this.#config.opened.get(delivery.hint.keyspace)
+    const lacksDefinition = code === 'unknown-keyspace' && delivery.record !== undefined && !delivery.hasSentDefinition
     if (lacksDefinition && definition !== undefined) {
-      flight.hasSentDefinition = true
+      delivery.hasSentDefinition = true
       const { name } = definition
-      step.send(flight.to, { kind: 'open', id: 0, round: 0, name, definition, confirmed: true })
-      this.#send(id, flight, now, step)
+      step.send(delivery.to, { kind: 'open', id: 0, round: 0, name, definition, confirmed: true })
+      this.#send(id, delivery, now, step)
       return
     }
-    this.#endFlight(pass, id, flight)
-    const isDropped = code === 'unknown-keyspace' && flight.record === undefined
-    if (isDropped || (code === 'too-late' && flight.record !== undefined)) {
+    this.#endDelivery(pass, id, delivery, now)
+    const isDropped = code === 'unknown-keyspace' && delivery.record === undefined
+    if (isDropped || (code === 'too-late' && delivery.record !== undefined)) {
       // The keyspace was dropped, or the owner takes the hint for a late retry. It accepts the record as a leftover.
-      this.#drop(pass, flight.hint, flight.digest, step)
+      this.#drop(pass, delivery.hint, delivery.digest, step)
       return this.#continue(pass, now, step)
     }
     pass.refused++
-    if (isFinal(code) || flight.record === undefined || code === 'unknown-keyspace') this.#continue(pass, now, step)
+    if (isFinal(code) || delivery.record === undefined || code === 'unknown-keyspace') this.#continue(pass, now, step)
     else this.#end(pass, REFUSED_BEATS, now, step)
   }
 

@@ -40,7 +40,7 @@ export interface LeftoversConfig {
   readonly records: Records
   readonly hints: { has(name: Name): boolean }
   readonly recovery: { readonly refusalReason: string | undefined }
-  readonly sender: Pick<OfferSender, 'offer'>
+  readonly sender: Pick<OfferSender, 'offer' | 'hasRoom'>
   readonly usable: (replica: number, nowMs: number) => boolean
   readonly remove: Remove
 }
@@ -62,8 +62,11 @@ interface Pass {
   /** A walk, or names in the order of their keyspaces. */
   readonly source: ScanCursor | Name[]
   readonly tally: Tally
-  /** `Infinity` while a page is read or offered. */
+  /** `Infinity` while a page is read. */
   nextAtMs: number
+  /** The pages that are being offered, and whether they are the last. */
+  open: number
+  isRead: boolean
 }
 
 export class Leftovers {
@@ -138,7 +141,7 @@ export class Leftovers {
     // Data that no peer has confirmed may be an older copy, with keys that were deleted since.
     if (recovery.refusalReason !== undefined || !isPresent(membership, index)) return
     const pass = (this.#pass ??= this.#begin(now.monoMs, step))
-    if (pass === undefined) return
+    if (pass === undefined || (pass.open > 0 && (pass.isRead || !this.#config.sender.hasRoom))) return
     if (now.monoMs >= pass.nextAtMs) this.#continue(pass, now, step)
     step.wakeAt = Math.min(step.wakeAt, pass.nextAtMs)
   }
@@ -161,16 +164,16 @@ export class Leftovers {
     const source = this.#needsWalk || isOut ? new ScanCursor(definitions.keys()) : names
     this.#needsWalk = false
     this.#names.clear()
-    return { source, tally: new Tally(), nextAtMs: nowMs }
+    return { source, tally: new Tally(), nextAtMs: nowMs, open: 0, isRead: false }
   }
 
   #continue(pass: Pass, now: Now, step: Step): void {
     const { source } = pass
+    if (Array.isArray(source) && source.length > 0) return this.#offer(pass, this.#takePage(source), now, step)
+    const page = Array.isArray(source) ? undefined : source.request(++this.#pages)
+    pass.isRead = page === undefined
+    if (pass.isRead && pass.open > 0) return
     pass.nextAtMs = Infinity
-    if (Array.isArray(source)) {
-      return source.length === 0 ? this.#end(pass, step) : this.#offer(pass, this.#takePage(source), now, step)
-    }
-    const page = source.request(++this.#pages)
     if (page === undefined) return this.#end(pass, step)
     step.scans.push({ to: LEFTOVER_SCAN, request: { kind: 'scan', round: 0, prefix: '', limit: OFFERED_MAX, ...page } })
   }
@@ -211,10 +214,13 @@ export class Leftovers {
     const done = (result: OfferResult, { monoMs }: Now, then: Step): void => {
       if (this.#pass !== pass) return
       pass.tally.add(result)
-      pass.nextAtMs = monoMs + PAUSE_MS
-      then.wakeAt = Math.min(then.wakeAt, pass.nextAtMs)
+      pass.open--
+      then.wakeAt = Math.min(then.wakeAt, monoMs + PAUSE_MS)
       this.#erase(records, result, then)
     }
+    pass.open++
+    pass.nextAtMs = now.monoMs + PAUSE_MS
+    step.wakeAt = Math.min(step.wakeAt, pass.nextAtMs)
     sender.offer(
       { ...about, keyspace: records[0]?.keyspace ?? 0, source: 'member', seen: [], records },
       done,

@@ -1,8 +1,8 @@
 /**
  * Offers a page of records to the replicas of their keys, and reports what has become of each.
  *
- * The first request to a replica has only keys and digests. The records that it asks for follow, one request at a time. Nothing is
- * repeated here: the caller offers the records again that are not safe yet.
+ * The first request to a replica has only keys and digests. The records that it asks for follow, as many at a time as its window
+ * takes. Nothing is repeated here: the caller offers the records again that are not safe yet.
  */
 import { append } from '../base/append.ts'
 import { recordSizeBytes } from '../model/hash-tree/session-message.ts'
@@ -10,6 +10,7 @@ import { nameIn, type Membership } from '../model/membership/membership.ts'
 import type { Placements } from '../model/membership/placement.ts'
 import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import type { RecordWrite } from '../model/records/record.ts'
+import type { CopyWindow, Flight } from '../peers/copy-window.ts'
 import type { Offer, Offered } from '../protocol/offer-message.ts'
 import type { Now, Step } from '../protocol/step.ts'
 import type { OfferReceiver } from './offer-receiver.ts'
@@ -27,6 +28,7 @@ export interface OfferSenderConfig {
   /** The receiver of this replica. */
   readonly receiver: Pick<OfferReceiver, 'answer'>
   readonly usable: (replica: number, nowMs: number) => boolean
+  readonly windowTo: (replica: number) => CopyWindow
   readonly takesOffers: (replica: number) => boolean
   /** A lower bound of the other replica's clock at `sinceMs`. */
   readonly asOf: (replica: number, sinceMs: number, nowMs: number) => number
@@ -56,38 +58,54 @@ interface Round {
   /** By record. */
   readonly replies: readonly Reply[][]
   readonly done: OfferCallback
-  /** The number of replicas that have yet to answer. */
+  readonly sizeBytes: number
+  /** The number of its parts that have no answer yet. */
   open: number
   why: string
 }
 
-/** The part of a round that concerns one replica. Numbers are positions in the page. */
-interface Exchange {
+/** Records of a round, by their positions in the page, of which one replica gets the digests or the records themselves. */
+interface Part {
   readonly round: Round
   readonly peer: number
-  /** The records of which the digest has yet to be sent, those that the replica wants, and those of the request under way. */
-  readonly unasked: number[]
-  readonly wanted: number[]
-  asked: readonly number[]
-  hasSentRecords: boolean
-  endsAtMs: number
+  readonly positions: readonly number[]
+  readonly hasRecords: boolean
 }
 
-/** The approximate size of a request. A single record may exceed it. */
-const SIZE_BYTES_MAX = 65_536
-/** The time for an answer doubles whenever it has run out, so that a slow link carries a large record in the end. */
+/** The offers to one replica. */
+interface Lane {
+  readonly window: CopyWindow
+  readonly waiting: Part[]
+  /** By the id of the request. */
+  readonly sent: Map<number, Part & { readonly flight: Flight }>
+  timeoutBeats: number
+}
+
+/** The time that a replica gets to store an offer doubles whenever it has run out, so that a slow disk succeeds in the end. */
 const TIMEOUT_BEATS = { min: 2, max: 64 } as const
+/** The size of an entry beside its key or record. */
+const DIGEST_BYTES = 10
+/** A page takes two round trips, so pages of so many windows have to be open to keep one full. */
+const OPEN_WINDOWS = 2
+/** Pages that the replicas already have send only digests, and let no window grow. */
+const OPEN_BYTES_MIN = 2 * 1024 * 1024
 
 export class OfferSender {
   readonly #config: OfferSenderConfig
-  /** By the id of the request under way. */
-  readonly #exchanges = new Map<number, Exchange>()
-  readonly #timeoutBeats = new Map<number, number>()
+  readonly #lanes = new Map<number, Lane>()
+  /** The size of the pages that wait for answers. */
+  #openBytes = 0
   #lastId: number
 
   constructor(config: OfferSenderConfig) {
     this.#config = config
     this.#lastId = (config.run % 2 ** 20) * 2 ** 32
+  }
+
+  /** Whether the links can take another page before the open ones have ended. */
+  get hasRoom(): boolean {
+    const windowBytes = Math.max(0, ...Array.from(this.#lanes.values(), ({ window }) => window.sizeBytes))
+    return this.#openBytes < OPEN_BYTES_MIN + OPEN_WINDOWS * windowBytes
   }
 
   /** Calls `done` once, possibly before it returns. */
@@ -100,75 +118,110 @@ export class OfferSender {
       for (const peer of placement?.listOf(key).replicas ?? []) append(byPeer, peer, at)
     }
     const why = definition === undefined ? 'their keyspace is not registered with the same options' : ''
-    const round = { page, readAtMs: now.monoMs, replies: page.records.map(() => []), done, open: byPeer.size + 1, why }
-    for (const [peer, unasked] of byPeer) {
-      const exchange = { round, peer, unasked, wanted: [], asked: [], hasSentRecords: false, endsAtMs: Infinity }
-      if (peer !== index && !usable(peer, now.monoMs)) this.#abandon(exchange, UNREACHABLE, now, step)
-      else if (peer !== index && !takesOffers(peer)) this.#abandon(exchange, OLDER, now, step)
-      else this.#ask(exchange, now, step)
+    const sizeBytes = page.records.reduce((sum, write) => sum + recordSizeBytes(write), 0)
+    const replies = page.records.map(() => [])
+    const round = { page, readAtMs: now.monoMs, replies, done, sizeBytes, open: byPeer.size + 1, why }
+    this.#openBytes += sizeBytes
+    for (const [peer, positions] of byPeer) {
+      const part = { round, peer, positions, hasRecords: false }
+      if (peer !== index && !usable(peer, now.monoMs)) this.#abandon(part, UNREACHABLE, now, step)
+      else if (peer !== index && !takesOffers(peer)) this.#abandon(part, OLDER, now, step)
+      else this.#ask(part, now, step)
     }
     this.#close(round, now, step)
   }
 
   /** Late, duplicate and unknown answers are ignored. */
-  answered({ id, verdicts, isDurable, why }: Offered, peer: number, now: Now, step: Step): void {
-    const exchange = this.#exchanges.get(id)
-    if (exchange?.peer !== peer || exchange.asked.length !== verdicts.length) return
-    if (exchange.hasSentRecords && verdicts.includes('wanted')) return
-    const { round, asked, wanted } = exchange
-    const isLessDurable = round.page.isDurable && !isDurable
-    this.#exchanges.delete(id)
-    if (why !== '') round.why = `${this.#nameOf(peer)} refuses them: ${why}`
-    else if (isLessDurable) round.why ||= `${this.#nameOf(peer)} has them only in memory`
-    verdicts.forEach((verdict, i) => {
-      if (verdict === 'wanted') wanted.push(asked[i] as number)
-      else round.replies[asked[i] as number]?.push({ verdict, isLessDurable })
-    })
-    if (exchange.unasked.length + wanted.length > 0) return this.#ask(exchange, now, step)
-    this.#timeoutBeats.set(peer, Math.max(TIMEOUT_BEATS.min, this.#timeoutBeatsOf(peer) - 1))
-    this.#close(round, now, step)
+  answered(answer: Offered, peer: number, now: Now, step: Step): void {
+    const { id, verdicts } = answer
+    const lane = this.#lanes.get(peer)
+    const part = lane?.sent.get(id)
+    if (lane === undefined || part?.positions.length !== verdicts.length) return
+    if (part.hasRecords && verdicts.includes('wanted')) return
+    lane.sent.delete(id)
+    lane.window.answered(part.flight, now.monoMs)
+    this.#note(part, answer, now, step)
+    this.#fill(lane, now, step)
+    if (lane.sent.size === 0) lane.timeoutBeats = Math.max(TIMEOUT_BEATS.min, lane.timeoutBeats - 1)
   }
 
   tick(now: Now, step: Step): void {
-    for (const [id, exchange] of this.#exchanges) {
-      const { peer, endsAtMs } = exchange
-      const isLate = now.monoMs >= endsAtMs
-      if (!isLate && this.#config.usable(peer, now.monoMs)) continue
-      if (isLate) this.#timeoutBeats.set(peer, Math.min(TIMEOUT_BEATS.max, 2 * this.#timeoutBeatsOf(peer)))
-      this.#exchanges.delete(id)
-      this.#abandon(exchange, UNREACHABLE, now, step)
+    const { options, usable } = this.#config
+    for (const [peer, lane] of this.#lanes) {
+      const { window, sent, waiting, timeoutBeats } = lane
+      const [oldest] = sent.values()
+      if (oldest === undefined) continue
+      const { sentAtMs } = oldest.flight
+      const isLate = now.monoMs >= sentAtMs + timeoutBeats * options.heartbeatMs && window.isLost(sentAtMs, now.monoMs)
+      if (!isLate && usable(peer, now.monoMs)) continue
+      this.#newLane(peer).timeoutBeats = Math.min(TIMEOUT_BEATS.max, (isLate ? 2 : 1) * timeoutBeats)
+      for (const part of [...sent.values(), ...waiting]) this.#abandon(part, UNREACHABLE, now, step)
     }
   }
 
-  #ask(exchange: Exchange, now: Now, step: Step): void {
-    const { index, options, receiver, asOf } = this.#config
-    const { round, peer, unasked, wanted } = exchange
+  #newLane(peer: number): Lane {
+    const lane = { window: this.#config.windowTo(peer), waiting: [], sent: new Map(), timeoutBeats: TIMEOUT_BEATS.min }
+    this.#lanes.set(peer, lane)
+    return lane
+  }
+
+  #ask(part: Part, now: Now, step: Step): void {
+    const { index, receiver } = this.#config
+    if (part.peer === index)
+      return this.#note(part, receiver.answer(this.#offerOf(part, 0), index, now, step), now, step)
+    const lane = this.#lanes.get(part.peer) ?? this.#newLane(part.peer)
+    // Digests go first, so that the next records are known before the link runs dry.
+    lane.waiting[part.hasRecords ? 'push' : 'unshift'](part)
+    this.#fill(lane, now, step)
+  }
+
+  #fill({ window, waiting, sent }: Lane, { monoMs }: Now, step: Step): void {
+    while (waiting.length > 0 && window.hasRoom()) {
+      const whole = waiting.shift() as Part
+      const { round, peer, positions, hasRecords } = whole
+      let [count, sizeBytes] = [0, 0]
+      for (; count < positions.length; count++) {
+        const write = round.page.records[positions[count] as number] as RecordWrite
+        const entryBytes = DIGEST_BYTES + (hasRecords ? recordSizeBytes(write) : write.key.length)
+        if (count > 0 && sizeBytes + entryBytes > window.messageBytes) break
+        sizeBytes += entryBytes
+      }
+      if (count < positions.length) {
+        round.open++
+        waiting.unshift({ ...whole, positions: positions.slice(count) })
+      }
+      const part = { ...whole, positions: positions.slice(0, count), flight: window.sent(sizeBytes, monoMs) }
+      const offer = this.#offerOf(part, this.#config.asOf(peer, round.readAtMs, monoMs))
+      sent.set(offer.id, part)
+      step.send(peer, offer)
+    }
+  }
+
+  #offerOf({ round, positions, hasRecords }: Part, asOf: number): Offer {
     const { keyspace, source, seen, records } = round.page
-    const sendsRecords = (exchange.hasSentRecords = unasked.length === 0)
-    const queue = sendsRecords ? wanted : unasked
-    let count = 0
-    for (let sizeBytes = 0; count < queue.length; count++) {
-      const write = records[queue[count] as number] as RecordWrite
-      sizeBytes += sendsRecords ? recordSizeBytes(write) : write.key.length
-      if (count > 0 && sizeBytes > SIZE_BYTES_MAX) break
-    }
-    exchange.asked = queue.splice(0, count)
-    exchange.endsAtMs = now.monoMs + this.#timeoutBeatsOf(peer) * options.heartbeatMs
-    const entries = exchange.asked.map((at) => {
+    const entries = positions.map((at) => {
       const { key, record } = records[at] as RecordWrite
-      return { key, digest: offerDigest(record), record: sendsRecords ? record : undefined }
+      return { key, digest: offerDigest(record), record: hasRecords ? record : undefined }
     })
-    const id = ++this.#lastId
-    const clock = peer === index ? 0 : asOf(peer, round.readAtMs, now.monoMs)
-    const offer = { kind: 'offer', id, keyspace, source, seen, asOf: clock, entries } as const
-    this.#exchanges.set(id, exchange)
-    if (peer === index) this.answered(receiver.answer(offer, index, now, step), index, now, step)
-    else step.send(peer, offer)
+    return { kind: 'offer', id: ++this.#lastId, keyspace, source, seen, asOf, entries }
   }
 
-  #abandon({ round, peer, unasked, wanted, asked }: Exchange, cause: Cause, now: Now, step: Step): void {
+  #note({ round, peer, positions }: Part, { verdicts, isDurable, why }: Offered, now: Now, step: Step): void {
+    const isLessDurable = round.page.isDurable && !isDurable
+    const wanted: number[] = []
+    if (why !== '') round.why = `${this.#nameOf(peer)} refuses them: ${why}`
+    else if (isLessDurable) round.why ||= `${this.#nameOf(peer)} has them only in memory`
+    verdicts.forEach((verdict, i) => {
+      if (verdict === 'wanted') wanted.push(positions[i] as number)
+      else round.replies[positions[i] as number]?.push({ verdict, isLessDurable })
+    })
+    if (wanted.length > 0) this.#ask({ round, peer, positions: wanted, hasRecords: true }, now, step)
+    else this.#close(round, now, step)
+  }
+
+  #abandon({ round, peer, positions }: Part, cause: Cause, now: Now, step: Step): void {
     const reply: Reply = { verdict: round.page.source === 'member' ? cause.verdict : 'refused', isLessDurable: false }
-    for (const at of [...unasked, ...wanted, ...asked]) round.replies[at]?.push(reply)
+    for (const at of positions) round.replies[at]?.push(reply)
     round.why ||= `${this.#nameOf(peer)} ${cause.text}`
     this.#close(round, now, step)
   }
@@ -176,12 +229,9 @@ export class OfferSender {
   #close(round: Round, now: Now, step: Step): void {
     if (--round.open > 0) return
     const { page, replies, why, done } = round
+    this.#openBytes -= round.sizeBytes
     const kind = page.records[0]?.record.kind !== 'register' ? 'ap' : page.mayLackChosen ? 'register' : 'agreed'
     done({ fates: replies.map((given) => fateOf(given, kind)), why }, now, step)
-  }
-
-  #timeoutBeatsOf(peer: number): number {
-    return this.#timeoutBeats.get(peer) ?? TIMEOUT_BEATS.min
   }
 
   #nameOf(peer: number): string {

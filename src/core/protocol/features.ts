@@ -23,6 +23,7 @@ const CAPABILITIES = {
   'short-tombstone-hold': '0.4.0',
   'drained-close-code': '0.4.0',
   'stalled-disks': '0.5.0',
+  'pipelined-sessions': '0.5.0',
   offers: '0.5.0',
   debts: '0.5.0',
   'unconfirmed-data': '0.5.0',

@@ -12,6 +12,7 @@ import type {
   Transferred,
 } from '../../../src/core/model/hash-tree/session-message.ts'
 import { SESSION_LIMITS, SessionResponder } from '../../../src/core/anti-entropy/session-responder.ts'
+import { CopyWindow } from '../../../src/core/peers/copy-window.ts'
 import { lookUpIn } from '../../../src/core/model/hash-tree/record-lookup.ts'
 import { SharedPartitions } from '../../../src/core/anti-entropy/shared-partitions.ts'
 import { answerOf, LWW, MEMBERSHIP, ModelReplica, SIBLINGS, talk } from './model-replica.ts'
@@ -44,6 +45,7 @@ function exchangeOf(replica: ModelReplica, pace = (_: number, nowMs: number): nu
     definitionsHash: () => 0,
     asOf: () => 0,
     ageMsMax: Infinity,
+    window: new CopyWindow({ sizeBytesMax: 0 }),
     timeoutMs: TIMEOUT_MS,
     attemptsMax: 3,
     pace,
@@ -96,7 +98,7 @@ describe('session: a peer that is silent or slow', () => {
     expect(step).toMatchObject({ outcome: undefined, wakeAt: TIMEOUT_MS })
   })
 
-  test('pace: a question waits for its time, counted from what the last round took', () => {
+  test('pace: a question waits for its time, counted from the size of the last one and its expected answer', () => {
     const replica = new ModelReplica()
     for (const key of KEYS) replica.merge(write(key))
     const sizes: number[] = []
@@ -108,9 +110,9 @@ describe('session: a peer that is silent or slow', () => {
     const { sentBytes, receivedBytes, rounds } = said.exchange.progress
     expect(said.outcome).toBe('done')
     expect(sizes.length).toBe(rounds)
-    const last = sentBytes + receivedBytes - sizes.reduce((a, b) => a + b)
-    expect(last).toBeGreaterThan(0)
-    expect(said.tookMs).toBe(sentBytes + receivedBytes - last)
+    expect(sizes.reduce((a, b) => a + b)).toBeGreaterThanOrEqual(sentBytes + receivedBytes)
+    // The schedule makes up for 2 ms of a late timer.
+    expect(said.tookMs).toBe(sizes.slice(0, -1).reduce((a, b) => a + b) - 2)
   })
 })
 

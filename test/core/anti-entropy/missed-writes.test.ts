@@ -7,6 +7,7 @@ import { ChangeLog } from '../../../src/core/base/change-log.ts'
 import { membershipOf } from '../../../src/core/model/membership/membership.ts'
 import { definitionFingerprint, type KeyspaceDefinition } from '../../../src/core/model/options/keyspace-definition.ts'
 import type { LocalMessage } from '../../../src/core/protocol/message.ts'
+import { CopyWindow } from '../../../src/core/peers/copy-window.ts'
 import { Step } from '../../../src/core/protocol/step.ts'
 
 const CARTS: KeyspaceDefinition = { name: 'carts', mode: 'ap', n: 3, read: '2', write: '2', conflicts: 'lww' }
@@ -37,7 +38,8 @@ class Bench {
       sendDefinitions: () => {},
       nextId: () => ++this.#id,
       pace: (_, nowMs) => nowMs,
-      lookUp: (names, step, then) => {
+      windowTo: () => new CopyWindow(),
+      lookUp: ({ names }, step, then) => {
         const lookup = { kind: 'named', names, sizeBytesMax: 1_000 } as const
         const found = takeNamed(
           lookup,

@@ -16,7 +16,8 @@ import {
 import { AntiEntropySession, SessionStep, type SessionOutcome } from '../../../src/core/anti-entropy/session.ts'
 import type { SessionAnswer, SessionRequest } from '../../../src/core/model/hash-tree/session-message.ts'
 import { SessionResponder, type SessionLimits } from '../../../src/core/anti-entropy/session-responder.ts'
-import { lookUpIn, type RecordIndex } from '../../../src/core/model/hash-tree/record-lookup.ts'
+import { CopyWindow } from '../../../src/core/peers/copy-window.ts'
+import { lookUpIn, type Found, type RecordIndex } from '../../../src/core/model/hash-tree/record-lookup.ts'
 import { SharedPartitions } from '../../../src/core/anti-entropy/shared-partitions.ts'
 
 /** A keyspace of `siblings` with 3 copies, one of `lww` with 2, and what is the replica's own. */
@@ -115,6 +116,7 @@ export function talk({ asks, answers, indexes: [self, peer], limits, ...how }: T
     definitionsHash: () => 0,
     asOf: () => 0,
     ageMsMax: Infinity,
+    window: new CopyWindow(),
     timeoutMs: 100,
     attemptsMax: 40,
     isServing: () => isServing,
@@ -122,6 +124,7 @@ export function talk({ asks, answers, indexes: [self, peer], limits, ...how }: T
   })
   const asked: SessionRequest[] = []
   const answered: SessionAnswer[] = []
+  const found: Found[] = []
   const link: Message[] = []
   const send = (message: Message): void => {
     if (network?.random.chance(network.loss) === true) return
@@ -142,9 +145,11 @@ export function talk({ asks, answers, indexes: [self, peer], limits, ...how }: T
       asked.push(question)
       send(question)
     }
-    if (lookup !== undefined) {
-      exchange.lookupDone(lookUpIn(asks, lookup), nowMs, step)
-    } else if (link.length === 0) {
+    if (lookup !== undefined) found.push(lookUpIn(asks, lookup))
+    // Answers can arrive during a lookup.
+    if (found.length > 0 && (link.length === 0 || network?.random.chance(0.5) !== true)) {
+      exchange.lookupDone(found.pop() as Found, nowMs, step)
+    } else if (link.length === 0 || wakeAt <= nowMs) {
       nowMs = Math.max(nowMs, wakeAt)
       exchange.tick(nowMs, step)
     } else {

@@ -1,5 +1,6 @@
 /** Hinted handoff from its two sides: how many hints are on their way to an owner at once, and what that costs in time. */
 import { expect, test } from 'vitest'
+import { LinkEstimate } from '../../../src/core/peers/link-estimate.ts'
 import type { Peers } from '../../../src/core/peers/peers.ts'
 import { setOf } from '../../../src/core/model/membership/member-set.ts'
 import { Handoff } from '../../../src/core/hints/handoff.ts'
@@ -31,7 +32,7 @@ interface Delivery {
 function deliver(count: number, valueBytes: number, holders?: readonly number[]): Delivery {
   const isRemoved = holders !== undefined
   const usable = (replica: number): boolean => replica !== OWNER || !isRemoved
-  const peers = { names: ['a', 'b', 'c'], usable, asOf: () => 0 } as unknown as Peers
+  const peers = { names: ['a', 'b', 'c'], usable, asOf: () => 0, linkTo: () => new LinkEstimate() } as unknown as Peers
   const options = { heartbeatMs: 500, timeoutMs: 5_000, hintAgeMsMax: 3_600_000 }
   const members = { isRemoved: () => isRemoved, holdersOf: () => holders ?? [] }
   const handoff = new Handoff({
@@ -103,13 +104,13 @@ test('handoff: a thousand small hints are delivered in each round trip to their 
   const { delivered, tookMs, inFlightMax } = deliver(3_000, 10)
   expect(delivered.size).toBe(3_000)
   expect(tookMs).toBeLessThanOrEqual(4 * ROUND_TRIP_MS)
-  expect(inFlightMax).toBe(1_024)
+  expect(inFlightMax).toBeGreaterThan(1_000)
 })
 
-test('handoff: large hints are on their way one mebibyte at a time', () => {
+test('handoff: large hints fill the largest window on a link without a limit, and no more', () => {
   const { delivered, inFlightMax } = deliver(100, 128 * 1_024)
   expect(delivered.size).toBe(100)
-  expect(inFlightMax).toBeLessThan(16 + 8)
+  expect(inFlightMax).toBe(32)
 })
 
 test('handoff: hints for a member that was removed go to who has the keys now', () => {

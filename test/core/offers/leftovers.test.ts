@@ -85,6 +85,7 @@ class Bench {
       recovery: this.recovery,
       usable: () => true,
       sender: {
+        hasRoom: true,
         offer: ({ records }, done, now, step) =>
           done({ fates: records.map(({ key }) => this.fates.get(key) ?? 'safe'), why: '' }, now, step),
       },
