@@ -12,6 +12,7 @@ import { PARTS as PACKAGED, runSuite } from '../src/tools/bench/suite.ts'
 import type { Part } from '../src/tools/bench/report/section.ts'
 import { compareSection, gateFailures, isEarlierRun, type EarlierRun } from './compare.ts'
 import { busyKeys } from './parts/busy-keys.ts'
+import { distance } from './parts/distance.ts'
 import { leaders } from './parts/leaders.ts'
 import { links } from './parts/links.ts'
 import { memory } from './parts/memory.ts'
@@ -35,6 +36,7 @@ const PARTS: readonly Part[] = [
   ratios,
   busyKeys,
   links,
+  distance,
   scale,
   overload,
   soak,

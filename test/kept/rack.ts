@@ -102,6 +102,10 @@ export class Rack {
     )
   }
 
+  forgetConnections(name: string): void {
+    this.#world.network.forget(({ from }) => from === name)
+  }
+
   /** Puts the same distance between any two machines. Call it before they start. */
   spread(roundTripMs: number): void {
     const wire = new Wire(this.#world.scheduler, { delayMs: roundTripMs / 2 - 1 })

@@ -264,3 +264,29 @@ test('a CP map with one copy: its keys do not move away from an older copy that 
     await sleep(10_000)
     expect(await keysIn(rack.node('a'), 'seats')).toEqual(KEYS)
   }))
+
+test('a replaced process that returns 150 ms away with 20 MB of its own: offers them at more than 50 Mbit/s', () =>
+  inRack({}, async (rack) => {
+    rack.spread(150)
+    for (const name of 'abcd') rack.machine(name).disk.isAudited = false
+    await settledFleet(rack, 'abc')
+    const pages = rack.node('c').map('pages')
+    const keys = Array.from({ length: 400 }, (_, at) => `page-${at}`)
+    await pages.set('first', 1, { level: 'all' })
+    await replaceBehindCut(rack, async () => {
+      for (const key of keys) await pages.set(key, new Uint8Array(50_000), { level: 'one' })
+    })
+    await sleep(10_000)
+    // Nothing else may bring the writes: neither the bytes that wait at the cut, nor the log of missed writes.
+    rack.forgetConnections('c')
+    rack.crash('c')
+    rack.heal()
+    void rack.fleet('c')
+    const hasArrived = (key: string): boolean =>
+      ['a', 'b'].some((name) => rack.node(name).copy('pages', key)?.values.length === 1)
+    for (let polls = 0; polls < 300 && !keys.some(hasArrived); polls++) await sleep(100)
+    await sleep(3_100)
+    expect(keys.filter(hasArrived).length).toBe(keys.length)
+    await sleep(3_000)
+    expect(rack.log.join()).toMatch(/401 records merged/)
+  }))

@@ -40,6 +40,8 @@ export class CopyWindow {
   #sizeBytes: number
   #flyingBytes = 0
   #deliveredBytes = 0
+  #wasBusy = false
+  #emptiedAtMs = -Infinity
   /** The quickest answer among the largest requests. */
   #quickest = { sizeBytes: 0, tookMs: 0 }
 
@@ -93,7 +95,12 @@ export class CopyWindow {
 
   /** Whether a request without an answer cannot be waiting in a queue of the link. */
   isLost(sentAtMs: number, nowMs: number): boolean {
-    return (this.#link?.() ?? UNKNOWN).isLost(sentAtMs, nowMs)
+    const link = this.#link?.() ?? UNKNOWN
+    // When the queues have just emptied, the end of a large message is still on its way.
+    const isBusy = link.congestion.lagMs > 0 || link.congestion.isReceiving
+    if (this.#wasBusy && !isBusy) this.#emptiedAtMs = nowMs
+    this.#wasBusy = isBusy
+    return link.isLost(Math.max(sentAtMs + this.#quickest.tookMs, this.#emptiedAtMs), nowMs)
   }
 
   get #targetMs(): number {
