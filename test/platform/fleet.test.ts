@@ -312,6 +312,9 @@ test('a deploy that gives several untried processes keys at once: is warned of, 
     await platform.atRest()
     await platform.play({ kind: 'rollout' })
     expect(platform.pods.warnings.join()).not.toContain('maxSurge')
+    // The copy has to outlast the start of the last pod, or the first gets its keys alone.
+    await platform.fill(20, 100_000)
+    platform.world.network.bytesPerMs = 1_000
     await platform.play({ kind: 'blue and green' })
     expect(platform.pods.warnings.join()).toContain('maxSurge')
   }))
