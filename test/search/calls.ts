@@ -126,7 +126,7 @@ export class Calls {
         failure ??= (error as Error).message
         // A bulk call that fails may have written its other keys.
         if (error instanceof QuorateError && error.outcome === 'none' && kind !== 'setMany') operation.outcome = 'none'
-        return this.#codeOf(error)
+        return this.codeOf(error)
       }
       if (operation.outcome !== 'ok') return operation.outcome
       acknowledge?.()
@@ -148,17 +148,23 @@ export class Calls {
   }
 
   async lock(caller: Caller, { forMs }: Lock): Promise<void> {
+    const { pods } = this.#site
+    await this.hold(caller, forMs, (token) => pods.note(caller, `holds the lock with token ${token}`)).catch((error) =>
+      pods.note(caller, `withLock -> ${this.codeOf(error)}`),
+    )
+  }
+
+  /** Takes the lock, and records its tenure. Rejects as `withLock` does. */
+  hold(caller: Caller, forMs: number, onHeld: (token: number) => void): Promise<void> {
     const { pods, tenures } = this.#site
-    const hold = async ({ token, signal }: { readonly token: number; readonly signal: AbortSignal }): Promise<void> => {
+    const work = async ({ token, signal }: { readonly token: number; readonly signal: AbortSignal }): Promise<void> => {
       const tenure: Tenure = { by: caller.name, token, beganAtMs: pods.nowMs, endedAtMs: Infinity }
       tenures.push(tenure)
-      pods.note(caller, `holds the lock with token ${token}`)
+      onHeld(token)
       await Promise.allSettled([sleep(forMs, undefined, { signal })])
       tenure.endedAtMs = Math.min(tenure.endedAtMs, pods.nowMs)
     }
-    await caller.machine
-      .run(() => caller.store.withLock('job', hold))
-      .catch((error) => pods.note(caller, `withLock -> ${this.#codeOf(error)}`))
+    return caller.machine.run(() => caller.store.withLock('job', work))
   }
 
   #isApart({ machine, store }: Caller): boolean {
@@ -172,7 +178,8 @@ export class Calls {
     return `<${this.#site.plan.maps[map]?.type === 'counter' ? key : String(++this.#values).padStart(4, '0')}>`
   }
 
-  #codeOf(error: unknown): string {
+  /** Reports an error that the store must not throw. */
+  codeOf(error: unknown): string {
     if (error instanceof QuorateError && error.code !== 'QUORATE_INVARIANT') return `${error.code}, ${error.outcome}`
     this.#site.report({ kind: 'alive/exception', what: `a call throws ${(error as Error).stack}` })
     return String(error)

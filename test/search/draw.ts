@@ -3,16 +3,20 @@ import { Random } from '../../src/core/base/random.ts'
 import { programOf } from '../library/draw.ts'
 import type { Event as TurnEvent, Plan as PlatformPlan } from '../platform/plan.ts'
 import {
+  BREAKS,
   DELETES,
   EVENTS,
   FLAWS,
   isAmong,
+  LOADS,
   READS,
   SHAPES,
+  SURGES,
   WRITES,
   type Call,
   type Event,
   type Level,
+  type LoadPlan,
   type MapPlan,
   type Overlapping,
   type Plan,
@@ -42,7 +46,8 @@ function styleOf(seed: number): Style {
 export function drawPlan(seed: number, style: Style = styleOf(seed)): Plan {
   if (style === 'program') return { style, ...programOf(seed) }
   const dice = new Dice(seed)
-  return style === 'in-turn' ? { style, seed, ...inTurn(dice) } : { style, seed, ...overlapping(dice) }
+  if (style === 'in-turn') return { style, seed, ...inTurn(dice) }
+  return { style, seed, ...(seed % 5 === 3 ? underLoad(dice) : overlapping(dice)) }
 }
 
 function inTurn(dice: Dice): Omit<PlatformPlan, 'seed'> {
@@ -83,8 +88,49 @@ function overlapping(dice: Dice): Omit<Overlapping, 'seed'> {
   const setting = settingOf(dice)
   const maps = Object.fromEntries(times(dice.one(2, 2, 3, 4), (at) => ['pqrs'.charAt(at), mapOf(dice, setting)]))
   const events = eventsOf(dice, setting)
-  const steps = [...events, ...callsOf(dice, { setting, maps, events })]
-  return { setting, maps, steps: steps.toSorted((a, b) => a.atMs - b.atMs) }
+  const calls = callsOf(dice, { setting, maps, events })
+  // Connections break while a call is under way.
+  const breaks = times(dice.one(0, 0, 0, 1, 2), () => ({
+    ...eventOf(dice, dice.pick(BREAKS), setting),
+    atMs: dice.pick(calls).atMs + 1 + dice.below(4),
+  }))
+  return { setting, maps, steps: [...events, ...calls, ...breaks].toSorted((a, b) => a.atMs - b.atMs) }
+}
+
+/** The events of a run under load are short and destroy nothing, so the same site has to serve the same load afterwards. */
+function underLoad(dice: Dice): Omit<Overlapping, 'seed'> {
+  const setting: Setting = {
+    storage: 'volume',
+    pods: dice.one(2, 3, 3, 3, 3, 3, 3, 4, 5),
+    ...(!dice.oneIn(3) && { hasIds: true }),
+    ...(dice.oneIn(2) && { hasZones: true, regionMs: dice.one(10, 40, 75, 150) }),
+    ...(dice.oneIn(4) && { hasClient: true }),
+  }
+  const load = loadOf(dice, setting)
+  const kinds = [...BREAKS, 'surge', 'slow moment', 'pause', 'stalled disk', 'cut'] as const
+  const events = times(dice.one(1, 1, 2, 3), (at): Timed => {
+    const kind = load.bytes !== undefined && dice.oneIn(2) ? dice.one(...SURGES, 'narrow moment') : dice.pick(kinds)
+    const event = eventOf(dice, kind, setting)
+    return { ...event, forMs: event.forMs && dice.one(1_000, 3_000, 3_000, 6_000), atMs: 200 + at * dice.below(1_500) }
+  })
+  const maps = { p: mapOf(dice, setting) }
+  const steps = [...events, ...callsOf(dice, { setting, maps, events: events.slice(0, 1) })]
+  return { setting, maps, load, steps: steps.toSorted((a, b) => a.atMs - b.atMs) }
+}
+
+function loadOf(dice: Dice, { regionMs = 0 }: Setting): LoadPlan {
+  const kind = dice.one(...LOADS, 'steady writes')
+  const map = dice.one<MapPlan>(
+    { mode: 'ap' },
+    { mode: 'ap' },
+    { mode: 'ap', ...dice.one({ conflicts: 'lww' }, { sloppy: true }) },
+    { mode: 'cp' },
+    { mode: 'cp', leader: true },
+  )
+  const crowd = dice.one(5, 20, 20, 40)
+  if (kind === 'crowded key' || kind === 'crowded lock') return { kind, map, crowd, everyMs: 200 + 8 * regionMs }
+  const [bytesPerMs, bytes] = dice.one([125, 5_000], [250, 20_000], [625, 30_000], [1_250, 60_000])
+  return { kind, map, crowd, by: dice.below(6), bytes, bytesPerMs, everyMs: (dice.one(2, 2, 4) * bytes) / bytesPerMs }
 }
 
 /** The cost of a run grows with the square of its processes, so large fleets are rare. */
@@ -134,6 +180,7 @@ type Timed = Event & Step
 
 /** A fleet gives a silent member up after two minutes, and the long events outlast that. */
 function durationOf(dice: Dice, kind: Event['kind'], { pods, isTuned }: Setting): number {
+  if (isAmong([...BREAKS, 'surge'], kind)) return 0
   if (kind === 'cut' && pods <= 3 && dice.oneIn(1_000)) return 3_700_000
   if (isAmong(['cut', 'outage', 'pause'], kind) && dice.oneIn(pods > 3 ? 60 : kind === 'outage' ? 4 : 20))
     return 135_000
@@ -147,6 +194,7 @@ function eventOf(dice: Dice, kind: Event['kind'], setting: Setting): Event {
   const event = { kind, at: dice.below(setting.pods + 1), forMs: durationOf(dice, kind, setting) }
   if (kind === 'cut')
     return { ...event, shape: dice.one('pod', 'halves', 'halves', dice.pick(SHAPES), dice.pick(SHAPES)) }
+  if (isAmong(BREAKS, kind)) return { ...event, shape: dice.one('pod', 'zone', 'one link') }
   if (kind === 'wrong clock') return { ...event, byMs: dice.one(-3_600_000, -30_000, -2_000, 2_000, 30_000) }
   if (kind === 'slow moment' || kind === 'all snapshots') return { ...event, byMs: dice.one(0, 300, 2_000) }
   if (kind === 'rollout') return { ...event, ...(dice.oneIn(2) && { flaw: dice.pick(FLAWS) }) }
@@ -248,7 +296,9 @@ function callsOf(
   const names = Object.keys(maps)
   const steps = names.map((map): Step => ({ kind: 'set', by: 0, map, keys: times(8, () => fresh(map)), atMs: 0 }))
   const rounds = events.flatMap(({ atMs, forMs }) =>
-    [dice.below(200) - 100, dice.below(forMs), 0.9 * forMs, forMs + dice.below(2_000)].map((afterMs) => atMs + afterMs),
+    [dice.below(200) - 100, dice.below(forMs || 1), 0.9 * forMs, forMs + dice.below(2_000)].map(
+      (afterMs) => atMs + afterMs,
+    ),
   )
   for (const roundMs of rounds.filter(() => dice.chance(9 / rounds.length)).toSorted((a, b) => a - b)) {
     const [first, spreadMs] = [dice.below(9), dice.one(3, 300)]

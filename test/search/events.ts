@@ -187,6 +187,13 @@ export async function play(site: Site, event: Event, pod: Pod): Promise<void> {
       return during(forMs, (isOn) => (pods.isDnsDown = isOn))
     case 'cut':
       return onLinks(site, forMs, cutOf(event, pod))
+    case 'reset':
+    case 'forgotten':
+      return site.breakConnections(event.kind === 'reset' ? 'reset' : 'forget', cutOf(event, pod))
+    case 'narrow moment':
+      return during(forMs, (isOn) => site.narrow(isOn))
+    case 'surge':
+      return site.onSurge()
     case 'slow moment':
       void during(forMs, (isOn) => (site.slowMoments += isOn ? 1 : -1))
       return onLinks(site, forMs, (from, to) => (from.machine === machine || to.machine === machine ? 50 + byMs : 50))

@@ -20,6 +20,7 @@ export const EXCEPTIONS = {
   bound: 'A read with a bound needs a strict level.',
   clock: 'Replicas refuse the timestamps of a wrong clock in a last-writer-wins map.',
   load: 'A slow link or a contended register can use up the time of a call.',
+  overload: 'A load that was not served before the trouble need not be served after it.',
 } as const
 
 export type Exception = keyof typeof EXCEPTIONS

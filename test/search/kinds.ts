@@ -1,10 +1,13 @@
 /** The kinds that the search draws, and the table of how often two of them met. */
 import {
+  BREAKS,
   DELETES,
   EVENTS,
   FLAWS,
+  LOADS,
   READS,
   SHAPES,
+  SURGES,
   WRITES,
   type Call,
   type MapPlan,
@@ -67,7 +70,10 @@ export const KINDS = [
   ...DELETES,
   ...READS,
   'lock',
+  ...LOADS,
   ...EVENTS,
+  ...BREAKS,
+  ...SURGES,
   ...SHAPES.map((shape) => `cut: ${shape}`),
   ...FLAWS,
   'over 2 minutes',
@@ -79,11 +85,15 @@ const NEAR_MS = 300
 const passed = <Subject>(tests: Tests<Subject>, subject: Subject): string[] =>
   Object.keys(tests).filter((name) => Boolean(tests[name]?.(subject)))
 
-export function kindsOf(step: Step, { maps, setting }: Overlapping): readonly string[] {
-  const kinds = [step.kind, ...passed(DEPLOYMENTS, setting)]
+export function kindsOf(step: Step, { maps, setting, load }: Overlapping): readonly string[] {
+  const kinds = [step.kind, ...passed(DEPLOYMENTS, setting), ...(load === undefined ? [] : [load.kind])]
   if ('map' in step) return [...kinds, ...passed(MAPS, maps[step.map] as MapPlan), ...passed(CALLS, step)]
   if (step.kind === 'lock') return kinds
-  const more = [step.flaw, step.shape && `cut: ${step.shape}`, step.forMs > 120_000 ? 'over 2 minutes' : undefined]
+  const more = [
+    step.flaw,
+    step.kind === 'cut' ? `cut: ${step.shape}` : undefined,
+    step.forMs > 120_000 ? 'over 2 minutes' : undefined,
+  ]
   return [...kinds, ...more.filter((kind) => kind !== undefined)]
 }
 

@@ -70,9 +70,29 @@ export const EVENTS = [
   'slow moment',
 ] as const
 
+/** A proxy resets the connections of a pod, or a NAT forgets them. */
+export const BREAKS = ['reset', 'forgotten'] as const
+/** These need a load. */
+export const SURGES = ['narrow moment', 'surge'] as const
+export const LOADS = ['steady writes', 'steady reads', 'crowded key', 'crowded lock'] as const
+
+/** Calls that go on through all events, on a map of their own. */
+export interface LoadPlan {
+  readonly kind: (typeof LOADS)[number]
+  readonly map: MapPlan
+  /** Chooses the only process that calls. Without it, all take turns. */
+  readonly by?: number
+  readonly everyMs: number
+  /** The calls that each process makes at once in a surge. */
+  readonly crowd: number
+  readonly bytes?: number
+  /** The bandwidth from each machine to each other, which their connections share. */
+  readonly bytesPerMs?: number
+}
+
 /** events.ts says what each kind does. No event waits for another. */
 export interface Event {
-  readonly kind: (typeof EVENTS)[number]
+  readonly kind: (typeof EVENTS | typeof BREAKS | typeof SURGES)[number]
   /** Chooses among the pods. */
   readonly at: number
   readonly forMs: number
@@ -93,6 +113,7 @@ export interface Overlapping {
   readonly setting: Setting
   readonly maps: Readonly<Record<string, MapPlan>>
   readonly steps: readonly Step[]
+  readonly load?: LoadPlan
 }
 
 export const STYLES = ['overlapping', 'in-turn', 'program'] as const

@@ -7,8 +7,9 @@ import { play, targetOf } from './events.ts'
 import { textOf, type Finding, type Operation } from './history.ts'
 import { KeyLaw, type Evidence } from './kept.ts'
 import { kindsOf, type Span } from './kinds.ts'
+import { Load } from './load.ts'
 import { judgeLock, judgeRegister } from './one.ts'
-import { wordsOf, type Step } from './plan.ts'
+import { SURGES, wordsOf, type Step } from './plan.ts'
 import type { Caller, Site } from './site.ts'
 import { Probes } from './probes.ts'
 
@@ -59,9 +60,12 @@ export class Run {
     pods.timeline.length = 0
     pods.note(undefined, `ready: ${pods.live.map(({ name, node }) => `${name} as ${node?.id}`).join(', ')}`)
     await this.#probes.prepare(this.#callers)
+    const load = plan.load && new Load(site, this.calls, plan.load, () => this.#callers)
+    site.onSurge = () => void load?.burst()
+    await load?.begin()
     setInterval(() => this.#watch(), WATCH_MS)
     await Promise.all(plan.steps.map((step) => sleep(step.atMs).then(() => this.#take(step))))
-    await sleep(2_000)
+    await (load?.end() ?? sleep(2_000))
     this.#probes.stop()
     await this.#finish()
     await this.#checkStuck()
@@ -112,7 +116,7 @@ export class Run {
       const pod = targetOf(site, step)
       if (pod === undefined) return
       const { kind, at: _at, atMs: _atMs, ...details } = step
-      const named = ['rollout', 'scale', 'all snapshots', 'no DNS'].includes(kind) ? undefined : pod
+      const named = ['rollout', 'scale', 'all snapshots', 'no DNS', ...SURGES].includes(kind) ? undefined : pod
       site.pods.note(named, `* ${kind} ${wordsOf(details)}`)
       await play(site, step, pod)
       site.pods.note(named, `* end of ${kind}`)

@@ -35,7 +35,11 @@ function judgeOverlapping(plan: Overlapping, runWorld: RunWorld): Promise<Verdic
       await run.play()
       return {
         findings: site.findings,
-        timeline: [`  with ${wordsOf(plan.setting)} and the maps ${wordsOf(plan.maps)}`, ...site.pods.timeline],
+        timeline: [
+          `  with ${wordsOf(plan.setting)} and the maps ${wordsOf(plan.maps)}`,
+          ...(plan.load === undefined ? [] : [`  under ${wordsOf(plan.load)}`]),
+          ...site.pods.timeline,
+        ],
         pairs: pairsIn(run.spans),
         exceptions: [...site.exceptions],
         served: run.calls.served.judged,

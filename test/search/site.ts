@@ -3,6 +3,7 @@ import { rmSync } from 'node:fs'
 import path from 'node:path'
 import { QuorateError, type Store } from '../../src/index.ts'
 import { rejectionOf } from '../../src/runtime/membership/layout-query.ts'
+import { Wire } from '../../src/tools/virtual/wire.ts'
 import type { VirtualWorld } from '../../src/tools/virtual/world.ts'
 import { Controller } from '../platform/controller.ts'
 import { Pods, zoneOf, type Pod } from '../platform/pods.ts'
@@ -45,6 +46,10 @@ export class Site {
   /** Counts the changes of the links. */
   rewirings = 0
   slowMoments = 0
+  onSurge: () => void = () => {}
+  /** By direction, if a load has a bandwidth. */
+  readonly #wires = new Map<string, Wire>()
+  #narrowMoments = 0
   /** The disks on which a store has opened. */
   readonly #knowing = new Set<string>()
   readonly #harmed = new Set<string>()
@@ -58,6 +63,7 @@ export class Site {
     world.network.isTraced = false
     world.network.setLatency({ minMs: 0.2, maxMs: 2 })
     world.network.bytesPerMs = plan.setting.bytesPerMs ?? Infinity
+    if (plan.load?.bytesPerMs !== undefined) world.network.wireOf = ({ from, to }) => this.#wireOf(`${from} ${to}`)
     const pods = (this.pods = new Pods(world, plan.setting, path.join(folder, 'disks')))
     this.controller = new Controller(pods, plan.setting)
     this.ledger = new Ledger(pods)
@@ -103,6 +109,32 @@ export class Site {
         else if (delayMs > 0) network.slow(link)
       }
     }
+  }
+
+  /** Breaks the present connections that a fault would cut. */
+  breakConnections(how: 'reset' | 'forget', fault: LinkFault): void {
+    const hosts = new Map([this.client, ...this.pods.all].map((host) => [host.machine.name, host]))
+    this.rewirings++
+    this.world.network[how](({ from, to }) => {
+      const [one, other] = [hosts.get(from), hosts.get(to)]
+      return one !== undefined && other !== undefined && one !== other && fault(one, other) === Infinity
+    })
+  }
+
+  /** Begins or ends a time in which all wires have a tenth of their bandwidth. */
+  narrow(isOn: boolean): void {
+    this.#narrowMoments += isOn ? 1 : -1
+    for (const wire of this.#wires.values()) wire.bytesPerMs = this.#bytesPerMs
+  }
+
+  get #bytesPerMs(): number {
+    return (this.plan.load?.bytesPerMs ?? Infinity) / (this.#narrowMoments > 0 ? 10 : 1)
+  }
+
+  #wireOf(direction: string): Wire {
+    const wire = this.#wires.get(direction) ?? new Wire(this.world.scheduler, { bytesPerMs: this.#bytesPerMs })
+    this.#wires.set(direction, wire)
+    return wire
   }
 
   /** Whether messages get through in both directions. */
