@@ -5,7 +5,7 @@ import type { Latency } from '../../src/tools/virtual/network.ts'
 import { runVirtual, type VirtualWorld } from '../../src/tools/virtual/world.ts'
 
 export const RACK: Latency = { minMs: 0.1, maxMs: 1 }
-export const SITE: Latency = { minMs: 0.5, maxMs: 5 }
+const SITE: Latency = { minMs: 0.5, maxMs: 5 }
 
 export interface CrowdShape {
   /** 3 by default. */

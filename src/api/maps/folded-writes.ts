@@ -27,8 +27,8 @@ export interface WritePlan {
   readonly readFirst: boolean | undefined
   readonly signal: AbortSignal | undefined
   readonly allowance: Allowance
-  /** Whether it is the last write of its key that has started, and has not ended. */
-  isLatest: boolean
+  /** Its place among the writes under way, which `admits` assigns. */
+  slot: number
 }
 
 /** Starts a write without its signal. It has the time that is left to the write that has waited longest. */
@@ -51,10 +51,16 @@ interface FoldConfig {
 }
 
 const HOLD_TIMEOUTS = 0.1
+/** A power of two. */
+const SLOTS = 1_024
 
 export class FoldedWrites implements HeldWrites {
   readonly #config: FoldConfig
-  readonly #latest = new Map<string, WritePlan>()
+  /**
+   * The latest write under way, by the hash of its key. If another key takes its slot, the next write is merely not held. A `Map`
+   * that gains and loses a key with every write made each set measurably slower.
+   */
+  readonly #latest = Array.from<WritePlan | undefined>({ length: SLOTS })
   readonly #held = new Map<string, { readonly writes: Set<Held>; readonly timer: NodeJS.Timeout }>()
 
   constructor(config: FoldConfig) {
@@ -63,41 +69,25 @@ export class FoldedWrites implements HeldWrites {
 
   /** Returns false if the write has to be held. Otherwise the caller starts it, and reports its end. */
   admits(plan: WritePlan): boolean {
-    const latest = this.#latest.get(plan.key)
-    if (latest !== undefined) {
+    const latest = this.#latest[(plan.slot = slotOf(plan.key))]
+    if (latest !== undefined || this.#held.size > 0) {
       if (!this.#config.engine.isCallable || plan.signal?.aborted === true) return true
-      if (isAlike(latest, plan)) return false
+      if (latest?.key === plan.key && isAlike(latest, plan)) return false
       this.#start(plan.key)
-      this.#demote(plan.key)
     }
-    this.#promote(plan)
+    this.#latest[plan.slot] = plan
     return true
   }
 
-  #demote(key: string): void {
-    const latest = this.#latest.get(key)
-    if (latest !== undefined) latest.isLatest = false
-  }
-
-  #promote(plan: WritePlan): void {
-    plan.isLatest = true
-    this.#latest.set(plan.key, plan)
-  }
-
-  /** May be called while the engine handles an input. */
   ended(plan: WritePlan): void {
-    if (!plan.isLatest) return
-    plan.isLatest = false
-    if (this.#held.size === 0 || !this.#held.has(plan.key)) this.#latest.delete(plan.key)
-    else this.#startNext(plan)
+    const { key, slot } = plan
+    if (this.#latest[slot] === plan) this.#latest[slot] = undefined
+    if (this.#held.size > 0 && this.#held.has(key) && this.#latest[slot]?.key !== key) this.#startSoon(key)
   }
 
-  #startNext(ended: WritePlan): void {
-    queueMicrotask(() => {
-      if (this.#latest.get(ended.key) !== ended) return
-      this.#latest.delete(ended.key)
-      this.#start(ended.key)
-    })
+  /** The next call begins after the input that the engine is handling. */
+  #startSoon(key: string): void {
+    queueMicrotask(() => this.#start(key))
   }
 
   hold(plan: WritePlan, send: Send): Promise<Receipt> {
@@ -141,8 +131,7 @@ export class FoldedWrites implements HeldWrites {
     const writes = [...held.writes]
     const [oldest, last] = [writes[0], writes.at(-1)]
     if (oldest === undefined || last === undefined) return
-    this.#demote(key)
-    this.#promote(last.plan)
+    this.#latest[last.plan.slot] = last.plan
     const sent = last.send(oldest.plan.allowance).finally(() => this.ended(last.plan))
     for (const write of writes) {
       write.isSent = true
@@ -161,6 +150,12 @@ export class FoldedWrites implements HeldWrites {
     this.#config.engine.heldWrites.delete(this)
     for (const key of this.#held.keys()) this.#start(key)
   }
+}
+
+function slotOf(key: string): number {
+  let hash = 0
+  for (let at = 0; at < key.length; at++) hash = (31 * hash + key.charCodeAt(at)) & (SLOTS - 1)
+  return hash
 }
 
 function isAlike(one: WritePlan, other: WritePlan): boolean {
