@@ -53,6 +53,8 @@ export interface AntiEntropySetting {
   readonly breaksOf?: (replica: number) => number
   /** The estimate of the link to the replica. By default nothing is known of it. */
   readonly linkTo?: (replica: number) => LinkEstimate
+  /** Whether writes for this replica wait in the queue of a slow link. Never by default. */
+  readonly awaitsWrites?: () => boolean
   /** A lower bound of the other replica's clock at `sinceMs`; 0 if unknown. */
   readonly asOf: (replica: number, sinceMs: number, nowMs: number) => number
   /**
@@ -155,6 +157,8 @@ const MERGES_MAX = 64
 const LAG_MS_MAX = 25
 /** From this size on, a copy holds up the sessions that would carry the same records. */
 const COPY_BYTES = 131_072
+/** Sessions wait this long for writes that are on their way, and then run for twice as long whatever arrives. */
+const AWAIT_WRITES_MS = 10_000
 
 export class AntiEntropy {
   readonly #setting: AntiEntropySetting
@@ -178,6 +182,7 @@ export class AntiEntropy {
   #lookupIds = 0
   #requestIds: number | undefined
   #servedAtMs = -Infinity
+  #awaitsWritesSinceMs = -Infinity
   /** By peer and request. */
   readonly #incoming = new Map<string, IncomingTransfer>()
   /** The event loop lag when the session last resumed, as a measure of other load. */
@@ -384,6 +389,7 @@ export class AntiEntropy {
     }
     // The records that differ are on their way. The peer will retry.
     if (question.kind === 'compare' && (this.#missed.isBringing(peer) || this.#isFetching)) return
+    if (question.kind !== 'transfer' && this.#awaitsWrites(now.monoMs)) return
     if (question.kind === 'descend' || question.kind === 'list') this.#searching.add(peer)
     if (question.kind === 'compare' && question.known !== this.definitionsHash()) this.sendDefinitions(peer, step)
     if (this.#lookingUp.get(peer) === question.id || this.#incoming.has(`${peer} ${question.id}`)) return
@@ -416,6 +422,16 @@ export class AntiEntropy {
     // Two sessions that wait for their comparisons must not hold each other up.
     if (this.#running?.session.isComparing !== false) return false
     return received > offered && receivedBytes >= COPY_BYTES && this.#owner.membership.layout.next === undefined
+  }
+
+  /** A session would take the writes that are still on their way here for missing, and send them over the same line once more. */
+  #awaitsWrites(nowMs: number): boolean {
+    if (this.#owner.membership.layout.next !== undefined || this.#setting.awaitsWrites?.() !== true) {
+      this.#awaitsWritesSinceMs = -Infinity
+      return false
+    }
+    if (nowMs - this.#awaitsWritesSinceMs > 3 * AWAIT_WRITES_MS) this.#awaitsWritesSinceMs = nowMs
+    return nowMs - this.#awaitsWritesSinceMs < AWAIT_WRITES_MS
   }
 
   /** The oldest request that can go on. */
@@ -531,7 +547,7 @@ export class AntiEntropy {
     while (this.#running === undefined && this.#isReady) {
       const isFree = (other: number): boolean => this.hasSessionsWith(other) && !this.#missed.isBringing(other)
       const peer = this.#schedule.next(nowMs, isFree)
-      if (peer === undefined) return
+      if (peer === undefined || this.#awaitsWrites(nowMs)) return
       const running = this.#sessionWith(peer, this.#schedule.began(peer), nowMs)
       this.#running = running
       if (!this.#setting.usable(peer, nowMs)) {

@@ -25,7 +25,7 @@ const LEAST_MS = 30_000
 export interface Congestion {
   /** For how long a request and its answer may have waited in them; 0 if nothing waits. */
   readonly lagMs: number
-  /** True while a large answer is arriving. */
+  /** True while a large message is arriving. */
   readonly isReceiving: boolean
 }
 

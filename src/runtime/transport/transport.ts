@@ -223,7 +223,7 @@ export interface Network {
 export interface TransportLimits {
   /** The largest frame. 16 MiB by default. A larger one from outside closes its link with 1009 before it is buffered. */
   readonly frameBytesMax: number
-  /** The size of one link's send queue; beyond it `send` returns false (backpressure). 16 MiB by default. */
+  /** The size of one link's send queue. 16 MiB by default. Requests that do not fit are sent again once it has drained. */
   readonly queueBytesMax: number
   /** The timeout for each step of connecting and of the handshake. 3,000 ms by default. */
   readonly handshakeMsMax: number
