@@ -69,7 +69,7 @@ const ROUND_UPDATES_MAX = 1_024
 const FUNCTIONS_MS_MIN = 10
 /** After so many conflicts an update pauses, for up to this share of the time that it has lost. */
 const ATTEMPTS_AT_ONCE = 3
-const PAUSE_SHARE = 1 / 8
+const PAUSE_SHARE = 1 / 32
 const PAUSE_MS_MAX = 128
 
 export class FoldedUpdate<V, Plan extends UpdatePlan> extends QueuedCall<Updated<V>> {
