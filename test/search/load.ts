@@ -158,7 +158,7 @@ export class Load {
   async #carryOut(caller: Caller, number: number, onHeld: () => void): Promise<unknown> {
     const { kind, map: options } = this.#plan
     if (kind === 'crowded lock') return this.#calls.hold(caller, 1, onHeld)
-    const map = caller.store.map('load', options as MapOptions<unknown>)
+    const map = caller.store.map('load', options as MapOptions)
     if (kind === 'steady reads') return number === 0 ? map.set('page', this.#value) : map.get('page')
     if (kind === 'steady writes') return map.set(`page-${number % KEYS}`, this.#value)
     const count = await map.update('hits', (old = 0) => Number(old) + 1)
