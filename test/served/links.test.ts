@@ -1,7 +1,7 @@
 /** Slow, long and breaking links, with other callers and maps than the gates of the benchmark have. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { crosses, failuresOf, inRegions, TWO_BY_THREE } from '../../bench/links/regions.ts'
+import { crosses, failuresOf, inRegions, TWO_BY_THREE, type Timed } from '../../bench/links/regions.ts'
 import { brokenConnections, largeValue, shareOfFarWrites, slowMoment } from '../../bench/links/stories.ts'
 
 const US = ['us1', 'us2', 'us3'] as const
@@ -95,3 +95,24 @@ test('writes that time out in the queue of a link: are not sent', () =>
     // The first value had begun to leave for each replica.
     expect(Math.round((regions.crossedBytes - beforeBytes) / LARGE.length)).toBe(3)
   }))
+
+test('a busy CP key without a leader: clients in far regions get turns beside the near processes', () =>
+  inRegions(
+    async (regions) => {
+      const { us1, us2 } = await regions.members(US)
+      const stores = [us1, us2, await regions.client('eu-app', US), await regions.client('as-app', US)]
+      const endsAtMs = regions.nowMs + 10_000
+      const calls = await Promise.all(
+        stores.map(async (store) => {
+          const own: Timed[] = []
+          while (regions.nowMs < endsAtMs)
+            own.push(await regions.timed(() => store.map<number>('counts', CP).update('key', (count = 0) => count + 1)))
+          return own
+        }),
+      )
+      expect(failuresOf(calls.flat())).toEqual([])
+      expect(Math.min(...calls.map(({ length }) => length))).toBeGreaterThanOrEqual(4)
+      expect(await us1.map('counts', CP).get('key')).toBe(calls.flat().length)
+    },
+    { 'as-us': 300 },
+  ))

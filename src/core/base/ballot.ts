@@ -2,8 +2,8 @@
  * Ballots: the order of proposals for a register.
  *
  * A ballot is unique. It consists of a counter, the identity of the proposer, which is drawn at each start of its
- * process, and a step, with which a leader numbers its changes under one promise (0 elsewhere). Ballots are compared in
- * this order of fields.
+ * process, and a step, with which a leader numbers its changes under one promise. Without a leader the step is 0, or
+ * the claim of a far proposer (registers/retry.ts). Ballots are compared in this order of fields.
  */
 
 export interface Ballot {

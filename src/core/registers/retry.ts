@@ -41,3 +41,21 @@ const DOUBLINGS_MAX = 5
 export function backoffMs(roundMs: number, losses: number): number {
   return Math.min(BACKOFF_MS_MAX, Math.max(BACKOFF_MS_MIN, roundMs) * 2 ** Math.min(losses, DOUBLINGS_MAX))
 }
+
+/** A proposer claims a key after so many preempted rounds in a row, if its quorum is at least this far away. */
+const CLAIM_LOSSES = 2
+const CLAIM_DISTANCE_MS = 20
+export const CLAIM_MS_MAX = 2_000
+
+/**
+ * The time for which a proposer asks those that it preempts to pause, or 0. Near proposers would otherwise always come between the
+ * two phases of a far one. The claim travels as the step of the ballot, and safety does not depend on it.
+ */
+export function claimMs({
+  losses,
+  leastMs,
+  latencyMs,
+}: Readonly<Record<'losses' | 'leastMs' | 'latencyMs', number>>): number {
+  if (losses < CLAIM_LOSSES || leastMs < CLAIM_DISTANCE_MS) return 0
+  return Math.min(CLAIM_MS_MAX, Math.ceil(1.25 * latencyMs) + CLAIM_DISTANCE_MS)
+}

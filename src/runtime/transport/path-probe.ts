@@ -42,7 +42,7 @@ export class PathProbe {
     ws.once('open', () => {
       ws.terminate()
       this.#verdictsAtMs = this.#verdictsAtMs.filter((atMs) => performance.now() - atMs < VERDICT_MS)
-      const patienceMs = connection.isSending ? PATIENCE_MS * (2 ** this.#verdictsAtMs.length - 1) : 0
+      const patienceMs = connection.isBusy ? PATIENCE_MS * (2 ** this.#verdictsAtMs.length - 1) : 0
       // Sockets are read between a timer and an immediate, so a pause of this process decides nothing.
       this.#after(TIE_MS + patienceMs, () =>
         setImmediate(() => this.#ws === ws && this.#judge(connection, receivedBytes)),

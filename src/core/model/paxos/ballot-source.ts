@@ -37,10 +37,10 @@ export class BallotSource {
    *
    * @param leapMs puts it ahead of the ballots that competing proposers create within this time
    */
-  next(leapMs = 0): Ballot {
+  next(leapMs = 0, step = 0): Ballot {
     const byClock = Math.min(this.#clock + this.#skew, CLOCK_COUNTER_MAX)
     this.counter = Math.max(this.counter + 1, byClock) + Math.ceil(leapMs * COUNTERS_PER_MS)
-    return { counter: this.counter, proposer: this.proposer, step: 0 }
+    return { counter: this.counter, proposer: this.proposer, step }
   }
 
   /** Notes a ballot of another proposer. */
