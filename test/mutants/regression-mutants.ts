@@ -221,7 +221,7 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
   {
     name: 'back-off-for-lost-round-only',
     file: 'core/registers/proposer.ts',
-    before: 'Math.max(now.monoMs - proposal.startedAtMs, this.#roundMs(proposal.plan, now))',
+    before: 'Math.max(now.monoMs - proposal.startedAtMs, 2 * distance.latencyMs)',
     after: 'now.monoMs - proposal.startedAtMs',
     breaks: 'a preempted proposer waits for a whole round',
     tests: SCENARIOS,

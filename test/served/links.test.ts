@@ -1,7 +1,7 @@
 /** Slow, long and breaking links, with other callers and maps than the gates of the benchmark have. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { crosses, failuresOf, inRegions, TWO_BY_THREE, type Timed } from '../../bench/links/regions.ts'
+import { crosses, failuresOf, inRegions, THREE_REGIONS, TWO_BY_THREE, type Timed } from '../../bench/links/regions.ts'
 import { brokenConnections, largeValue, shareOfFarWrites, slowMoment } from '../../bench/links/stories.ts'
 
 const US = ['us1', 'us2', 'us3'] as const
@@ -116,3 +116,49 @@ test('a busy CP key without a leader: clients in far regions get turns beside th
     },
     { 'as-us': 300 },
   ))
+
+test.for([
+  [50, undefined],
+  [300, 8_000],
+] as const)('locks held from %i ms away with the lease %s: outlast forgotten connections', ([roundTripMs, leaseMs]) =>
+  inRegions(
+    async (regions) => {
+      await regions.members(US)
+      const client = await regions.client('eu-app', US)
+      setTimeout(() => regions.world.network.forget(crosses), 6_000)
+      const held = await regions.steadily({ perSecond: 9, seconds: 3 }, (index) =>
+        client.withLock(`job-${index}`, ({ signal }) => sleep(15_000).then(() => signal.throwIfAborted()), { leaseMs }),
+      )
+      expect(failuresOf(held)).toEqual([])
+    },
+    { 'eu-us': roundTripMs },
+  ),
+)
+
+test('a client 1,200 ms away: gets a lock with the default lease', () =>
+  inRegions(
+    async (regions) => {
+      await regions.members(US)
+      const client = await regions.client('eu-app', US)
+      expect(
+        await client.withLock('job', ({ signal }) => sleep(15_000).then(() => signal.aborted), { timeoutMs: 20_000 }),
+      ).toBe(false)
+    },
+    { 'eu-us': 1_200 },
+  ))
+
+test.for([{}, LED])('1 MB from a client to three regions at 1 Mbit/s, in the map %j: crosses three times', (map) =>
+  inRegions(
+    async (regions) => {
+      await regions.members(THREE_REGIONS)
+      const pages = (await regions.client('af-app', THREE_REGIONS)).map<string>('pages', { ...map, timeoutMs: 40_000 })
+      await pages.set('first', '')
+      regions.limit(1)
+      const beforeBytes = regions.crossedBytes
+      await pages.set('page', LARGE.repeat(2))
+      await sleep(10_000)
+      expect(Math.round((regions.crossedBytes - beforeBytes) / 1e6)).toBe(3)
+    },
+    { 'af-eu': 40, 'af-us': 40, 'af-as': 40 },
+  ),
+)

@@ -17,7 +17,7 @@ import { bindListeners } from './bound-listeners.ts'
 export interface CampaignOptions {
   /**
    * The lease: how long this process can lead without hearing from a majority. Three heartbeats by default, 50 ms to
-   * `leaseMsMax`.
+   * `leaseMsMax`. The default grows to six round trips if a majority is that far away.
    *
    * Longer leases ride out pauses; shorter ones let another process take over sooner.
    */
@@ -108,7 +108,7 @@ export class Seat extends EventEmitter<SeatEvents> {
     this.group = kind === 'lock' ? name : checkName(name, `a ${kind} name`)
     this.#setting = setting
     this.#options = checkCampaign(options, limits)
-    const { onFence, leaseMs = 3 * limits.heartbeatMs, signal } = this.#options
+    const { onFence, leaseMs, signal } = this.#options
     const plan = {
       tag: this.#ticket,
       group: kind === 'lock' ? lockGroup(name) : groupName(kind, name),
@@ -119,8 +119,9 @@ export class Seat extends EventEmitter<SeatEvents> {
     }
     if (signal?.aborted) throw new QuorateError('QUORATE_ABORTED', 'the signal was aborted before the call')
     engine.granted.checkLead(kind, name)
-    const lease = { leaseMs: Math.min(leaseMs, limits.leaseMsMax) }
-    this.#seat = engine.seats((seats, now, step) => seats.open({ ...plan, ...lease }, now, step))
+    this.#seat = engine.seats((seats, now, step) =>
+      seats.open({ ...plan, leaseMs: Math.min(leaseMs ?? seats.defaultLeaseMs, limits.leaseMsMax) }, now, step),
+    )
     this.#removeAbortListener = signal && onAbort(signal, () => this.close())
     // Listeners end with the seat, so they cannot leak.
     this.setMaxListeners(0)

@@ -183,6 +183,7 @@ export class AntiEntropy {
   #requestIds: number | undefined
   #servedAtMs = -Infinity
   #awaitsWritesSinceMs = -Infinity
+  #sawWritesAtMs = -Infinity
   /** By peer and request. */
   readonly #incoming = new Map<string, IncomingTransfer>()
   /** The event loop lag when the session last resumed, as a measure of other load. */
@@ -426,7 +427,10 @@ export class AntiEntropy {
 
   /** A session would take the writes that are still on their way here for missing, and send them over the same line once more. */
   #awaitsWrites(nowMs: number): boolean {
-    if (this.#owner.membership.layout.next !== undefined || this.#setting.awaitsWrites?.() !== true) {
+    const { membership, options } = this.#owner
+    if (membership.layout.next === undefined && this.#setting.awaitsWrites?.() === true) this.#sawWritesAtMs = nowMs
+    // A write that has just got its dot here is about to leave for the other replicas.
+    if (nowMs - this.#sawWritesAtMs >= options.heartbeatMs) {
       this.#awaitsWritesSinceMs = -Infinity
       return false
     }
@@ -466,6 +470,8 @@ export class AntiEntropy {
     if (this.#missed.answered(answer, peer, now, step)) return
     const running = this.#running
     if (running?.peer !== peer) return
+    // The session asks again.
+    if (answer.kind === 'compared' && this.#awaitsWrites(now.monoMs)) return
     if (answer.kind === 'compared' && answer.known !== this.definitionsHash() && !running.hasSentDefinitions) {
       running.hasSentDefinitions = true
       this.sendDefinitions(peer, step)

@@ -24,13 +24,15 @@ import type { Membership } from '../model/membership/membership.ts'
 import { majorityIn, type PreferenceList } from '../model/membership/placement.ts'
 import { type Quorum } from '../model/quorum/quorum.ts'
 import { Reply, type Now, type Step } from '../protocol/step.ts'
-import { CHECKS_PER_HEARTBEAT, LOW_LEASE_SHARE } from '../model/leases/timing.ts'
+import { LEASE_HEARTBEATS, LEASE_ROUND_TRIPS, CHECKS_PER_HEARTBEAT, LOW_LEASE_SHARE } from '../model/leases/timing.ts'
 import { ELECTION_IDS } from '../protocol/request-ids.ts'
 
 export interface CampaignsConfig {
   readonly membership: Membership
   readonly options: Pick<ResolvedCore, 'clockDriftMax' | 'seatsMax' | 'heartbeatMs'>
   readonly random: Random
+  /** The shortest round trip to a replica; 0 by default. */
+  readonly leastMsTo?: (replica: number) => number
   /** Creates the candidates. Simulations replace it to show faults. */
   readonly candidate?: (config: CandidateConfig) => Candidate
 }
@@ -210,6 +212,19 @@ export class Campaigns {
       const position = list.replicas.indexOf(replica)
       if (position >= 0) candidate.forget(position)
     }
+  }
+
+  /** The lease of a campaign that names none, before `leaseMsMax` limits it. */
+  get defaultLeaseMs(): number {
+    const { membership, options, leastMsTo = () => 0 } = this.#config
+    const distances = membership.layout.now.voters.map(leastMsTo).toSorted((one, other) => one - other)
+    const majorityMs = distances[distances.length >> 1] ?? 0
+    return Math.max(LEASE_HEARTBEATS * options.heartbeatMs, Math.ceil(LEASE_ROUND_TRIPS * majorityMs))
+  }
+
+  /** A broken connection to a replica was replaced. The last renewals may have been lost with it, so the next tick makes new ones. */
+  reconnected(replica: number, now: Now): void {
+    for (const { candidate, list } of this.#seats) if (list.replicas.includes(replica)) candidate.renewAt(now.monoMs)
   }
 
   /** The voters may have changed. */

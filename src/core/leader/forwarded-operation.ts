@@ -30,6 +30,7 @@ import type { Round, Rounds } from '../registers/register-operation.ts'
 import { RegisterWrite, type RegisterWritePlan } from '../registers/register-write.ts'
 import { LEADER_POLL_MS, LEADER_RETRY_MS, UPDATE_TURN_MS_MAX, UPDATE_WAIT_ROUND_TRIPS } from '../registers/retry.ts'
 import type { UpdateChain, UpdateChains } from './update-chains.ts'
+import { VALUE_BYTES } from '../protocol/lanes.ts'
 
 const ROUNDS = 256
 /** In units of hybrid time. */
@@ -204,8 +205,11 @@ export class ForwardedOperation extends RegisterWrite {
     turn.send(turn.view.usable, { kind: 'open', id: 0, round: 0, name, definition, confirmed: true })
   }
 
+  /** The leader passes a large value on over links that this process cannot see, so that gets most of the timeout. */
   #mayBeAnswered(turn: Turn): boolean {
-    return (turn.view.usable & (1 << this.#position)) !== 0 && turn.isUnderWay(this.#position)
+    const isLarge = this.#isAttempt && (this.#value?.length ?? 0) >= VALUE_BYTES
+    const isPassedOn = isLarge && turn.monoMs < this.deadlineMs - this.timeoutMs / 4
+    return (turn.view.usable & (1 << this.#position)) !== 0 && (isPassedOn || turn.isUnderWay(this.#position))
   }
 
   override get outlastsLostLinks(): boolean {

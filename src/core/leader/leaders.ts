@@ -49,9 +49,6 @@ export interface LeadersHost {
   turn(operation: ForwardedOperation, take: (turn: Turn) => void, now: Now, step: Step): void
 }
 
-/** The lease of a keyspace's leader, in heartbeats. */
-const LEASE_HEARTBEATS = 3
-
 /** A keyspace with a leader, as this process knows it. */
 interface LeaderRoute {
   readonly keyspace: Keyspace
@@ -324,7 +321,7 @@ export class Leaders implements LeaderSearch {
     if (!campaigns() || !hasQuorums(keyspace)) return { seat: undefined, lead: undefined }
     const group = groupName('keyspace', keyspace.name)
     const holder = nameIn(membership, peers.local)
-    const leaseMs = Math.min(LEASE_HEARTBEATS * options.heartbeatMs, options.leaseMsMax)
+    const leaseMs = Math.min(seats.defaultLeaseMs, options.leaseMsMax)
     const seat = seats.open(
       { tag: undefined, group, holder, leaseMs, fences: false, quorums: () => quorumsOf(keyspace) },
       now,

@@ -10,6 +10,8 @@ import type { Connection } from './connection.ts'
 
 /** A process that resumes may answer both at once, in any order. */
 const TIE_MS = 20
+/** A connection that has carried a segment so recently is only slow. */
+const ALIVE_MS = 300
 /** A very slow line can look dead while it carries a segment. Each verdict of the last half minute doubles the time that it gets. */
 const PATIENCE_MS = 1_000
 const VERDICT_MS = 30_000
@@ -31,9 +33,9 @@ export class PathProbe {
     this.#config = config
   }
 
-  /** Returns false if a probe is under way, or has just been. */
+  /** Returns false if a probe is under way, or the connection has just shown that it lives. */
   start(connection: Connection): boolean {
-    if (this.#ws !== undefined) return false
+    if (this.#ws !== undefined || performance.now() - connection.movedAtMs < ALIVE_MS) return false
     const { receivedBytes } = connection
     const ws = (this.#ws = this.#config.open())
     connection.ping()

@@ -268,6 +268,11 @@ export class Candidate {
     this.tick(nowMs, agenda)
   }
 
+  /** Renews its lease at this time at the latest, if it has one. */
+  renewAt(atMs: number): void {
+    if (this.#hasVotes) this.#renewAtMs = Math.min(this.#renewAtMs, atMs)
+  }
+
   /** The previous leader has been fenced, so this one may lead in this term. */
   fenced(generation: number, nowMs: number, agenda: CampaignAgenda): void {
     if (this.#role !== 'elect' || generation !== this.#generation || this.#acts || nowMs >= this.#leadsUntilMs) return

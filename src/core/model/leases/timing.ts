@@ -1,5 +1,8 @@
 /** Election timing: all timeouts, intervals and random delays. Shares are shares of the lease. */
 
+/** The default lease, and the least number of round trips in it: a vote has to be answered within `ELECTION_SHARE`. */
+export const LEASE_HEARTBEATS = 3
+export const LEASE_ROUND_TRIPS = 6
 /** The least time for the first attempt at an election. Each further one has twice as long, up to `ELECTION_SHARE`. */
 export const ELECTION_MS = 200
 export const ELECTION_SHARE: number = 1 / 4
