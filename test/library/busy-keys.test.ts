@@ -148,7 +148,114 @@ describe('updates of one key in all processes', () => {
   )
 })
 
+describe('asynchronous functions on a CP key', () => {
+  const latency = { minMs: 20, maxMs: 21 }
+
+  test.for(MODES.slice(1))(
+    '%s: share rounds, each with its own revision, context, and result or error',
+    ([, options]) =>
+      withMap(
+        options,
+        async (map, crowd) => {
+          const request = new AsyncLocalStorage<number>()
+          const ends = await crowd.each(30, async (store, at) => {
+            const change = async (n = 0): Promise<number> => {
+              if (at % 10 === 5) throw new Error(String(request.getStore()))
+              return n + 1
+            }
+            const keyspace = store.keyspace<number>('m', options as typeof CP)
+            const how = { timeoutMs: 2_000, ttlMs: at % 2 === 0 ? 60_000 : undefined }
+            const end = await endOf(request.run(at, () => keyspace.update('k', change, how)))
+            expect(typeof end === 'string' ? end : end.revision - 1).toBe(
+              typeof end === 'string' ? String(at) : end.value,
+            )
+            return typeof end === 'string' ? [] : [end.value as number]
+          })
+          expect([sorted(ends.flat(2)), await map.get('k')]).toEqual([upTo(81), 81])
+        },
+        { latency },
+      ),
+  )
+
+  test('transactions: share rounds too', () =>
+    withMap(
+      LED,
+      async (_, crowd) => {
+        const ends = await crowd.each(30, (store) =>
+          store
+            .map<number>('m', LED)
+            .transact(['k', 'other'], async (both) => both.map((n) => addOne(n)), { timeoutMs: 2_500 }),
+        )
+        expect(sorted(ends.flat().map(([, n]) => n as number))).toEqual(upTo(90))
+      },
+      { latency },
+    ))
+})
+
+describe.for<[string, MapOptions<number>]>([...MODES, ['lww', { conflicts: 'lww' }], ['w < r', { r: 3, w: 1 }]])(
+  'the writes of one process, %s',
+  ([, options]) => {
+    const append =
+      (digit: number) =>
+      (n: number | undefined): number => {
+        if (n === undefined) throw new Error('the key is absent')
+        return 10 * n + digit
+      }
+
+    test('take effect in the order of the calls', () =>
+      withMap(options, async (map) => {
+        for (const two of [append(2), async (n: number | undefined) => append(2)(n)]) {
+          for (const first of [() => map.update('new', () => 1), () => map.set('new', 1)]) {
+            const ends = await Promise.all([
+              first(),
+              map.update('new', two),
+              map.update('new', append(3)),
+              map.delete('new'),
+            ])
+            expect([ends[1], ends[2], await map.get('new')]).toEqual([12, 123, undefined])
+          }
+        }
+      }))
+
+    test('do not wait for a function that makes them, or fail behind one that hangs', () =>
+      withMap(options, async (map) => {
+        const writing = async (n = 0): Promise<number> => {
+          if (n === 0) await sleep(1).then(() => map.set('k', 5))
+          return n + 1
+        }
+        await map.update('k', writing, { timeoutMs: 500 })
+        const hung = endOf(map.update('k', () => new Promise<number>(() => {}), { timeoutMs: 500 }))
+        await map.set('k', 9, { timeoutMs: 200 })
+        expect([await hung, await map.get('k')]).toEqual(['QUORATE_TIMEOUT none', 9])
+      }))
+  },
+)
+
+test('a set whose read ends before that of an earlier one: stays', () =>
+  withMap(
+    { r: 3, w: 1 },
+    async (map) => {
+      await Promise.all([map.set('k', 1), map.set('k', 2, { timeoutMs: 400 })])
+      expect((await map.details('k')).siblings).toEqual([2])
+    },
+    { latency: FAR },
+  ))
+
 describe('folded updates', () => {
+  test.for(['siblings', 'lww'] as const)(
+    '%s, a session for each: share rounds, and each session has seen its write',
+    (conflicts) =>
+      withMap({ conflicts }, async (map, { stores }) => {
+        const sessions = upTo(40).map(() => (stores.at(-1) as Store).session())
+        for (const before of [0, 40]) {
+          const tokens = new Set(sessions.map(({ token }) => token))
+          const ends = await Promise.all(sessions.map((one) => map.with(one).update('k', addOne, { timeoutMs: 150 })))
+          expect(ends).toEqual(upTo(40).map((n) => before + n))
+          expect(sessions.filter(({ token }) => tokens.has(token))).toEqual([])
+        }
+      }),
+  )
+
   test('a slow function: runs once, and holds no earlier update up', () =>
     withMap({}, async (map) => {
       let runs = 0
@@ -355,6 +462,23 @@ describe('the timeout of a keyspace', () => {
       // Timers count in whole milliseconds.
       expect(ends.flat(2).filter(({ ms }) => ms > timeoutMs + FUNCTION_MS + 5)).toEqual([])
       expect(ends.flat(2).map(({ end }) => end)).toContain('ok')
+    }),
+  )
+
+  test.for([undefined, 1_000])('includes the registration, where the call has the timeout %s', (own) =>
+    inCrowd({ latency: FAR, options: { timeoutMs: own === undefined ? 1_000 : 5_000 } }, async ({ stores }) => {
+      const store = stores[0] as Store
+      const options = { timeoutMs: own }
+      const startedAtMs = performance.now()
+      await Promise.allSettled([
+        store.map('a').set('k', 1, options),
+        store.map<number>('b').update('k', addOne, options),
+        store.map<number>('c', { mode: 'ap' }).update('k', addOne, options),
+        store.map<number>('d', CP).update('k', addOne, options),
+        store.map('e', LED).get('k', options),
+        store.keyspace('f').put('k', 1, options),
+      ])
+      expect(performance.now() - startedAtMs).toBeLessThan(1_025)
     }),
   )
 

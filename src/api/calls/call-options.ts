@@ -13,7 +13,7 @@ import { checkSignal, onAbort } from '../../runtime/system/abort-signals.ts'
 export interface CallOptions {
   /** Cancels the call. What was already sent can still take effect; the error's `outcome` says so. */
   readonly signal?: AbortSignal | undefined
-  /** How long the call, or each page of a scan, can take, in milliseconds. The keyspace's `timeoutMs` by default, 1 to 3,600,000. */
+  /** How long the call can take, in milliseconds; in a scan, `clear`, `getMany` or `setMany`, each page or key. The keyspace's `timeoutMs` by default, 1 to 3,600,000. */
   readonly timeoutMs?: number | undefined
 }
 
@@ -135,6 +135,48 @@ export function within<T>(opening: Promise<T>, { signal, timeoutMs }: CallOption
   return waitFor(opening, { signal, timeoutMs, tooLate: OPENS_TOO_LATE })
 }
 
+/** The default timeouts of a call: that of its handle, and that of the store. */
+export interface DefaultTimeouts {
+  readonly handleMs: number
+  readonly storeMs: number
+}
+
+/** A registration that runs out of time ends within this, and its error says more than that of the call. */
+const REGISTRATION_LAG_MS = 20
+
+/**
+ * Waits for the opening of a keyspace, and gives `run` the time that the call has left. A registration takes more round trips than
+ * the calls for which a handle's short timeout is meant, so a call without a `timeoutMs` has at least the store's for both.
+ */
+export function afterOpening<Opened, Out>(
+  opening: Promise<Opened>,
+  { signal, timeoutMs }: CallOptions,
+  { handleMs, storeMs }: DefaultTimeouts,
+  run: (opened: Opened, leftMs: number) => Promise<Out>,
+): Promise<Out> {
+  const totalMs = timeoutMs ?? Math.max(handleMs, storeMs)
+  const endsAtMs = performance.now() + totalMs
+  return within(opening, { signal, timeoutMs: timeoutMs ?? totalMs + REGISTRATION_LAG_MS }).then((opened) =>
+    run(opened, Math.min(timeoutMs ?? handleMs, Math.max(1, Math.ceil(endsAtMs - performance.now())))),
+  )
+}
+
+export function withTimeout<Options extends CallOptions>(options: Options, timeoutMs: number | undefined): Options {
+  return timeoutMs === options.timeoutMs ? options : { ...options, timeoutMs }
+}
+
+const SPENT_MS = Symbol('spentMs')
+type Spending = CallOptions & { [SPENT_MS]?: number }
+
+/** The options of an update that has used some of its time. A `timeoutMs` in their place would also limit its function. */
+export function havingSpent<Options extends CallOptions>(options: Options | undefined, spentMs: number): Options {
+  return { ...options, [SPENT_MS]: spentMs + spentIn(options ?? NOTHING) } as Options & Spending
+}
+
+export function spentIn(options: CallOptions): number {
+  return options === NOTHING ? 0 : ((options as Spending)[SPENT_MS] ?? 0)
+}
+
 /** The earlier bulk writes of this process, for a scan. */
 export function behindWrites(ended: Promise<unknown>, { signal, timeoutMs }: CallOptions): Promise<unknown> {
   return waitFor(ended, { signal, timeoutMs, tooLate: 'an earlier write of many keys did not end in time' })
@@ -171,32 +213,37 @@ async function waitFor<T>(
 /** The clock and the default timeout of a handle. */
 interface Timing {
   readonly engine: { readonly system: { monotonicMs(): number } }
-  readonly limits: { readonly timeoutMs: number }
-  readonly opened: () => { readonly timeoutMs: number } | undefined
+  readonly timeouts: DefaultTimeouts
+  readonly opened: () => unknown
 }
 
 /**
  * The time of a call that is made of several: its `timeoutMs` and its `signal` count for all of it, and so while a
- * function of the application runs in between. Without a `timeoutMs` it has that of its keyspace. The opening of the keyspace and
- * the first run of the function then do not count.
+ * function of the application runs in between. Without a `timeoutMs` it has that of its keyspace. The first run of the function
+ * then does not count, and the opening of the keyspace counts as in `afterOpening`.
  */
 export class Allowance {
   readonly signal: AbortSignal | undefined
   readonly #ownMs: number | undefined
   readonly #timing: Timing
-  #startedAtMs: number | undefined
+  #startedAtMs: number
+  /** The part of the opening that does not count, until that has ended. */
+  #graceMs: number
   #pausedAtMs: number | undefined
   #hasRun = false
+  #running = 0
 
-  constructor(
-    { signal, timeoutMs }: CallOptions,
-    timing: Timing,
-    startedAtMs: number = timing.engine.system.monotonicMs(),
-  ) {
-    this.signal = signal
-    this.#ownMs = timeoutMs
+  constructor(options: CallOptions, timing: Timing, startedAtMs: number = timing.engine.system.monotonicMs()) {
+    this.signal = options.signal
+    this.#ownMs = options.timeoutMs
     this.#timing = timing
-    this.#startedAtMs = this.#isLimited ? startedAtMs : undefined
+    this.#startedAtMs = startedAtMs - spentIn(options)
+    this.#graceMs = this.#isLimited ? 0 : Math.max(0, timing.timeouts.storeMs - timing.timeouts.handleMs)
+  }
+
+  /** Whether the application's function has been called, and has no result yet. */
+  get isInFunction(): boolean {
+    return this.#running > 0
   }
 
   get #isLimited(): boolean {
@@ -209,13 +256,16 @@ export class Allowance {
 
   /** The time of the whole call. */
   get timeoutMs(): number {
-    return this.#ownMs ?? (this.#timing.opened() ?? this.#timing.limits).timeoutMs
+    return this.#ownMs ?? this.#timing.timeouts.handleMs
   }
 
   get leftMs(): number {
     const nowMs = this.#pausedAtMs ?? this.#nowMs
-    if (this.#startedAtMs === undefined && this.#isLimited) this.#startedAtMs = nowMs
-    return this.timeoutMs - (nowMs - (this.#startedAtMs ?? nowMs))
+    const startedAtMs = Math.min(nowMs, this.#startedAtMs + this.#graceMs)
+    if (!this.#isLimited) return this.timeoutMs - (nowMs - startedAtMs) + REGISTRATION_LAG_MS
+    this.#startedAtMs = startedAtMs
+    this.#graceMs = 0
+    return this.timeoutMs - (nowMs - startedAtMs)
   }
 
   /** For the next of its calls. */
@@ -227,6 +277,7 @@ export class Allowance {
   spentOn<T>(run: () => T | PromiseLike<T>): T | Promise<T> {
     const isFree = this.#ownMs === undefined && !this.#hasRun
     this.#hasRun = true
+    this.#running++
     if (isFree) this.#pausedAtMs = this.#nowMs
     let waiting: Promise<T> | undefined
     try {
@@ -241,8 +292,8 @@ export class Allowance {
   }
 
   #resume(): void {
-    if (this.#pausedAtMs !== undefined && this.#startedAtMs !== undefined)
-      this.#startedAtMs += this.#nowMs - this.#pausedAtMs
+    this.#running--
+    if (this.#pausedAtMs !== undefined) this.#startedAtMs += this.#nowMs - this.#pausedAtMs
     this.#pausedAtMs = undefined
   }
 }
@@ -285,7 +336,7 @@ export function optionsOf<Options extends CallOptions>(
     if (value !== undefined) taken[field] = value
   }
   checkTaken(taken)
-  return taken as Options
+  return SPENT_MS in options ? havingSpent(taken as Options, spentIn(options)) : (taken as Options)
 }
 
 /** `optionsOf` for a get. It names the fields, since reading them in a loop would be a twentieth of a read from memory. */
@@ -354,6 +405,21 @@ export function asAttempt<T>(
     const error = isOwnError(thrown) ? thrown : ofRetry(thrown, operation)
     throw error === thrown ? thrown : inDoubt(error as QuorateError)
   })
+}
+
+const AsyncFunction = (async (): Promise<void> => {}).constructor
+
+/** Whether the function is declared `async`. Others can return a promise too. */
+export function isAsync(change: unknown): boolean {
+  return change instanceof AsyncFunction
+}
+
+/** A wrapper of the application's function, for which `isAsync` says the same. */
+export function declaredLike<In, Out>(
+  change: unknown,
+  wrapper: (value: In) => Out | Promise<Out>,
+): (value: In) => Out | Promise<Out> {
+  return isAsync(change) ? async (value) => wrapper(value) : wrapper
 }
 
 /** The function of an update. */

@@ -11,6 +11,7 @@ import type { Allowance } from './call-options.ts'
 const QUEUED_PER_IN_FLIGHT = 8
 /** The share of its timeout that counts as little time. */
 const SHED_SHARE = 1 / 4
+const FUNCTIONS_MS_MIN = 10
 
 export abstract class QueuedCall<Out = unknown> {
   readonly allowance: Allowance
@@ -103,9 +104,19 @@ export abstract class QueuedCall<Out = unknown> {
 
 export class CallQueues {
   readonly #queues = new Map<string, Set<QueuedCall>>()
+  readonly #emptied: (key: string) => void
+
+  constructor(emptied: (key: string) => void) {
+    this.#emptied = emptied
+  }
 
   has(key: string): boolean {
-    return this.#queues.has(key)
+    return this.#queues.size > 0 && (this.#queues.get(key)?.size ?? 0) > 0
+  }
+
+  some(key: string, holds: (call: QueuedCall) => boolean): boolean {
+    for (const call of this.#queues.get(key) ?? []) if (holds(call)) return true
+    return false
   }
 
   add<Out>(key: string, call: QueuedCall<Out>, { inFlightMax }: { readonly inFlightMax: number }): Promise<Out> {
@@ -129,8 +140,9 @@ export class CallQueues {
     }
     if (queue.size > 1 && first.allowance.leftMs < 1) shed(queue)
     const [next] = queue
-    if (next === undefined) this.#queues.delete(key)
-    else void next.run(() => this.#serve(key, queue, next))
+    if (next !== undefined) return void next.run(() => this.#serve(key, queue, next))
+    this.#queues.delete(key)
+    this.#emptied(key)
   }
 }
 
@@ -144,6 +156,19 @@ function shed(queue: ReadonlySet<QueuedCall>): void {
     if (call.allowance.leftMs > SHED_SHARE * call.allowance.timeoutMs) return late.forEach((one) => one.leave())
     late.push(call)
   }
+}
+
+/** The functions of a round get twice the time of one of its steps. Slower ones are left to the next round. */
+export function functionsEndAtMs(stepMs: number): number {
+  return performance.now() + Math.max(FUNCTIONS_MS_MIN, 2 * stepMs)
+}
+
+/** The result, or `undefined` if it comes later. */
+export function until<T>(atMs: number, result: Promise<T>): Promise<T | undefined> {
+  return new Promise((resolve) => {
+    const timer = setTimeout(resolve, Math.max(0, atMs - performance.now()), undefined)
+    void result.then(resolve).finally(() => clearTimeout(timer))
+  })
 }
 
 interface Progress {

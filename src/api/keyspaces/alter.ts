@@ -54,7 +54,14 @@ export async function alter(alteration: Alteration, options: CallOptions): Promi
 async function copyKeys(alteration: Alteration, definition: KeyspaceDefinition, options: CallOptions): Promise<void> {
   const { coordinator, config } = alteration
   const keyspace = coordinator.keyspace({ definition, repair: undefined, timeoutMs: undefined })
-  const opened = { ...config, name: keyspace.name, open: () => Promise.resolve(keyspace), opened: () => keyspace }
+  const timeouts = { handleMs: keyspace.timeoutMs, storeMs: keyspace.timeoutMs }
+  const opened = {
+    ...config,
+    timeouts,
+    name: keyspace.name,
+    open: () => Promise.resolve(keyspace),
+    opened: () => keyspace,
+  }
   const all = { prefix: '', after: '', limit: Infinity }
   for await (const page of pagesOf(opened, all, { ...options, level: 'all' })) {
     let keys = page.map(({ key }) => key)

@@ -125,9 +125,14 @@ export class ApKeyspace<V = unknown> {
 
   #readOnceOpen<Out>(key: string, options: GetOptions, reading: Reading<V, Out>): Promise<Out> {
     this.#checkRead(key, options)
+    const allowance = new Allowance(options, this.#config)
     const read = (): Promise<Out> =>
       whenOpen(this.#config, options, (keyspace) =>
-        start(this.#config.engine, this.#getOf(keyspace, key, options, reading), options.signal),
+        start(
+          this.#config.engine,
+          this.#getOf(keyspace, key, { ...options, ...allowance.left }, reading),
+          options.signal,
+        ),
       )
     const absence = absenceOf(
       this.#config,
@@ -175,16 +180,21 @@ export class ApKeyspace<V = unknown> {
   async deleteCurrent(key: string, options: PutOptions): Promise<Put> {
     if (options.context !== undefined) return this.delete(key, options)
     const { engine, limits } = this.#config
-    const { signal, timeoutMs, level = options.w } = options
+    const { signal, level = options.w } = options
+    const allowance = new Allowance(options, this.#config)
     const startedAtMs = engine.now.monoMs
     checkKey(key, limits)
-    const found = await whenOpen(this.#config, options, (keyspace) => {
+    const found = await whenOpen(this.#config, options, (keyspace, timeoutMs) => {
       const mayBePartial = !keyspace.writeChoice(keyspace.listOf(key), level).containsReadQuorum
       const read = { kind: 'get', tag: new PassThrough<GetResult>(), keyspace, key, timeoutMs, mayBePartial } as const
       return start(engine, read, signal)
     })
     const entry = this.source.entryOf(key, found)
-    return this.#afterRead(await this.delete(key, { ...options, context: entry.context }), entry, startedAtMs)
+    return this.#afterRead(
+      await this.delete(key, { ...options, ...allowance.left, context: entry.context }),
+      entry,
+      startedAtMs,
+    )
   }
 
   /**
@@ -346,8 +356,7 @@ export class ApKeyspace<V = unknown> {
     const kept = asked === 'keep' ? keeping(read?.newestExpires) : undefined
     const [ttlMs, expires] = [asked === 'keep' ? kept?.ttlMs : asked, kept?.expires]
     const { session, engine } = this.#config
-    const { timeoutMs } = options
-    const written = whenOpen(this.#config, options, (keyspace) => {
+    const written = whenOpen(this.#config, options, (keyspace, timeoutMs) => {
       const call = new ApPut({ keyspace, key, timeoutMs, level, value, context, ttlMs, expires, operation }, session)
       return start(engine, call, options.signal)
     })

@@ -23,6 +23,7 @@ import {
   checkChange,
   checked,
   CHANGE_FIELDS,
+  isAsync,
   LOOK_FIELDS,
   NOTHING,
   optionsOf,
@@ -36,7 +37,9 @@ import {
   type TransactOptions,
   type UpdateOptions,
 } from '../calls/call-options.ts'
-import { QueuedCall, type CallQueues } from '../calls/call-queues.ts'
+import { QUEUED, type WriteKind, type WriteOrder } from '../calls/write-order.ts'
+import { conditionBytesMax } from '../../core/leader/update-chains.ts'
+import { ChainedUpdate, type Link } from './chained-update.ts'
 import { checkKey } from '../calls/key-text.ts'
 import { AnswerSizes, checkKeys, distinctKeys, guarded, many, type Many, type ReadyCall } from '../calls/many.ts'
 import {
@@ -70,23 +73,29 @@ import { bound } from '../../runtime/async-context.ts'
 export interface CpKeyspaceConfig extends KeyspaceConfig {
   /** Returns the last known leader. */
   readonly leader: () => Leader | undefined
-  /** Shared by the CP keyspaces of a store. */
-  readonly queues: CallQueues
+  /** Shared by the handles of the keyspace. */
+  readonly order: () => WriteOrder
 }
 
 const SETTLE_FIRST = "repeat the transaction only if the error's settle() reports cannot-land"
+/** An update with a plain function. The core keeps the order among those. */
+const PLAIN_UPDATE: WriteKind = { joinsQueue: true, group: 'update' }
+const KEEPING_WRITE: WriteKind = { group: 'update' }
+const WRITE: WriteKind = {}
 const LEVELS: ReadonlySet<unknown> = new Set(['linearizable', 'stale'])
 
 export class CpKeyspace<V = unknown> {
   readonly mode = 'cp'
   readonly name: string
   readonly #config: CpKeyspaceConfig
+  readonly #order: WriteOrder
   /** The sizes that the last `getMany` has measured. */
   #sizes: AnswerSizes | undefined
 
   constructor(config: CpKeyspaceConfig) {
     this.name = config.name
     this.#config = config
+    this.#order = config.order()
   }
 
   /** The last known leader, if the keyspace has one. `undefined` before the first call. */
@@ -111,8 +120,8 @@ export class CpKeyspace<V = unknown> {
   #read(key: string, given: LookOptions, tag = new ReadFinisher<V>()): Promise<Register<V>> {
     checkKey(key, this.#config.limits)
     const options = readOptions(given)
-    const { level = 'linearizable', timeoutMs, maxStaleMs } = options
-    return whenOpen(this.#config, options, (keyspace) => {
+    const { level = 'linearizable', maxStaleMs } = options
+    return whenOpen(this.#config, options, (keyspace, timeoutMs) => {
       const call = new RegisterGet(tag, { timeoutMs, keyspace, key, stale: level === 'stale', maxStaleMs })
       return start(this.#config.engine, call, options.signal)
     })
@@ -148,7 +157,15 @@ export class CpKeyspace<V = unknown> {
         this.#planOf(key, taken)
         return taken
       })
-      const updated = this.#compute({ key, coding: this.#single }, ownFunction(change), options)
+      const allowance = new Allowance(options, this.#config)
+      const updated = this.#compute({
+        key,
+        coding: this.#single,
+        change: ownFunction(change),
+        isAsync: isAsync(change),
+        options,
+        allowance,
+      })
       return this.#asAttempt(key, options, updated as Promise<Updated<V>>)
     })
   }
@@ -172,7 +189,9 @@ export class CpKeyspace<V = unknown> {
         checkChange(change)
         return { keys: this.#checkTransaction(keys), options: optionsOf(given, TRANSACT_FIELDS, 'a transaction') }
       })
-      await whenOpen(this.#config, taken.options, async ({ isLed, name }) => {
+      const { options } = taken
+      const allowance = new Allowance(options, this.#config)
+      await whenOpen(this.#config, options, async ({ isLed, name }) => {
         if (!isLed)
           throw invalid(`${name} has no leader: transactions need a keyspace with { mode: 'cp', leader: true }`)
       })
@@ -183,7 +202,15 @@ export class CpKeyspace<V = unknown> {
         return isThenable(made) ? made.then((later) => later ?? unchanged(values)) : (made ?? unchanged(values))
       }
       try {
-        const { value } = await this.#compute({ key, others, coding }, apply, taken.options)
+        const { value } = await this.#compute({
+          key,
+          others,
+          coding,
+          change: apply,
+          isAsync: isAsync(change),
+          options,
+          allowance,
+        })
         return value as (V | undefined)[]
       } catch (error) {
         if (error instanceof Unchanged) return error.values as (V | undefined)[]
@@ -210,32 +237,61 @@ export class CpKeyspace<V = unknown> {
   }
 
   /** Replaces the value of the keys by the function's result. */
-  async #compute<T>(
-    where: Computed<T> & { readonly coding: Coding<T> },
-    change: (value: T) => T | Promise<T>,
-    options: UpdateOptions,
-  ): Promise<Updated<T>> {
-    const apply = this.#applying(where.coding, change)
-    const allowance = new Allowance(options, this.#config)
-    const { queues, limits } = this.#config
-    const queueName = `${this.name}/${where.key}`
-    const attempt = async ({ hasTurn }: { readonly hasTurn: boolean }): Promise<Updated<T> | undefined> => {
-      try {
-        return await this.#change(where, { kind: 'update', change: apply }, { ...options, ...allowance.left })
-      } catch (error) {
-        if (!(error instanceof AsyncChange)) throw error
-        const value = (await allowance.spentOn(() => error.made)) as T
-        if (!hasTurn && queues.has(queueName)) return undefined
-        const changed = await this.#writeUnlessChanged(where, value, error.replaced, { ...options, ...allowance.left })
-        if (changed === undefined) return undefined
-        // Another call with the same operation can have applied it meanwhile, to a later value.
-        const { revision } = error.replaced
-        const isForeign = options.operation !== undefined && revision > 0 && changed.revision !== revision + 1
-        return { ...changed, value: isForeign ? undefined : value }
-      }
+  #compute<T>(update: Update<T>): Promise<Updated<T>> {
+    const kind = update.isAsync ? QUEUED : PLAIN_UPDATE
+    this.#config.engine.hastenWrites(this.name, update.key)
+    if (!this.#order.holds(update.key, kind)) return this.#begin(update)
+    return this.#order.wait(update.key, kind, update.allowance, () => this.#begin(update))
+  }
+
+  async #begin<T>(update: Update<T>): Promise<Updated<T>> {
+    const { key, coding, options, allowance } = update
+    if (this.#config.engine.isCallable && (update.isAsync || this.#isBehindAsync(key))) return this.#chain(update)
+    // Without a leader the function runs in the round, so that no later write overtakes it.
+    const readsFirst = this.#config.opened()?.isLed !== false
+    if (readsFirst) this.#order.began(key, PLAIN_UPDATE)
+    let chained: Promise<Updated<T>>
+    try {
+      const change = this.#applying(coding, update.change)
+      return await this.#change(update, { kind: 'update', change }, { ...options, ...allowance.left })
+    } catch (error) {
+      if (!(error instanceof AsyncChange)) throw error
+      chained = this.#chain({ ...update, isAsync: true }, error)
+    } finally {
+      if (readsFirst) this.#order.ended(key)
     }
-    const updated = await attempt({ hasTurn: false })
-    return updated ?? queues.add(queueName, new RepeatedUpdate(allowance, () => attempt({ hasTurn: true })), limits)
+    return chained
+  }
+
+  #isBehindAsync(key: string): boolean {
+    const { queues } = this.#order
+    if (!queues.has(key) || this.#order.isInFunction(key)) return false
+    return queues.some(key, (call) => call instanceof ChainedUpdate && call.isAsync)
+  }
+
+  /** @param begun the first run of the function, if a round has made it */
+  #chain<T>(update: Update<T>, begun?: AsyncChange): Promise<Updated<T>> {
+    const { key, others, coding, change, options, allowance } = update
+    const { engine, limits } = this.#config
+    const { queues } = this.#order
+    const call: ChainedUpdate<T, Updated<T>> = new ChainedUpdate(allowance, {
+      keys: JSON.stringify([key, others]),
+      isAsync: update.isAsync,
+      isRetry: options.operation !== undefined,
+      read: async () => {
+        try {
+          return { out: await this.#change(update, READ_OF_UPDATE, { ...options, ...allowance.left }) }
+        } catch (error) {
+          if (error instanceof AsyncChange) return { now: error.replaced }
+          throw error
+        }
+      },
+      compute: ({ value }) => engine.uninterrupted(() => change(coding.decode(value))),
+      linkOf: (value, given) => this.#linkOf(update, value, given),
+      requeue: () => void queues.add(key, call, limits),
+    })
+    if (begun !== undefined) call.adopt(begun.replaced, begun.made as Promise<T>, { isFirst: !queues.has(key) })
+    return queues.add(key, call, limits)
   }
 
   /** Wraps the function for a round, which calls it in the middle of the engine's turn. It must not call the store. */
@@ -331,9 +387,8 @@ export class CpKeyspace<V = unknown> {
 
   /** Waits until the replicas, which list the keys of a scan, have the keys of all committed transactions. */
   #finishTransactions(options: LookOptions): Promise<unknown> {
-    return whenOpen(this.#config, options, async (keyspace) => {
+    return whenOpen(this.#config, options, async (keyspace, timeoutMs) => {
       if (!keyspace.isLed) return
-      const { timeoutMs } = options
       const tag = new PassThrough<RegisterResult>()
       const call = { kind: 'register-get', tag, timeoutMs, keyspace, key: slotKey(0), stale: false } as const
       await start(this.#config.engine, call, options.signal)
@@ -343,7 +398,19 @@ export class CpKeyspace<V = unknown> {
   /** @internal Writes an encoded value, or deletes with `null`. Throws for invalid arguments. */
   write(key: string, value: Uint8Array | null, given: ChangeOptions): Promise<Changed> {
     const options = optionsOf(given, CHANGE_FIELDS, 'a change')
-    return this.#asAttempt(key, options, this.#write(key, value, options))
+    const isUpdate = options.ttlMs === 'keep' && value !== null && options.ifRevision === undefined
+    const waits = this.#order.holds(key, isUpdate ? KEEPING_WRITE : WRITE)
+    return this.#asAttempt(
+      key,
+      options,
+      waits ? this.#writeLater(key, value, options) : this.#write(key, value, options),
+    )
+  }
+
+  #writeLater(key: string, value: Uint8Array | null, options: ChangeOptions): Promise<Changed> {
+    const allowance = new Allowance(options, this.#config)
+    this.#config.engine.hastenWrites(this.name, key)
+    return this.#order.wait(key, WRITE, allowance, () => this.#write(key, value, { ...options, ...allowance.left }))
   }
 
   /** Like `asAttempt`, with errors that can be settled. */
@@ -363,7 +430,10 @@ export class CpKeyspace<V = unknown> {
     if (options.ttlMs !== 'keep' || value === null || ifRevision === 0) {
       return this.#change(where, { kind: 'set', value, ifRevision }, options)
     }
-    if (ifRevision === undefined) return this.#change(where, { kind: 'update', change: () => value }, options)
+    if (ifRevision === undefined) {
+      const written = this.#change(where, { kind: 'update', change: () => value }, options)
+      return this.#config.opened()?.isLed === false ? written : this.#order.track(key, KEEPING_WRITE, written)
+    }
     // The condition on the revision also covers the expiry time.
     const allowance = new Allowance(options, this.#config)
     return this.#read(key, allowance.left).then(({ expiresAt }) => {
@@ -378,8 +448,7 @@ export class CpKeyspace<V = unknown> {
     options: UpdateOptions,
   ): Promise<Updated<T>> {
     const { operation, token, ttlMs } = this.#planOf(key, options)
-    const { timeoutMs } = options
-    return whenOpen(this.#config, options, (keyspace) => {
+    return whenOpen(this.#config, options, (keyspace, timeoutMs) => {
       const decode = change.kind === 'update' ? coding?.decode : undefined
       const tag = new ChangeFinisher<T>(decode, (name) => this.#settle(keyspace, key, name))
       const call = { kind: 'change', tag, timeoutMs, keyspace, key, others, change, operation, token, ttlMs } as const
@@ -402,27 +471,40 @@ export class CpKeyspace<V = unknown> {
     return { operation, token, ttlMs: ttlMs === 'keep' ? undefined : ttlMs }
   }
 
-  /** Writes the value of an update, if the key still has the revision that the update has read. */
-  async #writeUnlessChanged<T>(
-    where: Computed<T> & { readonly coding: Coding<T> },
-    value: T,
-    { revision, expires }: Visible,
-    options: UpdateOptions,
-  ): Promise<Changed | undefined> {
-    const keepsExpiry = typeof options.ttlMs !== 'number' && revision > 0 && where.others === undefined
-    const bytes = checked(() => where.coding.encode(value))
+  /** The write of a function's result, on the condition that the key has the state that the function got. */
+  #linkOf<T>(update: Update<T>, value: T, given: Visible): Link<Updated<T>> {
+    const { others, coding, options, allowance } = update
+    const { engine, limits } = this.#config
+    const { revision } = given
+    const { ttlMs, operation } = options
+    const bytes = checked(() => coding.encode(value))
+    // The next update has to know the expiry time. That of a retry counts from its first attempt, which the core knows.
+    const namesExpiry = revision > 0 && others === undefined && (typeof ttlMs !== 'number' || operation === undefined)
+    const expires = namesExpiry ? expiryAfter(given, ttlMs, engine.now.wallMs) : undefined
     // A leader cancels an operation whose condition fails. That must not happen to one that the next attempt uses again.
     // It is needed only for revision 0, which can come back. Other attempts get a turn at the leader instead.
-    const isUpdate = options.operation !== undefined || revision > 0
-    const set = { kind: 'set', value: bytes, ifRevision: revision, isUpdate } as const
-    try {
-      // A value without an expiry time stays without one, regardless of the keyspace's `ttlMs`.
-      if (keepsExpiry) return await this.#change(where, { ...set, expires }, { ...options, ttlMs: Infinity })
-      return await this.#change(where, set, options)
-    } catch (error) {
-      if (error instanceof QuorateError && error.code === 'QUORATE_CONDITION_FAILED') return undefined
-      throw error
+    const isUpdate = operation !== undefined || revision > 0
+    const set = { kind: 'set', value: bytes, ifRevision: revision, isUpdate, expires } as const
+    const write: Link<Updated<T>>['write'] = async ({ isPredicted }) => {
+      const change = isPredicted ? { ...set, ifContent: { value: given.value, expires: given.expires } } : set
+      try {
+        // A value without an expiry time stays without one, regardless of the keyspace's `ttlMs`.
+        const changed = await this.#change(update, change, {
+          ...options,
+          ...allowance.left,
+          ttlMs: namesExpiry ? Infinity : ttlMs,
+        })
+        // Another call with the same operation can have applied it meanwhile, to a later value.
+        const isForeign = operation !== undefined && revision > 0 && changed.revision !== revision + 1
+        return { ...changed, value: isForeign ? undefined : value }
+      } catch (error) {
+        if (error instanceof QuorateError && error.code === 'QUORATE_CONDITION_FAILED') return undefined
+        throw error
+      }
     }
+    // A key without a value does not show its revision, so the next one is unknown.
+    if (revision === 0 || bytes.length > conditionBytesMax(limits.valueBytesMax)) return { write, after: undefined }
+    return { write, after: { value: bytes, revision: revision + 1 + (others?.length ?? 0), expires } }
   }
 
   #settle(keyspace: Keyspace, key: string, name: string): Promise<Settled> {
@@ -443,6 +525,20 @@ interface Computed<T> {
   readonly key: string
   readonly others?: readonly string[]
   readonly coding: Coding<T> | undefined
+}
+
+/** An update or a transaction. */
+interface Update<T> extends Computed<T> {
+  readonly coding: Coding<T>
+  readonly change: (value: T) => T | Promise<T>
+  readonly isAsync: boolean
+  readonly options: UpdateOptions
+  readonly allowance: Allowance
+}
+
+function expiryAfter({ expires }: Visible, ttlMs: UpdateOptions['ttlMs'], wallMs: number): number | undefined {
+  if (typeof ttlMs !== 'number') return expires
+  return ttlMs === Infinity ? undefined : Math.floor(wallMs) + Math.ceil(ttlMs)
 }
 
 function readOptions(given: LookOptions): LookOptions {
@@ -467,21 +563,12 @@ function likelyToHold(entries: ScanResult['entries'], wanted: number): readonly 
   return (enough < 0 ? entries : entries.slice(0, enough + 1)).map(({ key }) => key)
 }
 
-/** An update with an asynchronous function that has met another change. Those of one process would only defeat each other. */
-class RepeatedUpdate<Out> extends QueuedCall<Out> {
-  readonly #attempt: () => Promise<Out | undefined>
-
-  constructor(allowance: Allowance, attempt: () => Promise<Out | undefined>) {
-    super(allowance)
-    this.#attempt = attempt
-  }
-
-  override async serve(): Promise<void> {
-    this.unwatch()
-    const updated = await this.#attempt()
-    if (updated === undefined) this.watch()
-    else this.resolve(updated)
-  }
+/** Unlike a get, it follows the earlier changes of this process, and checks the operation and the fencing token. */
+const READ_OF_UPDATE: RegisterChange = {
+  kind: 'update',
+  change: (now) => {
+    throw new AsyncChange(Promise.resolve(), now)
+  },
 }
 
 /** Thrown when the function of an update returns a promise. The round continues without the update. */

@@ -5,6 +5,7 @@ import type { ScanCall } from '../../core/requests/coordinator-calls.ts'
 import type { Keyspace } from '../../core/requests/keyspace.ts'
 import { operationName, type OperationId } from '../../core/requests/operation-name.ts'
 import {
+  afterOpening,
   behindWrites,
   checked,
   levelIn,
@@ -13,6 +14,7 @@ import {
   SCAN_PAGE_MAX,
   within,
   type CallOptions,
+  type DefaultTimeouts,
   type GetOptions,
   type ScanOptions,
 } from '../calls/call-options.ts'
@@ -26,6 +28,7 @@ export interface KeyspaceConfig {
   readonly name: string
   readonly engine: Engine
   readonly limits: ResolvedCore
+  readonly timeouts: DefaultTimeouts
   /** Idempotent. */
   readonly open: () => Promise<Keyspace>
   /** The keyspace, once open. */
@@ -55,16 +58,16 @@ export function absenceOf(
     : within(finder.absence(options.maxStaleMs), options)
 }
 
-type Openable = Pick<KeyspaceConfig, 'open' | 'opened'>
+type Openable = Pick<KeyspaceConfig, 'open' | 'opened' | 'timeouts'>
 
 /** Runs synchronously if the keyspace is open. Opening counts towards the call's timeout, and its signal aborts it. */
 export function whenOpen<T>(
-  { open, opened }: Openable,
+  { open, opened, timeouts }: Openable,
   options: CallOptions,
-  run: (keyspace: Keyspace) => Promise<T>,
+  run: (keyspace: Keyspace, timeoutMs: number | undefined) => Promise<T>,
 ): Promise<T> {
   const keyspace = opened()
-  return keyspace === undefined ? within(open(), options).then(run) : run(keyspace)
+  return keyspace === undefined ? afterOpening(open(), options, timeouts, run) : run(keyspace, options.timeoutMs)
 }
 
 /** A new identity for one write to this key. */
@@ -81,9 +84,9 @@ export function pageOf(
   where: Scanned,
   options: ScanOptions,
 ): Promise<ScanResult> {
-  const { timeoutMs, signal } = options
+  const { signal } = options
   const level = levelIn(options)
-  const read = (keyspace: Keyspace): Promise<ScanResult> => {
+  const read = (keyspace: Keyspace, timeoutMs: number | undefined): Promise<ScanResult> => {
     const call = { kind: 'scan', tag: new PassThrough<ScanResult>(), timeoutMs, keyspace, level, ...where } as const
     return start(config.engine, call, signal)
   }

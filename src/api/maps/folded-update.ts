@@ -7,11 +7,14 @@
  */
 import { setImmediate as nextTurn, setTimeout as pause } from 'node:timers/promises'
 import { isSameBytes } from '../../core/base/same-bytes.ts'
+import { covers } from '../../core/model/records/causal-context.ts'
+import { contextOf } from '../../core/model/records/merge.ts'
+import type { PutResult } from '../../core/ap/put.ts'
 import type { Level } from '../../core/model/quorum/level.ts'
 import type { Keyspace } from '../../core/requests/keyspace.ts'
 import type { Receipt } from '../../core/requests/receipt.ts'
 import { checked, keeping, type Allowance, type CallOptions, type Lifetime } from '../calls/call-options.ts'
-import { QueuedCall } from '../calls/call-queues.ts'
+import { functionsEndAtMs, QueuedCall, until } from '../calls/call-queues.ts'
 import { liveValueOf, type Entry } from '../keyspaces/entry.ts'
 import type { Session } from '../keyspaces/session.ts'
 import { decodeValue, encodeValue } from '../values/value-codec.ts'
@@ -23,7 +26,12 @@ export interface Basis {
   readonly record: StoredRecord | undefined
   readonly receipt: Receipt
   /** Resolves to `undefined` if another write came first. */
-  write(value: Uint8Array, lifetime: Lifetime, options: CallOptions): Promise<Receipt | undefined>
+  write(
+    value: Uint8Array,
+    lifetime: Lifetime,
+    options: CallOptions,
+    author: Session | undefined,
+  ): Promise<PutResult | undefined>
 }
 
 /** The options of one update. */
@@ -65,10 +73,12 @@ interface Fold<V, Plan extends UpdatePlan> {
 }
 
 const ROUND_UPDATES_MAX = 1_024
-/** The functions of a round get twice the time of its read, and at least this. Slower ones are left to the next round. */
-const FUNCTIONS_MS_MIN = 10
-/** After so many conflicts an update pauses, for up to this share of the time that it has lost. */
+/**
+ * An update that has had so many conflicts for so long pauses, for up to this share of the time that it has lost. Until then it
+ * can expect a turn (core/ap/update-turns.ts), in which all other processes would wait for its pause.
+ */
 const ATTEMPTS_AT_ONCE = 3
+const AT_ONCE_MS = 250
 const PAUSE_SHARE = 1 / 32
 const PAUSE_MS_MAX = 128
 
@@ -91,24 +101,30 @@ export class FoldedUpdate<V, Plan extends UpdatePlan> extends QueuedCall<Updated
 
   override async serve(queue: ReadonlySet<QueuedCall>): Promise<void> {
     if (this.#running !== undefined) await this.#running.result
-    let calls = this.#withFollowers(queue)
-    if (calls.length === 0) return
+    const all = this.#withFollowers(queue)
+    if (all.length === 0) return
+    const { session } = this.#plan
+    // The read fails if no replica has what its session has seen, which does not concern other sessions.
+    let calls = session === undefined ? all : all.filter((call) => call.#plan.session === session)
     try {
       const basis = await this.#steps.read(this.#plan, optionsFor(calls))
       if (basis === undefined) return await this.#backOff()
-      const { results, writers, bytes, lifetime = {} } = await this.#fold(calls, basis)
+      const { results, writers, bytes, lifetime = {} } = await this.#fold(all, basis)
       if (bytes === undefined || writers.some(({ isOver }) => isOver)) return
       calls = writers
       for (const call of writers) call.isSent = true
-      const write = await basis.write(bytes, lifetime, optionsFor(writers))
+      const last = writers.at(-1) ?? this
+      const write = await basis.write(bytes, lifetime, optionsFor(writers), last.#plan.session)
       if (write === undefined) {
         for (const call of writers) call.isSent = false
         for (const call of writers) call.watch()
         return await this.#backOff()
       }
       for (const [call, result] of results) {
+        const { keyspace, key, session: own } = call.#plan
+        own?.see((keyspace as Keyspace).name, key, write.context)
         if ('error' in result) call.reject(result.error)
-        else call.resolve({ value: result.value, read: basis.receipt, write, isShared: call !== this })
+        else call.resolve({ value: result.value, read: basis.receipt, write: write.receipt, isShared: call !== this })
       }
       // The callers' next updates then share one round.
       if (queue.size > 0 || results.length > 1) await nextTurn()
@@ -119,20 +135,14 @@ export class FoldedUpdate<V, Plan extends UpdatePlan> extends QueuedCall<Updated
 
   /** The first calls of the queue, as far as they ask the same of the replicas. */
   #withFollowers(queue: ReadonlySet<QueuedCall>): readonly FoldedUpdate<V, Plan>[] {
-    const { keyspace, level, readLevel, session } = this.#plan
+    const { keyspace, level, readLevel } = this.#plan
     if (this.isOver) return []
     if (keyspace === undefined) return [this]
     const calls: FoldedUpdate<V, Plan>[] = []
     for (const call of queue) {
       if (!(call instanceof FoldedUpdate) || calls.length === ROUND_UPDATES_MAX) break
       const plan = call.#plan as Plan
-      if (
-        plan.keyspace !== keyspace ||
-        plan.level !== level ||
-        plan.readLevel !== readLevel ||
-        plan.session !== session
-      )
-        break
+      if (plan.keyspace !== keyspace || plan.level !== level || plan.readLevel !== readLevel) break
       calls.push(call as FoldedUpdate<V, Plan>)
     }
     return calls
@@ -142,17 +152,18 @@ export class FoldedUpdate<V, Plan extends UpdatePlan> extends QueuedCall<Updated
     this.watch()
     const nowMs = performance.now()
     this.#firstConflictAtMs ??= nowMs
-    if (++this.#conflicts < ATTEMPTS_AT_ONCE) return
+    if (++this.#conflicts < ATTEMPTS_AT_ONCE || nowMs - this.#firstConflictAtMs < AT_ONCE_MS) return
     await pause(Math.random() * Math.min(PAUSE_MS_MAX, PAUSE_SHARE * (nowMs - this.#firstConflictAtMs)))
   }
 
   async #fold(calls: readonly FoldedUpdate<V, Plan>[], basis: Basis): Promise<Fold<V, Plan>> {
     const fold: Fold<V, Plan> = { results: [], writers: [], bytes: undefined, lifetime: undefined }
-    const endsAtMs = calls.length === 1 ? 0 : performance.now() + Math.max(FUNCTIONS_MS_MIN, 2 * basis.receipt.ms)
+    const endsAtMs = calls.length === 1 ? 0 : functionsEndAtMs(basis.receipt.ms)
     for (const call of calls) {
       const { bytes: given } = fold
       if (given !== undefined && performance.now() >= endsAtMs) break
       if (call.isOver) continue
+      if (call.#plan.session !== this.#plan.session && !call.#accepts(basis)) break
       const computing = call.run(() => call.#compute(basis, given))
       let result: Computed<V> | undefined
       if (!(computing instanceof Promise)) result = computing
@@ -169,6 +180,13 @@ export class FoldedUpdate<V, Plan extends UpdatePlan> extends QueuedCall<Updated
       fold.results.push([call, result])
     }
     return fold
+  }
+
+  /** Whether the read of another session has all that this one has seen. */
+  #accepts({ record }: Basis): boolean {
+    const { session, keyspace, key } = this.#plan
+    const seen = session?.seen((keyspace as Keyspace).name, key)
+    return seen === undefined || covers(contextOf(record), seen)
   }
 
   #lifetimeAfter(before: Lifetime | undefined, basis: Basis): Lifetime {
@@ -209,12 +227,4 @@ function optionsFor(calls: readonly Pick<QueuedCall, 'allowance' | 'watch' | 'un
   }
   for (const call of calls) call.watch()
   return { timeoutMs: Math.max(...calls.map(({ allowance }) => allowance.left.timeoutMs ?? 0)) || undefined }
-}
-
-/** The result, or `undefined` if it comes later. */
-function until<T>(atMs: number, result: Promise<T>): Promise<T | undefined> {
-  return new Promise((resolve) => {
-    const timer = setTimeout(resolve, Math.max(0, atMs - performance.now()), undefined)
-    void result.then(resolve).finally(() => clearTimeout(timer))
-  })
 }

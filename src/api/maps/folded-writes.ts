@@ -29,6 +29,8 @@ export interface WritePlan {
   readonly allowance: Allowance
   /** Its place among the writes under way, which `admits` assigns. */
   slot: number
+  /** The write of its key that has started next, while it was under way. */
+  next: WritePlan | undefined
 }
 
 /** Starts a write without its signal. It has the time that is left to the write that has waited longest. */
@@ -74,9 +76,15 @@ export class FoldedWrites implements HeldWrites {
       if (!this.#config.engine.isCallable || plan.signal?.aborted === true) return true
       if (latest?.key === plan.key && isAlike(latest, plan)) return false
       this.#start(plan.key)
+      this.#link(plan)
     }
     this.#latest[plan.slot] = plan
     return true
+  }
+
+  #link(plan: WritePlan): void {
+    const latest = this.#latest[plan.slot]
+    if (latest?.key === plan.key) latest.next = plan
   }
 
   ended(plan: WritePlan): void {
@@ -131,6 +139,7 @@ export class FoldedWrites implements HeldWrites {
     const writes = [...held.writes]
     const [oldest, last] = [writes[0], writes.at(-1)]
     if (oldest === undefined || last === undefined) return
+    this.#link(last.plan)
     this.#latest[last.plan.slot] = last.plan
     const sent = last.send(oldest.plan.allowance).finally(() => this.ended(last.plan))
     for (const write of writes) {

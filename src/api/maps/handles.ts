@@ -41,7 +41,7 @@ import { PassThrough, start } from '../calls/tickets.ts'
 import { ApKeyspace } from '../keyspaces/ap-keyspace.ts'
 import { CpKeyspace, type CpKeyspaceConfig } from '../keyspaces/cp-keyspace.ts'
 import type { KeyspaceConfig } from '../keyspaces/keyspace-calls.ts'
-import { CallQueues } from '../calls/call-queues.ts'
+import { WriteOrder } from '../calls/write-order.ts'
 import { Feeds } from '../keyspaces/watch-feed.ts'
 import { placementWarnings } from '../status/placement-warnings.ts'
 import { copyOfValue } from '../values/value-codec.ts'
@@ -103,7 +103,7 @@ export class KeyspaceHandles {
   /** State shared by all maps of a keyspace, by name. */
   readonly #maps = new Map<string, MapMemory>()
   readonly #usages = new RecentMap<string, Usage>(USAGES_MAX)
-  readonly #cpQueues = new CallQueues()
+  readonly #cpOrders = new Map<string, WriteOrder>()
   readonly #feeds: Feeds
 
   constructor(parts: HandleParts) {
@@ -216,6 +216,7 @@ export class KeyspaceHandles {
       backend.isKnown() ? undefined : (value) => copyOfValue(value, valueBytesMax)
     const settings = {
       inFlightMax,
+      storeMs: timeoutMs,
       level,
       maxStaleMs,
       copierUntilOpen,
@@ -316,13 +317,20 @@ export class KeyspaceHandles {
       opened: () => opening.opened,
       newOperation: (keyspace, key) => coordinator.newOperation(keyspace, key, engine.now),
       feeds: this.#feeds,
-      queues: this.#cpQueues,
+      order: () => this.#cpOrderOf(request.name),
+      timeouts: { handleMs: request.local.timeoutMs ?? limits.timeoutMs, storeMs: limits.timeoutMs },
       checkLevel: (key, level) => this.#checkLevel(request, key, level),
       finder: namesOptions(request)
         ? undefined
         : (opening.finder ??= new KeyspaceFinder(() => this.#lookUp(request, opening))),
       leader: () => opening.opened && coordinator.leaders.leader(opening.opened, engine.system.monotonicMs()),
     }
+  }
+
+  #cpOrderOf(name: string): WriteOrder {
+    let order = this.#cpOrders.get(name)
+    if (order === undefined) this.#cpOrders.set(name, (order = new WriteOrder(this.#parts.engine, this.#parts.limits)))
+    return order
   }
 
   #checkLevel(request: Request, key: string, level: Level | undefined): void {

@@ -3,7 +3,7 @@
  */
 import { LRUCache } from 'lru-cache'
 import type { CausalContext } from '../../core/model/records/causal-context.ts'
-import { CallQueues } from '../calls/call-queues.ts'
+import type { WriteOrder } from '../calls/write-order.ts'
 import type { FoldedWrites } from './folded-writes.ts'
 
 const CONTEXTS_MAX = 10_000
@@ -22,8 +22,8 @@ export class MapMemory {
     maxSize: CONTEXT_BYTES_MAX,
     sizeCalculation: ({ vector, cloud }, key) => OVERHEAD_BYTES + 2 * key.length + 8 * (vector.length + cloud.length),
   })
-  readonly queues: CallQueues = new CallQueues()
-  /** Made by the first handle. */
+  /** These two are made by the first handle. */
+  order: WriteOrder | undefined
   writes: FoldedWrites | undefined
   /** The number of sets and deletes in the queue of each key. */
   readonly #queuedWrites = new Map<string, number>()

@@ -10,14 +10,16 @@
 import type { Engine } from '../../runtime/engine.ts'
 import type { Receipt } from '../../core/requests/receipt.ts'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
-import type { CpKeyspaceOptions, KeyspaceOptions } from '../../core/model/options/options.ts'
+import { checkTimeout, type CpKeyspaceOptions, type KeyspaceOptions } from '../../core/model/options/options.ts'
 import { CallName, errorOfCall, ownFunction } from '../calls/call-errors.ts'
 import {
+  afterOpening,
   checked,
+  declaredLike,
   givenUpAfter,
+  havingSpent,
   levelIn,
   NOTHING,
-  within,
   type ApHandleOptions,
   type CallOptions,
   type GetOptions,
@@ -125,6 +127,8 @@ export interface MapBackend<V> {
 /** A map's settings, from its store and its options. */
 export interface MapSettings {
   readonly inFlightMax: number
+  /** @internal The store's timeout. */
+  readonly storeMs?: number
   /** The default level of calls. */
   readonly level?: Level | undefined
   /** The bound of reads that name no level. */
@@ -183,7 +187,7 @@ export class ReplicatedMap<V = unknown> {
   get<_L extends Level>(key: string, options?: MapGetOptions): Promise<V | undefined> {
     return called('get', this, key, () => {
       if (this.#known !== undefined) return this.#known.get(key, this.#leveled(options, 'read'))
-      return this.#read(options, (backend) => backend.get(key, this.#leveled(options, 'read')))
+      return this.#read(options, (backend, left) => backend.get(key, this.#leveled(left, 'read')))
     })
   }
 
@@ -199,14 +203,14 @@ export class ReplicatedMap<V = unknown> {
       if (this.#known !== undefined) return this.#known.write(key, value, this.#leveled(options, 'write'))
       const copy = this.#settings.copierUntilOpen?.()
       const given = copy === undefined ? value : copy(value)
-      return this.#run(options, (backend) => backend.write(key, given, this.#leveled(options, 'write')))
+      return this.#run(options, (backend, left) => backend.write(key, given, this.#leveled(left, 'write')))
     })
   }
 
   /** Deletes a key, whether it exists or not. */
   delete<_L extends Level>(key: string, options?: MapSetOptions & RetryOptions): Promise<Receipt> {
     return called('delete', this, key, () =>
-      this.#run(options, (backend) => backend.write(key, undefined, this.#leveled(options, 'write'))),
+      this.#run(options, (backend, left) => backend.write(key, undefined, this.#leveled(left, 'write'))),
     )
   }
 
@@ -222,7 +226,7 @@ export class ReplicatedMap<V = unknown> {
     return called('setIfAbsent', this, key, () => {
       if (value === undefined) throw invalid(NO_VALUE)
       const given = this.#settings.copierUntilOpen?.()?.(value) ?? value
-      return this.#runInCp(options, (backend) => backend.setIfAbsent?.(key, given, options) ?? needsCp())
+      return this.#runInCp(options, (backend, left) => backend.setIfAbsent?.(key, given, left) ?? needsCp())
     })
   }
 
@@ -235,7 +239,7 @@ export class ReplicatedMap<V = unknown> {
     options: Pick<MapSetOptions, 'fence' | 'timeoutMs' | 'signal'> = NOTHING,
   ): Promise<V | undefined> {
     return called('getAndDelete', this, key, () =>
-      this.#runInCp(options, (backend) => backend.getAndDelete?.(key, options) ?? needsCp()).then((value) => {
+      this.#runInCp(options, (backend, left) => backend.getAndDelete?.(key, left) ?? needsCp()).then((value) => {
         this.#settings.engine?.emptied({ keyspace: this, key, isPrefix: false })
         return value
       }),
@@ -310,7 +314,12 @@ export class ReplicatedMap<V = unknown> {
     return called('update', this, key, () => {
       const hasLimit = checked(() => typeof change !== 'function' || options?.timeoutMs !== undefined)
       const made = hasLimit ? ownFunction(change) : givenUpAfter(this.#timeoutMs, ownFunction(change))
-      return this.#run(options, (backend) => backend.update(key, made, this.#leveled(options, 'write')))
+      return this.#run(
+        options,
+        (backend, left) => backend.update(key, declaredLike(change, made), this.#leveled(left, 'write')),
+        this.#known ?? this.#backend(),
+        'function',
+      )
     })
   }
 
@@ -326,7 +335,12 @@ export class ReplicatedMap<V = unknown> {
     return called('transact', this, undefined, () => {
       const hasLimit = checked(() => typeof change !== 'function' || options?.timeoutMs !== undefined)
       const made = hasLimit ? change : givenUpAfter(this.#timeoutMs, change)
-      return this.#runInCp(options, (backend) => backend.transact(keys, made, options))
+      return this.#run(
+        options,
+        (backend, left) => backend.transact(keys, declaredLike(change, made), left),
+        this.#reader(),
+        'function',
+      )
     })
   }
 
@@ -335,7 +349,7 @@ export class ReplicatedMap<V = unknown> {
     return called('getMany', this, undefined, () => {
       const waits = this.#settings.copierUntilOpen?.() !== undefined
       const given = waits && Array.isArray(keys) ? [...(keys as readonly string[])] : keys
-      return this.#read(options, (backend) => backend.getMany(given, this.#leveled(options, 'read')))
+      return this.#read(options, (backend, left) => backend.getMany(given, this.#leveled(left, 'read')))
     })
   }
 
@@ -352,14 +366,14 @@ export class ReplicatedMap<V = unknown> {
         const { keys, values } = checkPairs(given)
         return keys.map((key, index) => [key, copy(values[index] as V)] as const)
       })
-      return this.#run(options, (backend) => backend.setMany(pairs, this.#leveled(options, 'write')))
+      return this.#run(options, (backend, left) => backend.setMany(pairs, this.#leveled(left, 'write')))
     })
   }
 
   /** The receipt, siblings and versions behind a value. */
   details<_L extends Level>(key: string, options?: MapGetOptions): Promise<MapDetails<V>> {
     return called('details', this, key, () =>
-      this.#read(options, (backend) => backend.details(key, this.#leveled(options, 'read'))),
+      this.#read(options, (backend, left) => backend.details(key, this.#leveled(left, 'read'))),
     )
   }
 
@@ -470,26 +484,52 @@ export class ReplicatedMap<V = unknown> {
     return this.#known ?? (this.#settings.reader?.(maxStaleMs) as Later<V> | undefined) ?? this.#backend()
   }
 
-  #read<T>(options: MapGetOptions | undefined, run: (backend: MapBackend<V>) => Promise<T>): Promise<T> {
+  #read<T>(
+    options: MapGetOptions | undefined,
+    run: (backend: MapBackend<V>, left: MapGetOptions | undefined) => Promise<T>,
+  ): Promise<T> {
     const bound = this.#known === undefined ? this.#leveled(options, 'read')?.maxStaleMs : undefined
     return this.#run(options, run, this.#reader(typeof bound === 'number' ? bound : undefined))
   }
 
   /** For a call that an AP map refuses, and that therefore must not create one. */
-  #runInCp<T>(options: CallOptions | undefined, run: (backend: MapBackend<V>) => Promise<T>): Promise<T> {
+  #runInCp<T, Options extends CallOptions>(
+    options: Options,
+    run: (backend: MapBackend<V>, left: Options) => Promise<T>,
+  ): Promise<T> {
     return this.#run(options, run, this.#reader())
   }
 
   /** Looking up the registered definition counts towards the call's timeout, and its signal aborts it. */
-  #run<T>(
-    options: CallOptions | undefined,
-    run: (backend: MapBackend<V>) => Promise<T>,
+  #run<T, Options extends CallOptions | undefined>(
+    options: Options,
+    run: (backend: MapBackend<V>, left: Options) => Promise<T>,
     backend = this.#known ?? this.#backend(),
+    takes?: 'function',
   ): Promise<T> {
-    if (!(backend instanceof Promise)) return run((this.#known = backend))
+    if (!(backend instanceof Promise)) return run((this.#known = backend), options)
     const { signal, timeoutMs } = checked((): CallOptions => ({ ...(options ?? NOTHING) }))
-    const isBounded = signal instanceof AbortSignal || typeof timeoutMs === 'number'
-    return (isBounded ? within(backend, { signal, timeoutMs }) : backend).then(run)
+    const handleMs = this.#timeoutMs
+    const limits = {
+      signal: signal instanceof AbortSignal ? signal : undefined,
+      timeoutMs: typeof timeoutMs === 'number' ? timeoutMs : undefined,
+    }
+    return afterOpening(
+      backend,
+      limits,
+      { handleMs, storeMs: this.#settings.storeMs ?? handleMs },
+      (opened, leftMs) => {
+        // The backend refuses what is no object, and a copy would lose inherited options.
+        if (options !== undefined && Object.getPrototypeOf(options ?? 0) !== Object.prototype)
+          return run(opened, options)
+        if (timeoutMs !== undefined) checkTimeout(timeoutMs)
+        const isDefault = takes === 'function' && timeoutMs === undefined
+        return run(
+          opened,
+          (isDefault ? havingSpent(options, handleMs - leftMs) : { ...options, timeoutMs: leftMs }) as Options,
+        )
+      },
+    )
   }
 }
 

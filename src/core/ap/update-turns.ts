@@ -19,7 +19,7 @@ interface Loser {
 }
 
 /** Updates race for this long, which serves more of them than turns do. */
-const RACE_MS = 75
+const RACE_MS = 70
 /** The next attempt of a process is awaited for twice as long as its last one took, within these limits. */
 const TURN_MS_MIN = 20
 const TURN_MS_MAX = 2_000
@@ -48,7 +48,10 @@ export class UpdateTurns {
     let losers = this.#losers.get(name)
     const first = losers && firstAwaited(losers, nowMs)
     if (isCurrent && (first === undefined || first === from)) {
-      losers?.delete(from)
+      if (losers === undefined) return true
+      losers.delete(from)
+      // The attempts that others have begun are now out of date, so the next turn begins only with a refusal.
+      for (const loser of losers.values()) loser.awaitedUntilMs = -Infinity
       return true
     }
     if (losers === undefined) this.#losers.set(name, (losers = new Map<Address, Loser>()))

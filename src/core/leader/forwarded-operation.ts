@@ -16,7 +16,7 @@ import {
   type Visible,
 } from '../model/paxos/change.ts'
 import type { Leader } from '../model/leases/group.ts'
-import type { Step } from '../protocol/step.ts'
+import type { Now, Step } from '../protocol/step.ts'
 import type { RefusalCode } from '../protocol/refusal.ts'
 import type { SubmitResult, LeaderVerdict, LeaderOperation } from '../protocol/submit-message.ts'
 import type { PreferenceList } from '../model/membership/placement.ts'
@@ -29,6 +29,7 @@ import type { Turn } from '../requests/turn.ts'
 import type { Round, Rounds } from '../registers/register-operation.ts'
 import { RegisterWrite, type RegisterWritePlan } from '../registers/register-write.ts'
 import { LEADER_POLL_MS, LEADER_RETRY_MS, UPDATE_TURN_MS_MAX, UPDATE_WAIT_ROUND_TRIPS } from '../registers/retry.ts'
+import type { OwnChanges } from './own-changes.ts'
 import type { UpdateChain, UpdateChains } from './update-chains.ts'
 import { VALUE_BYTES } from '../protocol/lanes.ts'
 
@@ -46,6 +47,10 @@ const PROBE = { kind: 'set', value: null, ifRevision: Number.MAX_SAFE_INTEGER, i
 export interface LeaderSearch extends Rounds {
   /** @internal */
   readonly chains: UpdateChains
+  /** @internal */
+  readonly changes: OwnChanges<ForwardedOperation>
+  /** Whether this replica checks `ifContent`. */
+  takesPredictions(replica: number): boolean
   /** As `Peers.latencyMs`. */
   latencyMs(replica: number): number
   /** The process to which the operation was sent has answered. */
@@ -65,6 +70,9 @@ export class ForwardedOperation extends RegisterWrite {
   leader: Leader | undefined = undefined
   /** Whether this process reaches enough replicas for a leader to be elected. */
   reaches = true
+  /** Its neighbours in `OwnChanges`. */
+  earlier: ForwardedOperation | undefined = undefined
+  later: ForwardedOperation | undefined = undefined
   declare readonly plan: RegisterWritePlan
   readonly #leaders: LeaderSearch
   readonly #isRead: boolean
@@ -142,7 +150,13 @@ export class ForwardedOperation extends RegisterWrite {
   }
 
   override begin(turn: Turn): void {
+    if (!this.#isRead) this.#leaders.changes.add(this)
     turn.queue()
+  }
+
+  override ended(result: unknown, now: Now, step: Step): void {
+    super.ended(result, now, step)
+    for (const update of this.#leaders.changes.waitingFor(this)) update.enqueue(now, step)
   }
 
   override receive(_position: number, answer: OperationAnswer, turn: Turn): void {
@@ -317,6 +331,18 @@ export class ForwardedOperation extends RegisterWrite {
     return change.kind === 'set' || change.kind === 'restore' ? change.value : (this.#newValue ?? null)
   }
 
+  get #maySendPrediction(): boolean {
+    const leader = this.list.replicas[this.#position] as number
+    return !this.isRetry && !this.isRelayed && this.#leaders.takesPredictions(leader)
+  }
+
+  /** The update reads again when an earlier change has ended, or when the hedge timer expires. */
+  #awaitEarlier(): void {
+    this.stage = 'sent'
+    this.round = (this.round + 1) % ROUNDS
+    this.#read = undefined
+  }
+
   #nextRequest(): LeaderOperation {
     const change = this.#change
     switch (change.kind) {
@@ -325,9 +351,18 @@ export class ForwardedOperation extends RegisterWrite {
       case 'cancel':
         return { kind: 'cancel' }
       case 'set': {
-        const { value, ifRevision, expires, isUpdate = false, renews } = change
+        const { value, ifRevision, expires, isUpdate = false, renews, ifContent } = change
+        if (ifContent !== undefined && !this.#maySendPrediction) return PROBE
         super.proposed({ kind: 'applied', now: { value, revision: 0 } }, undefined)
-        return { kind: 'set', value, ifRevision, expires, isUpdate, ...(renews && { renews }) }
+        return {
+          kind: 'set',
+          value,
+          ifRevision,
+          expires,
+          isUpdate,
+          ...(ifContent && { ifContent }),
+          ...(renews && { renews }),
+        }
       }
       case 'restore':
         super.proposed({ kind: 'applied', now: { value: change.value, revision: 0 } }, undefined)
@@ -357,6 +392,7 @@ export class ForwardedOperation extends RegisterWrite {
     if (change.kind !== 'update') return
     const { others } = this.plan
     const isNew = this.#unanswered === 0 && !this.#wasRetry
+    if (isNew && this.#leaders.changes.waitsInLine(this)) return this.#awaitEarlier()
     const mayChain = !this.isRelayed && turn.supports(this.#position, 'chained-updates')
     const chain = (this.#chain = mayChain ? this.#leaders.chains.join(this.plan, now) : undefined)
     try {
@@ -383,6 +419,7 @@ export class ForwardedOperation extends RegisterWrite {
       this.#newValue = made
       turn.queue()
     } catch (error) {
+      if (isNew && this.#leaders.changes.waits(this)) return this.#awaitEarlier()
       this.conclude({ kind: 'threw', error }, new LeaderRound(this, by, this.#leaderPosition), turn)
     }
   }

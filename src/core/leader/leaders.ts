@@ -11,6 +11,7 @@ import type { Attempt, OperationHistory, Verdict, Visible } from '../model/paxos
 import { groupName, type Leader } from '../model/leases/group.ts'
 import type { Submit, SubmitResult, LeaderVerdict } from '../protocol/submit-message.ts'
 import { KeyspaceLeader, type KeyspaceLeaderHost } from './keyspace-leader.ts'
+import { OwnChanges } from './own-changes.ts'
 import { Relay } from './relay.ts'
 import { UpdateChains } from './update-chains.ts'
 import type { LeaderCall } from './leader-entry.ts'
@@ -72,6 +73,8 @@ export class Leaders implements LeaderSearch {
   readonly relay: Relay
   /** @internal */
   readonly chains: UpdateChains
+  /** @internal */
+  readonly changes: OwnChanges<ForwardedOperation> = new OwnChanges()
   readonly #host: LeadersHost
   readonly #localCallHost: LocalCallHost
   readonly #leaderHost: Pick<KeyspaceLeaderHost, 'run' | 'drop' | 'resign' | 'valueBytesMax'>
@@ -119,6 +122,10 @@ export class Leaders implements LeaderSearch {
     return led && leaderOf(led, nowMs)
   }
 
+  takesPredictions(replica: number): boolean {
+    return this.#host.peers.supports(replica, 'chained-updates')
+  }
+
   latencyMs(replica: number): number {
     return this.#host.peers.latencyMs(replica)
   }
@@ -130,6 +137,7 @@ export class Leaders implements LeaderSearch {
 
   /** Sends the operation to the leader, serves it here, or lets it wait for a leader. */
   enqueue(operation: ForwardedOperation, now: Now, step: Step): void {
+    this.changes.resume(operation)
     let led: LeaderRoute
     try {
       led = this.#open(operation.plan.keyspace, now, step)
@@ -150,6 +158,7 @@ export class Leaders implements LeaderSearch {
   left(operation: ForwardedOperation): boolean {
     operation.isOver = true
     operation.leaveChain()
+    this.changes.remove(operation)
     if (operation.stage === 'waiting') this.#led.get(operation.plan.keyspace.fingerprint)?.waiting.delete(operation)
     return !this.#repairs.ended(operation)
   }

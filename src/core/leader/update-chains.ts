@@ -17,13 +17,17 @@ export interface UpdateChain {
 
 const CONDITION_BYTES_MAX = 65_536
 
+/** A condition is as large as a value, and both travel in one message. */
+export function conditionBytesMax(valueBytesMax: number): number {
+  return Math.min(CONDITION_BYTES_MAX, valueBytesMax / 2)
+}
+
 export class UpdateChains {
   readonly #open = new Map<string, UpdateChain>()
-  /** A condition is as large as a value, and both travel in one message. */
   readonly #conditionBytesMax: number
 
   constructor(valueBytesMax: number) {
-    this.#conditionBytesMax = Math.min(CONDITION_BYTES_MAX, valueBytesMax / 2)
+    this.#conditionBytesMax = conditionBytesMax(valueBytesMax)
   }
 
   /** The chain for an update that has read this state. A new one expects that very state. */

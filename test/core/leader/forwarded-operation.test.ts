@@ -1,6 +1,7 @@
 /** An update of a keyspace with a leader, in the process that made it: which value it returns, and when it is in doubt. */
 import { expect, test } from 'vitest'
 import { ForwardedOperation, type LeaderSearch } from '../../../src/core/leader/forwarded-operation.ts'
+import { OwnChanges } from '../../../src/core/leader/own-changes.ts'
 import { UpdateChains } from '../../../src/core/leader/update-chains.ts'
 import { resolveCore } from '../../../src/core/model/options/options.ts'
 import { Step } from '../../../src/core/protocol/step.ts'
@@ -12,6 +13,8 @@ import { matching } from '../matching.ts'
 
 const NO_SEARCH: LeaderSearch = {
   chains: new UpdateChains(1_024),
+  changes: new OwnChanges(),
+  takesPredictions: () => true,
   latencyMs: () => 0,
   enqueue: () => {},
   left: () => true,

@@ -1,0 +1,133 @@
+/**
+ * Keeps the writes of this process on one key in the order of their calls.
+ *
+ * Writes of one step keep it by themselves, and are not recorded. A write that reads first would be overtaken, so later ones wait
+ * here, unless they keep their order with it in another way. No call fails for that: all start when one has waited for half of its
+ * time. A call that is made while a function of the key runs does not wait, since the function may wait for it.
+ */
+import { bound } from '../../runtime/async-context.ts'
+import type { Engine } from '../../runtime/engine.ts'
+import { onAbort } from '../../runtime/system/abort-signals.ts'
+import type { HeldWrites } from '../../runtime/write-backlog.ts'
+import type { Allowance } from './call-options.ts'
+import { abortedWrite, CallQueues } from './call-queues.ts'
+
+/** The earlier writes for which a call need not wait. */
+export interface WriteKind {
+  /** Those in the queue of its key. */
+  readonly joinsQueue?: true
+  /** Those that are under way in this group. */
+  readonly group?: string
+}
+
+export const QUEUED: WriteKind = { joinsQueue: true }
+
+interface Waiter {
+  readonly kind: WriteKind
+  readonly start: () => void
+}
+
+const WAIT_SHARE = 1 / 2
+
+export class WriteOrder implements HeldWrites {
+  readonly queues: CallQueues = new CallQueues((key) => this.#advance(key))
+  readonly #engine: Engine
+  readonly #waitersMax: number
+  /** The writes of several steps that are in no queue. */
+  readonly #underWay = new Map<string, { readonly group: string | undefined; count: number }>()
+  readonly #waiting = new Map<string, Set<Waiter>>()
+
+  constructor(engine: Engine, { inFlightMax }: { readonly inFlightMax: number }) {
+    this.#engine = engine
+    this.#waitersMax = inFlightMax
+  }
+
+  /** Whether a call has to `wait`. Otherwise the caller starts it. */
+  holds(key: string, kind: WriteKind): boolean {
+    const waiters = this.#waiting.size === 0 ? 0 : (this.#waiting.get(key)?.size ?? 0)
+    if ((waiters === 0 && !this.#isBehind(key, kind)) || !this.#engine.isCallable) return false
+    if (waiters < this.#waitersMax && !this.isInFunction(key)) return true
+    this.#startAllOf(key)
+    return false
+  }
+
+  isInFunction(key: string): boolean {
+    return this.queues.some(key, ({ allowance }) => allowance.isInFunction)
+  }
+
+  wait<Out>(key: string, kind: WriteKind, { signal, leftMs }: Allowance, write: () => Promise<Out>): Promise<Out> {
+    if (signal?.aborted === true) return write()
+    const waiters = this.#waiting.get(key) ?? new Set()
+    this.#waiting.set(key, waiters)
+    this.#engine.heldWrites.add(this)
+    return new Promise((resolve, reject) => {
+      const leave = (): void => {
+        clearTimeout(timer)
+        removeAbortListener?.()
+        waiters.delete(waiter)
+        if (waiters.size === 0) this.#waiting.delete(key)
+        if (this.#waiting.size === 0) this.#engine.heldWrites.delete(this)
+      }
+      const start = async (): Promise<Out> => {
+        leave()
+        return write()
+      }
+      const abort = (): void => {
+        leave()
+        reject(abortedWrite({ isSent: false }))
+      }
+      const waiter = { kind, start: bound(() => resolve(start())) }
+      const timer = setTimeout(() => this.#startAllOf(key), WAIT_SHARE * Math.max(0, leftMs))
+      const removeAbortListener = signal && onAbort(signal, abort)
+      waiters.add(waiter)
+    })
+  }
+
+  /** Records a write of several steps. The caller reports its end. */
+  began(key: string, { group }: WriteKind): void {
+    const known = this.#underWay.get(key)
+    if (known === undefined) this.#underWay.set(key, { group, count: 1 })
+    else known.count++
+  }
+
+  ended(key: string): void {
+    const known = this.#underWay.get(key)
+    if (known === undefined || --known.count > 0) return
+    this.#underWay.delete(key)
+    this.#advance(key)
+  }
+
+  /** `began` and `ended` for a write that has just started. */
+  track<Out>(key: string, kind: WriteKind, write: Promise<Out>): Promise<Out> {
+    this.began(key, kind)
+    return write.finally(() => this.ended(key))
+  }
+
+  /** A read overtakes an update, and so also the writes behind it. */
+  precede(): void {}
+
+  startAll(): void {
+    // Each write that starts would otherwise call this again, if the coordinator is full.
+    this.#engine.heldWrites.delete(this)
+    for (const key of this.#waiting.keys()) this.#startAllOf(key)
+  }
+
+  #isBehind(key: string, kind: WriteKind): boolean {
+    const underWay = this.#underWay.size === 0 ? undefined : this.#underWay.get(key)
+    return (
+      (underWay !== undefined && underWay.group !== kind.group) || (kind.joinsQueue !== true && this.queues.has(key))
+    )
+  }
+
+  #advance(key: string): void {
+    if (this.#waiting.size === 0) return
+    for (const { kind, start } of this.#waiting.get(key) ?? []) {
+      if (this.#isBehind(key, kind)) return
+      start()
+    }
+  }
+
+  #startAllOf(key: string): void {
+    for (const { start } of this.#waiting.get(key) ?? []) start()
+  }
+}
