@@ -62,6 +62,17 @@ export class Run {
     await this.#probes.prepare(this.#callers)
     const load = plan.load && new Load(site, this.calls, plan.load, () => this.#callers)
     site.onSurge = () => void load?.burst()
+    // Calls that need fewer copies before the events than after them cannot be compared.
+    if (load !== undefined)
+      await this.#until(
+        () =>
+          this.#open.every(({ node }) =>
+            node
+              ?.members()
+              .every(({ joins, spare }) => joins === undefined && (spare !== true || plan.setting.size !== undefined)),
+          ),
+        120_000,
+      )
     await load?.begin()
     setInterval(() => this.#watch(), WATCH_MS)
     await Promise.all(plan.steps.map((step) => sleep(step.atMs).then(() => this.#take(step))))

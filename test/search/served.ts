@@ -87,6 +87,9 @@ export class ServedLaw {
     return (error) => {
       if (error === undefined) this.#opened.set(caller.store, opened.add(first.map))
       if (verdict === undefined || this.changedAtMs !== changedAtMs) return
+      // A replica answers before its `open()` has resolved, so it can return during a call without a change of the world.
+      if (!verdict && error === undefined && this.#expected(caller, operations, this.#healthFor(caller)) !== false)
+        return
       if (excuse !== undefined) return void (error !== undefined && site.exceptions.add(excuse))
       this.judged++
       const what = `${textOf(first)}, with the members ${health?.join(' ')},`
