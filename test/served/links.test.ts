@@ -162,3 +162,17 @@ test.for([{}, LED])('1 MB from a client to three regions at 1 Mbit/s, in the map
     { 'af-eu': 40, 'af-us': 40, 'af-as': 40 },
   ),
 )
+
+test('writes that use two thirds of 5 Mbit/s: are served while a new member copies over the same line', () =>
+  inRegions(async (regions) => {
+    const { eu1 } = await regions.members(['eu1', 'eu2'])
+    const value = new Uint8Array(20_000)
+    const pages = eu1.map('pages', { n: 2, level: 'all' })
+    await pages.setMany(Array.from({ length: 300 }, (_, at) => [`old-${at}`, value] as const))
+    await regions.node('us1', { join: regions.urlOf('eu1') }).then(() => regions.limit(5))
+    const [calls] = await Promise.all([
+      regions.steadily({ perSecond: 20, seconds: 50 }, (index) => pages.set(`page-${index}`, value)),
+      eu1.setMembers(['eu1', 'eu2', 'us1']),
+    ])
+    expect(failuresOf(calls)).toEqual([])
+  }))

@@ -55,6 +55,8 @@ export interface AntiEntropySetting {
   readonly linkTo?: (replica: number) => LinkEstimate
   /** Whether writes for this replica wait in the queue of a slow link. Never by default. */
   readonly awaitsWrites?: () => boolean
+  /** For how long calls wait for the line between this replica and another. 0 by default. */
+  readonly callsLagMs?: (replica: number) => number
   /** A lower bound of the other replica's clock at `sinceMs`; 0 if unknown. */
   readonly asOf: (replica: number, sinceMs: number, nowMs: number) => number
   /**
@@ -157,6 +159,8 @@ const MERGES_MAX = 64
 const LAG_MS_MAX = 25
 /** From this size on, a copy holds up the sessions that would carry the same records. */
 const COPY_BYTES = 131_072
+/** The longest pause between two requests of a session while calls wait for its line. */
+const YIELD_MS_MAX = 2_000
 /** Sessions wait this long for writes that are on their way, and then run for twice as long whatever arrives. */
 const AWAIT_WRITES_MS = 10_000
 
@@ -390,7 +394,7 @@ export class AntiEntropy {
     }
     // The records that differ are on their way. The peer will retry.
     if (question.kind === 'compare' && (this.#missed.isBringing(peer) || this.#isFetching)) return
-    if (question.kind !== 'transfer' && this.#awaitsWrites(now.monoMs)) return
+    if (question.kind !== 'transfer' && this.#awaitsWrites(peer, now.monoMs)) return
     if (question.kind === 'descend' || question.kind === 'list') this.#searching.add(peer)
     if (question.kind === 'compare' && question.known !== this.definitionsHash()) this.sendDefinitions(peer, step)
     if (this.#lookingUp.get(peer) === question.id || this.#incoming.has(`${peer} ${question.id}`)) return
@@ -426,9 +430,10 @@ export class AntiEntropy {
   }
 
   /** A session would take the writes that are still on their way here for missing, and send them over the same line once more. */
-  #awaitsWrites(nowMs: number): boolean {
+  #awaitsWrites(peer: number, nowMs: number): boolean {
     const { membership, options } = this.#owner
-    if (membership.layout.next === undefined && this.#setting.awaitsWrites?.() === true) this.#sawWritesAtMs = nowMs
+    const isReceiving = membership.layout.next === undefined && this.#setting.awaitsWrites?.() === true
+    if (isReceiving || this.#yieldMs(peer) >= YIELD_MS_MAX / 4) this.#sawWritesAtMs = nowMs
     // A write that has just got its dot here is about to leave for the other replicas.
     if (nowMs - this.#sawWritesAtMs >= options.heartbeatMs) {
       this.#awaitsWritesSinceMs = -Infinity
@@ -471,7 +476,7 @@ export class AntiEntropy {
     const running = this.#running
     if (running?.peer !== peer) return
     // The session asks again.
-    if (answer.kind === 'compared' && this.#awaitsWrites(now.monoMs)) return
+    if (answer.kind === 'compared' && this.#awaitsWrites(peer, now.monoMs)) return
     if (answer.kind === 'compared' && answer.known !== this.definitionsHash() && !running.hasSentDefinitions) {
       running.hasSentDefinitions = true
       this.sendDefinitions(peer, step)
@@ -553,7 +558,7 @@ export class AntiEntropy {
     while (this.#running === undefined && this.#isReady) {
       const isFree = (other: number): boolean => this.hasSessionsWith(other) && !this.#missed.isBringing(other)
       const peer = this.#schedule.next(nowMs, isFree)
-      if (peer === undefined || this.#awaitsWrites(nowMs)) return
+      if (peer === undefined || this.#awaitsWrites(peer, nowMs)) return
       const running = this.#sessionWith(peer, this.#schedule.began(peer), nowMs)
       this.#running = running
       if (!this.#setting.usable(peer, nowMs)) {
@@ -579,7 +584,7 @@ export class AntiEntropy {
       asOf: (sinceMs, nowMs) => this.#setting.asOf(peer, sinceMs, nowMs),
       ageMsMax: this.#owner.messageAge.ageMsMax,
       isServing: (nowMs) => this.#isServing(nowMs),
-      pace: (sizeBytes, nowMs) => this.#pace(sizeBytes, nowMs),
+      pace: (sizeBytes, nowMs) => this.#pace(sizeBytes, nowMs) + this.#yieldMs(peer),
     })
     const at = { peer, sequence: ++this.#sequence, beganAtMs, wakeAtMs: Infinity }
     return {
@@ -601,6 +606,18 @@ export class AntiEntropy {
   #pace(sizeBytes: number, nowMs: number): number {
     if (!this.#isServing(nowMs)) return nowMs
     return nowMs + Math.max(this.#isFleetMoving ? 0 : sizeBytes / BYTES_PER_MS, this.#lagMs)
+  }
+
+  /**
+   * The records of a session travel on another connection than the calls of its peer, and would take half of their line. So the session
+   * pauses while those wait, unless a member is leaving and may not have the time.
+   */
+  #yieldMs(peer: number): number {
+    const lagMs = this.#setting.callsLagMs?.(peer) ?? 0
+    const { membership } = this.#owner
+    if (lagMs === 0 || presentIn(membership).some((member) => membership.layout.members[member]?.isLeaving === true))
+      return 0
+    return Math.min(YIELD_MS_MAX, 2 * lagMs)
   }
 
   /** A platform waits for the moves of a fleet, and ends a leaver that takes too long. */

@@ -25,11 +25,13 @@ const LEAST_MS = 30_000
 export interface Congestion {
   /** For how long a request and its answer may have waited in them; 0 if nothing waits. */
   readonly lagMs: number
+  /** For how long the oldest request or answer of a call has waited at either end, which copies have to make room for. */
+  readonly callsLagMs: number
   /** True while a large message is arriving. */
   readonly isReceiving: boolean
 }
 
-export const NO_CONGESTION: Congestion = { lagMs: 0, isReceiving: false }
+export const NO_CONGESTION: Congestion = { lagMs: 0, callsLagMs: 0, isReceiving: false }
 
 export class LinkEstimate {
   /** The smoothed round trip of pings and calls, with the time in queues and of overdue answers; 0 before the first answer. */

@@ -42,6 +42,8 @@ export interface Segment {
   readonly frameBytes: number
   /** For how long the oldest frame has waited that is not complete with this segment; `undefined` if there is none. */
   readonly lagMs: number | undefined
+  /** As `SendQueue.callsLagMs`. */
+  readonly callsLagMs: number
 }
 
 interface Frame {
@@ -129,6 +131,12 @@ export class SendQueue {
     return Math.max(0, nowMs - Math.min(this.#sinceMs, this.#window.sinceMs(nowMs)))
   }
 
+  /** For how long the oldest frame of a call has waited here; 0 if there is none. */
+  callsLagMs(nowMs: number): number {
+    const [, [call], [value]] = this.#lanes
+    return nowMs - Math.min(call?.sinceMs ?? nowMs, value?.sinceMs ?? nowMs)
+  }
+
   get #sinceMs(): number {
     return this.#lanes.reduce((oldest, [first]) => Math.min(oldest, first?.sinceMs ?? Infinity), Infinity)
   }
@@ -175,7 +183,16 @@ export class SendQueue {
     const sinceMs = lane === LANE.control ? Infinity : frame.sinceMs
     const number = this.#window.sent({ bytes: bytes.length, isOfCalls: lane === LANE.calls, sinceMs }, nowMs)
     const lagMs = this.sizeBytes === 0 ? undefined : nowMs - this.#sinceMs
-    this.#write({ number, frame: frame.serial, offset, lane, bytes, frameBytes: frame.sizeBytes, lagMs })
+    this.#write({
+      number,
+      frame: frame.serial,
+      offset,
+      lane,
+      bytes,
+      frameBytes: frame.sizeBytes,
+      lagMs,
+      callsLagMs: this.callsLagMs(nowMs),
+    })
   }
 
   #remove(lane: Lane): void {

@@ -10,8 +10,8 @@ import { LANE } from '../../core/protocol/lanes.ts'
 
 export const SEGMENT_MARK = 0xff
 export const ACKNOWLEDGEMENT_BYTES = 5
-export const SEGMENT_HEAD_BYTES = 22
-const AT = { number: 1, lane: 5, frame: 6, frameBytes: 10, offset: 14, lag: 18 } as const
+export const SEGMENT_HEAD_BYTES = 26
+const AT = { number: 1, lane: 5, frame: 6, frameBytes: 10, offset: 14, lag: 18, callsLag: 22 } as const
 /** A value no longer counts as arriving after this time without a segment. */
 const STANDSTILL_MS = 1_000
 /** The most frames of one lane that are incomplete at a time. More than one takes a proxy that reorders messages. */
@@ -35,6 +35,7 @@ export function packSegment(segment: Segment, spareBytes: number): Buffer {
   packed.writeUInt32LE(segment.frameBytes, AT.frameBytes)
   packed.writeUInt32LE(segment.offset, AT.offset)
   packed.writeUInt32LE(lagMs === undefined ? 0 : (Math.floor(lagMs) + 1) >>> 0, AT.lag)
+  packed.writeUInt32LE(segment.callsLagMs >>> 0, AT.callsLag)
   packed.set(bytes, SEGMENT_HEAD_BYTES)
   return packed
 }
@@ -45,6 +46,8 @@ export function numberIn(message: Buffer): number {
 }
 
 export class Reassembly {
+  /** As the last message of the sender has shown it. */
+  callsLagMs = 0
   readonly #frameBytesMax: number
   /** By lane. */
   readonly #begun: readonly Begun[][] = Object.values(LANE).map(() => [])
@@ -66,6 +69,7 @@ export class Reassembly {
     const bytes = segment.subarray(SEGMENT_HEAD_BYTES)
     if (frameBytes > this.#frameBytesMax) return 'tooLarge'
     if (offset + bytes.length > frameBytes) return 'malformed'
+    this.callsLagMs = segment.readUInt32LE(AT.callsLag)
     const lagMs = segment.readUInt32LE(AT.lag)
     this.#waitsSinceMs = lagMs === 0 ? Infinity : nowMs - lagMs
     if (segment[AT.lane] === LANE.values) this.#valueAtMs = lagMs === 0 ? -Infinity : nowMs
@@ -90,6 +94,7 @@ export class Reassembly {
 
   /** A whole frame has arrived, which shows that nothing waits at the sender. */
   bypassed(): void {
+    this.callsLagMs = 0
     this.#waitsSinceMs = Infinity
   }
 

@@ -67,7 +67,7 @@ describe('a request without an answer', () => {
 
   test('while the link has a queue: waits for that too', () => {
     const link = linkWith(300)
-    link.congestion = { lagMs: 2_000, isReceiving: false }
+    link.congestion = { lagMs: 2_000, callsLagMs: 0, isReceiving: false }
     expect([2_599, 2_600].map((ms) => link.isLost(0, ms))).toEqual([false, true])
   })
 

@@ -183,7 +183,7 @@ test('acknowledgements that a proxy has dropped: that of the next heartbeat open
   expect(queue.sizeBytes).toBe(0)
 })
 
-const FIRST = { number: 0, frame: 0, offset: 0, lagMs: 0 }
+const FIRST = { number: 0, frame: 0, offset: 0, lagMs: 0, callsLagMs: 0 }
 
 test.each([
   ['too short', Buffer.of(255, 1, 0), 'malformed'],
