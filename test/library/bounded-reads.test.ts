@@ -184,7 +184,7 @@ test('a read from memory: heeds its signal, is counted, and leaves turns to time
       await flags.get('k')
     }
     expect(hasTurned).toBe(true)
-    const gets = node.wiring.engine.telemetry.times.series.filter(({ operation }) => operation === 'get')
+    const gets = node.wiring.gate.telemetry.times.series.filter(({ operation }) => operation === 'get')
     expect(gets.map(({ times }) => times.count)).toEqual([5_000])
     await expect(flags.get('k', { signal: AbortSignal.abort() })).rejects.toMatchObject({ code: 'QUORATE_ABORTED' })
   }))

@@ -77,7 +77,7 @@ function get(map: ReplicatedMap, way: Way, key: string): Promise<unknown> {
     .then((value) => value ?? undefined)
 }
 
-/** The further keys of some `setMany`, with which its writes wait for later turns (runtime/write-backlog.ts). */
+/** The further keys of some `setMany`, with which its writes wait for later turns (runtime/calls/write-backlog.ts). */
 export function fillersOf(call: Call, name: string): readonly string[] {
   const isLarge = call.kind === 'set' && call.way === 'many' && /[1357]$/.test(name)
   return Array.from({ length: isLarge ? 128 : 0 }, (_, at) => `~${at}`)

@@ -58,7 +58,7 @@ test('options that change under load: no call fails, and a change that all repli
     wanted,
     isCopied: false,
   } as const
-  expect(await start(client.handle(present).engine, call, undefined)).toMatchObject({ needsCopy: true })
+  expect(await start(client.handle(present).gate, call, undefined)).toMatchObject({ needsCopy: true })
   await here.kill('a', 'b', 'c')
   await here.up('a', 'b', 'c')
   await here.settled('carts', 'seats')

@@ -9,7 +9,8 @@ import type { Answer } from '../../src/core/protocol/message.ts'
 import type { Now, Step } from '../../src/core/protocol/step.ts'
 import { Engine, type Ticket } from '../../src/runtime/engine.ts'
 import { Outbox } from '../../src/runtime/links/outbox.ts'
-import { Telemetry } from '../../src/runtime/telemetry/telemetry.ts'
+import { WriteBacklog } from '../../src/runtime/calls/write-backlog.ts'
+import { InboundFrames, type InboundFramesConfig } from '../../src/runtime/inbound-frames.ts'
 import type { Link } from '../../src/runtime/transport/transport.ts'
 import { currentSystem } from '../../src/runtime/host-system.ts'
 
@@ -23,8 +24,6 @@ function fail(): never {
 
 /** An engine over a coordinator of which only this much is there. */
 function engineOf(coordinator: object): Engine {
-  const telemetry = new Telemetry('test')
-  telemetry.close()
   const engine = new Engine({
     system: currentSystem(),
     coordinator: { tick: () => {}, peers: { usable: () => false }, ...coordinator } as unknown as Coordinator,
@@ -38,7 +37,7 @@ function engineOf(coordinator: object): Engine {
     onProcessReplaced: () => {},
     onLayout: () => {},
     limits: { keyBytesMax: 100, valueBytesMax: 100, entriesMax: 10, pageEntriesMax: 10 },
-    telemetry,
+    backlog: new WriteBacklog(() => 0),
     addresses: new Addresses({ membership, self: undefined, advertised: '', stored: [], mayReplace: () => true }),
     onAddress: () => {},
     onNotice: () => {},
@@ -66,9 +65,9 @@ test('a call that throws in the coordinator: ends with it, and the next one is t
   const call = vi.fn<(call: Call, now: Now, step: Step) => number>(() => 1).mockImplementationOnce(fail)
   const engine = engineOf({ call })
   const done = vi.fn<Ticket['done']>()
-  expect(engine.call(callOf({ done }))).toBe(0)
+  expect(engine.begin(callOf({ done }))).toBe(0)
   expect(done).toHaveBeenCalledExactlyOnceWith(expect.any(TypeError))
-  expect(engine.call(callOf({ done }))).toBe(1)
+  expect(engine.begin(callOf({ done }))).toBe(1)
 })
 
 test('a ticket that throws: those that end in the same turn are told, and the next call is taken', () => {
@@ -77,7 +76,7 @@ test('a ticket that throws: those that end in the same turn are told, and the ne
       step.replies.push({ tag: { done: fail }, result: 1 }, { tag, result: 2 }),
   })
   for (const done of [vi.fn<Ticket['done']>(), vi.fn<Ticket['done']>()]) {
-    engine.call(callOf({ done }))
+    engine.begin(callOf({ done }))
     expect(done).toHaveBeenCalledExactlyOnceWith(2)
   }
   expect(warnings).toHaveBeenCalledOnce()
@@ -87,7 +86,7 @@ test('an answer that throws: those behind it in the same frame are taken', () =>
   const receive = vi.fn<(answer: Answer) => void>(() => {}).mockImplementationOnce(fail)
   const engine = engineOf({ receive })
   const answers = [1, 2].map((id) => ({ kind: 'written', id, round: 0 }) as const)
-  engine.answers(0, frameOf(answers))
+  new InboundFrames({ engine, membership } as InboundFramesConfig).answers(0, frameOf(answers))
   expect(receive.mock.calls.map(([{ kind }]) => kind)).toEqual(['written', 'written'])
 })
 
@@ -97,7 +96,7 @@ test('a tick that throws: is told once a second at most, and calls are taken', (
   engine.members.dialed(0, undefined)
   expect(tick).toHaveBeenCalled()
   expect(warnings).toHaveBeenCalledOnce()
-  expect(engine.call(callOf({ done: () => {} }))).toBe(1)
+  expect(engine.begin(callOf({ done: () => {} }))).toBe(1)
 })
 
 test('a message that cannot be packed: leaves no trace in the frame of the others', () => {

@@ -97,7 +97,7 @@ export class BackupKeyspace implements SavedKeyspace {
   collections(): Promise<CollectionsResult> {
     return whenOpen(this.#config, NOTHING, (keyspace) => {
       const call = { kind: 'collections', tag: new PassThrough<CollectionsResult>(), keyspace } as const
-      return start(this.#config.engine, call, undefined)
+      return start(this.#config.gate, call, undefined)
     })
   }
 
@@ -107,7 +107,7 @@ export class BackupKeyspace implements SavedKeyspace {
     const absence = await this.#absenceOf(record)
     const skipsAbsent = absence !== 'lost'
     return whenOpen(this.#config, NOTHING, async (keyspace) => {
-      const { engine } = this.#config
+      const { gate } = this.#config
       const where = { keyspace, key }
       if (record.kind !== 'register') {
         const saved = record.kind === 'lww' ? record : withoutDroppedDots(record, keyspace.definition)
@@ -118,7 +118,7 @@ export class BackupKeyspace implements SavedKeyspace {
           record: saved,
           skipsAbsent,
         } as const
-        const { record: held } = await start(engine, call, undefined)
+        const { record: held } = await start(gate, call, undefined)
         if (skipsAbsent && isAbsent({ saved, held })) return absence
         const [now, then] = [highestOf(versionsOf(held)), highestOf(versionsOf(saved))]
         return this.definition.type !== undefined || isSame(now?.value, then?.value) ? 'restored' : 'outdated'
@@ -133,7 +133,7 @@ export class BackupKeyspace implements SavedKeyspace {
         ...(this.#plan.isUnrelated === true && { writtenAt: forgottenAt }),
       } as const
       const call = { kind: 'change', tag: new PassThrough<RegisterResult>(), ...where, change } as const
-      const now = await start(engine, token === 0 ? call : { ...call, token }, undefined)
+      const now = await start(gate, token === 0 ? call : { ...call, token }, undefined)
       return isSame(now.value, value) || (expires ?? Infinity) <= Date.now() ? 'restored' : 'outdated'
     })
   }
@@ -211,7 +211,7 @@ export class BackupKeyspace implements SavedKeyspace {
         key,
         stale: false,
       } as const
-      return start(this.#config.engine, call, undefined)
+      return start(this.#config.gate, call, undefined)
     })
   }
 }

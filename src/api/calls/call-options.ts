@@ -212,7 +212,7 @@ async function waitFor<T>(
 
 /** The clock and the default timeout of a handle. */
 interface Timing {
-  readonly engine: { readonly system: { monotonicMs(): number } }
+  readonly gate: { readonly system: { monotonicMs(): number } }
   readonly timeouts: DefaultTimeouts
   readonly opened: () => unknown
 }
@@ -233,7 +233,7 @@ export class Allowance {
   #hasRun = false
   #running = 0
 
-  constructor(options: CallOptions, timing: Timing, startedAtMs: number = timing.engine.system.monotonicMs()) {
+  constructor(options: CallOptions, timing: Timing, startedAtMs: number = timing.gate.system.monotonicMs()) {
     this.signal = options.signal
     this.#ownMs = options.timeoutMs
     this.#timing = timing
@@ -251,7 +251,7 @@ export class Allowance {
   }
 
   get #nowMs(): number {
-    return this.#timing.engine.system.monotonicMs()
+    return this.#timing.gate.system.monotonicMs()
   }
 
   /** The time of the whole call. */

@@ -5,7 +5,7 @@
 import { QuorateError } from '../../core/base/errors.ts'
 import { isBounded } from '../../core/requests/bounded-reads.ts'
 import type { Call, KeyspaceCall } from '../../core/requests/coordinator-calls.ts'
-import type { Engine, Ticket } from '../../runtime/engine.ts'
+import type { CallGate, Ticket } from '../../runtime/calls/call-gate.ts'
 import { onAbort } from '../../runtime/system/abort-signals.ts'
 import { reportUncaught } from '../../runtime/system/uncaught-errors.ts'
 import { callTracing } from '../../runtime/telemetry/channels.ts'
@@ -29,7 +29,7 @@ export abstract class Finisher<Out> implements Ticket {
   ended = false
   /** Gives true if it makes the call again, in place of this error. */
   repeats: ((error: QuorateError) => boolean) | undefined = undefined
-  #engine: Engine | undefined
+  #gate: CallGate | undefined
   #call: KeyspaceCall | undefined
   #startedAtMs = 0
   /** For the subscribers of calls, if there are any. */
@@ -40,10 +40,10 @@ export abstract class Finisher<Out> implements Ticket {
   name: CallName | undefined = undefined
 
   /** Has the call counted, and the engine told, when it ends. */
-  count(engine: Engine, call: KeyspaceCall): void {
-    this.#engine = engine
+  count(gate: CallGate, call: KeyspaceCall): void {
+    this.#gate = gate
     this.#call = call
-    if (!engine.telemetry.isAsked) return
+    if (!gate.telemetry.isAsked) return
     this.#startedAtMs = performance.now()
     this.#context = new CallContext()
   }
@@ -79,7 +79,7 @@ export abstract class Finisher<Out> implements Ticket {
   done(result: unknown): void {
     if (this.ended || (this.repeats !== undefined && result instanceof QuorateError && this.repeats(result))) return
     this.ended = true
-    if (this.#call !== undefined) this.#engine?.ended(this.#call, result)
+    if (this.#call !== undefined) this.#gate?.ended(this.#call, result)
     this.#settle(result)
     try {
       this.onEnd?.()
@@ -91,7 +91,7 @@ export abstract class Finisher<Out> implements Ticket {
   }
 
   #report(result: unknown): void {
-    if (this.#call !== undefined) this.#engine?.telemetry.ended(this.#call, result, this.#startedAtMs)
+    if (this.#call !== undefined) this.#gate?.telemetry.ended(this.#call, result, this.#startedAtMs)
   }
 
   #reportIn(context: CallContext, result: unknown): void {
@@ -175,9 +175,9 @@ function named<Out>(name: CallName, run: () => Promise<Out>): Promise<Out> {
 }
 
 /** Starts a call, whose `tag` is its finisher. What goes wrong before it begins is a rejection as well. */
-export function start<Out>(engine: Engine, call: Started<Out>, signal: AbortSignal | undefined): Promise<Out> {
+export function start<Out>(gate: CallGate, call: Started<Out>, signal: AbortSignal | undefined): Promise<Out> {
   const promise = call.tag.promise()
-  submit(engine, call, signal)
+  submit(gate, call, signal)
   if (isCalling) {
     lastStep = call.tag
     lastPromise = promise
@@ -199,30 +199,30 @@ export function answered<Out>(out: Out): Promise<Out> {
 
 /** As `start`, for one key of many. */
 export function startAmong<Out>(
-  engine: Engine,
+  gate: CallGate,
   call: Started<Out>,
   signal: AbortSignal | undefined,
   ends: Ends<Out>,
   index: number,
 ): void {
   call.tag.reportTo(ends, index)
-  submit(engine, call, signal)
+  submit(gate, call, signal)
 }
 
 /** Whether calls have subscribers, which expect each step of a call by itself and in the caller's async context. */
-export function isObserved({ telemetry }: Engine): boolean {
+export function isObserved({ telemetry }: CallGate): boolean {
   return telemetry.isAsked || callTracing.hasSubscribers
 }
 
 type Started<Out> = Call & { readonly tag: Finisher<Out> }
 
-function submit<Out>(engine: Engine, call: Started<Out>, signal: AbortSignal | undefined): void {
-  if ('keyspace' in call) call.tag.count(engine, call)
-  if (engine.awaitsReturn) repeatOnReturn(engine, call, signal)
-  send(engine, call, signal)
+function submit<Out>(gate: CallGate, call: Started<Out>, signal: AbortSignal | undefined): void {
+  if ('keyspace' in call) call.tag.count(gate, call)
+  if (gate.awaitsReturn) repeatOnReturn(gate, call, signal)
+  send(gate, call, signal)
 }
 
-function send<Out>(engine: Engine, call: Started<Out>, signal: AbortSignal | undefined): void {
+function send<Out>(gate: CallGate, call: Started<Out>, signal: AbortSignal | undefined): void {
   const finisher = call.tag
   finisher.isStarting = true
   if (signal?.aborted) {
@@ -230,22 +230,22 @@ function send<Out>(engine: Engine, call: Started<Out>, signal: AbortSignal | und
       new QuorateError('QUORATE_ABORTED', 'the signal was aborted before the call; nothing was sent'),
     )
   }
-  const id = engine.call(call)
+  const id = gate.call(call)
   finisher.isStarting = false
   if (signal === undefined || finisher.ended) return
   // Other calls may wait for the same strict read as a bounded one.
   const leave = (): void => finisher.done(new QuorateError('QUORATE_ABORTED', 'the signal of the call was aborted'))
-  finisher.onEnd = onAbort(signal, isBounded(call) ? leave : () => engine.cancel(id))
+  finisher.onEnd = onAbort(signal, isBounded(call) ? leave : () => gate.cancel(id))
 }
 
 /** A call that was cut off without effect, as its replica passed to another process, is made once more. */
-function repeatOnReturn<Out>(engine: Engine, call: Started<Out>, signal: AbortSignal | undefined): void {
+function repeatOnReturn<Out>(gate: CallGate, call: Started<Out>, signal: AbortSignal | undefined): void {
   const finisher = call.tag
   finisher.repeats = ({ code, retry }) => {
     finisher.repeats = undefined
-    if (code !== 'QUORATE_UNAVAILABLE' || retry !== 'safe' || !engine.hasJustLostLink) return false
+    if (code !== 'QUORATE_UNAVAILABLE' || retry !== 'safe' || !gate.hasJustLostLink) return false
     finisher.onEnd?.()
-    setImmediate(() => send(engine, call, signal))
+    setImmediate(() => send(gate, call, signal))
     return true
   }
 }

@@ -6,9 +6,9 @@
  * time. A call that is made while a function of the key runs does not wait, since the function may wait for it.
  */
 import { bound } from '../../runtime/async-context.ts'
-import type { Engine } from '../../runtime/engine.ts'
+import type { CallGate } from '../../runtime/calls/call-gate.ts'
 import { onAbort } from '../../runtime/system/abort-signals.ts'
-import type { HeldWrites } from '../../runtime/write-backlog.ts'
+import type { HeldWrites } from '../../runtime/calls/write-backlog.ts'
 import type { Allowance } from './call-options.ts'
 import { abortedWrite, CallQueues } from './call-queues.ts'
 
@@ -31,21 +31,21 @@ const WAIT_SHARE = 1 / 2
 
 export class WriteOrder implements HeldWrites {
   readonly queues: CallQueues = new CallQueues((key) => this.#advance(key))
-  readonly #engine: Engine
+  readonly #gate: CallGate
   readonly #waitersMax: number
   /** The writes of several steps that are in no queue. */
   readonly #underWay = new Map<string, { readonly group: string | undefined; count: number }>()
   readonly #waiting = new Map<string, Set<Waiter>>()
 
-  constructor(engine: Engine, { inFlightMax }: { readonly inFlightMax: number }) {
-    this.#engine = engine
+  constructor(gate: CallGate, { inFlightMax }: { readonly inFlightMax: number }) {
+    this.#gate = gate
     this.#waitersMax = inFlightMax
   }
 
   /** Whether a call has to `wait`. Otherwise the caller starts it. */
   holds(key: string, kind: WriteKind): boolean {
     const waiters = this.#waiting.size === 0 ? 0 : (this.#waiting.get(key)?.size ?? 0)
-    if ((waiters === 0 && !this.#isBehind(key, kind)) || !this.#engine.isCallable) return false
+    if ((waiters === 0 && !this.#isBehind(key, kind)) || !this.#gate.isCallable) return false
     if (waiters < this.#waitersMax && !this.isInFunction(key)) return true
     this.#startAllOf(key)
     return false
@@ -59,14 +59,14 @@ export class WriteOrder implements HeldWrites {
     if (signal?.aborted === true) return write()
     const waiters = this.#waiting.get(key) ?? new Set()
     this.#waiting.set(key, waiters)
-    this.#engine.heldWrites.add(this)
+    this.#gate.heldWrites.add(this)
     return new Promise((resolve, reject) => {
       const leave = (): void => {
         clearTimeout(timer)
         removeAbortListener?.()
         waiters.delete(waiter)
         if (waiters.size === 0) this.#waiting.delete(key)
-        if (this.#waiting.size === 0) this.#engine.heldWrites.delete(this)
+        if (this.#waiting.size === 0) this.#gate.heldWrites.delete(this)
       }
       const start = async (): Promise<Out> => {
         leave()
@@ -108,7 +108,7 @@ export class WriteOrder implements HeldWrites {
 
   startAll(): void {
     // Each write that starts would otherwise call this again, if the coordinator is full.
-    this.#engine.heldWrites.delete(this)
+    this.#gate.heldWrites.delete(this)
     for (const key of this.#waiting.keys()) this.#startAllOf(key)
   }
 

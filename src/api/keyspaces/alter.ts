@@ -13,7 +13,7 @@ import { PassThrough, start } from '../calls/tickets.ts'
 
 export interface Alteration {
   readonly coordinator: Coordinator
-  readonly config: Pick<KeyspaceConfig, 'engine' | 'limits'>
+  readonly config: Pick<KeyspaceConfig, 'gate' | 'limits'>
   /** The registered definition, and the target. */
   readonly present: KeyspaceDefinition
   readonly wanted: KeyspaceDefinition
@@ -42,7 +42,7 @@ export async function alter(alteration: Alteration, options: CallOptions): Promi
       isCopied,
       timeoutMs,
     } as const
-    const { definition, needsCopy } = await start(config.engine, call, signal).catch(failed)
+    const { definition, needsCopy } = await start(config.gate, call, signal).catch(failed)
     if (!needsCopy) return definition
     present = definition
     hasBegun = true
@@ -84,11 +84,11 @@ function copyKey(
   const at = { keyspace, key, timeoutMs }
   if (keyspace.definition.mode === 'cp') {
     return start(
-      config.engine,
+      config.gate,
       { kind: 'register-get', tag: new PassThrough<RegisterResult>(), ...at, stale: false },
       signal,
     )
   }
   const read = { kind: 'get', tag: new PassThrough<GetResult>(), ...at, level: 'all', repair: 'blocking' } as const
-  return start(config.engine, read, signal)
+  return start(config.gate, read, signal)
 }

@@ -103,7 +103,7 @@ export class ApKeyspace<V = unknown> {
       if (keyspace === undefined) return this.#readOnceOpen(key, options, reading)
       const remembered = (reading as unknown) === asNewest ? this.#recall(keyspace, key, options) : undefined
       if (remembered !== undefined) return answered(remembered as Out)
-      return start(this.#config.engine, this.#getOf(keyspace, key, options, reading), options.signal)
+      return start(this.#config.gate, this.#getOf(keyspace, key, options, reading), options.signal)
     } catch (error) {
       return refused(error)
     }
@@ -111,15 +111,15 @@ export class ApKeyspace<V = unknown> {
 
   /** The value of a bounded read from memory, unless anything needs its ticket or its receipt. */
   #recall(keyspace: Keyspace, key: string, options: GetOptions): unknown {
-    const { engine, session } = this.#config
+    const { gate, session } = this.#config
     const { maxStaleMs, signal } = options
-    if (maxStaleMs === undefined || session !== undefined || signal?.aborted === true || isObserved(engine))
+    if (maxStaleMs === undefined || session !== undefined || signal?.aborted === true || isObserved(gate))
       return undefined
     const level = this.#checkRead(key, options)
-    const result = engine.recall({ kind: 'get', tag: undefined, keyspace, key, level, maxStaleMs })
+    const result = gate.recall({ kind: 'get', tag: undefined, keyspace, key, level, maxStaleMs })
     if (result === undefined) return undefined
     const value = result.soleValue(decodeValue)
-    if (value !== undefined) engine.telemetry.times.took(this.name, 'get', result.receipt.level, 0)
+    if (value !== undefined) gate.telemetry.times.took(this.name, 'get', result.receipt.level, 0)
     return value
   }
 
@@ -129,7 +129,7 @@ export class ApKeyspace<V = unknown> {
     const read = (): Promise<Out> =>
       whenOpen(this.#config, options, (keyspace) =>
         start(
-          this.#config.engine,
+          this.#config.gate,
           this.#getOf(keyspace, key, { ...options, ...allowance.left }, reading),
           options.signal,
         ),
@@ -143,7 +143,7 @@ export class ApKeyspace<V = unknown> {
       if (receipt === undefined) return read()
       const result = { kind: 'get', record: undefined, receipt } as const
       this.#config.checkLevel?.(key, levelIn(options))
-      this.#config.engine.telemetry.ended({ kind: 'get', keyspace: this }, result, performance.now() - receipt.ms)
+      this.#config.gate.telemetry.ended({ kind: 'get', keyspace: this }, result, performance.now() - receipt.ms)
       return reading(result, { entryOf: () => this.source.entryOf(key, result) })
     })
   }
@@ -179,15 +179,15 @@ export class ApKeyspace<V = unknown> {
    */
   async deleteCurrent(key: string, options: PutOptions): Promise<Put> {
     if (options.context !== undefined) return this.delete(key, options)
-    const { engine, limits } = this.#config
+    const { gate, limits } = this.#config
     const { signal, level = options.w } = options
     const allowance = new Allowance(options, this.#config)
-    const startedAtMs = engine.now.monoMs
+    const startedAtMs = gate.now.monoMs
     checkKey(key, limits)
     const found = await whenOpen(this.#config, options, (keyspace, timeoutMs) => {
       const mayBePartial = !keyspace.writeChoice(keyspace.listOf(key), level).containsReadQuorum
       const read = { kind: 'get', tag: new PassThrough<GetResult>(), keyspace, key, timeoutMs, mayBePartial } as const
-      return start(engine, read, signal)
+      return start(gate, read, signal)
     })
     const entry = this.source.entryOf(key, found)
     return this.#afterRead(
@@ -226,7 +226,7 @@ export class ApKeyspace<V = unknown> {
     given: PutOptions & ReadStepOptions,
   ): Promise<Put> {
     const { r: _, read: __, ...options } = given
-    const startedAtMs = this.#config.engine.now.monoMs
+    const startedAtMs = this.#config.gate.now.monoMs
     const allowance = new Allowance(options, this.#config)
     if (this.#config.opened() === undefined) await within(this.#config.open(), allowance.left)
     const entry = await this.get(key, { ...allowance.left, ...atLevel(readLevelIn(given)) })
@@ -245,7 +245,7 @@ export class ApKeyspace<V = unknown> {
   }
 
   #afterRead(put: Put, { receipt: read }: Entry<V>, startedAtMs: number): Put {
-    return put.after({ ms: this.#config.engine.now.monoMs - startedAtMs, read })
+    return put.after({ ms: this.#config.gate.now.monoMs - startedAtMs, read })
   }
 
   /**
@@ -265,7 +265,7 @@ export class ApKeyspace<V = unknown> {
     given: GetOptions,
     reading: Reading<V, Out>,
   ): Promise<(Out | QuorateError)[]> {
-    const { engine, limits, opened } = this.#config
+    const { gate, limits, opened } = this.#config
     const options = checked(() => getOptionsOf(given))
     const sizes = (this.#sizes = new AnswerSizes(this.#sizes))
     const measuring: Reading<V, Out> = (result, call) => {
@@ -278,7 +278,7 @@ export class ApKeyspace<V = unknown> {
       const keyspace = opened()
       checkKey(key, limits)
       if (keyspace === undefined) ends.resolve(this.#readOnceOpen(key, options, measuring), index)
-      else startAmong(engine, this.#getOf(keyspace, key, options, measuring), options.signal, ends, index)
+      else startAmong(gate, this.#getOf(keyspace, key, options, measuring), options.signal, ends, index)
       return sizes.likely
     })
   }
@@ -355,17 +355,17 @@ export class ApKeyspace<V = unknown> {
       return asAttempt(options.operation, this.#writeKeeping(key, value, options))
     const kept = asked === 'keep' ? keeping(read?.newestExpires) : undefined
     const [ttlMs, expires] = [asked === 'keep' ? kept?.ttlMs : asked, kept?.expires]
-    const { session, engine } = this.#config
+    const { session, gate } = this.#config
     const written = whenOpen(this.#config, options, (keyspace, timeoutMs) => {
       const call = new ApPut({ keyspace, key, timeoutMs, level, value, context, ttlMs, expires, operation }, session)
-      return start(engine, call, options.signal)
+      return start(gate, call, options.signal)
     })
     return asAttempt(options.operation, written)
   }
 
   async #writeKeeping(key: string, value: Uint8Array, options: PutOptions): Promise<Put> {
     const allowance = new Allowance(options, this.#config)
-    const startedAtMs = this.#config.engine.now.monoMs
+    const startedAtMs = this.#config.gate.now.monoMs
     // Not through the session, whose write would then replace versions that the program has not seen.
     const reader = new ApKeyspace<V>({ ...this.#config, session: undefined, finder: undefined })
     const read = await reader.get(key, { ...allowance.left, ...atLevel(readLevelIn(options)) })

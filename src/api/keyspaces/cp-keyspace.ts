@@ -123,7 +123,7 @@ export class CpKeyspace<V = unknown> {
     const { level = 'linearizable', maxStaleMs } = options
     return whenOpen(this.#config, options, (keyspace, timeoutMs) => {
       const call = new RegisterGet(tag, { timeoutMs, keyspace, key, stale: level === 'stale', maxStaleMs })
-      return start(this.#config.engine, call, options.signal)
+      return start(this.#config.gate, call, options.signal)
     })
   }
 
@@ -239,14 +239,14 @@ export class CpKeyspace<V = unknown> {
   /** Replaces the value of the keys by the function's result. */
   #compute<T>(update: Update<T>): Promise<Updated<T>> {
     const kind = update.isAsync ? QUEUED : PLAIN_UPDATE
-    this.#config.engine.hastenWrites(this.name, update.key)
+    this.#config.gate.hastenWrites(this.name, update.key)
     if (!this.#order.holds(update.key, kind)) return this.#begin(update)
     return this.#order.wait(update.key, kind, update.allowance, () => this.#begin(update))
   }
 
   async #begin<T>(update: Update<T>): Promise<Updated<T>> {
     const { key, coding, options, allowance } = update
-    if (this.#config.engine.isCallable && (update.isAsync || this.#isBehindAsync(key))) return this.#chain(update)
+    if (this.#config.gate.isCallable && (update.isAsync || this.#isBehindAsync(key))) return this.#chain(update)
     // Without a leader the function runs in the round, so that no later write overtakes it.
     const readsFirst = this.#config.opened()?.isLed !== false
     if (readsFirst) this.#order.began(key, PLAIN_UPDATE)
@@ -272,7 +272,7 @@ export class CpKeyspace<V = unknown> {
   /** @param begun the first run of the function, if a round has made it */
   #chain<T>(update: Update<T>, begun?: AsyncChange): Promise<Updated<T>> {
     const { key, others, coding, change, options, allowance } = update
-    const { engine, limits } = this.#config
+    const { gate, limits } = this.#config
     const { queues } = this.#order
     const call: ChainedUpdate<T, Updated<T>> = new ChainedUpdate(allowance, {
       keys: JSON.stringify([key, others]),
@@ -286,7 +286,7 @@ export class CpKeyspace<V = unknown> {
           throw error
         }
       },
-      compute: ({ value }) => engine.uninterrupted(() => change(coding.decode(value))),
+      compute: ({ value }) => gate.uninterrupted(() => change(coding.decode(value))),
       linkOf: (value, given) => this.#linkOf(update, value, given),
       requeue: () => void queues.add(key, call, limits),
     })
@@ -296,10 +296,10 @@ export class CpKeyspace<V = unknown> {
 
   /** Wraps the function for a round, which calls it in the middle of the engine's turn. It must not call the store. */
   #applying<T>({ decode, encode }: Coding<T>, change: (value: T) => T | Promise<T>): (now: Visible) => Uint8Array {
-    const { engine } = this.#config
+    const { gate } = this.#config
     return bound((now) => {
       const value = decode(now.value)
-      return engine.uninterrupted(() => {
+      return gate.uninterrupted(() => {
         const made = change(value)
         if (isThenable(made)) throw new AsyncChange(made, now)
         return encode(made)
@@ -391,7 +391,7 @@ export class CpKeyspace<V = unknown> {
       if (!keyspace.isLed) return
       const tag = new PassThrough<RegisterResult>()
       const call = { kind: 'register-get', tag, timeoutMs, keyspace, key: slotKey(0), stale: false } as const
-      await start(this.#config.engine, call, options.signal)
+      await start(this.#config.gate, call, options.signal)
     })
   }
 
@@ -409,7 +409,7 @@ export class CpKeyspace<V = unknown> {
 
   #writeLater(key: string, value: Uint8Array | null, options: ChangeOptions): Promise<Changed> {
     const allowance = new Allowance(options, this.#config)
-    this.#config.engine.hastenWrites(this.name, key)
+    this.#config.gate.hastenWrites(this.name, key)
     return this.#order.wait(key, WRITE, allowance, () => this.#write(key, value, { ...options, ...allowance.left }))
   }
 
@@ -452,7 +452,7 @@ export class CpKeyspace<V = unknown> {
       const decode = change.kind === 'update' ? coding?.decode : undefined
       const tag = new ChangeFinisher<T>(decode, (name) => this.#settle(keyspace, key, name))
       const call = { kind: 'change', tag, timeoutMs, keyspace, key, others, change, operation, token, ttlMs } as const
-      return start(this.#config.engine, call, options.signal)
+      return start(this.#config.gate, call, options.signal)
     })
   }
 
@@ -474,13 +474,13 @@ export class CpKeyspace<V = unknown> {
   /** The write of a function's result, on the condition that the key has the state that the function got. */
   #linkOf<T>(update: Update<T>, value: T, given: Visible): Link<Updated<T>> {
     const { others, coding, options, allowance } = update
-    const { engine, limits } = this.#config
+    const { gate, limits } = this.#config
     const { revision } = given
     const { ttlMs, operation } = options
     const bytes = checked(() => coding.encode(value))
     // The next update has to know the expiry time. That of a retry counts from its first attempt, which the core knows.
     const namesExpiry = revision > 0 && others === undefined && (typeof ttlMs !== 'number' || operation === undefined)
-    const expires = namesExpiry ? expiryAfter(given, ttlMs, engine.now.wallMs) : undefined
+    const expires = namesExpiry ? expiryAfter(given, ttlMs, gate.now.wallMs) : undefined
     // A leader cancels an operation whose condition fails. That must not happen to one that the next attempt uses again.
     // It is needed only for revision 0, which can come back. Other attempts get a turn at the leader instead.
     const isUpdate = operation !== undefined || revision > 0
@@ -511,7 +511,7 @@ export class CpKeyspace<V = unknown> {
     const operation = parseOperationName(name)
     const change = { kind: 'cancel' } as const
     const call = { kind: 'change', tag: new SettleFinisher(), keyspace, key, change, operation } as const
-    return start(this.#config.engine, call, undefined)
+    return start(this.#config.gate, call, undefined)
   }
 }
 

@@ -18,7 +18,7 @@ import {
   type GetOptions,
   type ScanOptions,
 } from '../calls/call-options.ts'
-import type { Engine } from '../../runtime/engine.ts'
+import type { CallGate } from '../../runtime/calls/call-gate.ts'
 import { checkKey } from '../calls/key-text.ts'
 import { called, PassThrough, start } from '../calls/tickets.ts'
 import type { Feeds } from './watch-feed.ts'
@@ -26,7 +26,7 @@ import type { Receipt } from '../../core/requests/receipt.ts'
 
 export interface KeyspaceConfig {
   readonly name: string
-  readonly engine: Engine
+  readonly gate: CallGate
   readonly limits: ResolvedCore
   readonly timeouts: DefaultTimeouts
   /** Idempotent. */
@@ -80,7 +80,7 @@ type Scanned = Pick<ScanCall, 'prefix' | 'after' | 'limit' | 'isLive' | 'omitsVa
 
 /** @internal */
 export function pageOf(
-  config: Openable & Pick<KeyspaceConfig, 'engine' | 'name'>,
+  config: Openable & Pick<KeyspaceConfig, 'gate' | 'name'>,
   where: Scanned,
   options: ScanOptions,
 ): Promise<ScanResult> {
@@ -88,21 +88,21 @@ export function pageOf(
   const level = levelIn(options)
   const read = (keyspace: Keyspace, timeoutMs: number | undefined): Promise<ScanResult> => {
     const call = { kind: 'scan', tag: new PassThrough<ScanResult>(), timeoutMs, keyspace, level, ...where } as const
-    return start(config.engine, call, signal)
+    return start(config.gate, call, signal)
   }
   return called('scan', config, undefined, () => whenOpen(config, options, read))
 }
 
 /** @internal The records of a scan, page by page. */
 export async function* pagesOf(
-  config: Openable & Pick<KeyspaceConfig, 'engine' | 'name' | 'finder'>,
+  config: Openable & Pick<KeyspaceConfig, 'gate' | 'name' | 'finder'>,
   range: Scanned,
   options: ScanOptions,
 ): AsyncGenerator<ScanResult['entries']> {
   const { prefix, isLive, omitsValues } = range
   let after: string | undefined = range.after
   let limit = isLive === true ? Math.min(range.limit, SCAN_PAGE) : SCAN_PAGE
-  const earlier = config.engine.endOfWrites(config.name)
+  const earlier = config.gate.endOfWrites(config.name)
   if (earlier !== undefined) await behindWrites(earlier, options)
   const absence = absenceOf(config, options)
   if (absence !== undefined && (await absence) !== undefined) return

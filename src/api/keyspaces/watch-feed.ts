@@ -15,7 +15,7 @@ import type { Keyspace } from '../../core/requests/keyspace.ts'
 import type { RegisterResult } from '../../core/registers/register-write.ts'
 import type { ChangeListener, ListenPlan, LogPosition } from '../../core/watch/listener.ts'
 import type { ListenerEvent } from '../../core/watch/listeners.ts'
-import type { Engine, Ticket } from '../../runtime/engine.ts'
+import type { CallGate, Ticket } from '../../runtime/calls/call-gate.ts'
 import { PassThrough, start } from '../calls/tickets.ts'
 import { inBackground } from '../../runtime/async-context.ts'
 
@@ -44,7 +44,7 @@ const READS_MAX = 64
 const SEEN_MAX = 10_000
 
 export class Feed implements Ticket {
-  readonly #engine: Engine
+  readonly #gate: CallGate
   readonly #listener: ChangeListener
   readonly #sinks = new Set<Sink>()
   readonly #reads = new Map<string, Read>()
@@ -53,14 +53,14 @@ export class Feed implements Ticket {
   #number = 0
 
   /** @param ended called when the last watcher has left */
-  constructor(engine: Engine, plan: ListenPlan, ended: () => void) {
-    this.#engine = engine
+  constructor(gate: CallGate, plan: ListenPlan, ended: () => void) {
+    this.#gate = gate
     this.#ended = ended
-    this.#listener = engine.listen(this, plan)
+    this.#listener = gate.listen(this, plan)
   }
 
   get positions(): readonly LogPosition[] {
-    return this.#listener.positions(this.#engine.system.monotonicMs())
+    return this.#listener.positions(this.#gate.system.monotonicMs())
   }
 
   /** Returns the number above which reads show everything that happened before this call. */
@@ -72,7 +72,7 @@ export class Feed implements Ticket {
 
   leave(sink: Sink): void {
     if (!this.#sinks.delete(sink) || this.#sinks.size > 0) return
-    this.#engine.unlisten(this.#listener)
+    this.#gate.unlisten(this.#listener)
     this.#ended()
   }
 
@@ -132,7 +132,7 @@ export class Feed implements Ticket {
     const { keyspace, level } = this.#listener.plan
     if (keyspace.definition.mode === 'cp') {
       return start(
-        this.#engine,
+        this.#gate,
         { kind: 'register-get', tag: new PassThrough<RegisterResult>(), keyspace, key, stale: false },
         undefined,
       )
@@ -141,7 +141,7 @@ export class Feed implements Ticket {
     if (!strict || !settles) return this.#askAtLeastSeen(keyspace, key, level)
     // Blocking repair, so that no later read returns an older state than the event.
     const tag = new PassThrough<GetResult>()
-    return start(this.#engine, { kind: 'get', tag, keyspace, key, level, repair: 'blocking' }, undefined)
+    return start(this.#gate, { kind: 'get', tag, keyspace, key, level, repair: 'blocking' }, undefined)
   }
 
   /**
@@ -153,7 +153,7 @@ export class Feed implements Ticket {
     const tag = new PassThrough<GetResult>()
     const call = { kind: 'get', tag, keyspace, key, level, repair: 'background', atLeast: seen.get(key) } as const
     try {
-      const result = await start(this.#engine, call, undefined)
+      const result = await start(this.#gate, call, undefined)
       seen.set(key, result.record && contextOf(result.record))
       return result
     } catch (error) {
@@ -175,22 +175,22 @@ export function versionOf(found: WatchedRead): number {
 export class Feeds {
   readonly clusterId: string
   readonly epoch: number
-  readonly #engine: Engine
+  readonly #gate: CallGate
   readonly #feeds = new Map<string, Feed>()
 
-  constructor(engine: Engine, { clusterId, epoch }: { readonly clusterId: string; readonly epoch: number }) {
-    this.#engine = engine
+  constructor(gate: CallGate, { clusterId, epoch }: { readonly clusterId: string; readonly epoch: number }) {
+    this.#gate = gate
     this.clusterId = clusterId
     this.epoch = epoch
   }
 
   /** A feed that begins now is shared; one that resumes from a position is not. */
   of(plan: ListenPlan): Feed {
-    if (plan.from !== undefined) return new Feed(this.#engine, plan, () => {})
+    if (plan.from !== undefined) return new Feed(this.#gate, plan, () => {})
     const name = JSON.stringify([plan.keyspace.fingerprint, plan.level, plan.isKey, plan.prefix])
     const known = this.#feeds.get(name)
     if (known !== undefined) return known
-    const feed = new Feed(this.#engine, plan, () => void this.#feeds.delete(name))
+    const feed = new Feed(this.#gate, plan, () => void this.#feeds.delete(name))
     this.#feeds.set(name, feed)
     return feed
   }

@@ -1,11 +1,11 @@
 /**
  * Writes many keys. A call encodes all its values before it returns, and leaves the writes that it has not started by then to
- * runtime/write-backlog.ts.
+ * runtime/calls/write-backlog.ts.
  */
 import type { QuorateError } from '../../core/base/errors.ts'
 import { errorFrom } from '../../core/base/shape.ts'
 import { CallContext } from '../../runtime/async-context.ts'
-import type { WaitingWrites } from '../../runtime/write-backlog.ts'
+import type { WaitingWrites } from '../../runtime/calls/write-backlog.ts'
 import { checked, type PutManyOptions } from '../calls/call-options.ts'
 import { checkDistinct, checkPairs, gathered, runAll, type Many } from '../calls/many.ts'
 import type { Ends } from '../calls/tickets.ts'
@@ -109,17 +109,17 @@ class ManyWriter<T> implements WaitingWrites {
 
   run(): Promise<(T | QuorateError)[]> {
     const { config, options } = this.#writes
-    const { engine, limits } = config
+    const { gate, limits } = config
     const count = this.keys.size
     // Writes that keep the expiry time are updates, which take their places in the queues of their keys as they start.
-    this.#waits = count > FEW_KEYS && options.ttlMs !== 'keep' && engine.isCallable
+    this.#waits = count > FEW_KEYS && options.ttlMs !== 'keep' && gate.isCallable
     const outcomes = runAll<T>({ count, inFlightMax: limits.inFlightMax }, (index, ends) => this.#prepare(index, ends))
-    if (this.isOver || (!this.#waits && !engine.isCallable)) return outcomes
+    if (this.isOver || (!this.#waits && !gate.isCallable)) return outcomes
     this.#waits = true
     this.ended = Promise.allSettled([outcomes])
     // Later calls have to find these writes also while the keyspace opens. Its opening begins the turn that starts them.
-    engine.startSoon(this)
-    whenOpen(config, options, async () => engine.startSoon(this)).catch((error: unknown) => {
+    gate.startSoon(this)
+    whenOpen(config, options, async () => gate.startSoon(this)).catch((error: unknown) => {
       this.#failure = errorFrom(error)
       for (const { ends, index } of this.#ready.splice(0)) ends.reject(error, index)
     })
@@ -164,7 +164,7 @@ class ManyWriter<T> implements WaitingWrites {
     const { config, options } = this.#writes
     const timeoutMs = options.timeoutMs ?? (config.opened() ?? config.limits).timeoutMs
     // To read the engine's clock begins a turn, at whose end the backlog finds this write.
-    write.dueAtMs = config.engine.now.monoMs + WAIT_TIMEOUTS * timeoutMs
+    write.dueAtMs = config.gate.now.monoMs + WAIT_TIMEOUTS * timeoutMs
     this.#ready.push(write)
   }
 

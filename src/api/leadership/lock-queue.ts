@@ -56,9 +56,9 @@ const CANDIDATES_MAX = 4
 /** Rejects as `withLock` does before its work has started. */
 export function acquire(setting: LockSetting, name: string, request: LockRequest): Promise<Acquired> {
   if (request.signal?.aborted) throw aborted(name)
-  const { queues, engine } = setting
+  const { queues, gate } = setting
   // A call that does not wait, or that the store refuses, gets its answer at once.
-  if (!request.wait || !engine.isCallable) return new LockQueue(name, () => {}).add(setting, request)
+  if (!request.wait || !gate.isCallable) return new LockQueue(name, () => {}).add(setting, request)
   let queue = queues.get(name)
   if (queue === undefined) queues.set(name, (queue = new LockQueue(name, () => queues.delete(name))))
   return queue.add(setting, request)
@@ -98,7 +98,7 @@ export class LockQueue {
       }
       const waiter: Waiter = { ...request, setting, end }
       const { size } = this.#waiters.add(waiter)
-      const nowMs = setting.engine.system.monotonicMs()
+      const nowMs = setting.gate.system.monotonicMs()
       const bringsCandidate = size <= CANDIDATES_MAX && nowMs - this.#addedAtMs > BURST_GAP_MS
       this.#addedAtMs = nowMs
       this.#advance(bringsCandidate ? this.#seats.size + 1 : 1)

@@ -9,7 +9,7 @@ import type { LeaderChange } from '../../core/model/leases/observer.ts'
 import type { Refusal } from '../../core/protocol/refusal.ts'
 import type { Seat as CoreSeat, TurnedDown, Watch } from '../../core/elections/campaigns.ts'
 import { checkFields, checkName, checkTimeout, type ResolvedCore } from '../../core/model/options/options.ts'
-import type { Engine, Ticket } from '../../runtime/engine.ts'
+import type { CallGate, Ticket } from '../../runtime/calls/call-gate.ts'
 import { checkSignal, onAbort } from '../../runtime/system/abort-signals.ts'
 import { bound, inBackground } from '../../runtime/async-context.ts'
 import { bindListeners } from './bound-listeners.ts'
@@ -58,7 +58,7 @@ export interface SeatEvents {
 }
 
 export interface SeatSetting {
-  readonly engine: Engine
+  readonly gate: CallGate
   readonly limits: ResolvedCore
   /** The id of this process. */
   readonly id: string
@@ -104,7 +104,7 @@ export class Seat extends EventEmitter<SeatEvents> {
   /** Use `campaign`. */
   constructor(setting: SeatSetting, kind: GroupKind, name: string, options: CampaignOptions) {
     super()
-    const { engine, limits, id: holder, above, isTrying } = setting
+    const { gate, limits, id: holder, above, isTrying } = setting
     this.group = kind === 'lock' ? name : checkName(name, `a ${kind} name`)
     this.#setting = setting
     this.#options = checkCampaign(options, limits)
@@ -118,8 +118,8 @@ export class Seat extends EventEmitter<SeatEvents> {
       isTrying,
     }
     if (signal?.aborted) throw new QuorateError('QUORATE_ABORTED', 'the signal was aborted before the call')
-    engine.granted.checkLead(kind, name)
-    this.#seat = engine.seats((seats, now, step) =>
+    gate.granted.checkLead(kind, name)
+    this.#seat = gate.seats((seats, now, step) =>
       seats.open({ ...plan, leaseMs: Math.min(leaseMs ?? seats.defaultLeaseMs, limits.leaseMsMax) }, now, step),
     )
     this.#removeAbortListener = signal && onAbort(signal, () => this.close())
@@ -129,7 +129,7 @@ export class Seat extends EventEmitter<SeatEvents> {
 
   /** Whether this process leads, checked against the clock now. While it is true, no other process leads. */
   get isLeader(): boolean {
-    return this.#seat.candidate.leads(this.#setting.engine.system.monotonicMs())
+    return this.#seat.candidate.leads(this.#setting.gate.system.monotonicMs())
   }
 
   /** The generation in which this process leads; `undefined` while it does not. */
@@ -139,12 +139,12 @@ export class Seat extends EventEmitter<SeatEvents> {
 
   /** The last known leader. It can have lost the lead since. */
   get leader(): Leader | undefined {
-    return this.#seat.candidate.leader(this.#setting.engine.system.monotonicMs())
+    return this.#seat.candidate.leader(this.#setting.gate.system.monotonicMs())
   }
 
   /** The time for which this process leads without a further renewal; 0 if it does not lead. */
   get leaseLeftMs(): number {
-    return this.#seat.candidate.leftMs(this.#setting.engine.system.monotonicMs())
+    return this.#seat.candidate.leftMs(this.#setting.gate.system.monotonicMs())
   }
 
   /** The latest refusal from a voter: a problem that waiting does not solve. */
@@ -161,7 +161,7 @@ export class Seat extends EventEmitter<SeatEvents> {
   /** Gives up the lead, so that another process can take it at once. This seat campaigns again after a lease. */
   resign(): void {
     if (this.#isClosed) return
-    this.#setting.engine.seats((seats, now, step) => seats.resign(this.#seat, now, step))
+    this.#setting.gate.seats((seats, now, step) => seats.resign(this.#seat, now, step))
   }
 
   /** Gives up the lead and stops campaigning. Idempotent. */
@@ -169,7 +169,7 @@ export class Seat extends EventEmitter<SeatEvents> {
     if (this.#isClosed) return
     this.#isClosed = true
     this.#removeAbortListener?.()
-    this.#setting.engine.leave(this.#seat)
+    this.#setting.gate.leave(this.#seat)
   }
 
   [Symbol.dispose](): void {
@@ -235,7 +235,7 @@ export class Seat extends EventEmitter<SeatEvents> {
   #seats(what: 'fenced' | 'resign', generation: number): void {
     const { candidate } = this.#seat
     if (candidate.role !== 'elect' || candidate.generation !== generation) return
-    this.#setting.engine.seats((seats, now, step) => {
+    this.#setting.gate.seats((seats, now, step) => {
       if (what === 'fenced') seats.fenced(this.#seat, generation, now, step)
       else seats.resign(this.#seat, now, step)
     })
@@ -254,31 +254,31 @@ export class GroupObserver extends EventEmitter<{ leader: [LeaderChange] }> {
   }
 
   readonly group: string
-  readonly #engine: Engine
+  readonly #gate: CallGate
   readonly #watch: Watch
   #isClosed = false
 
   /** Use `observe`. */
-  constructor({ engine }: SeatSetting, name: string) {
+  constructor({ gate }: SeatSetting, name: string) {
     super()
     this.setMaxListeners(0)
     this.group = checkName(name, 'a group name')
-    this.#engine = engine
-    engine.granted.checkLead('group', name)
+    this.#gate = gate
+    gate.granted.checkLead('group', name)
     const tag: Ticket = { done: (change) => queueMicrotask(() => this.emit('leader', change as LeaderChange)) }
-    this.#watch = engine.seats((seats, now, step) => seats.watch({ tag, group: groupName('group', name) }, now, step))
+    this.#watch = gate.seats((seats, now, step) => seats.watch({ tag, group: groupName('group', name) }, now, step))
   }
 
   /** The last known leader. It can have lost the lead since. */
   get leader(): Leader | undefined {
-    return this.#watch.observer.leader(this.#engine.system.monotonicMs())
+    return this.#watch.observer.leader(this.#gate.system.monotonicMs())
   }
 
   /** Stops observing. Idempotent. */
   close(): void {
     if (this.#isClosed) return
     this.#isClosed = true
-    this.#engine.leave(this.#watch)
+    this.#gate.leave(this.#watch)
   }
 
   [Symbol.dispose](): void {

@@ -10,9 +10,9 @@ import type { Call } from '../../core/requests/coordinator-calls.ts'
 import type { Keyspace } from '../../core/requests/keyspace.ts'
 import type { Receipt } from '../../core/requests/receipt.ts'
 import { bound, inBackground } from '../../runtime/async-context.ts'
-import type { Engine } from '../../runtime/engine.ts'
+import type { CallGate } from '../../runtime/calls/call-gate.ts'
 import { onAbort } from '../../runtime/system/abort-signals.ts'
-import type { HeldWrites } from '../../runtime/write-backlog.ts'
+import type { HeldWrites } from '../../runtime/calls/write-backlog.ts'
 import type { Allowance } from '../calls/call-options.ts'
 import { abortedWrite, tooManyWrites } from '../calls/call-queues.ts'
 import type { Session } from '../keyspaces/session.ts'
@@ -46,7 +46,7 @@ interface Held {
 
 interface FoldConfig {
   readonly name: string
-  readonly engine: Engine
+  readonly gate: CallGate
   readonly limits: { readonly inFlightMax: number }
   /** Whether a call is a further step of a write that has started. */
   readonly isStep: (call: Call) => boolean
@@ -73,7 +73,7 @@ export class FoldedWrites implements HeldWrites {
   admits(plan: WritePlan): boolean {
     const latest = this.#latest[(plan.slot = slotOf(plan.key))]
     if (latest !== undefined || this.#held.size > 0) {
-      if (!this.#config.engine.isCallable || plan.signal?.aborted === true) return true
+      if (!this.#config.gate.isCallable || plan.signal?.aborted === true) return true
       if (latest?.key === plan.key && isAlike(latest, plan)) return false
       this.#start(plan.key)
       this.#link(plan)
@@ -118,14 +118,14 @@ export class FoldedWrites implements HeldWrites {
   #writesOf({ key, allowance }: WritePlan): Set<Held> {
     const known = this.#held.get(key)
     if (known !== undefined) return known.writes
-    const { engine } = this.#config
+    const { gate } = this.#config
     const writes = new Set<Held>()
     const holdMs = HOLD_TIMEOUTS * Math.max(0, allowance.leftMs)
     this.#held.set(key, {
       writes,
-      timer: inBackground(() => setTimeout(() => this.#start(key), holdMs), engine.system),
+      timer: inBackground(() => setTimeout(() => this.#start(key), holdMs), gate.system),
     })
-    engine.heldWrites.add(this)
+    gate.heldWrites.add(this)
     return writes
   }
 
@@ -135,7 +135,7 @@ export class FoldedWrites implements HeldWrites {
     if (held === undefined) return
     this.#held.delete(key)
     clearTimeout(held.timer)
-    if (this.#held.size === 0) this.#config.engine.heldWrites.delete(this)
+    if (this.#held.size === 0) this.#config.gate.heldWrites.delete(this)
     const writes = [...held.writes]
     const [oldest, last] = [writes[0], writes.at(-1)]
     if (oldest === undefined || last === undefined) return
@@ -156,7 +156,7 @@ export class FoldedWrites implements HeldWrites {
 
   startAll(): void {
     // Each write that starts would otherwise call this again, if the coordinator is full.
-    this.#config.engine.heldWrites.delete(this)
+    this.#config.gate.heldWrites.delete(this)
     for (const key of this.#held.keys()) this.#start(key)
   }
 }

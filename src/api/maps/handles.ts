@@ -35,7 +35,7 @@ import type { Level } from '../../core/model/quorum/level.ts'
 import type { OpenResult } from '../../core/registry/open.ts'
 import { Keyspace } from '../../core/requests/keyspace.ts'
 import { inBackground } from '../../runtime/async-context.ts'
-import type { Engine } from '../../runtime/engine.ts'
+import type { CallGate } from '../../runtime/calls/call-gate.ts'
 import { checkBound, checked, levelIn, type ApHandleOptions, type CallDefaults } from '../calls/call-options.ts'
 import { PassThrough, start } from '../calls/tickets.ts'
 import { ApKeyspace } from '../keyspaces/ap-keyspace.ts'
@@ -60,7 +60,7 @@ export interface HandleParts {
   readonly membership: Membership
   readonly limits: ResolvedCore
   readonly coordinator: Coordinator
-  readonly engine: Engine
+  readonly gate: CallGate
   readonly isFleet: boolean
   readonly zone: string
   readonly notices: { warn(text: string): void }
@@ -108,7 +108,7 @@ export class KeyspaceHandles {
 
   constructor(parts: HandleParts) {
     this.#parts = parts
-    this.#feeds = new Feeds(parts.engine, { clusterId: parts.clusterId, epoch: parts.membership.epoch })
+    this.#feeds = new Feeds(parts.gate, { clusterId: parts.clusterId, epoch: parts.membership.epoch })
   }
 
   /** The current definitions of the keyspaces that were opened and not dropped. */
@@ -221,7 +221,7 @@ export class KeyspaceHandles {
       maxStaleMs,
       copierUntilOpen,
       reader: backend.reader,
-      engine: this.#parts.engine,
+      gate: this.#parts.gate,
     }
     return new ReplicatedMap(name, backend.get, request.local.timeoutMs ?? timeoutMs, settings)
   }
@@ -307,15 +307,15 @@ export class KeyspaceHandles {
   }
 
   #config(request: Request): CpKeyspaceConfig {
-    const { coordinator, engine, limits } = this.#parts
+    const { coordinator, gate, limits } = this.#parts
     const opening = this.#openingOf(request)
     return {
       name: request.name,
-      engine,
+      gate,
       limits,
       open: () => this.#open(request, opening),
       opened: () => opening.opened,
-      newOperation: (keyspace, key) => coordinator.newOperation(keyspace, key, engine.now),
+      newOperation: (keyspace, key) => coordinator.newOperation(keyspace, key, gate.now),
       feeds: this.#feeds,
       order: () => this.#cpOrderOf(request.name),
       timeouts: { handleMs: request.local.timeoutMs ?? limits.timeoutMs, storeMs: limits.timeoutMs },
@@ -323,13 +323,13 @@ export class KeyspaceHandles {
       finder: namesOptions(request)
         ? undefined
         : (opening.finder ??= new KeyspaceFinder(() => this.#lookUp(request, opening))),
-      leader: () => opening.opened && coordinator.leaders.leader(opening.opened, engine.system.monotonicMs()),
+      leader: () => opening.opened && coordinator.leaders.leader(opening.opened, gate.system.monotonicMs()),
     }
   }
 
   #cpOrderOf(name: string): WriteOrder {
     let order = this.#cpOrders.get(name)
-    if (order === undefined) this.#cpOrders.set(name, (order = new WriteOrder(this.#parts.engine, this.#parts.limits)))
+    if (order === undefined) this.#cpOrders.set(name, (order = new WriteOrder(this.#parts.gate, this.#parts.limits)))
     return order
   }
 
@@ -422,7 +422,7 @@ export class KeyspaceHandles {
     const tag = new PassThrough<OpenResult>()
     // A short timeout of the handle is meant for calls, which take fewer round trips than a registration.
     const timeoutMs = Math.max(local.timeoutMs ?? 0, this.#parts.limits.timeoutMs)
-    return start(this.#parts.engine, { kind: 'open', tag, timeoutMs, name, definition, named }, undefined)
+    return start(this.#parts.gate, { kind: 'open', tag, timeoutMs, name, definition, named }, undefined)
   }
 }
 

@@ -7,7 +7,7 @@
  * later write has seen them.
  */
 // oxlint-disable typescript/no-unnecessary-type-parameters -- programs for 0.3.0 can name `_L`, as in get<'all'>(key)
-import type { Engine } from '../../runtime/engine.ts'
+import type { CallGate } from '../../runtime/calls/call-gate.ts'
 import type { Receipt } from '../../core/requests/receipt.ts'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { checkTimeout, type CpKeyspaceOptions, type KeyspaceOptions } from '../../core/model/options/options.ts'
@@ -141,7 +141,7 @@ export interface MapSettings {
   /** @internal The backend for one call that must not create the keyspace. That of an absent one reads no keys. */
   readonly reader?: (maxStaleMs: number | undefined) => unknown
   /** @internal Ends the bounded reads from before a call that has emptied keys. */
-  readonly engine?: Pick<Engine, 'emptied'>
+  readonly gate?: Pick<CallGate, 'emptied'>
 }
 
 export type Copier = <T>(value: T) => T
@@ -240,7 +240,7 @@ export class ReplicatedMap<V = unknown> {
   ): Promise<V | undefined> {
     return called('getAndDelete', this, key, () =>
       this.#runInCp(options, (backend, left) => backend.getAndDelete?.(key, left) ?? needsCp()).then((value) => {
-        this.#settings.engine?.emptied({ keyspace: this, key, isPrefix: false })
+        this.#settings.gate?.emptied({ keyspace: this, key, isPrefix: false })
         return value
       }),
     )
@@ -256,7 +256,7 @@ export class ReplicatedMap<V = unknown> {
       const keys = this.keys({ prefix, ...listing })
       const deleting = fence === undefined ? call : { ...call, fence }
       const deleted = await clearKeys(keys, (key) => this.delete(key, deleting), { onProgress, ...this.#settings })
-      this.#settings.engine?.emptied({ keyspace: this, key: prefix, isPrefix: true })
+      this.#settings.gate?.emptied({ keyspace: this, key: prefix, isPrefix: true })
       return deleted
     })
   }
@@ -290,7 +290,7 @@ export class ReplicatedMap<V = unknown> {
 
   /** @internal An object that all maps of one store share. */
   get owner(): object {
-    return this.#settings.engine ?? this
+    return this.#settings.gate ?? this
   }
 
   /** Repeats an update of a CP map. It resolves to `undefined` if an earlier attempt was applied. */

@@ -96,7 +96,7 @@ export abstract class TypedKeyspace<Value> {
       if (fence !== undefined) throw invalid(`${this.name} has mode ap: a fence needs a keyspace with { mode: 'cp' }`)
       const keys = this.#keys({ prefix, ...listing })
       const deleted = await clearKeys(keys, (key) => this.delete(key, call), { onProgress, ...this.config.limits })
-      this.config.engine.emptied({ keyspace: this, key: prefix, isPrefix: true })
+      this.config.gate.emptied({ keyspace: this, key: prefix, isPrefix: true })
       return deleted
     })
   }

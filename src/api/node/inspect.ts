@@ -31,14 +31,14 @@ export interface InspectedCopy extends Omit<ComparedCopy, 'record'> {
 
 /** @param definition as the cluster has registered it */
 export async function inspectKey(
-  { coordinator, engine, limits }: Wiring,
+  { coordinator, gate, limits }: Wiring,
   definition: KeyspaceDefinition,
   key: string,
 ): Promise<readonly InspectedCopy[]> {
   checkKey(key, limits)
   const keyspace = coordinator.keyspace({ definition, repair: undefined, timeoutMs: undefined })
   const call = { kind: 'inspect', tag: new PassThrough<InspectResult>(), keyspace, key } as const
-  const { copies } = await start(engine, call, undefined)
+  const { copies } = await start(gate, call, undefined)
   const decoded = ({ record, ...compared }: ComparedCopy): InspectedCopy => {
     const vector = coordinator.peers.vectorOf(record)
     return {

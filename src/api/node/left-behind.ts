@@ -17,12 +17,12 @@ export interface DrainLeft {
   readonly error?: QuorateError
 }
 
-export function remainingWork({ engine, coordinator, replica }: Wiring): DrainLeft {
+export function remainingWork({ engine, gate, coordinator, replica }: Wiring): DrainLeft {
   const { monoMs } = engine.now
   const deliverable = (replica?.hintBytes ?? []).filter((_, owner) => coordinator.peers.usable(owner, monoMs))
   return {
-    calls: coordinator.inFlight + engine.unstarted,
-    held: engine.held,
+    calls: coordinator.inFlight + gate.unstarted,
+    held: engine.host?.held ?? 0,
     hintBytes: deliverable.reduce((sum, bytes) => sum + bytes, 0),
   }
 }

@@ -393,9 +393,9 @@ export class NodeHost {
   async #finishWork(withinMs: number): Promise<DrainLeft> {
     const { wiring } = this
     const endsAtMs = performance.now() + withinMs
-    wiring.engine.drain()
+    wiring.gate.drain()
     await until(() => !needsReplica(remainingWork(wiring)), { withinMs })
-    wiring.engine.stopReading()
+    wiring.frames.stopReading()
     return decided(() => {
       const left = remainingWork(wiring)
       return (!needsReplica(left) && left.held === 0) || performance.now() >= endsAtMs ? left : undefined

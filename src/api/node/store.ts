@@ -185,7 +185,7 @@ export abstract class Store {
   async registeredKeyspaces(given: CallOptions = NOTHING): Promise<readonly KeyspaceDefinition[]> {
     const { signal, timeoutMs } = checked(() => optionsOf(given, CALL_FIELDS, 'a list of keyspaces'))
     const call = { kind: 'enumerate', tag: new PassThrough<EnumerateResult>(), timeoutMs } as const
-    const { definitions } = await start(this.#parts.engine, call, signal)
+    const { definitions } = await start(this.#parts.gate, call, signal)
     return definitions
   }
 
@@ -204,9 +204,9 @@ export abstract class Store {
       checkName(name)
       return optionsOf(given, CALL_FIELDS, 'a drop')
     })
-    const { engine, coordinator } = this.#parts
+    const { gate, coordinator } = this.#parts
     const call = { kind: 'drop', tag: new PassThrough<DropResult>(), name, timeoutMs } as const
-    const { isDropped, waiting } = await start(engine, call, signal)
+    const { isDropped, waiting } = await start(gate, call, signal)
     return { dropped: isDropped, waiting: waiting.map((index) => coordinator.peers.names[index] as string) }
   }
 
@@ -223,7 +223,7 @@ export abstract class Store {
    */
   async alterKeyspace(name: string, options: AlterOptions, given: CallOptions = NOTHING): Promise<AlteredKeyspace> {
     const how = checked(() => optionsOf(given, CALL_FIELDS, 'an alteration'))
-    const { coordinator, engine, limits, membership, changes } = this.#parts
+    const { coordinator, gate, limits, membership, changes } = this.#parts
     const present = await this.#handles.registered(name)
     if (present === undefined) {
       throw invalid(`keyspace ${name} is not registered: it gets its options when it is first used`)
@@ -244,7 +244,7 @@ export abstract class Store {
     const isDone = moves && stepAfter(present, wanted, false) === undefined
     const definition = isDone
       ? present
-      : await alter({ coordinator, config: { engine, limits }, present, wanted, hasMoved: moves }, how)
+      : await alter({ coordinator, config: { gate, limits }, present, wanted, hasMoved: moves }, how)
     return {
       changed: moves || definition.revised?.number !== present.revised?.number,
       definition: this.#inEffect(definition),
@@ -282,9 +282,9 @@ export abstract class Store {
 
   /** The reachability of the voters of a lock. In a large cluster only some replicas vote. */
   #reach(lock: string): Reach {
-    const { coordinator, membership, engine } = this.#parts
+    const { coordinator, membership, gate } = this.#parts
     const { peers } = coordinator
-    const { monoMs } = engine.now
+    const { monoMs } = gate.now
     this.#voters ??= new Voters(membership)
     const voters = this.#voters.listOf(lockGroup(lock)).replicas
     const away = voters.flatMap((index) => {
@@ -302,14 +302,14 @@ export abstract class Store {
 
   /** @internal */
   get backupAccess(): BackupAccess {
-    const { coordinator, engine, limits, membership } = this.#parts
+    const { coordinator, gate, limits, membership } = this.#parts
     return {
       membership,
       incarnations: coordinator.peers.incarnations(),
       registered: (name) => this.#handles.registered(name),
       alter: async (known, wanted) => {
         const present = (await this.#handles.registered(known.name)) ?? known
-        return alter({ coordinator, config: { engine, limits }, present, wanted }, NOTHING)
+        return alter({ coordinator, config: { gate, limits }, present, wanted }, NOTHING)
       },
     }
   }
@@ -331,8 +331,8 @@ export abstract class Store {
   }
 
   get #seatSetting(): SeatSetting {
-    const { engine, limits } = this.#parts
-    return { engine, limits, id: this.id }
+    const { gate, limits } = this.#parts
+    return { gate, limits, id: this.id }
   }
 
   /** Returns the state of the replicas as seen from this process, and the keyspaces in use. */

@@ -23,6 +23,7 @@ import type { GroupHealth, Health, KeyspaceHealth } from './health.ts'
 import { MarginGauge } from './margins.ts'
 import { placementWarnings } from './placement-warnings.ts'
 import { obstaclesOf, STORAGE_STALLED, type Obstacle } from './readiness.ts'
+import type { CallGate } from '../../runtime/calls/call-gate.ts'
 
 /** The state of one replica, as a coordinator sees it. */
 export interface ReplicaStatus {
@@ -68,6 +69,7 @@ export interface MonitorParts extends Pick<StoreStatus, 'role' | 'clusterId' | '
   readonly membership: Membership
   readonly coordinator: Coordinator
   readonly engine: Engine
+  readonly gate: CallGate
 }
 
 /** The levels of the store's handles of a keyspace. */
@@ -98,7 +100,7 @@ export class StoreMonitor {
         url: redactAddress(engine.members.addressOf(member.id) ?? '') || undefined,
         process: engine.members.processOf(index),
         latencyMs: coordinator.peers.latencyMs(index),
-        dropped: engine.droppedTo(index),
+        dropped: engine.links.outboxes.get(index)?.dropped ?? 0,
         zone: member.zone,
         refuses: engine.refusals.refusedBy(index, monoMs),
       }
@@ -111,8 +113,8 @@ export class StoreMonitor {
   }
 
   #placementWarnings(definitions: readonly KeyspaceDefinition[]): readonly string[] {
-    const { membership, zone, engine } = this.#parts
-    const { series } = engine.telemetry.times
+    const { membership, zone, gate } = this.#parts
+    const { series } = gate.telemetry.times
     return definitions.flatMap((definition) => {
       const called = series.filter(({ keyspace }) => keyspace === definition.name).map(({ level }) => level)
       return placementWarnings(definition, membership.layout, {
@@ -124,7 +126,7 @@ export class StoreMonitor {
 
   /** A node passes its own `obstaclesFor`, which adds the obstacles of its replica. */
   health(known: readonly KeyspaceDefinition[], obstaclesFor: StoreMonitor['obstacles']): Health {
-    const { telemetry } = this.#parts.engine
+    const { telemetry } = this.#parts.gate
     const { layout } = this.#parts.membership
     const { tallies, times, fenced, clockStepMs } = telemetry
     const { monoMs } = this.#parts.engine.now
@@ -218,8 +220,8 @@ export class StoreMonitor {
   }
 
   obstacles(keyspaces: readonly KeyspaceHealth[], nowMs: number): readonly Obstacle[] {
-    const { coordinator, engine, membership } = this.#parts
-    if (!engine.takesCalls) return [{ code: 'closing', message: 'this process is closing, and accepts no more calls' }]
+    const { coordinator, engine, gate, membership } = this.#parts
+    if (!gate.takesCalls) return [{ code: 'closing', message: 'this process is closing, and accepts no more calls' }]
     if (keyspaces.length === 0) {
       const present = membership.layout.now.holders
       const [members, reached] = [
@@ -243,9 +245,9 @@ export class StoreMonitor {
   }
 
   #groups(nowMs: number): readonly GroupHealth[] {
-    const { engine, coordinator } = this.#parts
+    const { gate, coordinator } = this.#parts
     const groups = new Map<string, GroupHealth>()
-    for (const [group, leader] of engine.telemetry.tallies.leaders) {
+    for (const [group, leader] of gate.telemetry.tallies.leaders) {
       groups.set(group, { group, leader, isHere: false, leaseLeftMs: 0 })
     }
     for (const { group, candidate } of coordinator.seats.candidates) {

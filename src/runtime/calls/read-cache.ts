@@ -1,20 +1,20 @@
 /** The host of bounded reads (core/requests/bounded-reads.ts): their memory, their clock, and their share of the event loop. */
-import { errorFrom } from '../core/base/shape.ts'
-import type { Coordinator } from '../core/coordinator/coordinator.ts'
-import type { Now } from '../core/protocol/step.ts'
+import { errorFrom } from '../../core/base/shape.ts'
+import type { Coordinator } from '../../core/coordinator/coordinator.ts'
+import type { Now } from '../../core/protocol/step.ts'
 import {
   BoundedReads,
   type BoundedCall,
   type BoundedReadsHost,
   type EmptiedKeys,
   type ReadResult,
-} from '../core/requests/bounded-reads.ts'
-import type { Call, GetCall } from '../core/requests/coordinator-calls.ts'
-import { inBackground } from './async-context.ts'
-import type { System } from './host-system.ts'
+} from '../../core/requests/bounded-reads.ts'
+import type { Call, GetCall } from '../../core/requests/coordinator-calls.ts'
+import { inBackground } from '../async-context.ts'
+import type { System } from '../host-system.ts'
 import { keptResultOf, type KeptGet } from './kept-read.ts'
 import { RememberedReads } from './remembered-reads.ts'
-import { wallClockMs } from './system/wall-clock.ts'
+import { wallClockMs } from '../system/wall-clock.ts'
 
 /** A loop of reads that never wait would keep the process from its sockets and timers. */
 const TURN_READS = 2_048

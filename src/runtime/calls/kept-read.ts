@@ -4,11 +4,11 @@
  * The value of a map's get is decoded once. Each reader gets a copy, which it may change, and which takes a fraction of the time
  * of decoding. Only small trees of plain objects and arrays are copied; other values are decoded for each reader.
  */
-import { versionsOf } from '../core/model/records/merge.ts'
-import type { Sibling, StoredRecord } from '../core/model/records/record.ts'
-import type { ReadResult } from '../core/requests/bounded-reads.ts'
-import type { Receipt } from '../core/requests/receipt.ts'
-import { wallClockMs } from './system/wall-clock.ts'
+import { versionsOf } from '../../core/model/records/merge.ts'
+import type { Sibling, StoredRecord } from '../../core/model/records/record.ts'
+import type { ReadResult } from '../../core/requests/bounded-reads.ts'
+import type { Receipt } from '../../core/requests/receipt.ts'
+import { wallClockMs } from '../system/wall-clock.ts'
 
 const BYTES_MAX = 1_024
 const CONTAINERS_MAX = 16

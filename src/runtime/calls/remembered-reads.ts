@@ -1,7 +1,7 @@
 /** The memory of bounded reads: the latest strict read of each key, bounded in bytes. */
 import { LRUCache } from 'lru-cache'
-import { versionsOf } from '../core/model/records/merge.ts'
-import type { KeyOfRead, ReadMemory, Remembered } from '../core/requests/bounded-reads.ts'
+import { versionsOf } from '../../core/model/records/merge.ts'
+import type { KeyOfRead, ReadMemory, Remembered } from '../../core/requests/bounded-reads.ts'
 import { keptSizeOf } from './kept-read.ts'
 
 const CACHE_BYTES = 32 * 1024 * 1024

@@ -5,7 +5,7 @@
  * ready. Further ones get ready as earlier ones end (api/calls/many.ts). Calls of other keys can overtake them, but no later call
  * of their own key. Scans wait for them. The ready ones also start before a lock is given up, and before the engine stops.
  */
-import type { Call } from '../core/requests/coordinator-calls.ts'
+import type { Call } from '../../core/requests/coordinator-calls.ts'
 
 /** The writes of one call. Its methods never throw. */
 export interface WaitingWrites {
