@@ -187,7 +187,7 @@ test.for([OPTIONS, ON_DISK])('keys whose hashes lie close together, %j: can be s
   alone(options, async (map) => {
     const wrote = vi.spyOn(Changes.prototype, 'wroteInPlace')
     await map.set('first', 0)
-    const keyspace = wrote.mock.calls[0]?.[0] as number
+    const keyspace = wrote.mock.calls[0]?.[0].keyspace as number
     const keys: string[] = []
     for (let at = 0; keys.length < 400; at++) if (positionHash(keyspace, `k${at}`) >>> 24 === 0) keys.push(`k${at}`)
     for (const value of [1, 2]) await map.setMany(keys.map((key) => [key, value]))

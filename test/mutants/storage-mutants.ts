@@ -142,7 +142,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   {
     name: 'fast-write-unhashed',
     file: 'core/replica/changes.ts',
-    before: '    this.#parts.replica.antiEntropy?.maintenance.noteLast(keyspace, before, after)\n',
+    before: '    this.#parts.replica.antiEntropy?.maintenance.noteHashed(key, before, after)\n',
     after: '',
     breaks: 'each write changes the hash tree, whichever path it takes',
     tests: FAST_PATH,

@@ -11,10 +11,10 @@
 import { append } from '../base/append.ts'
 import type { ChangeLog } from '../base/change-log.ts'
 import type { Membership } from '../model/membership/membership.ts'
-import type { PreferenceList } from '../model/membership/placement.ts'
+import { partitionOf, type PreferenceList } from '../model/membership/placement.ts'
 import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import type { Now, Step } from '../protocol/step.ts'
-import { partitionOf, type KeyName } from '../model/hash-tree/hash-tree.ts'
+import type { KeyName } from '../model/hash-tree/hash-tree.ts'
 import { treeNumberOf, placementFor } from './shared-partitions.ts'
 import { messageSizeBytes, type SessionAnswer, type Transfer } from '../model/hash-tree/session-message.ts'
 import type { Found, NamedLookup } from '../model/hash-tree/record-lookup.ts'
@@ -289,11 +289,11 @@ export class MissedWrites {
   }
 
   /** Whether this replica is the one that pushes the key to the peer. */
-  #isOurs({ keyspace, key }: KeyName, to: { readonly copies: number; readonly peer: number }, nowMs: number): boolean {
+  #isOurs({ key }: KeyName, to: { readonly copies: number; readonly peer: number }, nowMs: number): boolean {
     const { index, membership, usable } = this.#host
     const lists = this.#lists.get(to.copies) ?? placementFor(to.copies, membership).lists
     this.#lists.set(to.copies, lists)
-    const partition = partitionOf(keyspace, key)
+    const partition = partitionOf(key)
     const replicas = lists[partition]?.replicas ?? []
     if (!replicas.includes(to.peer)) return false
     const able = replicas.filter((replica) => replica === index || (replica !== to.peer && usable(replica, nowMs)))

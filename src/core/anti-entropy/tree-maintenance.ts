@@ -20,7 +20,7 @@ import { digestLww, type Stamp } from '../model/records/lww-record.ts'
 import { ABSENT, digestOf } from '../model/records/merge.ts'
 import type { RecordChange, StoredRecord } from '../model/records/record.ts'
 import { ScanCursor, type PageRequest, type RecordPage } from '../model/records/scan-cursor.ts'
-import type { HashTrees } from '../model/hash-tree/hash-tree.ts'
+import type { HashedKey, HashTrees } from '../model/hash-tree/hash-tree.ts'
 import { writeOwn, type Writes } from '../model/records/own-records.ts'
 import { fillTrees, recordOfTrees, SAVED_TREES_KEY } from './saved-trees.ts'
 
@@ -44,7 +44,7 @@ export class TreeMaintenance {
     return this.#scan === undefined && !this.#isDeferred
   }
 
-  /** Whether `noteLast` is enough for a write. */
+  /** Whether `noteHashed` is enough for a write. */
   get allowsFastPath(): boolean {
     return this.#scan === undefined && !this.#isSaved
   }
@@ -97,12 +97,12 @@ export class TreeMaintenance {
     this.#hashTrees.update({ keyspace, key, before: digestBefore(before), after })
   }
 
-  /** `note` for the key that was hashed last, given both digests. Only while `allowsFastPath`. */
-  noteLast(keyspace: number, before: number, after: number): void {
-    if (!this.#isDeferred) this.#hashTrees.updateLast(keyspace, before, after)
+  /** `note` for a key whose hashes are known, given both digests. Only while `allowsFastPath`. */
+  noteHashed(key: HashedKey, before: number, after: number): void {
+    if (!this.#isDeferred) this.#hashTrees.updateAt(key, before, after)
   }
 
-  /** Prefetches the tree memory that writes to these hash positions will need (`hashPositionIn`). */
+  /** Prefetches the tree memory that writes to these hash positions will need. */
   touch(keyspace: number, places: Int32Array, count: number): number {
     return this.#hashTrees.touch(keyspace, places, count)
   }

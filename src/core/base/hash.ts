@@ -29,8 +29,14 @@ export function hashString(text: string, seed = 0): number {
   return finish(hash ^ text.length)
 }
 
-/** Computes `hashString` with seed 0 and with another seed in one pass, and stores both as signed numbers in `into`. */
-export function hashTwice(text: string, seed: number, into: Int32Array): void {
+/** `hashString` of one text with seed 0 and with another seed, both as signed numbers. */
+export interface HashPair {
+  hash: number
+  seededHash: number
+}
+
+/** Computes both hashes in one pass. */
+export function hashTwice(text: string, seed: number): HashPair {
   let first = 0
   let second = seed | 0
   for (let i = 0; i < text.length; i++) {
@@ -38,21 +44,11 @@ export function hashTwice(text: string, seed: number, into: Int32Array): void {
     first = mix(first, unit)
     second = mix(second, unit)
   }
-  into[0] = finish(first ^ text.length)
-  into[1] = finish(second ^ text.length)
+  return { hash: finish(first ^ text.length) | 0, seededHash: finish(second ^ text.length) | 0 }
 }
 
-/**
- * `hashTwice` of the ASCII text in `bytes` from `start` to `end`, stored in `into` at index `at`. Returns false if the
- * text is not ASCII.
- */
-export function hashTwiceIn(
-  bytes: Uint8Array,
-  { start, end }: { readonly start: number; readonly end: number },
-  seed: number,
-  into: Int32Array,
-  at = 0,
-): boolean {
+/** `hashTwice` of the text in `bytes` from `start` to `end`. Returns false if the text is not ASCII. */
+export function hashTwiceIn(bytes: Uint8Array, start: number, end: number, seed: number, into: HashPair): boolean {
   let first = 0
   let second = seed | 0
   let all = 0
@@ -62,8 +58,8 @@ export function hashTwiceIn(
     first = mix(first, unit)
     second = mix(second, unit)
   }
-  into[at] = finish(first ^ (end - start))
-  into[at + 1] = finish(second ^ (end - start))
+  into.hash = finish(first ^ (end - start)) | 0
+  into.seededHash = finish(second ^ (end - start)) | 0
   return all <= ASCII_MAX
 }
 

@@ -4,7 +4,7 @@
  */
 import { invariant } from '../base/invariant.ts'
 import { digestLww, isNewer, type Stamp } from '../model/records/lww-record.ts'
-import { lastPartition } from '../model/hash-tree/hash-tree.ts'
+import { partitionAt, type HashedKey } from '../model/hash-tree/hash-tree.ts'
 import { ABSENT, digestOf } from '../model/records/merge.ts'
 import { ChangeLog } from '../base/change-log.ts'
 import { isJournalKey } from '../model/records/journal-key.ts'
@@ -90,11 +90,15 @@ export class Changes {
     if (this.watched.has(keyspace)) this.watched.keyChanged(hash)
   }
 
-  /** The fast path has written the key whose hash position was computed last. Takes the digests of both records, and the value's expiry. */
-  wroteInPlace(keyspace: number, before: number, after: number, expires: number = Infinity): void {
+  /** The fast path has written this key. Takes the digests of both records, and the value's expiry. */
+  wroteInPlace(key: HashedKey, before: number, after: number, expires: number = Infinity): void {
     if (expires !== Infinity)
-      this.#parts.replica.tombstoneGc?.wroteExpiring(keyspace, expires, before === ABSENT ? lastPartition() : undefined)
-    this.#parts.replica.antiEntropy?.maintenance.noteLast(keyspace, before, after)
+      this.#parts.replica.tombstoneGc?.wroteExpiring(
+        key.keyspace,
+        expires,
+        before === ABSENT ? partitionAt(key) : undefined,
+      )
+    this.#parts.replica.antiEntropy?.maintenance.noteHashed(key, before, after)
     this.#parts.replica.recovery?.recordsChanged()
   }
 

@@ -8,7 +8,6 @@
  *
  * Writes of the coordinator in this process are encoded for it, since the storage needs their bytes anyway.
  */
-import { findPositionIn } from '../../core/model/hash-tree/hash-tree.ts'
 import { digestOfStamp } from '../../core/model/records/lww-record.ts'
 import { ABSENT } from '../../core/model/records/merge.ts'
 import { requestAt } from '../../core/protocol/batch-message.ts'
@@ -147,18 +146,18 @@ export class FastRequests {
   #findKey(start: number, keyAt: number): boolean {
     const request = this.#request
     if (!request.hasKey(keyAt, this.#limits.keyBytesMax)) return false
-    return this.#ahead.takePlace(start, request.keyspace) || findPositionIn(request.bytes, request, request.keyspace)
+    return this.#ahead.takeHashes(start, request) || request.hashKey()
   }
 
   /** Prefetches the records of the next entries. */
   #prefetch({ kind }: BatchRequest, start: number, entries: number): void {
     const ahead = this.#ahead
     const request = this.#request
-    const { bytes, keyspace } = request
+    const { keyspace } = request
     ahead.clear()
     for (let at = start; ahead.count < entries; at = this.#endOf(kind, request.keyEnd)) {
       const hasKey = request.hasKey(at + TEXT_LENGTH_BYTES, this.#limits.keyBytesMax)
-      if (!hasKey || !ahead.add(at, bytes, request, keyspace)) break
+      if (!hasKey || !ahead.add(at, request)) break
     }
     const { places, count } = ahead
     if (count < 2) return
@@ -222,7 +221,7 @@ export class FastRequests {
       if (!isNew) return false
       before = ABSENT
     }
-    this.#replica.changes.wroteInPlace(keyspace, before, digestOfStamp(at, op), expires)
+    this.#replica.changes.wroteInPlace(request, before, digestOfStamp(at, op), expires)
     return true
   }
 

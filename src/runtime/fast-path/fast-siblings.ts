@@ -5,7 +5,7 @@
  * A write that leaves more than one version takes the general path. So do deletes, and changes in keyspaces with a type.
  */
 import { ABSENT } from '../../core/model/records/merge.ts'
-import { lastPartition } from '../../core/model/hash-tree/hash-tree.ts'
+import { partitionAt } from '../../core/model/hash-tree/hash-tree.ts'
 import { checkCounter, REPLACED_MAX, storedCounter } from '../../core/model/records/dotted-record.ts'
 import type { Now } from '../../core/protocol/step.ts'
 import type { Replica } from '../../core/replica/replica.ts'
@@ -101,7 +101,7 @@ export class FastSiblings {
     return this.#given.read(bytes, view, start, bytes.length) ? this.#given.end : bytes.length
   }
 
-  /** Stores the record of a write. Returns false if nothing was done. The key's place was computed last. */
+  /** Stores the record of a write. Returns false if nothing was done. */
   write(request: FrameRequest): boolean {
     const given = this.#given
     const { bytes, view, recordStart, keyspace } = request
@@ -126,19 +126,16 @@ export class FastSiblings {
         this.#records.rewriteInPlace(record, built)
       }
     } else if (!this.#records.addNew(keyspace, request)) return false
-    this.#replica.changes.wroteInPlace(keyspace, before, given.digest(), given.expires)
+    this.#replica.changes.wroteInPlace(request, before, given.digest(), given.expires)
     return true
   }
 
-  /**
-   * Assigns a dot to a write, stores it and answers. Returns where the next message begins, or -1 if nothing was done. The
-   * key's place was computed last.
-   */
+  /** Assigns a dot to a write, stores it and answers. Returns where the next message begins, or -1 if nothing was done. */
   assign(request: FrameRequest, { replaces }: AssignMany, asker: Asker | OwnAsker): number {
     const { bytes, view, keyEnd, id, keyspace } = request
     const context = this.#context
     const end = this.#readAssign(request)
-    if (end < 0 || !this.#replica.fastPath.assignsIn(keyspace, lastPartition(), replaces)) return -1
+    if (end < 0 || !this.#replica.fastPath.assignsIn(keyspace, partitionAt(request), replaces)) return -1
     const op = view.getFloat64(keyEnd + ASSIGN.opAt, true)
     const at = view.getFloat64(keyEnd + ASSIGN.atAt, true)
     if (!isWholeNumber(op) || op >= UNFLUSHED || !isWholeNumber(at) || at === 0) return -1
@@ -170,12 +167,12 @@ export class FastSiblings {
     this.#answer(request, { actor, counter, floor, isUnflushed, recordAt: hasSeen ? -1 : recordAt }, asker)
     this.#given.read(built.buffer, built.dataView, recordAt, built.length)
     const after = this.#given.digest()
-    if (isNew) this.#add(keyspace, recordAt)
+    if (isNew) this.#add(request, recordAt)
     else {
       this.#writeReplaced(keyspace, recordAt)
       this.#records.rewriteInPlace(record, built)
     }
-    this.#replica.changes.wroteInPlace(keyspace, before, after, expires)
+    this.#replica.changes.wroteInPlace(request, before, after, expires)
     return end
   }
 
@@ -197,8 +194,10 @@ export class FastSiblings {
   }
 
   /** Stores the record that was built, as the first of its key. */
-  #add(keyspace: number, recordAt: number): void {
+  #add({ keyspace, hash, seededHash }: FrameRequest, recordAt: number): void {
     const added = this.#added
+    added.hash = hash
+    added.seededHash = seededHash
     added.bytes = this.#built.buffer
     added.view = this.#built.dataView
     added.keyStart = TEXT_LENGTH_BYTES

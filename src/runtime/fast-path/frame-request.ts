@@ -4,6 +4,8 @@ import type { Address } from '../../core/protocol/step.ts'
 import type { ByteWriter } from '../codec/bytes.ts'
 import type { Outbox } from '../links/outbox.ts'
 import type { EncodedRequest } from '../storage/storage.ts'
+import { hashTwiceIn } from '../../core/base/hash.ts'
+import { seedOf } from '../../core/model/hash-tree/hash-tree.ts'
 
 export const TEXT_LENGTH_BYTES = 2
 
@@ -45,18 +47,16 @@ export class FrameRequest implements EncodedRequest {
   keyspace = 0
   keyStart = 0
   keyEnd = 0
+  hash = 0
+  seededHash = 0
   recordStart = 0
   recordEnd = 0
   /** When the frame arrived. */
   wallMs = 0
 
-  /** As `findPositionIn` takes them. */
-  get start(): number {
-    return this.keyStart
-  }
-
-  get end(): number {
-    return this.keyEnd
+  /** Hashes the key that was found. Returns false if it is not ASCII. */
+  hashKey(): boolean {
+    return hashTwiceIn(this.bytes, this.keyStart, this.keyEnd, seedOf(this.keyspace), this)
   }
 
   /** Finds the key that begins here, behind its length. Returns false if it is too long, or does not end in the frame. */

@@ -5,7 +5,7 @@
  * it works. It waits for many places at a time, but only if it is asked for them one close after the other. So the keys of
  * some requests are hashed first, and a value is read from each place that they will need.
  */
-import { hashPositionIn, usePosition } from '../../core/model/hash-tree/hash-tree.ts'
+import type { FrameRequest } from './frame-request.ts'
 
 /** So many requests at a time: what they need still fits the nearest memory. */
 const AHEAD = 32
@@ -36,26 +36,24 @@ export class Prefetch {
   }
 
   /** Adds the request that begins at `start`. Returns false if there is no room, or if its key is not ASCII. */
-  add(
-    start: number,
-    bytes: Uint8Array,
-    key: { readonly start: number; readonly end: number },
-    keyspace: number,
-  ): boolean {
+  add(start: number, request: FrameRequest): boolean {
     const number = this.#count
-    if (number === AHEAD || !hashPositionIn(bytes, key, keyspace, this.places, 2 * number)) return false
+    if (number === AHEAD || !request.hashKey()) return false
+    this.places[2 * number] = request.hash
+    this.places[2 * number + 1] = request.seededHash
     this.#starts[number] = start
-    this.#keyspace = keyspace
+    this.#keyspace = request.keyspace
     this.#count++
     return true
   }
 
-  /** Takes the place of a request's key over, as if it had just been computed. Returns false if it is not known. */
-  takePlace(start: number, keyspace: number): boolean {
+  /** Gives the request that begins at `start` the hashes of its key. Returns false if they are not known. */
+  takeHashes(start: number, request: FrameRequest): boolean {
     const number = this.#next
-    if (number === this.#count || this.#starts[number] !== start || keyspace !== this.#keyspace) return false
+    if (number === this.#count || this.#starts[number] !== start || request.keyspace !== this.#keyspace) return false
     this.#next++
-    usePosition(this.places[2 * number] as number, this.places[2 * number + 1] as number)
+    request.hash = this.places[2 * number] as number
+    request.seededHash = this.places[2 * number + 1] as number
     return true
   }
 }

@@ -9,6 +9,7 @@ import type { Stamp } from '../../core/model/records/lww-record.ts'
 import type { RecordChange, RecordWrite, StoredRecord } from '../../core/model/records/record.ts'
 import type { Found, Lookup, NamedLookup } from '../../core/model/hash-tree/record-lookup.ts'
 import type { ByteWriter } from '../codec/bytes.ts'
+import type { HashPair } from '../../core/base/hash.ts'
 
 /** The owner of the data. A replica that lost its data returns as another incarnation. */
 export interface StorageIdentity {
@@ -66,10 +67,10 @@ export interface LookupRequest {
 }
 
 /**
- * The offsets of a key in a frame, and of a write's record. The key is ASCII, has a length prefix (`ByteWriter.text`),
- * and is the last one whose hash position was computed (`findPositionIn`).
+ * The offsets and hashes of a key in a frame, and the offsets of a write's record. The key is ASCII, and has a length prefix
+ * (`ByteWriter.text`).
  */
-export interface EncodedRequest {
+export interface EncodedRequest extends Readonly<HashPair> {
   readonly bytes: Buffer
   /** Views the same memory. */
   readonly view: DataView
@@ -86,7 +87,7 @@ export interface EncodedRequest {
 export interface EncodedRecords extends RecordsInPlace {
   /** Scans may skip values that had expired by this time (dead-runs.ts), so those are not replaced in place. */
   readonly deadRuns: { readonly judgedAtMs: number }
-  /** Prefetches the records at these hash positions (`hashPositionIn`). */
+  /** Prefetches the records at these hash positions, which are pairs of hashes. */
   touch?(keyspace: number, positions: Int32Array, count: number): number
   /**
    * Replaces a value of an `lww` keyspace if it is older than this one. Returns the digest of the older one, or -1 if

@@ -144,9 +144,7 @@ describe('digest', () => {
 test('two hashes in one pass: are the two hashes', () => {
   holds(
     fc.property(fc.string({ unit: 'binary' }), fc.integer(), (text, seed) => {
-      const into = new Int32Array(2)
-      hashTwice(text, seed, into)
-      expect([...into]).toEqual([hashString(text) | 0, hashString(text, seed) | 0])
+      expect(hashTwice(text, seed)).toEqual({ hash: hashString(text) | 0, seededHash: hashString(text, seed) | 0 })
     }),
   )
 })

@@ -1,6 +1,5 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { lastPositionHash, positionHash } from '../../../src/core/model/hash-tree/hash-tree.ts'
 import type { RecordChange, StoredRecord } from '../../../src/core/model/records/record.ts'
 import { RecordTable } from '../../../src/runtime/storage/disk/record-cache.ts'
 import { holds } from '../../property.ts'
@@ -112,13 +111,6 @@ describe('record table', () => {
     frame.fill(0)
     table.stage(change('key', 'new'))
     expect([textOf(before), read(table, 'key')]).toEqual(['old', 'new'])
-  })
-
-  it('a key that evicts another: is still the one that was hashed last', () => {
-    const table = new RecordTable(150)
-    const hash = positionHash(1, 'second')
-    for (const key of ['first', 'second']) table.found(change(key))
-    expect([lastPositionHash(), read(table, 'first')]).toEqual([hash, 'unknown'])
   })
 
   it('any changes and reads: what waits is there, what is there is the latest, and the bound holds for the rest', () => {

@@ -19,7 +19,7 @@
  *
  * The caller reports each write once, with the digest that the key had before.
  */
-import { Digest, finish, hashString, hashTwice, hashTwiceIn } from '../../base/hash.ts'
+import { Digest, finish, hashTwice, type HashPair } from '../../base/hash.ts'
 import { invariant } from '../../base/invariant.ts'
 import { ABSENT } from '../records/merge.ts'
 import { PARTITIONS } from '../membership/placement.ts'
@@ -64,18 +64,23 @@ export interface KeyName {
   readonly key: string
 }
 
-/** The position of a record in its partition, from 0 to 2^32 - 1. Several records can share a position. */
-function positionOf({ keyspace, key }: KeyName): number {
-  return hashString(key, seedOf(keyspace))
+/**
+ * A key whose hashes are known. The lowest bits of `hash` are its partition, and `seededHash` is its position there. Several
+ * records can share a position.
+ */
+export interface HashedKey extends Readonly<HashPair> {
+  readonly keyspace: number
 }
 
-function seedOf(keyspace: number): number {
+/** The seed from which the keys of a keyspace get their positions. */
+export function seedOf(keyspace: number): number {
   return keyspace ^ Math.floor(keyspace / 2 ** 32)
 }
 
 /** The leaf hash of a record. */
-export function itemOf(name: KeyName, digest: number): number {
-  return mix(hashString(name.key) | 0, positionOf(name) | 0, digest)
+export function itemOf({ keyspace, key }: KeyName, digest: number): number {
+  const { hash, seededHash } = hashTwice(key, seedOf(keyspace))
+  return mix(hash, seededHash, digest)
 }
 
 /**
@@ -136,23 +141,6 @@ export interface TreePart {
 /** With 512 leaves in each of 256 partitions a tree takes 1.5 MB, and with a million records a leaf holds eight. */
 const LEAF_BITS = 9
 
-/** Both hashes of the key that was hashed last: a write needs them for its record and again for its tree. */
-const HASHES = new Int32Array(2)
-let hashedKey: string | undefined
-let hashedIn = 0
-
-function hashKey(keyspace: number, key: string): void {
-  if (key === hashedKey && keyspace === hashedIn) return
-  hashTwice(key, seedOf(keyspace), HASHES)
-  hashedKey = key
-  hashedIn = keyspace
-}
-
-/** The partition of the key that was hashed last. */
-export function lastPartition(): number {
-  return (HASHES[0] as number) & (PARTITIONS - 1)
-}
-
 export class HashTree {
   readonly #leafBits: number
   readonly #roots = new Float64Array(PARTITIONS)
@@ -175,15 +163,11 @@ export class HashTree {
 
   update(change: HashChange): void {
     const { before, after } = change
-    if (before === after) return
-    hashKey(change.keyspace, change.key)
-    this.updateLast(before, after)
+    if (before !== after) this.updateAt(hashTwice(change.key, seedOf(change.keyspace)), before, after)
   }
 
-  /** `update` for the key that was hashed last (`positionHash`, `findPositionIn`). */
-  updateLast(before: number, after: number): void {
-    const hash = HASHES[0] as number
-    const position = HASHES[1] as number
+  /** `update` for a key whose hashes are known. */
+  updateAt({ hash, seededHash: position }: Readonly<HashPair>, before: number, after: number): void {
     const partition = hash & (PARTITIONS - 1)
     const removed = before === ABSENT ? 0 : MODULUS - mix(hash, position, before)
     const added = after === ABSENT ? 0 : mix(hash, position, after)
@@ -219,7 +203,7 @@ export class HashTree {
     this.#counts[partition] = (this.#counts[partition] as number) + count
   }
 
-  /** Prefetches the leaves of these hash positions (`hashPositionIn`). */
+  /** Prefetches the leaves of these hash positions, which are pairs of hashes. */
   touch(places: Int32Array, count: number): number {
     const sums = this.#leafSums
     const bits = this.#leafBits
@@ -314,9 +298,9 @@ export class HashTrees {
     this.#treeFor(change.keyspace)?.update(change)
   }
 
-  /** `update` for the key that was hashed last (`positionHash`, `findPositionIn`). */
-  updateLast(keyspace: number, before: number, after: number): void {
-    this.#treeFor(keyspace)?.updateLast(before, after)
+  /** `update` for a key whose hashes are known. */
+  updateAt(key: HashedKey, before: number, after: number): void {
+    this.#treeFor(key.keyspace)?.updateAt(key, before, after)
   }
 
   touch(keyspace: number, places: Int32Array, count: number): number {
@@ -351,41 +335,8 @@ export class HashTrees {
 
 /** The hash position of a record in 32 bits, signed: its partition, and the top 24 bits of its position. */
 export function positionHash(keyspace: number, key: string): number {
-  hashKey(keyspace, key)
-  return lastPositionHash()
-}
-
-/** Hashes the ASCII key in `bytes`, for `lastPositionHash` and `updateLast`. Returns false if it is not ASCII. */
-export function findPositionIn(
-  bytes: Uint8Array,
-  key: { readonly start: number; readonly end: number },
-  keyspace: number,
-): boolean {
-  hashedKey = undefined
-  return hashTwiceIn(bytes, key, seedOf(keyspace), HASHES)
-}
-
-/** Stores the two hashes of a hash position in `into` at index `at`, for `usePosition`. */
-export function hashPositionIn(
-  bytes: Uint8Array,
-  key: { readonly start: number; readonly end: number },
-  keyspace: number,
-  into: Int32Array,
-  at: number,
-): boolean {
-  return hashTwiceIn(bytes, key, seedOf(keyspace), into, at)
-}
-
-/** Makes this the hash position that was computed last. */
-export function usePosition(hash: number, position: number): void {
-  hashedKey = undefined
-  HASHES[0] = hash
-  HASHES[1] = position
-}
-
-/** `positionHash` of the key that was hashed last. */
-export function lastPositionHash(): number {
-  return positionHashOf(HASHES[0] as number, HASHES[1] as number)
+  const { hash, seededHash } = hashTwice(key, seedOf(keyspace))
+  return positionHashOf(hash, seededHash)
 }
 
 /** `positionHash` from both hashes of a hash position. */
@@ -393,13 +344,12 @@ export function positionHashOf(hash: number, position: number): number {
   return (hash << (POSITION_BITS - PARTITION_BITS)) | (position >>> PARTITION_BITS)
 }
 
-export function partitionOf(keyspace: number, key: string): number {
-  hashKey(keyspace, key)
-  return (HASHES[0] as number) & (PARTITIONS - 1)
+export function partitionAt({ hash }: Readonly<HashPair>): number {
+  return hash & (PARTITIONS - 1)
 }
 
 /** The partition and position of a record. */
 export function hashPositionOf({ keyspace, key }: KeyName): { readonly partition: number; readonly position: number } {
-  hashKey(keyspace, key)
-  return { partition: (HASHES[0] as number) & (PARTITIONS - 1), position: (HASHES[1] as number) >>> 0 }
+  const hashes = hashTwice(key, seedOf(keyspace))
+  return { partition: partitionAt(hashes), position: hashes.seededHash >>> 0 }
 }

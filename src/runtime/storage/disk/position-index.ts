@@ -11,8 +11,7 @@
  * A deleted key may still be listed here; the storage knows that it has no record.
  */
 import { NameCollector, rangesOf, type Lookup } from '../../../core/model/hash-tree/record-lookup.ts'
-import { partitionOf } from '../../../core/model/hash-tree/hash-tree.ts'
-import { PARTITIONS } from '../../../core/model/membership/placement.ts'
+import { partitionOf, PARTITIONS } from '../../../core/model/membership/placement.ts'
 import type { RecordChange } from '../../../core/model/records/record.ts'
 import { ByteWriter } from '../../codec/bytes.ts'
 import { KeyTable, merged } from '../memory/key-table.ts'
@@ -118,7 +117,7 @@ export class PositionIndex {
 
   #add(keyspace: number, key: string): void {
     const table = this.#tables.get(keyspace)
-    if (table === undefined || !this.#keeps(partitionOf(keyspace, key)) || table.find(key) !== undefined) return
+    if (table === undefined || !this.#keeps(partitionOf(key)) || table.find(key) !== undefined) return
     this.#writer.reset()
     this.#writer.text(key)
     table.add(key, this.#arena.add(this.#writer))

@@ -11,7 +11,7 @@
  * Eviction is first in, first out, with a second chance for entries that were used meanwhile (CLOCK; Corbató, "A Paging
  * Experiment with the Multics System", 1968).
  */
-import { lastPositionHash } from '../../../core/model/hash-tree/hash-tree.ts'
+import { positionHash } from '../../../core/model/hash-tree/hash-tree.ts'
 import type { RecordChange, StoredRecord } from '../../../core/model/records/record.ts'
 import { ByteWriter } from '../../codec/bytes.ts'
 import { writeKept } from '../../codec/record-codec.ts'
@@ -208,9 +208,10 @@ export class RecordTable {
       larger.set(this.#fields)
       this.#fields = larger
     }
-    among.index.add(change.key, entry)
+    const hash = positionHash(change.keyspace, change.key)
+    among.index.add(change.key, entry, hash)
     this.#among[entry] = among
-    this.#set(entry, HASH, lastPositionHash())
+    this.#set(entry, HASH, hash)
     this.#set(entry, LOG, 0)
     this.#set(entry, IS_USED, 0)
     this.#set(entry, NEXT, NOT_QUEUED)
@@ -226,7 +227,6 @@ export class RecordTable {
     this.#last = entry
   }
 
-  /** Hashes no key, since the fast path relies on the position that was computed last. */
   #trim(): void {
     let chances = CHANCES_MAX
     while (this.sizeBytes > this.#sizeBytesMax && this.#first !== NONE) {

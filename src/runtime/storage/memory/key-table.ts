@@ -12,7 +12,6 @@
  */
 import { compareKeys } from '../../../core/base/key-order.ts'
 import {
-  lastPositionHash,
   positionHash,
   positionHashOf,
   hashPositionOf,
@@ -72,7 +71,7 @@ export class KeyTable {
     return this.#overflowCount === 0 ? undefined : this.#overflow.get(hash >>> BLOCK_SHIFT)?.get(key)
   }
 
-  /** Prefetches the slots of these hash positions (`hashPositionIn`) and their records. */
+  /** Prefetches the slots of these hash positions, which are pairs of hashes and their records. */
   touch(positions: Int32Array, count: number): number {
     const slots = this.#slots
     const shift = 32 - this.#bits
@@ -85,7 +84,7 @@ export class KeyTable {
 
   /** The record number of an ASCII key in a frame. */
   findEncoded(request: EncodedRequest): number | undefined {
-    const hash = lastPositionHash()
+    const hash = positionHashOf(request.hash, request.seededHash)
     const slots = this.#slots
     const first = 2 * (hash >>> (32 - this.#bits))
     for (let at = first; at < first + 2 * PROBES_MAX; at += 2) {
@@ -100,9 +99,8 @@ export class KeyTable {
   }
 
   /** The key must not be in the table. */
-  add(key: string, record: number): void {
+  add(key: string, record: number, hash: number = positionHash(this.#keyspace, key)): void {
     if (this.#isTight) this.#grow()
-    const hash = positionHash(this.#keyspace, key)
     if (!this.#insert(hash, record)) this.#spill(hash, key, record)
   }
 

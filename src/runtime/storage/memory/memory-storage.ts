@@ -35,6 +35,7 @@ import {
   type Storage,
   type StorageIdentity,
 } from '../storage.ts'
+import { positionHashOf } from '../../../core/model/hash-tree/hash-tree.ts'
 
 /** The size of the cache of decoded records: at most some 8 MB. A power of two. */
 const DECODED_MAX = 16_384
@@ -84,13 +85,14 @@ export class MemoryStorage implements Storage, EncodedRecords {
     return before
   }
 
-  addNew(keyspace: number, { bytes, view, keyStart, keyEnd, recordStart, recordEnd }: EncodedRequest): boolean {
+  addNew(keyspace: number, write: EncodedRequest): boolean {
+    const { bytes, view, keyStart, keyEnd, recordStart, recordEnd, hash, seededHash } = write
+    if (this.#known(keyspace)?.table.findEncoded(write) !== undefined) return false
     const key = bytes.toString('latin1', keyStart, keyEnd)
-    if (this.#find(keyspace, key) !== undefined) return false
     this.#writer.reset()
     this.#writer.rawFrom(bytes, view, { start: keyStart - TEXT_LENGTH_BYTES, end: keyEnd })
     this.#writer.rawFrom(bytes, view, { start: recordStart, end: recordEnd })
-    this.#add(keyspace, key)
+    this.#add(keyspace, key, positionHashOf(hash, seededHash))
     this.deadRuns.wrote(keyspace, key, Infinity)
     return true
   }
@@ -207,13 +209,13 @@ export class MemoryStorage implements Storage, EncodedRecords {
     }
   }
 
-  /** Adds the writer's contents for the key that was looked up last. */
-  #add(keyspace: number, key: string): void {
+  /** Adds the writer's contents for a key without a record. */
+  #add(keyspace: number, key: string, hash?: number): void {
     const { table, sorted } = this.#keyspace(keyspace)
     const added = this.#arena.add(this.#writer)
-    table.add(key, added)
+    table.add(key, added, hash)
     sorted.add(added)
-    this.#foundRecord = added
+    this.#foundIn = -1
   }
 
   #erase(keyspace: number, key: string): void {
