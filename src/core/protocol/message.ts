@@ -146,7 +146,7 @@ export interface Assigned extends Numbered {
   /** The write is not on disk yet, and `written` follows when it is. Only within a process (ap/dot-reservation.ts). */
   readonly isUnflushed?: boolean
   /** True if the record has just the value of the request, and that is not small. A link then sends an empty value in its place. */
-  readonly isEcho?: boolean
+  readonly isEcho?: true | undefined
 }
 
 /** A value below this size fits into a packet, so that sending it once more costs next to nothing. */
