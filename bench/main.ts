@@ -13,6 +13,7 @@ import type { Part } from '../src/tools/bench/report/section.ts'
 import { compareSection, gateFailures, isEarlierRun, type EarlierRun } from './compare.ts'
 import { busyKeys } from './parts/busy-keys.ts'
 import { distance } from './parts/distance.ts'
+import { instructions } from './instructions/part.ts'
 import { leaders } from './parts/leaders.ts'
 import { links } from './parts/links.ts'
 import { memory } from './parts/memory.ts'
@@ -34,6 +35,7 @@ const PARTS: readonly Part[] = [
   repair,
   micro,
   ratios,
+  instructions,
   busyKeys,
   links,
   distance,
