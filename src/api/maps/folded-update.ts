@@ -52,14 +52,14 @@ export interface UpdateSteps<V, Plan> {
   /** Resolves to `undefined` if it has to be repeated: the key has changed meanwhile, or the keyspace has only just opened. */
   read(plan: Plan, options: CallOptions): Promise<Basis | undefined>
   entryOf(plan: Plan, basis: Basis): Entry<V>
+  /** Counts a step of another call as one of this call too. */
+  count(kind: 'get' | 'put', receipt: Receipt): void
 }
 
 export interface Updated<V> {
   readonly value: V | undefined
   readonly read: Receipt
   readonly write: Receipt
-  /** Whether the steps were those of another call. */
-  readonly isShared: boolean
 }
 
 type Computed<V> = { readonly value: V | undefined; readonly bytes: Uint8Array } | { readonly error: unknown }
@@ -124,13 +124,24 @@ export class FoldedUpdate<V, Plan extends UpdatePlan> extends QueuedCall<Updated
         const { keyspace, key, session: own } = call.#plan
         own?.see((keyspace as Keyspace).name, key, write.context)
         if ('error' in result) call.reject(result.error)
-        else call.resolve({ value: result.value, read: basis.receipt, write: write.receipt, isShared: call !== this })
+        else call.#succeed({ value: result.value, read: basis.receipt, write: write.receipt }, this)
       }
       // The callers' next updates then share one round.
       if (queue.size > 0 || results.length > 1) await nextTurn()
     } catch (error) {
       for (const call of calls) call.reject(error)
     }
+  }
+
+  /** @param first the call that has taken the steps */
+  #succeed(updated: Updated<V>, first: FoldedUpdate<V, Plan>): void {
+    if (first !== this && !this.isOver) {
+      this.run(() => {
+        this.#steps.count('get', updated.read)
+        this.#steps.count('put', updated.write)
+      })
+    }
+    this.resolve(updated)
   }
 
   /** The first calls of the queue, as far as they ask the same of the replicas. */

@@ -14,9 +14,14 @@ export function finish(hash: number): number {
   return (hash ^ (hash >>> 16)) >>> 0
 }
 
-function mix(hash: number, word: number): number {
+/** The half of a step that depends only on the word, so two hashes of one input share it. */
+function scramble(word: number): number {
   word = Math.imul(word, C1)
-  word = Math.imul((word << 15) | (word >>> 17), C2)
+  return Math.imul((word << 15) | (word >>> 17), C2)
+}
+
+/** The other half, given a scrambled word. */
+function mix(hash: number, word: number): number {
   hash ^= word
   // Kept to 32 bits: a wider number would have to be narrowed, and boxed in a digest, at the next step.
   return (Math.imul((hash << 13) | (hash >>> 19), 5) + 0xe6546b64) | 0
@@ -24,8 +29,8 @@ function mix(hash: number, word: number): number {
 
 /** 32 bits over the UTF-16 code units of a string. */
 export function hashString(text: string, seed = 0): number {
-  let hash = seed
-  for (let i = 0; i < text.length; i++) hash = mix(hash, text.charCodeAt(i))
+  let hash = seed | 0
+  for (let i = 0; i < text.length; i++) hash = mix(hash, scramble(text.charCodeAt(i)))
   return finish(hash ^ text.length)
 }
 
@@ -40,9 +45,9 @@ export function hashTwice(text: string, seed: number): HashPair {
   let first = 0
   let second = seed | 0
   for (let i = 0; i < text.length; i++) {
-    const unit = text.charCodeAt(i)
-    first = mix(first, unit)
-    second = mix(second, unit)
+    const word = scramble(text.charCodeAt(i))
+    first = mix(first, word)
+    second = mix(second, word)
   }
   return { hash: finish(first ^ text.length) | 0, seededHash: finish(second ^ text.length) | 0 }
 }
@@ -54,9 +59,10 @@ export function hashTwiceIn(bytes: Uint8Array, start: number, end: number, seed:
   let all = 0
   for (let i = start; i < end; i++) {
     const unit = bytes[i] as number
+    const word = scramble(unit)
     all |= unit
-    first = mix(first, unit)
-    second = mix(second, unit)
+    first = mix(first, word)
+    second = mix(second, word)
   }
   into.hash = finish(first ^ (end - start)) | 0
   into.seededHash = finish(second ^ (end - start)) | 0
@@ -79,14 +85,19 @@ export class Digest {
   #low = LOW_SEED
 
   add(value: number): void {
-    const low = value | 0
-    const high = Math.floor(value / 2 ** 32) | 0
+    const low = scramble(value | 0)
+    const high = scramble(Math.floor(value / 2 ** 32) | 0)
     this.#high = mix(mix(this.#high, low), high)
     this.#low = mix(mix(this.#low, high), low)
   }
 
   addAll(values: readonly number[]): void {
     for (let i = 0; i < values.length; i++) this.add(values[i] as number)
+  }
+
+  /** Adds the little-endian doubles from `start` to `end`. */
+  addFrom(view: DataView, start: number, end: number): void {
+    for (let at = start; at < end; at += 8) this.add(view.getFloat64(at, true))
   }
 
   value(): number {
@@ -96,10 +107,10 @@ export class Digest {
 
 /** The `Digest` of two numbers without an allocation, since each `lww` write needs two of them. */
 export function digestOfTwo(first: number, second: number): number {
-  const low = first | 0
-  const high = Math.floor(first / 2 ** 32) | 0
-  const lowNext = second | 0
-  const highNext = Math.floor(second / 2 ** 32) | 0
+  const low = scramble(first | 0)
+  const high = scramble(Math.floor(first / 2 ** 32) | 0)
+  const lowNext = scramble(second | 0)
+  const highNext = scramble(Math.floor(second / 2 ** 32) | 0)
   return digestFrom(
     mix(mix(mix(mix(HIGH_SEED, low), high), lowNext), highNext),
     mix(mix(mix(mix(LOW_SEED, high), low), highNext), lowNext),

@@ -1,6 +1,7 @@
 /**
  * The reasons for which a replica refuses a request. They are sent as numbers.
  */
+import type { ReplicaSaid } from '../base/errors.ts'
 
 /** In the order of their numbers. New reasons are added at the end. */
 export const REFUSALS = [
@@ -72,6 +73,12 @@ export interface Refusal {
 export function refusalText({ code, detail }: Refusal): string {
   if (detail === '') return code
   return detail.startsWith('(') ? `${code} ${detail}` : `${code} (${detail})`
+}
+
+/** The code in an entry of `QuorateError.replicas`, if that replica has refused. */
+export function refusalCodeIn(said: ReplicaSaid): RefusalCode | undefined {
+  const [, word] = said.split(' ', 2)
+  return REFUSALS.find((code) => code === word)
 }
 
 /**

@@ -279,7 +279,16 @@ export class FastSiblings {
         return
       }
       const isEcho = record?.kind === 'dotted' && (record.siblings[0]?.value?.length ?? 0) >= SMALL_VALUE_BYTES
-      const answer = { kind: 'assigned', id, round, actor, counter, floor, record, isEcho: isEcho || undefined } as const
+      const answer = {
+        kind: 'assigned',
+        id,
+        round,
+        actor,
+        counter,
+        floor,
+        record,
+        isEcho: isEcho || undefined,
+      } as const
       if (written.hold === undefined) outbox?.add(answer)
       else written.hold(answer)
       return

@@ -48,8 +48,11 @@ export class SoleSibling {
     if (count % 2 !== 0 || markAt >= end || view.getUint32(vectorEnd, true) !== SOLE) return false
     const contentEnd = endOfValue(bytes, view, markAt, end)
     if (contentEnd < 0) return false
-    this.bytes = bytes
-    this.view = view
+    // A frame is younger than this object, so each store of it goes through the collector's write barrier.
+    if (this.view !== view) {
+      this.bytes = bytes
+      this.view = view
+    }
     this.start = start
     this.vectorAt = vectorAt
     this.vectorEnd = vectorEnd
@@ -107,10 +110,9 @@ export class SoleSibling {
   /** As `digestDotted`. */
   digest(): number {
     const digest = new Digest()
-    for (let at = this.vectorAt; at < this.vectorEnd; at += NUMBER_BYTES) digest.add(this.view.getFloat64(at, true))
+    digest.addFrom(this.view, this.vectorAt, this.vectorEnd)
     digest.add(0)
-    digest.add(this.actor)
-    digest.add(this.counter)
+    digest.addFrom(this.view, this.dotAt, this.dotAt + PAIR_BYTES)
     return digest.value()
   }
 }

@@ -212,14 +212,15 @@ export class RecordArena {
   }
 
   /** Whether a record begins with the key of a request. */
-  hasTextOf(record: number, { bytes, keyStart, keyEnd }: EncodedRequest): boolean {
+  hasTextOf(record: number, { view, keyStart, keyEnd }: EncodedRequest): boolean {
     const address = this.#addresses[record] as number
-    const block = this.#blockAt(address)
+    const held = this.#blockAt(address).view
     const start = offsetOf(address) + HEADER_BYTES
-    const size = keyEnd - keyStart
-    if (block.view.getUint16(start, true) !== size) return false
-    const first = start + TEXT_LENGTH_BYTES
-    for (let i = 0; i < size; i++) if (block.bytes[first + i] !== bytes[keyStart + i]) return false
+    if (held.getUint16(start, true) !== keyEnd - keyStart) return false
+    const shift = start + TEXT_LENGTH_BYTES - keyStart
+    let at = keyStart
+    for (; at + 4 <= keyEnd; at += 4) if (held.getInt32(at + shift, true) !== view.getInt32(at, true)) return false
+    for (; at < keyEnd; at++) if (held.getUint8(at + shift) !== view.getUint8(at)) return false
     return true
   }
 
