@@ -9,7 +9,7 @@
  * A key that has changed again since the next log started is left to the next checkpoint. So the older log, which alone
  * has the acknowledged value, stays until the newer change is durable.
  */
-import { setImmediate as nextTurn } from 'node:timers/promises'
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { RecordChange } from '../../../core/model/records/record.ts'
@@ -22,6 +22,7 @@ import { keyspacePrefix, withLog, type Database, type Meta } from './level-forma
 import { saveChanges, type DiskChange } from './level-save.ts'
 import type { KnownKeys, RecordTable } from './record-cache.ts'
 import type { ScanRange } from '../storage.ts'
+import { WriteThrottle } from './write-throttle.ts'
 
 /**
  * A log grows to this size, or to twice as much while LevelDB is behind. Values overwritten meanwhile never reach
@@ -54,6 +55,7 @@ export interface CommitLogOptions {
 export class CommitLog {
   readonly #options: CommitLogOptions
   readonly #frames = [new Frame(), new Frame()] as const
+  readonly #throttle: WriteThrottle
   #begun = 0
   #file: CommitLogFile
   /** The keys changed since the latest log started. */
@@ -68,6 +70,7 @@ export class CommitLog {
 
   constructor(options: CommitLogOptions) {
     this.#options = options
+    this.#throttle = new WriteThrottle(() => Number(options.database.getProperty('leveldb.num-files-at-level0')))
     this.#file = options.file
     this.#dirty = new DirtyKeys(options.file.number, options.table)
   }
@@ -151,10 +154,14 @@ export class CommitLog {
 
   async #write(frame: Frame, dirty: DirtyKeys): Promise<void> {
     try {
+      const pauseMs = this.#throttle.takePauseMs()
+      if (pauseMs > 0) await sleep(pauseMs)
       if (dirty.log !== this.#file.number) await this.#startLog(dirty.log)
       else if (this.#isFull(2)) await this.#olderSaved
       if (this.#failure !== undefined) throw this.#failure
-      dirty.logBytes += await this.#file.append(frame)
+      const sizeBytes = await this.#file.append(frame)
+      dirty.logBytes += sizeBytes
+      this.#throttle.wrote(sizeBytes)
     } catch (error) {
       this.#failure ??= error as Error
       throw error

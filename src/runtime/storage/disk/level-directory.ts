@@ -34,8 +34,15 @@ export interface DirectoryOptions extends Partial<Owner> {
  */
 const BEFORE_FIRST_WRITE = /^(CURRENT|LOCK|LOG|LOG\.old|MANIFEST-000001|000001\.dbtmp|lost\+found)$/
 
-/** The size of each of LevelDB's two write buffers. A start after a crash replays as much. */
-const WRITE_BUFFER_BYTES = 8 * 1024 * 1024
+/** The size of each of LevelDB's two write buffers, and of a table in level 0. A start after a crash replays as much. */
+const WRITE_BUFFER_BYTES = 4 * 1024 * 1024
+
+/**
+ * LevelDB maps each open table into memory, where all that was read of it counts as resident. These are the lowest values that it
+ * accepts: 64 tables beside ten other files.
+ */
+const OPEN_FILES_MAX = 74
+const TABLE_BYTES = 1024 * 1024
 
 const START_OVER =
   'Leave it in place until the other replicas run (`quorate status`). Then move it away, and never the directories of two ' +
@@ -194,6 +201,8 @@ async function open(
       // Uncompressed records are faster to read, and a flipped bit harms one record instead of a block.
       compression: false,
       writeBufferSize: WRITE_BUFFER_BYTES,
+      maxOpenFiles: OPEN_FILES_MAX,
+      maxFileSize: TABLE_BYTES,
     })
     await database.open()
     return database

@@ -24,6 +24,12 @@ interface ReusableBatch extends ChainedBatch<Database, Buffer, Buffer> {
 /** Empty, and closed with their database. A batch that has failed does not return here. */
 const idleBatches = new WeakMap<Database, ReusableBatch>()
 
+/**
+ * Every batch erases this key, which is never written, so that all new tables overlap. LevelDB then cuts them into small ones.
+ * With keys that are written in order it would keep them whole, and its open tables would take several times the memory.
+ */
+const COMMON_KEY = Buffer.concat([META_KEY, Buffer.of(0)])
+
 const BATCH_BYTES = 1024 * 1024
 /** A turn encodes so many records, or stops after this time, since code that is not compiled yet takes ten times as long. */
 const TURN_RECORDS = 512
@@ -65,6 +71,7 @@ export async function saveChanges(database: Database, changes: Iterable<DiskChan
 }
 
 async function flush(batch: ReusableBatch): Promise<void> {
+  batch.del(COMMON_KEY)
   await batch['_write']({ sync: true })
   batch.clear()
 }
