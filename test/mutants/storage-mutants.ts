@@ -230,7 +230,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   {
     name: 'log-name-unsynced',
     file: 'runtime/storage/disk/commit-log-file.ts',
-    before: 'await keepName(path)\n',
+    before: 'await keepName(path, calls.syncFolder)\n',
     after: '',
     breaks: 'the name of a new commit log is flushed before the log is used',
     tests: POWER_CUT,

@@ -6,9 +6,9 @@ import { syncFolderAsync } from './sync-folder.ts'
 const IMPOSSIBLE: ReadonlySet<unknown> = new Set(['EINVAL', 'ENOTSUP', 'ENOSYS', 'EBADF', 'EISDIR', 'EACCES', 'EPERM'])
 
 /** Rejects if the flush has failed. */
-export async function keepName(path: string): Promise<void> {
+export async function keepName(path: string, syncFolder: typeof syncFolderAsync = syncFolderAsync): Promise<void> {
   try {
-    await syncFolderAsync(dirname(path))
+    await syncFolder(dirname(path))
   } catch (error) {
     if (!IMPOSSIBLE.has((error as NodeJS.ErrnoException).code)) throw error
   }

@@ -9,6 +9,9 @@ import { newDirectory, openIn } from './level-directories.ts'
 /** Every write that reached a database, in order, and whether it was to be flushed. */
 const writes = vi.hoisted((): string[] => [])
 
+// Mocks do not reach other threads. flush-threads.test.ts shows that those get the same calls.
+vi.mock('../../../src/runtime/storage/disk/flush-threads.ts', () => ({ FlushThreads: { acquire: async () => {} } }))
+
 vi.mock('classic-level', async (original) => {
   const { ClassicLevel } = await original<typeof import('classic-level')>()
   const construct = (Level: typeof ClassicLevel, options: unknown[]): object => {

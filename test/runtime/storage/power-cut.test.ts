@@ -36,6 +36,9 @@ const disk = vi.hoisted(() => ({
   step: (): void => {},
 }))
 
+// Mocks do not reach other threads. flush-threads.test.ts shows that those get the same calls.
+vi.mock('../../../src/runtime/storage/disk/flush-threads.ts', () => ({ FlushThreads: { acquire: async () => {} } }))
+
 vi.mock('node:fs', async (original) => {
   const fs = await original<typeof import('node:fs')>()
   type Done = (error: Error | null, result?: unknown) => void

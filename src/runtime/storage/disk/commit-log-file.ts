@@ -1,17 +1,14 @@
 /** One file of the commit log: frames are appended, and each is on the disk when its promise resolves. */
 import { randomBytes } from 'node:crypto'
-import { close, constants, fdatasync, open, writev } from 'node:fs'
+import { constants } from 'node:fs'
 import { readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { promisify } from 'node:util'
 import { Frame, HEADER_BYTES, MARK_BYTES } from './commit-log-format.ts'
 import { keepName } from '../../system/sync-name.ts'
-
-const closeFile = promisify(close)
-const openFile = promisify(open)
+import { acquireLogCalls, type LogCalls } from './log-calls.ts'
 
 /**
- * A write with `O_DSYNC` saves a system call and a trip through the thread pool. On macOS it leaves the bytes in the
+ * A write with `O_DSYNC` saves a system call and a trip to another thread. On macOS it leaves the bytes in the
  * drive's cache, which only `F_FULLFSYNC` empties; libuv's `fsync` and `fdatasync` request that.
  */
 const WRITES_FLUSH = process.platform === 'linux'
@@ -50,24 +47,31 @@ export async function removeLogs(directory: string, numbers: readonly number[]):
 export class CommitLogFile {
   readonly number: number
   readonly #descriptor: number
+  readonly #calls: LogCalls
   readonly #mark = randomBytes(MARK_BYTES)
   /** The offset of the next frame. */
   #end = 0
   /** The end of the preallocated zeros. There are none while only the first frame exists. */
   #filledTo = HEADER_BYTES
 
-  private constructor(number: number, descriptor: number) {
+  private constructor(number: number, descriptor: number, calls: LogCalls) {
     this.number = number
     this.#descriptor = descriptor
+    this.#calls = calls
   }
 
   /** Creates a log whose content and name survive a power cut. */
   static async create(directory: string, number: number): Promise<CommitLogFile> {
     const path = join(directory, logName(number))
-    const file = new CommitLogFile(number, await openFile(path, FLAGS))
+    const calls = await acquireLogCalls()
+    const descriptor = await calls.open(path, FLAGS).catch((error: unknown) => {
+      calls.release()
+      throw error
+    })
+    const file = new CommitLogFile(number, descriptor, calls)
     try {
       await file.append(new Frame())
-      await keepName(path)
+      await keepName(path, calls.syncFolder)
       return file
     } catch (error) {
       await file.close()
@@ -76,32 +80,33 @@ export class CommitLogFile {
   }
 
   /** Resolves to the size of the frame once it is durable. Only one call at a time. */
-  append(frame: Frame): Promise<number> {
+  async append(frame: Frame): Promise<number> {
     const bytes = frame.seal(this.#mark)
-    const start = this.#end
+    let position = this.#end
     this.#end += bytes.length
     const isFilled = this.#end <= this.#filledTo
     if (!isFilled) this.#filledTo = this.#end + ZEROS.length
-    return new Promise((resolve, reject) => {
-      const done = (error: Error | null): void => (error === null ? resolve(bytes.length) : reject(error))
-      this.#write(isFilled ? [bytes] : [bytes, ZEROS], start, done)
-    })
-  }
-
-  #write(buffers: readonly Buffer[], position: number, done: (error: Error | null) => void): void {
-    writev(this.#descriptor, buffers, position, (error, written) => {
-      const left = error === null && written < sizeOf(buffers) ? Buffer.concat(buffers).subarray(written) : undefined
-      if (left !== undefined) this.#write([left], position + written, done)
-      else if (error !== null || WRITES_FLUSH) done(error)
-      else fdatasync(this.#descriptor, done)
-    })
+    let buffers = isFilled ? [bytes] : [bytes, ZEROS]
+    while (buffers.length > 0) {
+      const written = await this.#calls.write(this.#descriptor, buffers, position)
+      position += written
+      buffers = restOf(buffers, written)
+    }
+    if (!WRITES_FLUSH) await this.#calls.flush(this.#descriptor)
+    return bytes.length
   }
 
   async close(): Promise<void> {
-    await closeFile(this.#descriptor)
+    await this.#calls.close(this.#descriptor).finally(this.#calls.release)
   }
 }
 
-function sizeOf(buffers: readonly Buffer[]): number {
-  return buffers.reduce((size, { length }) => size + length, 0)
+function restOf(buffers: readonly Buffer[], written: number): Buffer[] {
+  const rest: Buffer[] = []
+  let skipped = written
+  for (const buffer of buffers) {
+    if (skipped < buffer.length) rest.push(buffer.subarray(skipped))
+    skipped = Math.max(0, skipped - buffer.length)
+  }
+  return rest
 }
