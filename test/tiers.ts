@@ -22,14 +22,14 @@ export const TIERS = {
   campaigns: files('process/campaign', 'api/many-members'),
   kills: files('process/kill'),
   /** They replace modules, so they get the sources. */
-  mocking: files('api/fence-file', 'runtime/storage/{level-sync,power-cut,sync-name}', 'http/values'),
+  mocking: files('api/fence-file', 'runtime/storage/{level-size,level-sync,power-cut,sync-name}', 'http/values'),
   /** They use Vitest's own clock. */
   fakeTimers: files('api/tickets', 'http/{events,pacing}', 'testing/explore'),
   /** Real processes, HTTP and the command line, once each. */
   smoke: files('smoke'),
   /** About real sockets, disks, clocks, memory or programs, in folders that otherwise run in virtual time; and whole fleets. */
   real: files(
-    'api/{real-disk,memory,released-contexts}',
+    'api/{real-disk,slow-disk-reads,memory,released-contexts}',
     'virtual/memory',
     'platform/fleet',
     'search/seeds',

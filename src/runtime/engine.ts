@@ -155,6 +155,8 @@ export class Engine {
       storage,
       heartbeatMs: this.#config.heartbeatMs,
       fastPath,
+      localIndex: this.#localIndex,
+      processOf: (peer) => this.members.processOf(peer),
       deliver,
       resume,
       settle: this.pump,

@@ -96,7 +96,7 @@ export class InboundFrames {
     const address = this.#engine.links.remove(link)
     if (address === undefined) return
     this.#engine.members.duplicates.disconnected(link)
-    this.#engine.refusals.local?.replica.forget(address)
+    this.#engine.host?.forget(address)
     this.#config.coordinator.leaders.forget(address)
   }
 

@@ -4,6 +4,8 @@
  * `core/replica/replica-effects.ts` has the order of staging, flushing and answering. One flush is asked for at the end
  * of a turn, and the storage joins those that arrive while one is under way.
  *
+ * Once reads of the disk have used their share of a turn, messages wait for the next one, in order (storage/read-queue.ts).
+ *
  * If the state machine throws after it has appended writes, the replica stops. It cannot store them, since they may be
  * incomplete, and cannot drop them, since its state in memory already includes them. If it has appended none, its state is
  * unchanged, because each change appends its write at once: the request is refused, and the replica continues. It always
@@ -12,6 +14,8 @@
 import { QuorateError } from '../core/base/errors.ts'
 import { Violation } from '../core/base/invariant.ts'
 import { errorFrom } from '../core/base/shape.ts'
+import type { KeyName } from '../core/model/hash-tree/hash-tree.ts'
+import { recordSizeBytes } from '../core/model/hash-tree/session-message.ts'
 import { definitionFingerprint } from '../core/model/options/keyspace-definition.ts'
 import {
   isSessionAnswer,
@@ -32,6 +36,7 @@ import { StallDetector } from '../core/replica/stall-detector.ts'
 import { Malformed, type ByteReader } from './codec/bytes.ts'
 import type { Asker, OwnAsker, WrittenTo } from './fast-path/frame-request.ts'
 import type { FastRequests } from './fast-path/fast-requests.ts'
+import { ReadQueue, type QueuedInput } from './storage/read-queue.ts'
 import type { Storage } from './storage/storage.ts'
 import { violated } from './system/uncaught-errors.ts'
 import type { LocalRead } from '../core/fast-path/batch.ts'
@@ -40,6 +45,10 @@ export interface ReplicaHostConfig {
   readonly replica: Replica
   readonly storage: Storage
   readonly heartbeatMs: number
+  /** The address of the coordinator in this process. */
+  readonly localIndex: Address
+  /** The name of the process that a member has now. */
+  readonly processOf: (peer: number) => string
   /** Set if the storage keeps records in their wire format. */
   readonly fastPath?: FastRequests | undefined
   /** Hands a message to its receiver, now. */
@@ -53,7 +62,7 @@ export interface ReplicaHostConfig {
   readonly onFatal: (error: QuorateError) => void
 }
 
-/** Answers that may wait for the disk; beyond it requests are refused. */
+/** Requests and answers that may wait for the disk; beyond it requests are refused. */
 const HELD_MAX = 65_536
 const SCANS_MAX = 64
 const SCAN_BYTES_MAX = 1_048_576
@@ -73,6 +82,7 @@ export interface DamagedRecord {
 export class ReplicaHost {
   readonly #config: ReplicaHostConfig
   readonly #effects: ReplicaEffects
+  readonly #queue: ReadQueue
   readonly #stalls: StallDetector
   /** The first records that could not be read. */
   readonly damaged: DamagedRecord[] = []
@@ -89,14 +99,15 @@ export class ReplicaHost {
   constructor(config: ReplicaHostConfig) {
     const { storage, deliver } = config
     this.#config = config
+    this.#queue = new ReadQueue(storage, config.settle)
     this.#stalls = new StallDetector(config.heartbeatMs)
     this.#effects = new ReplicaEffects({ journal: storage, deliver, flushed: this.#flushed })
     storage.onDamaged = ({ keyspace, key }) => this.#reportDamaged(keyspace, key)
   }
 
-  /** Answers that wait for the disk. */
+  /** Requests and answers that wait for the disk. */
   get held(): number {
-    return this.#effects.held
+    return this.#effects.held + this.#queue.length
   }
 
   /** Whether the flushes of the disk neither fail nor end. */
@@ -162,10 +173,11 @@ export class ReplicaHost {
     return { from, outbox: undefined, written, general, isAccepting: this.#isAccepting, unflushed: tell }
   }
 
-  readonly #isAccepting = (): boolean => !this.#failed && this.held < HELD_MAX
+  readonly #isAccepting = (): boolean => !this.#failed && this.#queue.length === 0 && this.#effects.held < HELD_MAX
 
   /** As `Replica.readNow`. A read that fails is repeated with a message, whose answer says why. */
   readonly readNow: LocalRead = (keyspace, key, now) => {
+    if (this.#queue.isBusy && (this.#queue.has(this.#config.localIndex) || !this.#isCached(keyspace, key))) return null
     try {
       return this.#failed ? null : this.#config.replica.readNow(keyspace, key, now)
     } catch {
@@ -186,6 +198,59 @@ export class ReplicaHost {
       this.#refuse(message, from, { code: 'overloaded', detail: `${HELD_MAX} answers wait for the disk` })
       return
     }
+    const names = this.#uncachedIn(message)
+    if (names === undefined && !this.#mustWait(message, from)) this.#serve(message, from, now, peer)
+    else this.#postpone(message, { from, peer, names })
+  }
+
+  /** Pings, renewals and reads from memory pass the messages of other senders, and never those of their own. */
+  #mustWait(message: ToReplica, from: Address): boolean {
+    if (!this.#queue.isBusy) return false
+    if (this.#queue.has(from)) return true
+    if (message.kind === 'read' || message.kind === 'read-register')
+      return !this.#isCached(message.keyspace, message.key)
+    return message.kind !== 'ping' && message.kind !== 'renew'
+  }
+
+  #isCached(named: number, key: string): boolean {
+    const { replica } = this.#config
+    // The storage keeps an index for each keyspace that it is asked about.
+    const keyspace = replica.definitionOf(named) === undefined ? -1 : replica.recordsOf(named)
+    return keyspace >= 0 && this.#queue.isCached({ keyspace, key })
+  }
+
+  /** The keys of a message that has many, unless all are in memory. Anti-entropy divides its transfers itself. */
+  #uncachedIn(message: ToReplica): readonly KeyName[] | undefined {
+    const { replica, storage } = this.#config
+    const names = storage.diskReads && keysIn(message, replica)
+    if (names === undefined) return undefined
+    const known = names.filter(({ keyspace }) => replica.definitionOf(keyspace) !== undefined)
+    return known.every((name) => this.#queue.isCached(name)) ? undefined : known
+  }
+
+  #postpone(
+    message: ToReplica,
+    about: Pick<QueuedInput, 'from' | 'names'> & { readonly peer: number | undefined },
+  ): void {
+    const { from, names, peer = -1 } = about
+    const { localIndex, processOf, resume } = this.#config
+    const sender = peer < 0 ? undefined : processOf(peer)
+    const run = (): void => {
+      // The word of a process that was replaced meanwhile must not count as that of its successor.
+      if (!this.#failed && (peer < 0 || processOf(peer) === sender)) this.#serve(message, from, resume(), peer)
+    }
+    // The calls of this process keep their values in memory anyway.
+    this.#queue.add({ from, names, run, sizeBytes: from === localIndex ? 0 : valueBytesIn(message) })
+  }
+
+  /** A connection was closed. Its messages that wait are served first. */
+  forget(from: Address): void {
+    const run = (): void => this.#config.replica.forget(from)
+    if (this.#queue.has(from)) this.#queue.add({ from, run })
+    else run()
+  }
+
+  #serve(message: ToReplica, from: Address, now: Now, peer: number | undefined): void {
     let waits = false
     try {
       this.#config.replica.receive(message, from, now, this.#effects.step, peer)
@@ -245,13 +310,15 @@ export class ReplicaHost {
     this.#release(waits)
   }
 
-  /** Sends and accepts no more messages, and drops the results of running scans and lookups. */
+  /** Sends and accepts no more messages, and drops those that wait and the results of running scans and lookups. */
   stop(): void {
     this.#failed = true
+    this.#queue.runAll()
   }
 
   /** The process closes in order, and its storage will finish the commit. */
   close(): void {
+    this.#queue.runAll()
     this.#quietly((step) => this.#config.replica.close(step))
     this.endTurn()
   }
@@ -326,6 +393,9 @@ export class ReplicaHost {
     const page = await storage
       .scan({ ...range, skipsDamaged: true, forDigests: effect.to === TREE_SCAN })
       .catch(() => undefined)
+    const names =
+      this.#failed || page === undefined || storage.diskReads === undefined ? [] : replica.rereadIn(effect, page)
+    if (names.length > 0) await new Promise<void>((run) => this.#queue.add({ from: effect.to, names, run }))
     if (this.#failed) return
     const now = resume()
     this.#quietly((step) => replica.ownScanned(effect, page, now, step))
@@ -390,6 +460,21 @@ export class ReplicaHost {
     const message = `${what}, so this replica stops: ${why}. What was under way may or may not be on disk.`
     this.#config.onFatal(new QuorateError('QUORATE_STORAGE', message, { outcome: 'unknown', cause }))
   }
+}
+
+function keysIn(message: ToReplica, replica: Replica): readonly KeyName[] | undefined {
+  if (message.kind === 'agree' || message.kind === 'collect') return message.entries
+  if (message.kind === 'offer') return message.entries.map(({ key }) => ({ keyspace: message.keyspace, key }))
+  if (message.kind !== 'read-keys') return undefined
+  const keyspace = replica.recordsOf(message.keyspace)
+  return message.keys.map((key) => ({ keyspace, key }))
+}
+
+/** Transfers and offers are left out, since their senders wait for answers. */
+function valueBytesIn(message: ToReplica): number {
+  if (message.kind === 'write') return recordSizeBytes(message)
+  if (message.kind === 'accept' || message.kind === 'amend') return message.state.value?.length ?? 0
+  return message.kind === 'assign' ? (message.value?.length ?? 0) : 0
 }
 
 function isDamage(error: unknown): error is QuorateError {

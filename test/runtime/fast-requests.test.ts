@@ -137,6 +137,8 @@ class Side {
     const answered = this.#outbox.endReadAnswer.bind(this.#outbox)
     this.#outbox.endReadAnswer = (isPacked) => ((this.quick += Number(isPacked)), answered(isPacked))
     this.#host = new ReplicaHost({
+      localIndex: 0,
+      processOf: String,
       heartbeatMs: 1_000,
       replica,
       storage,

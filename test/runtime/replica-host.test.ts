@@ -1,4 +1,5 @@
 /** What becomes of a replica whose machine throws: it goes on where nothing was promised, and stops where it was. */
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, test, vi } from 'vitest'
 import type { QuorateError } from '../../src/core/base/errors.ts'
 import type { LocalMessage, Request } from '../../src/core/protocol/message.ts'
@@ -6,6 +7,7 @@ import type { RecordWrite } from '../../src/core/model/records/record.ts'
 import type { Replica } from '../../src/core/replica/replica.ts'
 import type { Step } from '../../src/core/protocol/step.ts'
 import { ReplicaHost } from '../../src/runtime/replica-host.ts'
+import { ReadBudget } from '../../src/runtime/storage/disk/read-budget.ts'
 import { MemoryStorage } from '../../src/runtime/storage/memory/memory-storage.ts'
 import type { Storage } from '../../src/runtime/storage/storage.ts'
 
@@ -41,6 +43,7 @@ const IDENTITY = { identity: { clusterId: 'c', replicaId: 'a', incarnation: 1 } 
 function hostOf<Kept extends Storage = Storage>(
   receive: (request: Request, step: Step) => void,
   storage: Kept = new MemoryStorage(IDENTITY) as Storage as Kept,
+  processOf: (peer: number) => string = String,
 ): {
   readonly host: ReplicaHost
   readonly storage: Kept
@@ -51,12 +54,19 @@ function hostOf<Kept extends Storage = Storage>(
   const onFatal = vi.fn<(error: QuorateError) => void>()
   const replica = {
     receive: (request: Request, _from: number, _now: unknown, step: Step) => receive(request, step),
+    definitionOf: () => ({}),
+    recordsOf: (keyspace: number) => keyspace,
+    readNow: () => WRITE.record,
+    close: () => {},
+    forget: () => sent.push(PONG),
     tick: (_now: unknown, step: Step) => step.send(1, PONG),
     scanned: (_effect: unknown, { entries }: { entries: readonly RecordWrite[] }, _now: unknown, step: Step) =>
       step.send(0, { kind: 'scan-page', id: 5, round: 0, entries, done: true }),
     lookupDone: (_effect: unknown, _found: unknown, _now: unknown, step: Step) => step.send(1, PONG),
   }
   const host = new ReplicaHost({
+    localIndex: 0,
+    processOf,
     heartbeatMs: 1_000,
     replica: replica as unknown as Replica,
     storage,
@@ -171,4 +181,55 @@ test('a flush that fails: its answers never leave, and the replica stops', () =>
   storage.flushes[0]?.(new Error('no space'))
   expect(sent).toEqual([])
   expect(onFatal).toHaveBeenCalledOnce()
+})
+
+/** The first read of each key counts as a millisecond. */
+class ColdStorage extends (MemoryStorage as StorageClass) {
+  readonly cached = new Set(['warm'])
+  override readonly diskReads = new ReadBudget((_, key) => this.cached.has(key))
+
+  override read(_keyspace: number, key: string): undefined {
+    if (!this.cached.has(key)) this.diskReads.spend(1)
+    this.cached.add(key)
+  }
+}
+
+function acknowledge(request: Request, step: Step): void {
+  step.send(0, { kind: 'accepted', id: (request as { id: number }).id, round: 0 })
+}
+
+test('no time left for the disk: only warm reads of other senders pass, and a closed link is forgotten last', async () => {
+  const { host, storage, sent } = hostOf(acknowledge, new ColdStorage(IDENTITY))
+  storage.diskReads.spend(5)
+  host.receive({ ...READ, id: 1 }, 7, NOW)
+  host.receive({ ...READ, id: 2, key: 'warm' }, 7, NOW)
+  host.forget(7)
+  host.receive({ ...READ, id: 3, key: 'warm' }, 8, NOW)
+  expect([host.readNow(1, 'warm', NOW), host.readNow(1, 'cold', NOW)]).toEqual([WRITE.record, null])
+  host.receive({ ...READ, id: 4 }, 0, NOW)
+  expect(host.readNow(1, 'warm', NOW)).toBeNull()
+  while (host.held > 0) await nextTurn()
+  expect(sent).toMatchObject([{ id: 3 }, { id: 1 }, { id: 2 }, PONG, { id: 4 }])
+})
+
+test('messages that wait at a close: are served, except those of a process that was replaced', () => {
+  const processes = ['a', 'b', 'c']
+  const { host, storage, sent } = hostOf(acknowledge, new ColdStorage(IDENTITY), (peer) => String(processes[peer]))
+  storage.diskReads.spend(5)
+  for (const peer of [1, 2]) host.receive({ ...READ, id: peer }, peer, NOW, peer)
+  processes[1] = 'successor'
+  host.close()
+  expect(sent).toMatchObject([{ id: 2 }])
+})
+
+test('a message with 40 cold keys: they are loaded over several turns, before the replica gets it', async () => {
+  const { host, storage, sent } = hostOf(acknowledge, new ColdStorage(IDENTITY))
+  const keys = Array.from({ length: 40 }, (_, n) => `k${n}`)
+  host.receive({ kind: 'read-keys', id: 1, round: 0, keyspace: 1, keys }, 7, NOW)
+  while (sent.length === 0) {
+    const before = storage.cached.size
+    await nextTurn()
+    expect(storage.cached.size - before).toBeLessThanOrEqual(5)
+  }
+  expect(storage.cached.size).toBe(41)
 })

@@ -86,6 +86,8 @@ export interface AntiEntropyOwner {
   readonly recovery: Pick<Recovery, 'sessionEnded' | 'withholdsRecords'>
   /** The keys that have changed here, for peers that return. */
   readonly changes: ChangeLog
+  /** As in `Records`. */
+  readonly diskReads?: { readonly isSpent: boolean } | undefined
   /** Merges a received record if it passes the checks of a write. Returns the reason if it was refused. */
   readonly merge: (write: RecordWrite, now: Now, step: Step) => Refusal | undefined
 }
@@ -711,30 +713,28 @@ export class AntiEntropy {
     step.lookups.push({ id, lookup, keyspaces })
   }
 
-  /** Merges only a batch while clients are being served, so that no call waits for all records. */
+  /**
+   * Merges only a batch while clients are being served or the disk is slow, so that no call waits for all records. It merges
+   * one record for each key, since writes of this step become visible only after it.
+   */
   #mergeSome(
     writes: readonly RecordWrite[],
     now: Now,
     step: Step,
   ): { readonly rest: readonly RecordWrite[]; readonly refusal: Refusal | undefined } {
     const count = this.#isServing(now.monoMs) ? MERGES_MAX : writes.length
-    return { refusal: this.#merge(writes.slice(0, count), now, step), rest: writes.slice(count) }
-  }
-
-  /**
-   * Merges one record for each key, since writes of this step become visible only after it. Returns the reason
-   * if one was refused.
-   */
-  #merge(writes: readonly RecordWrite[], now: Now, step: Step): Refusal | undefined {
     const seen = new Set<string>()
     let refusal: Refusal | undefined
-    for (const write of writes) {
+    let taken = 0
+    for (const write of writes.slice(0, count)) {
+      if (taken > 0 && this.#owner.diskReads?.isSpent === true) break
+      taken++
       const name = `${write.keyspace}/${write.key}`
       if (seen.has(name)) continue
       seen.add(name)
       refusal = this.#owner.merge(write, now, step) ?? refusal
     }
-    return refusal
+    return { refusal, rest: writes.slice(taken) }
   }
 
   /** Whether both replicas hold common partitions. A replica without any keyspace asks every peer for definitions. */

@@ -183,6 +183,7 @@ export class Leftovers {
     const page: RecordWrite[] = []
     for (let count = 0, sizeBytes = 0; count < OFFERED_MAX && sizeBytes < PAGE_BYTES; count++) {
       if (names.at(-1)?.keyspace !== keyspace) break
+      if (count > 0 && this.#config.records.diskReads?.isSpent === true) break
       const write = this.#leftover(names.pop() as Name)
       if (write === undefined) continue
       page.push(write)
@@ -257,12 +258,17 @@ export class Leftovers {
     this.#hasWarned = tally.waiting > 0 && (this.#hasWarned || isStuck)
   }
 
-  /** Records of unknown keyspaces are kept. Those of hints are delivered by the handoff, unless this member leaves. */
+  /** Whether the key has only other replicas. Records of unknown keyspaces are kept. */
+  hasMoved({ keyspace, key }: Name): boolean {
+    const { index, definitions, placements } = this.#config
+    const definition = definitions.get(keyspace)
+    return definition !== undefined && !isIn(placements.of(definition).holdersOf(partitionOf(key)), index)
+  }
+
+  /** The records of hints are delivered by the handoff, unless this member leaves. */
   #isLeftover(name: Name): boolean {
-    const { index, membership, definitions, placements, hints } = this.#config
-    const definition = definitions.get(name.keyspace)
-    if (definition === undefined || isIn(placements.of(definition).holdersOf(partitionOf(name.key)), index))
-      return false
+    const { membership, hints } = this.#config
+    if (!this.hasMoved(name)) return false
     return this.#isOutIn(membership.layout) || !hints.has(name)
   }
 

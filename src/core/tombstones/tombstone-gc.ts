@@ -194,6 +194,13 @@ export class TombstoneGc {
     return this.#grace
   }
 
+  /** Whether the walk has work to do on this record. */
+  isDue({ keyspace, key, record }: RecordWrite): boolean {
+    const { steadyMs } = this.#grace
+    if (this.#visitAtMs(record) > steadyMs) return this.#trimAtMs(record) <= steadyMs
+    return this.#isFirst(keyspace, partitionOf(key))
+  }
+
   /** When the first replica has to look at a record. A register's value is deleted as soon as it has expired. */
   #visitAtMs(record: StoredRecord): number {
     const isValue = record.kind === 'register' && record.state.value !== null

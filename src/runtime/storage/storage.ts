@@ -133,7 +133,19 @@ interface RecordsInPlace {
   rewriteInPlace(record: number, written: ByteWriter): void
 }
 
+/** The share of a turn of the event loop for which `read` may wait for a disk. The caller keeps to it (read-queue.ts). */
+export interface DiskReads {
+  /** While this is true, the fast path serves only records that are in memory. */
+  readonly isSpent: boolean
+  /** Set by the caller, and called when a new share begins. */
+  onRenewed: (() => void) | undefined
+  /** Whether `read` would answer from memory. */
+  readonly isCached: (keyspace: number, key: string) => boolean
+}
+
 export interface Storage {
+  /** Omitted if all records are in memory. */
+  readonly diskReads?: DiskReads
   readonly encoded: EncodedRecords
   readonly identity: StorageIdentity
   /** Whether `commit` reaches a disk. */

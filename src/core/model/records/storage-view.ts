@@ -12,6 +12,8 @@ export interface Records {
    * the value.
    */
   readStamp?(keyspace: number, key: string): Stamp | undefined
+  /** Once reads have blocked the host for long enough, work on many keys leaves the rest to a later step. */
+  readonly diskReads?: { readonly isSpent: boolean }
   /** Whether writes wait for a disk. False if omitted. */
   readonly durable?: boolean
   /** Whether the last result of `read` is not on disk yet. */

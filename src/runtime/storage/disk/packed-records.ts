@@ -10,7 +10,7 @@ export interface PackedRecordsParts {
   readonly table: RecordTable
   readonly commits: GroupCommit<number, LogBatch>
   readonly deadRuns: EncodedRecords['deadRuns']
-  /** Loads a key from disk, unless the table has it. Throws for a corrupt record. */
+  /** Loads a key from disk, unless the turn has no time left for that. Throws for a corrupt record. */
   readonly load: (keyspace: number, key: string) => void
   /** Called when a key gets its first record. */
   readonly added: (keyspace: number, key: string) => void
@@ -102,7 +102,7 @@ export class PackedRecords implements EncodedRecords {
     return entry
   }
 
-  /** The entry for the key of a request, loaded from disk if needed. `undefined` if it is corrupt, or the table has no room. */
+  /** The entry for the key of a request, loaded from disk if needed. `undefined` if it is corrupt, or there is no room or time. */
   #loaded(id: number, request: EncodedRequest): number | undefined {
     const entry = this.#table.keysOf(id).index.findEncoded(request)
     if (entry !== undefined) return entry
