@@ -1,7 +1,7 @@
 /** The replica's fast path and the general one: the same answers, records and hash trees, whatever the frame holds. */
 import { cpSync } from 'node:fs'
 import fc from 'fast-check'
-import { expect, test, vi } from 'vitest'
+import { beforeEach, expect, test, vi } from 'vitest'
 import { HashTrees } from '../../src/core/model/hash-tree/hash-tree.ts'
 import { Random } from '../../src/core/base/random.ts'
 import {
@@ -36,6 +36,7 @@ import type { Storage } from '../../src/runtime/storage/storage.ts'
 import type { Link } from '../../src/runtime/transport/transport.ts'
 import { committed } from '../contract/storage-model.ts'
 import { holdsAsync } from '../property.ts'
+import { ReadBudget } from '../../src/runtime/storage/disk/read-budget.ts'
 import { newDirectory, openIn } from './storage/level-directories.ts'
 import { actorOf } from '../../src/core/model/records/actor.ts'
 import { numbersRecord } from '../../src/core/model/records/own-records.ts'
@@ -486,6 +487,12 @@ async function compare(
   for (const { storage } of [one, other]) await storage.close()
   return one.quick
 }
+
+// The paths are compared frame by frame, so the speed of the disk must not decide in which turn a request is served.
+beforeEach(() => {
+  const spend = vi.spyOn(ReadBudget.prototype, 'spend').mockReturnValue()
+  return () => spend.mockRestore()
+})
 
 test.for([
   ['in memory', inMemory, 300, 150],

@@ -1,5 +1,6 @@
 /** More data than LevelDB keeps open, and more writes than it can compact. */
 import { readFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ClassicLevel } from 'classic-level'
 import { expect, onTestFinished, test, vi } from 'vitest'
@@ -50,4 +51,17 @@ test('level 0 fills: each table from the sixth doubles the pause of a write, up 
     await committed(storage)
   }
   expect(vi.mocked(sleep).mock.calls.map(([ms]) => Math.round(Number(ms)))).toEqual([8, 16, 32, 500])
+})
+
+test('a scan that ends with a large value: has LevelDB run an aborted read, which frees its copy', async () => {
+  const directory = await newDirectory()
+  const first = await openIn(directory)
+  first.stage({ keyspace: KEYSPACE, key: 'a', record: lww(1, 'x'.repeat(100_000)) })
+  await first.close()
+  const storage = await openIn(directory)
+  const binding = createRequire(import.meta.url)('classic-level/binding.js') as { iterator_nextv(): Promise<unknown> }
+  const reads = vi.spyOn(binding, 'iterator_nextv')
+  onTestFinished(() => reads.mockRestore())
+  expect((await storage.scan(range())).entries).toHaveLength(1)
+  expect(reads.mock.settledResults.at(-1)).toMatchObject({ value: { code: 'LEVEL_ABORTED' } })
 })

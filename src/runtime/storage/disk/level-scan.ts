@@ -29,6 +29,13 @@ export interface ScanSources {
 const ROWS_MIN = 64
 const ROWS_MAX = 512
 const READ_BYTES_MAX = 1024 * 1024
+/** A smaller read is left to the garbage collector. */
+const FREED_BYTES_MIN = 64 * 1024
+
+/** The method behind `nextv`, from abstract-level's API for implementations. It also runs after an abort. */
+interface AbortableIterator extends Iterator<Database, Buffer, Buffer> {
+  _nextv(size: number): Promise<unknown>
+}
 
 export async function scanLevel(range: ScanRange, sources: ScanSources): Promise<StoragePage> {
   const rows = new Rows(range, sources)
@@ -112,6 +119,8 @@ class Rows {
   hasEnded = false
   readonly #iterator: Iterator<Database, Buffer, Buffer>
   #rows: readonly [Buffer, Buffer][] = []
+  #lastRead: readonly [Buffer, Buffer][] = []
+  readonly #abort = new AbortController()
   #at = 0
 
   constructor(range: ScanRange, { database, prefix }: ScanSources) {
@@ -119,6 +128,7 @@ class Rows {
       gte: diskKey(prefix, startOf(range)),
       lt: upperBound(prefix, range.prefix),
       highWaterMarkBytes: Math.min(range.sizeBytesMax, READ_BYTES_MAX),
+      signal: this.#abort.signal,
     })
   }
 
@@ -129,6 +139,7 @@ class Rows {
   async more(count: number): Promise<readonly [Buffer, Buffer] | undefined> {
     this.#rows = await this.#iterator.nextv(count)
     this.hasEnded = this.#rows.length === 0
+    if (!this.hasEnded) this.#lastRead = this.#rows
     this.#moveTo(0)
     return this.peek()
   }
@@ -144,6 +155,21 @@ class Rows {
   }
 
   async close(): Promise<void> {
+    // An aborted read rejects.
+    await this.#freeLastRead().catch(() => {})
     await this.#iterator.close()
+  }
+
+  /**
+   * A closed iterator keeps a native copy of its last read until a full garbage collection, which a scan of large values hardly
+   * causes: over 1 GB for a scan of 2 GB. An aborted read frees the copy. The seek lets an iterator read that has reached its end.
+   */
+  async #freeLastRead(): Promise<void> {
+    const last = this.#lastRead.at(-1)
+    const sizeBytes = this.#lastRead.reduce((sum, row) => sum + row[1].length, 0)
+    if (last === undefined || sizeBytes < FREED_BYTES_MIN) return
+    this.#iterator.seek(last[0])
+    this.#abort.abort()
+    await (this.#iterator as AbortableIterator)['_nextv'](1)
   }
 }

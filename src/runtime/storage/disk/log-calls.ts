@@ -38,7 +38,11 @@ export async function acquireLogCalls(): Promise<LogCalls> {
     syncFolder: async (folder) => {
       if (process.platform === 'win32') return
       const descriptor = await threads.run(['open', folder, constants.O_RDONLY])
-      await threads.run(['fsync', descriptor]).finally(() => threads.run(['close', descriptor]))
+      try {
+        await threads.run(['fsync', descriptor])
+      } finally {
+        await threads.run(['close', descriptor])
+      }
     },
     release: () => threads.release(),
   }
