@@ -7,6 +7,7 @@ import type { ReplicatedMap } from '../api/maps/map.ts'
 import { invalid } from '../core/base/errors.ts'
 import { ttlOf, setItems } from './set-items.ts'
 import { throwRepeatable } from '../api/calls/call-errors.ts'
+import { emitWarning } from '../runtime/system/log-output.ts'
 
 export interface KeyvItem {
   readonly key: string
@@ -110,7 +111,7 @@ export class KeyvQuorate {
     if (all.size > 1)
       throw invalid(`the namespaces ${[...all].join(' and ')} would share the keys of ${name}: ${OWN_MAP}`)
     if (!namespaces.has(name))
-      process.emitWarning(
+      emitWarning(
         `Keyv cannot clear ${name}, whose keys lack the prefix of their namespace: ${OWN_MAP}`,
         'QuorateWarning',
       )

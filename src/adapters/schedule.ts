@@ -11,6 +11,7 @@ import { reportUncaught } from '../runtime/system/uncaught-errors.ts'
 import { Runner, type Plan, type Settled } from './schedule/runner.ts'
 import { at, every, type DueTimes } from './schedule/timetable.ts'
 import type { CpKeyspace } from '../api/keyspaces/cp-keyspace.ts'
+import { emitWarning } from '../runtime/system/log-output.ts'
 
 export type { DueTimes } from './schedule/timetable.ts'
 
@@ -161,7 +162,7 @@ async function run(job: (run: ScheduledRun) => unknown, { due, lock, failed }: R
 }
 
 function warn(error: unknown): void {
-  process.emitWarning(errorFrom(error), 'QuorateWarning')
+  emitWarning(errorFrom(error), 'QuorateWarning')
 }
 
 /** Does not keep the process running: links of the store do. */

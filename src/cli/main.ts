@@ -57,6 +57,7 @@ async function run(args: readonly string[], output: Output): Promise<void> {
     return output.print({ help: text }, text)
   }
   const command = await commandOf(name)
+  if (command.outlivesReader !== true) process.stdout.on('error', () => process.exit())
   const input = new Input(command, rest)
   if (input.flag('help')) return output.print({ help: helpOf(command) }, helpOf(command))
   for (const { message, isMisspelt } of isSupervised() ? [] : unknownVariables(environment(), input.asFlags)) {
@@ -83,7 +84,10 @@ async function main(): Promise<void> {
   const { stdout, stderr } = process
   const output = new Output({ json, stdout, stderr })
   // The reader of the output, such as `head`, may close it early.
-  stdout.on('error', (error: NodeJS.ErrnoException) => process.exit(error.code === 'EPIPE' ? 0 : 1))
+  stdout.on('error', (error: NodeJS.ErrnoException) => {
+    if (error.code !== 'EPIPE') process.exitCode ||= 1
+  })
+  stderr.on('error', () => {})
   try {
     await run(args, output)
   } catch (error) {

@@ -7,6 +7,7 @@ import { reportUncaught } from '../../runtime/system/uncaught-errors.ts'
 import { log, logNotice, logRecords, type Logger } from '../../runtime/telemetry/log.ts'
 import { Telemetry } from '../../runtime/telemetry/telemetry.ts'
 import { bound, inBackground } from '../../runtime/async-context.ts'
+import { emitWarning } from '../../runtime/system/log-output.ts'
 
 type Observer = (notice: Notice) => void
 
@@ -103,6 +104,6 @@ export function warn(
   { message, code }: QuorateError,
   { id, logger }: { id: string; logger?: Logger | undefined },
 ): void {
-  if (logger === undefined) process.emitWarning(message, { type: 'QuorateWarning', code })
+  if (logger === undefined) emitWarning(message, { type: 'QuorateWarning', code })
   else log(logger, 'error', `quorate ${id}: ${message}`)
 }

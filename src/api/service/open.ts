@@ -35,6 +35,7 @@ import {
 import { closeOnSignals, forget, remember, runningAt, type Running } from './running-stores.ts'
 import { Settings, unusedVariables, variableOf } from './settings.ts'
 import { opening } from '../node/opening.ts'
+import { toStderr } from '../../runtime/system/log-output.ts'
 
 type AllOptions = Partial<NodeOptions & FleetOptions & Pick<ClientOptions, 'replicas'>>
 
@@ -77,7 +78,6 @@ const OF_REPLICAS = [
 const SETTING_NAMES: Readonly<Record<string, string>> = { dataDir: 'data', peers: 'peer' }
 /** These options differ between evaluations of a module. */
 const NOT_COMPARED: ReadonlySet<string> = new Set(['server', 'logger', 'signal', 'onFatal', 'onWaiting', 'dataDir'])
-const toStderr = (line: string): void => void process.stderr.write(`${line}\n`)
 const TO_STDERR: Logger = { info: () => {}, warn: toStderr, error: toStderr }
 
 /**

@@ -7,6 +7,7 @@ import { syncBuiltinESMExports } from 'node:module'
 import { constants } from 'node:os'
 import { log, type Logger } from '../../runtime/telemetry/log.ts'
 import type { Store } from '../node/store.ts'
+import { toStderr } from '../../runtime/system/log-output.ts'
 
 export interface Running {
   /** The comparable options as text, by name. */
@@ -164,5 +165,5 @@ function signalExitListeners(): number {
 
 function warnOfOpenStores(): void {
   if (![...shared().stores.values()].some(({ isInFleet }) => isInFleet)) return
-  process.stderr.write('quorate: the process ends without leaving its fleet. Await store.close() on shutdown\n')
+  toStderr('quorate: the process ends without leaving its fleet. Await store.close() on shutdown')
 }

@@ -33,6 +33,7 @@ ${CLIENT_NOTES}`,
     'quorate alter carts --read 1 --write 3',
     'quorate alter seats --phase2 1 --json',
   ],
+  outlivesReader: true,
   run: async (input, output) => {
     const name = input.positional(0)
     const options = optionsIn(input)

@@ -42,6 +42,7 @@ ${CLIENT_NOTES}`,
     'quorate members --remove d',
     'quorate members --replace c --process c-2 --url ws://127.0.0.1:7109',
   ],
+  outlivesReader: true,
   run: (input, output) => {
     const changes = (['set', 'add', 'remove', 'replace'] as const).filter((name) => input.text(name) !== undefined)
     const [change, more] = changes

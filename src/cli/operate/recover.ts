@@ -51,6 +51,7 @@ ${CLIENT_NOTES}`,
     'quorate recover left.gz --data ./b',
     'quorate recover left.gz --data ./b --data ./d --json',
   ],
+  outlivesReader: true,
   run: (input, output) => {
     if (input.texts('set-aside').length > 0) return recoverSetAside(recoverCommand, input, output)
     const file = input.optional(0)

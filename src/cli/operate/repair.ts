@@ -29,6 +29,7 @@ export const repairCommand: Command = {
 example because a replica cannot be reached; records that were transferred stay.
 ${HTTP_CLIENT_NOTE} "write *".`,
   examples: ['quorate repair', 'quorate repair --json', 'quorate repair --http http://127.0.0.1:7201'],
+  outlivesReader: true,
   run: runRepair,
 }
 

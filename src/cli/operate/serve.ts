@@ -60,6 +60,7 @@ Each option overrides a variable: QUORATE_HEARTBEAT_MS for --heartbeat-ms. Put c
     'quorate serve --cluster shop --discover shop:7101 --size 3 --wait --http 7201',
   ],
   refusesMisspelt: true,
+  outlivesReader: true,
   run: serve,
 }
 

@@ -25,6 +25,7 @@ export const startCommand: Command = {
 and so on. A replica that exits is restarted. Ctrl-C stops all of them and keeps the data; a second Ctrl-C does not wait.
 With --json every event is a line of JSON.`,
   examples: ['quorate start', 'quorate start --replicas 5 --data /tmp/five --port 7300'],
+  outlivesReader: true,
   run: start,
 }
 

@@ -27,6 +27,8 @@ export interface Syntax {
 export interface Command extends Syntax {
   /** Whether a misspelt variable stops it. Other commands warn. */
   readonly refusesMisspelt?: true
+  /** Whether its output only reports on its work, which therefore goes on without a reader. Other commands end with their reader. */
+  readonly outlivesReader?: true
   readonly run: (input: Input, output: Output) => Promise<void>
 }
 

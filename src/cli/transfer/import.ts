@@ -44,6 +44,7 @@ ${CLIENT_NOTES}`,
     'etcdctl get --prefix "" -w json | quorate import config -',
     'cat data/*.json.gz | quorate import books - --key Id',
   ],
+  outlivesReader: true,
   run: async (input, output) => {
     const options = readOptionsOf(input)
     await withClient(input, (client) => importInto(client, { input, output, options }))

@@ -38,6 +38,7 @@ The next tokens of all locks and leaders are higher than those in the backup. Wh
 for those that --lock and --group name.
 ${CLIENT_NOTES}`,
   examples: ['quorate restore monday.gz', 'quorate restore monday.gz --lock nightly --group scheduler'],
+  outlivesReader: true,
   run: async (input, output) => {
     const file = input.positional(0)
     const used = input.number('token', { min: 1, max: GENERATION_AHEAD_MAX - 1 }) ?? 0

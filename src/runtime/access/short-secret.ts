@@ -2,6 +2,7 @@
  * A short secret can be guessed from one recorded handshake. A short cluster secret only causes a warning, since
  * existing clusters use them.
  */
+import { emitWarning } from '../system/log-output.ts'
 
 export const SECRET_LENGTH_MIN = 16
 
@@ -19,5 +20,5 @@ export function warnOfShortSecret(secret: unknown): void {
   const warning = secretWarning(secret)
   if (warning === undefined || hasWarned) return
   hasWarned = true
-  process.emitWarning(warning, 'QuorateWarning')
+  emitWarning(warning, 'QuorateWarning')
 }

@@ -2,6 +2,7 @@
 import { QuorateError } from '../../core/base/errors.ts'
 import type { Violation } from '../../core/base/invariant.ts'
 import { errorFrom } from '../../core/base/shape.ts'
+import { emitWarning } from './log-output.ts'
 
 /**
  * Rethrows an exception of an application's listener as an uncaught one, as Node does for diagnostics channels. So the
@@ -29,11 +30,8 @@ export class UnexpectedErrors {
     if (nowMs - this.#warnedAtMs < WARN_EVERY_MS) return
     this.#warnedAtMs = nowMs
     const { stack, message } = errorFrom(thrown)
-    process.emitWarning(
-      `an unexpected error was caught, and the input that caused it was dropped: ${stack ?? message}`,
-      {
-        type: 'QuorateWarning',
-      },
-    )
+    emitWarning(`an unexpected error was caught, and the input that caused it was dropped: ${stack ?? message}`, {
+      type: 'QuorateWarning',
+    })
   }
 }

@@ -1,9 +1,9 @@
 /** Notices as lines of a log: for the `logger` of a store, and for `quorate serve`. */
 import { invalid } from '../../core/base/errors.ts'
 import { redact } from '../../core/base/redact.ts'
-import { shown } from '../../core/base/shape.ts'
+import { errorFrom, isThenable, shown } from '../../core/base/shape.ts'
 import type { Notice, RecordsLog } from '../../core/protocol/notice.ts'
-import { reportUncaught } from '../system/uncaught-errors.ts'
+import { emitWarning, guardOutput } from '../system/log-output.ts'
 
 /** The destination of a store's log lines. `console`, pino and winston fit. */
 export interface Logger {
@@ -26,12 +26,25 @@ export function checkLogger(logger: unknown): void {
   throw invalid(`logger is ${shown(logger)}: give an object with info, warn and error, such as console`)
 }
 
-/** An exception from the logger is reported as uncaught, like one from an observer. */
+const failedLoggers = new WeakSet<Logger>()
+
+/** A logger that throws or rejects loses the line. Its first failure becomes a process warning. */
 export function log(logger: Logger | undefined, level: LogLevel, line: string): void {
+  if (logger === undefined) return
+  const failed = (error: unknown): void => {
+    if (failedLoggers.has(logger)) return
+    failedLoggers.add(logger)
+    emitWarning(
+      redact(`the logger failed (${errorFrom(error).message}), and may lose more lines than this one: ${line}`),
+      'QuorateWarning',
+    )
+  }
+  guardOutput()
   try {
-    logger?.[level](redact(line))
+    const result: unknown = logger[level](redact(line))
+    if (isThenable(result)) result.then(undefined, failed)
   } catch (error) {
-    reportUncaught(error)
+    failed(error)
   }
 }
 

@@ -16,6 +16,7 @@ import { closeSync, constants, fstatSync, openSync } from 'node:fs'
 import { createConnection, createServer } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
 import { canLockByOpening, lockAddress, O_EXLOCK } from '../../system/file-lock.ts'
+import { emitWarning } from '../../system/log-output.ts'
 
 export interface DirectoryLock {
   /** Call it once the database is closed. */
@@ -96,7 +97,7 @@ async function lockByOpening(directory: string): Promise<DirectoryLock | 'locked
 
 /** A sandbox may forbid such sockets, and a file system such locks. The directory can still be opened then. */
 function warn(directory: string, { message }: Error): void {
-  process.emitWarning(
+  emitWarning(
     `The data directory ${directory} is guarded by LevelDB's lock alone (${message}). ` +
       'Do not open or copy it from this process while a node uses it.',
   )
