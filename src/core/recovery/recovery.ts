@@ -141,6 +141,10 @@ export class Recovery {
     this.announceToAll()
   }
 
+  get bootCounter(): number {
+    return this.#self.bootCounter
+  }
+
   /** Whether the layout records this incarnation. A process with that layout ignores answers of earlier ones. */
   get isRecorded(): boolean {
     const { membership, index, boot } = this.#config

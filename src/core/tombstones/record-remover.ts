@@ -28,12 +28,15 @@ export interface RemoverParts {
   readonly dots: ErasedDots
   /** Whether the keyspace was dropped, and its records are being erased. */
   readonly isErasing: (keyspace: number) => boolean
+  /** Called before records leave that have other replicas (quiet-time.ts). */
+  readonly beforeMove?: (step: Step) => void
   readonly apply: (change: RecordChange, before: StoredRecord, step: Step) => void
 }
 
-export function removerOf({ floor, dots, isErasing, apply }: RemoverParts): Remove {
+export function removerOf({ floor, dots, isErasing, beforeMove, apply }: RemoverParts): Remove {
   return (given, cause, step) => {
     const records = cause === 'dropped' ? given : given.filter(({ keyspace }) => !isErasing(keyspace))
+    if (cause === 'moved' && records.length > 0) beforeMove?.(step)
     if (cause === 'collected') floor.raise(records, step)
     if (cause !== 'dropped') dots.raise(records, { hasMoved: cause === 'moved' }, step)
     for (const { keyspace, key, record } of records) apply({ keyspace, key, record: undefined }, record, step)

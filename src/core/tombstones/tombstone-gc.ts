@@ -34,9 +34,10 @@ import type { Remove } from './record-remover.ts'
 import { Sweep } from './sweep.ts'
 import type { Address, Now, Step } from '../protocol/step.ts'
 import { awaitsDebtor } from '../model/membership/owed-writes.ts'
+import { QuietTime, type QuietTimeConfig } from './quiet-time.ts'
 
 /** The dependencies of tombstone garbage collection on its replica. */
-export interface TombstoneGcOwner {
+export interface TombstoneGcOwner extends Pick<QuietTimeConfig, 'own' | 'recovery'> {
   readonly index: number
   /** Differs between runs of the process, so that request ids are not reused. */
   readonly run: number
@@ -77,6 +78,7 @@ const ROUNDS = 2 ** 23
 const FOUND_MAX = 128
 
 export class TombstoneGc {
+  readonly quietTime: QuietTime
   readonly #owner: TombstoneGcOwner
   readonly #grace: GracePeriod
   readonly #sweep: Sweep
@@ -91,8 +93,9 @@ export class TombstoneGc {
 
   constructor(owner: TombstoneGcOwner) {
     this.#owner = owner
-    const { index, definitions, options } = owner
+    const { index, definitions, options, own, recovery } = owner
     this.#grace = new GracePeriod(options)
+    this.quietTime = new QuietTime({ own, recovery, holdMs: this.#grace.holdMs, heartbeatMs: options.heartbeatMs })
     this.#sweep = new Sweep(definitions, INTERVAL * options.horizonMs)
     this.#expired = new ExpiredRegisters({ index, definitions, read: (keyspace, key) => this.#read(keyspace, key) })
   }
@@ -103,6 +106,13 @@ export class TombstoneGc {
 
   get #isOff(): boolean {
     return this.#owner.options.horizonMs === 0
+  }
+
+  /** Whether this member may be asked about keys of which it is no replica. */
+  get #mayBeOther(): boolean {
+    const { definitions, membership } = this.#owner
+    for (const definition of definitions.values()) if (asksOthers(definition, membership)) return true
+    return false
   }
 
   /** Keys have moved. Answers so far came from the old replicas, and this replica may now be first for other keys. */
@@ -142,6 +152,7 @@ export class TombstoneGc {
     if (this.#isOff) return
     const nowMs = now.monoMs
     const { steadyMs, holdMs } = this.#observe(now)
+    if (this.#mayBeOther && !this.#owner.isFull()) this.quietTime.tick(nowMs, step)
     if (this.#round !== undefined && nowMs >= this.#round.endsAtMs) this.#close(this.#round, step)
     if (this.#sweep.begins({ nowMs, steadyMs, firstMs: holdMs })) {
       // The deletion of an expired register is a late change, and too many of them would make all keys wait.
@@ -165,7 +176,7 @@ export class TombstoneGc {
     if (peer < 0 || peer === this.#owner.index || this.#isOff) return
     this.#observe(now)
     if (question.kind === 'collect') return void this.#erase(question.entries, step)
-    const heldMs = question.entries.map((entry) => Math.floor(this.#heldMs(entry, step)))
+    const heldMs = question.entries.map((entry) => Math.floor(this.#heldMs(entry, now.monoMs, step)))
     const agreed = question.entries.filter((_, at) => (heldMs[at] as number) >= this.#grace.holdMs)
     this.#noteAgreement(agreed, step)
     step.send(from, { kind: 'agreed', id: question.id, heldMs })
@@ -262,8 +273,9 @@ export class TombstoneGc {
     if (awaitsDebtor(layout, { keyspace, wallMs: this.#grace.steadyMs })) return undefined
     const list = placements.of(definition).listOf(key).replicas
     const replicas = list.filter((replica) => replica !== index)
-    const hasOthers = definition.sloppy === true || definition.revised?.hadHints === true || !hasFirstPlacement(layout)
-    const others = hasOthers ? presentIn(layout).filter((member) => !list.includes(member)) : []
+    const others = asksOthers(definition, membership)
+      ? presentIn(layout).filter((member) => !list.includes(member))
+      : []
     if (![...replicas, ...others].every((peer) => usable(peer, nowMs))) return undefined
     return { keyspace, key, digest: digestOf(record), replicas, others, heldMs }
   }
@@ -334,7 +346,7 @@ export class TombstoneGc {
    * The time for which this member has held the tombstone (or nothing, if it is not a replica of the key); -1 if it
    * holds something else.
    */
-  #heldMs(entry: HeldKey, step: Step): number {
+  #heldMs(entry: HeldKey, nowMs: number, step: Step): number {
     const { keyspace, key, digest } = entry
     const { definitions, membership, placements, index, foundLeftover } = this.#owner
     const definition = definitions.get(keyspace)
@@ -349,7 +361,7 @@ export class TombstoneGc {
     if (placements.of(definition).listOf(key).replicas.includes(index))
       return record === undefined ? -1 : this.#tombstoneHeldMs(entry, record)
     if (digest !== 0) return -1
-    if (record === undefined) return this.#grace.quietMs(keyspace, key)
+    if (record === undefined) return Math.max(this.#grace.quietMs(keyspace, key), this.quietTime.confirmedMs(nowMs))
     // The leftover can have a write that the tombstone has not seen.
     foundLeftover({ keyspace, key }, step)
     return -1
@@ -370,4 +382,9 @@ export class TombstoneGc {
     const definition = definitions.get(keyspace)
     return definition !== undefined && placements.of(definition).listAt(partition).replicas[0] === index
   }
+}
+
+/** Whether a member that is no replica of a key can have a hint or a leftover of it. */
+function asksOthers({ sloppy, revised }: KeyspaceDefinition, { layout }: Membership): boolean {
+  return sloppy === true || revised?.hadHints === true || !hasFirstPlacement(layout)
 }

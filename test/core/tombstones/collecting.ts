@@ -81,8 +81,8 @@ export class Cluster {
     return this
   }
 
-  restart(index: number): void {
-    this.hosts[index]?.restart(this.#settingOf(index, 2))
+  restart(index: number, run = 2): void {
+    this.hosts[index]?.restart(this.#settingOf(index, run))
   }
 
   now(index: number): Now {

@@ -336,6 +336,84 @@ describe('who agrees', () => {
   })
 })
 
+describe('a member that is no replica of the key, and restarts', () => {
+  /** The tombstone is due, and only lost questions have kept it. */
+  function due(keyspace = CARTS, atFirst?: (cluster: Cluster) => void): Cluster {
+    const cluster = new Cluster(moved(added(bootstrapped('abc'), 'd'), { holders: [0, 1, 2, 3] })).register().meet()
+    cluster.lost.add('agree')
+    atFirst?.(cluster)
+    cluster.put(DELETED, LIST.replicas, keyspace)
+    cluster.wait(2 * HORIZON_MS)
+    return cluster
+  }
+
+  function restart(cluster: Cluster, run = 2): void {
+    cluster.restart(OTHER, run)
+    cluster.lost.delete('agree')
+    cluster.act(OTHER, (replica, now, step) => replica.tick(now, step))
+    cluster.wait(HOLD_MS / 2)
+  }
+
+  test('without a copy: holds nothing up', () => {
+    const cluster = due()
+    restart(cluster)
+    expect(cluster.held()).toEqual(GONE)
+  })
+
+  test.for(['hint', 'leftover'])(
+    'just after it has erased a %s: keeps the delete until that copy is too old, over several runs',
+    (copy) => {
+      const keyspace = copy === 'hint' ? LOOSE : CARTS
+      const where = { id: 1, round: 0, keyspace, key: 'k' }
+      const write = { kind: 'write', ...where, record: PUT, repairs: true } as const
+      const cluster = due(keyspace, (early) =>
+        early.ask(OTHER, { ...write, ...(copy === 'hint' && { owner: THIRD }), asOf: early.clock(OTHER) }),
+      )
+      expect(cluster.stored[OTHER]?.has(`${keyspace} k`)).toBe(true)
+      cluster.act(OTHER, (replica, now, step) => {
+        if (copy === 'hint')
+          replica.receive({ kind: 'drop-hint', ...where, owner: THIRD, digest: undefined }, OTHER, now, step)
+        else replica.offers?.leftovers.add(where, step)
+      })
+      cluster.wait(150)
+      expect(cluster.stored[OTHER]?.has(`${keyspace} k`)).toBe(false)
+      const repair = { ...write, asOf: cluster.clock(THIRD) }
+      restart(cluster)
+      expect(cluster.held(keyspace)).toEqual(THERE)
+      for (const run of [3, 4, 5]) restart(cluster, run)
+      expect(cluster.ask(THIRD, repair)).toMatchObject([{ kind: 'refused', code: 'too-old' }])
+      expect(cluster.held(keyspace)).toEqual(GONE)
+    },
+  )
+
+  test('with a copy that it cannot pass on: keeps the delete', () => {
+    const cluster = due()
+    cluster.put(PUT, [OTHER])
+    cluster.lost.add('offer')
+    for (const run of [2, 3, 4, 5]) restart(cluster, run)
+    expect(cluster.held()).toEqual(THERE)
+  })
+
+  test.for<[string, (cluster: Cluster, stored: Map<string, StoredRecord>) => unknown]>([
+    ['on data that may be an older copy', (cluster) => cluster.lost.add('announced')],
+    ['without its quiet time, as when its data was set aside', (_, stored) => stored.delete('0 /quiet')],
+    [
+      'after a run of 0.4.0, which has only raised the boot counter',
+      (_, stored) => {
+        const self = stored.get('0 /self') as LwwRecord
+        stored.set('0 /self', { ...self, at: self.at + 1 })
+      },
+    ],
+  ])('%s: waits anew', ([, prepare]) => {
+    const cluster = due()
+    prepare(cluster, cluster.stored[OTHER] as Map<string, StoredRecord>)
+    restart(cluster)
+    expect(cluster.held()).toEqual(THERE)
+    cluster.wait(HOLD_MS)
+    expect(cluster.held()).toEqual(GONE)
+  })
+})
+
 test('replaced writes of a value: are dropped once their retries have run out, which are then too late', () => {
   const cluster = new Cluster().register()
   const record = { ...PUT, replaced: [stampOf(WALL_MS) + 1, 77, 1] }
