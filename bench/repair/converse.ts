@@ -5,7 +5,7 @@ import { membershipOf } from '../../src/core/model/membership/membership.ts'
 import { AntiEntropySession, SessionStep, type SessionProgress } from '../../src/core/anti-entropy/session.ts'
 import { SESSION_LIMITS, SessionResponder } from '../../src/core/anti-entropy/session-responder.ts'
 import { CopyWindow } from '../../src/core/peers/copy-window.ts'
-import { lookUpIn } from '../../src/core/model/hash-tree/record-lookup.ts'
+import { lookUpIn, type Lookup } from '../../src/core/model/hash-tree/record-lookup.ts'
 import { SharedPartitions } from '../../src/core/anti-entropy/shared-partitions.ts'
 import type { VastReplica } from './vast-replica.ts'
 
@@ -51,7 +51,7 @@ export function converse(
     } else if (question !== undefined) {
       const plan = responder.plan(question, 0)
       for (const write of plan.merges) b.merge(write)
-      const answer = plan.kind === 'ready' ? plan.answer : plan.answerWith(lookUpIn(b, plan.lookup))
+      const answer = plan.kind === 'ready' ? plan.answer : plan.answerWith(lookUpIn(b, plan.lookup as Lookup))
       exchange.answered(answer, 0, step)
     } else {
       throw new Error('the session waits for nothing')

@@ -41,6 +41,7 @@ import type { MessageAge } from '../tombstones/message-age.ts'
 import type { Capability } from '../protocol/features.ts'
 import type { Address, LookupEffect, Now, Step } from '../protocol/step.ts'
 import type { Refusal } from '../protocol/refusal.ts'
+import { recentChanges, type BusySource, type ReadRecord } from './busy-keys.ts'
 
 /** The dependencies of anti-entropy on the host. */
 export interface AntiEntropySetting {
@@ -88,6 +89,7 @@ export interface AntiEntropyOwner {
   readonly changes: ChangeLog
   /** As in `Records`. */
   readonly diskReads?: { readonly isSpent: boolean } | undefined
+  readonly read: ReadRecord
   /** Merges a received record if it passes the checks of a write. Returns the reason if it was refused. */
   readonly merge: (write: RecordWrite, now: Now, step: Step) => Refusal | undefined
 }
@@ -199,14 +201,11 @@ export class AntiEntropy {
   readonly #leaving = new Map<number, KeyspaceDefinition>()
 
   constructor(setting: AntiEntropySetting, owner: AntiEntropyOwner) {
-    const { index, membership, options, definitions } = owner
+    const { index, membership, options, read } = owner
     const { random, usable, hashTrees = (copiesOf) => new HashTrees(copiesOf) } = setting
     this.#setting = setting
     this.#owner = owner
-    this.#hashTrees = hashTrees((keyspace) => {
-      const definition = definitions.get(keyspace) ?? this.#leaving.get(keyspace)
-      return definition && treeNumberOf(definition, membership)
-    })
+    this.#hashTrees = hashTrees(this.#copiesOf)
     this.#maintenance = new TreeMaintenance(this.#hashTrees)
     this.#rebuildTrees()
     this.#sharing = new SharedPartitions(membership, index)
@@ -216,10 +215,23 @@ export class AntiEntropy {
       sharing: this.#sharing,
       limits: SESSION_LIMITS,
       definitionsHash,
+      read,
     })
     const peers = membership.members.map((_, peer) => peer).filter((peer) => peer !== index)
     this.#schedule = new SessionSchedule({ peers, periodMs: options.exchangeMs, random, usable })
     this.#missed = this.#missedWrites(owner.changes)
+  }
+
+  readonly #copiesOf = (keyspace: number): number | undefined => {
+    const definition = this.#owner.definitions.get(keyspace) ?? this.#leaving.get(keyspace)
+    return definition && treeNumberOf(definition, this.#owner.membership)
+  }
+
+  /** A storage in memory lists a leaf at no cost, and keeps no change log. */
+  #busyKeysFor(peer: number): BusySource | undefined {
+    if (this.#setting.keepsChanges !== true || this.#setting.supports?.(peer, 'busy-keys') === false) return undefined
+    const { changes, read } = this.#owner
+    return { changed: () => recentChanges(changes, this.#missed.recentSince, this.#copiesOf), read }
   }
 
   #missedWrites(log: ChangeLog): MissedWrites {
@@ -389,7 +401,8 @@ export class AntiEntropy {
     const { from, peer } = asker
     const isTooOld = question.kind === 'transfer' && this.#owner.messageAge.isTooOld(question.asOf, now)
     const hasAll = this.#isReady && !this.#owner.recovery.withholdsRecords
-    const isReady = hasAll || (question.kind === 'transfer' && question.wanted.length === 0)
+    const isReady =
+      hasAll || (question.kind === 'transfer' && question.wanted.length === 0 && question.busy === undefined)
     if (peer < 0 || peer === this.#owner.index || !isReady || isTooOld || this.#isRedundant(question, peer)) {
       step.send(from, { kind: 'declined', id: question.id })
       return
@@ -419,7 +432,7 @@ export class AntiEntropy {
    */
   #isRedundant(question: SessionRequest, peer: number): boolean {
     if (question.kind !== 'transfer') return false
-    if (question.wanted.length > 0) return this.#missed.sentBytesTo(peer) >= COPY_BYTES
+    if (question.wanted.length > 0 || question.busy !== undefined) return this.#missed.sentBytesTo(peer) >= COPY_BYTES
     return this.#isFetching && this.#searching.delete(peer)
   }
 
@@ -585,6 +598,7 @@ export class AntiEntropy {
       attemptsMax: ATTEMPTS_MAX,
       asOf: (sinceMs, nowMs) => this.#setting.asOf(peer, sinceMs, nowMs),
       ageMsMax: this.#owner.messageAge.ageMsMax,
+      busy: this.#busyKeysFor(peer),
       isServing: (nowMs) => this.#isServing(nowMs),
       pace: (sizeBytes, nowMs) => this.#pace(sizeBytes, nowMs) + this.#yieldMs(peer),
     })
@@ -700,7 +714,8 @@ export class AntiEntropy {
     step.wakeAt = Math.min(step.wakeAt, now.monoMs)
   }
 
-  #lookUp(lookup: Lookup, step: Step, onFound: LookupCallback): void {
+  #lookUp(lookup: Lookup | NamedLookup, step: Step, onFound: LookupCallback): void {
+    if (lookup.kind === 'named') return this.#request(lookup, step, onFound)
     const keyspaces = [...this.#owner.definitions]
       .filter(([, definition]) => treeNumberOf(definition, this.#owner.membership) === lookup.copies)
       .map(([keyspace]) => keyspace)

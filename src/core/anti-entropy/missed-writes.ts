@@ -138,6 +138,11 @@ export class MissedWrites {
     return this.#isPeerAway || this.#pushes.size > 0
   }
 
+  /** The position in the log after which changes may still be on their way to a reachable peer. */
+  get recentSince(): number {
+    return this.#marks[0]?.position ?? 0
+  }
+
   /** Whether a push to this peer is in progress. A session would only find the records already on their way. */
   isBringing(peer: number): boolean {
     return this.#pushes.has(peer)
@@ -204,7 +209,7 @@ export class MissedWrites {
 
   #lost(peer: number): void {
     const { last } = this.#host.log
-    const before = this.#marks[0]?.position ?? 0
+    const before = this.recentSince
     const { batches = [], reading = [], offers = [], spans = [] } = this.#pushes.get(peer) ?? {}
     const begun = [...batches, ...reading, ...offers].map(({ span }) => span)
     const left = unionOf([...begun, ...spans], before)

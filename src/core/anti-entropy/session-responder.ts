@@ -29,8 +29,9 @@ import type {
   SessionRequest,
   Transfer,
 } from '../model/hash-tree/session-message.ts'
-import type { Found, FoundHashes, Lookup } from '../model/hash-tree/record-lookup.ts'
+import type { Found, FoundHashes, Lookup, NamedLookup } from '../model/hash-tree/record-lookup.ts'
 import type { SharedPartitions } from './shared-partitions.ts'
+import { treeWithout, type ReadRecord, type TreeView } from './busy-keys.ts'
 
 export interface SessionLimits {
   /** The approximate size of the largest message. A single record may exceed it. */
@@ -63,7 +64,7 @@ export type AnswerPlan =
   | {
       readonly kind: 'lookup'
       readonly merges: readonly RecordWrite[]
-      readonly lookup: Lookup
+      readonly lookup: Lookup | NamedLookup
       readonly answerWith: (found: Found) => SessionAnswer
     }
 
@@ -73,6 +74,8 @@ export interface ResponderConfig {
   readonly limits: SessionLimits
   /** The hash of the confirmed definitions. */
   readonly definitionsHash: () => number
+  /** Reads busy keys. Without it they count as absent, and are found as differences. */
+  readonly read?: ReadRecord
 }
 
 const NONE: readonly RecordWrite[] = []
@@ -82,8 +85,10 @@ export class SessionResponder {
   readonly #sharing: SharedPartitions
   readonly #limits: SessionLimits
   readonly #definitionsHash: () => number
+  readonly #read: ReadRecord | undefined
 
-  constructor({ hashTrees, sharing, limits, definitionsHash }: ResponderConfig) {
+  constructor({ hashTrees, sharing, limits, definitionsHash, read }: ResponderConfig) {
+    this.#read = read
     this.#hashTrees = hashTrees
     this.#sharing = sharing
     this.#limits = limits
@@ -121,6 +126,10 @@ export class SessionResponder {
 
   #descend(question: Descend): AnswerPlan {
     const tree = this.#hashTrees.treeOf(question.copies)
+    const digests = question.busy?.map((name) =>
+      digestOf(this.#hashTrees.holds(name.keyspace, question) ? this.#read?.(name) : undefined),
+    )
+    const view = treeWithout(tree, question.busy ?? [], digests ?? [])
     const nodesMax = nodesIn(this.#limits)
     const nodes: number[] = []
     const hashes: number[] = []
@@ -129,7 +138,7 @@ export class SessionResponder {
     for (const node of question.nodes) {
       // Leaves room for all children of the node.
       if (done > 0 && nodes.length + ranges.length + CHILDREN > nodesMax) break
-      for (const child of childrenThatDiffer(tree, node, {
+      for (const child of childrenThatDiffer(view, node, {
         hashes: question.hashes,
         at: CHILDREN * done,
         salt: question.id,
@@ -138,39 +147,47 @@ export class SessionResponder {
           ranges.push(rangeOf(child))
         } else {
           nodes.push(child)
-          for (const sum of tree.childSums(child)) hashes.push(shortHash(sum, question.id))
+          for (const sum of view.childSums(child)) hashes.push(shortHash(sum, question.id))
         }
       }
       done++
     }
-    return this.#list(question, { nodes, hashes, ranges, done })
+    return this.#list(question, { nodes, hashes, ranges, done, ...(digests && { digests }) })
   }
 
   #list({ id, copies }: Descend | List, draft: Draft): AnswerPlan {
-    const { nodes, hashes, ranges, done } = draft
-    if (ranges.length === 0) return ready({ kind: 'differing', id, nodes, hashes, lists: [], left: [], done })
+    const { ranges, ...known } = draft
+    if (ranges.length === 0) return ready({ kind: 'differing', id, ...known, lists: [], left: [] })
     return {
       kind: 'lookup',
       merges: NONE,
       lookup: { kind: 'digests', copies, ranges, entriesMax: this.#limits.entriesMax, salt: id },
       answerWith: (found): Differing => {
         const { lists } = found as FoundHashes
-        return { kind: 'differing', id, nodes, hashes, lists, left: beyond(ranges, lists), done }
+        return { kind: 'differing', id, ...known, lists, left: beyond(ranges, lists) }
       },
     }
   }
 
-  #transfer({ id, copies, offered, wanted, skip }: Transfer): AnswerPlan {
+  #transfer({ id, copies, offered, wanted, skip, busy }: Transfer): AnswerPlan {
     const merges = offered.filter(({ keyspace }) => this.#hashTrees.holds(keyspace, { copies }))
-    if (wanted.length === 0) return { ...ready({ kind: 'transferred', id, records: NONE, done: 0, skip: 0 }), merges }
+    const { sizeBytesMax } = this.#limits
+    if (wanted.length === 0 && busy === undefined)
+      return { ...ready({ kind: 'transferred', id, records: NONE, done: 0, skip: 0 }), merges }
     return {
       kind: 'lookup',
       merges,
-      lookup: { kind: 'records', copies, places: wanted, skip, sizeBytesMax: this.#limits.sizeBytesMax },
+      lookup:
+        busy === undefined
+          ? { kind: 'records', copies, places: wanted, skip, sizeBytesMax }
+          : { kind: 'named', names: busy, sizeBytesMax },
       answerWith: (found): SessionAnswer => {
         if (found.kind !== 'records') return { kind: 'declined', id }
         const known = new Map(offered.map((write) => [nameOf(write), digestOf(write.record)]))
-        const records = found.records.filter((write) => known.get(nameOf(write)) !== digestOf(write.record))
+        const records = found.records.filter(
+          (write) =>
+            this.#hashTrees.holds(write.keyspace, { copies }) && known.get(nameOf(write)) !== digestOf(write.record),
+        )
         return { kind: 'transferred', id, records, done: found.done, skip: found.skip }
       },
     }
@@ -182,6 +199,7 @@ interface Draft {
   readonly hashes: readonly number[]
   readonly ranges: readonly PositionRange[]
   readonly done: number
+  readonly digests?: readonly number[]
 }
 
 /**
@@ -189,7 +207,7 @@ interface Draft {
  * then listed.
  */
 export function childrenThatDiffer(
-  tree: HashTree,
+  tree: TreeView,
   node: number,
   theirs: { readonly hashes: readonly number[]; readonly at: number; readonly salt: number },
 ): number[] {

@@ -5,7 +5,8 @@
  * The session compares the root hashes, then descends the hash tree (Merkle tree) where they differ, two levels per round
  * trip. Small subtrees are listed. At each hash position that differs, this side sends its records and requests the
  * peer's. It has as many requests in flight as its window allows. The search runs only so far ahead of the transfers
- * that they do not wait for it, so memory does not grow with the difference.
+ * that they do not wait for it, so memory does not grow with the difference. Busy keys take no part in the search, and
+ * those that differ are transferred by name after it (busy-keys.ts).
  *
  * An unanswered request is repeated unchanged; requests are idempotent. Writes continue on both sides meanwhile. They
  * can cause an unnecessary transfer, or leave a key to the next session, but never undo a merge.
@@ -37,6 +38,7 @@ import type { Found, FoundHashes, FoundRecords, Lookup } from '../model/hash-tre
 import type { SharedPartitions } from './shared-partitions.ts'
 import { OpenRequests, type RequestTiming } from './open-requests.ts'
 import { TransferQueue, type Batch } from './transfer-queue.ts'
+import { BusyKeys, type BusySource } from './busy-keys.ts'
 
 /**
  * `done`: no more differences were found. `silent`: the peer did not answer. `declined`: the peer refused.
@@ -89,6 +91,8 @@ export interface SessionConfig extends RequestTiming {
   readonly ageMsMax: number
   /** Whether clients are being served. Never, by default. */
   readonly isServing?: (nowMs: number) => boolean
+  /** Omitted if no key is compared by name. */
+  readonly busy?: BusySource | undefined
 }
 
 interface Pending<Of> {
@@ -136,6 +140,7 @@ export class AntiEntropySession {
   readonly #ranges: Pending<PositionRange>[] = []
   readonly #lists: Listed[] = []
   readonly #transfers = new TransferQueue()
+  readonly #busy: BusyKeys
   readonly #open: OpenRequests
   /** What the current lookup is for: to be compared with lists of the peer, or to be offered. */
   #comparing: Listed | undefined = undefined
@@ -153,6 +158,7 @@ export class AntiEntropySession {
 
   constructor(config: SessionConfig) {
     this.#config = config
+    this.#busy = new BusyKeys(config.busy)
     this.#open = new OpenRequests(config)
     this.#shared = (copies) => config.sharing.of(copies, { peer: config.peer })
   }
@@ -248,7 +254,12 @@ export class AntiEntropySession {
   /** Without open requests and a lookup, it is true unless all work is done. */
   get #canBegin(): boolean {
     if (this.#isLookingUp || !this.#open.hasRoom) return false
-    return this.#transfers.length + this.#lists.length > 0 || this.#maySearch
+    return this.#transfers.length + this.#lists.length > 0 || this.#maySearch || this.#hasOnlyBusyKeys
+  }
+
+  get #hasOnlyBusyKeys(): boolean {
+    const searching = this.#nodes.length + this.#ranges.length + this.#searches + this.#lists.length
+    return searching + this.#transfers.length === 0 && this.#busy.hasDiffering
   }
 
   /** Whether the transfers of the next two round trips need more positions than are queued, and than so many searches may find. */
@@ -268,7 +279,16 @@ export class AntiEntropySession {
     } else if (this.#maySearch) {
       this.#searches++
       this.#open.add(this.#nextSearch(nowMs), { answerBytes: ENTRY_BYTES * this.#config.limits.entriesMax, nowMs })
-    } else this.#transfer(nowMs, step)
+    } else if (this.#hasOnlyBusyKeys) this.#transferBusyKeys(nowMs)
+    else this.#transfer(nowMs, step)
+  }
+
+  #transferBusyKeys(nowMs: number): void {
+    const { limits, window, nextId, asOf } = this.#config
+    const keys = this.#busy.take(Math.min(limits.sizeBytesMax, window.messageBytes))
+    const question = { kind: 'transfer', id: nextId(), ...keys, wanted: [], skip: 0, asOf: asOf(nowMs, nowMs) } as const
+    this.progress.offered += keys.offered.length
+    this.#open.add(question, { answerBytes: messageSizeBytes(question), nowMs })
   }
 
   get #maySearch(): boolean {
@@ -286,9 +306,9 @@ export class AntiEntropySession {
     const { copies, all } = lastOf(this.#nodes, countMax, (node) =>
       isServing && node === partitionNode(rangeOf(node).partition) ? ROOT_NODES : 1,
     )
-    const tree = hashTrees.treeOf(copies)
-    const hashes = all.flatMap((node) => tree.childSums(node).map((sum) => shortHash(sum, id)))
-    return { kind: 'descend', id, copies, nodes: all, hashes }
+    const { names, view } = this.#busy.ask(hashTrees.treeOf(copies), { copies, nodes: all })
+    const hashes = all.flatMap((node) => view.childSums(node).map((sum) => shortHash(sum, id)))
+    return { kind: 'descend', id, copies, nodes: all, hashes, ...(names.length > 0 && { busy: names }) }
   }
 
   #transfer(nowMs: number, step: SessionStep): void {
@@ -339,12 +359,12 @@ export class AntiEntropySession {
     }
   }
 
-  #differing({ id, nodes, hashes, lists, left, done }: Differing, question: SessionRequest): void {
+  #differing({ id, nodes, hashes, lists, left, done, digests }: Differing, question: SessionRequest): void {
     if (question.kind !== 'descend' && question.kind !== 'list') return
     const { copies } = question
     this.#searches--
     if (question.kind === 'list') this.#listed(lists)
-    const tree = this.#config.hashTrees.treeOf(copies)
+    const tree = this.#busy.answered(this.#config.hashTrees.treeOf(copies), question, digests)
     if (question.kind === 'descend') {
       for (const node of question.nodes.slice(done)) this.#nodes.push({ copies, of: node })
     }
@@ -374,6 +394,7 @@ export class AntiEntropySession {
       const their = lists[i]
       if (their === undefined) break
       this.progress.differing += this.#transfers.compare(copies, own, their)
+      this.#busy.listed(copies, own)
       if (own.to < their.to) rest.push(after(their, own.to))
     }
     this.#foundPerSearch = this.progress.differing - before
@@ -382,7 +403,11 @@ export class AntiEntropySession {
 
   #transferred({ records, done, skip }: Transferred, question: SessionRequest, step: SessionStep): void {
     if (question.kind !== 'transfer') return
-    const { copies, wanted } = question
+    const { copies, wanted, busy } = question
+    if (busy !== undefined) {
+      this.progress.differing += done
+      this.#busy.again(copies, busy.slice(done))
+    }
     if (wanted.length > 0) this.#wantedBytes.set(copies, averaged(this.#wantedBytes.get(copies), { records, done }))
     step.merges = records.filter(({ keyspace }) => this.#config.hashTrees.holds(keyspace, { copies }))
     this.progress.received += records.length

@@ -32,6 +32,7 @@ const CAPABILITIES = {
   'collection-progress': '0.5.0',
   segments: '0.5.0',
   'omitted-echoes': '0.5.0',
+  'busy-keys': '0.5.0',
 } as const
 
 export type Capability = keyof typeof CAPABILITIES

@@ -35,6 +35,7 @@ import { Sweep } from './sweep.ts'
 import type { Address, Now, Step } from '../protocol/step.ts'
 import { awaitsDebtor } from '../model/membership/owed-writes.ts'
 import { QuietTime, type QuietTimeConfig } from './quiet-time.ts'
+import { readIntact } from '../model/records/storage-view.ts'
 
 /** The dependencies of tombstone garbage collection on its replica. */
 export interface TombstoneGcOwner extends Pick<QuietTimeConfig, 'own' | 'recovery'> {
@@ -367,14 +368,8 @@ export class TombstoneGc {
     return -1
   }
 
-  /** A damaged record counts as missing, so that it does not block the others. */
   #read(keyspace: number, key: string): StoredRecord | undefined {
-    try {
-      return this.#owner.read(keyspace, key)
-    } catch (error) {
-      if (!(error instanceof QuorateError)) throw error
-      return undefined
-    }
+    return readIntact(this.#owner, keyspace, key)
   }
 
   #isFirst(keyspace: number, partition: number): boolean {

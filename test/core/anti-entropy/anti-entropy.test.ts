@@ -44,6 +44,7 @@ class Bench {
         messageAge: new MessageAge(1, { horizonMs: 0, heartbeatMs: 1_000 }),
         recovery: { sessionEnded: () => {}, withholdsRecords: false },
         changes: new ChangeLog(),
+        read: () => undefined,
         merge: (write) => void this.merged.push(write),
       },
     )

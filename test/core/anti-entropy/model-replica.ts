@@ -11,13 +11,14 @@ import {
   HashTrees,
   hashPositionOf,
   type HashChange,
+  type KeyName,
   type PositionRange,
 } from '../../../src/core/model/hash-tree/hash-tree.ts'
 import { AntiEntropySession, SessionStep, type SessionOutcome } from '../../../src/core/anti-entropy/session.ts'
 import type { SessionAnswer, SessionRequest } from '../../../src/core/model/hash-tree/session-message.ts'
 import { SessionResponder, type SessionLimits } from '../../../src/core/anti-entropy/session-responder.ts'
 import { CopyWindow } from '../../../src/core/peers/copy-window.ts'
-import { lookUpIn, type Found, type RecordIndex } from '../../../src/core/model/hash-tree/record-lookup.ts'
+import { lookUpIn, takeNamed, type Found, type RecordIndex } from '../../../src/core/model/hash-tree/record-lookup.ts'
 import { SharedPartitions } from '../../../src/core/anti-entropy/shared-partitions.ts'
 
 /** A keyspace of `siblings` with 3 copies, one of `lww` with 2, and what is the replica's own. */
@@ -55,6 +56,9 @@ export class ModelReplica implements RecordIndex {
     this.#upkeep(this.hashTrees, { keyspace, key, before: digestOf(before), after: digestOf(after) })
   }
 
+  readonly read = ({ keyspace, key }: KeyName): StoredRecord | undefined =>
+    this.records.get(`${keyspace}/${key}`)?.record
+
   walk(copies: number, range: PositionRange, visit: (position: number, write: RecordWrite) => boolean): void {
     const { partition, from, to } = range
     const found = [...this.records.values()]
@@ -83,6 +87,8 @@ export interface Talk {
   readonly meanwhile?: () => void
   readonly pace?: (sizeBytes: number, nowMs: number) => number
   readonly isServing?: boolean
+  /** The keys that have changed lately at the initiator. */
+  readonly busy?: readonly KeyName[]
 }
 
 export interface Said {
@@ -100,12 +106,13 @@ let ids = 0
 
 /** One exchange from beginning to end, over a link that loses, doubles and reorders. */
 export function talk({ asks, answers, indexes: [self, peer], limits, ...how }: Talk): Said {
-  const { network, meanwhile, pace, isServing = false } = how
+  const { network, meanwhile, pace, isServing = false, busy = [] } = how
   const responder = new SessionResponder({
     hashTrees: answers.hashTrees,
     sharing: new SharedPartitions(MEMBERSHIP, peer),
     limits,
     definitionsHash: () => 0,
+    read: answers.read,
   })
   const exchange = new AntiEntropySession({
     hashTrees: asks.hashTrees,
@@ -119,6 +126,10 @@ export function talk({ asks, answers, indexes: [self, peer], limits, ...how }: T
     window: new CopyWindow(),
     timeoutMs: 100,
     attemptsMax: 40,
+    busy: {
+      changed: () => busy.map((name) => ({ ...name, copies: copiesOf(name.keyspace) as number })),
+      read: asks.read,
+    },
     isServing: () => isServing,
     pace: pace ?? ((_, nowMs) => nowMs),
   })
@@ -175,7 +186,11 @@ export function answerOf(
 ): SessionAnswer {
   const plan = responder.plan(question, from)
   for (const write of plan.merges) replica.merge(write)
-  return plan.kind === 'ready' ? plan.answer : plan.answerWith(lookUpIn(replica, plan.lookup))
+  if (plan.kind === 'ready') return plan.answer
+  const { lookup } = plan
+  return plan.answerWith(
+    lookup.kind === 'named' ? takeNamed(lookup, lookup.names.map(replica.read)) : lookUpIn(replica, lookup),
+  )
 }
 
 function isAnswer(message: Message): message is SessionAnswer {

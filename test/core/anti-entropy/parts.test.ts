@@ -41,6 +41,7 @@ class Replica {
         messageAge: new MessageAge(1, { horizonMs: 0, heartbeatMs: 1_000 }),
         recovery: { sessionEnded: () => {}, withholdsRecords: false },
         changes: new ChangeLog(),
+        read: () => undefined,
         merge: (write) => {
           this.#merged++
           this.exchange.maintenance.note(write, this.records.get(write.key)?.record)

@@ -340,6 +340,18 @@ export const KNOWN_BYTES: readonly (readonly [WireMessage, string])[] = [
     { kind: 'transferred', id: 1, records: [{ ...KEY, record: REGISTER }], done: 2, skip: 3 },
     '28 000000000000f03f 0100 0000000000000040 01006b 04 0000000000001440 0000000000001840 0000000000001c40 0000000000000840 0000000000001040 0000000000001440 0300 0000000000001840 0000000000001c40 000000000000f03f 0200 0000000000002040 0000000000002240 01 02000000aabb 0200 03000000',
   ],
+  [
+    { kind: 'descend', id: 1, copies: 3, nodes: [], hashes: [], busy: [KEY] },
+    'a5 000000000000f03f 03 0000 0100 0000000000000040 01006b',
+  ],
+  [
+    { kind: 'differing', id: 1, nodes: [], hashes: [], lists: [], left: [], done: 7, digests: [2] },
+    'a6 000000000000f03f 0000 0000 0000 0700 0100 0000000000000040',
+  ],
+  [
+    { kind: 'transfer', id: 1, copies: 3, offered: [], wanted: [], skip: 0, asOf: 7, busy: [KEY] },
+    'a7 000000000000f03f 03 0000 0000 00000000 0000000000001c40 0100 0000000000000040 01006b',
+  ],
   [{ kind: 'declined', id: 1 }, '2a 000000000000f03f'],
   [
     { kind: 'agree', id: 1, entries: [{ ...KEY, digest: 4 }] },

@@ -40,6 +40,11 @@ export function addHashes(a: number, b: number): number {
   return sum >= MODULUS ? sum - MODULUS : sum
 }
 
+/** The hash of a set of records without a part of them. */
+export function withoutHash(sum: number, part: number): number {
+  return addHashes(sum, MODULUS - part)
+}
+
 /**
  * The 32-bit form in which hashes travel below the root. It depends on the id of the request, so two different hashes
  * that look equal in one message (a chance of 2^-32) differ in the next.

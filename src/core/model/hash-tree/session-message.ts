@@ -11,7 +11,7 @@
  * not detected, and costs as much as a real difference.
  */
 import type { RecordWrite, StoredRecord, Version } from '../records/record.ts'
-import { CHILDREN, type PositionRange, firstChild, isNode, hashPositionOf, rangeOf } from './hash-tree.ts'
+import { CHILDREN, type KeyName, type PositionRange, firstChild, isNode, hashPositionOf, rangeOf } from './hash-tree.ts'
 
 /** All records of a range as pairs `position, hash`, in ascending order. Leaf hashes at the same position are added. */
 export interface RangeList extends PositionRange {
@@ -48,6 +48,8 @@ export interface Descend extends Numbered {
   readonly nodes: readonly number[]
   /** The hashes of the children of each node, node after node. */
   readonly hashes: readonly number[]
+  /** Keys that the hashes of this request and of its answer leave out (anti-entropy/busy-keys.ts). */
+  readonly busy?: readonly KeyName[]
 }
 
 /** Asks for the records in these ranges. */
@@ -70,6 +72,8 @@ export interface Differing extends Numbered {
   readonly left: readonly PositionRange[]
   /** The number of requested nodes that this answer covers. */
   readonly done: number
+  /** The digest of each busy key of the request. */
+  readonly digests?: readonly number[]
 }
 
 /** Record transfer in both directions: merge the offered records, and send those at the wanted hash positions. */
@@ -83,13 +87,15 @@ export interface Transfer extends Numbered {
   readonly skip: number
   /** The receiver's clock, as reported before the offered records were read. Old records are refused. */
   readonly asOf: number
+  /** Keys that are wanted by name, in place of hash positions. */
+  readonly busy?: readonly KeyName[]
 }
 
 /** The offered records are durable. Contains the wanted records, except those that equal an offered one. */
 export interface Transferred extends Numbered {
   readonly kind: 'transferred'
   readonly records: readonly RecordWrite[]
-  /** The number of complete wanted positions, and of records covered at the next one. */
+  /** The number of complete wanted positions or keys, and of records covered at the next one. */
   readonly done: number
   readonly skip: number
 }
@@ -101,6 +107,9 @@ export interface Declined extends Numbered {
 
 export type SessionRequest = Compare | Descend | List | Transfer
 export type SessionAnswer = Compared | Differing | Transferred | Declined
+
+/** The most busy keys in one request. Both replicas read their records without yielding. */
+export const BUSY_MAX = 32
 
 /** Kind and id. */
 const HEAD = 1 + 8
@@ -121,24 +130,30 @@ export function messageSizeBytes(message: SessionRequest | SessionAnswer): numbe
     case 'compared':
       return totalOf(message.trees, ({ hashes }) => 1 + COUNT + SHORT_HASH * hashes.length, HEAD + DIGEST + 1)
     case 'descend':
-      return HEAD + 1 + COUNT + message.nodes.length * (NODE + CHILDREN * SHORT_HASH)
+      return HEAD + 1 + COUNT + message.nodes.length * (NODE + CHILDREN * SHORT_HASH) + busySizeBytes(message)
     case 'list':
       return HEAD + 1 + COUNT + RANGE * message.ranges.length
     case 'differing': {
       const nodes = HEAD + COUNT + message.nodes.length * (NODE + CHILDREN * SHORT_HASH)
       const lists = totalOf(message.lists, ({ entries }) => RANGE + COUNT + (ENTRY * entries.length) / 2, COUNT)
-      return nodes + lists + COUNT + RANGE * message.left.length + COUNT
+      const digests = message.digests === undefined ? 0 : COUNT + DIGEST * message.digests.length
+      return nodes + lists + COUNT + RANGE * message.left.length + COUNT + digests
     }
     case 'transfer':
       return (
         totalOf(message.offered, recordSizeBytes, HEAD + 1 + 2 * COUNT + 4 + 8) +
-        (HASH_POSITION * message.wanted.length) / 2
+        (HASH_POSITION * message.wanted.length) / 2 +
+        busySizeBytes(message)
       )
     case 'transferred':
       return totalOf(message.records, recordSizeBytes, HEAD + 2 * COUNT + 4)
     case 'declined':
       return HEAD
   }
+}
+
+function busySizeBytes({ busy }: Descend | Transfer): number {
+  return busy === undefined ? 0 : totalOf(busy, ({ key }) => 8 + 2 + utf8Bytes(key), COUNT)
 }
 
 function totalOf<Of>(list: readonly Of[], size: (of: Of) => number, first: number): number {
@@ -196,13 +211,13 @@ export function isSoundRequest(question: SessionRequest, shared: Shared): boolea
         question.roots.every(({ sum }) => isWhole(sum))
       )
     case 'descend':
-      return areNodes(question, new Set(shared(question.copies)))
+      return areNodes(question, new Set(shared(question.copies))) && areBusyKeys(question, shared)
     case 'list': {
       const partitions = new Set(shared(question.copies))
       return question.ranges.length <= LISTED_MAX && question.ranges.every((range) => isRange(range, partitions))
     }
     case 'transfer':
-      return isSoundTransfer(question, new Set(shared(question.copies)))
+      return isSoundTransfer(question, new Set(shared(question.copies))) && areBusyKeys(question, shared)
   }
 }
 
@@ -217,6 +232,10 @@ export function isSoundAnswer(answer: SessionAnswer, question: SessionRequest, s
     case 'declined':
       return true
   }
+}
+
+function areBusyKeys({ busy = [], copies }: Descend | Transfer, shared: Shared): boolean {
+  return busy.length <= BUSY_MAX && busy.every((name) => shared(copies).includes(hashPositionOf(name).partition))
 }
 
 function isWhole(number: number): boolean {
@@ -257,7 +276,7 @@ function isSoundDiffering(answer: Differing, question: SessionRequest, shared: S
   if (question.kind === 'descend') {
     const { nodes } = question
     if (!areNodes(answer, new Set(shared(question.copies))) || !isWhole(done) || done > nodes.length) return false
-    if (done === 0 && nodes.length > 0) return false
+    if ((done === 0 && nodes.length > 0) || answer.digests?.length !== question.busy?.length) return false
     const parents = new Set(nodes)
     if (!answer.nodes.every((node) => parents.has(Math.floor(node / CHILDREN)))) return false
     asked = nodes.map(rangeOf)
@@ -302,7 +321,12 @@ function isInOrder({ from, to, entries }: RangeList): boolean {
 }
 
 /** Only records of wanted positions are accepted, and each answer has to cover at least one more record or position. */
-function isSoundTraded({ records, done, skip }: Transferred, { wanted, skip: before }: Transfer): boolean {
+function isSoundTraded({ records, done, skip }: Transferred, { wanted, skip: before, busy }: Transfer): boolean {
+  if (busy !== undefined) {
+    const isNamed = ({ keyspace, key }: KeyName): boolean =>
+      busy.some((name) => name.keyspace === keyspace && name.key === key)
+    return done > 0 && done <= busy.length && records.every(isNamed)
+  }
   const positions = wanted.length / 2
   if (!isWhole(done) || done > positions || !isWhole(skip)) return false
   if (positions > 0 && done === 0 && skip <= before) return false

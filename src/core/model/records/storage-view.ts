@@ -3,6 +3,7 @@
  */
 import type { Stamp } from './lww-record.ts'
 import type { StoredRecord } from './record.ts'
+import { QuorateError } from '../../base/errors.ts'
 
 /** Includes writes that are not on disk yet. */
 export interface Records {
@@ -20,4 +21,14 @@ export interface Records {
   readonly touchedStaged?: boolean
   /** Whether the disk is too full for further writes. */
   readonly full?: boolean
+}
+
+/** For background work, in which a damaged record counts as missing, so that it does not block the others. */
+export function readIntact(records: Pick<Records, 'read'>, keyspace: number, key: string): StoredRecord | undefined {
+  try {
+    return records.read(keyspace, key)
+  } catch (error) {
+    if (!(error instanceof QuorateError)) throw error
+    return undefined
+  }
 }
