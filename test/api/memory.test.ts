@@ -11,6 +11,13 @@ const collect = runInNewContext('gc') as () => void
 const cluster = sharedCluster({ timeoutMs: 60_000 })
 const KEYS = 50
 
+async function heapUsed(): Promise<number> {
+  // Two turns, so that what waits for the end of one is gone.
+  for (let i = 0; i < 2; i++) await new Promise((resolve) => setImmediate(resolve))
+  collect()
+  return process.memoryUsage().heapUsed
+}
+
 test('20,000 calls of every kind after a warm-up: leave nothing behind', async () => {
   const { store } = cluster()
   const siblings = freshKeyspace<string>(store)
@@ -30,13 +37,6 @@ test('20,000 calls of every kind after a warm-up: leave nothing behind', async (
     }
   }
 
-  async function heapUsed(): Promise<number> {
-    // Two turns, so that what waits for the end of one is gone.
-    for (let i = 0; i < 2; i++) await new Promise((resolve) => setImmediate(resolve))
-    collect()
-    return process.memoryUsage().heapUsed
-  }
-
   await calls(40)
   const before = await heapUsed()
   await calls(70)
@@ -45,4 +45,30 @@ test('20,000 calls of every kind after a warm-up: leave nothing behind', async (
   expect((after - before) / 2 ** 20).toBeLessThan(1.5)
   expect(store.status().inFlight).toBe(0)
   expect(cluster().node('a').status()).toMatchObject({ inFlight: 0, held: 0 })
+})
+
+test('keys that are cut from large strings: keep none of those alive', async () => {
+  const node = cluster().node('a')
+  const ap = node.map('cut').with(node.session())
+  const cp = node.map('cut-cp', { mode: 'cp' })
+  const counters = node.map('cut-counters', { type: 'counter' })
+  const led = cluster().ids.map((id) => cluster().node(id).map('cut-led', { mode: 'cp', leader: true }))
+  async function use(key: string): Promise<void> {
+    await Promise.all(led.map((map) => map.set(key, 1)))
+    for (const map of [ap, cp, cp]) await map.set(key, 1)
+    for (const map of [ap, cp]) await map.get(key, { maxStaleMs: 100 })
+    await counters.add(key, 1)
+    await node.withLock(key, () => {})
+  }
+  await use('first')
+  const before = await heapUsed()
+  for (let at = 0; at < 30; at++) await use(Buffer.alloc(500_000, `${at}-`).toString().slice(0, 32))
+  // The strings have 15 MB.
+  expect(((await heapUsed()) - before) / 1e6).toBeLessThan(5)
+})
+
+test('a map with one key: takes less than 100 kB, with its three replicas', async () => {
+  const before = await heapUsed()
+  for (let at = 0; at < 30; at++) await cluster().store.map(`small-${at}`).set('k', 1)
+  expect(((await heapUsed()) - before) / 30).toBeLessThan(100_000)
 })

@@ -11,6 +11,7 @@ import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
 import { covers, joinContexts, type CausalContext } from '../../core/model/records/causal-context.ts'
 import { contextToken, parseContextToken } from './context-token.ts'
+import { ownText } from '../../core/base/own-text.ts'
 
 const KEYS_MAX = 10_000
 const ID_BYTES = 6
@@ -63,7 +64,7 @@ export class Session {
     if (before === context) return
     if (before === undefined) this.#keys++
     const isAll = before === undefined || covers(context, before)
-    contexts.set(key, isAll ? context : joinContexts(before, context))
+    contexts.set(before === undefined ? ownText(key) : key, isAll ? context : joinContexts(before, context))
   }
 
   /** Throws `QUORATE_LIMIT` before a call whose key the session has no room for. */

@@ -19,6 +19,7 @@ import { onAbort } from '../../runtime/system/abort-signals.ts'
 import { cursorText, parseCursor, type Cursor } from './watch-cursor.ts'
 import { versionOf, type Feed, type WatchedRead, type Sink } from './watch-feed.ts'
 import type { Receipt } from '../../core/requests/receipt.ts'
+import { ownText } from '../../core/base/own-text.ts'
 
 /** Options of `watch`. */
 export interface WatchOptions {
@@ -176,10 +177,10 @@ class Watcher<Entry> implements Sink {
     this.#signals = signal === undefined ? [stop] : [signal, stop]
     this.#remembers = remembers
     this.#range = checked(() => {
-      if (key === undefined) return { prefix: rangeOf({ prefix }, config.limits).prefix, isKey: false }
+      if (key === undefined) return { prefix: ownText(rangeOf({ prefix }, config.limits).prefix), isKey: false }
       if (options.prefix !== undefined) throw invalid('give key or prefix, not both')
       checkKey(key, config.limits)
-      return { prefix: key, isKey: true }
+      return { prefix: ownText(key), isKey: true }
     })
     const scope = { ...this.#range, clusterId: config.feeds.clusterId, name: config.name }
     this.#cursor = since === undefined ? undefined : checked(() => parseCursor(since, scope))

@@ -10,6 +10,7 @@ import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { isThenable, shown } from '../../core/base/shape.ts'
 import { GENERATION_AHEAD_MAX, GENERATION_MAX } from '../../core/model/leases/group.ts'
 import { fencedChannel, type FencedMessage } from '../../runtime/telemetry/channels.ts'
+import { ownText } from '../../core/base/own-text.ts'
 
 /**
  * The storage of a gate's highest tokens. Both methods are synchronous, so nothing comes between a check and the write
@@ -90,7 +91,7 @@ export class FenceGate {
       const message = `${resource}: token ${token} is too far above ${highest}, the highest so far`
       throw new QuorateError('QUORATE_LIMIT', message)
     }
-    if (token > highest) this.#write(resource, token)
+    if (token > highest) this.#write(before === undefined ? ownText(resource) : resource, token)
   }
 }
 

@@ -13,6 +13,7 @@ import type { CallGate, Ticket } from '../../runtime/calls/call-gate.ts'
 import { checkSignal, onAbort } from '../../runtime/system/abort-signals.ts'
 import { bound, inBackground } from '../../runtime/async-context.ts'
 import { bindListeners } from './bound-listeners.ts'
+import { ownText } from '../../core/base/own-text.ts'
 
 export interface CampaignOptions {
   /**
@@ -111,7 +112,7 @@ export class Seat extends EventEmitter<SeatEvents> {
     const { onFence, leaseMs, signal } = this.#options
     const plan = {
       tag: this.#ticket,
-      group: kind === 'lock' ? lockGroup(name) : groupName(kind, name),
+      group: ownText(kind === 'lock' ? lockGroup(name) : groupName(kind, name)),
       holder,
       fences: onFence !== undefined,
       above,

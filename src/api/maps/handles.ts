@@ -52,6 +52,7 @@ import { ReplicatedMap, type Copier, type MapBackend, type MapOptions } from './
 import { typedKeyspace, type TypedKeyspaces } from './typed-keyspace.ts'
 import type { Receipt } from '../../core/requests/receipt.ts'
 import { KeyspaceFinder } from '../keyspaces/keyspace-finder.ts'
+import { WriteContexts } from './write-contexts.ts'
 
 export type AnyTyped<V> = TypedKeyspaces<V>[Datatype]
 
@@ -102,6 +103,7 @@ export class KeyspaceHandles {
   readonly #openings = new Map<string, Opening>()
   /** State shared by all maps of a keyspace, by name. */
   readonly #maps = new Map<string, MapMemory>()
+  #contexts: WriteContexts | undefined
   readonly #usages = new RecentMap<string, Usage>(USAGES_MAX)
   readonly #cpOrders = new Map<string, WriteOrder>()
   readonly #feeds: Feeds
@@ -284,8 +286,9 @@ export class KeyspaceHandles {
   }
 
   #apMap<V>(config: KeyspaceConfig, own: OwnOptions<V>): ApMap<V> {
+    this.#contexts ??= new WriteContexts()
     let memory = this.#maps.get(config.name)
-    if (memory === undefined) this.#maps.set(config.name, (memory = new MapMemory()))
+    if (memory === undefined) this.#maps.set(config.name, (memory = new MapMemory(this.#contexts)))
     return new ApMap<V>({ ...config, ...own, session: undefined, coordinator: this.#parts.coordinator, memory })
   }
 

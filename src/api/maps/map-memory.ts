@@ -1,32 +1,22 @@
 /**
  * The state of a map between calls: the contexts of its writes, and the calls that wait for each key.
  */
-import { LRUCache } from 'lru-cache'
 import type { CausalContext } from '../../core/model/records/causal-context.ts'
 import type { WriteOrder } from '../calls/write-order.ts'
 import type { FoldedWrites } from './folded-writes.ts'
-
-const CONTEXTS_MAX = 10_000
-const CONTEXT_BYTES_MAX = 4 * 1024 * 1024
-const FULL_BYTES = 0.99 * CONTEXT_BYTES_MAX
-/** An entry of the cache and the two arrays of a context. */
-const OVERHEAD_BYTES = 200
+import type { WriteContexts } from './write-contexts.ts'
 
 export class MapMemory {
-  /**
-   * The context of the last write of each key. The next write replaces that one, whichever replica assigns its dot. Without an
-   * entry the replicas report what they hold, and a second write may follow.
-   */
-  readonly #seen = new LRUCache<string, CausalContext>({
-    max: CONTEXTS_MAX,
-    maxSize: CONTEXT_BYTES_MAX,
-    sizeCalculation: ({ vector, cloud }, key) => OVERHEAD_BYTES + 2 * key.length + 8 * (vector.length + cloud.length),
-  })
+  readonly #contexts: WriteContexts
   /** These two are made by the first handle. */
   order: WriteOrder | undefined
   writes: FoldedWrites | undefined
   /** The number of sets and deletes in the queue of each key. */
   readonly #queuedWrites = new Map<string, number>()
+
+  constructor(contexts: WriteContexts) {
+    this.#contexts = contexts
+  }
 
   hasQueuedWrite(key: string): boolean {
     return this.#queuedWrites.size > 0 && this.#queuedWrites.has(key)
@@ -43,12 +33,12 @@ export class MapMemory {
   }
 
   seen(key: string): CausalContext | undefined {
-    return this.#seen.get(key)
+    return this.#contexts.get(this, key)
   }
 
   /** Records the context of a finished write. */
   see(key: string, context: CausalContext): void {
-    this.#seen.set(key, context)
+    this.#contexts.set(this, key, context)
   }
 
   /**
@@ -56,7 +46,6 @@ export class MapMemory {
    * use, and leave an entry for each of its own to the garbage collector.
    */
   seeIfRoom(key: string, context: CausalContext): void {
-    const hasRoom = this.#seen.size < CONTEXTS_MAX && this.#seen.calculatedSize < FULL_BYTES
-    if (hasRoom || this.#seen.has(key)) this.see(key, context)
+    if (this.#contexts.hasRoom || this.seen(key) !== undefined) this.see(key, context)
   }
 }

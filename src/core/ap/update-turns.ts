@@ -8,6 +8,7 @@
 import { RecentMap } from '../base/recent-map.ts'
 import type { Assign } from '../protocol/message.ts'
 import type { Address } from '../protocol/step.ts'
+import { ownText } from '../base/own-text.ts'
 
 /** A process whose last attempt was refused. */
 interface Loser {
@@ -54,7 +55,7 @@ export class UpdateTurns {
       for (const loser of losers.values()) loser.awaitedUntilMs = -Infinity
       return true
     }
-    if (losers === undefined) this.#losers.set(name, (losers = new Map<Address, Loser>()))
+    if (losers === undefined) this.#losers.set(ownText(name), (losers = new Map<Address, Loser>()))
     const loser = losers.get(from) ?? { sinceMs: nowMs, refusedAtMs: nowMs, awaitedUntilMs: -Infinity, lostInTurn: 0 }
     losers.set(from, loser)
     if (first === from && ++loser.lostInTurn === TURN_ATTEMPTS) losers.delete(from)

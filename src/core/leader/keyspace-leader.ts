@@ -24,6 +24,7 @@ import type { RegisterState } from '../model/records/record.ts'
 import { Retried } from '../requests/replay-guard.ts'
 import { isExpired, withValueCopy } from '../model/paxos/register-state.ts'
 import type { Now, Step } from '../protocol/step.ts'
+import { ownText } from '../base/own-text.ts'
 
 export interface KeyspaceLeaderHost {
   readonly keyspace: Keyspace
@@ -31,6 +32,8 @@ export interface KeyspaceLeaderHost {
   readonly valueBytesMax: number
   /** The index of the replica in this process. */
   readonly local: number
+  /** The leaders of this process whose tables have entries. They share one limit. */
+  readonly tables: Set<KeyspaceLeader>
   run(round: Proposal, now: Now, step: Step): void
   drop(round: Proposal): void
   /** Gives up leadership. */
@@ -129,7 +132,7 @@ export class KeyspaceLeader implements RoundRunner {
     const { change } = call.attempt
     if (change.kind !== 'read' && this.#isCancelled(call))
       return call.respond({ kind: 'cancelled' }, undefined, now, step)
-    if (this.#isFull) this.#makeRoom(call)
+    this.#makeRoom(call)
     if (call.others !== undefined) return this.#serveTransaction(call, call.others, now, step)
     const entry = this.#entryOf(call.key)
     if (change.kind === 'read' && change.isFresh === true && !entry.isBusy) this.#setState(entry, undefined)
@@ -219,6 +222,7 @@ export class KeyspaceLeader implements RoundRunner {
   #startTerm(generation: number, now: Now, step: Step): void {
     const entries = [...this.#table.values()]
     this.#table.clear()
+    this.#host.tables.delete(this)
     this.#oldest = undefined
     this.#history.clear()
     this.#bytes = 0
@@ -343,25 +347,40 @@ export class KeyspaceLeader implements RoundRunner {
   }
 
   #entryOf(key: string): LeaderEntry {
-    const entry = this.#table.get(key) ?? this.#add(key)
+    const entry = this.#table.get(key) ?? this.#add(ownText(key))
     entry.isUsed = true
     return entry
   }
 
   #add(key: string): LeaderEntry {
     const entry = new LeaderEntry(key)
+    this.#bytes += entrySizeOf(key)
+    this.#host.tables.add(this)
     this.#table.set(key, entry)
     return entry
   }
 
-  get #isFull(): boolean {
-    return this.#table.size > ENTRIES_MAX || this.#bytes + this.#table.size * ENTRY_BYTES > TABLE_BYTES_MAX
+  /** The leader with the largest table, if all tables together exceed a limit. */
+  get #overfull(): KeyspaceLeader | undefined {
+    let [entries, bytes] = [0, 0]
+    let largest: KeyspaceLeader | undefined
+    for (const leader of this.#host.tables) {
+      entries += leader.#table.size
+      bytes += leader.#bytes
+      if (largest === undefined || leader.#bytes > largest.#bytes) largest = leader
+    }
+    return entries > ENTRIES_MAX || bytes > TABLE_BYTES_MAX ? largest : undefined
   }
 
   /** Evicts before the call takes its entries, so it loses none. Evicts up to two for each new key, so the table shrinks. */
-  #makeRoom({ key, others = [] }: LeaderCall): void {
-    const added = [key, ...others].filter((one) => !this.#table.has(one))
-    for (let left = 2 * added.length; left > 0 && this.#isFull; left--) this.#evict()
+  #makeRoom({ key, others }: LeaderCall): void {
+    if (others === undefined && this.#table.has(key)) return
+    const added = [key, ...(others ?? [])].filter((one) => !this.#table.has(one))
+    for (let left = 2 * added.length; left > 0; left--) {
+      const leader = this.#overfull
+      if (leader === undefined) return
+      leader.#evict()
+    }
   }
 
   /** Evicts a key that was not used recently. Its state is read again when needed. */
@@ -372,13 +391,18 @@ export class KeyspaceLeader implements RoundRunner {
       const { key } = entry
       this.#table.delete(key)
       if (!entry.isUsed && !entry.isBusy && entry.waiting.length === 0 && !this.#transactions.waitsFor(key)) {
-        this.#bytes -= entry.bytes
+        this.#bytes -= entry.bytes + entrySizeOf(key)
         return
       }
       entry.isUsed = false
       this.#table.set(key, entry)
     }
   }
+}
+
+/** The size of an entry without its state. */
+function entrySizeOf(key: string): number {
+  return ENTRY_BYTES + 2 * key.length
 }
 
 function failWaiting(entry: LeaderEntry, why: 'not-leader' | 'unavailable', now: Now, step: Step): void {

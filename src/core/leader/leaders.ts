@@ -77,7 +77,7 @@ export class Leaders implements LeaderSearch {
   readonly changes: OwnChanges<ForwardedOperation> = new OwnChanges()
   readonly #host: LeadersHost
   readonly #localCallHost: LocalCallHost
-  readonly #leaderHost: Pick<KeyspaceLeaderHost, 'run' | 'drop' | 'resign' | 'valueBytesMax'>
+  readonly #leaderHost: Pick<KeyspaceLeaderHost, 'run' | 'drop' | 'resign' | 'valueBytesMax' | 'tables'>
   readonly #led = new Map<number, LeaderRoute>()
   /** Keyspaces for which this process does not campaign yet. */
   readonly #wanted = new Map<number, Keyspace>()
@@ -94,6 +94,7 @@ export class Leaders implements LeaderSearch {
     this.chains = new UpdateChains(host.options.valueBytesMax)
     this.relay = new Relay(host.options.inFlightMax, () => host.random.uint32())
     this.#leaderHost = {
+      tables: new Set(),
       valueBytesMax: host.options.valueBytesMax,
       run: (round, now, step) => host.run(round, now, step),
       drop: (round) => host.drop(round),

@@ -18,6 +18,7 @@ import { stampOf } from '../model/records/hybrid-time.ts'
 import type { RegisterState } from '../model/records/record.ts'
 import type { Step } from '../protocol/step.ts'
 import type { Keyspace } from '../requests/keyspace.ts'
+import { ownText } from '../base/own-text.ts'
 
 /** The time after which an unused reservation is released, and for which a round of another proposer prevents new ones. */
 export const RESERVATION_MS = 60_000
@@ -74,7 +75,8 @@ export class Reservations {
     nowMs: number,
     step: Step,
   ): void {
-    const { keyspace, key } = register
+    const { keyspace } = register
+    const key = ownText(register.key)
     // The value may be a view that keeps a whole frame alive.
     const state = chosen.value === null ? chosen : withValueCopy(chosen, this.#copier.copy(chosen.value))
     const reservation = {
@@ -88,7 +90,7 @@ export class Reservations {
       releaseAtMs: nowMs + RESERVATION_MS,
     }
     if (!this.hasRoom(key, state)) return release(reservation, list.replicas, step)
-    this.#table.set(nameOf(register), reservation)
+    this.#table.set(nameOf(reservation), reservation)
     this.#sizeBytes += sizeOf(key, state)
     this.#dueAtMs = Math.min(this.#dueAtMs, reservation.releaseAtMs)
   }

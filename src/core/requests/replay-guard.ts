@@ -8,6 +8,7 @@
 import { RecentMap } from '../base/recent-map.ts'
 import type { Address } from '../protocol/step.ts'
 import { BATCH_IDS } from '../protocol/request-ids.ts'
+import { ownText } from '../base/own-text.ts'
 
 /** Requests remembered for each sender, by the lowest bits of their ids. A power of two. */
 const REMEMBERED = 1_024
@@ -76,7 +77,7 @@ export class RecentChanges {
   readonly #changes = new RecentMap<number, { readonly key: string; readonly counter: number }>(CHANGES_MAX)
 
   note({ op, key }: { readonly op: number; readonly key: string }, counter: number): void {
-    this.#changes.set(op, { key, counter })
+    this.#changes.set(op, { key: ownText(key), counter })
   }
 
   /** The counter of the change's dot; `undefined` if it is not known. */

@@ -3,6 +3,7 @@ import { LRUCache } from 'lru-cache'
 import { versionsOf } from '../../core/model/records/merge.ts'
 import type { KeyOfRead, ReadMemory, Remembered } from '../../core/requests/bounded-reads.ts'
 import { keptSizeOf } from './kept-read.ts'
+import { ownText } from '../../core/base/own-text.ts'
 
 const CACHE_BYTES = 32 * 1024 * 1024
 /** A record without its values, a receipt, and their entry. */
@@ -32,9 +33,11 @@ export class RememberedReads implements ReadMemory {
     return read
   }
 
-  set({ keyspace, key }: KeyOfRead, read: Remembered): void {
+  set({ keyspace, key: given }: KeyOfRead, read: Remembered): void {
+    const known = this.#index.get(keyspace.name)?.get(given)
+    const key = (known && this.#byUse.peek(known)?.key) ?? ownText(given)
     const at = { keyspace, key }
-    this.delete(at)
+    if (known !== undefined) this.#byUse.delete(known)
     // The cache does not take a read that is larger than itself.
     if (!this.#byUse.set(read, at).has(read)) return
     this.#index.set(keyspace.name, (this.#index.get(keyspace.name) ?? new Map<string, Remembered>()).set(key, read))

@@ -6,6 +6,7 @@
  */
 import { compareKeys } from '../../core/base/key-order.ts'
 import { keyAfter } from './scan-start.ts'
+import { ownText } from '../../core/base/own-text.ts'
 
 /** No key from `from` on and before `to` has a value that lasts longer than `diedAtMs`. */
 export interface DeadRun {
@@ -79,7 +80,7 @@ export class KeyspaceRuns {
     let first = this.#countUpTo(from)
     if (first > 0 && compareKeys((this.#runs[first - 1] as DeadRun).to, from) >= 0) first--
     const joined = this.#runs.slice(first, this.#countUpTo(to))
-    const all = [...joined, { from, to, diedAtMs }]
+    const all = [...joined, { from: ownText(from), to, diedAtMs }]
     this.#runs.splice(first, joined.length, {
       from: all.map((run) => run.from).reduce((a, b) => (compareKeys(a, b) <= 0 ? a : b)),
       to: all.map((run) => run.to).reduce((a, b) => (compareKeys(a, b) >= 0 ? a : b)),
@@ -95,9 +96,10 @@ export class KeyspaceRuns {
     const run = this.#runs[index]
     if (run === undefined || compareKeys(key, run.to) >= 0 || diesAtMs <= run.diedAtMs) return
     const { from, to, diedAtMs } = run
+    const cut = ownText(key)
     const parts = [
-      { from, to: key, diedAtMs },
-      { from: keyAfter(key), to, diedAtMs },
+      { from, to: cut, diedAtMs },
+      { from: keyAfter(cut), to, diedAtMs },
     ]
     this.#runs.splice(index, 1, ...parts.filter((part) => compareKeys(part.from, part.to) < 0))
     if (this.#runs.length > RUNS_MAX) this.#runs.pop()

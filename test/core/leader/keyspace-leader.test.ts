@@ -52,19 +52,24 @@ class Bench {
   readonly #step = new Step()
   readonly #requests: { readonly proposal: Proposal; readonly request: Prepare | Accept }[] = []
   readonly #peers = new Peers({ membership, local: 0, boot: undefined, options })
-  readonly #leader = new KeyspaceLeader({
-    keyspace: new Keyspace(resolveKeyspace('k', { mode: 'cp', leader: true }, membership), {
-      membership,
-      zone: '',
-      timeoutMs: 1,
-    }),
-    seat: { proposer: 1, candidate: { leads: () => true, generation: 1 } } as unknown as Seat,
-    valueBytesMax: options.valueBytesMax,
-    local: 0,
-    run: (proposal) => this.#turn(proposal, (turn) => proposal.begin(turn)),
-    drop: () => {},
-    resign: () => void this.resignations++,
-  })
+  readonly #leader: KeyspaceLeader
+
+  constructor(tables = new Set<KeyspaceLeader>()) {
+    this.#leader = new KeyspaceLeader({
+      keyspace: new Keyspace(resolveKeyspace('k', { mode: 'cp', leader: true }, membership), {
+        membership,
+        zone: '',
+        timeoutMs: 1,
+      }),
+      seat: { proposer: 1, candidate: { leads: () => true, generation: 1 } } as unknown as Seat,
+      valueBytesMax: options.valueBytesMax,
+      local: 0,
+      run: (proposal) => this.#turn(proposal, (turn) => proposal.begin(turn)),
+      drop: () => {},
+      resign: () => void this.resignations++,
+      tables,
+    })
+  }
 
   call({ op, at = op, key = 'a', others, change = SET, isRetry = false }: Asked): Result {
     const result: Result = {}
@@ -298,4 +303,20 @@ test('large transactions: share no journal entry beyond valueBytesMax, and one t
   expect(results.map(({ kind }) => kind)).toEqual(['applied', 'applied', 'applied', 'too-large'])
   const entries = [...bench.records].filter(([key, { state }]) => isJournalKey(key) && state.value !== null)
   expect(entries.reduce((sum, [, { state }]) => sum + state.revision, 0)).toBe(2)
+})
+
+test('two leaders of one process with 40 MB each: share one limit, so the first reads its oldest key again', () => {
+  const tables = new Set<KeyspaceLeader>()
+  const [first, second] = [new Bench(tables), new Bench(tables)]
+  const change = { ...SET, value: new Uint8Array(1_000_000) }
+  for (const bench of [first, second]) {
+    for (let op = 1; op <= 40; op++) {
+      bench.call({ op, key: `k${op}`, change })
+      bench.answer()
+    }
+  }
+  first.asked.length = 0
+  first.call({ op: 41, key: 'k1' })
+  first.answer()
+  expect(first.asked).toEqual(['prepare k1', 'accept k1'])
 })

@@ -19,6 +19,7 @@ import {
 } from '../../../core/model/hash-tree/hash-tree.ts'
 import type { RecordArena } from './record-arena.ts'
 import type { EncodedRequest } from '../storage.ts'
+import { ownText } from '../../../core/base/own-text.ts'
 
 const PROBES_MAX = 256
 /** Scratch space for `touch`. */
@@ -101,7 +102,7 @@ export class KeyTable {
   /** The key must not be in the table. */
   add(key: string, record: number, hash: number = positionHash(this.#keyspace, key)): void {
     if (this.#isTight) this.#grow()
-    if (!this.#insert(hash, record)) this.#spill(hash, key, record)
+    if (!this.#insert(hash, record)) this.#spill(hash, ownText(key), record)
   }
 
   get #isTight(): boolean {
