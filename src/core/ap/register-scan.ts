@@ -30,7 +30,7 @@ export class RegisterScan extends CoveringScan {
   override begin(turn: Turn): void {
     const members = setOf(this.plan.keyspace.coveringLists().flatMap(({ replicas }) => replicas))
     const positions = turn.view.order.filter((position) => isIn(members, this.memberAt(position)))
-    const isFar = positions.some((position) => turn.latencyMs(position) > this.#roundTripMsMax)
+    const isFar = positions.some((position) => turn.distanceMs(position) > this.#roundTripMsMax)
     if (isFar || !this.couldBegin(turn.view) || this.plan.keyspace.debtOn() !== undefined) return this.#giveUp(turn)
     for (const position of positions) this.ask(position, turn)
   }
