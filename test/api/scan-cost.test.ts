@@ -4,12 +4,11 @@ import { LiveScan } from '../../src/core/ap/live-scan.ts'
 import { ScanOperation } from '../../src/core/ap/scan.ts'
 import { versionsOf } from '../../src/core/model/records/merge.ts'
 import type { RecordWrite } from '../../src/core/model/records/record.ts'
-import { connect, openNode, startLocalCluster, type Client, type Node, type ReplicatedMap } from '../../src/index.ts'
+import { connect, openNode, startLocalCluster, type Client, type Node } from '../../src/index.ts'
 import { MemoryStorage } from '../../src/runtime/storage/memory/memory-storage.ts'
 import { scanLive } from '../../src/runtime/storage/live-pages.ts'
 import { until } from '../patience.ts'
 import { listOf } from './clusters.ts'
-import { RegisterScan } from '../../src/core/ap/register-scan.ts'
 
 const KEYS = Array.from({ length: 9_000 }, (_, at) => `k${String(at).padStart(4, '0')}`)
 
@@ -19,7 +18,7 @@ afterEach(() => void vi.restoreAllMocks())
 
 /** The records that scans receive from now on, each with the position of its sender. */
 function received(): () => readonly (RecordWrite & { readonly position: number })[] {
-  const spies = [LiveScan, ScanOperation, RegisterScan].map(({ prototype }) => vi.spyOn(prototype, 'receive'))
+  const spies = [vi.spyOn(LiveScan.prototype, 'receive'), vi.spyOn(ScanOperation.prototype, 'receive')]
   return () =>
     spies
       .flatMap(({ mock }) => mock.calls)
@@ -147,61 +146,3 @@ test('a CP scan for one key behind many expired ones: takes about as many round 
   }
   expect(await msOf('one', 1)).toBeLessThan(4 * (await msOf('all', 1_000)))
 })
-
-/** A CP map in which the key `z` follows so many deleted ones. */
-async function outbox(store: Pick<Client, 'map'>, deleted: number, leader = false): Promise<ReplicatedMap<number>> {
-  const map = store.map<number>(`outbox-${deleted}`, { mode: 'cp', leader })
-  await map.setMany(KEYS.slice(0, deleted).map((key) => [key, 1] as const))
-  await map.clear()
-  await map.set('z', 1)
-  await sleep(1_000)
-  return map
-}
-
-test.for([
-  { members: 1, leader: false },
-  { members: 3, leader: true },
-  { members: 5, leader: false },
-  { members: 5, leader: true },
-])('a CP scan with %j: gets a few records, behind 50 deleted keys and behind 500', async ({ members, leader }) => {
-  const { store } = await wideCluster(members)
-  for (const deleted of [50, 500]) {
-    const map = await outbox(store, deleted, leader)
-    const sent = received()
-    expect(await listOf(map.keys({ limit: 1 }))).toEqual(['z'])
-    expect(sent().length).toBeLessThan(30)
-    await map.set('k0040', 2)
-    await map.set('k0041', 2, { ttlMs: 100 })
-    await sleep(200)
-    expect(await listOf(map.keys({ limit: 3 }))).toEqual(['k0040', 'z'])
-    vi.restoreAllMocks()
-  }
-})
-
-test.for(['is down', 'is silent'])(
-  'a CP scan behind deleted keys, while a replica %s: needs only its quorum',
-  async (how) => {
-    const { nodes, store } = await wideCluster(3)
-    const map = await outbox(store, 100)
-    if (how === 'is down') await nodes[0]?.close()
-    else vi.spyOn(MemoryStorage.prototype, 'scanLive').mockReturnValue(new Promise(() => {}))
-    expect(await listOf(map.keys({ limit: 1, timeoutMs: 200 }))).toEqual(['z'])
-  },
-)
-
-test.for(['m0', 'm1', 'm2'])(
-  'a CP scan: reads a key that only %s lists, as after a delete that was not chosen',
-  async (id) => {
-    const { store } = await wideCluster(3)
-    const map = await outbox(store, 100)
-    const pages = vi.spyOn(MemoryStorage.prototype, 'scanLive')
-    pages.mockImplementation(async function (this: MemoryStorage, range) {
-      if (this.identity.replicaId !== id) return { entries: [], done: true, through: undefined }
-      await sleep(10)
-      return scanLive(range, { runs: this.deadRuns.in(range.keyspace, range.nowMs), scan: (part) => this.scan(part) })
-    })
-    expect(await listOf(map.keys({ limit: 1 }))).toEqual(['z'])
-    // By the clock of the scan a value may have expired that a slower clock would still read.
-    expect(pages.mock.calls.map(([{ nowMs }]) => nowMs)).toEqual([0, 0, 0])
-  },
-)

@@ -79,9 +79,7 @@ class LivePage {
       this.#learn(entry.key)
       this.#deadFrom = keyAfter(entry.key)
       this.#entries.push(entry)
-      const { record } = entry
-      for (const { value } of record.kind === 'register' ? [record.state] : versionsOf(record))
-        this.#sizeBytes += value?.length ?? 0
+      for (const { value } of versionsOf(entry.record)) this.#sizeBytes += value?.length ?? 0
       if (this.#entries.length >= limit || this.#sizeBytes > sizeBytesMax) return this.#end(entry.key)
     }
     const last = entries.at(-1)?.key
