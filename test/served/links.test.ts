@@ -13,6 +13,7 @@ const LARGE = 'x'.repeat(500_000)
 test.for([
   ['writes, after 20 slow seconds', { slowSeconds: 20 }],
   ['reads of a client, after 10 slow seconds', { ...CLIENT, reads: true, slowSeconds: 10 }],
+  ['reads of a client, after 20 slow seconds', { ...CLIENT, reads: true, slowSeconds: 20 }],
   ['CP writes of a client', { ...CLIENT, map: CP, perSecond: 10 }],
 ] as const)('%s: are served as before within 15 s', async ([, story]) => {
   expect((await slowMoment(story)).recoveredAfterMs).toBeLessThan(15_000)

@@ -8,6 +8,7 @@
 import type { Peers } from '../peers/peers.ts'
 import type { Operation } from '../requests/operation.ts'
 import { hedgeAtMs, onBeat } from '../requests/turn.ts'
+import { majorityOf } from '../model/quorum/quorum.ts'
 
 /** How many calls can be hedged at once after a quiet time. */
 const BURST = 32
@@ -36,7 +37,7 @@ export class Hedging {
 
   /** Whether the operation hedges now that its timer has run out. If not, the timer is set again. */
   isDue(operation: Operation, nowMs: number): boolean {
-    if (this.#mayBeArriving(operation, nowMs)) {
+    if (this.#mayBeArriving(operation, nowMs) || this.#isLineFull(operation)) {
       operation.hedgeAtMs = hedgeAtMs(operation, this.#peers, nowMs)
       return false
     }
@@ -72,6 +73,19 @@ export class Hedging {
       return false
     const awaited = list.replicas.filter((_, position) => sentAtMs[position] !== undefined)
     return awaited.some((replica) => this.#peers.linkTo(replica).congestion.isReceiving)
+  }
+
+  /**
+   * Calls queue on the links to a majority of the replicas, and on each link that a get waits for. A hedge would fetch the value
+   * again through those queues, and so keep them full after the line has recovered.
+   */
+  #isLineFull({ kind, list: { replicas }, sentAtMs }: Operation): boolean {
+    if (kind !== 'get') return false
+    const hasQueue = (replica: number): boolean => this.#peers.linkTo(replica).congestion.callsLagMs > 0
+    const awaited = replicas.filter((_, position) => sentAtMs[position] !== undefined)
+    return (
+      awaited.length > 0 && awaited.every(hasQueue) && replicas.filter(hasQueue).length >= majorityOf(replicas.length)
+    )
   }
 
   /** The round trip to the nearest replica that was not asked yet; `Infinity` if there is none. */
