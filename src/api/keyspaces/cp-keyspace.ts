@@ -73,7 +73,7 @@ import { bound } from '../../runtime/async-context.ts'
 export interface CpKeyspaceConfig extends KeyspaceConfig {
   /** Returns the last known leader. */
   readonly leader: () => Leader | undefined
-  /** Shared by the handles of the keyspace. */
+  /** @internal Shared by the handles of the keyspace. */
   readonly order: () => WriteOrder
 }
 

@@ -57,6 +57,7 @@ const FIELDS = ['leaseMs', 'timeoutMs', 'wait', 'signal']
  * - `QUORATE_FENCED`, outcome `unknown`, if the lock was lost before the work finished. Another process may have run
  *   concurrently from then on.
  * - Any error that the work throws.
+ * @internal
  */
 export async function withLock<T>(
   setting: LockSetting,

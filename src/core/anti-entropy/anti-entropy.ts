@@ -52,7 +52,7 @@ export interface AntiEntropySetting {
   readonly supports?: (replica: number, capability: Capability) => boolean
   /** The number of times that the link to the replica has broken. */
   readonly breaksOf?: (replica: number) => number
-  /** The estimate of the link to the replica. By default nothing is known of it. */
+  /** @internal The estimate of the link to the replica. By default nothing is known of it. */
   readonly linkTo?: (replica: number) => LinkEstimate
   /** Whether writes for this replica wait in the queue of a slow link. Never by default. */
   readonly awaitsWrites?: () => boolean
@@ -89,6 +89,7 @@ export interface AntiEntropyOwner {
   readonly changes: ChangeLog
   /** As in `Records`. */
   readonly diskReads?: { readonly isSpent: boolean } | undefined
+  /** @internal */
   readonly read: ReadRecord
   /** Merges a received record if it passes the checks of a write. Returns the reason if it was refused. */
   readonly merge: (write: RecordWrite, now: Now, step: Step) => Refusal | undefined
@@ -254,7 +255,7 @@ export class AntiEntropy {
     })
   }
 
-  /** A new window for one copy to or from a peer. */
+  /** @internal A new window for one copy to or from a peer. */
   windowTo(peer: number, config: CopyWindowConfig = {}): CopyWindow {
     const { linkTo, transferBytesMax } = this.#setting
     return new CopyWindow({ link: () => linkTo?.(peer), sizeBytesMax: transferBytesMax, ...config })

@@ -74,7 +74,7 @@ export interface ResponderConfig {
   readonly limits: SessionLimits
   /** The hash of the confirmed definitions. */
   readonly definitionsHash: () => number
-  /** Reads busy keys. Without it they count as absent, and are found as differences. */
+  /** @internal Reads busy keys. Without it they count as absent, and are found as differences. */
   readonly read?: ReadRecord
 }
 
@@ -205,6 +205,7 @@ interface Draft {
 /**
  * The children of a node whose hashes differ from `theirs`. If this tree ends at the node, the node itself, which is
  * then listed.
+ * @internal
  */
 export function childrenThatDiffer(
   tree: TreeView,

@@ -73,6 +73,7 @@ export interface SessionProgress {
   received: number
 }
 
+/** @internal */
 export interface SessionConfig extends RequestTiming {
   readonly hashTrees: HashTrees
   readonly sharing: SharedPartitions
@@ -124,6 +125,7 @@ const NODES_SERVING = 128
 /** The root of a partition counts as so many of them, since its children are summed from all its leaves. */
 const ROOT_NODES = 4
 
+/** @internal */
 export class AntiEntropySession {
   readonly progress: SessionProgress = {
     rounds: 0,

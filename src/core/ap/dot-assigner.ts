@@ -82,6 +82,7 @@ const ECHO = { isEcho: true } as const
 export const DOTS_PER_KEYSPACE: number = 2 ** 32
 
 export class DotAssigner {
+  /** @internal */
   readonly turns: UpdateTurns = new UpdateTurns()
   readonly #config: DotAssignerConfig
   readonly #guard = new ReplayGuard()

@@ -37,7 +37,7 @@ import { awaitsDebtor } from '../model/membership/owed-writes.ts'
 import { QuietTime, type QuietTimeConfig } from './quiet-time.ts'
 import { readIntact } from '../model/records/storage-view.ts'
 
-/** The dependencies of tombstone garbage collection on its replica. */
+/** @internal The dependencies of tombstone garbage collection on its replica. */
 export interface TombstoneGcOwner extends Pick<QuietTimeConfig, 'own' | 'recovery'> {
   readonly index: number
   /** Differs between runs of the process, so that request ids are not reused. */
@@ -79,6 +79,7 @@ const ROUNDS = 2 ** 23
 const FOUND_MAX = 128
 
 export class TombstoneGc {
+  /** @internal */
   readonly quietTime: QuietTime
   readonly #owner: TombstoneGcOwner
   readonly #grace: GracePeriod
@@ -92,6 +93,7 @@ export class TombstoneGc {
   #isCollecting = false
   #erased = 0
 
+  /** @internal */
   constructor(owner: TombstoneGcOwner) {
     this.#owner = owner
     const { index, definitions, options, own, recovery } = owner

@@ -31,7 +31,7 @@ export type { Ticket } from '../engine.ts'
 export interface CallGateConfig {
   readonly engine: Engine
   readonly coordinator: Coordinator
-  /** The engine starts a share of it in each turn. */
+  /** @internal The engine starts a share of it in each turn. */
   readonly backlog: WriteBacklog
   readonly telemetry: Telemetry
   readonly heartbeatMs: number
@@ -45,7 +45,7 @@ export class CallGate {
   readonly awaitsReturn: boolean
   /** The rights of this process, if it is a client with a secret of its own. */
   readonly granted: GrantedRights = new GrantedRights()
-  /** The maps that hold writes back at the moment. */
+  /** @internal The maps that hold writes back at the moment. */
   readonly heldWrites: Set<HeldWrites>
   readonly #engine: Engine
   readonly #coordinator: Coordinator
@@ -142,7 +142,7 @@ export class CallGate {
     return this.#backlog.calls
   }
 
-  /** Starts these writes over the next turns. */
+  /** @internal Starts these writes over the next turns. */
   startSoon(writes: WaitingWrites): void {
     this.#backlog.add(writes)
     this.#engine.scheduleTurn()
@@ -158,7 +158,7 @@ export class CallGate {
     return this.#backlog.endOf(keyspace)
   }
 
-  /** The remembered result of a bounded get, if `call` would answer with it at once. */
+  /** @internal The remembered result of a bounded get, if `call` would answer with it at once. */
   recall(call: BoundedCall & GetCall): KeptGet | undefined {
     const isAllowed = this.isCallable && this.granted.refusalOf(call) === undefined
     return isAllowed ? this.#cache?.recall(call) : undefined

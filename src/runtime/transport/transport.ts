@@ -72,7 +72,7 @@ export interface Link {
   readonly bufferedBytes: number
   /** Total bytes received and sent. The count rises while a large frame is in transit. */
   readonly movedBytes?: number
-  /** Omitted by a network without queues. */
+  /** @internal Omitted by a network without queues. */
   readonly congestion?: Congestion
   /** The largest frame that `send` takes. */
   readonly frameBytesMax: number
