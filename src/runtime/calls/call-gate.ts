@@ -56,6 +56,7 @@ export class CallGate {
   #isDraining = false
   #lostLinkAtMs = -Infinity
 
+  /** @internal */
   constructor({ engine, coordinator, backlog, telemetry, heartbeatMs, awaitsReturn = false }: CallGateConfig) {
     this.system = engine.system
     this.telemetry = telemetry
