@@ -17,7 +17,7 @@ import { isToCoordinator, type LocalMessage, type ToCoordinator, type ToReplica 
 import type { RequestedSessions } from '../core/anti-entropy/anti-entropy.ts'
 import type { LayoutChosen, ChangeResponse } from '../core/protocol/layout-message.ts'
 import type { Notice, RecordsLog } from '../core/protocol/notice.ts'
-import { Step, type Address, type Now } from '../core/protocol/step.ts'
+import { empty, Step, type Address, type Now } from '../core/protocol/step.ts'
 import { wallClockMs } from './system/wall-clock.ts'
 import type { MessageLimits } from './codec/message-codec.ts'
 import { ReplicaRefusals, type LocalReplica } from './links/replica-refusals.ts'
@@ -369,11 +369,12 @@ export class Engine {
         if (!isBatchRequest(request)) this.host?.receive(request, this.#localIndex, now)
         else this.host?.receiveOwn(request, this.#localIndex, now)
       }
-      for (let answer = this.#localAnswers.shift(); answer; answer = this.#localAnswers.shift()) {
+      for (const answer of this.#localAnswers) {
         if (answer.kind === 'layout-chosen') this.members.layouts.learn(answer.layout)
         else if (answer.kind === 'reconfigured') this.members.changeAnswered(answer)
         else this.#receive(answer, this.#localIndex, now)
       }
+      empty(this.#localAnswers)
     } while (this.#step.messages.length > 0 || this.#step.replies.length > 0 || this.#step.notices.length > 0)
     this.#pumping = false
     this.#arm()
@@ -390,8 +391,7 @@ export class Engine {
     step.clearSends()
     if (step.notices.length > 0) for (const notice of step.notices.splice(0)) this.#notify(notice)
     for (const { tag, result } of step.replies) this.end(tag as Ticket, result)
-    // Emptied in any other way, the list would have to grow again for the next reply.
-    while (step.replies.length > 0) step.replies.pop()
+    empty(step.replies)
   }
 
   #notify(notice: Notice): void {

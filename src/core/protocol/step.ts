@@ -115,6 +115,6 @@ export class Step {
 }
 
 /** Keeps the allocated memory, which `length = 0` would release. The list fills again at once. */
-function empty(list: unknown[]): void {
+export function empty(list: unknown[]): void {
   while (list.length > 0) list.pop()
 }
