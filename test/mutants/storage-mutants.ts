@@ -78,8 +78,8 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   {
     name: 'batches-out-of-order',
     file: 'core/fast-path/batcher.ts',
-    before: 'return batch.hasKey(call.key, partition)',
-    after: "return batch.hasKey('', partition)",
+    before: 'batch.hasKey(call.key)',
+    after: "batch.hasKey('')",
     breaks: 'requests for one key leave in the order of the calls',
     tests: BATCHES,
   },

@@ -7,6 +7,7 @@
 import type { PutPlan } from '../ap/put.ts'
 import type { StoredRecord } from '../model/records/record.ts'
 import { PARTITIONS } from '../model/membership/placement.ts'
+import { blankNumbers } from '../base/number-list.ts'
 import type { Random } from '../base/random.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Answer, ReadAnswers } from '../protocol/message.ts'
@@ -83,7 +84,7 @@ export abstract class Batch<Call extends Pending = Pending> {
   #askedAtMs = -1
   #followedAtMs = -1
   #bytes = 0
-  /** One bit for each partition in which it has a key, so that `hasKey` seldom compares keys. */
+  /** One bit for each partition in which it has a key, so that keys seldom have to be compared. */
   readonly #partitions = NO_PARTITIONS.slice()
 
   constructor(id: number, route: Route, host: BatchHost, counts: BatchCounts) {
@@ -91,7 +92,7 @@ export abstract class Batch<Call extends Pending = Pending> {
     this.route = route
     this.host = host
     this.#counts = counts
-    this.#answeredAtMs = route.replicas.map(() => -0.5)
+    this.#answeredAtMs = blankNumbers(route.replicas.length)
   }
 
   /** Whether its messages are large enough to leave. */
@@ -122,9 +123,12 @@ export abstract class Batch<Call extends Pending = Pending> {
     this.#partitions[partition >> 5] = (this.#partitions[partition >> 5] as number) | (1 << (partition & 31))
   }
 
-  hasKey(key: string, partition: number): boolean {
-    const hasPartition = ((this.#partitions[partition >> 5] as number) & (1 << (partition & 31))) !== 0
-    return hasPartition && this.calls.some((pending) => pending.key === key)
+  hasPartition(partition: number): boolean {
+    return ((this.#partitions[partition >> 5] as number) & (1 << (partition & 31))) !== 0
+  }
+
+  hasKey(key: string): boolean {
+    return this.calls.some((pending) => pending.key === key)
   }
 
   /** Ends the call here, and returns the operation that continues it. */

@@ -311,8 +311,8 @@ function isTakenBy(
 /** Whether a batch of another kind has a call for the same key. Calls of one kind for one key share their batch. */
 function mayComeFirst(batch: Batch, call: BatchCall, { partition }: PreferenceList): boolean {
   const { route, sentAtMs } = batch
-  if (sentAtMs >= 0 || route.keyspace.fingerprint !== call.keyspace.fingerprint || route.isFor(call)) return false
-  return batch.hasKey(call.key, partition)
+  if (sentAtMs >= 0 || !batch.hasPartition(partition)) return false
+  return route.keyspace.fingerprint === call.keyspace.fingerprint && !route.isFor(call) && batch.hasKey(call.key)
 }
 
 function numberOf(id: number): number {
