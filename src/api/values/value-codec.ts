@@ -2,6 +2,7 @@
  * Encodes application values as MessagePack. A value either reads back equal, or is refused when it is written.
  * docs/reference/values.md has the rule for each kind of value.
  */
+import { Buffer } from 'node:buffer'
 import { Packr } from 'msgpackr'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { errorFrom } from '../../core/base/shape.ts'
@@ -92,7 +93,7 @@ export function decodeValue(bytes: Uint8Array): unknown {
 
 function unpacked(buffer: Buffer): unknown {
   try {
-    return hasNotes(buffer) ? readWithNotes(buffer, codecOfMaps) : codec.unpack(buffer)
+    return hasNotes(buffer) ? readWithNotes(buffer, codecOfMaps) : codec.unpack(buffer, buffer.length)
   } catch (cause) {
     const message = `the stored value cannot be decoded: ${errorFrom(cause).message}. Write the key again, or delete it`
     throw new QuorateError('QUORATE_STORAGE', message, { cause })

@@ -6,6 +6,7 @@
 
 /** A stream of random numbers that depends only on its seed. */
 export class Random {
+  /** The state is kept as signed numbers, which V8 stores without an allocation. */
   #a: number
   #b: number
   #c: number
@@ -13,21 +14,20 @@ export class Random {
 
   /** @param seed any finite number; its upper and lower 32 bits both count. */
   constructor(seed: number) {
-    this.#a = seed >>> 0
-    this.#b = Math.floor(seed / 2 ** 32) >>> 0
-    this.#c = 0x9e3779b9
+    this.#a = seed | 0
+    this.#b = Math.floor(seed / 2 ** 32) | 0
+    this.#c = 0x9e3779b9 | 0
     for (let i = 0; i < 12; i++) this.uint32()
   }
 
   /** An integer from 0 to 2^32 - 1. */
   uint32(): number {
-    const sum = (this.#a + this.#b + this.#counter) >>> 0
-    this.#counter = (this.#counter + 1) >>> 0
+    const sum = (this.#a + this.#b + this.#counter) | 0
+    this.#counter = (this.#counter + 1) | 0
     this.#a = this.#b ^ (this.#b >>> 9)
-    this.#b = (this.#c + (this.#c << 3)) >>> 0
-    this.#c = ((this.#c << 21) | (this.#c >>> 11)) >>> 0
-    this.#c = (this.#c + sum) >>> 0
-    return sum
+    this.#b = (this.#c + (this.#c << 3)) | 0
+    this.#c = (((this.#c << 21) | (this.#c >>> 11)) + sum) | 0
+    return sum >>> 0
   }
 
   /** An integer from 1 to 2^52 - 1, for identities. Two of them are equal with a probability of 2^-52. */
