@@ -14,14 +14,16 @@ export function finish(hash: number): number {
   return (hash ^ (hash >>> 16)) >>> 0
 }
 
+// The steps are constants. A declared function could be replaced, so V8 would check it again for each character.
+
 /** The half of a step that depends only on the word, so two hashes of one input share it. */
-function scramble(word: number): number {
+const scramble = (word: number): number => {
   word = Math.imul(word, C1)
   return Math.imul((word << 15) | (word >>> 17), C2)
 }
 
 /** The other half, given a scrambled word. */
-function mix(hash: number, word: number): number {
+const mix = (hash: number, word: number): number => {
   hash ^= word
   // Kept to 32 bits: a wider number would have to be narrowed, and boxed in a digest, at the next step.
   return (Math.imul((hash << 13) | (hash >>> 19), 5) + 0xe6546b64) | 0
@@ -93,11 +95,6 @@ export class Digest {
 
   addAll(values: readonly number[]): void {
     for (let i = 0; i < values.length; i++) this.add(values[i] as number)
-  }
-
-  /** Adds the little-endian doubles from `start` to `end`. */
-  addFrom(view: DataView, start: number, end: number): void {
-    for (let at = start; at < end; at += 8) this.add(view.getFloat64(at, true))
   }
 
   value(): number {

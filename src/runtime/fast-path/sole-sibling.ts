@@ -110,9 +110,11 @@ export class SoleSibling {
   /** As `digestDotted`. */
   digest(): number {
     const digest = new Digest()
-    digest.addFrom(this.view, this.vectorAt, this.vectorEnd)
-    digest.add(0)
-    digest.addFrom(this.view, this.dotAt, this.dotAt + PAIR_BYTES)
+    const { view, vectorAt, vectorEnd, dotAt } = this
+    // One loop takes the vector, the number of single dots, and the dot. V8 then keeps the digest in registers.
+    for (let at = vectorAt; at < dotAt + PAIR_BYTES; at = at === vectorEnd ? dotAt : at + NUMBER_BYTES) {
+      digest.add(at === vectorEnd ? 0 : view.getFloat64(at, true))
+    }
     return digest.value()
   }
 }
@@ -181,7 +183,7 @@ export function isContent(bytes: Uint8Array, view: DataView, markAt: number, { v
   let valueAt = markAt + 1
   if (hasAuthor(bytes[markAt] as number)) {
     const size = bytes[valueAt] as number
-    if (size < 1 || size > AUTHOR_LENGTH_MAX || !isPrintable(bytes, valueAt + 1, valueAt + 1 + size)) return false
+    if (size < 1 || size > AUTHOR_LENGTH_MAX || !isPrintable(view, valueAt + 1, valueAt + 1 + size)) return false
     valueAt += 1 + size
   }
   if (hasExpiry(bytes[markAt] as number)) {
