@@ -166,8 +166,8 @@ export class Engine {
     })
     const { readNow } = this.host
     // A read must not overtake the writes of earlier calls.
-    this.#config.coordinator.readLocal = (keyspace, key, now) =>
-      this.#localRequests.isEmpty ? readNow(keyspace, key, now) : null
+    this.#config.coordinator.readLocal = (keyspace, key, now, hash) =>
+      this.#localRequests.isEmpty ? readNow(keyspace, key, now, hash) : null
   }
 
   /** The two clocks, read once per turn, and the monotonic one again with every frame. */

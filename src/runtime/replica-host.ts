@@ -186,10 +186,10 @@ export class ReplicaHost {
   readonly #isAccepting = (): boolean => !this.#failed && this.#queue.length === 0 && this.#effects.held < HELD_MAX
 
   /** As `Replica.readNow`. A read that fails is repeated with a message, whose answer says why. */
-  readonly readNow: LocalRead = (keyspace, key, now) => {
+  readonly readNow: LocalRead = (keyspace, key, now, hash) => {
     if (this.#queue.isBusy && (this.#queue.has(this.#config.localIndex) || !this.#isCached(keyspace, key))) return null
     try {
-      const record = this.#failed ? null : this.#config.replica.readNow(keyspace, key, now)
+      const record = this.#failed ? null : this.#config.replica.readNow(keyspace, key, now, hash)
       if (record !== null) this.traffic?.add(keyspace, key, false)
       return record
     } catch {

@@ -29,8 +29,8 @@ const NO_PARTITIONS: readonly number[] = Array.from({ length: PARTITIONS / 32 },
 
 export type BatchAnswer = Exclude<Answer, { kind: 'pong' | 'voter-response' }> | ReadAnswers
 
-/** Reads a record of the replica in this process without a message. `null` if the replica has to be asked. */
-export type LocalRead = (keyspace: number, key: string, now: Now) => StoredRecord | undefined | null
+/** Reads a record of the replica in this process without a message, as `Replica.readNow`. `null` if the replica has to be asked. */
+export type LocalRead = (keyspace: number, key: string, now: Now, hash?: number) => StoredRecord | undefined | null
 
 export interface BatchHost {
   readonly peers: Peers

@@ -51,8 +51,9 @@ export class GetBatch extends Batch<PendingGet> {
     this.push(pending)
     const position = route.view.local
     if (position < 0 || !(route.asked & (1 << position))) return
+    const { keyspace, key } = call
     // Requests that the replica has yet to get are of earlier calls, and come first.
-    const record = step.messages.length > 0 ? null : readLocal(route.keyspace.fingerprint, call.key, now)
+    const record = step.messages.length > 0 ? null : readLocal(keyspace.fingerprint, key, now, keyspace.hashOf(key))
     if (record !== null) this.answering(peers.local, now.monoMs)
     if (record === null || !this.#read(pending, position, LOCAL, record, now, step)) this.#asksLocal = true
   }

@@ -1,5 +1,6 @@
 /** An open keyspace in one coordinator: its placement, its quorums, and the guarantees of each level. */
 import { QuorateError } from '../base/errors.ts'
+import { partitionIn, positionHash } from '../model/hash-tree/hash-tree.ts'
 import { groupName } from '../model/leases/group.ts'
 import type { Random } from '../base/random.ts'
 import {
@@ -16,6 +17,7 @@ import type { Membership } from '../model/membership/membership.ts'
 import {
   inEachPart,
   partitionOf,
+  PARTITIONS,
   placementOf,
   wantedCopies,
   type Placement,
@@ -56,6 +58,7 @@ interface Guarantees {
 /** The cached choice of a partition. It is stale once the partition has another list. */
 interface ListChoice {
   readonly list: PreferenceList
+  readonly level: Level | undefined
   readonly choice: Choice
 }
 
@@ -91,12 +94,15 @@ export class Keyspace {
   readonly #texts = new Map<string, string>()
   readonly #choices = new Map<string, Choice>()
   readonly #guarantees = new Map<string, Guarantees>()
-  readonly #defaultRead: (ListChoice | undefined)[] = []
-  readonly #defaultWrite: (ListChoice | undefined)[] = []
+  /** Two for each partition: the default choice, and that for the level which a call has named last. */
+  readonly #reads: (ListChoice | undefined)[] = []
+  readonly #writes: (ListChoice | undefined)[] = []
   readonly #reach = new WeakMap<PreferenceList, PreferenceList>()
-  /** A write asks for the list of its key several times in a row. */
+  /** Identifies the keyspace in storage, also after its options have changed. */
+  readonly #records: number
+  /** A call asks for the list and the hash of its key several times in a row. */
   #lastKey: string | undefined
-  #lastPartition = 0
+  #lastHash = 0
   #renewed: Keyspace | undefined
   /** The layout of the cached choices. An index can stand for another member in the next one. */
   #layout: ClusterLayout
@@ -108,6 +114,7 @@ export class Keyspace {
     this.timeoutMs = resolved.timeoutMs ?? owner.timeoutMs
     this.ttlMs = resolved.ttlMs
     this.#resolved = resolved
+    this.#records = definitionFingerprint(resolved.definition)
     this.#isNamed = quorumPairs(resolved.definition).some(({ read, write }) => !isLevel(read) || !isLevel(write))
     this.#placement = placementOf(resolved.definition, owner.membership)
     this.#owner = owner
@@ -130,9 +137,13 @@ export class Keyspace {
   }
 
   listOf(key: string): PreferenceList {
-    if (this.#ledPartition !== undefined) return this.#placement.listAt(this.#ledPartition)
-    if (key !== this.#lastKey) this.#lastPartition = partitionOf((this.#lastKey = key))
-    return this.#placement.listAt(this.#lastPartition)
+    return this.#placement.listAt(this.#ledPartition ?? partitionIn(this.hashOf(key)))
+  }
+
+  /** @internal The `positionHash` by which a replica finds the record of this key. */
+  hashOf(key: string): number {
+    if (key !== this.#lastKey) this.#lastHash = positionHash(this.#records, (this.#lastKey = key))
+    return this.#lastHash
   }
 
   lists(): readonly PreferenceList[] {
@@ -143,7 +154,7 @@ export class Keyspace {
   debtOn(list?: PreferenceList): Debt | undefined {
     const { layout } = this.#owner.membership
     if (layout.fleet?.debts === undefined) return undefined
-    return debtOn(layout, { keyspace: definitionFingerprint(this.definition), partition: list?.partition })
+    return debtOn(layout, { keyspace: this.#records, partition: list?.partition })
   }
 
   /** One list for each set of replicas that holds keys together. */
@@ -155,25 +166,31 @@ export class Keyspace {
 
   /** Throws `QUORATE_INVALID_OPTION` for an unknown level, or one that this key's replicas cannot form. */
   readChoice(list: PreferenceList, level: Level | undefined): Choice {
-    if (level !== undefined) return this.#levelChoice('read', list, level)
-    let known = this.#defaultRead[list.partition]
-    if (known?.list !== list) {
-      known = { list, choice: this.#defaultChoice('read', list) }
-      this.#defaultRead[list.partition] = known
-    }
-    return known.choice
+    return this.#keptChoice('read', list, level)
   }
 
   /** As `readChoice`. With an explicit level only the key's own replicas count, except with `any`. */
   writeChoice(list: PreferenceList, level: Level | undefined): Choice {
-    if (level === ANY && this.isSloppy) return { ...this.#levelChoice('write', list, 1), level: ANY, sloppy: true }
-    if (level !== undefined) return this.#levelChoice('write', list, level)
-    let known = this.#defaultWrite[list.partition]
-    if (known?.list !== list) {
-      known = { list, choice: this.#defaultWriteChoice(list) }
-      this.#defaultWrite[list.partition] = known
+    return this.#keptChoice('write', list, level)
+  }
+
+  /** Each layout has lists of its own, so a choice is valid for as long as its list is. */
+  #keptChoice(side: Side, list: PreferenceList, level: Level | undefined): Choice {
+    const kept = side === 'read' ? this.#reads : this.#writes
+    const index = level === undefined ? list.partition : PARTITIONS + list.partition
+    const known = kept[index]
+    if (known?.list === list && known.level === level) return known.choice
+    const choice = this.#newChoice(side, list, level)
+    kept[index] = { list, level, choice }
+    return choice
+  }
+
+  #newChoice(side: Side, list: PreferenceList, level: Level | undefined): Choice {
+    if (side === 'write' && this.isSloppy) {
+      if (level === undefined) return { ...this.#defaultChoice(side, list), sloppy: true }
+      if (level === ANY) return { ...this.#levelChoice(side, list, 1), level: ANY, sloppy: true }
     }
-    return known.choice
+    return level === undefined ? this.#defaultChoice(side, list) : this.#levelChoice(side, list, level)
   }
 
   /** While the options are being changed, calls need the quorums from before as well (options/revision.ts). */
@@ -229,11 +246,6 @@ export class Keyspace {
   #fromHere(level: string, { zones }: PreferenceList): string {
     if (!dependsOnOwnZone(level) || zones.includes(this.#owner.zone) || !this.#isInFleet) return level
     return levelName(level === 'local-one' ? 'one' : 'quorum', zones.length)
-  }
-
-  #defaultWriteChoice(list: PreferenceList): Choice {
-    const choice = this.#defaultChoice('write', list)
-    return this.isSloppy ? { ...choice, sloppy: true } : choice
   }
 
   get isSloppy(): boolean {

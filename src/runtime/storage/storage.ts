@@ -166,8 +166,10 @@ export interface Storage {
   /**
    * The record as last staged. Its bytes never change, and the caller must not change them. Throws `QUORATE_STORAGE` if
    * the record is damaged.
+   *
+   * @param hash as in `Records.read`
    */
-  read(keyspace: number, key: string): StoredRecord | undefined
+  read(keyspace: number, key: string, hash?: number): StoredRecord | undefined
   /** The timestamp of an `lww` record without its value, where that is cheaper. */
   readStamp?(keyspace: number, key: string): Stamp | undefined
   /** Whether the last result of `read`, a record or its erasure, is not committed yet. */

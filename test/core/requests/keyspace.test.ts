@@ -4,6 +4,8 @@ import { definitionFingerprint } from '../../../src/core/model/options/keyspace-
 import { Keyspace, type Choice } from '../../../src/core/requests/keyspace.ts'
 import { resolveKeyspace, type KeyspaceOptions, type Repair } from '../../../src/core/model/options/options.ts'
 import { membershipOf } from '../../../src/core/model/membership/membership.ts'
+import { positionHash } from '../../../src/core/model/hash-tree/hash-tree.ts'
+import { partitionOf } from '../../../src/core/model/membership/placement.ts'
 import { setsOf } from '../model/quorum/any-quorum.ts'
 
 function keyspace(options: Omit<KeyspaceOptions, 'mode'> = {}, zones = '', zone = ''): Keyspace {
@@ -116,4 +118,30 @@ test('keyspace: takes its time limit from the options, or from its owner', () =>
   expect(keyspace({ timeoutMs: 20 }).timeoutMs).toBe(20)
   const { definition, fingerprint, name } = keyspace()
   expect([name, fingerprint]).toEqual(['carts', definitionFingerprint(definition)])
+})
+
+test('keyspace: a key has the hash of its record and the list of its partition, also after the options have changed', () => {
+  const first = keyspace()
+  const { definition, fingerprint: origin } = first
+  const revised = { number: 1, origin, after: origin, former: origin }
+  const altered = first.renewed({ ...definition, read: '3', revised })
+  expect(altered.fingerprint).not.toBe(origin)
+  for (const key of ['größe', '😀', ...Array.from({ length: 500 }, (_, index) => `cart:${index}`)]) {
+    for (const subject of [first, altered]) {
+      expect([subject.hashOf(key), subject.listOf(key).partition]).toEqual([
+        positionHash(origin, key),
+        partitionOf(key),
+      ])
+    }
+  }
+})
+
+test('keyspace: calls that name levels in turn get the choice of their own level and side', () => {
+  const subject = keyspace({ n: 3, r: 3, w: 1, sloppy: true })
+  const list = subject.listOf('k')
+  const levels = [1, 1, undefined, 2, 'any', 1, undefined] as const
+  const writes = levels.map((level) => subject.writeChoice(list, level))
+  expect(writes.map(({ level }) => level)).toEqual(['1', '1', '1', '2', 'any', '1', '1'])
+  expect(writes.map(({ sloppy }) => sloppy)).toEqual([false, false, true, false, true, false, true])
+  expect([subject.writeChoice(list, 1).strict, subject.readChoice(list, 1).strict]).toEqual([true, false])
 })

@@ -349,6 +349,11 @@ export function positionHashOf(hash: number, position: number): number {
   return (hash << (POSITION_BITS - PARTITION_BITS)) | (position >>> PARTITION_BITS)
 }
 
+/** The partition of the key that has this `positionHash`. */
+export function partitionIn(hash: number): number {
+  return hash >>> (POSITION_BITS - PARTITION_BITS)
+}
+
 export function partitionAt({ hash }: Readonly<HashPair>): number {
   return hash & (PARTITIONS - 1)
 }

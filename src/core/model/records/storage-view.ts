@@ -7,7 +7,8 @@ import { QuorateError } from '../../base/errors.ts'
 
 /** Includes writes that are not on disk yet. */
 export interface Records {
-  read(keyspace: number, key: string): StoredRecord | undefined
+  /** @param hash the key's `positionHash` in this keyspace, if the caller has computed it already */
+  read(keyspace: number, key: string, hash?: number): StoredRecord | undefined
   /**
    * The timestamp of an `lww` record, or `undefined` if there is none. For storages that can return it without reading
    * the value.

@@ -94,8 +94,8 @@ export class RecordTable {
   }
 
   /** The entry of a key; `undefined` if it is not cached. */
-  find(keyspace: number, key: string): number | undefined {
-    return this.keysOf(keyspace).index.find(key)
+  find(keyspace: number, key: string, hash?: number): number | undefined {
+    return this.keysOf(keyspace).index.find(key, hash)
   }
 
   /** Gives the entry a second chance. */

@@ -60,8 +60,7 @@ export class KeyTable {
   }
 
   /** The number of a key's record. */
-  find(key: string): number | undefined {
-    const hash = positionHash(this.#keyspace, key)
+  find(key: string, hash: number = positionHash(this.#keyspace, key)): number | undefined {
     const slots = this.#slots
     const first = 2 * (hash >>> (32 - this.#bits))
     for (let at = first; at < first + 2 * PROBES_MAX; at += 2) {

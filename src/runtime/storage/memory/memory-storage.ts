@@ -135,8 +135,8 @@ export class MemoryStorage implements Storage, EncodedRecords {
     this.#arena.replace(record, written)
   }
 
-  read(keyspace: number, key: string): StoredRecord | undefined {
-    const record = this.#find(keyspace, key)
+  read(keyspace: number, key: string, hash?: number): StoredRecord | undefined {
+    const record = this.#find(keyspace, key, hash)
     return record === undefined ? undefined : this.#decoded.read(record)
   }
 
@@ -263,11 +263,11 @@ export class MemoryStorage implements Storage, EncodedRecords {
   }
 
   /** Caches the last result, since a write looks up the key that its read has just found. */
-  #find(keyspace: number, key: string): number | undefined {
+  #find(keyspace: number, key: string, hash?: number): number | undefined {
     if (key === this.#foundKey && keyspace === this.#foundIn) return this.#foundRecord
     this.#foundKey = key
     this.#foundIn = keyspace
-    this.#foundRecord = this.#known(keyspace)?.table.find(key)
+    this.#foundRecord = this.#known(keyspace)?.table.find(key, hash)
     return this.#foundRecord
   }
 
