@@ -16,15 +16,17 @@ import { WINDOW_CALLS, WINDOWS, WORKLOADS } from './workloads.ts'
 const CALLGRIND_FLAGS = ['--quiet', '--tool=callgrind', '--instr-atstart=no', '--dump-before=uv_loadavg']
 /** With these V8 compiles and collects at the same points in every run. */
 const V8_FLAGS = ['--single-threaded', '--hash-seed=1', '--random-seed=1', '--min-semi-space-size=16']
+/** A full collection discards compiled code. V8 would compile it again in the windows that are counted. */
+const HEAP_FLAGS = ['--initial-old-space-size=1500', '--no-memory-reducer']
 const TABLE = { part: 'instructions', title: 'Instructions for a call', columns: ['', 'instructions'] } as const
 const METHOD =
-  'A count covers the caller, three replicas in memory and garbage collection, but not the kernel. ' +
+  'A count covers the caller, three replicas in memory and the collection of young objects, but not the kernel. ' +
   'Compare only counts of one machine and one version of Node.js.'
 const NO_VALGRIND = 'Nothing was counted, because Valgrind is not installed. On Debian: apt install valgrind'
 
 export const instructions: Part = {
   name: 'instructions',
-  about: 'machine instructions for a set, a get and an update; needs Valgrind, and about a minute for each',
+  about: 'machine instructions for a set, a get and an update; needs Valgrind, and a few minutes for each',
   run: async (_, progress) => {
     const valgrind = programNamed('valgrind')
     if (valgrind === undefined) return [{ ...TABLE, rows: [], notes: [NO_VALGRIND] }]
@@ -47,7 +49,7 @@ async function countWindows(valgrind: string, workload: string): Promise<number[
   const directory = await temporaryDirectory()
   const counts = path.join(directory, 'counts')
   const program = fileURLToPath(new URL('counted-process.js', import.meta.url))
-  const command = [process.execPath, ...V8_FLAGS, program, workload]
+  const command = [process.execPath, ...V8_FLAGS, ...HEAP_FLAGS, program, workload]
   try {
     await promisify(execFile)(valgrind, [...CALLGRIND_FLAGS, `--callgrind-out-file=${counts}`, ...command])
     return await Promise.all(Array.from({ length: WINDOWS }, (_, index) => countIn(`${counts}.${index + 1}`)))
