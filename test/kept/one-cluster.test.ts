@@ -88,3 +88,35 @@ test('a new process whose list loses the members for a moment before they have a
     await joining
     expect(await keysIn(rack.node('c'), 'carts')).toEqual(KEYS)
   }))
+
+test("a process that crashes while it joins under the founder's id: does not return as a cluster of its own", () =>
+  inRack({}, async (rack) => {
+    await rack.fleet('a')
+    await settledFleet(rack, 'bcd')
+    await rack.node('b').map('carts').setMany(ENTRIES)
+    rack.crash('a')
+    await sleep(140_000)
+    expect(rack.node('b').members()).toHaveLength(3)
+    rack.crash('cd')
+    void rack.fleet('e')
+    await sleep(5_000)
+    rack.crash('be')
+    const returning = rack.fleet('e')
+    await sleep(40_000)
+    expect(rack.isOpen('e')).toBe(false)
+    await Promise.all([rack.fleet('bcd'), returning])
+    expect(await keysIn(rack.node('e'), 'carts')).toEqual(KEYS)
+  }))
+
+test('a founder that has lost its records, and restarts just before the others: is no cluster of its own', () =>
+  inRack({}, async (rack) => {
+    await rack.fleet('a')
+    await settledFleet(rack, 'bc')
+    await rack.node('b').map('carts').setMany(ENTRIES, { level: 'all' })
+    rack.crash('abc')
+    rack.delete('a', 'replica')
+    const first = rack.fleet('a').then(() => keysIn(rack.node('a'), 'carts'))
+    await sleep(2_000)
+    await rack.fleet('bc')
+    expect(await first).toEqual(KEYS)
+  }))

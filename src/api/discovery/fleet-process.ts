@@ -9,7 +9,7 @@ import { errorFrom } from '../../core/base/shape.ts'
 import type { Departed, DeparturePlan } from '../../core/fleet/departure.ts'
 import { Participation, type Action, type Observation } from '../../core/fleet/participation.ts'
 import type { FoundCluster } from '../../core/fleet/sighting.ts'
-import { rememberedAddresses, type Slot } from '../../core/fleet/slot-choice.ts'
+import { predatesSlot, rememberedAddresses, type Slot } from '../../core/fleet/slot-choice.ts'
 import { rejectionOf } from '../../runtime/membership/layout-query.ts'
 import { endpointOf, isRefusal, linkOptionsOf } from '../../runtime/membership/temporary-link.ts'
 import { PATH } from '../../runtime/transport/address.ts'
@@ -292,7 +292,8 @@ class FleetProcess implements Fleet {
     const site = search.site as ListenAddress
     if (how !== 'return') await this.#folder?.write(slot)
     const network: Network = { listen: (to) => search.releaseListener(to), dial: (to) => webSockets.dial(to) }
-    const hosting = { network, mode: this.#modeIn(slot.bootstrapNumber), reported: { layout, urls: {} } }
+    const reported = { layout, urls: {}, predatesSlot: predatesSlot(layout, slot) }
+    const hosting = { network, mode: this.#modeIn(slot.bootstrapNumber), reported }
     const options = this.#optionsFor(start, site)
     try {
       if (this.#host === undefined) this.#host = await openNamed(options, hosting)

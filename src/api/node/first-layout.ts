@@ -80,6 +80,12 @@ export function isBound(own: readonly RecordWrite[]): boolean {
 export async function firstLayoutOf(options: MemberOptions, plan: FirstLayoutPlan): Promise<ReportedLayout> {
   const { own, reported, hasDrawnId } = plan
   const { id, zone = '', advertise: url = '', joins = false, join, peers = {} } = options
+  if (reported?.predatesSlot === true && !isBound(own)) {
+    const why =
+      `replica ${id} has no data, and no member of its cluster answers. Start them on their data. ` +
+      'Only if that is lost for good, move the data directory of this process away'
+    throw new QuorateError('QUORATE_UNAVAILABLE', why, { retry: 'safe' })
+  }
   const assumed = assumedLayout(options)
   const stored = storedLayout(options, own, assumed)
   const isOfData = isBound(own) && stored !== undefined && stored.number >= (reported?.layout.number ?? 0)

@@ -238,6 +238,15 @@ function returning(held: Slot, own: FoundCluster | undefined, facts: ChoiceFacts
   return { kind: 'start', how: 'return', slot: { ...slot, peers }, layout }
 }
 
+/**
+ * Whether this is the founders' layout, although the slot shows that the fleet has changed since. A process assumes that layout
+ * while no member answers. A founder without its data could be a majority there, and so could a later process with a founder's id.
+ */
+export function predatesSlot(layout: ClusterLayout, { chosenIn = 0, isSettled, peers, size }: Slot): boolean {
+  const hasGrown = isSettled && Object.keys(peers).length >= size
+  return layout.number === 0 && (chosenIn > 0 || hasGrown)
+}
+
 /** The last address of a replica, and those of the other members. */
 export interface RememberedAddresses {
   readonly own: string

@@ -12,6 +12,8 @@ import type { ChangeRequest, ChangeResponse } from '../protocol/layout-message.t
 export interface ReportedLayout {
   readonly layout: ClusterLayout
   readonly urls: Readonly<Record<string, string>>
+  /** True if the slot of this process shows that the layout is outdated. The replica may then open only with a layout from its data. */
+  readonly predatesSlot?: boolean
 }
 
 export interface Replies {
