@@ -24,13 +24,16 @@ function linesOf(operation: Operation, process: number, untilMs: number): readon
   ]
 }
 
+/** Dozens of calls can overlap on a busy key behind a broken link, which takes more than the checker's default budget. */
+const WORK_MAX = 60_000_000
+
 /** Judges the calls on one CP key up to an instant. */
 export function judgeRegister(operations: readonly Operation[], untilMs: number): Finding | undefined {
   const lines = operations.flatMap((one, at) => linesOf(one, at, untilMs)).toSorted((a, b) => a.time - b.time)
   const {
     violations: [violation],
     undecided,
-  } = checkLinearizable(lines)
+  } = checkLinearizable(lines, { workMax: WORK_MAX })
   if (undecided.length > 0)
     return { kind: 'one/undecided', what: `the checker cannot decide the history of ${undecided.join()}` }
   if (violation === undefined) return undefined
