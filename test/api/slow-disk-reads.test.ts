@@ -2,7 +2,7 @@
 import path from 'node:path'
 import { ClassicLevel } from 'classic-level'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { startLocalCluster } from '../../src/index.ts'
+import { openNode, startLocalCluster } from '../../src/index.ts'
 import { until } from '../patience.ts'
 import { newDirectory } from '../runtime/storage/level-directories.ts'
 
@@ -65,4 +65,28 @@ test('a replica that has missed the keys: merges them over many turns', async ()
   }
   expect(await readsInOneTurn(catchUp)).toBeLessThanOrEqual(11)
   await cluster.close()
+})
+
+test('a watcher that resumes behind cold keys: gets them all, and no gap', async () => {
+  const node = await openNode({ id: 'a', listen: { port: 0 }, dataDir: await newDirectory(), cacheBytesMax: 1_048_576 })
+  onTestFinished(() => node.close())
+  const map = node.map<string>('m')
+  await map.set('first', 'first')
+  let since = ''
+  for await (const { kind, cursor } of map.changes({ prefix: 'k' })) {
+    since = cursor
+    if (kind === 'synced') break
+  }
+  await map.setMany(KEYS.map((key) => [key, key]))
+  // These push the keys out of the cache.
+  for (let n = 0; n < 100; n++) await map.set(`large${n}`, 'x'.repeat(100_000))
+  const events: string[] = []
+  const resume = async (): Promise<void> => {
+    for await (const change of map.changes({ prefix: 'k', since })) {
+      if (change.kind !== 'synced') events.push(change.kind === 'set' ? change.value : change.kind)
+      if (events.length === KEYS.length) break
+    }
+  }
+  expect(await readsInOneTurn(resume)).toBeLessThanOrEqual(11)
+  expect(events.toSorted()).toEqual(KEYS.toSorted())
 })

@@ -43,6 +43,7 @@ export class Changes {
       run: parts.run,
       log: this.log,
       versionOf: (...at) => this.#versionOf(...at),
+      mustWait: (...at) => parts.records.diskReads?.isSpent === true && !parts.records.diskReads.isCached(...at),
       isOwn: (...at) => this.#isJournal(...at),
     })
   }

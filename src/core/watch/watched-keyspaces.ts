@@ -5,6 +5,8 @@
  * no queue per watcher, and a slow watcher sees fewer, later states. Answers are sent in batches (`PACE_MS`), except
  * that the first change after an idle period is sent at once. A round looks only at the requests that a change may concern.
  *
+ * An answer has the version of each key, which may have to be read from the disk. Such an answer is gathered over several ticks.
+ *
  * Logging starts with the first request for a keyspace, and stops an hour after the last one. Without watchers, a write
  * costs one check of `isActive`.
  */
@@ -40,6 +42,8 @@ export interface WatchedKeyspacesConfig {
   readonly run: number
   /** See `KeyChange`. */
   readonly versionOf: (keyspace: number, key: string) => number
+  /** Whether `versionOf` would read the disk, although reads have used their share of the turn. */
+  readonly mustWait: (keyspace: number, key: string) => boolean
   /** The keys that have changed at this replica, including its internal ones. */
   readonly log: ChangeLog
   readonly isOwn: (keyspace: number, key: string) => boolean
@@ -66,7 +70,11 @@ interface WatchedKeyspace {
 interface Found {
   readonly changes: readonly KeyChange[]
   readonly position: number
+  /** Whether the next key has to wait for the disk. It must not be sent then: a scan takes a short list to be complete. */
+  readonly isPartial?: true
 }
+
+type Asked = Pick<Held, 'name' | 'request' | 'range' | 'from'>
 
 const encoder = new TextEncoder()
 
@@ -79,6 +87,8 @@ export class WatchedKeyspaces {
   readonly #keyspaces = new Map<number, WatchedKeyspace>()
   /** By name. */
   readonly #held = new Map<string, Held>()
+  /** By name: the requests whose answers wait for reads of the disk, with their changes so far. */
+  readonly #gathering = new Map<string, { readonly asked: Asked; readonly found: Found }>()
   /** Up to here the log was compared with the requests that were held then. */
   #checkedUpTo = 0
   #nextAtMs = 0
@@ -139,12 +149,15 @@ export class WatchedKeyspaces {
     const watched = this.#begin(keyspace, now)
     const name = `${from} ${request.id}`
     const range = { keyspace, bytes: encoder.encode(request.prefix), isKey: request.isKey }
+    const gathering = this.#gathering.get(name)
+    if (run === this.#config.run && gathering !== undefined && isRepeated(gathering.asked.request, request)) return
+    this.#gathering.delete(name)
     const isKnown = run === this.#config.run && since <= this.#config.log.last
     if (!isKnown || since < Math.max(watched.floor, this.#config.log.floor)) {
       this.#drop(name)
-      return this.#answer({ request, from }, { changes: [], position: this.#config.log.last, isGap: true }, step)
+      return this.#answerGap({ request, from }, step)
     }
-    if (!waits) return this.#answer({ request, from }, this.#changesIn(range, since), step)
+    if (!waits) return this.#answerOrGather({ name, request, range, from }, this.#changesIn(range, since), now, step)
     this.#hold({ name, request, range, from, atMs: now.monoMs, credit: CREDIT })
     step.wakeAt = Math.min(step.wakeAt, this.wakeAtMs)
   }
@@ -164,14 +177,34 @@ export class WatchedKeyspaces {
   /** The connection was closed. */
   forget(from: Address): void {
     for (const [name, held] of this.#held) if (held.from === from) this.#drop(name)
+    for (const [name, { asked }] of this.#gathering) if (asked.from === from) this.#gathering.delete(name)
   }
 
   /** Answers the requests for which there are changes. Has to be called by `wakeAtMs`. */
   tick(now: Now, step: Step): void {
     if (!this.isActive) return
+    this.#gather(now, step)
     if (now.monoMs >= this.wakeAtMs) this.#answerHeld(now, step)
     else if (now.monoMs >= this.#sweepAtMs) this.#dropAbandoned(now)
     step.wakeAt = Math.min(step.wakeAt, this.wakeAtMs)
+  }
+
+  #answerOrGather(asked: Asked, found: Found, now: Now, step: Step): void {
+    if (found.isPartial !== true) return this.#answer(asked, found, step)
+    this.#gathering.set(asked.name, { asked, found })
+    step.wakeAt = Math.min(step.wakeAt, now.monoMs)
+  }
+
+  /** Continues the answers in turn. Each tick reads at least one key, so that other reads cannot hold them up forever. */
+  #gather(now: Now, step: Step): void {
+    let readsMin = 1
+    for (const [name, { asked, found }] of this.#gathering) {
+      this.#gathering.delete(name)
+      if (found.position < this.#config.log.floor) this.#answerGap(asked, step)
+      else this.#answerOrGather(asked, this.#changesIn(asked.range, found.position, found.changes, readsMin), now, step)
+      if (this.#gathering.has(name)) return
+      readsMin = 0
+    }
   }
 
   #answerHeld(now: Now, step: Step): void {
@@ -191,6 +224,11 @@ export class WatchedKeyspaces {
       if (found === undefined) {
         known.set(wanted, (found = this.#changesIn(range, upTo)))
         workMs += (found.position - upTo) * PACE_MS_PER_ENTRY
+      }
+      if (found.isPartial === true) {
+        this.#drop(held.name)
+        this.#answerOrGather(held, found, now, step)
+        continue
       }
       if (found.changes.length === 0) continue
       workMs += (1 + found.changes.length) * PACE_MS_PER_KEY
@@ -221,18 +259,23 @@ export class WatchedKeyspaces {
     this.#lagsAt = Math.max(lagsAt, last + this.#lagMax / LAG_SEARCHES)
   }
 
-  #changesIn(range: KeyRange, since: number): Found {
-    const { versionOf, isOwn } = this.#config
-    const changes: KeyChange[] = []
-    let position = this.#config.log.last
-    this.#config.log.each(since, range, (key, at) => {
+  /** Adds the changes since a position to the `earlier` ones. A key that has changed again keeps only its later version. */
+  #changesIn(range: KeyRange, since: number, earlier: readonly KeyChange[] = [], readsMin = 0): Found {
+    const { versionOf, mustWait, isOwn, log } = this.#config
+    const changes = new Map(earlier.map((change) => [change.key, change]))
+    let end: Omit<Found, 'changes'> | undefined
+    log.each(since, range, (key, at) => {
       if (isOwn(range.keyspace, key)) return true
-      changes.push({ key, version: versionOf(range.keyspace, key) })
-      if (changes.length < CHANGED_KEYS_MAX) return true
-      position = at
-      return false
+      if (readsMin-- <= 0 && mustWait(range.keyspace, key)) end = { position: at - 1, isPartial: true }
+      else changes.set(key, { key, version: versionOf(range.keyspace, key) })
+      if (changes.size === CHANGED_KEYS_MAX) end = { position: at }
+      return end === undefined
     })
-    return { changes, position }
+    return { changes: [...changes.values()], position: log.last, ...end }
+  }
+
+  #answerGap(asked: Pick<Held, 'request' | 'from'>, step: Step): void {
+    this.#answer(asked, { changes: [], position: this.#config.log.last, isGap: true }, step)
   }
 
   #answer(

@@ -16,11 +16,17 @@ class Bench {
   readonly log: ChangeLog
   readonly versions = new Map<string, number>()
   nowMs = 1_000
+  /** How many versions can be read before the turn's share of the disk is used. */
+  readsLeft = Infinity
 
   constructor(entriesMax = 64) {
-    const versionOf = (_: number, key: string): number => this.versions.get(key) ?? 0
+    const versionOf = (_: number, key: string): number => {
+      this.readsLeft--
+      return this.versions.get(key) ?? 0
+    }
+    const mustWait = (): boolean => this.readsLeft <= 0
     this.log = new ChangeLog(entriesMax)
-    this.watched = new WatchedKeyspaces({ run: RUN, log: this.log, versionOf, isOwn: () => false })
+    this.watched = new WatchedKeyspaces({ run: RUN, log: this.log, versionOf, mustWait, isOwn: () => false })
   }
 
   change(...keys: readonly string[]): void {
@@ -272,5 +278,49 @@ describe('a replica that is watched', () => {
     bench.tick()
     expect(bench.watched.isActive).toBe(false)
     expect(bench.ask({ since: 0 })).toMatchObject({ isGap: true, position: 1 })
+  })
+})
+
+/** A request for five changed keys, of which two could be read so far. */
+function gathering(waits: boolean): Bench {
+  const bench = new Bench(8)
+  bench.ask({ run: 0 })
+  bench.change('a', 'b', 'c', 'd', 'e')
+  bench.readsLeft = 2
+  expect(bench.ask({ waits })).toBeUndefined()
+  expect(waits ? bench.tick() : []).toEqual([])
+  expect(bench.readsLeft).toBe(0)
+  return bench
+}
+
+describe.for([true, false])('versions that wait for the disk, in a request with waits: %s', (waits) => {
+  test('a key that changes meanwhile: is in the one answer once, with its later version', () => {
+    const bench = gathering(waits)
+    bench.change('a')
+    bench.readsLeft = Infinity
+    const changes = [{ key: 'a', version: 2 }, ...['b', 'c', 'd', 'e'].map((key) => ({ key, version: 1 }))]
+    expect(bench.tick()).toEqual([
+      { kind: 'watched', id: 1, round: 0, run: RUN, since: 0, position: 6, isGap: false, changes },
+    ])
+    expect(bench.tick()).toEqual([])
+  })
+
+  test('a disk that stays busy, and a repeated request: each tick reads one more key', () => {
+    const bench = gathering(waits)
+    expect([bench.tick(), bench.ask({ waits }), bench.tick()]).toEqual([[], undefined, []])
+    expect([bench.tick().map(keysOf), bench.readsLeft]).toEqual([[['a', 'b', 'c', 'd', 'e']], -3])
+  })
+
+  test('a log that forgets the next keys meanwhile: gives a gap', () => {
+    const bench = gathering(waits)
+    bench.change(...Array.from({ length: 20 }, (_, n) => `later${n}`))
+    expect(bench.tick()).toMatchObject([{ isGap: true, changes: [], position: 25 }])
+  })
+
+  test('a connection that closes: gets no answer', () => {
+    const bench = gathering(waits)
+    bench.watched.forget(CLIENT)
+    bench.readsLeft = Infinity
+    expect(bench.tick()).toEqual([])
   })
 })

@@ -15,7 +15,7 @@ export interface Records {
    */
   readStamp?(keyspace: number, key: string): Stamp | undefined
   /** Once reads have blocked the host for long enough, work on many keys leaves the rest to a later step. */
-  readonly diskReads?: { readonly isSpent: boolean }
+  readonly diskReads?: { readonly isSpent: boolean; readonly isCached: (keyspace: number, key: string) => boolean }
   /** Whether writes wait for a disk. False if omitted. */
   readonly durable?: boolean
   /** Whether the last result of `read` is not on disk yet. */
