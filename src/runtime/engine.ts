@@ -149,6 +149,7 @@ export class Engine {
       else this.links.send(to, message, false)
     }
     this.refusals.local = { replica, storage }
+    storage.onWarning = this.#config.onWarning
     const fastPath = new FastRequests(replica, storage.encoded, limits)
     this.host = new ReplicaHost({
       replica,

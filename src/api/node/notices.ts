@@ -71,7 +71,7 @@ export class Notices {
     }
   }
 
-  /** Logs a state that `health()` reports as well. */
+  /** Logs a warning that is no notice. */
   warn(text: string): void {
     this.#write({ level: 'warn', text })
   }

@@ -192,6 +192,8 @@ export interface Storage {
   lookUp(request: LookupRequest): Promise<Found>
   /** The records of these keyspaces by hash position. Only a storage in memory has it, where a scan would have to sort the keys. */
   indexOver?(keyspaces: readonly number[]): RecordIndex
+  /** Set by the caller, and called with a line for the operator's log. */
+  onWarning?: ((text: string) => void) | undefined
   /** Set by the caller, and called whenever a damaged record is read. It must not call the storage. */
   onDamaged?: ((place: { readonly keyspace: number; readonly key: string }) => void) | undefined
   /** Every record of keyspace 0, the replica's own, read when the storage was opened. */

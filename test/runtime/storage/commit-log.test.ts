@@ -55,7 +55,16 @@ describe('commit log', () => {
       lock,
     } = await openDirectory({ directory, ...CHILD_OWNER, randomIdentity: () => 1 })
     const table = new RecordTable(1)
-    const log = new CommitLog({ directory, database, meta, file, table, dirtyBytesMax: 1, flush: async () => {} })
+    const log = new CommitLog({
+      directory,
+      database,
+      meta,
+      file,
+      table,
+      dirtyBytesMax: 1,
+      flush: async () => {},
+      onBusyPool: () => {},
+    })
     const write = async (...keys: readonly string[]): Promise<void> => {
       const batch = log.begin()
       const entries = keys.map((key) => table.stage({ keyspace: KEYSPACE, key, record: lww(1, key) }))

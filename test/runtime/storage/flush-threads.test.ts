@@ -5,6 +5,8 @@ import { open } from 'node:fs/promises'
 import path from 'node:path'
 import { Worker } from 'node:worker_threads'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { openNode } from '../../../src/index.ts'
+import { isPoolBusy } from '../../../src/runtime/system/thread-pool.ts'
 import { CommitLogFile } from '../../../src/runtime/storage/disk/commit-log-file.ts'
 import { acquireLogCalls } from '../../../src/runtime/storage/disk/log-calls.ts'
 import { committed, KEYSPACE, lww } from '../../contract/storage-model.ts'
@@ -36,6 +38,37 @@ test.runIf(isLinux)('a blocked thread pool: writes are flushed, and the next log
     for (const file of blocked) await (await file).close()
     closeSync(writer)
   }
+})
+
+test.runIf(isLinux)('a blocked thread pool: a write that waits for it logs the remedy once, and is kept', async () => {
+  const [dataDir, pipe] = [await newDirectory(), await newPipe()]
+  const lines: string[] = []
+  const logger = { info: () => {}, error: () => {}, warn: (line: string) => void lines.push(line) }
+  const warnings = (): readonly string[] => lines.filter((line) => line.includes('UV_THREADPOOL_SIZE'))
+  const node = await openNode({ id: 'a', listen: { port: 0 }, dataDir, cacheBytesMax: 1_048_576, logger })
+  onTestFinished(() => node.close())
+  const map = node.map<string>('m')
+  const fill = async (): Promise<void> => {
+    for (let n = 0; n < 20; n++) await map.set(`k${n}`, 'x'.repeat(100_000))
+  }
+  await map.set('first', 'first')
+  const blocked = Array.from({ length: 64 }, () => open(pipe, 'r'))
+  const filled = fill()
+  try {
+    await vi.waitFor(() => expect(warnings()).toHaveLength(1), { timeout: 10_000, interval: 5 })
+  } finally {
+    const writer = openSync(pipe, 'r+')
+    for (const file of blocked) await (await file).close()
+    closeSync(writer)
+  }
+  await filled
+  expect([warnings().length, await map.get('k19')]).toEqual([1, 'x'.repeat(100_000)])
+})
+
+test('a free thread pool: does not count as busy after a long turn of the event loop', async () => {
+  const isBusy = isPoolBusy()
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 500)
+  expect(await isBusy).toBe(false)
 })
 
 test.runIf(isLinux)('a call that hangs: another storage of the process still flushes', async () => {

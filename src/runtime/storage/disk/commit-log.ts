@@ -14,6 +14,7 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { RecordChange } from '../../../core/model/records/record.ts'
 import { Malformed } from '../../codec/bytes.ts'
+import { isPoolBusy } from '../../system/thread-pool.ts'
 import { CommitLogFile, logName, logsIn, removeLogs } from './commit-log-file.ts'
 import { Frame, framesOf } from './commit-log-format.ts'
 import { DirtyKeys, type DirtyRecord } from './dirty-keys.ts'
@@ -50,6 +51,8 @@ export interface CommitLogOptions {
   readonly dirtyBytesMax: number
   /** Makes everything durable that was staged so far. */
   readonly flush: () => Promise<void>
+  /** Called the first time that a write waits for a checkpoint while the thread pool is busy. */
+  readonly onBusyPool: () => void
 }
 
 export class CommitLog {
@@ -66,6 +69,7 @@ export class CommitLog {
   #olderSaved: Promise<void> = Promise.resolve()
   #checkpoint: Promise<void> = Promise.resolve()
   #isCheckpointDue = false
+  #hasMetBusyPool = false
   #failure: Error | undefined
 
   constructor(options: CommitLogOptions) {
@@ -157,7 +161,7 @@ export class CommitLog {
       const pauseMs = this.#throttle.takePauseMs()
       if (pauseMs > 0) await sleep(pauseMs)
       if (dirty.log !== this.#file.number) await this.#startLog(dirty.log)
-      else if (this.#isFull(2)) await this.#olderSaved
+      else if (this.#isFull(2)) await this.#waitForCheckpoint()
       if (this.#failure !== undefined) throw this.#failure
       const sizeBytes = await this.#file.append(frame)
       dirty.logBytes += sizeBytes
@@ -166,6 +170,15 @@ export class CommitLog {
       this.#failure ??= error as Error
       throw error
     }
+  }
+
+  /** LevelDB writes in the thread pool, so this is the one place where a write can queue behind the application's work. */
+  async #waitForCheckpoint(): Promise<void> {
+    if (!this.#hasMetBusyPool && (await Promise.race([this.#olderSaved, isPoolBusy()])) === true) {
+      this.#hasMetBusyPool = true
+      this.#options.onBusyPool()
+    }
+    await this.#olderSaved
   }
 
   /** The previous log is completely durable by now. */
