@@ -156,3 +156,19 @@ test('a replica is cut off meanwhile: it erases its records when it is back, and
   expect(copiesOf(here, 'carts', 'k')).toEqual([[], [], []])
   expect(copiesOf(here, 'carts', 'other')).toEqual([['after'], ['after'], ['after']])
 })
+
+test.for([
+  ['lww', 'siblings'],
+  ['siblings', 'lww'],
+  ['siblings', 'siblings'],
+] as const)('a map with %s that returns with %s: writes build on nothing from before the drop', async ([was, is]) => {
+  const name = freshName()
+  const { store } = cluster()
+  for (const value of [1, 2, 3]) await store.map(name, { conflicts: was }).set('k', value)
+  await store.dropKeyspace(name)
+  const map = store.map(name, { conflicts: is })
+  await map.set('k', 'new')
+  expect(await map.details('k')).toMatchObject({ value: 'new', siblings: ['new'] })
+  await map.delete('k')
+  expect(await map.get('k')).toBeUndefined()
+})

@@ -6,6 +6,9 @@ import type { WriteOrder } from '../calls/write-order.ts'
 import type { FoldedWrites } from './folded-writes.ts'
 import type { WriteContexts } from './write-contexts.ts'
 
+/** Contexts belong to a keyspace and not to its name, which another keyspace can take after a drop. */
+type Stored = { readonly records: number }
+
 export class MapMemory {
   readonly #contexts: WriteContexts
   /** These two are made by the first handle. */
@@ -32,20 +35,20 @@ export class MapMemory {
     })
   }
 
-  seen(key: string): CausalContext | undefined {
-    return this.#contexts.get(this, key)
+  seen({ records }: Stored, key: string): CausalContext | undefined {
+    return this.#contexts.get(records, key)
   }
 
   /** Records the context of a finished write. */
-  see(key: string, context: CausalContext): void {
-    this.#contexts.set(this, key, context)
+  see({ records }: Stored, key: string, context: CausalContext): void {
+    this.#contexts.set(records, key, context)
   }
 
   /**
    * As `see`, for one key of many that a quorum has. A full cache takes no further one: a large import would push out the keys in
    * use, and leave an entry for each of its own to the garbage collector.
    */
-  seeIfRoom(key: string, context: CausalContext): void {
-    if (this.#contexts.hasRoom || this.seen(key) !== undefined) this.see(key, context)
+  seeIfRoom(keyspace: Stored, key: string, context: CausalContext): void {
+    if (this.#contexts.hasRoom || this.seen(keyspace, key) !== undefined) this.see(keyspace, key, context)
   }
 }

@@ -14,7 +14,8 @@ const OVERHEAD_BYTES = 250
 
 /** The maps that have written one key form a list. A name made of map and key would have to be built and hashed for each write. */
 interface Written {
-  readonly map: object
+  /** The number of its keyspace in storage. */
+  readonly map: number
   context: CausalContext
   readonly next: Written | undefined
 }
@@ -26,11 +27,11 @@ export class WriteContexts {
     return this.#byKey.size < KEYS_MAX && this.#byKey.calculatedSize < FULL_BYTES
   }
 
-  get(map: object, key: string): CausalContext | undefined {
+  get(map: number, key: string): CausalContext | undefined {
     return entryOf(map, this.#byKey.peek(key))?.context
   }
 
-  set(map: object, key: string, context: CausalContext): void {
+  set(map: number, key: string, context: CausalContext): void {
     const first = this.#byKey.get(key)
     const known = entryOf(map, first)
     if (known === undefined) return void this.#byKey.set(ownText(key), { map, context, next: first })
@@ -41,7 +42,7 @@ export class WriteContexts {
   }
 }
 
-function entryOf(map: object, first: Written | undefined): Written | undefined {
+function entryOf(map: number, first: Written | undefined): Written | undefined {
   let entry = first
   while (entry !== undefined && entry.map !== map) entry = entry.next
   return entry

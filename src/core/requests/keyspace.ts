@@ -80,6 +80,8 @@ export class Keyspace {
   readonly definition: KeyspaceDefinition
   /** Identifies the keyspace in requests. */
   readonly fingerprint: number
+  /** @internal Identifies the keyspace in storage. It outlasts a change of the options, but not a drop. */
+  readonly records: number
   readonly timeoutMs: number
   /** The time to live of values; `undefined` for no expiry. */
   readonly ttlMs: number | undefined
@@ -98,8 +100,6 @@ export class Keyspace {
   readonly #reads: (ListChoice | undefined)[] = []
   readonly #writes: (ListChoice | undefined)[] = []
   readonly #reach = new WeakMap<PreferenceList, PreferenceList>()
-  /** Identifies the keyspace in storage, also after its options have changed. */
-  readonly #records: number
   /** A call asks for the list and the hash of its key several times in a row. */
   #lastKey: string | undefined
   #lastHash = 0
@@ -114,7 +114,7 @@ export class Keyspace {
     this.timeoutMs = resolved.timeoutMs ?? owner.timeoutMs
     this.ttlMs = resolved.ttlMs
     this.#resolved = resolved
-    this.#records = definitionFingerprint(resolved.definition)
+    this.records = definitionFingerprint(resolved.definition)
     this.#isNamed = quorumPairs(resolved.definition).some(({ read, write }) => !isLevel(read) || !isLevel(write))
     this.#placement = placementOf(resolved.definition, owner.membership)
     this.#owner = owner
@@ -142,7 +142,7 @@ export class Keyspace {
 
   /** @internal The `positionHash` by which a replica finds the record of this key. */
   hashOf(key: string): number {
-    if (key !== this.#lastKey) this.#lastHash = positionHash(this.#records, (this.#lastKey = key))
+    if (key !== this.#lastKey) this.#lastHash = positionHash(this.records, (this.#lastKey = key))
     return this.#lastHash
   }
 
@@ -154,7 +154,7 @@ export class Keyspace {
   debtOn(list?: PreferenceList): Debt | undefined {
     const { layout } = this.#owner.membership
     if (layout.fleet?.debts === undefined) return undefined
-    return debtOn(layout, { keyspace: this.#records, partition: list?.partition })
+    return debtOn(layout, { keyspace: this.records, partition: list?.partition })
   }
 
   /** One list for each set of replicas that holds keys together. */
