@@ -72,3 +72,19 @@ test('a map with one key: takes less than 100 kB, with its three replicas', asyn
   for (let at = 0; at < 30; at++) await cluster().store.map(`small-${at}`).set('k', 1)
   expect(((await heapUsed()) - before) / 30).toBeLessThan(100_000)
 })
+
+test('handles with a ttlMs that is computed for each: are freed, and one that is kept still works', async () => {
+  const node = cluster().node('a')
+  const kept = node.map('computed', { ttlMs: 999_999 })
+  let ttlMs = 1_000_000
+  async function use(count: number): Promise<void> {
+    for (let done = 0; done < count; done++) await node.map('computed', { ttlMs: ttlMs++ }).get('k')
+  }
+  await kept.set('k', 1)
+  await use(600)
+  const before = await heapUsed()
+  await use(1_500)
+  // Kept, they would take 6 MB.
+  expect(((await heapUsed()) - before) / 1e6).toBeLessThan(2)
+  expect(await kept.get('k')).toBe(1)
+})

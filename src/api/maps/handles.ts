@@ -97,6 +97,8 @@ interface Usage {
 /** The application chooses names and levels, so only so many are remembered. */
 const USAGES_MAX = 1_024
 const LEVELS_MAX = 16
+/** The openings that are kept for one name. An application may compute the `ttlMs` of a handle for each request. */
+const OPENED_MAX = 256
 
 export class KeyspaceHandles {
   readonly #parts: HandleParts
@@ -371,7 +373,7 @@ export class KeyspaceHandles {
       this.#agree(request, found).then(
         (keyspace) => {
           this.#warnOf(keyspace.definition)
-          for (const { name, finder } of this.#openings.values()) if (name === request.name) finder?.created()
+          this.#hasOpened(request.name)
           return (opening.opened = keyspace)
         },
         (error: unknown) => {
@@ -381,6 +383,17 @@ export class KeyspaceHandles {
       ),
     )
     return opening.opening
+  }
+
+  /** Tells the other openings of the name, and forgets the oldest. Its handles keep it, and a later one registers again. */
+  #hasOpened(name: string): void {
+    const opened: string[] = []
+    for (const [key, other] of this.#openings) {
+      if (other.name !== name) continue
+      other.finder?.created()
+      if (other.opened !== undefined) opened.push(key)
+    }
+    for (const key of opened.slice(0, 1 - OPENED_MAX)) this.#openings.delete(key)
   }
 
   /** Options that do not work with the defaults can still fit a keyspace that is registered. */
