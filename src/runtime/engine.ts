@@ -70,6 +70,8 @@ export class Engine {
   host: ReplicaHost | undefined
   readonly #now = { monoMs: 0, wallMs: 0 }
   #turnOpen = false
+  /** The calls that have begun in this turn. */
+  callsInTurn = 0
   #hasSlept = false
   readonly #step = new Step()
   readonly members: MemberLinks
@@ -230,6 +232,7 @@ export class Engine {
     // A lease must not count from when this turn began.
     const now = 'keyspace' in call && call.keyspace.isLed ? this.frameNow : this.now
     if (this.#hasSlept) this.#resume()
+    this.callsInTurn++
     let id = 0
     try {
       id = this.#config.coordinator.call(call, now, this.#step)
@@ -343,6 +346,7 @@ export class Engine {
     do this.feed(flushBatches)
     while (coordinator.hasUnsent && !this.isStopped)
     this.#turnOpen = false
+    this.callsInTurn = 0
     if (this.isStopped) return this.#config.backlog.startAll()
     this.#localRequests.endTurn()
     this.host?.endTurn()

@@ -1,5 +1,6 @@
 /** A lone node and its own replica: bursts of writes are spread over turns, and keep their order and their durability. */
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
+import { Unpackr } from 'msgpackr'
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { Coordinator } from '../../src/core/coordinator/coordinator.ts'
 import { positionHash } from '../../src/core/model/hash-tree/hash-tree.ts'
@@ -211,4 +212,35 @@ test('a crash right after a set: does not lose it', () =>
     machine.crash()
     const again = await machine.run(() => openNode(ON_DISK))
     expect(await machine.run(() => again.map('things').get('last'))).toBe(1)
+  }))
+
+test.for([{}, { level: 'one' }, { mode: 'cp', level: 'stale' }, { mode: 'cp', leader: true }] as const)(
+  'a loop that polls a map with %j: lets a callback of the process change the key',
+  (options) =>
+    alone(OPTIONS, async (_, node) => {
+      const flags = node.map<boolean>('flags', options)
+      await flags.set('done', false)
+      const written = nextTurn().then(() => flags.set('done', true))
+      let polls = 0
+      while (polls < 20_000 && (await flags.get('done')) === false) polls++
+      await written
+      expect(polls).toBeLessThan(20_000)
+    }),
+)
+
+test('a getMany of 10 MB: decodes a part of the values in each turn', () =>
+  alone(OPTIONS, async (_, node) => {
+    const pages = node.map<string>('pages')
+    await pages.setMany(KEYS.map((key) => [key, key.padEnd(10_000)]))
+    const decoded = vi.spyOn(Unpackr.prototype, 'unpack')
+    const reading = pages.getMany(KEYS)
+    let most = 0
+    for (let turns = 0; turns < 100; turns++) {
+      await nextTurn()
+      most = Math.max(most, decoded.mock.calls.length)
+      decoded.mockClear()
+    }
+    expect([...(await reading).values()].map((page) => page.trimEnd())).toEqual(KEYS)
+    expect(most).toBeGreaterThan(0)
+    expect(most).toBeLessThanOrEqual(250)
   }))

@@ -178,6 +178,22 @@ export class AnswerSizes {
   }
 }
 
+/** A turn decodes values of this size together, which takes a few milliseconds. Each counts with some bytes more than it has. */
+const TURN_DECODED_BYTES = 1024 * 1024
+const VALUE_OVERHEAD_BYTES = 512
+
+/** Spreads the decoding of many values over turns of the event loop. */
+export class DecodingShare {
+  #bytes = 0
+
+  /** Counts a value. Returns false if the caller has to wait for the next turn before it decodes that value. */
+  takes(sizeBytes: number): boolean {
+    const hasRoom = this.#bytes < TURN_DECODED_BYTES
+    this.#bytes = (hasRoom ? this.#bytes : 0) + VALUE_OVERHEAD_BYTES + sizeBytes
+    return hasRoom
+  }
+}
+
 /** What `getMany` is to read: each key once, at its first place. Throws as `checkKeys` does. */
 export function distinctKeys(keys: unknown): readonly string[] {
   return [...new Set(checkKeys(keys))]

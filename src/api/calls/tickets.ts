@@ -101,10 +101,11 @@ export abstract class Finisher<Out> implements Ticket {
 
   /**
    * A call that fails at once is rejected a turn later: a loop that tries again at once would otherwise keep the process
-   * from reading its sockets, and so from ever hearing of replicas that are back.
+   * from reading its sockets, and so from ever hearing of replicas that are back. A loop of calls that the replica in this process
+   * answers would do the same, so their results wait too once the turn is full.
    */
   #settle(result: unknown): void {
-    if (this.isStarting && result instanceof Error) {
+    if (this.isStarting && (result instanceof Error || this.#gate?.isTurnFull === true)) {
       this.isStarting = false
       setImmediate(() => this.#settle(result))
       return

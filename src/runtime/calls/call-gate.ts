@@ -19,7 +19,7 @@ import type { ChangeListener, ListenPlan } from '../../core/watch/listener.ts'
 import type { Step, Now } from '../../core/protocol/step.ts'
 import { GrantedRights } from '../access/granted-rights.ts'
 import type { KeptGet } from './kept-read.ts'
-import { ReadCache } from './read-cache.ts'
+import { ReadCache, TURN_READS } from './read-cache.ts'
 import type { System } from '../host-system.ts'
 import type { Telemetry } from '../telemetry/telemetry.ts'
 import type { WriteBacklog, HeldWrites, WaitingWrites } from './write-backlog.ts'
@@ -80,6 +80,11 @@ export class CallGate {
   /** Whether `call` would not refuse every call now. */
   get isCallable(): boolean {
     return this.takesCalls && !this.#engine.isUninterrupted
+  }
+
+  /** Whether this turn has had so many calls that one which ends at once has to wait for the next turn with its result. */
+  get isTurnFull(): boolean {
+    return this.#engine.callsInTurn > TURN_READS
   }
 
   /** Returns the id for `cancel`, or 0 if the call needs none. */

@@ -17,7 +17,7 @@ import { RememberedReads } from './remembered-reads.ts'
 import { wallClockMs } from '../system/wall-clock.ts'
 
 /** A loop of reads that never wait would keep the process from its sockets and timers. */
-const TURN_READS = 2_048
+export const TURN_READS = 2_048
 /** Reading ahead leaves the rest of `inFlightMax` to calls. */
 const AHEAD_SHARE = 1 / 4
 
