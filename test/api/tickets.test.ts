@@ -13,7 +13,7 @@ test.for([
   ['a fault of the program', new TypeError('not a function')],
 ])('a call that ends with %s: is a rejection, never a result', async ([, error]) => {
   const ticket = new PassThrough<string>()
-  const promise = ticket.promise()
+  const promise = ticket.caller.promise()
   ticket.done(error)
   await expect(promise).rejects.toBe(error)
 })
@@ -21,8 +21,8 @@ test.for([
 test('those who are told of the end throw: the caller has the result', async () => {
   vi.useFakeTimers({ toFake: ['setImmediate'] })
   const ticket = new PassThrough<string>()
-  const promise = ticket.promise()
-  ticket.onEnd = () => {
+  const promise = ticket.caller.promise()
+  ticket.caller.onEnd = () => {
     throw new Error('a bad listener')
   }
   ticket.done('result')
@@ -35,7 +35,7 @@ test('a failed compare with a value that cannot be decoded: says so, with the re
   const value = Uint8Array.of(0xda, 0xff, 0xff)
   expect(() => decodeValue(value)).toThrow(Error)
   const finisher = new ChangeFinisher(undefined, () => expect.fail('there is nothing to settle'))
-  const promise = finisher.promise()
+  const promise = finisher.caller.promise()
   const detail = { operation: 'o', current: { value, revision: 3 } }
   finisher.done(new QuorateError('QUORATE_CONDITION_FAILED', 'it has another revision', detail))
   await expect(promise).rejects.toMatchObject({
@@ -52,7 +52,7 @@ test('a result that cannot be finished: is a rejection', async () => {
     }
   }
   const ticket = new Broken()
-  const promise = ticket.promise()
+  const promise = ticket.caller.promise()
   ticket.done('result')
   await expect(promise).rejects.toBeInstanceOf(RangeError)
 })

@@ -1,5 +1,5 @@
 /**
- * Where calls become promises: one object and one promise for each call, and nothing else on the way. The keys of
+ * Where calls become promises: two objects and one promise for each call, and nothing else on the way. The keys of
  * a call on many keys have no promises: each reports to the `Ends` of that call (many.ts).
  */
 import { QuorateError } from '../../core/base/errors.ts'
@@ -20,8 +20,38 @@ export interface Ends<Out> {
   readonly reject: (error: unknown, index: number) => void
 }
 
-/** What a call ends with: turns the core's result into what the application gets. */
+/**
+ * What a call ends with: turns the core's result into what the application gets.
+ *
+ * This class defines no field. Once more than four subclasses are in use, V8 would define each through a slow call of its runtime.
+ */
 export abstract class Finisher<Out> implements Ticket {
+  declare readonly caller: Caller<Out>
+
+  constructor() {
+    this.caller = new Caller(this)
+  }
+
+  abstract finish(result: never): Out | Promise<Out>
+
+  /** Further steps that take the place of an error, if there are any. */
+  recover(_error: Error): Promise<Out> | undefined {
+    return undefined
+  }
+
+  /** What the application gets for an error. */
+  failure(error: Error): Error {
+    return error
+  }
+
+  done(result: unknown): void {
+    this.caller.done(result)
+  }
+}
+
+/** Who waits for a call, and who else is told of its end. */
+class Caller<Out> {
+  readonly #finisher: Finisher<Out>
   #resolve: Ends<Out>['resolve'] | undefined
   #reject: Ends<Out>['reject'] | undefined
   #index = 0
@@ -38,6 +68,10 @@ export abstract class Finisher<Out> implements Ticket {
   isStarting = false
   /** Set if its promise is that of the application's call. */
   name: CallName | undefined = undefined
+
+  constructor(finisher: Finisher<Out>) {
+    this.#finisher = finisher
+  }
 
   /** Has the call counted, and the engine told, when it ends. */
   count(gate: CallGate, call: KeyspaceCall): void {
@@ -61,18 +95,6 @@ export abstract class Finisher<Out> implements Ticket {
     this.#resolve = resolve
     this.#reject = reject
     this.#index = index
-  }
-
-  abstract finish(result: never): Out | Promise<Out>
-
-  /** Further steps that take the place of an error, if there are any. */
-  protected recover(_error: Error): Promise<Out> | undefined {
-    return undefined
-  }
-
-  /** What the application gets for an error. */
-  protected failure(error: Error): Error {
-    return error
   }
 
   /** Never throws, whatever the result and those who are told of it: other calls end in the same turn. */
@@ -112,7 +134,7 @@ export abstract class Finisher<Out> implements Ticket {
     }
     try {
       if (result instanceof Error) this.#fail(result)
-      else this.#resolveWith(this.finish(result as never))
+      else this.#resolveWith(this.#finisher.finish(result as never))
     } catch (error) {
       this.#rejectWith(result instanceof Error ? result : error)
     }
@@ -122,8 +144,8 @@ export abstract class Finisher<Out> implements Ticket {
   }
 
   #fail(error: Error): void {
-    const recovered = this.recover(error)
-    if (recovered === undefined) this.#rejectWith(this.failure(error))
+    const recovered = this.#finisher.recover(error)
+    if (recovered === undefined) this.#rejectWith(this.#finisher.failure(error))
     else this.#resolveWith(recovered)
   }
 
@@ -140,7 +162,7 @@ export abstract class Finisher<Out> implements Ticket {
 
 /** While `called` runs: the step that has begun last, and its promise. */
 let isCalling = false
-let lastStep: Pick<Finisher<unknown>, 'name'> | undefined
+let lastStep: Pick<Caller<unknown>, 'name'> | undefined
 let lastPromise: unknown
 
 /**
@@ -177,16 +199,16 @@ function named<Out>(name: CallName, run: () => Promise<Out>): Promise<Out> {
 
 /** Starts a call, whose `tag` is its finisher. What goes wrong before it begins is a rejection as well. */
 export function start<Out>(gate: CallGate, call: Started<Out>, signal: AbortSignal | undefined): Promise<Out> {
-  const promise = call.tag.promise()
+  const promise = call.tag.caller.promise()
   submit(gate, call, signal)
   if (isCalling) {
-    lastStep = call.tag
+    lastStep = call.tag.caller
     lastPromise = promise
   }
   return promise
 }
 
-const ANSWERED: Pick<Finisher<unknown>, 'name'> = { name: undefined }
+const ANSWERED: Pick<Caller<unknown>, 'name'> = { name: undefined }
 
 /** In place of `start`, for a call whose result is known. */
 export function answered<Out>(out: Out): Promise<Out> {
@@ -206,7 +228,7 @@ export function startAmong<Out>(
   ends: Ends<Out>,
   index: number,
 ): void {
-  call.tag.reportTo(ends, index)
+  call.tag.caller.reportTo(ends, index)
   submit(gate, call, signal)
 }
 
@@ -218,34 +240,32 @@ export function isObserved({ telemetry }: CallGate): boolean {
 type Started<Out> = Call & { readonly tag: Finisher<Out> }
 
 function submit<Out>(gate: CallGate, call: Started<Out>, signal: AbortSignal | undefined): void {
-  if ('keyspace' in call) call.tag.count(gate, call)
+  if ('keyspace' in call) call.tag.caller.count(gate, call)
   if (gate.awaitsReturn) repeatOnReturn(gate, call, signal)
   send(gate, call, signal)
 }
 
 function send<Out>(gate: CallGate, call: Started<Out>, signal: AbortSignal | undefined): void {
-  const finisher = call.tag
-  finisher.isStarting = true
+  const { caller } = call.tag
+  caller.isStarting = true
   if (signal?.aborted) {
-    return finisher.done(
-      new QuorateError('QUORATE_ABORTED', 'the signal was aborted before the call; nothing was sent'),
-    )
+    return caller.done(new QuorateError('QUORATE_ABORTED', 'the signal was aborted before the call; nothing was sent'))
   }
   const id = gate.call(call)
-  finisher.isStarting = false
-  if (signal === undefined || finisher.ended) return
+  caller.isStarting = false
+  if (signal === undefined || caller.ended) return
   // Other calls may wait for the same strict read as a bounded one.
-  const leave = (): void => finisher.done(new QuorateError('QUORATE_ABORTED', 'the signal of the call was aborted'))
-  finisher.onEnd = onAbort(signal, isBounded(call) ? leave : () => gate.cancel(id))
+  const leave = (): void => caller.done(new QuorateError('QUORATE_ABORTED', 'the signal of the call was aborted'))
+  caller.onEnd = onAbort(signal, isBounded(call) ? leave : () => gate.cancel(id))
 }
 
 /** A call that was cut off without effect, as its replica passed to another process, is made once more. */
 function repeatOnReturn<Out>(gate: CallGate, call: Started<Out>, signal: AbortSignal | undefined): void {
-  const finisher = call.tag
-  finisher.repeats = ({ code, retry }) => {
-    finisher.repeats = undefined
+  const { caller } = call.tag
+  caller.repeats = ({ code, retry }) => {
+    caller.repeats = undefined
     if (code !== 'QUORATE_UNAVAILABLE' || retry !== 'safe' || !gate.hasJustLostLink) return false
-    finisher.onEnd?.()
+    caller.onEnd?.()
     setImmediate(() => send(gate, call, signal))
     return true
   }

@@ -180,7 +180,7 @@ export class ChangeFinisher<V> extends Finisher<Updated<V>> {
     this.#settle = settle
   }
 
-  protected override failure(error: Error): Error {
+  override failure(error: Error): Error {
     const isOurs = error instanceof QuorateError && !(error instanceof RegisterError)
     if (!isOurs || error.operation === undefined) return error
     return new RegisterError(error, () => this.#settle(error.operation as string))
