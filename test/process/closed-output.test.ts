@@ -7,7 +7,6 @@ import { connect } from '../../src/index.ts'
 import { freePlace } from '../cli/harness.ts'
 import { until } from '../patience.ts'
 import { compiledFile, sharedCli } from './built-cli.ts'
-import { isFree } from './ports.ts'
 
 function unread(args: readonly string[]): ChildProcess {
   const child = spawn(process.execPath, args)
@@ -15,6 +14,14 @@ function unread(args: readonly string[]): ChildProcess {
   child.stderr.destroy()
   onTestFinished(() => void child.kill('SIGKILL'))
   return child
+}
+
+/** A port that is taken proves nothing, since `quorate start` binds each port for a moment before it starts the replicas. */
+function answers(address: string): Promise<boolean> {
+  return fetch(`http://${address}`, { method: 'HEAD' }).then(
+    () => true,
+    () => false,
+  )
 }
 
 const importOf = (file: string): string => `await import('${pathToFileURL(compiledFile(file)).href}')`
@@ -40,7 +47,7 @@ test.for(['serve', 'start'])('quorate %s: goes on serving, while an export and a
   const address = `127.0.0.1:${place.port + 1}`
   const args = command === 'serve' ? ['--id', 'a', '--listen', address] : ['--replicas', '1', ...place.args]
   const server = unread([sharedCli(), command, ...args])
-  await until(async () => !(await isFree(place.port + 1)))
+  await until(() => answers(address))
   await using client = await connect({ replicas: { a: `ws://${address}` } })
   await client.map('notes').set('k', 1)
   for (const reader of [
