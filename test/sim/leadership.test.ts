@@ -246,7 +246,8 @@ describe('elections that are run wrongly', () => {
         links,
         holds: false,
         isTold: false,
-        atMs: 3000 + turn * 1800,
+        // A longer pause between two cuts would let the leader win back the voter that has voted for a loser.
+        atMs: 3000 + turn * 1520,
         forMs: 1500,
       }
     })
