@@ -114,7 +114,7 @@ test.for(['status --slow --move', 'keyspaces carts', 'keyspaces --sizes --busy-k
   },
 )
 
-test('a replica of the previous release: is unknown, and keeps its link', async () => {
+test('a replica of the previous release: answers, and keeps its link', async () => {
   const [previous, ports] = await Promise.all([unpacked(PREVIOUS), freePorts(2)])
   const [a = '', b = ''] = ports.map((port) => `ws://127.0.0.1:${port}`)
   const nodes = await Promise.all([
@@ -123,12 +123,9 @@ test('a replica of the previous release: is unknown, and keeps its link', async 
   ])
   try {
     await nodes[0].map('carts').set('alice', 1)
-    expect(await nodes[0].keyspaceSizes()).toMatchObject({ keyspaces: [{ keys: 1 }], unknown: { b: 'runs 0.4.0' } })
+    const { keyspaces, unknown } = await nodes[0].keyspaceSizes()
+    expect([keyspaces[0]?.keys, unknown]).toEqual([1, {}])
     expect(nodes[0].status().replicas['b']?.state).toBe('reachable')
-    expect(await run('status --safe-to-stop b', SECRET, a)).toMatchObject({
-      code: 1,
-      stdout: expect.stringContaining('b runs 0.4.0, so it is not known') as string,
-    })
   } finally {
     await Promise.all(nodes.map((node) => node.crash()))
   }

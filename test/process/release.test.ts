@@ -24,6 +24,7 @@ const KEYSPACES = {
 const NAMES = Object.keys(KEYSPACES) as (keyof typeof KEYSPACES)[]
 const KEYS = Array.from({ length: 10 }, (_, at) => `key-${at}`)
 const DELETED = 'key-3'
+const BEFORE_FORMAT_3 = ['0.1.0', '0.2.0', '0.3.0'] as const
 const PASS_THROUGH = matching(`upgrade all replicas and clients to ${PREVIOUS} first`)
 
 afterAll(killAll)
@@ -80,7 +81,7 @@ describe('data directories', () => {
     expect(await incarnations()).toEqual(before)
   })
 
-  test.for(DISTANT)('that this release has used, new or of %s: are refused by it, and stay whole', async (version) => {
+  test.for(BEFORE_FORMAT_3)('that this release has used, new or of %s: are refused by it, and stay whole', async (version) => {
     const release = await unpacked(version)
     for (const first of [sharedCli(), release.main]) {
       const cluster = await started(first, ['a'])
@@ -102,8 +103,8 @@ describe('data directories', () => {
     }
   })
 
-  test(`of this release, closed or after a crash: are opened whole by ${PREVIOUS}`, async () => {
-    const release = await unpacked(PREVIOUS)
+  test.for(['0.4.0', PREVIOUS] as const)('of this release, closed or after a crash: are opened whole by %s', async (version) => {
+    const release = await unpacked(version)
     const cluster = await started(sharedCli())
     await fill(await cluster.client('new'))
     await Promise.all([cluster.replica('a').kill('SIGTERM'), cluster.kill('b', 'c')])
@@ -114,8 +115,8 @@ describe('data directories', () => {
 })
 
 describe('backups', () => {
-  test.for(['0.2.0', '0.3.0'] as const)(
-    'of %s: are restored, and it refuses those of this release',
+  test.for(['0.2.0', '0.3.0', '0.4.0'] as const)(
+    'of %s: are restored, and before 0.4.0 it refuses those of this release',
     async (version) => {
       const release = await unpacked(version)
       const [old, present] = await Promise.all([started(release.main, ['a']), started(sharedCli(), ['a'])])
@@ -123,6 +124,7 @@ describe('backups', () => {
       await quorate(release.main, old, 'backup', old.file('backup'))
       await quorate(sharedCli(), present, 'restore', old.file('backup'))
       await expectFilled(await present.client('new'))
+      if (version === '0.4.0') return
       await quorate(sharedCli(), present, 'backup', present.file('backup'))
       await expect(quorate(release.main, old, 'restore', present.file('backup'))).rejects.toMatchObject({
         stderr: matching('the backup has format 2'),
@@ -156,7 +158,7 @@ describe.for(DISTANT)('processes of %s', (version) => {
 
   test('upgraded one by one through each release from 0.3.0 on: serve all keys after each step', async () => {
     const first = await unpacked(version)
-    const between = RELEASES.slice(RELEASES.indexOf('0.3.0')).filter((other) => other !== version)
+    const between = RELEASES.slice(Math.max(RELEASES.indexOf('0.3.0'), RELEASES.indexOf(version) + 1))
     const cluster = await started(first.main)
     const writer = await cluster.client('old', {}, first.connect)
     await fill(writer)

@@ -10,8 +10,8 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
 import type { connect, openNode } from '../../src/index.ts'
 
 /** They share no cluster with this release. */
-export const DISTANT = ['0.1.0', '0.2.0', '0.3.0'] as const
-export const PREVIOUS = '0.4.0'
+export const DISTANT = ['0.1.0', '0.2.0', '0.3.0', '0.4.0'] as const
+export const PREVIOUS = '0.5.0'
 export const RELEASES = [...DISTANT, PREVIOUS] as const
 
 export interface Release {

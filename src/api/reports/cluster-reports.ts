@@ -11,7 +11,6 @@ import { nameIn, type Membership } from '../../core/model/membership/membership.
 import { nameFor } from '../../core/model/membership/places.ts'
 import { definitionFingerprint, type KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
 import type { Peers } from '../../core/peers/peers.ts'
-import { PREVIOUS_RELEASE } from '../../core/protocol/features.ts'
 import type { ReplicaState, Reported, ReportRequest } from '../../core/protocol/report-message.ts'
 import type { GrantedRights } from '../../runtime/access/granted-rights.ts'
 import type { Engine } from '../../runtime/engine.ts'
@@ -112,7 +111,6 @@ export class ClusterReports {
       const isAway = (): boolean => !peers.usable(member, engine.system.monotonicMs())
       this.#checkOpen(signal)
       if (isAway()) return SILENT
-      if (!peers.supports(member, 'reports')) return `runs ${PREVIOUS_RELEASE}`
       const last: { report?: Reported } = {}
       const forget = engine.members.requestReport(member, request, (report) => (last.report = report))
       const silentMs = SILENT_MS + SILENT_ROUND_TRIPS * peers.latencyMs(member)

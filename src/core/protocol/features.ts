@@ -6,10 +6,10 @@
  */
 
 /** The earliest release that this one shares a cluster with. */
-export const PREVIOUS_RELEASE = '0.4.0'
+export const PREVIOUS_RELEASE = '0.5.0'
 
-/** The protocol revision of each release that the handshake accepts. A process that announces none has revision 0. */
-const REVISIONS = { '0.4.0': 0, '0.5.0': 1 } as const
+/** The protocol revision of each release. A process that announces none has revision 0. */
+const REVISIONS = { '0.4.0': 0, '0.5.0': 1, '0.6.0': 2 } as const
 
 /** The protocol revision that this release announces. */
 export const REVISION: number = Math.max(...Object.values(REVISIONS))
@@ -43,14 +43,11 @@ export function hasCapability(revision: number, capability: Capability): boolean
   return revision >= REVISIONS[CAPABILITIES[capability]]
 }
 
-/** The features of the previous release: bits 0 to 30, without `WANTS_ENCRYPTION`. */
-export const REQUIRED_FEATURES = 0x7fff_f7ff
-
 /** The last bit says that a protocol revision follows the features (runtime/transport/handshake-frame.ts). */
 export const HAS_REVISION: number = 1 << 31
 
-/** The features that this release announces. */
-export const ALL_FEATURES: number = REQUIRED_FEATURES | HAS_REVISION
+/** The features that this release announces, and requires of its peers: all bits but `WANTS_ENCRYPTION`. */
+export const ALL_FEATURES: number = 0x7fff_f7ff | HAS_REVISION
 
 /**
  * Announced with the features if the link is unencrypted but should not be. Two processes that both announce it do not

@@ -2,7 +2,7 @@
 import { Packr } from 'msgpackr'
 import { describe, expect, test } from 'vitest'
 import { Random } from '../../../src/core/base/random.ts'
-import { REQUIRED_FEATURES } from '../../../src/core/protocol/features.ts'
+import { ALL_FEATURES } from '../../../src/core/protocol/features.ts'
 import { CLOSE, refusalFor } from '../../../src/runtime/transport/close-codes.ts'
 import { HANDSHAKE_BYTES_MAX, readHandshake } from '../../../src/runtime/transport/handshake-frame.ts'
 import {
@@ -69,26 +69,27 @@ describe('handshake', () => {
     expect(listener.remoteId).toBe('shell-1')
   })
 
-  test('revisions: each side learns that of the other, which is 0 for 0.4.0', () => {
+  test('revisions: each side learns that of the other', () => {
     const client = identity('shell-1', { role: 'client', epoch: 0 })
     const node = identity('b', { epoch: 0, replacementNumber: 5, bootstrapNumber: 6 })
     const { dialer, listener } = sides({
       dialer: { local: client },
-      listener: { local: node, features: REQUIRED_FEATURES, clients: () => undefined },
+      listener: { local: node, clients: () => undefined },
     })
     const { atDialer, atListener } = converse({ dialer, listener })
-    expect(atListener).toMatchObject({ kind: 'done', remote: client, revision: 1 })
-    expect(atDialer).toMatchObject({ kind: 'done', remote: node, revision: 0 })
+    expect(atListener).toMatchObject({ kind: 'done', remote: client, revision: 2 })
+    expect(atDialer).toMatchObject({ kind: 'done', remote: node, revision: 2 })
   })
 
   test.for([
     ['0.1.0', 0],
     ['0.2.0', 0x7f_f7ff],
     ['0.3.0', 0x3fff_f7ff],
-    ['a build that lacks one feature', REQUIRED_FEATURES - 2 ** 29],
-  ] as const)('%s, as dialer or listener: is refused, and told to pass through 0.4.0', ([, features]) => {
+    ['0.4.0', 0x7fff_f7ff],
+    ['a build that lacks one feature', ALL_FEATURES & ~(1 << 29)],
+  ] as const)('%s, as dialer or listener: is refused, and told to pass through 0.5.0', ([, features]) => {
     const refusal = refusalFor(CLOSE.tooOld)
-    expect(refusal).toMatchObject({ errorCode: 'QUORATE_PROTOCOL', reason: expect.stringContaining('0.4.0') as string })
+    expect(refusal).toMatchObject({ errorCode: 'QUORATE_PROTOCOL', reason: expect.stringContaining('0.5.0') as string })
     expect(Buffer.byteLength(refusal.reason)).toBeLessThanOrEqual(123)
     const [old, present] = [{ local: identity('a'), features }, { local: identity('b') }]
     const hello = new DialerHandshake(old, { remoteId: 'b' }).opening
