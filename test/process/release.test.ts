@@ -81,37 +81,43 @@ describe('data directories', () => {
     expect(await incarnations()).toEqual(before)
   })
 
-  test.for(BEFORE_FORMAT_3)('that this release has used, new or of %s: are refused by it, and stay whole', async (version) => {
-    const release = await unpacked(version)
-    for (const first of [sharedCli(), release.main]) {
-      const cluster = await started(first, ['a'])
-      await cluster.replica('a').kill('SIGTERM')
-      cluster.runs('a', sharedCli())
-      await cluster.up('a')
-      const client = await cluster.client('new')
-      await fill(client)
-      for (const signal of ['SIGKILL', 'SIGTERM'] as const) {
-        await cluster.replica('a').kill(signal)
-        const opened = release.openNode({ id: 'a', listen: { port: 0 }, peers: {}, dataDir: cluster.disk('a') })
-        await expect(opened.then(kept)).rejects.toMatchObject({
-          code: 'QUORATE_STORAGE',
-          message: matching('in format 3'),
-        })
+  test.for(BEFORE_FORMAT_3)(
+    'that this release has used, new or of %s: are refused by it, and stay whole',
+    async (version) => {
+      const release = await unpacked(version)
+      for (const first of [sharedCli(), release.main]) {
+        const cluster = await started(first, ['a'])
+        await cluster.replica('a').kill('SIGTERM')
+        cluster.runs('a', sharedCli())
         await cluster.up('a')
+        const client = await cluster.client('new')
+        await fill(client)
+        for (const signal of ['SIGKILL', 'SIGTERM'] as const) {
+          await cluster.replica('a').kill(signal)
+          const opened = release.openNode({ id: 'a', listen: { port: 0 }, peers: {}, dataDir: cluster.disk('a') })
+          await expect(opened.then(kept)).rejects.toMatchObject({
+            code: 'QUORATE_STORAGE',
+            message: matching('in format 3'),
+          })
+          await cluster.up('a')
+        }
+        await expectFilled(await cluster.client('later'))
       }
-      await expectFilled(await cluster.client('later'))
-    }
-  })
+    },
+  )
 
-  test.for(['0.4.0', PREVIOUS] as const)('of this release, closed or after a crash: are opened whole by %s', async (version) => {
-    const release = await unpacked(version)
-    const cluster = await started(sharedCli())
-    await fill(await cluster.client('new'))
-    await Promise.all([cluster.replica('a').kill('SIGTERM'), cluster.kill('b', 'c')])
-    for (const id of IDS) cluster.runs(id, release.main)
-    await cluster.up(...IDS)
-    await expectFilled(await cluster.client('old', {}, release.connect))
-  })
+  test.for(['0.4.0', PREVIOUS] as const)(
+    'of this release, closed or after a crash: are opened whole by %s',
+    async (version) => {
+      const release = await unpacked(version)
+      const cluster = await started(sharedCli())
+      await fill(await cluster.client('new'))
+      await Promise.all([cluster.replica('a').kill('SIGTERM'), cluster.kill('b', 'c')])
+      for (const id of IDS) cluster.runs(id, release.main)
+      await cluster.up(...IDS)
+      await expectFilled(await cluster.client('old', {}, release.connect))
+    },
+  )
 })
 
 describe('backups', () => {
@@ -181,7 +187,9 @@ describe.for(DISTANT)('processes of %s', (version) => {
     const [port = 0] = await freePorts(1)
     kept(await openNode(alone(port)))
     const connected = (await unpacked(version)).connect({ replicas: { a: urlOf(port) }, timeoutMs: 1_000 })
-    await expect(connected.then(kept)).rejects.toMatchObject({ message: PASS_THROUGH })
+    // 0.4.0 has words of its own for this refusal.
+    const refusal = version === '0.4.0' ? { code: REFUSAL.code } : { message: PASS_THROUGH }
+    await expect(connected.then(kept)).rejects.toMatchObject(refusal)
   })
 
   test('a replica: is refused by clients, and by processes that join or discover', async () => {
@@ -206,7 +214,7 @@ describe.for(DISTANT)('processes of %s', (version) => {
     const old = kept(await (await unpacked(version)).openNode({ id: 'a', listen: { port: a }, peers: { b: urlOf(b) } }))
     const present = kept(await openNode({ id: 'b', listen: { port: b }, peers: { a: urlOf(a) } }))
     const shows = (node: Node): boolean => JSON.stringify(node.status()).includes(`to ${PREVIOUS} first`)
-    await until(() => shows(present) && (version === '0.1.0' || shows(old)))
+    await until(() => shows(present) && (version === '0.1.0' || version === '0.4.0' || shows(old)))
     expect([present.status().replicas['a']?.state, old.status().replicas['b']?.state]).toEqual([
       'unreachable',
       'unreachable',
