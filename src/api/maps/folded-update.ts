@@ -15,7 +15,7 @@ import type { Keyspace } from '../../core/requests/keyspace.ts'
 import type { Receipt } from '../../core/requests/receipt.ts'
 import { checked, keeping, type Allowance, type CallOptions, type Lifetime } from '../calls/call-options.ts'
 import { functionsEndAtMs, QueuedCall, until, type CallQueue } from '../calls/call-queues.ts'
-import { liveValueOf, type Entry } from '../keyspaces/entry.ts'
+import { Entry, liveValueOf } from '../keyspaces/entry.ts'
 import type { Session } from '../keyspaces/session.ts'
 import { decodeValue, encodeValue } from '../values/value-codec.ts'
 import type { StoredRecord } from '../../core/model/records/record.ts'
@@ -173,7 +173,9 @@ export class FoldedUpdate<V, Plan extends UpdatePlan> extends QueuedCall<Updated
       if (given !== undefined && performance.now() >= endsAtMs) break
       if (call.isOver) continue
       if (call.#plan.session !== this.#plan.session && !call.#accepts(basis)) break
-      const computing = call.run(() => call.#compute(basis, given))
+      // The value and its expiry come from one reading of the clock, however long the function takes.
+      const entry = given === undefined ? call.#steps.entryOf(call.#plan, basis) : undefined
+      const computing = call.run(() => call.#compute(given ?? (entry as Entry<V>)))
       let result: Computed<V> | undefined
       if (!(computing instanceof Promise)) result = computing
       else result = await (given === undefined ? computing : until(endsAtMs, computing))
@@ -184,7 +186,7 @@ export class FoldedUpdate<V, Plan extends UpdatePlan> extends QueuedCall<Updated
       if ('bytes' in result) {
         fold.writers.push(call)
         fold.bytes = result.bytes
-        fold.lifetime = call.#lifetimeAfter(fold.lifetime, basis)
+        fold.lifetime = call.#lifetimeAfter(fold.lifetime, entry)
       } else if (given === undefined) call.reject(result.error)
       fold.results.push({ call, result })
     }
@@ -198,22 +200,23 @@ export class FoldedUpdate<V, Plan extends UpdatePlan> extends QueuedCall<Updated
     return seen === undefined || covers(contextOf(record), seen)
   }
 
-  #lifetimeAfter(before: Lifetime | undefined, basis: Basis): Lifetime {
+  /** @param entry as the first function of a round has got it */
+  #lifetimeAfter(before: Lifetime | undefined, entry: Entry<V> | undefined): Lifetime {
     const { ttlMs } = this.#plan
     if (ttlMs !== 'keep') return { ttlMs }
-    return before ?? keeping(this.#steps.entryOf(this.#plan, basis).newestExpires)
+    return before ?? keeping(entry?.newestExpires)
   }
 
-  /** @param given the result of the update before this one, if there is one */
-  #compute(basis: Basis, given: Uint8Array | undefined): Computed<V> | Promise<Computed<V>> {
+  /** @param given the result of the update before this one, or else the entry that was read */
+  #compute(given: Uint8Array | Entry<V>): Computed<V> | Promise<Computed<V>> {
     const change = this.#change
     if (typeof change !== 'function') return { value: undefined, bytes: change }
     const running = this.#running
     this.#running = undefined
-    const bytes = running && (given ?? liveValueOf(basis.record))
+    const bytes = running && (given instanceof Entry ? liveValueOf(given.record) : given)
     if (running !== undefined && bytes !== undefined && isSameBytes(bytes, running.given)) return running.result
     try {
-      const value = given === undefined ? this.#steps.entryOf(this.#plan, basis).newest : (decodeValue(given) as V)
+      const value = given instanceof Entry ? given.newest : (decodeValue(given) as V)
       const made = this.allowance.spentOn(() => change(value))
       if (!(made instanceof Promise)) return this.#encoded(made)
       return made.then((later: V) => this.#encoded(later)).catch((error: unknown) => ({ error }))
