@@ -374,6 +374,14 @@ export class AcceptorQuorum {
     for (const member of peers.keys()) acceptorRecovery.admit(member, abstains, step)
   }
 
+  /** Refuses all rounds that have begun so far (moving-keys.ts). The replica goes on voting wherever it does now. */
+  endRounds({ hasLostData }: { readonly hasLostData: boolean }, step: Step): void {
+    const { acceptorRecovery, peers } = this.#config
+    const abstains = hasLostData ? this.abstains((definition) => this.isComplete(definition)) : []
+    this.begin(0, step)
+    for (const member of peers.keys()) acceptorRecovery.admit(member, abstains, step)
+  }
+
   /** Accepts the loss: this replica votes again with the data that it has. */
   acceptLoss(step: Step): void {
     const { acceptorRecovery, peers } = this.#config

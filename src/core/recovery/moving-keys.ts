@@ -7,6 +7,9 @@
  *
  * A fleet does not wait for a missed member that alone is a write quorum of an AP keyspace. It records what that member owes
  * (membership/owed-writes.ts).
+ *
+ * Nor does it wait for a missed acceptor that alone is a quorum of phase 1, as each of two is. No other acceptor knows what that one
+ * has promised. So all others raise their recovery epochs at the seal, which ends every round that has counted such a promise.
  */
 import type { ClusterLayout, Roles } from '../model/membership/layout.ts'
 import { NO_MEMBERS, only, setOf, type MemberSet } from '../model/membership/member-set.ts'
@@ -36,6 +39,8 @@ interface Part {
   readonly partitions: number[]
   /** The missed members that the seal does without. */
   readonly excused: MemberSet
+  /** The missed acceptors whose promises no other acceptor may know. */
+  readonly solePromisers: MemberSet
 }
 
 export interface CatchUpSources extends Sessions {
@@ -90,6 +95,9 @@ export class MovingKeys {
           after: on(later.listAt(partition)),
           partitions: [],
           excused: setOf(missed.filter((member) => writesAlone(member, definition, on(former.listAt(partition))))),
+          solePromisers: setOf(
+            missed.filter((member) => promisesAlone(member, definition, on(former.listAt(partition)))),
+          ),
         }
         part.partitions.push(partition)
         parts.set(name, part)
@@ -126,8 +134,7 @@ export class MovingKeys {
       const { list } = part.before
       const hasAll = positionsOf(list, all | givenUp) === firstPositions(list.replicas.length)
       if (this.#isForced) return hasAll
-      if (needsVotes(part.definition) || acceptsAlone(part.definition))
-        return intersectsOldQuorums(part, votersOf(part.definition) | givenUp)
+      if (part.definition.mode === 'cp') return intersectsOldQuorums(part, votersOf(part.definition) | givenUp)
       // After sessions with all old replicas, no more data exists.
       return hasAll || intersectsOldQuorums(part, inSync | givenUp)
     })
@@ -139,6 +146,14 @@ export class MovingKeys {
       return acceptsAlone(definition) && before.list.replicas.includes(member)
     })
     return [...new Set(parts.map(({ definition }) => definition))]
+  }
+
+  /** Whether this member has to end the rounds that began before the seal. */
+  endsRoundsAt(member: number): boolean {
+    return this.#parts.some(
+      ({ before, solePromisers }) =>
+        (solePromisers & ~only(member)) !== NO_MEMBERS && before.list.replicas.includes(member),
+    )
   }
 
   /** The members that have ordered updates which this one will order. */
@@ -180,9 +195,9 @@ export class MovingKeys {
   }
 }
 
-/** False where a single replica is a quorum: there, a replica that lost its data never votes again. */
-export function needsVotes({ mode, read, write }: KeyspaceDefinition): boolean {
-  return mode === 'cp' && read !== '1' && write !== '1'
+/** False where a single replica completes a write: there, a replica that lost its data never votes again. */
+export function needsVotes({ mode, write }: KeyspaceDefinition): boolean {
+  return mode === 'cp' && write !== '1'
 }
 
 /** @internal Whether one acceptor completes a write. If it abstains, a disk that the cluster cannot reach may have the only copy. */
@@ -219,11 +234,18 @@ function writesAlone(member: number, { mode }: KeyspaceDefinition, { list, write
   return mode === 'ap' && writes.some((write) => write.met(positionsOf(list, only(member))))
 }
 
-/** A register also needs the promises of phase 1. */
-function intersectsOldQuorums({ definition, before, excused }: Part, members: MemberSet): boolean {
+function promisesAlone(member: number, { mode }: KeyspaceDefinition, { list, reads }: ListQuorums): boolean {
+  return mode === 'cp' && reads.some((read) => read.met(positionsOf(list, only(member))))
+}
+
+/** A register also needs the promises of phase 1, unless all acceptors that are left end the rounds which may rely on them. */
+function intersectsOldQuorums({ definition, before, excused, solePromisers }: Part, members: MemberSet): boolean {
   const { list, reads, writes } = before
   const positions = positionsOf(list, members | excused)
-  return [...writes, ...(definition.mode === 'cp' ? reads : [])].every((quorum) => intersects(quorum, positions, list))
+  const endsRounds =
+    solePromisers !== NO_MEMBERS && positionsOf(list, members | solePromisers) === firstPositions(list.replicas.length)
+  const needsPromises = definition.mode === 'cp' && !endsRounds
+  return [...writes, ...(needsPromises ? reads : [])].every((quorum) => intersects(quorum, positions, list))
 }
 
 function namesOf(parts: readonly Part[]): string {

@@ -95,13 +95,15 @@ export class RecoveryQuorum {
 
   /**
    * Whether these members are a majority of the other replicas and intersect every quorum of both phases. Any two
-   * such sets have a member in common.
+   * such sets have a member in common. All other replicas together need not intersect phase 1: a round that has counted only lost
+   * promises then finds no acceptor that still takes it.
    */
   isAcceptorQuorum(members: MemberSet): boolean {
     return this.#parts.every(({ list, self, reads, writes }) => {
       const others = positionsOf(list, members) & ~self
       const isMajority = 2 * count(others) > list.replicas.length - count(self)
-      return isMajority && [...reads, ...writes].every((quorum) => intersects(quorum, others, list))
+      const isAll = (others | self) === firstPositions(list.replicas.length)
+      return isMajority && [...(isAll ? [] : reads), ...writes].every((quorum) => intersects(quorum, others, list))
     })
   }
 }

@@ -46,7 +46,7 @@ import { turnsFor } from '../peers/failure-detector.ts'
 import { RangeCatchUp } from './range-catch-up.ts'
 import { LostRegistrations } from './lost-registrations.ts'
 import { MemberHistory } from './member-history.ts'
-import { needsVotes, type MovingKeys } from './moving-keys.ts'
+import { missedIn, movingKeysOf, needsVotes, type MovingKeys } from './moving-keys.ts'
 import type { Address, Now, Step } from '../protocol/step.ts'
 import { type AcceptorRecovery, AcceptorQuorum } from './acceptor-recovery.ts'
 import type { ResolvedCore } from '../model/options/options.ts'
@@ -109,6 +109,8 @@ export class Recovery {
   /** The counter that is stored as frozen, or -1. Release 0.4.0 raises the counter and leaves that record. */
   #frozenAt = -1
   #catchUp: RangeCatchUp | undefined
+  /** The seal at which this acceptor has last ended earlier rounds. */
+  #endedRoundsIn: number | undefined
   #lastId = 0
   /** Sessions up to this number do not count. */
   #ignoredSessions = 0
@@ -210,6 +212,7 @@ export class Recovery {
   /** Catches up on moving keys. Call it on every tick until it returns true, while calls need both quorums. */
   catchUpOnMove(moving: MovingKeys, reached: MemberSet, now: Now, step: Step): boolean {
     const { acceptorRecovery, hastenSessions, index, membership } = this.#config
+    this.#endRoundsIfDue(step)
     this.#catchUp ??= new RangeCatchUp(this.#config, this.announceToAll())
     const reports = this.#catchUp.resultFor(moving, {
       reached,
@@ -226,6 +229,22 @@ export class Recovery {
     if (membership.layout.isForced === true) this.#acceptLoss(step)
     this.recordsChanged()
     return true
+  }
+
+  /** Has to come before this acceptor counts for the catch-up of a move, its own or that of a peer. */
+  #endRoundsIfDue(step: Step): void {
+    const { membership, keyspaces, index } = this.#config
+    const { layout } = membership
+    if (layout.jointSince === undefined || layout.jointSince === this.#endedRoundsIn || missedIn(layout).length === 0)
+      return
+    if (
+      this.refusalReason !== undefined ||
+      !movingKeysOf([...keyspaces.definitions.values()], layout).endsRoundsAt(index)
+    )
+      return
+    this.#endedRoundsIn = layout.jointSince
+    this.#acceptorQuorum.endRounds({ hasLostData: this.hadEarlierData }, step)
+    this.recordsChanged()
   }
 
   /** After a forced move, this replica has all data that survives. */
@@ -335,8 +354,8 @@ export class Recovery {
   }
 
   /**
-   * Whether the replica has all its records and votes. Ignores keyspaces with a quorum of one, which never readmit a
-   * replica that lost its disk.
+   * Whether the replica has all its records and votes. Ignores keyspaces with a write quorum of one, which never
+   * readmit a replica that lost its disk.
    */
   get isWhole(): boolean {
     const { keyspaces, voter } = this.#config
@@ -455,6 +474,7 @@ export class Recovery {
     const { peer, from } = asker
     const remembered = this.#peers[peer]
     if (remembered === undefined || peer === index) return
+    this.#endRoundsIfDue(step)
     const { id, incarnation: to, run, bootCounter } = announce
     const before = this.#history.of(peer)
     const hadAnother = before.hadAnother === true || (before.bootCounter > 0 && before.incarnation !== to)
@@ -467,7 +487,7 @@ export class Recovery {
     const { recoveryEpochs } = acceptorRecovery
     const acceptor = this.#acceptorReport(acceptorRecovery.note(peer, announce, step))
     if (acceptorRecovery.recoveryEpochs !== recoveryEpochs) this.recordsChanged()
-    // Only a replica that has lost its data has a recovery epoch.
+    // Every replica that has lost its data has a recovery epoch.
     const mayLack =
       announce.recoveryEpoch > 0 ||
       (peer >= membership.layout.founders.length && votersOf(membership.layout).includes(peer)) ||

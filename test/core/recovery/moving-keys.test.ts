@@ -81,7 +81,8 @@ test.for<readonly [string, KeyspaceDefinition, Sources, boolean]>([
   ['all acceptors, of which one votes', CP, { inSync: 'abc', all: 'abc', voting: 'a' }, false],
   ['one that votes, and one given up', CP, { all: 'a', voting: 'a', givenUp: 'b' }, true],
   ['all acceptors, none voting, in a forced move', CP, { all: 'abc', isForced: true }, true],
-  ['all acceptors, where one is a quorum of phase 1', { ...CP, read: '1', write: '3' }, { all: 'abc' }, true],
+  ['all voting, where one is a quorum of phase 1', { ...CP, read: '1', write: '3' }, { voting: 'abc' }, true],
+  ['none voting, where one is a quorum of phase 1', { ...CP, read: '1', write: '3' }, { all: 'abc' }, false],
   ['all voting, where one is a quorum of phase 2', { ...CP, read: '3', write: '1' }, { voting: 'abc' }, true],
   [
     'all but one voting, where one is a quorum of phase 2',
