@@ -506,6 +506,7 @@ const ALWAYS_TAKEN: ReadonlySet<string> = new Set<ToReplica['kind']>([
   'declined',
   'agreed',
   'offered',
+  'yielded',
   'announced',
 ])
 

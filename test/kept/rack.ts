@@ -102,6 +102,15 @@ export class Rack {
     )
   }
 
+  cutLink(one: string, other: string): void {
+    this.#world.network.partition([one], [other])
+  }
+
+  /** Delays what these machines send to another. */
+  delay(names: string, to: string, delayMs: number): void {
+    for (const from of names) this.#world.network.slow({ from, to, delayMs })
+  }
+
   forgetConnections(name: string): void {
     this.#world.network.forget(({ from }) => from === name)
   }

@@ -157,8 +157,8 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
   {
     name: 'digest-counts-as-erased',
     file: 'core/ap/get.ts',
-    before: 'this.#holders === firstPositions(list.replicas.length)',
-    after: 'this.answered === firstPositions(list.replicas.length)',
+    before: '(this.#full | this.#holders) === all && !hasTrace',
+    after: 'this.answered === all && !hasTrace',
     breaks: "a session's write counts as erased only if every replica says that it has no record",
     tests: SCENARIOS,
   },
@@ -406,8 +406,8 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
   {
     name: 'recovery-quorum-lost-by-move',
     file: 'core/recovery/acceptor-recovery.ts',
-    before: 'for (const member of peers.keys()) acceptorRecovery.admit(member, abstains, step)\n',
-    after: '',
+    before: 'for (const member of peers.keys()) acceptorRecovery.admit(member, abstains, step)\n  }\n\n  /** Refuses',
+    after: '}\n\n  /** Refuses',
     breaks: 'an acceptor that has recovered keeps its vote when the members change',
     tests: MOVES,
   },

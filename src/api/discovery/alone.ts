@@ -25,7 +25,8 @@ export async function openAlone(given: Partial<FleetOptions> & { readonly dataDi
     peers,
     size,
     isOut,
-  } = (await folder.read()) ?? (await newSlotIn(folder))
+    hasLostData = false,
+  } = (await folder.resume()) ?? (await newSlotIn(folder))
   if (isOut === true)
     throw invalid(
       `${dataDir} has handed its keys to other processes: set QUORATE_DISCOVER, or delete it to begin without them`,
@@ -38,7 +39,7 @@ export async function openAlone(given: Partial<FleetOptions> & { readonly dataDi
     formerOf: (incarnation: number) => folder.formerOf({ incarnation, bootstrapNumber }),
   }
   const named = { ...node, id, process, peers, dataDir: replicaDirectory(dataDir) }
-  const reported = { layout: initialLayout(size), urls: {} }
+  const reported = { layout: initialLayout(size), urls: {}, predatesSlot: hasLostData }
   const opened = Node.over(await openNamed(named, { mode: { kind: 'alone', slot }, reported }))
   const holders = opened.members().filter(({ spare, joins }) => spare !== true && joins !== 'copying')
   const serving = holders.filter(({ state, refuses }) => state === 'reachable' && refuses.length === 0)

@@ -41,7 +41,7 @@ export async function joinCluster(options: FleetOptions, onWarning?: JoinPlan['o
   const plan = { ...planOf(options), onWarning }
   const { dataDir } = options
   const folder = dataDir === undefined ? undefined : new SlotFolder({ dataDir, cluster: plan.cluster })
-  const held = await folder?.read()
+  const held = await folder?.resume()
   // An unfinished replacement starts over. An unfinished bootstrap keeps its slot, which may already have data.
   const isUnfinished = held?.isSettled === false && held.processName !== held.id
   if (isUnfinished) await folder?.abandon(held)
@@ -150,12 +150,20 @@ class FleetProcess implements Fleet {
     const [departed, folder] = [this.#departed, this.#folder]
     if (held === undefined || folder === undefined) return
     if (this.isRefused) return this.#reports.vacated(wiring, { kind: 'close', isOut: true })
-    if (departed?.isOut !== true) return
+    if (departed?.isOut !== true) return departed && this.#noteSync(held, wiring)
     // Data that cannot be deleted only takes up space.
     await folder.vacate(held, departed).then(
       () => this.#reports.vacated(wiring, departed),
       (error: unknown) => this.#reports.warn(`old data stays on the disk: ${errorFrom(error).message}`),
     )
+  }
+
+  /** Without this note, a return after the fleet has gone on can need an operator, and loses nothing. */
+  async #noteSync(held: Slot, { replica }: NodeHost['wiring']): Promise<void> {
+    if (replica?.recovery === undefined || replica.offers?.last.hasSharedAll !== true) return
+    await this.#folder
+      ?.write({ ...held, syncedAtBoot: replica.recovery.bootCounter })
+      .catch((error: unknown) => this.#reports.warn(errorFrom(error).message))
   }
 
   async #failed(error: Error, reject: (error: Error) => void): Promise<void> {
@@ -307,6 +315,7 @@ class FleetProcess implements Fleet {
       return this.#restart(how === 'return' ? undefined : (folder) => folder.abandon(slot))
     }
     const { mesh } = this.#host.wiring
+    if (this.#machine.held?.syncedAtBoot !== undefined) await this.#folder?.write(slot)
     this.#machine.started(start, performance.now())
     this.#search = this.#newSearch({
       bootstrapNumber: slot.bootstrapNumber,

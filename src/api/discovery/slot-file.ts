@@ -84,6 +84,16 @@ export class SlotFolder {
     return { ...slot, processName, bootstrapNumber: founding }
   }
 
+  /** As `read`, for a process that is about to start. Notes a loss first, since each attempt to start leaves an empty directory. */
+  async resume(): Promise<Slot | undefined> {
+    const slot = await this.read()
+    const hasHadData = slot?.isSettled === true && slot.isOut !== true && slot.isLocal !== true
+    if (!hasHadData || this.#disk.has(this.#replica)) return slot
+    const lost = { ...slot, hasLostData: true }
+    await this.write(lost)
+    return lost
+  }
+
   /** Throws `QUORATE_STORAGE`. */
   async write({ processName, bootstrapNumber, ...slot }: Slot): Promise<void> {
     const file = this.#file
@@ -109,14 +119,7 @@ export class SlotFolder {
 
   /** Throws if another process uses the data. Containers that share a volume notice each other only through LevelDB's lock. */
   async checkUnused(slot: Slot): Promise<void> {
-    await this.#incarnationsIn(slot)
-  }
-
-  /** The incarnation of the replica's data, followed by its earlier ones. Empty if the data has no keyspace, and so no record. */
-  async #incarnationsIn(slot: Slot): Promise<readonly number[]> {
-    const { own, incarnation } = await this.ownRecords(slot)
-    if (!own.some((write) => registeredIn(write) !== undefined)) return []
-    return [incarnation, ...own.flatMap((write) => readSelf(write)?.past ?? [])]
+    await this.ownRecords(slot)
   }
 
   /** Reads the records that the replica keeps about itself. Throws if a process uses the data. */
@@ -139,8 +142,13 @@ export class SlotFolder {
 
   /** Gives the slot up, and sets its data aside. Returns where that is now. Throws if another process uses the data. */
   async discard(slot: Slot): Promise<string | undefined> {
-    const { bootstrapNumber: founding, chosenIn = 0, isHandedOver = false, isLocal = false } = slot
-    const incarnations = await this.#incarnationsIn(slot)
+    const { bootstrapNumber: founding, chosenIn = 0, syncedAtBoot = -Infinity, isLocal = false } = slot
+    const { own, incarnation: present } = await this.ownRecords(slot)
+    const [self] = own.flatMap((write) => readSelf(write) ?? [])
+    // Data without a keyspace has no record.
+    const incarnations = own.some((write) => registeredIn(write) !== undefined) ? [present, ...(self?.past ?? [])] : []
+    // The start that the members have refused can have raised the boot counter once.
+    const isHandedOver = slot.isHandedOver === true || (self?.bootCounter ?? Infinity) <= syncedAtBoot + 1
     const earlier = this.#disk.setAsideFrom(this.#replica).length > 0 ? (this.#former ?? []) : []
     const added = incarnations.map((incarnation, at) => ({
       incarnation,

@@ -66,7 +66,7 @@ export class ApGet<V, Out> extends Finisher<Out> implements GetCall {
   }
 
   override finish(result: GetResult): Out {
-    this.#session?.see(this.keyspace.name, this.key, contextOf(result.record))
+    this.#session?.saw(this.keyspace.name, this.key, { context: contextOf(result.record), required: this.atLeast })
     return this.#reading(result, this)
   }
 

@@ -21,6 +21,8 @@ import {
 import type { CallGate } from '../../runtime/calls/call-gate.ts'
 import { checkKey } from '../calls/key-text.ts'
 import { called, PassThrough, start } from '../calls/tickets.ts'
+import type { Session } from './session.ts'
+import { SessionReads } from './session-reads.ts'
 import type { Feeds } from './watch-feed.ts'
 import type { Receipt } from '../../core/requests/receipt.ts'
 
@@ -36,6 +38,8 @@ export interface KeyspaceConfig {
   readonly newOperation: (keyspace: Keyspace, key: string) => OperationId
   /** The change feeds that the watchers of this process share. */
   readonly feeds: Feeds
+  /** The session of an AP handle. */
+  readonly session?: Session | undefined
   /** Set if reads do not create the keyspace. */
   readonly finder?: Finder | undefined
   /** For a read of an absent keyspace: throws for a level that a new one would refuse in either mode. */
@@ -80,7 +84,7 @@ type Scanned = Pick<ScanCall, 'prefix' | 'after' | 'limit' | 'isLive' | 'omitsVa
 
 /** @internal */
 export function pageOf(
-  config: Openable & Pick<KeyspaceConfig, 'gate' | 'name'>,
+  config: Openable & Pick<KeyspaceConfig, 'gate' | 'name' | 'session'>,
   where: Scanned,
   options: ScanOptions,
 ): Promise<ScanResult> {
@@ -88,7 +92,12 @@ export function pageOf(
   const level = levelIn(options)
   const read = (keyspace: Keyspace, timeoutMs: number | undefined): Promise<ScanResult> => {
     const call = { kind: 'scan', tag: new PassThrough<ScanResult>(), timeoutMs, keyspace, level, ...where } as const
-    return start(config.gate, call, signal)
+    const { gate, session } = config
+    const page = start<ScanResult>(gate, call, signal)
+    if (session === undefined || keyspace.definition.mode === 'cp') return page
+    return page.then((found) =>
+      new SessionReads({ session, gate, keyspace, level, timeoutMs, signal }).complete(found, where),
+    )
   }
   return called('scan', config, undefined, () => whenOpen(config, options, read))
 }
@@ -107,7 +116,7 @@ function doubling({ limit, isLive, omitsValues }: Scanned): Paging {
 
 /** @internal The records of a scan, page by page. */
 export async function* pagesOf(
-  config: Openable & Pick<KeyspaceConfig, 'gate' | 'name' | 'finder'>,
+  config: Openable & Pick<KeyspaceConfig, 'gate' | 'name' | 'finder' | 'session'>,
   range: Scanned,
   options: ScanOptions,
   paging: Paging = doubling(range),

@@ -74,6 +74,26 @@ export class Session {
     contexts.set(before === undefined ? ownText(key) : key, isAll ? context : joinContexts(before, context))
   }
 
+  /**
+   * @internal Notes the result of a read that had to include `required`. If it does not, those versions were deleted and collected, and
+   * the session stops asking for them.
+   */
+  saw(
+    keyspace: string,
+    key: string,
+    read: { readonly context: CausalContext; readonly required: CausalContext | undefined },
+  ): void {
+    const { context, required } = read
+    const contexts = this.#seen.get(keyspace)
+    if (required !== undefined && contexts?.get(key) === required) contexts.set(key, context)
+    else this.see(keyspace, key, context)
+  }
+
+  /** @internal The keys of a keyspace that the session tracks. */
+  keysIn(keyspace: string): Iterable<string> {
+    return this.#seen.get(keyspace)?.keys() ?? []
+  }
+
   /** Throws `QUORATE_LIMIT` before a call whose key the session has no room for. @hidden */
   checkRoom(keyspace: string, key: string): void {
     if (this.#keys >= KEYS_MAX && this.seen(keyspace, key) === undefined) throw full()

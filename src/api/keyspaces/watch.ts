@@ -16,6 +16,7 @@ import { atLevel, checked, levelIn, NOTHING, optionsOf, rangeOf, SCAN_PAGE } fro
 import { checkKey } from '../calls/key-text.ts'
 import { absenceOf, pageOf, whenOpen, type KeyspaceConfig } from './keyspace-calls.ts'
 import { onAbort } from '../../runtime/system/abort-signals.ts'
+import { SessionReads } from './session-reads.ts'
 import { cursorText, parseCursor, type Cursor } from './watch-cursor.ts'
 import { versionOf, type Feed, type WatchedRead, type Sink } from './watch-feed.ts'
 import type { Receipt } from '../../core/requests/receipt.ts'
@@ -357,7 +358,7 @@ class Watcher<Entry> implements Sink {
   async *#emit(keys: readonly string[]): AsyncGenerator<KeyEvent<Entry> & Cursored> {
     for (let at = 0; at < keys.length; at += READS_MAX) {
       const reads = keys.slice(at, at + READS_MAX).map((key) => {
-        const found = this.#retry(() => this.#feed.read(key, this, this.#after))
+        const found = this.#retry(() => this.#read(key))
         // The first error ends the watcher, and the other reads are never awaited.
         found.catch(() => {})
         return { key, found }
@@ -376,6 +377,15 @@ class Watcher<Entry> implements Sink {
         yield { kind: isThere ? 'set' : 'delete', key, entry, cursor: scope }
       }
     }
+  }
+
+  /** The feed's reads are shared with watchers of other sessions. */
+  async #read(key: string): Promise<WatchedRead> {
+    const { session, gate } = this.#source.config
+    const found = await this.#feed.read(key, this, this.#after)
+    if (session === undefined || found.kind === 'register') return found
+    const reads = new SessionReads({ session, gate, keyspace: this.#keyspace, level: this.#level })
+    return (await reads.renew(key, found.record)) ?? found
   }
 
   get #cursorText(): string {

@@ -50,6 +50,14 @@ export function handoverError({ name, isDurable }: Wiring, problem: string): Quo
   return new QuorateError('QUORATE_UNAVAILABLE', message)
 }
 
+/** The error of a process that had to close before it could offer the data of a replica that the members have removed. */
+export function unofferedError({ name }: Wiring): QuorateError {
+  const message =
+    `replica ${name} has closed before the fleet had the writes that it took before it was replaced. ` +
+    'Start a process on its data directory, which offers them. Without one they are lost'
+  return new QuorateError('QUORATE_UNAVAILABLE', message)
+}
+
 /** A replica with an id does not join again, so the operator has to know if its data may have the only copy of a write. */
 export function logUnconfirmed({ replica, notices, isDurable }: Wiring): void {
   const handover = replica?.offers?.leftovers.handover

@@ -5,7 +5,8 @@
  */
 import { QuorateError } from '../../core/base/errors.ts'
 import { errorFrom } from '../../core/base/shape.ts'
-import { Departure, type Departed, type DeparturePlan } from '../../core/fleet/departure.ts'
+import { STEP_ROUND_TRIPS } from '../../core/fleet/timing.ts'
+import { Departure, isCutOff, type Departed, type DeparturePlan } from '../../core/fleet/departure.ts'
 import { indexOf, type Membership } from '../../core/model/membership/membership.ts'
 import type { ReportedLayout } from '../../core/reconfiguration/entry.ts'
 import { inBackground } from '../../runtime/async-context.ts'
@@ -24,7 +25,14 @@ import type { Network } from '../../runtime/transport/transport.ts'
 import type { Obstacle } from '../status/readiness.ts'
 import { CloseHooks } from './close-hooks.ts'
 import { isBound } from './first-layout.ts'
-import { dataLossWarning, handoverError, logUnconfirmed, remainingWork, type DrainLeft } from './left-behind.ts'
+import {
+  dataLossWarning,
+  handoverError,
+  logUnconfirmed,
+  remainingWork,
+  unofferedError,
+  type DrainLeft,
+} from './left-behind.ts'
 import { viewOf } from './local-view.ts'
 import { CLUSTER_ID, type NodeOptions, type ReplicaSlot } from './node-options.ts'
 import { warn } from './notices.ts'
@@ -338,10 +346,7 @@ export class NodeHost {
     const withinMs = givenMs ?? DRAIN_MS + draining
     const leaveMs = othersWithinMs || (givenMs ?? DRAIN_MS + leaving)
     const endsAtMs = performance.now() + leaveMs + withinMs
-    // A process that has just returned may have the only copy of writes, on a disk that ends with it.
-    const hasOffered = (): boolean =>
-      this.isClosing || !(wiring.setAside.hasUnoffered || this.fleet?.isRefused === true)
-    if (!hasOffered()) await until(hasOffered, { withinMs: leaveMs / 2 })
+    if (this.#isCutOff || this.#hasUnoffered) await this.#offerEarlierData(leaveMs)
 
     this.#enter('leaving')
     const plan = {
@@ -363,6 +368,26 @@ export class NodeHost {
     return { ...left, ...(error && { error }) }
   }
 
+  get #isCutOff(): boolean {
+    const view = this.fleet === undefined || this.isClosing ? undefined : viewOf(this.wiring)
+    return view !== undefined && isCutOff(view)
+  }
+
+  /** True while the data of a replica that the members have refused may have the only copy of a write. */
+  get #hasUnoffered(): boolean {
+    return !this.isClosing && (this.wiring.setAside.hasUnoffered || this.fleet?.isRefused === true)
+  }
+
+  /**
+   * A process that was removed has to join again before it can offer its writes, which lie on a disk that may end with it. It cannot do
+   * that once it leaves, so a process that is cut off first waits to learn whether it is still a member. Leaving needs the voters anyway.
+   */
+  async #offerEarlierData(withinMs: number): Promise<void> {
+    const endsAtMs = performance.now() + withinMs
+    await until(() => !this.#isCutOff || this.fleet?.isRefused === true, { withinMs })
+    await until(() => !this.#hasUnoffered, { withinMs: (endsAtMs - performance.now()) / 2 })
+  }
+
   #leave(plan: DeparturePlan): Promise<Departed | undefined> {
     if (this.fleet !== undefined) return this.fleet.leave(plan)
     const departure = (this.#departure ??= new Departure(plan, performance.now()))
@@ -377,7 +402,8 @@ export class NodeHost {
     const { wiring } = this
     const { logger } = this.#options
     const { problem, isLoss = false } = departed ?? {}
-    const error = isLoss ? handoverError(wiring, problem ?? '') : undefined
+    const unoffered = this.fleet !== undefined && this.#hasUnoffered ? unofferedError(wiring) : undefined
+    const error = isLoss ? handoverError(wiring, problem ?? '') : unoffered
     const danger = error ?? (this.isClosing ? undefined : dataLossWarning(wiring))
     if (danger) warn(danger, { id: wiring.name, logger })
     else if (problem !== undefined)
@@ -396,11 +422,24 @@ export class NodeHost {
     const endsAtMs = performance.now() + withinMs
     wiring.gate.drain()
     await until(() => !needsReplica(remainingWork(wiring)), { withinMs })
+    await this.#offerLast((endsAtMs - performance.now()) / 2)
     wiring.frames.stopReading()
+    // The unread requests wait for this round, which has only the keys of the last moments.
+    const roundMs = wiring.limits.heartbeatMs / 2 + STEP_ROUND_TRIPS * wiring.changes.farthestMs
+    await this.#offerLast(Math.min(roundMs, (endsAtMs - performance.now()) / 2))
     return decided(() => {
       const left = remainingWork(wiring)
       return (!needsReplica(left) && left.held === 0) || performance.now() >= endsAtMs ? left : undefined
     }, 1)
+  }
+
+  /** One round of core/offers/last-offers.ts. */
+  async #offerLast(withinMs: number): Promise<void> {
+    const { engine, replica } = this.wiring
+    const last = replica?.offers?.last
+    if (last === undefined) return
+    engine.toReplica((now, step) => last.begin(now, step))
+    if (!last.isDone) await until(() => last.isDone || this.isClosing, { withinMs, everyMs: 1 })
   }
 
   /** Stops at once. The first reason counts. */

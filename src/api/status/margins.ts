@@ -75,7 +75,8 @@ export class MarginGauge {
       const unconfirmed = definition.mode === 'ap' ? this.#unconfirmed(list) : 0
       const alsoFor = ({ strict }: Choice): number => (strict ? 0 : unconfirmed)
       const [read, write] = [keyspace.readChoice(list, undefined), keyspace.writeChoice(list, undefined)]
-      least('read', read.quorum.spare(readable | alsoFor(read)))
+      const isUnsure = definition.mode === 'ap' && this.#isUnsure(keyspace, list, { level: undefined, nowMs })
+      least('read', isUnsure ? -1 : read.quorum.spare(readable | alsoFor(read)))
       least('write', this.#spareOfWrites(keyspace, list, writable | alsoFor(write), nowMs))
       for (const level of levels) {
         const [get, put] = [keyspace.readChoice(list, level), keyspace.writeChoice(list, level)]
@@ -109,12 +110,27 @@ export class MarginGauge {
     const writes = (list: PreferenceList, positions: number): boolean =>
       keyspace.writeChoice(list, level).quorum.met(positions)
     try {
-      if (definition.mode === 'ap') return [servedBy('reads', reads), servedBy('writes', writes)]
+      const isUnsure = (list: PreferenceList): boolean =>
+        this.#isUnsure(keyspace, list, { level: readLevelOf(level), nowMs })
+      if (definition.mode === 'ap')
+        return [
+          keyspace.coveringLists().some(isUnsure) ? 'elsewhere' : servedBy('reads', reads),
+          servedBy('writes', writes),
+        ]
       return [servedBy('cp-votes', (list, positions) => reads(list, positions) && writes(list, positions))]
     } catch (error) {
       if (error instanceof QuorateError) return []
       throw error
     }
+  }
+
+  /** Whether reads fail here because the fleet may have gone on without the replicas that this process reaches. */
+  #isUnsure(
+    keyspace: Keyspace,
+    list: PreferenceList,
+    at: { readonly level: Level | undefined; readonly nowMs: number },
+  ): boolean {
+    return keyspace.needsLayout(list, at.level) && !this.#config.coordinator.peers.mayLearnLayout(at.nowMs)
   }
 
   /** Strict reads that wait for a replaced member fail in every process. So they count in the margins, and not for readiness. */

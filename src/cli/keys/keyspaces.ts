@@ -20,7 +20,7 @@ export const keyspacesCommand: Command = {
   notes: `Each line has the name, the mode, how many replicas have each key, the read and write quorums, and how conflicts are settled.
 
 --sizes, --large-keys and --busy-keys report on KEYSPACE, or on all keyspaces if you omit it. For --sizes and --large-keys, each
-replica reads all records of those keyspaces in the background. A replica that does not answer or runs 0.4.0 is shown as unknown.
+replica reads all records of those keyspaces in the background. A replica that does not answer is shown as unknown.
 A client with restricted rights can list the large and busy keys of a KEYSPACE if it may read every key of that keyspace.
 Everything else needs the secret of the cluster.
 ${CLIENT_NOTES}`,

@@ -54,8 +54,7 @@ voters remain, no keys are moving to or from them, and other replicas have all t
 replicas compare their records first. If anything is in doubt, the answer is no, and the command prints the reasons.
 The answer holds only for this moment, so stop one process at a time.
 
---safe-to-stop, --slow and --move need the secret of the cluster. A replica that does not answer or runs 0.4.0 is
-shown as unknown.
+--safe-to-stop, --slow and --move need the secret of the cluster. A replica that does not answer is shown as unknown.
 ${CLIENT_NOTES}`,
   examples: [
     'quorate status',

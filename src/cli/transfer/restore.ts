@@ -38,8 +38,8 @@ registered with their old options, fitted to the size of the cluster.
 A restore that failed can be repeated.
 After its tombstone has been removed, a deleted key looks like a lost key. If the command cannot tell which a key is, it skips the
 key and counts it as undecided. Run the command again with --absent restore to restore all such keys, including the deleted ones.
-After a restore, all locks and leaders get higher fencing tokens than those in the backup. While any replica runs 0.4.0, this
-holds only for the locks and groups that --lock and --group name.
+After a restore, all locks and leaders get higher fencing tokens than those in the backup. If the access rules forbid that,
+the command warns, and raises only the locks and groups that --lock and --group name.
 ${CLIENT_NOTES}`,
   examples: ['quorate restore monday.gz', 'quorate restore monday.gz --lock nightly --group scheduler'],
   outlivesReader: true,

@@ -48,6 +48,8 @@ export interface AntiEntropySetting {
   readonly random: Random
   /** Whether the failure detector considers the replica reachable. */
   readonly usable: (replica: number, nowMs: number) => boolean
+  /** Whether a link to the replica is being established. Never by default. */
+  readonly expected?: (replica: number, nowMs: number) => boolean
   /** Whether the replica has the capability. Omitted if all replicas run this release. */
   readonly supports?: (replica: number, capability: Capability) => boolean
   /** The number of times that the link to the replica has broken. */

@@ -15,7 +15,8 @@
  * | an update is sent only if the orderer is the one from before its read | it relies on no read that did not wait |
  * | the new orderer catches up from the old one before the switch (recovery/range-catch-up.ts) | later updates need not ask |
  *
- * If the orderer cannot be reached, or its disk stalls, the next replica stands in, and two updates can become siblings.
+ * If the orderer cannot be reached, or its disk stalls, the next replica stands in. An orderly stop and a start hand the task over
+ * (offers/orderer-handover.ts). After a crash or in a partition, two updates can become siblings.
  *
  * An update at a local level must not wait for another zone, so it goes to the first replica in its own. That replica checks
  * the condition as one that stands in does, and a move hands nothing over.

@@ -74,8 +74,11 @@ export abstract class CoveringScan extends WideOperation {
     const debt = keyspace.debtOn()
     if (debt !== undefined && keyspace.coveringLists().some((list) => keyspace.readChoice(list, level).strict))
       return this.fail({ code: 'QUORATE_UNAVAILABLE', why: whyUnreadable(debt) }, turn)
-    if (this.couldBegin(turn.view)) this.#askFurther(turn)
-    else this.unavailable(turn)
+    if (!this.couldBegin(turn.view)) return this.unavailable(turn)
+    const isAp = keyspace.definition.mode === 'ap'
+    if (isAp && !turn.knowsLayout && keyspace.coveringLists().some((list) => keyspace.needsLayout(list, level)))
+      this.awaitLayout(turn)
+    else this.#askFurther(turn)
   }
 
   override lost(position: number, turn: Turn): void {

@@ -40,7 +40,7 @@ import type { ErasedDots } from '../tombstones/erased-dots.ts'
 import { mayBeErased, type ErasedFloor } from '../tombstones/erased-floor.ts'
 import { whyOverBudget } from './sibling-budget.ts'
 import type { Address, Now, Step } from '../protocol/step.ts'
-import { highestRank, placed } from '../model/records/rank.ts'
+import { highestRank, placed, rankOf, rankOfAbsent, withRank } from '../model/records/rank.ts'
 import { actorOfRun } from '../model/records/actor.ts'
 import { numbersIn, numbersRecord, writeOwn } from '../model/records/own-records.ts'
 import { UNFLUSHED } from '../requests/operation-name.ts'
@@ -67,8 +67,10 @@ export interface AssignState {
   readonly drops?: number | undefined
   /** Whether other replicas may hold live dots of this one for the key that it lacks, since the key was away. */
   readonly mayLackDots?: boolean
-  /** Whether this replica orders the updates of the key (coordinating-replica.ts). */
-  readonly isOrderer?: boolean
+  /** True if another replica orders this update, or may do so until a handover has ended (coordinating-replica.ts). */
+  readonly isOrderedElsewhere?: boolean
+  /** The newest timestamp that was collected in the keyspace; 0 if omitted. */
+  readonly collectedUpTo?: number
   /** Whether the request is from a batch of this process, which can use a dot before it is on disk. */
   readonly isLocalBatch?: boolean
   /** True if the request accepts unconfirmed data. All its earlier copies went over the same link. */
@@ -148,9 +150,7 @@ export class DotAssigner {
     const actor = state.isWaived === true ? actorOfRun(boot) : reservation.actor
     const above = state.mayLackDots === true ? floor : lastUsedIn(current, { actor, counter: floor })
     const context = withRun(seen, { actor, above, upTo: floor })
-    // A write ranks above the versions that it replaces, regardless of clock skew.
-    const outranks = request.replaces === 'held' && state.type === undefined
-    const by = outranks ? placed(request, { kind: 'above', rank: highestRank(current.siblings) }) : request.by
+    const by = state.type === undefined ? rankedAuthor(request, current, state) : request.by
     const { op, at, value, expires } = request
     const delta = this.#deltaOf({ op, at, by, value, expires, context }, current, { type: state.type, floor, actor })
     if (delta === undefined) return TOO_LARGE
@@ -248,7 +248,7 @@ export class DotAssigner {
       return { code: 'bad-context', detail: 'the context names writes that this key never had' }
     }
     if (request.replaces === 'held' || request.replaces === 'merges') return undefined
-    if (request.replaces === 'ordered' && state.isOrderer !== true) return { code: 'not-current', detail: '' }
+    if (state.isOrderedElsewhere === true) return { code: 'not-current', detail: '' }
     if (
       isConditional(request.replaces) &&
       !this.turns.admits(request, { from, isCurrent: !hasUnseen(current, request.context), nowMs })
@@ -262,6 +262,25 @@ export class DotAssigner {
 const TOO_LARGE: Refusal = {
   code: 'too-large',
   detail: 'the value would exceed valueBytesMax, or the range of exact numbers',
+}
+
+/**
+ * The `by` of a map's write, with its rank. A write ranks above the versions that it replaces, regardless of clock skew. Only the
+ * replicas know the rank of an absent key, so an update that has found none gets its place here.
+ */
+function rankedAuthor(
+  request: Assign,
+  { siblings }: DottedRecord,
+  { collectedUpTo = 0 }: AssignState,
+): string | undefined {
+  const { replaces, by } = request
+  if (siblings.length > 0)
+    return replaces === 'held' ? placed(request, { kind: 'above', rank: highestRank(siblings) }) : by
+  if (collectedUpTo === 0 || replaces === undefined) return by
+  const absent = rankOfAbsent(collectedUpTo)
+  const { at, step } = rankOf(request)
+  if (isConditional(replaces)) return at === 0 ? withRank(request, { ...absent, step }) : by
+  return at > absent.at ? by : placed(request, { kind: 'above', rank: absent })
 }
 
 /** A replica that may lack dots of its own still orders updates, which no other one may do. They bring what a quorum has. */

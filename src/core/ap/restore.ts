@@ -10,6 +10,7 @@ import type { Outcome } from '../base/errors.ts'
 import { hasDot } from '../model/records/causal-context.ts'
 import { contextOf, mergeRecords } from '../model/records/merge.ts'
 import type { DottedRecord, LwwRecord, StoredRecord } from '../model/records/record.ts'
+import { belowLaterWrites } from '../model/records/returning.ts'
 import { Get, type GetPlan } from './get.ts'
 
 export class Restore extends Get {
@@ -42,7 +43,7 @@ export class Restore extends Get {
   protected override intended(merged: StoredRecord | undefined): StoredRecord | undefined {
     return this.#skipsAbsent && isAbsent({ saved: this.#record, held: merged })
       ? merged
-      : mergeRecords(merged, this.#record)
+      : mergeRecords(merged, belowLaterWrites({ returning: this.#record, held: merged }))
   }
 
   protected override get repairsAll(): boolean {

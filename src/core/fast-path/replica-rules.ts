@@ -21,6 +21,9 @@ import { ordererOf } from '../ap/coordinating-replica.ts'
 import type { Placements } from '../model/membership/placement.ts'
 import type { Replaces } from '../protocol/message.ts'
 import type { ErasedDots } from '../tombstones/erased-dots.ts'
+import type { OrdererHandover } from '../offers/orderer-handover.ts'
+import type { CollectionHistory } from '../tombstones/collection-history.ts'
+import { rankOfAbsent } from '../model/records/rank.ts'
 import type { DotAssigner } from '../ap/dot-assigner.ts'
 
 export interface PlainRulesParts {
@@ -28,6 +31,8 @@ export interface PlainRulesParts {
     readonly antiEntropy: AntiEntropy | undefined
     readonly recovery: Recovery | undefined
     readonly messageAge: MessageAge
+    /** @internal */
+    readonly offers: { readonly ordering: OrdererHandover } | undefined
   }
   readonly records: Records
   readonly options: Pick<ResolvedCore, 'driftMsMax'>
@@ -40,6 +45,8 @@ export interface PlainRulesParts {
   readonly index: number
   readonly dots: Pick<ErasedDots, 'away'>
   readonly placements: Placements
+  /** @internal */
+  readonly history: Pick<CollectionHistory, 'newestIn'>
 }
 
 export class FastPathRules {
@@ -83,8 +90,14 @@ export class FastPathRules {
     const { keyspaces, dots, placements, index } = this.#parts
     if (dots.away.size > 0 && dots.away.get(keyspace)?.has(partition) === true) return false
     if (replaces === 'ordered' && this.#parts.dotAssigner.turns.hasTurns(keyspace)) return false
+    if (replaces === 'ordered' && this.#parts.replica.offers?.ordering.isOrdering === false) return false
     const definition = replaces === 'ordered' ? keyspaces.definitionOf(keyspace) : undefined
     return definition === undefined || ordererOf(placements.of(definition).listAt(partition)) === index
+  }
+
+  /** The timestamp in the rank of an absent key. The first write of a key needs the general path if it would not rank above that. */
+  absentAt(keyspace: number): number {
+    return rankOfAbsent(this.#parts.history.newestIn(keyspace)).at
   }
 
   /** The kind of this keyspace's records, if the fast path may answer reads with the stored record or its digest. */

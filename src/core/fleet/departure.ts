@@ -53,6 +53,8 @@ interface Facts {
   /** True if the handover has just taken a step, and may still use its overtime. */
   readonly isAdvancing: boolean
   readonly hadSuccessor: boolean
+  /** True if it has held keys since it began to leave. */
+  readonly hadKeys: boolean
   /** Names the successors that have been silent for a heartbeat. */
   readonly stall: string | undefined
 }
@@ -68,6 +70,7 @@ export class Departure {
   #step = { number: -1, atMs: 0 }
   /** Whether another process was about to take its keys, and since when that one has been silent. */
   #hadSuccessor = false
+  #hadKeys = false
   #stalled: { readonly why: string; readonly sinceMs: number; readonly isSure: boolean } | undefined
 
   constructor(plan: DeparturePlan, nowMs: number) {
@@ -91,8 +94,8 @@ export class Departure {
     const steadyMs = STEADY_BEATS * plan.heartbeatMs
     if (layout.number !== this.#step.number) this.#step = { number: layout.number, atMs: nowMs }
     if (notServing(view).some((member) => member !== index)) this.#servingSinceMs = nowMs
-    // Voters that are only silent may be busy, or this process may have been.
-    if (hasMajority({ layout, reached: view.reached | ~view.stopped })) this.#majorityAtMs = nowMs
+    if (mayHaveMajority(view)) this.#majorityAtMs = nowMs
+    this.#hadKeys ||= hasRole(layout, index)
     const lingerMs = Math.min(LINGER_BEATS * plan.heartbeatMs, plan.withinMs / 3)
     this.lingers = view.isDurable && nowMs - this.#beganAtMs < lingerMs
     const staying = this.#watchSuccessors(view, nowMs)
@@ -106,6 +109,7 @@ export class Departure {
       isLate: nowMs - this.#beganAtMs >= plan.withinMs,
       isAdvancing: this.#isAdvancing(view, nowMs),
       hadSuccessor: this.#hadSuccessor,
+      hadKeys: this.#hadKeys,
       stall: this.#stalled?.isSure === true ? this.#stalled.why : undefined,
     }
   }
@@ -135,14 +139,27 @@ export class Departure {
   }
 }
 
-function awaitsReceipts({ view: { index, handover }, isLate, mayHaveMajority }: Facts): boolean {
-  return index >= 0 && handover?.unplaced !== 0 && mayHaveMajority && !isLate
+/** Voters that are only silent may be busy, or this process may have been. */
+function mayHaveMajority({ layout, reached, stopped }: ReplicaView): boolean {
+  return hasMajority({ layout, reached: reached | ~stopped })
 }
 
-function handedOver({ view: { layout, handover }, isLate }: Facts): Departed {
+/** Whether the voters may be going on without this process. It cannot tell then whether it is still a member. */
+export function isCutOff(view: ReplicaView): boolean {
+  return view.index >= 0 && !hasMajority(view) && mayHaveMajority(view)
+}
+
+function awaitsReceipts(facts: Facts): boolean {
+  const { index, handover } = facts.view
+  return index >= 0 && handover?.unplaced !== 0 && facts.mayHaveMajority && !facts.isLate
+}
+
+function handedOver({ view: { layout, handover, index }, isLate, hadKeys }: Facts): Departed {
   const out = { kind: 'close', isOut: true } as const
   const hasCopies = layout.now.holders.length >= Math.min(USUAL_COPIES, layout.fleet?.size ?? Infinity)
   if (handover?.left === 0) return { ...out, data: hasCopies ? 'needless' : 'reserve' }
+  if (handover === undefined && hadKeys && index < 0)
+    return { ...out, problem: 'the members have removed it before it could offer its records', isLoss: true }
   if (handover === undefined || handover.unplaced === 0) return out
   return {
     ...out,

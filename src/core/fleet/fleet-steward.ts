@@ -118,6 +118,11 @@ export class FleetSteward implements Steward {
     return this.#inputs.presence().zone
   }
 
+  /** The state of the last sessions of this process. The layout may still have that of an earlier one. */
+  get sync(): Member['sync'] {
+    return this.#lastSync?.state
+  }
+
   get #layout(): ClusterLayout {
     return this.#config.membership.layout
   }

@@ -32,6 +32,13 @@ export interface Slot {
   readonly isOut?: boolean
   /** True if the members have given receipts for all its records. */
   readonly isHandedOver?: boolean
+  /**
+   * Set if the replica has closed with its keys, after the other replicas had got all its writes. The number is its boot counter at
+   * that time, since this holds only until the replica runs again.
+   */
+  readonly syncedAtBoot?: number
+  /** True if the replica's directory was missing at a start, although calls may have relied on it. */
+  readonly hasLostData?: boolean
   /** True if the replica has restarted as the only holder, so that no peer could tell whether its data was an older copy. */
   readonly hasServedAlone?: boolean
 }
@@ -234,17 +241,16 @@ function returning(held: Slot, own: FoundCluster | undefined, facts: ChoiceFacts
   if (isUnseen && restarting.length === 0 && awaited.length > 0 && searchedMs < silentMs)
     return { kind: 'wait', why: `no answer from ${awaited.map(({ url }) => url).join(', ')}` }
   const { [held.id]: _own, ...peers } = { ...held.peers, ...found }
-  const { isLocal: _, ...slot } = held
+  const { isLocal: _, syncedAtBoot: __, ...slot } = held
   return { kind: 'start', how: 'return', slot: { ...slot, peers }, layout }
 }
 
 /**
- * Whether this is the founders' layout, although the slot shows that the fleet has changed since. A process assumes that layout
- * while no member answers. A founder without its data could be a majority there, and so could a later process with a founder's id.
+ * Whether this is the founders' layout, although the fleet may have changed since. A process assumes that layout while no member
+ * answers. A founder without its data could be a majority there, and so could a later process with a founder's id.
  */
-export function predatesSlot(layout: ClusterLayout, { chosenIn = 0, isSettled, peers, size }: Slot): boolean {
-  const hasGrown = isSettled && Object.keys(peers).length >= size
-  return layout.number === 0 && (chosenIn > 0 || hasGrown)
+export function predatesSlot(layout: ClusterLayout, { chosenIn = 0, hasLostData = false }: Slot): boolean {
+  return layout.number === 0 && (chosenIn > 0 || hasLostData)
 }
 
 /** The last address of a replica, and those of the other members. */

@@ -89,6 +89,11 @@ export class Leftovers {
     this.#needsWalk = this.#isDue || this.#isOutIn(config.membership.layout)
   }
 
+  /** True if leftovers may remain. */
+  get isDue(): boolean {
+    return this.#isDue
+  }
+
   /** True while this member leaves, and may have records that no other replica has. */
   get isHandingOver(): boolean {
     return this.#isOutIn(this.#config.membership.layout) && this.handover?.unplaced !== 0

@@ -12,6 +12,7 @@ import type { Recovery } from '../recovery/recovery.ts'
 import type { CollectionHistory } from '../tombstones/collection-history.ts'
 import type { MessageAge } from '../tombstones/message-age.ts'
 import { isCovered, isInConflict, mayResurrect, offerDigest } from './verdicts.ts'
+import { belowLaterWrites } from '../model/records/returning.ts'
 import { isDead } from '../model/records/tombstone.ts'
 
 export interface OfferReceiverConfig {
@@ -90,7 +91,8 @@ export class OfferReceiver {
       if (mayResurrect({ offered, held }, { collectedUpTo, wallMs: now.wallMs })) return 'undecided'
     }
     const { length } = step.writes
-    const refusal = merger.mergeOffered({ keyspace, key, record: offered, isHandedOver: true }, now, step)
+    const record = source === 'member' ? offered : belowLaterWrites({ returning: offered, held })
+    const refusal = merger.mergeOffered({ keyspace, key, record, isHandedOver: true }, now, step)
     if (refusal !== undefined) return { why: refusalText(refusal) }
     return step.writes.length > length ? 'stored' : 'undecided'
   }

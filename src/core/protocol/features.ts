@@ -34,6 +34,7 @@ const CAPABILITIES = {
   'omitted-echoes': '0.5.0',
   'busy-keys': '0.5.0',
   reports: '0.5.0',
+  'orderer-handover': '0.6.0',
 } as const
 
 export type Capability = keyof typeof CAPABILITIES

@@ -53,6 +53,8 @@ const CONTROL: ReadonlySet<string> = new Set([
   'proposed',
   'survey',
   'surveyed',
+  'claim',
+  'yielded',
   'ask-leader',
   'pre-vote',
   'vote',

@@ -17,7 +17,7 @@ import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts
 import type { RecordWrite, RegisterState, StoredRecord } from '../model/records/record.ts'
 import type { SessionAnswer, SessionRequest } from '../model/hash-tree/session-message.ts'
 import type { Agree, Agreed, Collect } from './tombstone-message.ts'
-import type { CollectionMark, Offer, Offered } from './offer-message.ts'
+import type { Claim, CollectionMark, Offer, Offered, Yielded } from './offer-message.ts'
 
 /** One run of a replica's process over one incarnation of its data. */
 export interface Boot {
@@ -97,14 +97,15 @@ export interface Written extends Numbered {
  * - `held`: all that the coordinating replica has.
  * - `current`: none, and the write is refused (`not-current`) if the coordinating replica has any.
  * - `ordered`: as `current`, and also refused if the replica does not order the key's updates (ap/coordinating-replica.ts).
+ * - `stands-in`: as `current`, and also refused while an earlier replica of the key takes that task back (offers/orderer-handover.ts).
  * - `merges`: all that the coordinating replica has. The value is a change, and the replica stores its result
  *   (datatypes/datatype.ts). Used in all keyspaces with a type, and only there.
  */
-export type Replaces = 'seen' | 'held' | 'current' | 'ordered' | 'merges'
+export type Replaces = 'seen' | 'held' | 'current' | 'ordered' | 'stands-in' | 'merges'
 
 /** Whether such a write fails if the key was changed since it was read. */
 export function isConditional(replaces: Replaces | undefined): boolean {
-  return replaces === 'current' || replaces === 'ordered'
+  return replaces === 'current' || replaces === 'ordered' || replaces === 'stands-in'
 }
 
 /**
@@ -648,6 +649,8 @@ export type Message =
   | Collect
   | Offer
   | Offered
+  | Claim
+  | Yielded
   | Announce
   | Announced
   | LayoutRequest

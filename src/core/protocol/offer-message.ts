@@ -113,3 +113,15 @@ export interface SetAsideReport {
   /** The ids of the replicas to which this order has returned CP values that only their predecessor had accepted. */
   readonly returnedTo: readonly string[]
 }
+
+/** A replica that has started orders the updates of its keys again (offers/orderer-handover.ts). `id` is its run. */
+export interface Claim {
+  readonly kind: 'claim'
+  readonly id: number
+}
+
+/** The replica no longer stands in, and has offered the keys that it has ordered lately. */
+export interface Yielded {
+  readonly kind: 'yielded'
+  readonly id: number
+}

@@ -5,10 +5,12 @@ import { clockContext, EMPTY_CONTEXT } from '../model/records/causal-context.ts'
 import { digestLww, isNewer, type Stamp } from '../model/records/lww-record.ts'
 import { ABSENT, digestOf } from '../model/records/merge.ts'
 import { type KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
-import type { Assign, Read, Write } from '../protocol/message.ts'
+import { isConditional, type Assign, type Read, type Write } from '../protocol/message.ts'
 import type { Records } from '../model/records/storage-view.ts'
 import { RecordMerger, type Beside, wrongKind } from '../ap/record-merger.ts'
 import { DotAssigner } from '../ap/dot-assigner.ts'
+import type { OrdererHandover } from '../offers/orderer-handover.ts'
+import type { CollectionHistory } from '../tombstones/collection-history.ts'
 import { ordererOf } from '../ap/coordinating-replica.ts'
 import { partitionOf, type Placements } from '../model/membership/placement.ts'
 import type { ErasedDots } from '../tombstones/erased-dots.ts'
@@ -27,6 +29,9 @@ export interface ApRequestsParts {
   readonly messageAge: MessageAge
   readonly dots: Pick<ErasedDots, 'away'>
   readonly placements: Placements
+  readonly history: Pick<CollectionHistory, 'newestIn'>
+  /** `undefined` for a replica without anti-entropy. */
+  readonly ordering: () => OrdererHandover | undefined
 }
 
 export class ApRequests {
@@ -105,7 +110,7 @@ export class ApRequests {
     if (definition.conflicts !== 'siblings' || isChange !== (definition.type !== undefined)) {
       return refuse(request, wrongKind(definition), from, step)
     }
-    const { index, dots, placements } = this.#parts
+    const { index, dots, history, ordering } = this.#parts
     const { keyspace, key, replaces } = request
     const isLocalBatch = from === index && isBatchId(request.id) && request.isOnlyCopy !== true
     const isWaived = this.#parts.gate.isWaived(request, from)
@@ -115,10 +120,22 @@ export class ApRequests {
       type: definition.type,
       drops: definition.drops,
       mayLackDots: !isWaived && dots.away.get(keyspace)?.has(partitionOf(key)) === true,
-      isOrderer: replaces === 'ordered' && ordererOf(placements.of(definition).listOf(key)) === index,
+      isOrderedElsewhere: this.#isOrderedElsewhere(request, definition, now),
+      collectedUpTo: history.newestIn(keyspace),
       isLocalBatch,
     }
     const reason = this.#parts.dotAssigner.assign(request, state, from, now, step)
     if (reason !== undefined) refuse(request, reason, from, step)
+    else if (isConditional(replaces)) ordering()?.accepted.note(keyspace, key)
+  }
+
+  /** An update at a local level is neither `ordered` nor `stands-in`, and waits for no other zone. */
+  #isOrderedElsewhere({ key, replaces }: Assign, definition: KeyspaceDefinition, { monoMs }: Now): boolean {
+    if (replaces !== 'ordered' && replaces !== 'stands-in') return false
+    const { index, placements } = this.#parts
+    const list = placements.of(definition).listOf(key)
+    const ordering = this.#parts.ordering()
+    if (replaces === 'ordered' ? ordererOf(list) !== index : ordering?.yields(list, monoMs) === true) return true
+    return ordering?.awaitsPeers(list, monoMs) === true
   }
 }

@@ -169,6 +169,15 @@ export class Keyspace {
     return this.#keptChoice('read', list, level)
   }
 
+  /**
+   * @internal Whether a read has to fail unless its process knows the fleet's layout. A caller that names a level, and no larger one than
+   * the keyspace has, gets an answer that is not strict instead.
+   */
+  needsLayout(list: PreferenceList, level: Level | undefined): boolean {
+    const { isReplaceable, quorum } = this.readChoice(list, level)
+    return isReplaceable && (level === undefined || quorum.required > this.readChoice(list, undefined).quorum.required)
+  }
+
   /** As `readChoice`. With an explicit level only the key's own replicas count, except with `any`. */
   writeChoice(list: PreferenceList, level: Level | undefined): Choice {
     return this.#keptChoice('write', list, level)

@@ -314,6 +314,14 @@ export abstract class Operation {
     this.outOfReach('too few replicas can be reached; nothing was sent', turn)
   }
 
+  /** Lets a read wait or fail that has to be strict, although its replicas may have been replaced (`Keyspace.needsLayout`). */
+  protected awaitLayout(turn: Turn): void {
+    if (turn.mayLearnLayout) return turn.wait()
+    const why =
+      'most of the fleet cannot be reached, and may have replaced the replicas that can; pass a `level` to accept an old value'
+    this.fail({ code: 'QUORATE_UNAVAILABLE', why }, turn)
+  }
+
   protected couldBeginSoon({ view }: Turn): boolean {
     return this.asked === 0 && view.expected !== 0 && this.couldBegin({ ...view, usable: view.usable | view.expected })
   }

@@ -88,7 +88,7 @@ export class CollectionHistory {
     return hasRisen(keyspace) ? this.newestIn(keyspace) : undefined
   }
 
-  /** The newest timestamp that is known to have been collected in a keyspace; 0 if there is none. */
+  /** The newest timestamp that is known to have been collected in a keyspace; 0 if there is none. With siblings it is that of a rank. */
   newestIn(keyspace: number): number {
     return this.#marks.get(keyspace)?.newest ?? 0
   }

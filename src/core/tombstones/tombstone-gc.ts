@@ -13,7 +13,8 @@
  */
 import { append } from '../base/append.ts'
 import { QuorateError } from '../base/errors.ts'
-import { wallOf } from '../model/records/hybrid-time.ts'
+import { stampOf, wallOf } from '../model/records/hybrid-time.ts'
+import { highestRank } from '../model/records/rank.ts'
 import { diesAt, isDead } from '../model/records/tombstone.ts'
 import { digestOf } from '../model/records/merge.ts'
 import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
@@ -313,12 +314,17 @@ export class TombstoneGc {
   #noteAgreement(entries: readonly HeldKey[], step: Step): void {
     const stamps = new Map<number, number>()
     for (const { keyspace, key, digest } of entries) {
-      // Only in `lww` keyspaces do timestamps say what a tombstone covers.
-      const isLww = digest !== 0 && this.#owner.definitions.get(keyspace)?.conflicts === 'lww'
-      const record = isLww ? this.#read(keyspace, key) : undefined
-      stamps.set(keyspace, Math.max(stamps.get(keyspace) ?? 0, record?.kind === 'lww' ? record.at : 0))
+      const isAp = digest !== 0 && this.#owner.definitions.get(keyspace)?.mode === 'ap'
+      const record = isAp ? this.#read(keyspace, key) : undefined
+      stamps.set(keyspace, Math.max(stamps.get(keyspace) ?? 0, this.#newestIn(record)))
     }
     for (const [keyspace, newest] of stamps) this.#owner.agrees({ keyspace, newest }, step)
+  }
+
+  /** The timestamp by which a record ranks. A rank in the future does not count, or it would spread to every new key. */
+  #newestIn(record: StoredRecord | undefined): number {
+    if (record?.kind !== 'dotted') return record?.kind === 'lww' ? record.at : 0
+    return Math.min(highestRank(record.siblings).at, stampOf(this.#grace.steadyMs))
   }
 
   /** Returns the entries whose tombstones it has removed. */

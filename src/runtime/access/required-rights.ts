@@ -101,6 +101,7 @@ const NEEDS: Entries = {
   propose: membersOnly,
   survey: membersOnly,
   recall: membersOnly,
+  claim: membersOnly,
 }
 
 /** The right that the holder lacks for this message; `undefined` if it lacks none. */

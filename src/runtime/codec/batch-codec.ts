@@ -21,7 +21,7 @@ import { readAuthor, readExpiry, readMark, readSiblingValue, writeContent } from
 export const BATCH_KIND = { 'read-many': 141, 'read-answers': 142, 'assign-many': 143, 'write-many': 145 } as const
 
 /** In wire order. */
-export const REPLACES: readonly Replaces[] = ['seen', 'held', 'current', 'merges', 'ordered']
+export const REPLACES: readonly Replaces[] = ['seen', 'held', 'current', 'merges', 'ordered', 'stands-in']
 
 /** The offset of the count in `read-answers`: after its kind, id and round. */
 export const COUNT_AT = 10

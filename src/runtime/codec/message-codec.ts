@@ -58,7 +58,14 @@ import {
   writeNewWrite,
   writeReadAnswers,
 } from './batch-codec.ts'
-import type { Offer, Offered, SetAsideReport, SetAsideRequest } from '../../core/protocol/offer-message.ts'
+import type {
+  Claim,
+  Offer,
+  Offered,
+  SetAsideReport,
+  SetAsideRequest,
+  Yielded,
+} from '../../core/protocol/offer-message.ts'
 import type { Reported, ReportRequest } from '../../core/protocol/report-message.ts'
 
 export type { MessageLimits } from './fields.ts'
@@ -243,6 +250,7 @@ export type RequestMessage =
   | Agree
   | Collect
   | Offer
+  | Claim
   | SetAsideRequest
   | ReportRequest
   | Announce
@@ -270,6 +278,7 @@ export type AnswerMessage =
   | SessionAnswer
   | Agreed
   | Offered
+  | Yielded
   | SetAsideReport
   | Reported
   | Announced

@@ -56,6 +56,7 @@ export class FastSiblings {
   readonly #added = new FrameRequest()
   /** The counter above which the dots of this replica lie. */
   #floor = 0
+  #absentAt = 0
   /** Whether the dots of the batch may be reported before they are on disk. */
   #isReserved = false
 
@@ -77,6 +78,7 @@ export class FastSiblings {
     if (usesReservation && reservation.isPending) return false
     this.#isReserved = usesReservation && reservation.renew(now)
     this.#floor = fastPath.assignsAbove(keyspace, now)
+    this.#absentAt = fastPath.absentAt(keyspace)
     return this.#floor >= 0
   }
 
@@ -147,6 +149,7 @@ export class FastSiblings {
     const isNew = record === NO_RECORD
     if (!isNew && (record < 0 || this.#hasHad(op) || !this.#isNewest() || this.#mayBeSkipped())) return -1
     if (!isNew && replaces === 'held' && !held.isBelow(at)) return -1
+    if (isNew && (replaces === 'ordered' ? this.#absentAt > 0 : at <= this.#absentAt)) return -1
     const hasSeen = isNew || coversVector(context, held)
     const isUnseen = !hasSeen && seenIn(view, context.vectorAt, context.vectorEnd, held.actor) < held.counter
     if (!hasSeen && !(replaces === 'held' && isUnseen && coversVector(held, context))) return -1
@@ -173,6 +176,8 @@ export class FastSiblings {
       this.#records.rewriteInPlace(record, built)
     }
     this.#replica.changes.wroteInPlace(request, before, after, expires)
+    if (replaces === 'ordered')
+      this.#replica.offers?.ordering.accepted.noteBytes(keyspace, bytes, request.keyStart, keyEnd)
     return end
   }
 

@@ -77,6 +77,7 @@ const MAY: { readonly [Each in Kind]: readonly Holder[] } = {
   propose: NOBODY,
   survey: NOBODY,
   recall: NOBODY,
+  claim: NOBODY,
 }
 
 function doorFor(may: readonly string[], ...registered: readonly KeyspaceDefinition[]): RequestFilter {

@@ -84,6 +84,7 @@ export function requestsAbout({ keyspace, key, group, definition, holder, record
     reconfigure: { kind: 'reconfigure', id: 1, change: { kind: 'set', ids: ['thief'] }, known: 0, grantedFrom: 0 },
     propose: { kind: 'propose', id: 1, number: 0, ballot: 9, layout, isForced: true },
     survey: { kind: 'survey', id: 1 },
+    claim: { kind: 'claim', id: 1 },
     recall: { kind: 'recall', id: 1, from: 0 },
   }
 }

@@ -43,6 +43,7 @@ import {
   SOURCES,
   VERDICTS,
   type Offered,
+  type Yielded,
   type SetAsideReport,
 } from '../../../src/core/protocol/offer-message.ts'
 import { REPORT_TOPICS, type Reported } from '../../../src/core/protocol/report-message.ts'
@@ -314,6 +315,7 @@ type AnyAnswer =
   | SessionAnswer
   | Agreed
   | Offered
+  | Yielded
   | SetAsideReport
   | Reported
   | Announced
@@ -554,6 +556,7 @@ export const anyRequest: fc.Arbitrary<Exclude<WireMessage, AnyAnswer>> = fc.oneo
   }),
   fc.record({ kind: kind('survey'), id: whole }),
   fc.record({ kind: kind('recall'), id: whole, from: whole }),
+  fc.record({ kind: kind('claim'), id: whole }),
 )
 
 export const anyAnswer: fc.Arbitrary<AnyAnswer> = fc.oneof(
@@ -694,6 +697,7 @@ export const anyAnswer: fc.Arbitrary<AnyAnswer> = fc.oneof(
     isWhole: fc.boolean(),
     hasHints: fc.boolean(),
   }),
+  fc.record({ kind: kind('yielded'), id: whole }),
   fc.record({
     kind: kind('recalled'),
     id: whole,

@@ -134,6 +134,8 @@ export const KNOWN_BYTES: readonly (readonly [WireMessage, string])[] = [
     },
     '80 000000000000f03f 0000000000000040 0000000000000840 04000080 01000000 01 00 01',
   ],
+  [{ kind: 'claim', id: 1 }, 'ad 000000000000f03f'],
+  [{ kind: 'yielded', id: 1 }, 'ae 000000000000f03f'],
   [{ kind: 'recall', id: 1, from: 2 }, '81 000000000000f03f 0000000000000040'],
   [
     { kind: 'recalled', id: 1, run: 2, recalls: true, floor: 3, votes: [VOTE], isLast: false },

@@ -23,7 +23,7 @@ import { SEARCH } from '../../effort.ts'
 
 const LIMITS: MessageLimits = { keyBytesMax: 64, valueBytesMax: 64, entriesMax: 32, pageEntriesMax: 64 }
 /** How many kinds of messages travel. */
-const KINDS = 88
+const KINDS = 90
 const ANSWERS: ReadonlySet<string> = new Set([
   'read-answers',
   'read-answer',
@@ -54,6 +54,7 @@ const ANSWERS: ReadonlySet<string> = new Set([
   'proposed',
   'surveyed',
   'recalled',
+  'yielded',
   'members',
   'admitted',
   'agreed',

@@ -127,7 +127,7 @@ export function flawOf(message: WireMessage, limits: MessageLimits): string | un
     }
     return flaws[0]
   }
-  if (message.kind === 'waive') return flaws[0]
+  if (message.kind === 'waive' || message.kind === 'claim' || message.kind === 'yielded') return flaws[0]
   expect(Number.isInteger(message.round) && message.round >= 0 && message.round < 256, 'the round')
   if ('generation' in message) whole(message.generation, 'the generation')
   if ('proposer' in message) expect(message.proposer >= 1 && message.proposer <= 2 ** 52, 'the proposer')

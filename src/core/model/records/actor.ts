@@ -21,8 +21,13 @@ export function actorOf(incarnation: number, ordinal: number): number {
 
 /** An actor for one run of a process, which no copy of the same data can have used. It is not among those of the incarnation. */
 export function actorOfRun({ incarnation, run }: Readonly<Record<'incarnation' | 'run', number>>): number {
+  return actorDerivedFrom([incarnation, run])
+}
+
+/** An actor that belongs to no replica. Every process derives the same one from the same numbers. */
+export function actorDerivedFrom(numbers: readonly number[]): number {
   const digest = new Digest()
-  digest.addAll([incarnation, run])
+  digest.addAll(numbers)
   return 1 + (digest.value() % (RANGE - 1))
 }
 

@@ -5,6 +5,9 @@
  * see wins over it. These are the carstamps of Burke, Cheng and Lloyd, "Gryff: Unifying Consensus and Shared Registers"
  * (NSDI 2020).
  *
+ * A key without versions ranks above the tombstones that were collected in its keyspace. A copy of one of them can still turn up, and
+ * must not hide what was written since.
+ *
  * A rank that differs from the timestamp is stored behind the author (author.ts), where earlier releases keep it and pass
  * it on. Versions without one rank as they did in those releases.
  */
@@ -26,10 +29,17 @@ export interface RequiredRank {
   /** `update`: directly above the rank. `above`: anywhere above it. `same`: at it, as a second copy of one write. */
   readonly kind: 'update' | 'above' | 'same'
   readonly rank: Rank
+  /** For an update: true if its read was not strict. */
+  readonly mayBeStale?: boolean
 }
 
-/** The rank of a key without versions. */
-const NO_RANK: Rank = { at: 0, actor: 0, step: 0 }
+/** Lies below every write. Its step is not 0, which would make it the first copy of a write (`withoutSpentCopies`). */
+export const LOWEST_RANK: Rank = { at: 0, actor: 0, step: 1 }
+
+/** The rank of a key without versions, given the newest timestamp that was collected in its keyspace, or 0. */
+export function rankOfAbsent(collectedUpTo: number): Rank {
+  return collectedUpTo === 0 ? LOWEST_RANK : { at: collectedUpTo + 1, actor: 0, step: 1 }
+}
 
 /** The last character of a stored rank that lies above the version's timestamp. The fast path checks only this. */
 export const AHEAD_MARK = '^'
@@ -82,7 +92,7 @@ export function highestOf<V extends Version>(versions: readonly V[]): V | undefi
 
 export function highestRank(versions: readonly Version[]): Rank {
   const highest = highestOf(versions)
-  return highest === undefined ? NO_RANK : rankOf(highest)
+  return highest === undefined ? LOWEST_RANK : rankOf(highest)
 }
 
 /** Omits second copies of writes that an update among the versions has replaced. */
@@ -95,18 +105,25 @@ export function withoutSpentCopies<V extends Version>(versions: readonly V[]): r
   return versions.filter((_, index) => !isSpent(ranks[index] as Rank))
 }
 
-/** The `by` of a write with this placement. */
-export function placed(
-  { by = '', at, op }: Pick<Version, 'by' | 'at' | 'op'>,
-  { kind, rank: other }: RequiredRank,
-): string | undefined {
+/**
+ * The `by` of a write with this placement.
+ *
+ * Of two concurrent chains of updates, the one that has read strictly at the later time wins: a strict read has seen every update
+ * that was acknowledged. The time of any other read says nothing about what it has missed, so such an update counts one step.
+ */
+export function placed(write: Pick<Version, 'by' | 'at' | 'op'>, placement: RequiredRank): string | undefined {
+  const { by = '', at, op } = write
+  const { kind, rank: other, mayBeStale = false } = placement
   if (kind === 'above' && at > other.at) return by === '' ? undefined : by
-  const rank = {
+  return withRank(write, {
     at: kind === 'above' ? other.at + 1 : other.at,
     actor: kind === 'above' ? op : other.actor,
-    // Of two updates that read the same version, on two sides of a partition, the later one wins.
-    step: kind === 'update' ? Math.max(at, other.step + 1) : 0,
-  }
+    step: kind === 'update' ? Math.max(mayBeStale ? 0 : at, other.step + 1) : 0,
+  })
+}
+
+/** The `by` of a version that has exactly this rank. */
+export function withRank({ by = '', at }: Pick<Version, 'by' | 'at'>, rank: Rank): string {
   const fields = `${digitsOf(rank.at)}.${digitsOf(rank.actor)}.${digitsOf(rank.step)}`
   const text = `${RANK_MARK}${fields}${rank.at > at ? AHEAD_MARK : ''}`
   // The rank follows a slash, so earlier releases still parse the coordinator's id.

@@ -293,6 +293,8 @@ const KINDS: { readonly [Kind in Parcel['message']['kind']]: number } = {
   recalled: 63,
   offer: 64,
   offered: 65,
+  claim: 66,
+  yielded: 67,
 }
 
 /** Freezes an object deeply. Typed arrays cannot be frozen. */

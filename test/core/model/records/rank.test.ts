@@ -66,7 +66,7 @@ describe('the order', () => {
     expect(highestOf([high, low])).toBe(high)
     expect(highestOf([high, equal, low])).toBe(equal)
     expect(highestRank([high, low])).toEqual({ at: 2, actor: 1, step: 0 })
-    expect(highestRank([])).toEqual({ at: 0, actor: 0, step: 0 })
+    expect(highestRank([])).toEqual({ at: 0, actor: 0, step: 1 })
   })
 })
 

@@ -1,0 +1,71 @@
+/**
+ * Gives a scan or a watcher the guarantees of its session. Their reads ask the usual replicas, and a key that the session tracks is
+ * read again if the answer lacks what the session has seen of it. They add no key to the session, which a long scan would fill.
+ */
+import type { GetResult } from '../../core/ap/get.ts'
+import type { ScanResult } from '../../core/ap/scan.ts'
+import { compareKeys } from '../../core/base/key-order.ts'
+import type { Level } from '../../core/model/quorum/level.ts'
+import { covers } from '../../core/model/records/causal-context.ts'
+import { contextOf } from '../../core/model/records/merge.ts'
+import type { StoredRecord } from '../../core/model/records/record.ts'
+import type { Keyspace } from '../../core/requests/keyspace.ts'
+import type { CallGate } from '../../runtime/calls/call-gate.ts'
+import type { CallOptions } from '../calls/call-options.ts'
+import { PassThrough, start } from '../calls/tickets.ts'
+import type { Session } from './session.ts'
+
+interface SessionReadsConfig extends CallOptions {
+  readonly session: Session
+  readonly gate: CallGate
+  readonly keyspace: Keyspace
+  readonly level: Level | undefined
+}
+
+/** The most keys that are read again at once. */
+const READS_MAX = 16
+
+export class SessionReads {
+  readonly #config: SessionReadsConfig
+
+  constructor(config: SessionReadsConfig) {
+    this.#config = config
+  }
+
+  /** Resolves to a later state of the key if the session needs one, and to `undefined` if this record will do. */
+  async renew(key: string, record: StoredRecord | undefined): Promise<GetResult | undefined> {
+    const { session, gate, keyspace, level, timeoutMs, signal } = this.#config
+    const atLeast = session.seen(keyspace.name, key)
+    if (atLeast === undefined) return undefined
+    const call = { kind: 'get', tag: new PassThrough<GetResult>(), keyspace, key, level, timeoutMs, atLeast } as const
+    const later = covers(contextOf(record), atLeast) ? undefined : await start(gate, call, signal)
+    session.saw(keyspace.name, key, {
+      context: contextOf(later === undefined ? record : later.record),
+      required: atLeast,
+    })
+    return later
+  }
+
+  /** The page with the session's own writes. It can be longer than was asked for, and can have deleted keys. */
+  async complete(
+    { entries, next }: ScanResult,
+    range: { readonly prefix: string; readonly after: string },
+  ): Promise<ScanResult> {
+    const { session, keyspace } = this.#config
+    const isInPage = (key: string): boolean =>
+      key.startsWith(range.prefix) &&
+      compareKeys(key, range.after) > 0 &&
+      (next === undefined || compareKeys(key, next) <= 0)
+    const tracked = [...session.keysIn(keyspace.name)].filter(isInPage)
+    const records = new Map(entries.map(({ key, record }) => [key, record]))
+    const renew = async (key: string): Promise<void> => {
+      const later = await this.renew(key, records.get(key))
+      if (later?.record !== undefined) records.set(key, later.record)
+      else if (later !== undefined) records.delete(key)
+    }
+    for (let at = 0; at < tracked.length; at += READS_MAX)
+      await Promise.all(tracked.slice(at, at + READS_MAX).map(renew))
+    const sorted = [...records].toSorted(([one], [other]) => compareKeys(one, other))
+    return { kind: 'scan', entries: sorted.map(([key, record]) => ({ key, record })), next }
+  }
+}

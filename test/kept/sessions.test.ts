@@ -1,0 +1,118 @@
+/** Every read through a session shows the session's writes or fails, and in a healthy cluster it does not fail. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { expect, test } from 'vitest'
+import type { MapOptions, ReplicatedMap } from '../../src/index.ts'
+import { listOf } from '../api/clusters.ts'
+import { inRack, settledFleet, type Rack } from './rack.ts'
+
+const SHORT_GRACE = { horizonMs: 8_000, hintAgeMsMax: 4_000 }
+
+type Drafts = ReplicatedMap<string>
+
+/** Runs work through a session at `one`, and returns the session's token. */
+async function inSession(rack: Rack, name: string, work: (drafts: Drafts) => Promise<unknown>): Promise<string> {
+  const session = rack.node(name).session()
+  await work(rack.node(name).map<string>('drafts', { level: 'one' }).with(session))
+  return session.token
+}
+
+function draftsOf(rack: Rack, name: string, token: string): Drafts {
+  return rack.node(name).map<string>('drafts', { level: 'one' }).with(rack.node(name).session(token))
+}
+
+async function firstState(drafts: Drafts): Promise<unknown[]> {
+  const state: unknown[] = []
+  for await (const event of drafts.changes()) {
+    if (event.kind === 'synced') break
+    if (event.kind === 'set') state.push([event.key, event.value])
+  }
+  return state
+}
+
+const OWN = [
+  ['changed', 'second'],
+  ['new', 'first'],
+  ['other', 'first'],
+]
+
+test.for<[string, (drafts: Drafts) => Promise<unknown>, unknown]>([
+  ['entries', (drafts) => listOf(drafts.entries()), OWN],
+  ['keys', (drafts) => listOf(drafts.keys()), ['changed', 'new', 'other']],
+  ['keys with a limit', (drafts) => listOf(drafts.keys({ limit: 2 })), ['changed', 'new']],
+  ['values with a prefix', (drafts) => listOf(drafts.values({ prefix: 'c' })), ['second']],
+  ['a feed of changes', firstState, OWN],
+  [
+    'a watcher of one key',
+    async (drafts) =>
+      (await listOf(drafts.watch({ key: 'new', signal: AbortSignal.timeout(1_000) }))).map(({ value }) => value),
+    ['first'],
+  ],
+])('%s, at a replica that the writes have not reached: shows them', ([, read, expected]) =>
+  inRack({}, async (rack) => {
+    await rack.named('abc')
+    for (const name of 'abc')
+      await rack
+        .node(name)
+        .map('drafts')
+        .setMany({ changed: 'first', deleted: 'first', other: 'first' }, { level: 'all' })
+    rack.delay('a', 'b', 100)
+    const token = await inSession(rack, 'a', (drafts) =>
+      Promise.all([drafts.set('new', 'first'), drafts.set('changed', 'second'), drafts.delete('deleted')]),
+    )
+    expect(await read(draftsOf(rack, 'b', token))).toEqual(expected)
+  }),
+)
+
+test('a scan of counters, at a replica that the addition has not reached: shows it', () =>
+  inRack({}, async (rack) => {
+    await rack.named('abc')
+    const visitsOf = (name: string) => rack.node(name).map('visits', { type: 'counter', level: 'one' })
+    for (const name of 'ab') await visitsOf(name).get('home')
+    rack.delay('a', 'b', 100)
+    const session = rack.node('a').session()
+    await visitsOf('a').with(session).add('home', 2)
+    expect(await listOf(visitsOf('b').with(rack.node('b').session(session.token)).entries())).toEqual([['home', 2]])
+  }))
+
+test.for<[MapOptions<string>, string | undefined]>([
+  [{}, 'anew'],
+  [{}, undefined],
+  [{ sloppy: true }, undefined],
+  [{ conflicts: 'lww' }, undefined],
+])(
+  'a key of a map with %j that was collected, and is now %s: is read, afterwards also with one replica',
+  ([options, value]) =>
+    inRack(SHORT_GRACE, async (rack) => {
+      await rack.named('abc')
+      const drafts = rack.node('b').map<string>('drafts', options)
+      await drafts.set('other', 'first')
+      const token = await inSession(rack, 'a', (own) => own.set('letter', 'first', { level: 'all' }))
+      await drafts.delete('letter')
+      await sleep(30_000)
+      if (value !== undefined) await drafts.set('letter', value, { level: 'all' })
+      const resumed = draftsOf(rack, 'c', token)
+      expect(await resumed.get('letter')).toBe(value)
+      rack.cutOff('c')
+      await sleep(3_000)
+      expect(await resumed.get('letter')).toBe(value)
+    }),
+)
+
+test.for(['new', 'changed'])(
+  'a write of a %s key lies on a pod that was replaced: the read fails until it is back',
+  (key) =>
+    inRack({}, async (rack) => {
+      await settledFleet(rack, 'abc')
+      await rack.node('c').map('drafts').set('changed', 'first', { level: 'all' })
+      rack.cutOff('c')
+      await sleep(3_000)
+      const token = await inSession(rack, 'c', (drafts) => drafts.set(key, 'second'))
+      await rack.fleet('d')
+      await sleep(20_000)
+      await expect(draftsOf(rack, 'a', token).get(key)).rejects.toMatchObject({ code: 'QUORATE_TIMEOUT' })
+      await expect(listOf(draftsOf(rack, 'a', token).keys())).rejects.toMatchObject({ code: 'QUORATE_TIMEOUT' })
+      rack.heal()
+      await sleep(25_000)
+      expect(await draftsOf(rack, 'a', token).get(key)).toBe('second')
+    }),
+)
