@@ -52,6 +52,8 @@ export class Pod {
   deleted: Promise<void> | undefined
   isGone = false
   isPaused = false
+  /** When it was told to stop, if its store has then closed without an error. */
+  drainedFromMs: number | undefined
   goneAtMs = Infinity
   restarts = 0
   /** True while it has a process, whether or not the store has opened. */
@@ -162,7 +164,9 @@ export class Pods {
       await sleep(this.#setting.preStopMs ?? 0)
       const { node } = pod
       const othersWithinMs = this.graceMs - Math.min(5_000, this.graceMs / 3)
-      const closed = node && pod.machine.run(() => node.drain({ othersWithinMs }))
+      const signalledAtMs = this.nowMs
+      const drained = node && pod.machine.run(() => node.drain({ othersWithinMs }))
+      const closed = drained?.then(({ error }) => (pod.drainedFromMs = error ? undefined : signalledAtMs))
       const how = await Promise.race([closed?.then(() => 'has closed'), sleep(this.graceMs, 'is killed')])
       this.#end(pod, how ?? 'is stopped before it has opened')
     })()

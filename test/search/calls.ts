@@ -1,12 +1,12 @@
 /** Makes the calls of a plan through the public API, and records what each caller sees. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { QuorateError, type MapOptions, type Store } from '../../src/index.ts'
+import { QuorateError, type MapOptions, type ReplicatedMap, type Store } from '../../src/index.ts'
 import { valuesOf, type Operation, type Tenure } from './history.ts'
 import { DELETES, isAmong, READS, type Call, type Lock, type MapPlan } from './plan.ts'
 import type { Caller, Site } from './site.ts'
 import { ServedLaw } from './served.ts'
 
-type Result = Partial<Pick<Operation, 'seen' | 'outcome' | 'isHinted' | 'isUnsure'>>
+type Result = Partial<Pick<Operation, 'seen' | 'shown' | 'outcome' | 'isHinted' | 'isUnsure'>>
 
 const stored = ({ sloppy, strict }: Readonly<Record<'sloppy' | 'strict', boolean>>): Result => ({
   isHinted: sloppy,
@@ -26,6 +26,16 @@ async function onTyped(store: Store, options: MapPlan, operation: Operation): Pr
   return stored(await store.map<number>(name, options as { type: 'map' }).set(key, value, 1, how))
 }
 
+async function watched(
+  map: ReplicatedMap<string>,
+  { key, wasStored }: { readonly key: string; readonly wasStored: boolean },
+): Promise<Result> {
+  const values: unknown[] = []
+  for await (const event of map.watch({ key, signal: AbortSignal.timeout(3_000) })) values.push(event.value)
+  if (values.length === 0 && wasStored) throw new QuorateError('QUORATE_TIMEOUT', 'the watcher has given no value')
+  return values.length === 0 ? {} : { seen: valuesOf(key, values), shown: valuesOf(key, values[0]) }
+}
+
 /** Returns a function that carries out the part of a call for one key. The keys of a bulk call share one call. */
 function onMap(
   store: Store,
@@ -41,7 +51,6 @@ function onMap(
     const map = store.map<string>(name, options as MapOptions<string>)
     const [{ key }, how, value] = [operation, levelIn(operation), padded(operation)]
     const saw = (found: unknown): Result => ({ seen: valuesOf(key, found) })
-    let last: unknown
     // Paxos can choose an earlier result of the function than its last, so the padding of a CP value numbers the attempt.
     const [inputs, isCp] = [[] as unknown[], options.mode === 'cp']
     const change = (old: unknown): string => {
@@ -70,7 +79,13 @@ function onMap(
       case 'getAndDelete':
         return saw(await map.getAndDelete(key))
       case 'get':
-        return map.details(key, how).then(({ siblings, receipt }) => ({ ...saw(siblings), isUnsure: !receipt.strict }))
+        return map.details(key, how).then(({ siblings, receipt, value: winner }) => ({
+          ...saw(siblings),
+          shown: valuesOf(key, winner),
+          isUnsure: !receipt.strict,
+        }))
+      case 'has':
+        return (await map.has(key, how)) ? {} : { seen: [] }
       case 'getMany':
         return saw((await (read ??= map.getMany(keys, how))).get(key))
       case 'bounded get':
@@ -78,15 +93,15 @@ function onMap(
       case 'scan':
         return saw((await map.values({ prefix: key, ...how }).next()).value)
       case 'watch':
-        for await (const event of map.watch({ key, signal: AbortSignal.timeout(3_000) })) last = [last, event.value]
-        if (last === undefined && wasStored) throw new QuorateError('QUORATE_TIMEOUT', 'the watcher has given no value')
-        return saw(last)
+        return watched(map, { key, wasStored })
     }
   }
 }
 
 export class Calls {
   readonly operations: Operation[] = []
+  /** The number of calls that stories have made. */
+  ofStories = 0
   readonly served: ServedLaw
   readonly #site: Site
   #values = 0
@@ -104,6 +119,7 @@ export class Calls {
     const operations = keys.map((key): Operation => ({
       kind,
       by: caller.name,
+      cluster: this.#site.clusterOf(caller),
       map,
       key,
       level,
@@ -131,7 +147,10 @@ export class Calls {
       if (operation.outcome !== 'ok') return operation.outcome
       acknowledge?.()
       const disks = [...(ledger.fates.get(operation)?.keepers ?? [])].join(' ')
-      return [operation.seen && `saw ${operation.seen.join(' ') || 'nothing'}`, acknowledge && `ok [${disks}]`]
+      return [
+        operation.seen && `saw ${(operation.shown ?? operation.seen).join(' ') || 'nothing'}`,
+        acknowledge && `ok [${disks}]`,
+      ]
         .filter(Boolean)
         .join(', ')
     })
@@ -158,7 +177,13 @@ export class Calls {
   hold(caller: Caller, forMs: number, onHeld: (token: number) => void): Promise<void> {
     const { pods, tenures } = this.#site
     const work = async ({ token, signal }: { readonly token: number; readonly signal: AbortSignal }): Promise<void> => {
-      const tenure: Tenure = { by: caller.name, token, beganAtMs: pods.nowMs, endedAtMs: Infinity }
+      const tenure: Tenure = {
+        by: caller.name,
+        cluster: this.#site.clusterOf(caller),
+        token,
+        beganAtMs: pods.nowMs,
+        endedAtMs: Infinity,
+      }
       tenures.push(tenure)
       onHeld(token)
       await Promise.allSettled([sleep(forMs, undefined, { signal })])

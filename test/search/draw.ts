@@ -11,6 +11,7 @@ import {
   LOADS,
   READS,
   SHAPES,
+  STORIES,
   SURGES,
   WRITES,
   type Call,
@@ -85,7 +86,7 @@ function inTurn(dice: Dice): Omit<PlatformPlan, 'seed'> {
 }
 
 function overlapping(dice: Dice): Omit<Overlapping, 'seed'> {
-  const setting = settingOf(dice)
+  const setting = dice.below(10) < 7 ? recommendedOf(dice) : settingOf(dice)
   const maps = Object.fromEntries(times(dice.one(2, 2, 3, 4), (at) => ['pqrs'.charAt(at), mapOf(dice, setting)]))
   const events = eventsOf(dice, setting)
   const calls = callsOf(dice, { setting, maps, events })
@@ -94,7 +95,61 @@ function overlapping(dice: Dice): Omit<Overlapping, 'seed'> {
     ...eventOf(dice, dice.pick(BREAKS), setting),
     atMs: dice.pick(calls).atMs + 1 + dice.below(4),
   }))
-  return { setting, maps, steps: [...events, ...calls, ...breaks].toSorted((a, b) => a.atMs - b.atMs) }
+  const steps = [...events, ...calls, ...breaks, ...streamOf(dice, maps, events), ...storiesOf(dice, events)]
+  return { setting, maps, steps: steps.toSorted((a, b) => a.atMs - b.atMs) }
+}
+
+const endOf = (events: readonly Timed[]): number => Math.max(...events.map(({ atMs, forMs }) => atMs + forMs))
+
+const STREAM_CALLS = 240
+const HOT_KEYS = 3
+const REFILLED_KEYS = 4
+
+/**
+ * Calls on a few keys go on through all events, at the levels of their maps. Half of them come where an event begins or ends. Some
+ * other keys are deleted before the first event, and filled again shortly before the longest one ends.
+ */
+function streamOf(dice: Dice, maps: Overlapping['maps'], events: readonly Timed[]): Step[] {
+  const names = Object.keys(maps).filter((name) => maps[name]?.type === undefined)
+  const edges = events.flatMap(({ atMs, forMs }) => [atMs, atMs + forMs])
+  const hot = times(names.length === 0 ? 0 : STREAM_CALLS, (): Step => {
+    const map = dice.pick(names)
+    const read = dice.one('get', 'get', 'get', 'get', 'has', 'getMany', 'scan', dice.oneIn(4) ? 'watch' : 'get')
+    const kind = dice.oneIn(2) ? read : dice.one('set', 'set', 'update', 'delete')
+    const atMs = dice.oneIn(2) ? dice.below(endOf(events) + 1) : dice.pick(edges) + dice.below(2_000)
+    return { kind, by: dice.below(60), map, keys: [`${map}-hot${dice.below(HOT_KEYS)}`], atMs }
+  })
+  const longest = events.reduce((one, other) => (other.forMs > one.forMs ? other : one))
+  const refills = names.flatMap((map): Step[] => {
+    const keys = times(REFILLED_KEYS, (at) => `${map}-refilled${at}`)
+    const call = { by: dice.below(60), map, keys }
+    return [
+      { ...call, kind: 'set', atMs: 0 },
+      { ...call, kind: 'delete', atMs: 600 },
+      { ...call, kind: 'update', atMs: longest.atMs + Math.max(0, longest.forMs - 1_500) },
+    ]
+  })
+  return [...hot, ...refills]
+}
+
+function storiesOf(dice: Dice, events: readonly Timed[]): Step[] {
+  const cart = dice.one('cart', 'weak cart')
+  const kinds = STORIES.filter((kind) => (kind === cart || !kind.endsWith('cart')) && dice.oneIn(2))
+  return kinds.map((kind) => ({ kind, first: dice.below(9), forMs: endOf(events) + 3_000, atMs: 0 }))
+}
+
+/** A fleet of three or more, with volumes and probes. One of four has grown old enough for a pod to rest. */
+function recommendedOf(dice: Dice): Setting {
+  const { hasIds: _, isUnprobed: __, size, ageMs: ___, hasShortGrace: ____, ...drawn } = settingOf(dice)
+  const pods = drawn.pods > 3 ? drawn.pods : dice.one(3, 3, 3, 3, 4)
+  return {
+    ...drawn,
+    storage: 'volume',
+    pods,
+    ...(size !== undefined && { size: 3 }),
+    ...(dice.oneIn(2) && { hasShortGrace: true }),
+    ...(pods === 4 && { ageMs: 32_000 }),
+  }
 }
 
 /** The events of a run under load are short and destroy nothing, so the same site has to serve the same load afterwards. */
@@ -102,7 +157,7 @@ function underLoad(dice: Dice): Omit<Overlapping, 'seed'> {
   const setting: Setting = {
     storage: 'volume',
     pods: dice.one(2, 3, 3, 3, 3, 3, 3, 4, 5),
-    ...(!dice.oneIn(3) && { hasIds: true }),
+    ...(dice.oneIn(2) && { hasIds: true }),
     ...(dice.oneIn(2) && { hasZones: true, regionMs: dice.one(10, 40, 75, 150) }),
     ...(dice.oneIn(4) && { hasClient: true }),
   }
@@ -178,9 +233,13 @@ function mapOf(dice: Dice, setting: Setting): MapPlan {
 
 type Timed = Event & Step
 
+/** Long enough for the fleet to leave a resting member out, and to collect tombstones after a short grace period. */
+const ABSENCE_MS = 145_000
+
 /** A fleet gives a silent member up after two minutes, and the long events outlast that. */
 function durationOf(dice: Dice, kind: Event['kind'], { pods, isTuned }: Setting): number {
   if (isAmong([...BREAKS, 'surge'], kind)) return 0
+  if (kind === 'absence') return ABSENCE_MS
   if (kind === 'cut' && pods <= 3 && dice.oneIn(1_000)) return 3_700_000
   if (isAmong(['cut', 'outage', 'pause'], kind) && dice.oneIn(pods > 3 ? 60 : kind === 'outage' ? 4 : 20))
     return 135_000
@@ -225,12 +284,18 @@ function waveOf(dice: Dice, { pods }: Setting, atMs: number): Timed[] {
   }))
 }
 
+/** One run of five has only what a platform does every day. */
 function eventsOf(dice: Dice, setting: Setting): Timed[] {
+  const isOrderly = dice.oneIn(5)
+  const short = EVENTS.filter((kind) => kind !== 'absence')
   const kinds = times(dice.one(2, 3, 4), () =>
-    dice.one(...EVENTS, 'cut', 'cut', 'cut', 'cut', 'outage', 'scale', 'rollout', 'wave', 'wave'),
+    isOrderly
+      ? dice.one('rollout', 'scale', 'stop')
+      : dice.one(...short, 'cut', 'cut', 'cut', 'cut', 'outage', 'scale', 'rollout', 'wave', 'wave'),
   )
-  const events: Timed[] = []
-  let atMs = 1_000
+  const isLong = setting.pods === 4 && setting.hasShortGrace === true && dice.oneIn(2)
+  const events: Timed[] = isLong ? [{ ...eventOf(dice, 'absence', setting), atMs: 1_000 }] : []
+  let atMs = isLong && dice.oneIn(2) ? ABSENCE_MS : 1_000
   for (let left = dice.one(1, 2, 2, 3, 3, 4, 6); left > 0; left--) {
     const kind = kinds[left % kinds.length] as (typeof kinds)[number]
     events.push(...(kind === 'wave' ? waveOf(dice, setting, atMs) : [{ ...eventOf(dice, kind, setting), atMs }]))
@@ -241,7 +306,7 @@ function eventsOf(dice: Dice, setting: Setting): Timed[] {
     if (kind === 'wave' && dice.oneIn(3))
       events.push({ ...eventOf(dice, 'lost disk', setting), ...(dice.oneIn(2) && { at: setting.pods - 1 }), atMs })
   }
-  return events
+  return isOrderly ? events.map(({ flaw: _flaw, ...event }) => event) : events
 }
 
 function fits(kind: Call['kind'], { mode, type, leader }: MapPlan): boolean {

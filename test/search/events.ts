@@ -25,6 +25,7 @@ export function targetOf(site: Site, { kind, at }: Event): Pod | undefined {
   const pod = targets[at % targets.length]
   if (kind === 'snapshot' || kind === 'all snapshots') return storage === 'volume' ? pod : undefined
   if (kind === 'full disk' || kind === 'stalled disk') return storage === 'memory' ? undefined : pod
+  if (kind === 'absence') return hasIds === true || storage !== 'volume' ? undefined : pod
   if (kind === 'no DNS') return hasIds === true ? undefined : pod
   return pod?.isGone === true && ['stop', 'crash', 'outage', 'pause'].includes(kind) ? undefined : pod
 }
@@ -153,6 +154,11 @@ export async function play(site: Site, event: Event, pod: Pod): Promise<void> {
       return rollOut(site, event)
     case 'scale':
       return scale(site, event)
+    case 'absence':
+      return during(
+        forMs,
+        (isOn) => (controller.count = Math.max(1, Math.min(PODS_MAX, controller.count + (isOn ? -1 : 1)))),
+      )
     case 'stop':
       void pods.delete(pod)
       return keepAway()

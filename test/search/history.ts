@@ -1,24 +1,32 @@
 /** What the callers of a run have seen, and the exceptions to the laws that judge it. */
 import type { Call, Level } from './plan.ts'
 
-/** Every case in which a law is not applied, with its reason. The search counts the runs that needed each. */
+/** Every case in which a law is not applied, with its reason. The search counts the runs that needed each, and the calls. */
 export const EXCEPTIONS = {
-  destroyed: 'The run destroyed every disk that acknowledged the write, or those to which the store had moved it.',
+  destroyed:
+    'The run destroyed every disk that had the write, and not by an orderly stop beside a pod that could have taken it.',
   outvoted:
     'The run rolled a copy back or destroyed several, so a quorum can lack the write. It still has to be there in the end.',
-  amnesia: 'The run destroyed all disks or rolled half of them back, and no process can know of the votes on them.',
-  blind: 'A process without data, to which DNS shows no process with data, cannot know that its cluster exists.',
+  amnesia:
+    'The run destroyed all disks or rolled half of them back, or an operator gave members up. A new history begins at the next rest.',
+  blind:
+    'A process without data, to which DNS shows no process with data, starts a cluster with a history of its own. No write may be erased.',
+  concurrent: 'A crash or a partition lets two strict updates read the same value.',
+  harmed: 'The run destroyed or rolled back a disk, and no ledger follows the keys of a story.',
   lww: 'With wrong clocks, an earlier write of a last-writer-wins map can have the higher timestamp.',
   merged: 'An operator who merges what the store could not decide accepts that deleted keys return.',
-  unavailable: 'A read that fails claims nothing. The write still has to be on a disk.',
+  unavailable:
+    'No process with keys opens, or no recovery in place can give the map its quorums back. The write still has to be on a disk.',
   unopened: 'A process needs a majority of the voters for its first call on a map.',
   owed: 'Strict reads wait for a replaced member that alone was a write quorum.',
-  replaced: 'A fleet can replace the replicas behind a cut. Reads of fewer than a write quorum are then not strict.',
+  named:
+    'A fleet can replace the replicas behind a cut. A read that names its level is then answered, and is not strict.',
   register: 'A CP map with one copy keeps a fleet from replacing the member that has it.',
   unfit: 'A new process whose disk was full gets no keys for ten minutes, and holds its rollout up meanwhile.',
   fixed: 'A cluster with fixed ids refuses a level that needs more members than it has.',
   bound: 'A read with a bound needs a strict level.',
-  clock: 'Replicas refuse the timestamps of a wrong clock in a last-writer-wins map.',
+  clock:
+    'A wrong clock moves an expiry and the order of concurrent writes. Replicas of a last-writer-wins map refuse it.',
   load: 'A slow link or a contended register can use up the time of a call.',
   overload: 'A load that was not served before the trouble need not be served after it.',
 } as const
@@ -35,6 +43,8 @@ export interface Finding {
 export interface Operation {
   readonly kind: Call['kind']
   readonly by: string
+  /** The bootstrap number of its caller's cluster if a blind process has started that, and else 0. */
+  readonly cluster: number
   readonly map: string
   readonly key: string
   readonly level: Level | undefined
@@ -47,6 +57,8 @@ export interface Operation {
   outcome: 'ok' | 'none' | 'unknown' | 'declined'
   /** The values that it read, if it did. */
   seen?: readonly string[]
+  /** Those of them that the caller got, if that is less: the winner among siblings, or the first value of a watcher. */
+  shown?: readonly string[]
   /** Whether its receipt counts a fallback replica. */
   isHinted?: boolean
   /** Whether its receipt has `strict: false`. For a read without a receipt: whether its caller lacked half of the processes. */
@@ -56,6 +68,7 @@ export interface Operation {
 /** The time for which a process had reason to believe that it held the lock. */
 export interface Tenure {
   readonly by: string
+  readonly cluster: number
   readonly token: number
   readonly beganAtMs: number
   endedAtMs: number

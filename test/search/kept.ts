@@ -1,4 +1,7 @@
-/** The law Kept: the store never destroys the last copy of an acknowledged write, brings no deleted key back, and absent means absent. */
+/**
+ * The laws Kept and Seen for one key. The store never destroys the last copy of an acknowledged write, and brings no deleted key back.
+ * A strict read returns what was acknowledged before it began, or something later.
+ */
 import { textOf, type Exception, type Finding, type Operation } from './history.ts'
 import type { Fate } from './ledger.ts'
 import type { Level, MapPlan, Overlapping } from './plan.ts'
@@ -8,8 +11,8 @@ export interface Evidence {
   readonly plan: Pick<Overlapping, 'maps'>
   readonly fates: ReadonlyMap<Operation, Fate>
   readonly hasWrongClocks: boolean
-  /** The judge adds those that it needs. */
-  readonly exceptions: Set<Exception>
+  /** The judge adds those that it needs. Without this, it applies none. */
+  readonly exceptions: Set<Exception> | undefined
 }
 
 /** The fewest of `n` replicas that satisfy a level, wherever they are. */
@@ -24,7 +27,7 @@ export function strengthOf(
   map: MapPlan,
   { kind, level = map.level, isHinted }: Pick<Operation, 'kind' | 'level' | 'isHinted'>,
 ): { readonly reads: boolean; readonly writes: boolean } {
-  const isFresh = kind !== 'watch' && kind !== 'bounded get'
+  const isFresh = kind !== 'bounded get'
   if (map.mode === 'cp') return { reads: isFresh, writes: true }
   const { n = 3, r = map.read ?? 'quorum', w = map.write ?? 'quorum' } = map
   const isDerived = map.write !== undefined && map.read === undefined
@@ -32,6 +35,14 @@ export function strengthOf(
   const reads = isDerived ? level === undefined || level === 'all' : countOf(level ?? r, n) + countOf(w, n) > n
   const writes = level === undefined || level === 'all' || (isCounted && countOf(level, n) >= countOf(w, n))
   return { reads: isFresh && reads, writes: writes && (map.sloppy !== true || isHinted === false) }
+}
+
+/** Whether a read is strict by its settings, although it can do without a majority of the voters. */
+export function mayMissReplacement(map: MapPlan, read: Pick<Operation, 'kind' | 'level'>): boolean {
+  const { n = 3, r = map.read ?? 'quorum', w = map.write ?? 'quorum' } = map
+  const isUsual = n >= 3 && countOf(read.level ?? map.level ?? r, n) >= countOf(w, n) && countOf(w, n) > 1
+  const isNamed = map.write?.includes(' ') === true
+  return map.mode === 'ap' && strengthOf(map, read).reads && (!isUsual || isNamed)
 }
 
 /** The writes of one key, and what they allow a read to return. */
@@ -51,30 +62,54 @@ export class KeyLaw {
 
   /** Judges a read at any time of the run. */
   judge(read: Operation): Finding | undefined {
-    const { seen = [], beganAtMs, endedAtMs } = read
+    const { seen = [], shown = seen } = read
     const invented = seen.find((value) => this.#writes.every((write) => write.value !== value))
     if (invented !== undefined)
       return { kind: 'kept/invented', what: `${textOf(read)} returns ${invented}, which no call has stored there` }
-    if (seen.length > 0 || read.value !== undefined || !strengthOf(this.#map, read).reads) return undefined
+    if (read.value !== undefined || !strengthOf(this.#map, read).reads) return undefined
+    const finding = shown.length === 0 ? this.#absent(read) : this.#stale(read, shown)
+    const isNamed = (read.level ?? this.#map.level) !== undefined
+    const isExempt = isNamed && read.isUnsure === true && mayMissReplacement(this.#map, read)
+    return finding === undefined || this.#applies('named', isExempt) ? undefined : finding
+  }
+
+  /** Whether a strict read has to find this write, or one that has replaced it. */
+  #binds(write: Operation, read: Operation): boolean {
+    const isBefore = write.outcome === 'ok' && write.endedAtMs < read.beganAtMs && strengthOf(this.#map, write).writes
+    return isBefore && !this.#applies('blind', write.cluster !== read.cluster)
+  }
+
+  #absent(read: Operation): Finding | undefined {
+    const { endedAtMs } = read
+    const mayHaveRemoved = (other: Operation): boolean => other.value === null || this.#isShaken(other, endedAtMs)
     const missed = this.#writes.find(
       (write) =>
         write.value !== null &&
-        write.endedAtMs < beganAtMs &&
-        strengthOf(this.#map, write).writes &&
-        !this.#successorsOf(write, endedAtMs).some(
-          (other) => other.value === null || this.#isShaken(other, endedAtMs),
-        ) &&
+        this.#binds(write, read) &&
+        !this.#successorsOf(write, endedAtMs).some(mayHaveRemoved) &&
         !this.#isShaken(write, endedAtMs),
     )
-    const { n = 3, r = this.#map.read ?? 'quorum' } = this.#map
-    const isMinority =
-      n < 3 || 2 * countOf(read.level ?? this.#map.level ?? r, n) <= n || this.#map.write?.includes(' ') === true
-    if (
-      missed !== undefined &&
-      this.#applies('replaced', this.#map.mode === 'ap' && isMinority && read.isUnsure === true)
-    )
-      return undefined
-    return missed && { kind: 'kept/absent', what: `the strict ${textOf(read)} finds nothing after ${textOf(missed)}` }
+    return missed && { kind: 'seen/absent', what: `the strict ${textOf(read)} finds nothing after ${textOf(missed)}` }
+  }
+
+  /** Additions to a typed key replace nothing. */
+  #stale(read: Operation, shown: readonly string[]): Finding | undefined {
+    for (const write of this.#writes.filter(({ value }) => shown.includes(value as string))) {
+      const replacer = this.#writes.find(
+        (other) =>
+          (this.#map.type === undefined || other.value === null) &&
+          this.#binds(other, read) &&
+          this.#replacesStrictly(other, write) &&
+          // The disks show a write only until another takes its place.
+          ![other, ...this.#successorsOf(other, read.endedAtMs)].some((one) => this.#isShaken(one, read.endedAtMs)),
+      )
+      if (replacer !== undefined)
+        return {
+          kind: 'seen/stale',
+          what: `the strict ${textOf(read)} returns ${write.value}, which ${textOf(replacer)} had replaced`,
+        }
+    }
+    return undefined
   }
 
   /** The acknowledged writes that are not there in the end, though nothing that is there can have replaced them. */
@@ -114,8 +149,13 @@ export class KeyLaw {
     // A write that meets another can be stored twice, and a delete that is not strict may see only one of the two.
     const wasAlone = this.#writes.every((other) => other === write || other.beganAtMs > write.endedAtMs)
     if (wasAlone && this.#fateOf(removal).replaced.includes(write)) return true
+    return this.#replacesStrictly(removal, write)
+  }
+
+  #replacesStrictly(removal: Operation, write: Operation): boolean {
     const { reads, writes } = strengthOf(this.#map, removal)
     return (
+      write.endedAtMs + 1 < removal.beganAtMs &&
       removal.isUnsure !== true &&
       reads &&
       writes &&
@@ -143,7 +183,8 @@ export class KeyLaw {
   }
 
   #applies(exception: Exception, applies: boolean): boolean {
-    if (applies) this.#evidence.exceptions.add(exception)
-    return applies
+    const { exceptions } = this.#evidence
+    if (applies) exceptions?.add(exception)
+    return applies && exceptions !== undefined
   }
 }

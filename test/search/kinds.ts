@@ -7,6 +7,7 @@ import {
   LOADS,
   READS,
   SHAPES,
+  STORIES,
   SURGES,
   WRITES,
   type Call,
@@ -25,6 +26,11 @@ export interface Span {
 
 type Tests<Subject> = Readonly<Record<string, (subject: Subject) => unknown>>
 
+/** Whether this is the deployment that the manual recommends: a fleet of three or more, with volumes and probes. */
+function isRecommended({ pods, hasIds, storage, isUnprobed }: Setting): boolean {
+  return pods >= 3 && hasIds !== true && storage === 'volume' && isUnprobed !== true
+}
+
 const DEPLOYMENTS: Tests<Setting> = {
   alone: ({ pods }) => pods === 1,
   '2 pods': ({ pods }) => pods === 2,
@@ -32,6 +38,7 @@ const DEPLOYMENTS: Tests<Setting> = {
   '4 to 9 pods': ({ pods }) => pods > 3,
   'fixed ids': ({ hasIds }) => hasIds,
   fleet: ({ hasIds, size }) => hasIds !== true && size === undefined,
+  recommended: isRecommended,
   'fleet with size': ({ size }) => size,
   volumes: ({ storage }) => storage === 'volume',
   'ephemeral disks': ({ storage }) => storage === 'ephemeral',
@@ -60,6 +67,7 @@ const MAPS: Tests<MapPlan> = {
 const CALLS: Tests<Call> = {
   'level of call': ({ level }) => level,
   'busy key': ({ keys }) => keys.some((key) => key.endsWith('busy')),
+  'hot key': ({ keys }) => keys.some((key) => key.includes('hot')),
   burst: ({ keys }) => keys.length > 8,
   'large value': ({ bytes }) => bytes,
 }
@@ -70,6 +78,7 @@ export const KINDS = [
   ...DELETES,
   ...READS,
   'lock',
+  ...STORIES,
   ...LOADS,
   ...EVENTS,
   ...BREAKS,
@@ -88,7 +97,7 @@ const passed = <Subject>(tests: Tests<Subject>, subject: Subject): string[] =>
 export function kindsOf(step: Step, { maps, setting, load }: Overlapping): readonly string[] {
   const kinds = [step.kind, ...passed(DEPLOYMENTS, setting), ...(load === undefined ? [] : [load.kind])]
   if ('map' in step) return [...kinds, ...passed(MAPS, maps[step.map] as MapPlan), ...passed(CALLS, step)]
-  if (step.kind === 'lock') return kinds
+  if (step.kind === 'lock' || 'first' in step) return kinds
   const more = [
     step.flaw,
     step.kind === 'cut' ? `cut: ${step.shape}` : undefined,

@@ -1,5 +1,6 @@
 /** The judge of the search reports histories that break a law, and accepts the nearest ones that do not. */
 import { expect, test } from 'vitest'
+import { lostAmong, type CartUpdate } from './cart.ts'
 import { drawPlan } from './draw.ts'
 import type { Operation } from './history.ts'
 import { KeyLaw, strengthOf } from './kept.ts'
@@ -14,6 +15,7 @@ function call(atMs: number, fields: Partial<Operation>): Operation {
   const usual = {
     kind: 'get',
     by: 'pod',
+    cluster: 0,
     map: 'p',
     key: 'k',
     level: undefined,
@@ -57,15 +59,15 @@ test.for<[Partial<MapPlan>, Level | undefined, boolean, boolean]>([
 })
 
 test.for<[string, Operation[], Partial<Fate>, number, string?]>([
-  ['a strict write', [SET], {}, 1, 'kept/absent'],
+  ['a strict write', [SET], {}, 1, 'seen/absent'],
   ['a write at one', [WEAK], {}, 1],
   ['a write in doubt', [{ ...SET, ...IN_DOUBT }], {}, 0],
   ['a write whose disks were destroyed', [SET], { destroyedAtMs: 20 }, 0],
   ['a write of which a copy was rolled back', [SET], { outvotedAtMs: 20 }, 1],
   ['a delete in doubt', [SET, { ...DELETE, ...IN_DOUBT }], {}, 0],
-  ['a refused delete', [SET, { ...DELETE, outcome: 'none' }], {}, 1, 'kept/absent'],
-  ['a write that follows a delete', [DELETE, call(30, { value: 'y' })], {}, 1, 'kept/absent'],
-  ['two concurrent writes', [SET, { ...SET, value: 'y' }], {}, 2, 'kept/absent'],
+  ['a refused delete', [SET, { ...DELETE, outcome: 'none' }], {}, 1, 'seen/absent'],
+  ['a write that follows a delete', [DELETE, call(30, { value: 'y' })], {}, 1, 'seen/absent'],
+  ['two concurrent writes', [SET, { ...SET, value: 'y' }], {}, 2, 'seen/absent'],
 ])('kept: an empty key after %s', ([, writes, harm, missing, kind]) => {
   const law = lawOf(writes, harm)
   expect([law.missing(() => false).length, law.judge(call(50, { seen: [] }))?.kind]).toEqual([missing, kind])
@@ -77,6 +79,39 @@ test('kept: a value is reported after a delete that has seen it, and after a ref
   expect(lawOf([WEAK, DELETE]).returned(read)).toBeUndefined()
   expect(lawOf([WEAK, DELETE], { replaced: [WEAK] }).returned(read)?.kind).toBe('kept/returned')
   expect(lawOf([{ ...SET, outcome: 'none' }]).judge(read)?.kind).toBe('kept/invented')
+})
+
+const SECOND = call(20, { kind: 'set', value: 'y' })
+
+test.for<[string, Operation[], Partial<Operation>, string?]>([
+  ['a strict write has replaced', [SET, SECOND], {}, 'seen/stale'],
+  ['a strict delete has removed', [SET, DELETE], {}, 'seen/stale'],
+  ['hides the later one among the siblings', [SET, SECOND], { seen: ['x', 'y'], shown: ['x'] }, 'seen/stale'],
+  ['a write at one has followed', [SET, { ...SECOND, level: 'one' }], {}],
+  ['a write in doubt has followed', [SET, { ...SECOND, ...IN_DOUBT }], {}],
+  ['a concurrent write has met', [SET, { ...SECOND, beganAtMs: 12 }], {}],
+  ['was replaced while the read was open', [SET, SECOND], { beganAtMs: 22 }],
+  ['was replaced before a read at one', [SET, SECOND], { level: 'one' }],
+])('seen: a read returns a value that %s', ([, writes, read, kind]) => {
+  expect(lawOf(writes).judge(call(50, { seen: ['x'], ...read }))?.kind).toBe(kind)
+})
+
+const update = (beganAtMs: number, parent?: number, isStrict = true): CartUpdate => ({
+  isStrict,
+  beganAtMs,
+  endedAtMs: beganAtMs + 5,
+  parent,
+})
+
+test.for<[string, CartUpdate[], { number: number; hasRival: boolean }[]]>([
+  ['follow each other', [update(0), update(10, 0), update(20, 1)], []],
+  ['read the same value at once', [update(0), update(10, 0), update(12, 0)], [{ number: 1, hasRival: true }]],
+  ['miss an earlier one', [update(0), update(10, 0), update(20, 0)], [{ number: 1, hasRival: false }]],
+  ['give way to a weak one', [update(0), update(10, 0), update(12, 0, false)], [{ number: 1, hasRival: false }]],
+  ['leave a weak one out', [update(0), update(10, 0, false), update(20, 0)], []],
+  ['leave one in doubt out', [update(0), { ...update(10, 0), endedAtMs: Infinity }, update(20, 0)], []],
+])('seen: updates that %s', ([, updates, lost]) => {
+  expect(lostAmong(updates, 2)).toEqual(lost)
 })
 
 test('one: a seat that is sold twice is reported', () => {
@@ -91,8 +126,8 @@ test.for<[number, number, string?]>([
   [9, 2, 'one/lock'],
   [10, 1, 'one/token'],
 ])('one: a second holder from %i ms with token %i', ([beganAtMs, token, kind]) => {
-  const first = { by: 'a', token: 1, beganAtMs: 0, endedAtMs: 10 }
-  expect(judgeLock([first, { by: 'b', token, beganAtMs, endedAtMs: 20 }])?.kind).toBe(kind)
+  const first = { by: 'a', cluster: 0, token: 1, beganAtMs: 0, endedAtMs: 10 }
+  expect(judgeLock([first, { by: 'b', cluster: 0, token, beganAtMs, endedAtMs: 20 }])?.kind).toBe(kind)
 })
 
 test.for<[Partial<MapPlan>, 'read' | 'write', string, boolean]>([

@@ -19,6 +19,8 @@ export interface Fate {
   losses: number
   destroyedAtMs: number
   outvotedAtMs: number
+  /** Whether a disk that had it was put back to a snapshot. */
+  isRolledBack?: boolean
   /** The earlier writes whose place it took on a disk. */
   replaced: readonly Operation[]
 }
@@ -117,6 +119,17 @@ export class Ledger {
     }
   }
 
+  /** A disk ends whose process could have passed all its writes on. The disks that have them now answer for them. */
+  release(disk: string, destroy: () => void): void {
+    destroy()
+    const others = this.places().filter((place) => place.disk !== disk && !place.pod.isGone)
+    for (const [write, fate] of this.fates) {
+      if (!fate.keepers.delete(disk)) continue
+      const heirs = write.value === null ? others.map((place) => place.disk) : disksWith(others, write)
+      for (const heir of heirs) fate.keepers.add(heir)
+    }
+  }
+
   /** The run destroys a disk by calling `destroy`, which may leave an older copy on it. */
   destroy(disk: string, destroy: () => void): void {
     const before = this.places().filter((place) => place.disk === disk)
@@ -135,6 +148,7 @@ export class Ledger {
         (place) => !place.isSetAside && !place.pod.isGone && (isOnDisk(place) || !fate.isDurable),
       )
       const others = disksWith(inUse, write)
+      fate.isRolledBack ||= left.length > 0
       if (left.length > 0) fate.outvotedAtMs = Math.min(fate.outvotedAtMs, nowMs)
       if (others.size >= Math.max(2, fate.copies)) {
         fate.keepers = others

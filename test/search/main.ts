@@ -127,7 +127,7 @@ async function search(input: Input, output: Output, folder: string): Promise<voi
   const [styles, kinds, exceptions, pairs]: [Counts, Counts, Counts, Counts] = [{}, {}, {}, {}]
   const findings: { readonly seed: number; readonly story: string }[] = []
   const startedAtMs = performance.now()
-  let [ended, writes, served] = [0, 0, 0]
+  let [ended, writes, served, calls, excused] = [0, 0, 0, 0, 0]
   await runInPool(given === undefined ? plansOf(input, { seed, runs }) : [given], pool, async (plan, worker) => {
     const verdict = (await worker
       .ask({ plan, shrinkMs } satisfies Question)
@@ -142,6 +142,8 @@ async function search(input: Input, output: Output, folder: string): Promise<voi
     count(pairs, verdict.pairs)
     writes += verdict.writes ?? 0
     served += verdict.served ?? 0
+    calls += verdict.calls ?? 0
+    excused += verdict.excused ?? 0
     if (story !== undefined) findings.push({ seed: plan.seed, story })
     if (!output.json && (story !== undefined || runs === 1))
       output.print(undefined, `seed ${plan.seed}: ${story ?? timeline.join('\n')}\n`)
@@ -158,6 +160,7 @@ async function search(input: Input, output: Output, folder: string): Promise<voi
       ? [
           row(writes, 'acknowledged writes in the overlapping runs'),
           row(served, 'calls that had to succeed or to fail'),
+          row(excused, `of ${calls} calls were excused by an exception: ${((100 * excused) / calls).toFixed(2)} %`),
         ]
       : []),
     ...excepted.map(([name, why]) => row(exceptions[name], `runs with the exception "${name}": ${why}`)),
@@ -165,7 +168,7 @@ async function search(input: Input, output: Output, folder: string): Promise<voi
     `${ended} runs from seed ${seed} in ${seconds} s: ${findings.length} with findings`,
   ]
   output.print(
-    { seed, runs: ended, seconds, styles, writes, served, kinds, exceptions, findings, pairs },
+    { seed, runs: ended, seconds, styles, writes, served, calls, excused, kinds, exceptions, findings, pairs },
     lines.join('\n'),
   )
   if (findings.length > 0) process.exitCode = 1

@@ -12,7 +12,8 @@ function linesOf(operation: Operation, process: number, untilMs: number): readon
   const found = seen?.[0] ?? null
   if (value === undefined) {
     // A scan reads only the keys that it lists, so it settles no write in doubt. Kept judges what it leaves out.
-    if (isInDoubt || (kind === 'scan' && found === null)) return []
+    // A `has` that finds a value does not say which.
+    if (isInDoubt || seen === undefined || (kind === 'scan' && found === null)) return []
     return [line(beganAtMs, { type: 'invoke', f: 'read' }), line(endedAtMs, { type: 'ok', f: 'read', value: found })]
   }
   const compares = kind === 'setIfAbsent' || (seen !== undefined && !isInDoubt)
@@ -26,6 +27,26 @@ function linesOf(operation: Operation, process: number, untilMs: number): readon
 
 /** Dozens of calls can overlap on a busy key behind a broken link, which takes more than the checker's default budget. */
 const WORK_MAX = 60_000_000
+
+/**
+ * The calls of a history that begins at an instant. Each earlier write whose result it shows is in doubt there, since the key can have
+ * any state that it once had.
+ */
+export function historyFrom(operations: readonly Operation[], fromMs: number): readonly Operation[] {
+  const later = operations.filter(({ beganAtMs }) => beganAtMs >= fromMs)
+  const mayShow = ({ value, outcome }: Operation): boolean =>
+    value !== undefined &&
+    outcome !== 'none' &&
+    later.some(({ seen }) => seen !== undefined && (seen[0] ?? null) === value)
+  const before = operations.filter(({ beganAtMs }) => beganAtMs < fromMs)
+  // A `setIfAbsent` that is declined has found a value, and does not say which.
+  const last = before.findLast(({ value }) => typeof value === 'string')
+  const earlier = before.filter((one) => one === last || mayShow(one))
+  return [
+    ...earlier.map((one): Operation => ({ ...one, kind: 'set', outcome: 'unknown', endedAtMs: Infinity })),
+    ...later,
+  ]
+}
 
 /** Judges the calls on one CP key up to an instant. */
 export function judgeRegister(operations: readonly Operation[], untilMs: number): Finding | undefined {

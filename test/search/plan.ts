@@ -29,7 +29,7 @@ export interface MapPlan {
 
 export const WRITES = ['set', 'update', 'setMany', 'setIfAbsent', 'transact'] as const
 export const DELETES = ['delete', 'clear', 'getAndDelete'] as const
-export const READS = ['get', 'getMany', 'scan', 'watch', 'bounded get'] as const
+export const READS = ['get', 'has', 'getMany', 'scan', 'watch', 'bounded get'] as const
 
 export interface Call {
   readonly kind: (typeof WRITES | typeof DELETES | typeof READS)[number]
@@ -55,6 +55,7 @@ export const SHAPES = ['pod', 'zone', 'halves', 'one link', 'inbound', 'outbound
 export const EVENTS = [
   'rollout',
   'scale',
+  'absence',
   'stop',
   'crash',
   'outage',
@@ -106,7 +107,17 @@ export interface Event {
   readonly byMs?: number
 }
 
-export type Step = (Call | Lock | Event) & { readonly atMs: number }
+export const STORIES = ['cart', 'weak cart', 'session', 'expiry', 'restore', 'alter and drop', 'retries'] as const
+
+/** Calls that depend on each other, on a map of their own. stories.ts says what each kind does. */
+export interface Story {
+  readonly kind: (typeof STORIES)[number]
+  /** Chooses the process of the first call. */
+  readonly first: number
+  readonly forMs: number
+}
+
+export type Step = (Call | Lock | Event | Story) & { readonly atMs: number }
 
 export interface Overlapping {
   readonly seed: number

@@ -1,16 +1,19 @@
 /** Plays an overlapping plan, lets everything heal, and applies the laws. */
 import { setTimeout as sleep } from 'node:timers/promises'
+import { append } from '../../src/core/base/append.ts'
+import { indexOf } from '../../src/core/model/membership/membership.ts'
 import { connect, type Node } from '../../src/index.ts'
 import { idOf, SECRET, sharedOptionsOf, urlOf, zoneOf, type Pod } from '../platform/pods.ts'
 import { Calls } from './calls.ts'
 import { play, targetOf } from './events.ts'
-import { textOf, type Finding, type Operation } from './history.ts'
+import { textOf, type Finding, type Operation, type Tenure } from './history.ts'
 import { KeyLaw, type Evidence } from './kept.ts'
 import { kindsOf, type Span } from './kinds.ts'
 import { Load } from './load.ts'
-import { judgeLock, judgeRegister } from './one.ts'
-import { SURGES, wordsOf, type Step } from './plan.ts'
-import type { Caller, Site } from './site.ts'
+import { historyFrom, judgeLock, judgeRegister } from './one.ts'
+import { SURGES, wordsOf, type MapPlan, type Step } from './plan.ts'
+import { tell } from './stories.ts'
+import type { Caller, Period, Site } from './site.ts'
 import { Probes } from './probes.ts'
 
 const WATCH_MS = 500
@@ -26,11 +29,14 @@ const MERGE_MS = 90_000
 /** A fleet leaves a member out after two minutes at the latest. */
 const STUCK_MS = 130_000
 
+const ORDERLY: ReadonlySet<string> = new Set(['rollout', 'scale', 'absence', 'stop'])
+
 /** What the final reads show. */
 interface Audit {
   readonly missing: readonly Operation[]
   readonly returned: Finding | undefined
-  readonly isComplete: boolean
+  /** The maps with a key that cannot be read. */
+  readonly unread: readonly string[]
 }
 
 const callerOf = ({ name, machine, slot, node }: Pod): Caller => ({ name, machine, slot, store: node as Node })
@@ -80,6 +86,7 @@ export class Run {
     this.#probes.stop()
     await this.#finish()
     await this.#checkStuck()
+    await this.#checkUnattended()
     this.#judgeHistory()
   }
 
@@ -123,13 +130,17 @@ export class Run {
       const caller = callers[step.by % callers.length]
       if (caller === undefined) return
       void (step.kind === 'lock' ? this.calls.lock(caller, step) : this.calls.make(caller, step))
-    } else {
+    } else if ('first' in step) await tell(step, { site, calls: this.calls, callers: () => this.#callers })
+    else {
       const pod = targetOf(site, step)
       if (pod === undefined) return
       const { kind, at: _at, atMs: _atMs, ...details } = step
       const named = ['rollout', 'scale', 'all snapshots', 'no DNS', ...SURGES].includes(kind) ? undefined : pod
       site.pods.note(named, `* ${kind} ${wordsOf(details)}`)
+      const period = { fromMs, toMs: Infinity }
+      if (!ORDERLY.has(kind) || step.flaw !== undefined) site.disturbances.push(period)
       await play(site, step, pod)
+      period.toMs = site.pods.nowMs
       site.pods.note(named, `* end of ${kind}`)
     }
     this.spans.push({ kinds: kindsOf(step, site.plan), fromMs, toMs: site.pods.nowMs })
@@ -145,6 +156,7 @@ export class Run {
   #watch(): void {
     const site = this.#site
     site.noteBlindness()
+    if (site.hasAmnesia && this.#isAtRest()) site.rests()
     this.calls.served.watch()
     this.#probes.tick(this.#callers)
     for (const pod of this.#open.filter(({ readySinceMs }) => readySinceMs < Infinity)) {
@@ -168,7 +180,7 @@ export class Run {
     const members = machine.run(() => node.members())
     if (members.filter(({ spare, joins }) => spare !== true && joins === undefined).length >= 3)
       this.#sawThree.add(node)
-    if (members.length < 3 && this.#sawThree.has(node) && site.amnesiaAtMs === Infinity)
+    if (members.length < 3 && this.#sawThree.has(node) && site.amnesias.length === 0)
       site.report({
         kind: 'one/forgotten',
         what: `${name} lists only ${members.length} members, though none of its three was told to stop`,
@@ -176,12 +188,12 @@ export class Run {
   }
 
   #isAtRest(): boolean {
-    const { controller, pods, blindAtMs } = this.#site
+    const { controller, pods } = this.#site
     const rests = ({ node, machine, deleted }: Pod): boolean =>
       node !== undefined &&
       deleted === undefined &&
       machine.run(() => node.members().every(({ joins }) => joins === undefined) && node.health().ready)
-    return blindAtMs < Infinity || (controller.isDone && pods.all.every((pod) => pod.isGone || rests(pod)))
+    return controller.isDone && pods.all.every((pod) => pod.isGone || rests(pod))
   }
 
   /** Reads the keys of a map from all their replicas, or at the map's own level where that fails. */
@@ -202,14 +214,15 @@ export class Run {
     ]
   }
 
-  /** A key that cannot be read is looked for on the disks. */
+  /** A key that cannot be read is looked for on the disks. So is every key if there are several clusters. */
   async #audit(): Promise<Audit> {
-    const { plan, ledger, pods } = this.#site
+    const { plan, ledger, pods, hasBlindCluster } = this.#site
     const beganAtMs = pods.nowMs
     const ready = this.#open.filter(({ readySinceMs }) => readySinceMs < Infinity)
     const pod = ready[plan.seed % ready.length] ?? this.#open[0]
     const maps = Object.keys(plan.maps)
-    const reads = pod === undefined ? [] : (await Promise.all(maps.map((map) => this.#readAll(pod, map)))).flat()
+    const made = pod === undefined ? [] : (await Promise.all(maps.map((map) => this.#readAll(pod, map)))).flat()
+    const reads = hasBlindCluster ? [] : made
     const places = ledger.places()
     const keys = maps.flatMap((map) => this.#keysOf(map).map((key) => ({ map, key })))
     const missing = keys.flatMap((about) => {
@@ -222,19 +235,19 @@ export class Run {
     return {
       missing: missing.filter(({ endedAtMs }) => endedAtMs < beganAtMs),
       returned,
-      isComplete: reads.length === keys.length,
+      unread: maps.filter((map) => reads.filter((read) => read.map === map).length < this.#keysOf(map).length),
     }
   }
 
   /** Waits for rest, and then for the writes that are still on their way. */
   async #settle(): Promise<Audit> {
     const site = this.#site
-    await this.#until(() => this.#isAtRest(), REST_MS)
+    await this.#until(() => site.hasBlindCluster || this.#isAtRest(), REST_MS)
     const endsAtMs = site.pods.nowMs + DELIVERY_MS
     for (let pauseMs = 2_000; ; pauseMs *= 2) {
       const audit = await this.#audit()
       const isRight = audit.missing.length === 0 && audit.returned === undefined
-      if (isRight || site.pods.nowMs >= endsAtMs || site.blindAtMs < Infinity) return audit
+      if (isRight || site.pods.nowMs >= endsAtMs || site.hasBlindCluster) return audit
       await sleep(pauseMs)
     }
   }
@@ -262,17 +275,63 @@ export class Run {
     return true
   }
 
+  /** The open processes that hold keys. */
+  get #holders(): readonly Pod[] {
+    return this.#open.filter(({ node }) =>
+      node?.memberChanges.layout.now.holders.includes(indexOf(node.membership, node.id)),
+    )
+  }
+
+  /** The operator runs `quorate recover`: for the members that cannot be reached, and then for the debts. Returns whether it did. */
+  async #recover(): Promise<boolean> {
+    const site = this.#site
+    const [pod] = this.#holders
+    const changes = pod?.node?.memberChanges
+    if (pod === undefined || changes === undefined) return false
+    const lost = pod.machine.run(() => changes.unreached)
+    if (lost.length === 0 && changes.debtors.length === 0) return false
+    site.forget()
+    const recovered = pod.machine.run(async () => {
+      if (lost.length > 0) await changes.recover({ timeoutMs: MERGE_MS }, lost)
+      for (const debtor of changes.debtors) await changes.remove(debtor, {})
+    })
+    const result = await Promise.race([recovered.then(() => 'ok', String), sleep(MERGE_MS + CALL_MS, 'no end')])
+    site.pods.note(pod, `* quorate recover, which gives up [${lost.join(', ')}] -> ${result}`)
+    return true
+  }
+
+  /** Does what an operator would, for as long as a write is missing or a key cannot be read. */
+  async #attend(): Promise<Audit> {
+    const site = this.#site
+    const isShort = ({ missing, unread }: Audit): boolean => !site.hasBlindCluster && missing.length + unread.length > 0
+    let audit = await this.#settle()
+    if ((isShort(audit) || audit.returned !== undefined) && this.#bringVolumesBack()) audit = await this.#settle()
+    const { returned } = audit
+    if (isShort(audit) && (await this.#merge())) audit = await this.#settle()
+    if (isShort(audit) && audit.unread.length > 0 && (await this.#recover())) {
+      audit = await this.#settle()
+      if (isShort(audit) && (await this.#merge())) audit = await this.#settle()
+    }
+    if (returned === undefined && audit.returned !== undefined) site.excuse('merged')
+    return { ...audit, returned }
+  }
+
+  /** Whether a map may stay unreadable after all that an operator can do in place. */
+  #mayStayUnread(name: string): boolean {
+    const { plan, amnesias, hasLostData } = this.#site
+    const { mode, n, write, level, read } = plan.maps[name] as MapPlan
+    const hasOwnQuorums = mode === 'ap' ? [write, read, level].some((one) => one !== undefined) : n === 1
+    return this.#holders.length === 0 || hasOwnQuorums || (mode === 'cp' && hasLostData && amnesias.length > 0)
+  }
+
   async #finish(): Promise<void> {
     const site = this.#site
-    let audit = await this.#settle()
-    if ((audit.missing.length > 0 || audit.returned !== undefined) && this.#bringVolumesBack())
-      audit = await this.#settle()
-    const { returned } = audit
-    if ((audit.missing.length > 0 || !audit.isComplete) && (await this.#merge())) audit = await this.#settle()
-    if (site.blindAtMs < Infinity) return void site.exceptions.add('blind')
-    if (returned !== undefined) site.report(returned)
-    else if (audit.returned !== undefined) site.exceptions.add('merged')
-    if (!audit.isComplete) site.exceptions.add('unavailable')
+    const audit = await this.#attend()
+    if (audit.returned !== undefined) site.report(audit.returned)
+    for (const map of audit.unread) {
+      if (site.hasBlindCluster || this.#mayStayUnread(map)) site.excuse(site.hasBlindCluster ? 'blind' : 'unavailable')
+      else site.report({ kind: 'recovers/dead', what: `keys of ${map} cannot be read, whatever an operator does` })
+    }
     const places = site.ledger.places()
     for (const write of audit.missing) {
       const where = places
@@ -286,29 +345,82 @@ export class Run {
   async #checkStuck(): Promise<void> {
     const site = this.#site
     const why = (): string | undefined => this.#callers[0] && this.calls.served.whyStuck(this.#callers[0])
-    if (site.blindAtMs < Infinity || (await this.#until(() => why() === undefined, STUCK_MS))) return
+    if (site.hasBlindCluster || (await this.#until(() => why() === undefined, STUCK_MS))) return
     site.report({ kind: 'served/stuck', what: why() ?? '' })
+  }
+
+  /** Orderly starts and stops need no operator, and leave no old data behind. */
+  async #checkUnattended(): Promise<void> {
+    const site = this.#site
+    const { setting } = site.plan
+    if (site.disturbances.length > 0 || site.hasBlindCluster || setting.hasIds === true || !this.#isAtRest()) return
+    const warnings = (): readonly string[] =>
+      this.#open.flatMap(({ machine, node }) => machine.run(() => node?.wiring.setAside.warnings ?? []))
+    if (!(await this.#until(() => warnings().length === 0, DELIVERY_MS)))
+      site.report({ kind: 'recovers/operator', what: `after orderly stops and starts, ${warnings()[0]}` })
   }
 
   #judgeHistory(): void {
     const site = this.#site
-    const { plan, ledger, blindAtMs, amnesiaAtMs, tenures } = site
+    const { plan, tenures } = site
     const { operations } = this.calls
-    const untilMs = Math.min(blindAtMs, amnesiaAtMs)
-    if (amnesiaAtMs < Infinity) site.exceptions.add('amnesia')
-    const reads = operations.filter(({ seen, endedAtMs }) => seen !== undefined && endedAtMs < blindAtMs)
-    const registers = new Set(operations.filter(({ map }) => plan.maps[map]?.mode === 'cp').map(({ key }) => key))
-    const found = [
-      ...reads.map((read) => new KeyLaw(this.#evidence, read).judge(read)),
-      ...[...registers].map((key) => {
-        const own = operations.filter((one) => one.key === key)
-        const destroyed = own.map(
-          (one) => (one.value === null ? undefined : ledger.fates.get(one)?.destroyedAtMs) ?? Infinity,
-        )
-        return judgeRegister(own, Math.min(untilMs, ...destroyed))
-      }),
-      judgeLock(tenures.filter(({ beganAtMs }) => beganAtMs < untilMs)),
-    ]
-    for (const finding of found) if (finding !== undefined) site.report(finding)
+    const byKey = new Map<string, Operation[]>()
+    for (const operation of operations) append(byKey, operation.key, operation)
+    for (const calls of byKey.values()) {
+      this.#judgeReads(calls)
+      if (plan.maps[(calls[0] as Operation).map]?.mode === 'cp') this.#judgeRegister(calls)
+    }
+    for (const { fromMs, toMs, cluster } of this.#histories) {
+      const isWithin = (one: Tenure): boolean =>
+        one.cluster === cluster && one.beganAtMs >= fromMs && one.beganAtMs < toMs
+      const finding = judgeLock(tenures.filter(isWithin))
+      if (finding !== undefined) site.report(finding)
+    }
+  }
+
+  /** Takes the calls on one key. */
+  #judgeReads(calls: readonly Operation[]): void {
+    const site = this.#site
+    const about = calls[0] as Operation
+    const law = new KeyLaw(this.#evidence, about)
+    const merciless = new KeyLaw({ ...this.#evidence, exceptions: undefined }, about)
+    for (const read of calls.filter(({ seen }) => seen !== undefined)) {
+      const finding = law.judge(read)
+      if (finding !== undefined) site.report(finding)
+      else if (merciless.judge(read) !== undefined) site.excusedCalls++
+    }
+  }
+
+  /** Each cluster has a history of its own before, between and after the times of amnesia. */
+  get #histories(): readonly (Period & { readonly cluster: number })[] {
+    const { amnesias, tenures } = this.#site
+    const clusters = new Set([...this.calls.operations, ...tenures].map(({ cluster }) => cluster))
+    const periods = [0, ...amnesias.map(({ toMs }) => toMs)].map((fromMs, at) => ({
+      fromMs,
+      toMs: amnesias[at]?.fromMs ?? Infinity,
+    }))
+    return [...clusters].flatMap((cluster) => periods.map((period) => ({ ...period, cluster })))
+  }
+
+  /** Takes the calls on one CP key. Its history also ends where the run destroys a value, or rolls a delete back. */
+  #judgeRegister(calls: readonly Operation[]): void {
+    const site = this.#site
+    const destroyedAtMs = (one: Operation): number => {
+      const {
+        destroyedAtMs: atMs = Infinity,
+        outvotedAtMs = Infinity,
+        isRolledBack = false,
+      } = site.ledger.fates.get(one) ?? {}
+      return one.value !== null ? atMs : isRolledBack ? Math.max(atMs, outvotedAtMs) : Infinity
+    }
+    let judged = 0
+    for (const { fromMs, toMs, cluster } of this.#histories) {
+      const own = calls.filter((one) => one.cluster === cluster)
+      const untilMs = Math.min(toMs, ...own.map(destroyedAtMs).filter((atMs) => atMs >= fromMs))
+      const finding = judgeRegister(historyFrom(own, fromMs), untilMs)
+      if (finding !== undefined) site.report(finding)
+      judged += own.filter(({ beganAtMs }) => beganAtMs >= fromMs && beganAtMs < untilMs).length
+    }
+    site.excuse(site.amnesias.length > 0 ? 'amnesia' : 'destroyed', calls.length - judged)
   }
 }

@@ -23,6 +23,9 @@ export interface Verdict {
   readonly writes?: number
   /** The number of calls that had to succeed, or had to fail. */
   readonly served?: number
+  /** The number of all calls, one for each key, and of those that an exception has excused. */
+  readonly calls?: number
+  readonly excused?: number
   /** The first finding, its timeline, and the command that replays it. */
   readonly story?: string
 }
@@ -43,6 +46,8 @@ function judgeOverlapping(plan: Overlapping, runWorld: RunWorld): Promise<Verdic
         pairs: pairsIn(run.spans),
         exceptions: [...site.exceptions],
         served: run.calls.served.judged,
+        calls: run.calls.operations.length + run.calls.ofStories,
+        excused: site.excusedCalls,
         writes: [...site.ledger.fates.keys()].filter(({ outcome }) => outcome === 'ok').length,
       }
     }),

@@ -10,6 +10,7 @@ import { publicName } from '../../src/core/model/membership/places.ts'
 import type { KeyspaceDefinition, Store } from '../../src/index.ts'
 import { zoneOf, type Pod } from '../platform/pods.ts'
 import { textOf, type Exception, type Operation } from './history.ts'
+import { mayMissReplacement } from './kept.ts'
 import { EXPRESSIONS, isMet, levelOf, sidesOf, type Copy } from './levels.ts'
 import { isAmong, type MapPlan } from './plan.ts'
 import type { Caller, Site } from './site.ts'
@@ -90,7 +91,7 @@ export class ServedLaw {
       // A replica answers before its `open()` has resolved, so it can return during a call without a change of the world.
       if (!verdict && error === undefined && this.#expected(caller, operations, this.#healthFor(caller)) !== false)
         return
-      if (excuse !== undefined) return void (error !== undefined && site.exceptions.add(excuse))
+      if (excuse !== undefined) return void (error !== undefined && site.excuse(excuse))
       this.judged++
       const what = `${textOf(first)}, with the members ${health?.join(' ')},`
       const tookMs = Math.round(site.pods.nowMs - first.beganAtMs)
@@ -193,7 +194,13 @@ export class ServedLaw {
         })
         return sidesOf(map, { kind, level }).map((side) => isMet(named, { kind, level, side, zone }, copies))
       })
-    if (metBy('up').every((met) => met === true)) return true
+    // Where a fleet may have gone on without the caller, the law Seen lets a read of few replicas fail.
+    const { voters } = layout.now
+    const isApart =
+      layout.fleet !== undefined && 2 * voters.filter((voter) => health[voter] === 'up').length < voters.length
+    const mayBeReplaced =
+      isApart && sidesOf(map, { kind, level }).includes('read') && mayMissReplacement(map, { kind, level })
+    if (metBy('up').every((met) => met === true)) return mayBeReplaced ? undefined : true
     // Fallback replicas and a leader act for a caller, and some calls end early if they find nothing.
     const mayDoWithLess =
       map.sloppy === true ||
@@ -215,8 +222,8 @@ export class ServedLaw {
     const hasMajority = ({ voters }: typeof now): boolean =>
       2 * voters.filter((voter) => health[voter] === 'up').length > voters.length
     const options = site.plan.maps[map] as MapPlan
-    if (site.blindAtMs < Infinity) return 'blind'
-    if (site.amnesiaAtMs < Infinity) return 'amnesia'
+    if (site.hasBlindCluster) return 'blind'
+    if (site.hasAmnesia) return 'amnesia'
     if (!wasOpen && ![now, next].every(hasMajority)) return 'unopened'
     if (fleet === undefined && (level ?? options.level) === 'two' && now.holders.length < 2) return 'fixed'
     if (site.isSlow || (key.endsWith('busy') && options.mode === 'cp')) return 'load'

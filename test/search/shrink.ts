@@ -28,6 +28,7 @@ function plainerSteps(step: Step): Step[] {
     'atMs',
     'at',
     'by',
+    'first',
     'forMs',
     'map',
     'keys',

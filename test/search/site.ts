@@ -1,6 +1,7 @@
 /** The world of an overlapping run as the judge knows it: the pods, the network between them, and what each can know. */
 import { rmSync } from 'node:fs'
 import path from 'node:path'
+import { Node } from '../../src/api/node/node.ts'
 import { QuorateError, type Store } from '../../src/index.ts'
 import { rejectionOf } from '../../src/runtime/membership/layout-query.ts'
 import { Wire } from '../../src/tools/virtual/wire.ts'
@@ -18,6 +19,12 @@ export interface Caller extends Host {
   readonly store: Store
 }
 
+export interface Period {
+  readonly fromMs: number
+  /** `Infinity` while it lasts. */
+  toMs: number
+}
+
 /** The delay that a fault adds to one direction. `Infinity` cuts it. */
 export type LinkFault = (from: Host, to: Host) => number
 
@@ -25,6 +32,11 @@ export type LinkFault = (from: Host, to: Host) => number
 const REFUSED_MS = 58_000
 /** The time from the evidence for a new cluster to the end of `openNode`. */
 const FOUNDING_MS = 3_000
+/** A call that a disturbance meets can have begun this long before, and the processes need as long to find each other again. */
+const ECHO_MS = 6_000
+
+const bootstrapNumberOf = (store: Store | undefined): number =>
+  store instanceof Node ? (store.wiring.mesh.identity.bootstrapNumber ?? 0) : 0
 
 export class Site {
   readonly world: VirtualWorld
@@ -39,9 +51,14 @@ export class Site {
   readonly linkFaults = new Set<LinkFault>()
   /** Each is applied to every pod that is created. */
   readonly flaws = new Set<(pod: Pod) => void>()
-  /** From then on, the exception of this name applies. */
-  amnesiaAtMs = Infinity
-  blindAtMs = Infinity
+  /** The times in which the exception of this name applies. */
+  readonly amnesias: Period[] = []
+  /** The times of everything but orderly starts and stops. */
+  readonly disturbances: Period[] = []
+  /** The calls that break a law, or cannot be judged, but for an exception. */
+  excusedCalls = 0
+  /** True once the run has destroyed or rolled back data that its process had no chance to pass on. */
+  hasLostData = false
   hasWrongClocks = false
   /** Counts the changes of the links. */
   rewirings = 0
@@ -53,6 +70,8 @@ export class Site {
   /** The disks on which a store has opened. */
   readonly #knowing = new Set<string>()
   readonly #harmed = new Set<string>()
+  /** By bootstrap number: whether a blind process has started the cluster. */
+  readonly #clusters = new Map<number, boolean>()
   readonly #lastBlindAtMs = new Map<Pod, number>()
   #lastOpenAtMs = 0
   #hasRolledBack = false
@@ -75,14 +94,17 @@ export class Site {
     }
     pods.onOpened = (pod) => {
       this.#knowing.add(this.#diskOf(pod))
-      if (pods.nowMs - (this.#lastBlindAtMs.get(pod) ?? -Infinity) < FOUNDING_MS)
-        this.blindAtMs = Math.min(this.blindAtMs, pods.nowMs - FOUNDING_MS)
+      const isBlind = pods.nowMs - (this.#lastBlindAtMs.get(pod) ?? -Infinity) < FOUNDING_MS
+      const number = bootstrapNumberOf(pod.node)
+      if (!this.#clusters.has(number)) this.#clusters.set(number, isBlind && this.#clusters.size > 0)
     }
     pods.onKilling = (pod) => {
       this.endTenures(pod)
-      if (!pods.hasDisk(pod)) this.#destroy(memoryOf(pod), () => {})
+      if (pod.isRunning && pod.drainedFromMs === undefined)
+        this.disturbances.push({ fromMs: pods.nowMs, toMs: pods.nowMs })
+      if (!pods.hasDisk(pod)) this.#destroy(memoryOf(pod), () => {}, this.#hasHeir(pod))
     }
-    pods.onGone = (pod) => void (plan.setting.storage === 'ephemeral' && this.wipe(pod))
+    pods.onGone = (pod) => void (plan.setting.storage === 'ephemeral' && this.#wipe(pod, this.#hasHeir(pod)))
     pods.onEnded = pods.onNotOpened = (pod, error) => {
       if (plan.setting.hasIds === true && rejectionOf(error) === 'removed') this.controller.retired.add(pod.slot)
       if (!(error instanceof QuorateError) || error.code === 'QUORATE_INVARIANT')
@@ -93,6 +115,41 @@ export class Site {
   /** Keeps the first finding of each kind. */
   report(finding: Finding): void {
     if (this.findings.every(({ kind }) => kind !== finding.kind)) this.findings.push(finding)
+  }
+
+  /** An exception keeps so many calls from being judged, or from breaking a law. */
+  excuse(exception: Exception, calls = 1): void {
+    if (calls > 0) this.exceptions.add(exception)
+    this.excusedCalls += calls
+  }
+
+  /** True once a blind process has started another cluster. */
+  get hasBlindCluster(): boolean {
+    return [...this.#clusters.values()].includes(true)
+  }
+
+  /** As in `Operation`. */
+  clusterOf({ store }: Caller): number {
+    const number = bootstrapNumberOf(store)
+    return this.#clusters.get(number) === true ? number : 0
+  }
+
+  get hasAmnesia(): boolean {
+    return this.amnesias.at(-1)?.toMs === Infinity
+  }
+
+  /** No process can know of the votes so far. That lasts until `rests`. */
+  forget(): void {
+    if (!this.hasAmnesia) this.amnesias.push({ fromMs: this.pods.nowMs, toMs: Infinity })
+  }
+
+  /** All pods are ready, and no member joins. */
+  rests(): void {
+    for (const amnesia of this.amnesias) amnesia.toMs = Math.min(amnesia.toMs, this.pods.nowMs)
+  }
+
+  isDisturbed({ fromMs, toMs }: Period): boolean {
+    return this.disturbances.some((other) => other.fromMs <= toMs + ECHO_MS && fromMs <= other.toMs + ECHO_MS)
   }
 
   /** Applies `linkFaults` to the machines that exist now. */
@@ -162,13 +219,29 @@ export class Site {
 
   /** Destroys the disk of a pod whose process is down. `restore` puts an older copy on it. */
   wipe(pod: Pod, restore?: () => void): void {
-    const { name, disk } = pod.machine
     this.#hasRolledBack ||= restore !== undefined
-    this.#destroy(name, () => {
+    this.#wipe(pod, false, restore)
+  }
+
+  /**
+   * Whether a pod has closed in good order, beside a ready one that stays. With a `size`, only a spare could take its keys, and one may
+   * never come.
+   */
+  #hasHeir(pod: Pod): boolean {
+    const { drainedFromMs: fromMs } = pod
+    if (fromMs === undefined || this.plan.setting.size !== undefined || this.hasBlindCluster) return false
+    const isHeir = ({ node, readySinceMs }: Pod): boolean => node !== undefined && readySinceMs <= fromMs
+    return !this.isDisturbed({ fromMs, toMs: this.pods.nowMs }) && this.pods.live.some(isHeir)
+  }
+
+  #wipe(pod: Pod, hasHeir: boolean, restore?: () => void): void {
+    const { name, disk } = pod.machine
+    const erase = (): void => {
       disk.remove(path.dirname(this.pods.dataOf(pod)))
       rmSync(this.pods.dataOf(pod), { recursive: true, force: true })
       restore?.()
-    })
+    }
+    this.#destroy(name, erase, hasHeir)
     if (disk.contents(this.pods.dataOf(pod)).size > 0) this.#knowing.add(name)
   }
 
@@ -191,13 +264,13 @@ export class Site {
     return this.pods.hasDisk(pod) ? pod.machine.name : memoryOf(pod)
   }
 
-  #destroy(disk: string, destroy: () => void): void {
+  #destroy(disk: string, destroy: () => void, hasHeir: boolean): void {
     const { pods, controller, plan } = this
-    this.ledger.destroy(disk, destroy)
+    this.ledger[hasHeir ? 'release' : 'destroy'](disk, destroy)
+    this.hasLostData ||= !hasHeir && this.#knowing.has(disk)
     if (this.#knowing.delete(disk)) this.#harmed.add(disk)
     const isKnown = pods.all.some((pod) => !controller.retired.has(pod.slot) && this.#knowing.has(this.#diskOf(pod)))
     const holders = Math.min(plan.setting.size ?? plan.setting.pods, controller.count - controller.retired.size)
-    if (!isKnown || (this.#hasRolledBack && 2 * this.#harmed.size >= Math.min(5, holders)))
-      this.amnesiaAtMs = Math.min(this.amnesiaAtMs, pods.nowMs)
+    if (!isKnown || (this.#hasRolledBack && 2 * this.#harmed.size >= Math.min(5, holders))) this.forget()
   }
 }

@@ -1,0 +1,208 @@
+/**
+ * Calls that depend on each other, and what the law Seen says of them. Each story has a map of its own and one writer, goes on through
+ * all events, and makes each call through another process. It ends early if a call fails on which the rest depends.
+ */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { BackupKeyspace, type KeyCopy } from '../../src/api/backup/backup.ts'
+import type { KeyspaceDefinition, ReplicatedMap, Store } from '../../src/index.ts'
+import { tellCart } from './cart.ts'
+import type { Story } from './plan.ts'
+import { Teller, type Stage } from './teller.ts'
+
+const ROUNDS = 8
+
+export function tell(story: Story, stage: Stage): Promise<void> {
+  const teller = new Teller(story, stage)
+  switch (story.kind) {
+    case 'cart':
+    case 'weak cart':
+      return tellCart(teller, { hasWeak: story.kind === 'weak cart' })
+    case 'session':
+      return tellSession(teller)
+    case 'expiry':
+      return tellExpiry(teller)
+    case 'restore':
+      return tellRestore(teller)
+    case 'alter and drop':
+      return tellAlterAndDrop(teller)
+    case 'retries':
+      return tellRetries(teller)
+  }
+}
+
+/** Spreads rounds over the time that is left. */
+async function inRounds(teller: Teller, play: (round: number) => Promise<void>): Promise<void> {
+  for (let round = 0; round < ROUNDS && teller.leftMs > 0; round++) {
+    await sleep(teller.leftMs / (ROUNDS - round + 1))
+    await play(round)
+  }
+}
+
+type Drafts = ReplicatedMap<string>
+
+async function firstValueOf(drafts: Drafts, key: string): Promise<string | undefined> {
+  const watcher = drafts.watch({ key })
+  const first = await watcher.next()
+  await watcher.return(undefined)
+  return (first.value as { readonly value: string | undefined }).value
+}
+
+const SESSION_READS = Object.entries<(drafts: Drafts, key: string) => Promise<string | undefined>>({
+  values: async (drafts, key) => (await drafts.values({ prefix: key }).next()).value as string | undefined,
+  watch: firstValueOf,
+  get: (drafts, key) => drafts.get(key),
+})
+
+/** A session writes at `one`, and reads at once elsewhere. A stranger deletes another of its keys, and writes that anew in the end. */
+async function tellSession(teller: Teller): Promise<void> {
+  let token: string | undefined
+  const inSession =
+    <Value>(work: (drafts: Drafts) => Promise<Value>) =>
+    async (store: Store): Promise<Value> => {
+      const session = store.session(token)
+      const value = await work(store.map<string>('drafts', { level: 'one' }).with(session))
+      token = session.token
+      return value
+    }
+  const read = async (key: string, round: number, allowed?: ReadonlySet<string | undefined>): Promise<void> => {
+    const [name, how] = SESSION_READS[round % SESSION_READS.length] as (typeof SESSION_READS)[number]
+    const fromMs = teller.nowMs
+    const wasHealthy = teller.isHealthySince(fromMs)
+    const told = await teller.call(
+      `drafts.${name}(${key}) in a session`,
+      inSession((drafts) => how(drafts, key)),
+    )
+    if (told.isOk && allowed?.has(told.value) === false)
+      teller.report(
+        'seen/session',
+        `${name} in a session returns ${told.value}, and not its own write`,
+        teller.stage.site.hasWrongClocks && 'clock',
+      )
+    if (!told.isOk && wasHealthy && teller.isHealthySince(fromMs))
+      teller.report(
+        'seen/session-fails',
+        `${name}(${key}) in a session fails in a healthy cluster: ${told.error?.message}`,
+      )
+  }
+  await teller.call(
+    'drafts.set(shared) in a session',
+    inSession((drafts) => drafts.set('shared', 'first')),
+  )
+  await teller.call('drafts.delete(shared)', (store) => store.map('drafts').delete('shared', { level: 'all' }))
+  const inDoubt = new Set<string | undefined>()
+  await inRounds(teller, async (round) => {
+    const value = round % 4 === 3 ? undefined : `draft ${round}`
+    const write = inSession((drafts) => (value === undefined ? drafts.delete('own') : drafts.set('own', value)))
+    const told = await teller.call(`drafts.set(own, ${value}) in a session`, write)
+    if (told.isOk) await read('own', round, new Set([value, ...inDoubt]))
+    else if (told.error?.outcome !== 'none') inDoubt.add(value)
+  })
+  await teller.call('drafts.set(shared)', (store) => store.map('drafts').set('shared', 'anew'))
+  await read('shared', 2)
+}
+
+const TTL_MS = 800
+
+/** A login is there until it expires, and gone afterwards, although an update that keeps its expiry runs at that moment. */
+function tellExpiry(teller: Teller): Promise<void> {
+  const logins = (store: Store): ReplicatedMap<number> => store.map<number>('logins')
+  const report = (what: string): void => teller.report('seen/expiry', what, teller.stage.site.hasWrongClocks && 'clock')
+  return inRounds(teller, async (round) => {
+    const [key, fromMs] = [`user-${round}`, teller.nowMs]
+    if (!(await teller.call(`logins.set(${key})`, (store) => logins(store).set(key, 0, { ttlMs: TTL_MS }))).isOk) return
+    const goneAtMs = teller.nowMs + TTL_MS + 2
+    const early = await teller.call(`logins.has(${key})`, (store) => logins(store).has(key))
+    if (early.isOk && !early.value && teller.nowMs < fromMs + TTL_MS - 2) report(`${key} is gone before it expires`)
+    await sleep(Math.max(0, fromMs + TTL_MS - 60 - teller.nowMs))
+    let hasFoundNone = false
+    const hit = async (hits: number | undefined): Promise<number> => {
+      hasFoundNone ||= hits === undefined
+      await sleep(100)
+      return (hits ?? 0) + 1
+    }
+    await teller.call(`logins.update(${key}, keep)`, (store) => logins(store).update(key, hit, { ttlMs: 'keep' }))
+    await sleep(Math.max(0, goneAtMs - teller.nowMs))
+    const late = await teller.call(`logins.has(${key})`, (store) => logins(store).has(key))
+    if (late.isOk && late.value && !hasFoundNone) report(`${key} is still there after it has expired`)
+  })
+}
+
+async function backupOf(store: Store): Promise<BackupKeyspace> {
+  return new BackupKeyspace(store, (await store.registered('archive')) as KeyspaceDefinition)
+}
+
+/** A key is saved, deleted, and much later filled again by an update. A restore of everything does not hide that. */
+async function tellRestore(teller: Teller): Promise<void> {
+  const archive = (store: Store): ReplicatedMap<string> => store.map<string>('archive')
+  const copies: KeyCopy[] = []
+  const steps = Object.entries<(store: Store) => Promise<unknown>>({
+    set: (store) => archive(store).set('report', 'old'),
+    backup: async (store) => {
+      for await (const copy of (await backupOf(store)).copies('')) copies.push(copy)
+    },
+    delete: (store) => archive(store).delete('report'),
+    update: (store) => archive(store).update('report', () => 'new'),
+    restore: async (store) => {
+      const target = await backupOf(store)
+      for (const copy of copies) await target.restore(copy)
+    },
+  })
+  for (const [name, work] of steps) {
+    if (name === 'update') await sleep(teller.leftMs)
+    if (!(await teller.call(`archive: ${name}`, work)).isOk) return
+  }
+  const told = await teller.call('archive.get(report)', (store) => archive(store).get('report'))
+  if (told.isOk && told.value !== 'new')
+    teller.report(
+      'seen/restored',
+      `after a restore, get returns ${told.value} for a key that was updated since the backup`,
+      teller.stage.site.hasWrongClocks && 'clock',
+    )
+}
+
+/** A key outlasts other quorums or fewer copies, and does not outlast a drop. */
+async function tellAlterAndDrop(teller: Teller): Promise<void> {
+  const scratch = (store: Store): ReplicatedMap<string> => store.map<string>('scratch')
+  const expect = async (value: string | undefined, after: string): Promise<void> => {
+    const told = await teller.call('scratch.get(note)', (store) => scratch(store).get('note'))
+    if (told.isOk && told.value !== value)
+      teller.report('seen/redefined', `after ${after}, get returns ${told.value}, and not ${value}`)
+  }
+  if (!(await teller.call('scratch.set(note)', (store) => scratch(store).set('note', 'first'))).isOk) return
+  await sleep(teller.leftMs / 3)
+  const options = Math.random() < 0.5 ? { n: 2 } : { r: 1, w: 3 }
+  const alter = (store: Store): Promise<unknown> =>
+    store.alterKeyspace('scratch', options, { signal: AbortSignal.timeout(5_000) })
+  await teller.call(`alterKeyspace(scratch, ${JSON.stringify(options)})`, alter)
+  await expect('first', 'an alter')
+  await sleep(teller.leftMs / 2)
+  if (!(await teller.call('dropKeyspace(scratch)', (store) => store.dropKeyspace('scratch'))).isOk) return
+  await expect(undefined, 'a drop')
+  if ((await teller.call('scratch.set(note)', (store) => scratch(store).set('note', 'second'))).isOk)
+    await expect('second', 'a drop and a set')
+}
+
+/** An addition that fails is repeated as its error says, and counts once. */
+async function tellRetries(teller: Teller): Promise<void> {
+  const count = { acknowledged: 0, inDoubt: 0 }
+  await inRounds(teller, async () => {
+    let [operation, mayCount] = [undefined as string | undefined, false]
+    for (let attempt = 0; attempt < 3; attempt++, await sleep(500)) {
+      const told = await teller.call('visits.add(home)', (store) =>
+        store.map('visits', { type: 'counter' }).add('home', 1, { operation }),
+      )
+      if (told.isOk) return void count.acknowledged++
+      mayCount ||= told.error?.outcome !== 'none'
+      if (told.error === undefined || told.error.retry === 'no') break
+      if (told.error.retry === 'same-operation') operation = told.error.operation
+    }
+    if (mayCount) count.inDoubt++
+  })
+  const told = await teller.call('visits.get(home)', (store) => store.map('visits', { type: 'counter' }).get('home'))
+  const { acknowledged, inDoubt } = count
+  if (told.isOk && (told.value < acknowledged || told.value > acknowledged + inDoubt))
+    teller.report(
+      'seen/count',
+      `${acknowledged} additions were acknowledged and ${inDoubt} are in doubt, and the count is ${told.value}`,
+    )
+}
