@@ -167,8 +167,10 @@ async function countThroughRestarts(
     await sleep(300)
     await rack.stop(restarted)
     await sleep(500)
-    await start(restarted)
-    await sleep(1_500)
+    // One process reaches it sooner than the other, as their pauses between two attempts are random.
+    rack.cutLink(restarted, others[0] as string)
+    await Promise.all([start(restarted), sleep(600).then(() => rack.heal())])
+    await sleep(1_200)
     load.isOver = true
     await Promise.all(loops)
   }

@@ -9,6 +9,8 @@ export interface Setting {
   readonly hasIds?: boolean
   /** Whether tombstones are collected after eight seconds, and not after a day. */
   readonly hasShortGrace?: boolean
+  /** Whether a new pod gets the address of the last one on its volume, as under Docker Compose. */
+  readonly keepsAddresses?: boolean
   /** Whether silent members are replaced sooner, leases are shorter and redials rarer than by default. */
   readonly isTuned?: boolean
   readonly hasZones?: boolean

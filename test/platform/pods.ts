@@ -128,6 +128,11 @@ export class Pods {
     return this.#setting.isLarge === true ? 3_000 : 30_000
   }
 
+  get #keepsAddresses(): boolean {
+    const { hasIds, keepsAddresses, storage } = this.#setting
+    return hasIds === true || (keepsAddresses === true && storage === 'volume')
+  }
+
   note(pod: Pick<Pod, 'name'> | undefined, what: string): void {
     this.timeline.push(
       `${(this.nowMs / 1_000).toFixed(1).padStart(7)} s  ${(pod?.name ?? '').padEnd(7)} ${what.replaceAll(this.#folder + path.sep, '')}`,
@@ -142,7 +147,7 @@ export class Pods {
     const count = this.all.length + 1
     const name = `pod-${count}`
     const machine = this.#world.machine(this.#setting.storage === 'volume' ? `volume-${slot}` : name)
-    const address = this.#setting.hasIds === true ? hostOf(slot) : `127.7.${count >> 8}.${count & 255}`
+    const address = this.#keepsAddresses ? hostOf(slot) : `127.7.${count >> 8}.${count & 255}`
     const pod = new Pod({ name, address, machine, release, slot, createdAtMs: this.nowMs })
     machine.disk.isAudited = false
     this.#world.ports.assign(address, machine)
@@ -207,7 +212,9 @@ export class Pods {
     pod.isGone = true
     pod.goneAtMs = this.nowMs
     this.onGone(pod)
-    if (this.#setting.hasIds !== true) setTimeout(() => this.#world.ports.assign(pod.address, undefined), SANDBOX_MS)
+    const isReused = (): boolean => this.all.some(({ address, isGone }) => address === pod.address && !isGone)
+    if (this.#setting.hasIds !== true)
+      setTimeout(() => isReused() || this.#world.ports.assign(pod.address, undefined), SANDBOX_MS)
   }
 
   #kill(pod: Pod): void {

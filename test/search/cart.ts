@@ -22,8 +22,9 @@ export interface LostUpdate {
   readonly hasRival: boolean
 }
 
-/** The pause between two updates of a process: as a rule, and while a process starts. */
+/** The pause between two updates of a process: as a rule, after a weak one, and while a process starts. */
 const CALM_MS = 1_200
+const WEAK_MS = 200
 const BUSY_MS = 25
 const START_MS = 700
 const BUSY_UPDATES_MAX = 900
@@ -47,6 +48,7 @@ export function lostAmong(updates: readonly CartUpdate[], last: number | undefin
 export async function tellCart(teller: Teller, { hasWeak }: { readonly hasWeak: boolean }): Promise<void> {
   const { site, callers } = teller.stage
   const updates: CartUpdate[] = []
+  const dueAtMs = new Map<string, number>()
   const add = async (caller: Caller, isStrict: boolean): Promise<void> => {
     const update: CartUpdate = { isStrict, beganAtMs: teller.nowMs, endedAtMs: Infinity, parent: undefined }
     const number = updates.push(update) - 1
@@ -54,10 +56,12 @@ export async function tellCart(teller: Teller, { hasWeak }: { readonly hasWeak: 
     const how = isStrict ? {} : { level: 'one' }
     const told = await teller.call('', (store) => store.map<number>('carts').update('alice', change, how), caller)
     if (told.isOk) update.endedAtMs = teller.nowMs
-    else if (hasWeak && isStrict && told.error?.outcome === 'none') await add(caller, false)
+    else if (hasWeak && isStrict && told.error?.outcome === 'none') {
+      await add(caller, false)
+      dueAtMs.set(caller.name, teller.nowMs + WEAK_MS)
+    }
   }
   const open = new Map<string, Promise<unknown>>()
-  const dueAtMs = new Map<string, number>()
   for (; teller.leftMs > 0; await sleep(BUSY_MS / 2)) {
     const isStarting = site.pods.live.some((pod) => pod.isRunning && teller.nowMs - pod.readySinceMs < START_MS)
     const isBusy = isStarting && updates.length < BUSY_UPDATES_MAX && site.controller.count > 1

@@ -9,6 +9,7 @@ import {
   FLAWS,
   isAmong,
   LOADS,
+  ORDERLY,
   READS,
   SHAPES,
   STORIES,
@@ -132,9 +133,13 @@ function streamOf(dice: Dice, maps: Overlapping['maps'], events: readonly Timed[
   return [...hot, ...refills]
 }
 
+/** A run has at most one cart. An orderly run always has one, since nothing there excuses a lost update. */
 function storiesOf(dice: Dice, events: readonly Timed[]): Step[] {
-  const cart = dice.one('cart', 'weak cart')
-  const kinds = STORIES.filter((kind) => (kind === cart || !kind.endsWith('cart')) && dice.oneIn(2))
+  const isOrderly = events.every(({ kind }) => isAmong(ORDERLY, kind))
+  const cart = isOrderly ? 'cart' : dice.one('cart', 'weak cart', 'weak cart')
+  const kinds = STORIES.filter((kind) =>
+    kind.endsWith('cart') ? kind === cart && (isOrderly || dice.oneIn(2)) : dice.oneIn(2),
+  )
   return kinds.map((kind) => ({ kind, first: dice.below(9), forMs: endOf(events) + 3_000, atMs: 0 }))
 }
 
@@ -148,6 +153,7 @@ function recommendedOf(dice: Dice): Setting {
     pods,
     ...(size !== undefined && { size: 3 }),
     ...(dice.oneIn(2) && { hasShortGrace: true }),
+    ...(!dice.oneIn(3) && { keepsAddresses: true }),
     ...(pods === 4 && { ageMs: 32_000 }),
   }
 }

@@ -46,6 +46,7 @@ const DEPLOYMENTS: Tests<Setting> = {
   zones: ({ hasZones }) => hasZones,
   regions: ({ regionMs }) => regionMs,
   bandwidth: ({ bytesPerMs }) => bytesPerMs,
+  'kept addresses': ({ keepsAddresses }) => keepsAddresses,
   'late DNS': ({ dnsLagMs }) => dnsLagMs,
   client: ({ hasClient }) => hasClient,
   'default timings': ({ isTuned }) => isTuned !== true,

@@ -107,7 +107,19 @@ export interface Event {
   readonly byMs?: number
 }
 
-export const STORIES = ['cart', 'weak cart', 'session', 'expiry', 'restore', 'alter and drop', 'retries'] as const
+/** The events that a platform causes every day. Without a flaw, none of them excuses anything. */
+export const ORDERLY = ['rollout', 'scale', 'absence', 'stop'] as const
+
+export const STORIES = [
+  'cart',
+  'weak cart',
+  'flag',
+  'session',
+  'expiry',
+  'restore',
+  'alter and drop',
+  'retries',
+] as const
 
 /** Calls that depend on each other, on a map of their own. stories.ts says what each kind does. */
 export interface Story {

@@ -11,7 +11,7 @@ import { KeyLaw, type Evidence } from './kept.ts'
 import { kindsOf, type Span } from './kinds.ts'
 import { Load } from './load.ts'
 import { historyFrom, judgeLock, judgeRegister } from './one.ts'
-import { SURGES, wordsOf, type MapPlan, type Step } from './plan.ts'
+import { isAmong, ORDERLY, SURGES, wordsOf, type MapPlan, type Step } from './plan.ts'
 import { tell } from './stories.ts'
 import type { Caller, Period, Site } from './site.ts'
 import { Probes } from './probes.ts'
@@ -28,8 +28,6 @@ const MERGE_MS = 90_000
 
 /** A fleet leaves a member out after two minutes at the latest. */
 const STUCK_MS = 130_000
-
-const ORDERLY: ReadonlySet<string> = new Set(['rollout', 'scale', 'absence', 'stop'])
 
 /** What the final reads show. */
 interface Audit {
@@ -138,7 +136,7 @@ export class Run {
       const named = ['rollout', 'scale', 'all snapshots', 'no DNS', ...SURGES].includes(kind) ? undefined : pod
       site.pods.note(named, `* ${kind} ${wordsOf(details)}`)
       const period = { fromMs, toMs: Infinity }
-      if (!ORDERLY.has(kind) || step.flaw !== undefined) site.disturbances.push(period)
+      if (!isAmong(ORDERLY, kind) || step.flaw !== undefined) site.disturbances.push(period)
       await play(site, step, pod)
       period.toMs = site.pods.nowMs
       site.pods.note(named, `* end of ${kind}`)

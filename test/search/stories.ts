@@ -7,7 +7,8 @@ import { BackupKeyspace, type KeyCopy } from '../../src/api/backup/backup.ts'
 import type { KeyspaceDefinition, ReplicatedMap, Store } from '../../src/index.ts'
 import { tellCart } from './cart.ts'
 import type { Story } from './plan.ts'
-import { Teller, type Stage } from './teller.ts'
+import type { Caller } from './site.ts'
+import { Teller, type Stage, type Told } from './teller.ts'
 
 const ROUNDS = 8
 
@@ -17,6 +18,8 @@ export function tell(story: Story, stage: Stage): Promise<void> {
     case 'cart':
     case 'weak cart':
       return tellCart(teller, { hasWeak: story.kind === 'weak cart' })
+    case 'flag':
+      return tellFlag(teller)
     case 'session':
       return tellSession(teller)
     case 'expiry':
@@ -36,6 +39,29 @@ async function inRounds(teller: Teller, play: (round: number) => Promise<void>):
     await sleep(teller.leftMs / (ROUNDS - round + 1))
     await play(round)
   }
+}
+
+/** A map with `r: 1, w: 3` gets rising numbers, and every process reads each that was acknowledged. */
+async function tellFlag(teller: Teller): Promise<void> {
+  const flags = (store: Store): ReplicatedMap<number> => store.map<number>('flags', { r: 1, w: 3 })
+  let number = 0
+  const write = (by: Caller): Promise<Told<unknown>> =>
+    teller.call(`flags.set(sale, ${++number})`, (store) => flags(store).set('sale', number, { timeoutMs: 500 }), by)
+  const read = async (by: Caller): Promise<void> => {
+    const told = await teller.call('flags.get(sale)', (store) => flags(store).get('sale', { timeoutMs: 500 }), by)
+    if (told.isOk && (told.value ?? 0) < number)
+      teller.report(
+        'seen/stale',
+        `get at r: 1, w: 3 returns ${told.value} in ${by.name}, after ${number} was acknowledged`,
+        teller.stage.site.hasWrongClocks && 'clock',
+      )
+  }
+  const play = async (): Promise<void> => {
+    for (const writer of teller.stage.callers())
+      if ((await write(writer)).isOk) return void (await Promise.all(teller.stage.callers().map(read)))
+  }
+  await play()
+  await inRounds(teller, play)
 }
 
 type Drafts = ReplicatedMap<string>
