@@ -203,6 +203,7 @@ function settingOf(dice: Dice): Setting {
     pods,
     ...(hasIds ? { hasIds } : dice.oneIn(4) && { size: Math.min(pods, dice.one(1, 2, 3, 3, 3, 5)) }),
     ...(dice.oneIn(3) && { hasZones: true, ...(dice.oneIn(2) && { regionMs: dice.one(10, 40, 120) }) }),
+    ...(dice.oneIn(2) && { detourMs: dice.one(10, 25) }),
     ...(dice.oneIn(8) && { bytesPerMs: dice.one(200, 2_000) }),
     ...(dice.oneIn(4) && { isUnprobed: true }),
     ...(!hasIds && dice.oneIn(4) && { dnsLagMs: dice.one(500, 2_000, 5_000) }),

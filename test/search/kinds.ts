@@ -45,6 +45,7 @@ const DEPLOYMENTS: Tests<Setting> = {
   memory: ({ storage }) => storage === 'memory',
   zones: ({ hasZones }) => hasZones,
   regions: ({ regionMs }) => regionMs,
+  detour: ({ detourMs }) => detourMs,
   bandwidth: ({ bytesPerMs }) => bytesPerMs,
   'kept addresses': ({ keepsAddresses }) => keepsAddresses,
   'late DNS': ({ dnsLagMs }) => dnsLagMs,

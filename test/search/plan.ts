@@ -5,6 +5,8 @@ import type { Plan as PlatformPlan, Setting as PlatformSetting } from '../platfo
 export interface Setting extends PlatformSetting {
   /** The one-way delay between zones. Without it, all machines are in one rack. */
   readonly regionMs?: number
+  /** The one-way delay between the first two pods. A write quorum then completes well before the last replica has the write. */
+  readonly detourMs?: number
   readonly bytesPerMs?: number
   /** The time for which the cluster has run before the first step. */
   readonly ageMs?: number

@@ -48,6 +48,9 @@ export class Run {
   readonly #sawThree = new WeakSet<Node>()
   readonly #probes: Probes
 
+  /** Whether there was a moment without a running process that holds keys. */
+  #wasDeserted = false
+
   constructor(site: Site) {
     this.#site = site
     this.calls = new Calls(site)
@@ -150,10 +153,11 @@ export class Run {
     return [...new Set(writes.map(({ key }) => key))]
   }
 
-  /** A process reads the oldest keys as soon as it is ready, which shows an empty cluster beside surviving data. */
+  /** A process reads as soon as it is ready: the oldest keys, which show an empty cluster, and the hot ones, which it has missed. */
   #watch(): void {
     const site = this.#site
     site.noteBlindness()
+    this.#wasDeserted ||= this.#holders.every(({ deleted }) => deleted !== undefined)
     if (site.hasAmnesia && this.#isAtRest()) site.rests()
     this.calls.served.watch()
     this.#probes.tick(this.#callers)
@@ -165,7 +169,7 @@ export class Run {
       for (const map of Object.keys(site.plan.maps))
         void this.calls.make(
           callerOf(pod),
-          { kind: 'get', by: 0, map, keys: this.#keysOf(map).slice(0, 1) },
+          { kind: 'get', by: 0, map, keys: this.#keysOf(map).filter((key, at) => at === 0 || key.includes('hot')) },
           { isNoted: false },
         )
     }
@@ -298,11 +302,22 @@ export class Run {
     return true
   }
 
+  /** Whether each process that has stopped could hand its keys to another. A fleet of a fixed size has no smaller shape. */
+  get #managesAlone(): boolean {
+    const { plan, disturbances, hasBlindCluster } = this.#site
+    const { hasIds, size } = plan.setting
+    const isPinned =
+      hasIds === true || size !== undefined || Object.values(plan.maps).some(({ write }) => write?.includes(' '))
+    return disturbances.length === 0 && !hasBlindCluster && !this.#wasDeserted && !isPinned
+  }
+
   /** Does what an operator would, for as long as a write is missing or a key cannot be read. */
   async #attend(): Promise<Audit> {
     const site = this.#site
     const isShort = ({ missing, unread }: Audit): boolean => !site.hasBlindCluster && missing.length + unread.length > 0
     let audit = await this.#settle()
+    if (this.#managesAlone && (audit.missing.length > 0 || audit.unread.some((map) => !this.#mayStayUnread(map))))
+      site.report({ kind: 'recovers/operator', what: 'after orderly stops and starts, reads fail or miss writes' })
     if ((isShort(audit) || audit.returned !== undefined) && this.#bringVolumesBack()) audit = await this.#settle()
     const { returned } = audit
     if (isShort(audit) && (await this.#merge())) audit = await this.#settle()

@@ -88,6 +88,7 @@ export class Site {
     this.ledger = new Ledger(pods)
     this.client = { machine: world.machine('client'), slot: 0 }
     this.linkFaults.add((from, to) => (zoneOf(from.slot) === zoneOf(to.slot) ? 0 : (plan.setting.regionMs ?? 0)))
+    this.linkFaults.add((from, to) => (from.slot + to.slot === 1 ? (plan.setting.detourMs ?? 0) : 0))
     pods.onCreated = (pod) => {
       for (const flaw of this.flaws) flaw(pod)
       this.rewire()

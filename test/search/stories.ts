@@ -4,7 +4,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { BackupKeyspace, type KeyCopy } from '../../src/api/backup/backup.ts'
-import type { KeyspaceDefinition, ReplicatedMap, Store } from '../../src/index.ts'
+import type { KeyspaceDefinition, MapOptions, ReplicatedMap, Store } from '../../src/index.ts'
 import { tellCart } from './cart.ts'
 import type { Story } from './plan.ts'
 import type { Caller } from './site.ts'
@@ -12,14 +12,14 @@ import { Teller, type Stage, type Told } from './teller.ts'
 
 const ROUNDS = 8
 
-export function tell(story: Story, stage: Stage): Promise<void> {
+export function tell(story: Story, stage: Stage): Promise<unknown> {
   const teller = new Teller(story, stage)
   switch (story.kind) {
     case 'cart':
     case 'weak cart':
       return tellCart(teller, { hasWeak: story.kind === 'weak cart' })
     case 'flag':
-      return tellFlag(teller)
+      return Promise.all([tellFlag(teller, 'flags', {}), tellFlag(teller, 'r1w3', { r: 1, w: 3 })])
     case 'session':
       return tellSession(teller)
     case 'expiry':
@@ -41,18 +41,18 @@ async function inRounds(teller: Teller, play: (round: number) => Promise<void>):
   }
 }
 
-/** A map with `r: 1, w: 3` gets rising numbers, and every process reads each that was acknowledged. */
-async function tellFlag(teller: Teller): Promise<void> {
-  const flags = (store: Store): ReplicatedMap<number> => store.map<number>('flags', { r: 1, w: 3 })
+/** A flag gets rising numbers, and every process reads each as soon as it is acknowledged. */
+async function tellFlag(teller: Teller, name: string, options: MapOptions<number>): Promise<void> {
+  const flags = (store: Store): ReplicatedMap<number> => store.map(name, options)
   let number = 0
   const write = (by: Caller): Promise<Told<unknown>> =>
-    teller.call(`flags.set(sale, ${++number})`, (store) => flags(store).set('sale', number, { timeoutMs: 500 }), by)
+    teller.call(`${name}.set(sale, ${++number})`, (store) => flags(store).set('sale', number, { timeoutMs: 500 }), by)
   const read = async (by: Caller): Promise<void> => {
-    const told = await teller.call('flags.get(sale)', (store) => flags(store).get('sale', { timeoutMs: 500 }), by)
+    const told = await teller.call(`${name}.get(sale)`, (store) => flags(store).get('sale', { timeoutMs: 500 }), by)
     if (told.isOk && (told.value ?? 0) < number)
       teller.report(
         'seen/stale',
-        `get at r: 1, w: 3 returns ${told.value} in ${by.name}, after ${number} was acknowledged`,
+        `${name}.get(sale) returns ${told.value} in ${by.name}, after ${number} was acknowledged`,
         teller.stage.site.hasWrongClocks && 'clock',
       )
   }
