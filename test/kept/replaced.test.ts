@@ -62,6 +62,23 @@ test.for([0, 500, 5_000])(
     }),
 )
 
+test('a pod has seen the others stop, is paused and replaced, and is told to stop as it wakes: the fleet gets its writes', () =>
+  inRack({}, async (rack) => {
+    await settledFleet(rack, 'abc')
+    await rack.node('c').map('carts').set('other', 1)
+    rack.crash('ab')
+    await sleep(3_000)
+    await rack.node('c').map('carts').setMany(ENTRIES, { level: 'one' })
+    rack.machine('c').pause()
+    await rack.fleet('ab')
+    await rack.fleet('d')
+    await sleep(15_000)
+    const stopped = rack.stop('c')
+    rack.machine('c').resume()
+    expect((await stopped).error).toBeUndefined()
+    expect(await keysIn(rack.node('a'), 'carts')).toEqual(KEYS)
+  }))
+
 test.for([22_000, 24_000, 60_000])(
   'a replaced pod is told to stop %i ms before the network heals: it says so if writes stay behind',
   (beforeMs) =>

@@ -346,12 +346,13 @@ export class NodeHost {
     const withinMs = givenMs ?? DRAIN_MS + draining
     const leaveMs = othersWithinMs || (givenMs ?? DRAIN_MS + leaving)
     const endsAtMs = performance.now() + leaveMs + withinMs
-    if (this.#isCutOff || this.#hasUnoffered) await this.#offerEarlierData(leaveMs)
+    const waitedMs = this.#isCutOff(0) || this.#hasUnoffered ? await this.#offerEarlierData(leaveMs) : 0
 
     this.#enter('leaving')
     const plan = {
       isFleet: this.mode.kind === 'fleet',
       heartbeatMs: wiring.limits.heartbeatMs,
+      waitedMs,
       withinMs: endsAtMs - withinMs - performance.now(),
       overtimeMs: withinMs / 2,
       roundTripMs: wiring.changes.farthestMs,
@@ -368,9 +369,9 @@ export class NodeHost {
     return { ...left, ...(error && { error }) }
   }
 
-  get #isCutOff(): boolean {
+  #isCutOff(waitedMs: number): boolean {
     const view = this.fleet === undefined || this.isClosing ? undefined : viewOf(this.wiring)
-    return view !== undefined && isCutOff(view)
+    return view !== undefined && isCutOff(view, { waitedMs, heartbeatMs: this.wiring.limits.heartbeatMs })
   }
 
   /** True while the data of a replica that the members have refused may have the only copy of a write. */
@@ -381,11 +382,14 @@ export class NodeHost {
   /**
    * A process that was removed has to join again before it can offer its writes, which lie on a disk that may end with it. It cannot do
    * that once it leaves, so a process that is cut off first waits to learn whether it is still a member. Leaving needs the voters anyway.
+   * Returns the time for which it has waited for them.
    */
-  async #offerEarlierData(withinMs: number): Promise<void> {
-    const endsAtMs = performance.now() + withinMs
-    await until(() => !this.#isCutOff || this.fleet?.isRefused === true, { withinMs })
-    await until(() => !this.#hasUnoffered, { withinMs: (endsAtMs - performance.now()) / 2 })
+  async #offerEarlierData(withinMs: number): Promise<number> {
+    const beganAtMs = performance.now()
+    await until(() => !this.#isCutOff(performance.now() - beganAtMs) || this.fleet?.isRefused === true, { withinMs })
+    const waitedMs = performance.now() - beganAtMs
+    await until(() => !this.#hasUnoffered, { withinMs: (withinMs - waitedMs) / 2 })
+    return waitedMs
   }
 
   #leave(plan: DeparturePlan): Promise<Departed | undefined> {

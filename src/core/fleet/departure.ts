@@ -13,6 +13,8 @@ import { USUAL_COPIES } from '../model/options/quorum-options.ts'
 export interface DeparturePlan {
   readonly isFleet: boolean
   readonly heartbeatMs: number
+  /** The time for which it has already waited for the voters (`isCutOff`). */
+  readonly waitedMs?: number
   /** The time limit. */
   readonly withinMs: number
   /** A handover that the others need may take so much longer, as long as its steps follow each other closely. */
@@ -59,6 +61,8 @@ interface Facts {
   readonly stall: string | undefined
 }
 
+type Waited = Pick<DeparturePlan, 'waitedMs' | 'heartbeatMs'>
+
 export class Departure {
   /** True while the process has the time to see whether the others stop too. */
   lingers = true
@@ -75,7 +79,8 @@ export class Departure {
 
   constructor(plan: DeparturePlan, nowMs: number) {
     this.#plan = plan
-    this.#beganAtMs = this.#servingSinceMs = this.#majorityAtMs = nowMs
+    this.#beganAtMs = this.#servingSinceMs = nowMs
+    this.#majorityAtMs = nowMs - (plan.waitedMs ?? 0)
   }
 
   next(view: ReplicaView, nowMs: number): Departed | undefined {
@@ -144,9 +149,12 @@ function mayHaveMajority({ layout, reached, stopped }: ReplicaView): boolean {
   return hasMajority({ layout, reached: reached | ~stopped })
 }
 
-/** Whether the voters may be going on without this process. It cannot tell then whether it is still a member. */
-export function isCutOff(view: ReplicaView): boolean {
-  return view.index >= 0 && !hasMajority(view) && mayHaveMajority(view)
+/**
+ * Whether the voters may be going on without this process. It cannot tell then whether it is still a member. Goodbyes and refused
+ * connections can be old, as after a pause, so they count only once they have outlasted new attempts to connect.
+ */
+export function isCutOff(view: ReplicaView, { waitedMs = 0, heartbeatMs }: Waited): boolean {
+  return view.index >= 0 && !hasMajority(view) && (waitedMs < STEADY_BEATS * heartbeatMs || mayHaveMajority(view))
 }
 
 function awaitsReceipts(facts: Facts): boolean {
