@@ -116,3 +116,22 @@ test.for(['new', 'changed'])(
       expect(await draftsOf(rack, 'a', token).get(key)).toBe('second')
     }),
 )
+
+test('a disk with the last write is lost, and another key is collected: an lww map does not return the older value', () =>
+  inRack(SHORT_GRACE, async (rack) => {
+    await rack.named('abc')
+    const draftsAt = (name: string): Drafts => rack.node(name).map('drafts', { conflicts: 'lww', level: 'one' })
+    await draftsAt('c').set('alice', 'first', { level: 'all' })
+    rack.cutOff('c')
+    await sleep(3_000)
+    const session = rack.node('c').session()
+    await draftsAt('c').with(session).set('alice', 'second')
+    rack.crash('c')
+    rack.delete('c')
+    rack.heal()
+    await rack.named('c', 'abc')
+    await draftsAt('a').delete('bob')
+    await sleep(40_000)
+    const read = draftsAt('a').with(rack.node('a').session(session.token)).get('alice')
+    await expect(read).rejects.toMatchObject({ code: 'QUORATE_TIMEOUT' })
+  }))
