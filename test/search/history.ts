@@ -12,6 +12,8 @@ export const EXCEPTIONS = {
   blind:
     'A process without data, to which DNS shows no process with data, starts a cluster with a history of its own. No write may be erased.',
   concurrent: 'A crash or a partition lets two strict updates read the same value.',
+  missed:
+    'An update ranks below a delete that it has missed, which takes a level that is not strict in one of the two.',
   harmed: 'The run destroyed or rolled back a disk, and no ledger follows the keys of a story.',
   lww: 'With wrong clocks, an earlier write of a last-writer-wins map can have the higher timestamp.',
   merged: 'An operator who merges what the store could not decide accepts that deleted keys return.',

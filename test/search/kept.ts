@@ -87,9 +87,19 @@ export class KeyLaw {
         write.value !== null &&
         this.#binds(write, read) &&
         !this.#successorsOf(write, endedAtMs).some(mayHaveRemoved) &&
-        !this.#isShaken(write, endedAtMs),
+        !this.#isShaken(write, endedAtMs) &&
+        !this.#mayRankBelowDelete(write),
     )
     return missed && { kind: 'seen/absent', what: `the strict ${textOf(read)} finds nothing after ${textOf(missed)}` }
+  }
+
+  /** An update ranks directly above what it has read, and so below an earlier delete that it has missed. */
+  #mayRankBelowDelete(write: Operation): boolean {
+    const isSure = strengthOf(this.#map, write).reads && write.isUnsure !== true
+    const mayBeMissed = (other: Operation): boolean =>
+      other.value === null && other.beganAtMs < write.beganAtMs && !(isSure && strengthOf(this.#map, other).writes)
+    const ranksByRead = write.kind === 'update' && this.#map.conflicts !== 'lww'
+    return this.#applies('missed', ranksByRead && this.#writes.some(mayBeMissed))
   }
 
   /** Additions to a typed key replace nothing. */

@@ -67,6 +67,13 @@ test.for<[string, Operation[], Partial<Fate>, number, string?]>([
   ['a delete in doubt', [SET, { ...DELETE, ...IN_DOUBT }], {}, 0],
   ['a refused delete', [SET, { ...DELETE, outcome: 'none' }], {}, 1, 'seen/absent'],
   ['a write that follows a delete', [DELETE, call(30, { value: 'y' })], {}, 1, 'seen/absent'],
+  ['an update that follows a delete', [DELETE, call(30, { kind: 'update', value: 'y' })], {}, 1, 'seen/absent'],
+  [
+    'an update that follows a weak delete',
+    [{ ...DELETE, level: 'one' }, call(30, { kind: 'update', value: 'y' })],
+    {},
+    1,
+  ],
   ['two concurrent writes', [SET, { ...SET, value: 'y' }], {}, 2, 'seen/absent'],
 ])('kept: an empty key after %s', ([, writes, harm, missing, kind]) => {
   const law = lawOf(writes, harm)
