@@ -11,6 +11,8 @@ export interface Evidence {
   readonly plan: Pick<Overlapping, 'maps'>
   readonly fates: ReadonlyMap<Operation, Fate>
   readonly hasWrongClocks: boolean
+  /** When the operator began to merge what the store could not decide. */
+  readonly mergedAtMs?: number | undefined
   /** The judge adds those that it needs. Without this, it applies none. */
   readonly exceptions: Set<Exception> | undefined
 }
@@ -113,13 +115,19 @@ export class KeyLaw {
           // The disks show a write only until another takes its place.
           ![other, ...this.#successorsOf(other, read.endedAtMs)].some((one) => this.#isShaken(one, read.endedAtMs)),
       )
-      if (replacer !== undefined)
+      if (replacer !== undefined && !this.#mayBeMergedBack(write, read))
         return {
           kind: 'seen/stale',
           what: `the strict ${textOf(read)} returns ${write.value}, which ${textOf(replacer)} had replaced`,
         }
     }
     return undefined
+  }
+
+  #mayBeMergedBack(write: Operation, { endedAtMs }: Operation): boolean {
+    const { mergedAtMs = Infinity } = this.#evidence
+    const wasDeleted = this.#successorsOf(write, mergedAtMs).some(({ value }) => value === null)
+    return this.#applies('merged', mergedAtMs <= endedAtMs && wasDeleted)
   }
 
   /** The acknowledged writes that are not there in the end, though nothing that is there can have replaced them. */

@@ -50,6 +50,7 @@ export class Run {
 
   /** Whether there was a moment without a running process that holds keys. */
   #wasDeserted = false
+  #mergedAtMs: number | undefined
 
   constructor(site: Site) {
     this.#site = site
@@ -101,7 +102,7 @@ export class Run {
 
   get #evidence(): Evidence {
     const { plan, ledger, hasWrongClocks, exceptions } = this.#site
-    return { plan, fates: ledger.fates, hasWrongClocks, exceptions }
+    return { plan, fates: ledger.fates, hasWrongClocks, exceptions, mergedAtMs: this.#mergedAtMs }
   }
 
   async #until(holds: () => boolean, withinMs: number): Promise<boolean> {
@@ -271,6 +272,7 @@ export class Run {
     const warns = ({ machine, node }: Pod): boolean => machine.run(() => node?.health().warnings.length) !== 0
     const pod = this.#open.find((one) => places.some((place) => place.pod === one) && warns(one))
     if (pod === undefined) return false
+    this.#mergedAtMs ??= pods.nowMs
     const merged = pod.machine.run(async () => pod.node?.mergeSetAside({ timeoutMs: MERGE_MS }))
     const result = await Promise.race([merged.then(JSON.stringify, String), sleep(MERGE_MS + CALL_MS, 'no end')])
     pods.note(pod, `* mergeSetAside() -> ${result}`)
