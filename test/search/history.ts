@@ -17,6 +17,7 @@ export const EXCEPTIONS = {
   harmed: 'The run destroyed or rolled back a disk, and no ledger follows the keys of a story.',
   lww: 'With wrong clocks, an earlier write of a last-writer-wins map can have the higher timestamp.',
   merged: 'An operator who merges what the store could not decide accepts that deleted keys return.',
+  untold: 'The replicas that a drop lists as waiting still serve the old data among themselves.',
   unavailable:
     'No process with keys opens, or no recovery in place can give the map its quorums back. The write still has to be on a disk.',
   unopened: 'A process needs a majority of the voters for its first call on a map.',

@@ -202,7 +202,9 @@ async function tellAlterAndDrop(teller: Teller): Promise<void> {
   await teller.call(`alterKeyspace(scratch, ${JSON.stringify(options)})`, alter)
   await expect('first', 'an alter')
   await sleep(teller.leftMs / 2)
-  if (!(await teller.call('dropKeyspace(scratch)', (store) => store.dropKeyspace('scratch'))).isOk) return
+  const dropped = await teller.call('dropKeyspace(scratch)', (store) => store.dropKeyspace('scratch'))
+  if (!dropped.isOk) return
+  if (dropped.value.waiting.length > 0) return teller.stage.site.excuse('untold')
   await expect(undefined, 'a drop')
   if ((await teller.call('scratch.set(note)', (store) => scratch(store).set('note', 'second'))).isOk)
     await expect('second', 'a drop and a set')
