@@ -236,10 +236,19 @@ export class Run {
     })
     const returned = reads.map((read) => new KeyLaw(this.#evidence, read).returned(read)).find(Boolean)
     return {
-      missing: missing.filter(({ endedAtMs }) => endedAtMs < beganAtMs),
+      missing: missing.filter((write) => write.endedAtMs < beganAtMs && !this.#isOutvotedForGood(write)),
       returned,
       unread: maps.filter((map) => reads.filter((read) => read.map === map).length < this.#keysOf(map).length),
     }
+  }
+
+  /** A quorum of acceptors that were put back to before a write chooses a later state, which replaces the write everywhere. */
+  #isOutvotedForGood(write: Operation): boolean {
+    const { plan, ledger, amnesias, exceptions } = this.#site
+    const isRolledBack = plan.maps[write.map]?.mode === 'cp' && ledger.fates.get(write)?.isRolledBack === true
+    const isOutvoted = isRolledBack && amnesias.some(({ fromMs }) => fromMs >= write.endedAtMs)
+    if (isOutvoted) exceptions.add('amnesia')
+    return isOutvoted
   }
 
   /** Waits for rest, and then for the writes that are still on their way. */
