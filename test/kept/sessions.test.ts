@@ -1,7 +1,9 @@
 /** Every read through a session shows the session's writes or fails, and in a healthy cluster it does not fail. */
 import { setTimeout as sleep } from 'node:timers/promises'
+import { unpack } from 'msgpackr'
 import { expect, test } from 'vitest'
-import type { MapOptions, ReplicatedMap } from '../../src/index.ts'
+import { parseContextToken } from '../../src/api/keyspaces/context-token.ts'
+import type { MapOptions, QuorateError, ReplicatedMap } from '../../src/index.ts'
 import { listOf } from '../api/clusters.ts'
 import { inRack, settledFleet, type Rack } from './rack.ts'
 
@@ -134,4 +136,96 @@ test('a disk with the last write is lost, and another key is collected: an lww m
     await sleep(40_000)
     const read = draftsAt('a').with(rack.node('a').session(session.token)).get('alice')
     await expect(read).rejects.toMatchObject({ code: 'QUORATE_TIMEOUT' })
+  }))
+
+const KINDS: readonly MapOptions<string>[] = [{}, { conflicts: 'lww' }]
+
+/** Deletes a key, and waits until its tombstone is collected. */
+async function collect(rack: Rack, key: string): Promise<void> {
+  const before = rack.node('a').status().reaping.erased
+  await rack.node('a').map('drafts').delete(key)
+  await sleep(40_000)
+  expect(rack.node('a').status().reaping.erased).toBeGreaterThan(before)
+}
+
+/** How a read by name, a scan and an update end. */
+function answersOf(drafts: Drafts, key: string): Promise<unknown[]> {
+  const reads = [drafts.get(key), listOf(drafts.keys()), drafts.update(key, (draft) => `${draft}.`)]
+  return Promise.all(reads.map((read) => read.catch((error: QuorateError) => error.code)))
+}
+
+const TIMEOUTS = Array.from({ length: 3 }, () => 'QUORATE_TIMEOUT')
+
+test.for(KINDS)(
+  'in a map with %j, other keys are collected while a write lies on a replaced pod: reads fail',
+  (options) =>
+    inRack(SHORT_GRACE, async (rack) => {
+      await settledFleet(rack, 'abc')
+      await rack.node('c').map('drafts', options).set('earlier', 'first', { level: 'all' })
+      await collect(rack, 'earlier')
+      rack.cutOff('c')
+      await sleep(3_000)
+      const token = await inSession(rack, 'c', (drafts) => drafts.set('mine', 'first'))
+      await rack.fleet('d')
+      await sleep(20_000)
+      expect(await answersOf(draftsOf(rack, 'a', token), 'mine')).toEqual(TIMEOUTS)
+      await collect(rack, 'later')
+      expect(await answersOf(draftsOf(rack, 'a', token), 'mine')).toEqual(TIMEOUTS)
+    }),
+)
+
+test.for(KINDS)(
+  'in a map with %j, the disk with a new key is lost: reads fail until the session sets it again',
+  (options) =>
+    inRack(SHORT_GRACE, async (rack) => {
+      await rack.named('abc')
+      await rack.node('c').map('drafts', options).set('other', 'first', { level: 'all' })
+      rack.cutOff('c')
+      await sleep(3_000)
+      const token = await inSession(rack, 'c', (drafts) => drafts.set('mine', 'first'))
+      rack.crash('c')
+      rack.delete('c')
+      rack.heal()
+      await rack.named('c', 'abc')
+      await collect(rack, 'other')
+      const drafts = draftsOf(rack, 'a', token)
+      expect(await answersOf(drafts, 'mine')).toEqual(TIMEOUTS)
+      await drafts.set('mine', 'second')
+      expect(await drafts.get('mine')).toBe('second')
+      await collect(rack, 'mine')
+      expect(await drafts.get('mine')).toBeUndefined()
+    }),
+)
+
+test.for<[string, 'one' | 'quorum', (rack: Rack) => Promise<unknown>]>([
+  ['a deploy', 'one', (rack) => rack.fleet('d').then(() => rack.stop('c'))],
+  ['a stop and a late successor', 'one', (rack) => rack.stop('c').then(() => rack.fleet('d'))],
+  ['a crash', 'quorum', (rack) => Promise.resolve(rack.crash('c')).then(() => rack.fleet('d'))],
+])('%s takes no write at %s, so its key is read as absent once it is collected', ([, level, replace]) =>
+  inRack(SHORT_GRACE, async (rack) => {
+    await settledFleet(rack, 'abc')
+    await rack.node('c').map('drafts').set('other', 'first')
+    const token = await inSession(rack, 'c', async (drafts) => {
+      await drafts.set('mine', 'first', { level })
+      await drafts.get('mine')
+    })
+    await replace(rack)
+    await sleep(60_000)
+    await collect(rack, 'mine')
+    expect(await draftsOf(rack, 'a', token).get('mine')).toBeUndefined()
+  }),
+)
+
+test('a token with exposed keys has the form that 0.5.0 reads: an id, and pairs of a name and its context', () =>
+  inRack({}, async (rack) => {
+    await rack.named('a')
+    const token = await inSession(rack, 'a', (drafts) => drafts.set('mine', 'first'))
+    const [id, pairs, ...rest] = unpack(Buffer.from(token, 'base64url')) as [string, [string, string][]]
+    const keyspaces = pairs.map(([name, context]) => {
+      const [keyspace = '', key = ''] = name.split('/')
+      parseContextToken(context, { keyspace, key })
+      return keyspace
+    })
+    expect([id.length, keyspaces, rest]).toEqual([8, ['drafts', ''], []])
+    expect(rack.node('a').session(token).token).toBe(token)
   }))

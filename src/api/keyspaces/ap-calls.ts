@@ -7,7 +7,6 @@
 import type { GetResult } from '../../core/ap/get.ts'
 import type { PutResult } from '../../core/ap/put.ts'
 import type { CausalContext } from '../../core/model/records/causal-context.ts'
-import { contextOf } from '../../core/model/records/merge.ts'
 import type { Repair } from '../../core/model/options/options.ts'
 import type { Level } from '../../core/model/quorum/level.ts'
 import type { GetCall, PutCall } from '../../core/requests/coordinator-calls.ts'
@@ -19,7 +18,7 @@ import { Finisher } from '../calls/tickets.ts'
 import { decodeValue } from '../values/value-codec.ts'
 
 /** Without the fields that come from the session. */
-type AskedGet = Omit<GetCall, 'kind' | 'tag' | 'atLeast' | 'viaCoordinatingReplica'>
+type AskedGet = Omit<GetCall, 'kind' | 'tag' | 'atLeast' | 'exposedIn' | 'viaCoordinatingReplica'>
 interface Reader<V> {
   readonly session: Session | undefined
   readonly resolve: ((siblings: V[]) => V) | undefined
@@ -47,6 +46,7 @@ export class ApGet<V, Out> extends Finisher<Out> implements GetCall {
   readonly repair: Repair | undefined
   readonly maxStaleMs: number | undefined
   readonly atLeast: CausalContext | undefined
+  readonly exposedIn: number | undefined
   readonly #session: Session | undefined
   readonly #resolve: ((siblings: V[]) => V) | undefined
   readonly #reading: Reading<V, Out>
@@ -60,13 +60,14 @@ export class ApGet<V, Out> extends Finisher<Out> implements GetCall {
     this.repair = asked.repair
     this.maxStaleMs = asked.maxStaleMs
     this.atLeast = session?.seen(asked.keyspace.name, asked.key)
+    this.exposedIn = session?.exposedIn(asked.keyspace.name, asked.key)
     this.#session = session
     this.#resolve = resolve
     this.#reading = reading
   }
 
   override finish(result: GetResult): Out {
-    this.#session?.saw(this.keyspace.name, this.key, { context: contextOf(result.record), required: this.atLeast })
+    this.#session?.read(this.keyspace.name, this.key, result, this.atLeast)
     return this.#reading(result, this)
   }
 
@@ -128,7 +129,7 @@ export class ApPut extends Finisher<Put> implements PutCall {
 
   override finish(result: PutResult): Put {
     const place = { keyspace: this.keyspace.name, key: this.key }
-    this.#session?.see(place.keyspace, place.key, result.context)
+    this.#session?.see(place.keyspace, place.key, result.context, result.receipt)
     return new Put(result, place)
   }
 }

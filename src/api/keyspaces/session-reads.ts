@@ -37,12 +37,13 @@ export class SessionReads {
     const { session, gate, keyspace, level, timeoutMs, signal } = this.#config
     const atLeast = session.seen(keyspace.name, key)
     if (atLeast === undefined) return undefined
-    const call = { kind: 'get', tag: new PassThrough<GetResult>(), keyspace, key, level, timeoutMs, atLeast } as const
-    const later = covers(contextOf(record), atLeast) ? undefined : await start(gate, call, signal)
-    session.saw(keyspace.name, key, {
-      context: contextOf(later === undefined ? record : later.record),
-      required: atLeast,
-    })
+    if (covers(contextOf(record), atLeast)) {
+      session.see(keyspace.name, key, contextOf(record))
+      return undefined
+    }
+    const [tag, exposedIn] = [new PassThrough<GetResult>(), session.exposedIn(keyspace.name, key)]
+    const later = await start(gate, { kind: 'get', tag, keyspace, key, level, timeoutMs, atLeast, exposedIn }, signal)
+    session.read(keyspace.name, key, later, atLeast)
     return later
   }
 

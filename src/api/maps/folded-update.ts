@@ -122,7 +122,7 @@ export class FoldedUpdate<V, Plan extends UpdatePlan> extends QueuedCall<Updated
       }
       for (const { call, result } of results) {
         const { keyspace, key, session: own } = call.#plan
-        own?.see((keyspace as Keyspace).name, key, write.context)
+        own?.see((keyspace as Keyspace).name, key, write.context, write.receipt)
         if ('error' in result) call.reject(result.error)
         else call.#succeed({ value: result.value, read: basis.receipt, write: write.receipt }, this)
       }

@@ -126,6 +126,7 @@ export class GetBatch extends Batch<PendingGet> {
       repair: repairOf(call, route),
       preferred: 0,
       atLeast: call.atLeast,
+      exposedIn: call.exposedIn,
       asksBeside: call.viaCoordinatingReplica,
       times: timesOf(pending),
     })

@@ -130,6 +130,7 @@ function recordIncarnation(
   if (replacementNumber < (member.succession ?? 0)) return refused(`${id} has another process`)
   return {
     ...layout,
+    ...(layout.now.holders.includes(index) && { lossIn: layout.number + 1 }),
     members: layout.members.with(index, {
       ...member,
       incarnation,
@@ -176,6 +177,7 @@ function forceRecovery(layout: ClusterLayout, lost: readonly string[], facts: Re
     next,
     jointSince: number + 1,
     isForced: true,
+    lossIn: number,
   } as const
   return { ...forced, ...(fleet && { fleet }) }
 }

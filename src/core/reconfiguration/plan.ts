@@ -130,7 +130,8 @@ function advance(layout: ClusterLayout, next: Roles, { definitions, reached, rep
   const { copies = {}, isForced: _, ...rest } = withoutMove(layout)
   // A forced move ignores the requested copies, and any move those that were requested after its seal.
   const isPending = Object.entries(copies).some(([keyspace, n]) => next.copies[keyspace] !== n)
-  return { ...rest, ...(isPending && { copies }), now: next }
+  const isLoss = layout.now.holders.some((member) => !isIn(reached, member) && layout.members[member]?.sync !== 'done')
+  return { ...rest, ...(isPending && { copies }), ...(isLoss && { lossIn: layout.number + 1 }), now: next }
 }
 
 function withoutMove(layout: ClusterLayout): ClusterLayout {

@@ -225,7 +225,8 @@ export class BoundedReads {
 
   /** A session may have seen what no quorum has. Other callers do not wait for that, but must not fall behind it. */
   #readForSession({ call, atMs, deadlineMs }: Waiter, nowMs: number): void {
-    const read = { ...strictReadOf(call, deadlineMs - nowMs), atLeast: (call as GetCall).atLeast }
+    const { atLeast, exposedIn } = call as GetCall
+    const read = { ...strictReadOf(call, deadlineMs - nowMs), atLeast, exposedIn }
     this.#host.begin(read, (result, { monoMs }) => {
       this.#outdate(call)
       this.#host.reply(call, result instanceof Error ? result : aged(result, 0, monoMs - atMs))

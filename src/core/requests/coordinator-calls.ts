@@ -30,6 +30,8 @@ export interface GetCall extends KeyCall {
   readonly maxStaleMs?: number | undefined
   readonly repair?: Repair | undefined
   readonly atLeast?: CausalContext | undefined
+  /** As in `GetPlan`. */
+  readonly exposedIn?: number | undefined
   /**
    * For the read of an update. The quorum includes the coordinating replica of `current` writes, and the result says
    * whether a repair found a further write.

@@ -157,6 +157,11 @@ export class Keyspace {
     return debtOn(layout, { keyspace: this.records, partition: list?.partition })
   }
 
+  /** @internal Whether the cluster has gone on without the data of a holder since the layout with this number. */
+  hasLossSince(layoutNumber: number): boolean {
+    return (this.#owner.membership.layout.lossIn ?? 0) > layoutNumber
+  }
+
   /** One list for each set of replicas that holds keys together. */
   coveringLists(): readonly PreferenceList[] {
     const { layout } = this.#owner.membership

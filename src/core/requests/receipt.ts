@@ -119,6 +119,15 @@ export class Receipt {
     return this.#sharing?.staleMs
   }
 
+  /**
+   * @internal The number of the call's layout if the result is *exposed*: known to be on one replica or on a minority only, so that the
+   * cluster could go on without it.
+   */
+  get exposedIn(): number | undefined {
+    const { list, current } = this.#facts
+    return count(current) > Math.max(1, list.replicas.length / 2) ? undefined : (list.layoutNumber ?? 0)
+  }
+
   /** The level of the call in its canonical form: `2`, `local-quorum`. */
   get level(): string {
     return this.#facts.level

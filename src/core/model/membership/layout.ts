@@ -83,6 +83,11 @@ export interface ClusterLayout {
   readonly jointSince?: number
   /** The move uses the surviving data, which may lack acknowledged writes. */
   readonly isForced?: true
+  /**
+   * The number of the last layout that went on without the data of a holder, which was away or had lost its disk. Writes that only a
+   * minority had before then may be missing, so a session does not take their absence for a delete (ap/get.ts).
+   */
+  readonly lossIn?: number
   /** Omitted in a cluster without discovery. */
   readonly fleet?: FleetState
   /**
@@ -197,7 +202,7 @@ function isLayout(layout: ClusterLayout): boolean {
     holders.every((holder) => isNonNegativeInteger(holder) && isPresent(layout, holder)) &&
     areCopies(counts)
   return (
-    [number, jointSince].every(isNonNegativeInteger) &&
+    [number, jointSince, layout.lossIn ?? 0].every(isNonNegativeInteger) &&
     [founders, members].every((list) => list.length > 0 && list.length <= MEMBERS_MAX && list.every(isMember)) &&
     [former, ...target].every((id) => typeof id === 'string') &&
     Array.isArray(target) &&

@@ -38,6 +38,8 @@ export interface PreferenceList {
   readonly fallbacks: readonly number[]
   /** During a move: the old and the new list. `replicas` then has the old replicas, followed by the new ones. */
   readonly joint?: readonly [now: PreferenceList, next: PreferenceList]
+  /** The number of the layout from which the list of a key follows. */
+  readonly layoutNumber?: number
 }
 
 /** The partition of a key, which is the same in every keyspace. */
@@ -231,7 +233,8 @@ export class Placement {
     const name = String.fromCharCode(...order)
     const replicas = this.#orders.get(name) ?? order
     this.#orders.set(name, replicas)
-    return { partition, replicas, zones: replicas.map((index) => this.#layout.members[index]?.zone ?? ''), fallbacks }
+    const { members, number: layoutNumber } = this.#layout
+    return { partition, replicas, zones: replicas.map((index) => members[index]?.zone ?? ''), fallbacks, layoutNumber }
   }
 
   /**
