@@ -14,7 +14,10 @@ export const EXCEPTIONS = {
   concurrent: 'A crash or a partition lets two strict updates read the same value.',
   missed:
     'An update ranks below a delete that it has missed, which takes a level that is not strict in one of the two.',
-  harmed: 'The run destroyed or rolled back a disk, and no ledger follows the keys of a story.',
+  harmed:
+    'The run rolled a disk back, or destroyed several or the only one, and no ledger follows the keys of a story.',
+  exposed:
+    'A session fails to read a key that only one replica had confirmed before a crash, a cut or the loss of a disk.',
   lww: 'With wrong clocks, an earlier write of a last-writer-wins map can have the higher timestamp.',
   merged: 'An operator who merges what the store could not decide accepts that deleted keys return.',
   untold: 'The replicas that a drop lists as waiting still serve the old data among themselves.',

@@ -11,11 +11,16 @@ export interface Evidence {
   readonly plan: Pick<Overlapping, 'maps'>
   readonly fates: ReadonlyMap<Operation, Fate>
   readonly hasWrongClocks: boolean
+  /** Whether all replicas were up and in touch throughout this time. Without this, they never count as such. */
+  readonly wasCalm?: (fromMs: number, toMs: number) => boolean
   /** When the operator began to merge what the store could not decide. */
   readonly mergedAtMs?: number | undefined
   /** The judge adds those that it needs. Without this, it applies none. */
   readonly exceptions: Set<Exception> | undefined
 }
+
+/** In a calm cluster, every replica has a write after this time. */
+const SPREAD_MS = 1_000
 
 /** The fewest of `n` replicas that satisfy a level, wherever they are. */
 function countOf(level: Level, n: number): number {
@@ -98,10 +103,24 @@ export class KeyLaw {
   /** An update ranks directly above what it has read, and so below an earlier delete that it has missed. */
   #mayRankBelowDelete(write: Operation): boolean {
     const isSure = strengthOf(this.#map, write).reads && write.isUnsure !== true
+    const hasSpread = ({ beganAtMs, endedAtMs }: Operation): boolean =>
+      endedAtMs + SPREAD_MS < write.beganAtMs && this.#evidence.wasCalm?.(beganAtMs, write.endedAtMs) === true
+    const rankedAtMs = this.#evidence.hasWrongClocks ? -Infinity : this.#rankedAtMs(write)
     const mayBeMissed = (other: Operation): boolean =>
-      other.value === null && other.beganAtMs < write.beganAtMs && !(isSure && strengthOf(this.#map, other).writes)
+      other.value === null &&
+      other.beganAtMs < write.beganAtMs &&
+      other.endedAtMs + 1 >= rankedAtMs &&
+      !(isSure && strengthOf(this.#map, other).writes) &&
+      !hasSpread(other)
     const ranksByRead = write.kind === 'update' && this.#map.conflicts !== 'lww'
     return this.#applies('missed', ranksByRead && this.#writes.some(mayBeMissed))
+  }
+
+  /** The begin of the `set` from which a chain of updates has started; `-Infinity` if it has started from nothing. */
+  #rankedAtMs(write: Operation): number {
+    if (write.kind !== 'update') return write.beganAtMs
+    const parent = this.#writes.find(({ value }) => value === write.seen?.[0])
+    return parent === undefined || parent === write ? -Infinity : this.#rankedAtMs(parent)
   }
 
   /** Additions to a typed key replace nothing. */

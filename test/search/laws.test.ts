@@ -38,7 +38,10 @@ function lawOf(writes: readonly Operation[], harm: Partial<Fate> = {}): KeyLaw {
   }
   const plan = { maps: { p: { mode: 'ap' } } } as const
   const fates = new Map(writes.map((write) => [write, fate]))
-  return new KeyLaw({ plan, fates, hasWrongClocks: false, exceptions: new Set() }, { map: 'p', key: 'k' })
+  return new KeyLaw(
+    { plan, fates, hasWrongClocks: false, wasCalm: () => true, exceptions: new Set() },
+    { map: 'p', key: 'k' },
+  )
 }
 
 const SET = call(10, { kind: 'set', value: 'x' })
@@ -73,6 +76,24 @@ test.for<[string, Operation[], Partial<Fate>, number, string?]>([
     [{ ...DELETE, level: 'one' }, call(30, { kind: 'update', value: 'y' })],
     {},
     1,
+  ],
+  [
+    'an update of a set that follows a weak delete',
+    [
+      { ...DELETE, level: 'one' },
+      call(30, { kind: 'set', value: 'x', level: 'one' }),
+      call(40, { kind: 'update', value: 'y', seen: ['x'] }),
+    ],
+    {},
+    2,
+    'seen/absent',
+  ],
+  [
+    'an update long after a weak delete',
+    [call(-2_000, { kind: 'delete', value: null, level: 'one' }), call(30, { kind: 'update', value: 'y' })],
+    {},
+    1,
+    'seen/absent',
   ],
   ['two concurrent writes', [SET, { ...SET, value: 'y' }], {}, 2, 'seen/absent'],
 ])('kept: an empty key after %s', ([, writes, harm, missing, kind]) => {

@@ -102,7 +102,8 @@ export class Run {
 
   get #evidence(): Evidence {
     const { plan, ledger, hasWrongClocks, exceptions } = this.#site
-    return { plan, fates: ledger.fates, hasWrongClocks, exceptions, mergedAtMs: this.#mergedAtMs }
+    const wasCalm = (fromMs: number, toMs: number): boolean => this.calls.served.wasCalm(fromMs, toMs)
+    return { plan, fates: ledger.fates, hasWrongClocks, wasCalm, exceptions, mergedAtMs: this.#mergedAtMs }
   }
 
   async #until(holds: () => boolean, withinMs: number): Promise<boolean> {

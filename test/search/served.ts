@@ -33,7 +33,7 @@ export class ServedLaw {
   readonly #opened = new WeakMap<Store, Set<string>>()
   readonly #wasReady = new WeakSet<Store>()
   #world = ''
-  #changedAtMs = 0
+  readonly #changes = [0]
 
   constructor(site: Site) {
     this.#site = site
@@ -58,9 +58,15 @@ export class ServedLaw {
       ]
     })
     const world = String([rewirings, ...this.#site.world.ports.refused, ...states])
-    if (world !== this.#world) this.#changedAtMs = pods.nowMs
+    if (world !== this.#world) this.#changes.push(pods.nowMs)
     this.#world = world
-    return this.#changedAtMs
+    return this.#changes.at(-1) as number
+  }
+
+  /** Whether nothing has changed or was disturbed from well before this time to its end. */
+  wasCalm(fromMs: number, toMs: number): boolean {
+    const hasChanged = this.#changes.some((atMs) => atMs > fromMs - QUIET_MS && atMs <= toMs)
+    return !hasChanged && !this.#site.isSlow && !this.#site.isDisturbed({ fromMs, toMs })
   }
 
   get #pods(): readonly Pod[] {

@@ -57,8 +57,6 @@ export class Site {
   readonly disturbances: Period[] = []
   /** The calls that break a law, or cannot be judged, but for an exception. */
   excusedCalls = 0
-  /** True once the run has destroyed or rolled back data that its process had no chance to pass on. */
-  hasLostData = false
   hasWrongClocks = false
   /** Counts the changes of the links. */
   rewirings = 0
@@ -75,6 +73,7 @@ export class Site {
   readonly #lastBlindAtMs = new Map<Pod, number>()
   #lastOpenAtMs = 0
   #hasRolledBack = false
+  #losses = 0
 
   constructor(world: VirtualWorld, plan: Overlapping, folder: string) {
     this.world = world
@@ -207,6 +206,16 @@ export class Site {
     return this.slowMoments > 0 || (this.plan.setting.bytesPerMs ?? Infinity) < 1_000
   }
 
+  /** Whether a write that a majority had can be gone, or outvoted. One lost disk is not enough for that while another holds keys. */
+  get mayHaveLostQuorum(): boolean {
+    return this.#losses > 1 || this.#hasRolledBack || (this.#losses > 0 && this.amnesias.length > 0)
+  }
+
+  /** True once the run has destroyed or rolled back data that its process had no chance to pass on. */
+  get hasLostData(): boolean {
+    return this.#losses > 0
+  }
+
   /** The number of disks with data that the run has destroyed or rolled back. */
   get harmedDisks(): number {
     return this.#harmed.size
@@ -268,7 +277,7 @@ export class Site {
   #destroy(disk: string, destroy: () => void, hasHeir: boolean): void {
     const { pods, controller, plan } = this
     this.ledger[hasHeir ? 'release' : 'destroy'](disk, destroy)
-    this.hasLostData ||= !hasHeir && this.#knowing.has(disk)
+    if (!hasHeir && this.#knowing.has(disk)) this.#losses++
     if (this.#knowing.delete(disk)) this.#harmed.add(disk)
     const isKnown = pods.all.some((pod) => !controller.retired.has(pod.slot) && this.#knowing.has(this.#diskOf(pod)))
     const holders = Math.min(plan.setting.size ?? plan.setting.pods, controller.count - controller.retired.size)

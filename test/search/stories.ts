@@ -4,13 +4,13 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { BackupKeyspace, type KeyCopy } from '../../src/api/backup/backup.ts'
+import { Node } from '../../src/api/node/node.ts'
 import type { KeyspaceDefinition, MapOptions, ReplicatedMap, Store } from '../../src/index.ts'
 import { tellCart } from './cart.ts'
 import type { Story } from './plan.ts'
+import { tellSession } from './sessions.ts'
 import type { Caller } from './site.ts'
 import { Teller, type Stage, type Told } from './teller.ts'
-
-const ROUNDS = 8
 
 export function tell(story: Story, stage: Stage): Promise<unknown> {
   const teller = new Teller(story, stage)
@@ -30,14 +30,6 @@ export function tell(story: Story, stage: Stage): Promise<unknown> {
       return tellAlterAndDrop(teller)
     case 'retries':
       return tellRetries(teller)
-  }
-}
-
-/** Spreads rounds over the time that is left. */
-async function inRounds(teller: Teller, play: (round: number) => Promise<void>): Promise<void> {
-  for (let round = 0; round < ROUNDS && teller.leftMs > 0; round++) {
-    await sleep(teller.leftMs / (ROUNDS - round + 1))
-    await play(round)
   }
 }
 
@@ -61,70 +53,7 @@ async function tellFlag(teller: Teller, name: string, options: MapOptions<number
       if ((await write(writer)).isOk) return void (await Promise.all(teller.stage.callers().map(read)))
   }
   await play()
-  await inRounds(teller, play)
-}
-
-type Drafts = ReplicatedMap<string>
-
-async function firstValueOf(drafts: Drafts, key: string): Promise<string | undefined> {
-  const watcher = drafts.watch({ key })
-  const first = await watcher.next()
-  await watcher.return(undefined)
-  return (first.value as { readonly value: string | undefined }).value
-}
-
-const SESSION_READS = Object.entries<(drafts: Drafts, key: string) => Promise<string | undefined>>({
-  values: async (drafts, key) => (await drafts.values({ prefix: key }).next()).value as string | undefined,
-  watch: firstValueOf,
-  get: (drafts, key) => drafts.get(key),
-})
-
-/** A session writes at `one`, and reads at once elsewhere. A stranger deletes another of its keys, and writes that anew in the end. */
-async function tellSession(teller: Teller): Promise<void> {
-  let token: string | undefined
-  const inSession =
-    <Value>(work: (drafts: Drafts) => Promise<Value>) =>
-    async (store: Store): Promise<Value> => {
-      const session = store.session(token)
-      const value = await work(store.map<string>('drafts', { level: 'one' }).with(session))
-      token = session.token
-      return value
-    }
-  const read = async (key: string, round: number, allowed?: ReadonlySet<string | undefined>): Promise<void> => {
-    const [name, how] = SESSION_READS[round % SESSION_READS.length] as (typeof SESSION_READS)[number]
-    const fromMs = teller.nowMs
-    const wasHealthy = teller.isHealthySince(fromMs)
-    const told = await teller.call(
-      `drafts.${name}(${key}) in a session`,
-      inSession((drafts) => how(drafts, key)),
-    )
-    if (told.isOk && allowed?.has(told.value) === false)
-      teller.report(
-        'seen/session',
-        `${name} in a session returns ${told.value}, and not its own write`,
-        teller.stage.site.hasWrongClocks && 'clock',
-      )
-    if (!told.isOk && wasHealthy && teller.isHealthySince(fromMs))
-      teller.report(
-        'seen/session-fails',
-        `${name}(${key}) in a session fails in a healthy cluster: ${told.error?.message}`,
-      )
-  }
-  await teller.call(
-    'drafts.set(shared) in a session',
-    inSession((drafts) => drafts.set('shared', 'first')),
-  )
-  await teller.call('drafts.delete(shared)', (store) => store.map('drafts').delete('shared', { level: 'all' }))
-  const inDoubt = new Set<string | undefined>()
-  await inRounds(teller, async (round) => {
-    const value = round % 4 === 3 ? undefined : `draft ${round}`
-    const write = inSession((drafts) => (value === undefined ? drafts.delete('own') : drafts.set('own', value)))
-    const told = await teller.call(`drafts.set(own, ${value}) in a session`, write)
-    if (told.isOk) await read('own', round, new Set([value, ...inDoubt]))
-    else if (told.error?.outcome !== 'none') inDoubt.add(value)
-  })
-  await teller.call('drafts.set(shared)', (store) => store.map('drafts').set('shared', 'anew'))
-  await read('shared', 2)
+  await teller.inRounds(play)
 }
 
 const TTL_MS = 800
@@ -133,7 +62,7 @@ const TTL_MS = 800
 function tellExpiry(teller: Teller): Promise<void> {
   const logins = (store: Store): ReplicatedMap<number> => store.map<number>('logins')
   const report = (what: string): void => teller.report('seen/expiry', what, teller.stage.site.hasWrongClocks && 'clock')
-  return inRounds(teller, async (round) => {
+  return teller.inRounds(async (round) => {
     const [key, fromMs] = [`user-${round}`, teller.nowMs]
     if (!(await teller.call(`logins.set(${key})`, (store) => logins(store).set(key, 0, { ttlMs: TTL_MS }))).isOk) return
     const goneAtMs = teller.nowMs + TTL_MS + 2
@@ -189,8 +118,16 @@ async function tellRestore(teller: Teller): Promise<void> {
 /** A key outlasts other quorums or fewer copies, and does not outlast a drop. */
 async function tellAlterAndDrop(teller: Teller): Promise<void> {
   const scratch = (store: Store): ReplicatedMap<string> => store.map<string>('scratch')
+  let waiting: readonly string[] = []
+  const call = <Value>(text: string, work: (store: Store) => Promise<Value>): Promise<Told<Value>> => {
+    if (waiting.length === 0) return teller.call(text, work)
+    // A client may reach only replicas that wait.
+    const told = teller.stage.callers().filter(({ store }) => store instanceof Node && !waiting.includes(store.id))
+    teller.stage.site.excuse('untold', teller.stage.callers().length - told.length)
+    return told[0] === undefined ? Promise.resolve({ isOk: false }) : teller.call(text, work, told[0])
+  }
   const expect = async (value: string | undefined, after: string): Promise<void> => {
-    const told = await teller.call('scratch.get(note)', (store) => scratch(store).get('note'))
+    const told = await call('scratch.get(note)', (store) => scratch(store).get('note'))
     if (told.isOk && told.value !== value)
       teller.report('seen/redefined', `after ${after}, get returns ${told.value}, and not ${value}`)
   }
@@ -204,16 +141,16 @@ async function tellAlterAndDrop(teller: Teller): Promise<void> {
   await sleep(teller.leftMs / 2)
   const dropped = await teller.call('dropKeyspace(scratch)', (store) => store.dropKeyspace('scratch'))
   if (!dropped.isOk) return
-  if (dropped.value.waiting.length > 0) return teller.stage.site.excuse('untold')
+  waiting = dropped.value.waiting
   await expect(undefined, 'a drop')
-  if ((await teller.call('scratch.set(note)', (store) => scratch(store).set('note', 'second'))).isOk)
+  if ((await call('scratch.set(note)', (store) => scratch(store).set('note', 'second'))).isOk)
     await expect('second', 'a drop and a set')
 }
 
 /** An addition that fails is repeated as its error says, and counts once. */
 async function tellRetries(teller: Teller): Promise<void> {
   const count = { acknowledged: 0, inDoubt: 0 }
-  await inRounds(teller, async () => {
+  await teller.inRounds(async () => {
     let [operation, mayCount] = [undefined as string | undefined, false]
     for (let attempt = 0; attempt < 3; attempt++, await sleep(500)) {
       const told = await teller.call('visits.add(home)', (store) =>

@@ -21,6 +21,7 @@ export type Told<Value> =
 
 /** Calls time out sooner, unless their process is killed or paused. */
 const CALL_MS = 12_000
+const ROUNDS = 8
 
 export class Teller {
   readonly stage: Stage
@@ -50,6 +51,14 @@ export class Teller {
     return isQuiet && !site.isSlow && site.controller.isDone && callers().every(reachesAll)
   }
 
+  /** Spreads rounds over the time that is left. */
+  async inRounds(play: (round: number) => Promise<void>): Promise<void> {
+    for (let round = 0; round < ROUNDS && this.leftMs > 0; round++) {
+      await sleep(this.leftMs / (ROUNDS - round + 1))
+      await play(round)
+    }
+  }
+
   /** Without a `text`, the call is left out of the timeline. */
   async call<Value>(text: string, work: (store: Store) => Promise<Value>, by?: Caller): Promise<Told<Value>> {
     const { site, calls, callers } = this.stage
@@ -72,10 +81,10 @@ export class Teller {
     return told
   }
 
-  /** Reports a finding, unless the run has lost data or has several clusters, or this exception applies. */
+  /** Reports a finding, unless the run may have lost a quorum's data or has several clusters, or this exception applies. */
   report(kind: string, what: string, exception?: Exception | false): void {
     const { site } = this.stage
-    const excuse = site.hasBlindCluster ? 'blind' : site.hasLostData ? 'harmed' : exception
+    const excuse = site.hasBlindCluster ? 'blind' : site.mayHaveLostQuorum ? 'harmed' : exception
     if (excuse) site.excuse(excuse)
     else site.report({ kind, what })
   }
