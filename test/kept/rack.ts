@@ -121,6 +121,15 @@ export class Rack {
     this.#world.network.wireOf = ({ from, to }) => (from === to ? undefined : wire)
   }
 
+  /** Gives each direction between two machines this bandwidth. Call it before they start. */
+  narrow(bytesPerMs: number): void {
+    const wires = new Map<string, Wire>()
+    for (const from of NAMES)
+      for (const to of NAMES.filter((name) => name !== from))
+        wires.set(from + to, new Wire(this.#world.scheduler, { delayMs: 10, bytesPerMs }))
+    this.#world.network.wireOf = ({ from, to }) => wires.get(from + to)
+  }
+
   /** The bytes of all connections so far. */
   get sentBytes(): number {
     return this.#world.network.sentBytes

@@ -138,13 +138,22 @@ interface Deploy {
   readonly roundTripMs?: number
   /** The time that the function of each update takes. */
   readonly thinksMs?: number
+  /** The bandwidth of each link, which large writes then fill. */
+  readonly bytesPerMs?: number
+}
+
+/** Keeps four writes of 20 kB open. */
+async function fillLinks(rack: Rack, name: string, load: { readonly isOver: boolean }): Promise<void> {
+  const write = (key: string): Promise<unknown> =>
+    rack.node(name).map('images').set(`${name}-${key}`, new Uint8Array(20_000), { timeoutMs: 20_000 })
+  while (!load.isOver) await rack.machine(name).run(() => Promise.all(KEYS.slice(0, 4).map(write)))
 }
 
 /** All processes but the one that restarts count on a few keys, so that each replica orders one. Returns the acknowledged counts. */
 async function countThroughRestarts(
   rack: Rack,
   start: (name: string) => Promise<void>,
-  thinksMs: number,
+  { thinksMs = 0, bytesPerMs }: Deploy,
 ): Promise<number[]> {
   const keys = KEYS.slice(0, 5)
   const counts = keys.map(() => 0)
@@ -164,6 +173,7 @@ async function countThroughRestarts(
     }
     const others = ['a', 'b', 'c'].filter((name) => name !== restarted)
     const loops = others.flatMap((name) => keys.map((_, at) => count(name, at)))
+    if (bytesPerMs !== undefined) loops.push(...others.map((name) => fillLinks(rack, name, load)))
     await sleep(300)
     await rack.stop(restarted)
     await sleep(500)
@@ -177,19 +187,27 @@ async function countThroughRestarts(
   return counts
 }
 
-test.for<Deploy>([{}, { isFleet: true }, { isFleet: true, hasZones: true }, { roundTripMs: 160 }, { thinksMs: 200 }])(
-  'a rolling restart under updates, %j: each acknowledged one counts',
-  ({ isFleet = false, hasZones = false, roundTripMs, thinksMs = 0 }) =>
-    inRack({}, async (rack) => {
-      const start = (name: string): Promise<void> =>
-        isFleet ? rack.fleet(name, hasZones ? { zone: `zone-${name}` } : {}) : rack.named(name, 'abc')
-      if (roundTripMs !== undefined) rack.spread(roundTripMs)
-      await Promise.all(['a', 'b', 'c'].map(start))
-      await sleep(isFleet ? 32_000 : 2_000)
-      const counts = await countThroughRestarts(rack, start, thinksMs)
-      expect(Math.min(...counts)).toBeGreaterThan(10)
-      expect(await Promise.all(KEYS.slice(0, 5).map((key) => rack.node('a').map('stock').get(key)))).toEqual(counts)
-    }),
+test.for<Deploy>([
+  {},
+  { isFleet: true },
+  { isFleet: true, hasZones: true },
+  { roundTripMs: 300 },
+  { roundTripMs: 300, isFleet: true },
+  { bytesPerMs: 250 },
+  { thinksMs: 200 },
+])('a rolling restart under updates, %j: each acknowledged one counts', (deploy) =>
+  inRack({}, async (rack) => {
+    const { isFleet = false, hasZones = false, roundTripMs, bytesPerMs } = deploy
+    if (bytesPerMs !== undefined) rack.narrow(bytesPerMs)
+    const start = (name: string): Promise<void> =>
+      isFleet ? rack.fleet(name, hasZones ? { zone: `zone-${name}` } : {}) : rack.named(name, 'abc')
+    if (roundTripMs !== undefined) rack.spread(roundTripMs)
+    await Promise.all(['a', 'b', 'c'].map(start))
+    await sleep(isFleet ? 32_000 : 2_000)
+    const counts = await countThroughRestarts(rack, start, deploy)
+    expect(Math.min(...counts)).toBeGreaterThan(10)
+    expect(await Promise.all(KEYS.slice(0, 5).map((key) => rack.node('a').map('stock').get(key)))).toEqual(counts)
+  }),
 )
 
 test('a replica restarts while one caller cannot reach it: the updates of that caller still succeed', () =>
