@@ -225,6 +225,8 @@ export class Run {
     const ready = this.#open.filter(({ readySinceMs }) => readySinceMs < Infinity)
     const pod = ready[plan.seed % ready.length] ?? this.#open[0]
     const maps = Object.keys(plan.maps)
+    // A write of a new key can be acknowledged while the reads are under way.
+    const counts = maps.map((map) => this.#keysOf(map).length)
     const made = pod === undefined ? [] : (await Promise.all(maps.map((map) => this.#readAll(pod, map)))).flat()
     const reads = hasBlindCluster ? [] : made
     const places = ledger.places()
@@ -239,7 +241,7 @@ export class Run {
     return {
       missing: missing.filter((write) => write.endedAtMs < beganAtMs && !this.#isOutvotedForGood(write)),
       returned,
-      unread: maps.filter((map) => reads.filter((read) => read.map === map).length < this.#keysOf(map).length),
+      unread: maps.filter((map, at) => reads.filter((read) => read.map === map).length < (counts[at] as number)),
     }
   }
 
