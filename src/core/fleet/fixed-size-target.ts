@@ -1,5 +1,6 @@
 /** The target of a fleet with a `size`. Such a fleet never shrinks, so a member is only ever exchanged for a spare. */
-import type { TargetRules } from './roster.ts'
+import { placementOf, settledIn } from '../model/membership/placement.ts'
+import type { Roster, TargetRules } from './roster.ts'
 
 export const FIXED_SIZE: TargetRules = {
   holders: (roster) => {
@@ -13,6 +14,14 @@ export const FIXED_SIZE: TargetRules = {
     )
     return [...roster.fit, ...byUse, ...returning].slice(0, fleet?.size)
   },
-  // If the member never returns, a successor takes its place and recovers.
-  canSpare: (roster, member) => roster.othersServe(member),
+  // If the member never returns, a successor takes its place and recovers from the others.
+  canSpare: (roster, member) => roster.othersServe(member) && !hasOnlyCopy(roster, member),
+}
+
+/** Such a member waits for a spare for as long as it has time, since its disk may end with its process. */
+function hasOnlyCopy({ layout, facts }: Roster, member: number): boolean {
+  const settled = settledIn(layout, layout.now)
+  return facts.definitions.some((definition) =>
+    placementOf(definition, settled).distinct.some(({ replicas }) => replicas.length === 1 && replicas[0] === member),
+  )
 }
