@@ -183,9 +183,10 @@ export class KeyLaw {
 
   #removes(removal: Operation, write: Operation): boolean {
     if (removal.outcome !== 'ok' || write.endedAtMs + 1 >= removal.beganAtMs) return false
-    // A write that meets another can be stored twice, and a delete that is not strict may see only one of the two.
+    // A write that meets another can be stored twice, and a delete that is not strict may see only one of the two. So can one
+    // of an `lww` map whose first timestamp a replica has refused.
     const wasAlone = this.#writes.every((other) => other === write || other.beganAtMs > write.endedAtMs)
-    if (wasAlone && this.#fateOf(removal).replaced.includes(write)) return true
+    if (wasAlone && this.#fateOf(removal).replaced.includes(write)) return !this.#isUnordered
     return this.#replacesStrictly(removal, write)
   }
 

@@ -80,7 +80,8 @@ export class Load {
     clearInterval(this.#timer)
     await this.#ended(this.#attempts)
     if (bytes > 0) site.slowMoments--
-    if (this.#before.every(isServed)) this.#report(judgeRecovery({ before: this.#before, after }))
+    const hasLeader = this.#plan.map.leader === true
+    if (this.#before.every(isServed)) this.#report(judgeRecovery({ before: this.#before, after }, { hasLeader }))
     else site.exceptions.add('overload')
     this.#report(judgeDeadlines(this.#attempts.filter((attempt) => !this.#excused.has(attempt))))
   }

@@ -33,15 +33,19 @@ export function allowanceMs({ missedMs, share }: { readonly missedMs: number; re
   return RECOVERY_MS + (missedMs * share) / (1 - share)
 }
 
-/** Compares the calls of each process. All those `before` were served. */
-export function judgeRecovery({ before, after }: Record<'before' | 'after', readonly Attempt[]>): Finding | undefined {
+/** Compares the calls of each process. All those `before` were served. A leader can move, which makes any process the slowest. */
+export function judgeRecovery(
+  { before, after }: Record<'before' | 'after', readonly Attempt[]>,
+  { hasLeader = false } = {},
+): Finding | undefined {
+  const slowestMs = Math.max(...processesOf(before).map((process) => medianMsOf(ownOf(before, process))))
   for (const process of processesOf(before)) {
     const [earlier, later] = [ownOf(before, process), ownOf(after, process)]
     const served = later.filter(isServed).length
     const was = `all calls of ${process} were served before the trouble, in ${medianMsOf(earlier)} ms`
     if (served === 0 || served < later.length)
       return { kind: 'recovers/refused', what: `${was}, and ${served} of ${later.length} after it: ${whyOf(later)}` }
-    if (medianMsOf(later) > 2 * medianMsOf(earlier) + SLACK_MS)
+    if (medianMsOf(later) > Math.max(2 * medianMsOf(earlier), hasLeader ? slowestMs : 0) + SLACK_MS)
       return { kind: 'recovers/slow', what: `${was}. After it they take ${medianMsOf(later)} ms` }
   }
   return undefined

@@ -2,7 +2,7 @@
 import { rmSync } from 'node:fs'
 import path from 'node:path'
 import { Node } from '../../src/api/node/node.ts'
-import { QuorateError, type Store } from '../../src/index.ts'
+import { QuorateError, type Client, type Store } from '../../src/index.ts'
 import { rejectionOf } from '../../src/runtime/membership/layout-query.ts'
 import { Wire } from '../../src/tools/virtual/wire.ts'
 import type { VirtualWorld } from '../../src/tools/virtual/world.ts'
@@ -36,7 +36,9 @@ const FOUNDING_MS = 3_000
 const ECHO_MS = 6_000
 
 const bootstrapNumberOf = (store: Store | undefined): number =>
-  store instanceof Node ? (store.wiring.mesh.identity.bootstrapNumber ?? 0) : 0
+  store instanceof Node
+    ? (store.wiring.mesh.identity.bootstrapNumber ?? 0)
+    : ((store as Client | undefined)?.bootstrapNumber ?? 0)
 
 export class Site {
   readonly world: VirtualWorld

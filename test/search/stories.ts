@@ -37,11 +37,18 @@ export function tell(story: Story, stage: Stage): Promise<unknown> {
 async function tellFlag(teller: Teller, name: string, options: MapOptions<number>): Promise<void> {
   const flags = (store: Store): ReplicatedMap<number> => store.map(name, options)
   let number = 0
-  const write = (by: Caller): Promise<Told<unknown>> =>
-    teller.call(`${name}.set(sale, ${++number})`, (store) => flags(store).set('sale', number, { timeoutMs: 500 }), by)
+  // A write in doubt can take effect after a later one.
+  const inDoubt = new Set<number | undefined>()
+  const write = async (by: Caller): Promise<Told<unknown>> => {
+    const value = ++number
+    const set = (store: Store): Promise<unknown> => flags(store).set('sale', value, { timeoutMs: 500 })
+    const told = await teller.call(`${name}.set(sale, ${value})`, set, by)
+    if (!told.isOk && told.error?.outcome !== 'none') inDoubt.add(value)
+    return told
+  }
   const read = async (by: Caller): Promise<void> => {
     const told = await teller.call(`${name}.get(sale)`, (store) => flags(store).get('sale', { timeoutMs: 500 }), by)
-    if (told.isOk && (told.value ?? 0) < number)
+    if (told.isOk && (told.value ?? 0) < number && !inDoubt.has(told.value))
       teller.report(
         'seen/stale',
         `${name}.get(sale) returns ${told.value} in ${by.name}, after ${number} was acknowledged`,

@@ -3,7 +3,6 @@
  */
 import { reportUncaught } from '../../runtime/system/uncaught-errors.ts'
 import { randomBytes } from 'node:crypto'
-import { setTimeout as delay } from 'node:timers/promises'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { checkId, membershipFor, membershipOf } from '../../core/model/membership/membership.ts'
 import { checkFields, CORE_FIELDS, resolveCore, type CoreOptions } from '../../core/model/options/options.ts'
@@ -24,6 +23,7 @@ import { CLUSTER_ID, pickCore } from './node-options.ts'
 import { Store } from './store.ts'
 import { Wiring } from './wiring.ts'
 import { inBackground } from '../../runtime/async-context.ts'
+import { performance, sleep } from '../../runtime/system/timers.ts'
 
 export interface ClientOptions extends CoreOptions {
   /**
@@ -96,6 +96,11 @@ export class Client extends Store {
     this.#wiring.mesh.cutOff(ids)
   }
 
+  /** @internal That of the fleet which it has found last; 0 without discovery. */
+  get bootstrapNumber(): number {
+    return this.#wiring.mesh.identity.bootstrapNumber ?? 0
+  }
+
   /** @internal */
   get sizes(): Sizes {
     return this.#wiring.mesh.settings.sizes
@@ -112,7 +117,7 @@ export class Client extends Store {
     { everyMs, logger }: { readonly everyMs: number; readonly logger: Logger | undefined },
   ): Promise<void> {
     const { signal } = this.#closed
-    while (await delay(everyMs, true, { signal, ref: false }).catch(() => false)) {
+    while (await sleep(everyMs, true, { signal, ref: false }).catch(() => false)) {
       if (Object.values(this.status().replicas).some(({ state }) => state === 'reachable')) continue
       const found = await find(signal)
       if (found === undefined || signal.aborted) continue
