@@ -6,6 +6,9 @@ import type { CollectionProgress } from '../../src/core/protocol/message.ts'
 
 const { layout } = membershipOf(['a', 'b'].map((id) => ({ id, zone: '' })))
 const AFTER_REMOVAL = { ...layout, members: [...layout.members, { id: 'c', zone: '', removedIn: 7 }] }
+const AFTER_DEPLOY = { ...layout, number: 8, members: layout.members.map((member) => ({ ...member, removedIn: 7 })) }
+const STRANGERS = answering({ incarnation: 3, recorded: 1, unrecorded: 0, newest: 200 })
+const ORIGIN = { incarnations: [1, 2], n: 2, layout: 5 }
 const SAVED = { kind: 'lww', op: 1, at: 100, value: Uint8Array.of(1) } as const
 const FIRST = { incarnation: 1, recorded: 9, unrecorded: 1, newest: 100 }
 const SECOND = { ...FIRST, incarnation: 2, recorded: 3 }
@@ -38,10 +41,35 @@ test.for<[string, Absence, Partial<RestoreFacts>]>([
   ['0.4.0 has run since', 'deleted', answering(FIRST, { ...SECOND, unrecorded: 3 })],
   ['the same members run 0.4.0', 'deleted', UNASKED],
   ['another cluster runs 0.4.0', 'lost', { ...UNASKED, incarnations: [3, 4] }],
-  ['successors of all members run 0.4.0', 'undecided', { ...UNASKED, incarnations: [3, 4], layout: AFTER_REMOVAL }],
+  ['successors of all members run 0.4.0', 'undecided', { ...UNASKED, incarnations: [3, 4], layout: AFTER_DEPLOY }],
+  ['successors of all members have collected', 'undecided', { ...STRANGERS, layout: AFTER_DEPLOY }],
+  [
+    'a cluster with all its initial members has collected',
+    'lost',
+    { ...STRANGERS, layout: { ...AFTER_REMOVAL, number: 8 } },
+  ],
+  ['a cluster with an earlier layout has collected', 'lost', { ...STRANGERS, layout: { ...AFTER_DEPLOY, number: 4 } }],
+  [
+    'a cluster with another id has collected',
+    'lost',
+    { ...STRANGERS, layout: AFTER_DEPLOY, origin: { ...ORIGIN, cluster: 'bank' } },
+  ],
+  [
+    'another fleet has collected',
+    'lost',
+    { ...STRANGERS, layout: { ...AFTER_DEPLOY, fleet: { createdAt: 2 } }, origin: { ...ORIGIN, createdAt: 1 } },
+  ],
+  ['the file names no members', 'undecided', { ...STRANGERS, before: [], origin: { incarnations: [], n: undefined } }],
   ['the keyspace was dropped under 0.4.0', 'lost', { ...UNASKED, wasDropped: true }],
 ])('an absent key, if %s: is %s', ([, absence, facts]) => {
-  const backup = { origin: { incarnations: [1, 2], n: 2, layout: 5 }, before: [FIRST, SECOND] }
-  const absentKeys = new AbsentKeys({ ...backup, ...answering(FIRST, SECOND), layout, wasDropped: false, ...facts })
+  const backup = { origin: ORIGIN, before: [FIRST, SECOND] }
+  const absentKeys = new AbsentKeys({
+    clusterId: 'shop',
+    ...backup,
+    ...answering(FIRST, SECOND),
+    layout,
+    wasDropped: false,
+    ...facts,
+  })
   expect(absentKeys.absenceOf(SAVED)).toBe(absence)
 })

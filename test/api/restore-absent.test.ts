@@ -45,6 +45,10 @@ class Story {
     return this.#nodes.get(this.#first) as Node
   }
 
+  get setting(): { readonly urls: Record<string, string> } {
+    return { urls: { [this.#first]: this.#url } }
+  }
+
   get #url(): string {
     return `ws://127.0.0.1:${this.#ports[IDS.indexOf(this.#first)]}`
   }
@@ -112,9 +116,9 @@ class Story {
   }
 
   async run(command: Command, ...words: readonly string[]): Promise<string> {
-    const urls = { [this.#first]: this.#url }
-    const { code, stdout, stderr } = await runCommand(command, { urls }, [...words, '--timeout', '60000'])
-    if (code !== 0) throw new Error(stderr)
+    const { code, stdout, stderr } = await runCommand(command, this.setting, [...words, '--timeout', '60000'])
+    if (code !== (/either deleted or lost/.test(stderr) ? 1 : 0))
+      throw new Error(`exit code ${code}: ${stdout}${stderr}`)
     return words.includes('--json') ? stdout : stdout + stderr
   }
 
@@ -179,6 +183,7 @@ test('tombstones are collected, and members are lost: the operator is told, and 
   await story.loseHalf()
   const absent = await story.absent()
   const said = await story.run(restoreCommand, story.file)
+  await expect(runCommand(restoreCommand, story.setting, [story.file])).resolves.toMatchObject({ code: 1 })
   expect(said).toMatch(new RegExp(`; ${absent.length} were either deleted or lost.*--absent restore`, 's'))
   expect(await story.absent()).toEqual(absent)
   expect(await story.restore('--absent', 'restore')).toMatchObject({ restored: ALL })
@@ -204,4 +209,13 @@ test('tombstones are collected, and the keyspaces are dropped: all keys come bac
   await story.write(['later'])
   expect(await story.restore()).toMatchObject({ restored: ALL })
   expect(await story.absent()).toEqual([])
+})
+
+test('another cluster that has collected tombstones of the same keyspaces gets all keys', async () => {
+  const [production, staging] = [await Story.of('abc'), await Story.of('abc')]
+  await production.backUp()
+  await staging.deleteAndCollect(KEYS)
+  staging.file = production.file
+  expect(await staging.restore()).toEqual({ restored: ALL, deleted: 0, outdated: 0 })
+  expect(await staging.absent()).toEqual([])
 })

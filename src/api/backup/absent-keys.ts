@@ -14,6 +14,7 @@ export interface RestoreFacts {
   /** The members' answers when the backup began. Backups of 0.4.0 and files of `quorate recover` have none. */
   readonly before: readonly SavedProgress[]
   readonly now: CollectionsResult
+  readonly clusterId: string
   readonly layout: ClusterLayout
   /** The incarnations of the members that this process has reached. */
   readonly incarnations: readonly number[]
@@ -39,10 +40,10 @@ export class AbsentKeys {
     const staying = incarnations.filter((incarnation) => earlier.has(incarnation)).length
     const hasRemovedSince = (number: number): boolean => layout.members.some(({ removedIn = -1 }) => removedIn > number)
     const before = staying > 0 && !wasDropped ? facts.before : []
-    // A fleet replaces all its members in one deploy, and is still the same cluster.
-    const mayBeOrigin = !wasDropped && (staying > 0 || hasRemovedSince(-1))
-    if (mayBeOrigin && (now.isPartial || hasRisen('unrecorded', before, now))) this.#collectedUpTo = Infinity
-    else if (hasRisen('recorded', before, now))
+    const mayBeOrigin = staying > 0 || mayHaveSucceeded(facts)
+    const hasGaps = !wasDropped && (staying > 0 || hasRemovedSince(-1))
+    if (mayBeOrigin && hasGaps && (now.isPartial || hasRisen('unrecorded', before, now))) this.#collectedUpTo = Infinity
+    else if (mayBeOrigin && hasRisen('recorded', before, now))
       this.#collectedUpTo = Math.max(...now.members.map(({ newest }) => newest))
     const hasSameDisks = staying === earlier.size && staying === presentIn(layout).length
     this.#isIntact = !wasDropped && hasSameDisks && !hasRemovedSince(origin.layout ?? -1)
@@ -53,6 +54,20 @@ export class AbsentKeys {
     if (this.#collectedUpTo === undefined || (saved.kind === 'lww' && saved.at > this.#collectedUpTo)) return 'lost'
     return this.#isIntact ? 'deleted' : 'undecided'
   }
+}
+
+/**
+ * Whether a cluster without any member of the backup can still be its origin, as a fleet is after a deploy. It has then kept its name,
+ * has chosen later layouts, and has removed or replaced an initial member.
+ */
+function mayHaveSucceeded({ origin, clusterId, layout }: RestoreFacts): boolean {
+  const { cluster = clusterId, createdAt = layout.fleet?.createdAt } = origin
+  if (cluster !== clusterId || createdAt !== layout.fleet?.createdAt || layout.number < (origin.layout ?? 0))
+    return false
+  // Some files do not say which members their cluster had.
+  if (origin.incarnations.length === 0) return true
+  const founders = layout.members.slice(0, layout.founders.length)
+  return founders.some(({ removedIn, since, incarnation }) => (removedIn ?? since ?? incarnation) !== undefined)
 }
 
 /** Each member counts for itself. One that the backup did not ask can have succeeded any other, so it is compared with the lowest. */

@@ -24,6 +24,7 @@ import { stampOf } from '../../core/model/records/hybrid-time.ts'
 import { highestOf } from '../../core/model/records/rank.ts'
 import { AbsentKeys, type Absence } from './absent-keys.ts'
 import { optionsFor, type Origin, type SavedOptions } from './restore-options.ts'
+import { performance } from '../../runtime/system/timers.ts'
 
 /** The record of one key in a backup. */
 export interface KeyCopy {
@@ -266,8 +267,9 @@ export async function keyspaceToRestore(
   if (absent === 'restore' || isNew) return new BackupKeyspace(store, definition, { isUnrelated })
   const ask = async (): Promise<AbsentKeys> => {
     const now = await keyspace.collections()
-    const { incarnations, membership } = store.backupAccess
+    const { clusterId, incarnations, membership } = store.backupAccess
     return new AbsentKeys({
+      clusterId,
       origin,
       before: saved.collected ?? [],
       now,

@@ -27,6 +27,9 @@ export interface Origin {
   readonly n: number | undefined
   /** The number of its layout. Backups record it from 0.5.0 on. */
   readonly layout?: number | undefined
+  /** The id of the cluster, and when its fleet was created. Backups record them from 0.6.0 on. */
+  readonly cluster?: string | undefined
+  readonly createdAt?: number | undefined
 }
 
 export type SavedProgress = Omit<CollectionProgress, 'newest'>
@@ -43,13 +46,16 @@ export interface SavedOptions {
 }
 
 export function originOf({
+  clusterId: cluster,
   incarnations,
   membership,
 }: {
+  readonly clusterId?: string
   readonly incarnations: readonly number[]
-  readonly membership: ClusterShape & { readonly layout?: { readonly number: number } }
+  readonly membership: ClusterShape & { readonly layout?: Pick<ClusterLayout, 'number' | 'fleet'> }
 }): Origin {
-  return { incarnations, n: defaultCopies(membership, 'counts'), layout: membership.layout?.number }
+  const { number: layout, fleet } = membership.layout ?? {}
+  return { incarnations, n: defaultCopies(membership, 'counts'), layout, cluster, createdAt: fleet?.createdAt }
 }
 
 /** A registered keyspace as a backup records it: with the `n` that it has when there are enough members. */

@@ -68,6 +68,7 @@ export interface AlteredKeyspace {
 
 /** @internal The cluster details that backup and restore need. */
 export interface BackupAccess {
+  readonly clusterId: string
   readonly membership: Membership
   readonly incarnations: readonly number[]
   /** Looks a name up, with `n` and the quorums as they were registered. */
@@ -369,8 +370,9 @@ export abstract class Store {
 
   /** @internal */
   get backupAccess(): BackupAccess {
-    const { coordinator, gate, limits, membership } = this.#parts
+    const { clusterId, coordinator, gate, limits, membership } = this.#parts
     return {
+      clusterId,
       membership,
       incarnations: coordinator.peers.incarnations(),
       registered: (name) => this.#handles.registered(name),

@@ -175,7 +175,7 @@ function isProgress(given: unknown): given is SavedProgress {
 }
 
 function originIn(content: object, line: number): Origin {
-  const { quorate, version, incarnations, n, layout } = content as Readonly<Record<string, unknown>>
+  const { quorate, version, incarnations, n, layout, cluster, createdAt } = content as Readonly<Record<string, unknown>>
   if (quorate !== 'backup')
     throw faultAt(line, 'this is not a file of quorate backup; for other files use quorate import')
   if (version === 1 || version === VERSION)
@@ -183,6 +183,8 @@ function originIn(content: object, line: number): Origin {
       incarnations: Array.isArray(incarnations) ? (incarnations as number[]) : [],
       n: positiveIn(n),
       layout: positiveIn(layout),
+      cluster: typeof cluster === 'string' ? cluster : undefined,
+      createdAt: typeof createdAt === 'number' ? createdAt : undefined,
     }
   throw faultAt(line, `the backup has format ${shown(version)}, and this release reads formats 1 and ${VERSION}`)
 }

@@ -9,6 +9,7 @@ import { ABSENT_CHOICES, keyspaceToRestore, type AbsentChoice, type BackupKeyspa
 import { optionsInUse } from '../../api/backup/restore-options.ts'
 import type { Client } from '../../api/node/client.ts'
 import { CLIENT_NOTES, CLIENT_OPTIONS, withClient } from '../connection/cluster-client.ts'
+import { Failed } from '../terminal/failure.ts'
 import type { Command } from '../terminal/command.ts'
 import { checkComplete, partsOf, type Part, type SavedKey } from './backup-file.ts'
 import { Batches, withProgress } from './batches.ts'
@@ -37,7 +38,7 @@ export const restoreCommand: Command = {
 registered with their old options, fitted to the size of the cluster.
 A restore that failed can be repeated.
 After its tombstone has been removed, a deleted key looks like a lost key. If the command cannot tell which a key is, it skips the
-key and counts it as undecided. Run the command again with --absent restore to restore all such keys, including the deleted ones.
+key, counts it as undecided, and exits with 1. Run it again with --absent restore to restore all such keys, including deleted ones.
 After a restore, all locks and leaders get higher fencing tokens than those in the backup. If the access rules forbid that,
 the command warns, and raises only the locks and groups that --lock and --group name.
 ${CLIENT_NOTES}`,
@@ -94,17 +95,25 @@ function reportEnd({ restored, outdated, deleted, undecided, first, changed }: R
     deleted > 0 && `${deleted} stay deleted, such as ${first.deleted}`,
     undecided > 0 && `${undecided} were either deleted or lost and are left out, such as ${first.undecided}`,
   ]
-  output.print(
-    { restored, deleted, outdated, ...(undecided > 0 && { undecided }), ...(changed.length > 0 && { changed }) },
-    parts.filter(Boolean).join('; '),
-  )
-  if (undecided > 0)
-    output.remark('To restore them, the deleted ones too, run the command again with --absent restore.')
+  const result = {
+    restored,
+    deleted,
+    outdated,
+    ...(undecided > 0 && { undecided }),
+    ...(changed.length > 0 && { changed }),
+  }
+  const said = parts.filter(Boolean).join('; ')
+  if (undecided === 0) output.print(result, said)
   for (const { name, n, read, write } of changed) {
     output.remark(`Keyspace ${name} keeps n ${n}, reads ${read} and writes ${write}; the backup has other options.`)
   }
   if (changed.length > 0)
     output.remark('If a program names other quorums, it is refused: change them with quorate alter.')
+  if (undecided > 0)
+    throw new Failed(
+      `${said}. To restore them, the deleted ones too, run the command again with --absent restore.`,
+      result,
+    )
 }
 
 class Restorer {
