@@ -37,7 +37,7 @@ export const TIERS = {
   /** They replace modules, so they get the sources. */
   mocking: files('api/fence-file', 'runtime/storage/{level-size,level-sync,power-cut,sync-name}', 'http/values'),
   /** They use Vitest's own clock. */
-  fakeTimers: files('api/tickets', 'http/{events,pacing}'),
+  fakeTimers: files('http/{events,pacing}'),
   /** Real processes, HTTP and the command line, once each. */
   smoke: files('smoke'),
   /** About real sockets, disks, clocks, memory or programs, in folders that otherwise run in virtual time; and whole fleets. */

@@ -7,6 +7,7 @@ import { errorFrom } from '../core/base/shape.ts'
 import { TTL_MS_MAX } from '../core/model/options/options.ts'
 import type { ReplicatedMap } from '../api/maps/map.ts'
 import { throwRepeatable } from '../api/calls/call-errors.ts'
+import { setImmediate } from '../runtime/system/timers.ts'
 
 /** The part of a session that determines its expiry. */
 export interface SessionData {

@@ -31,6 +31,7 @@ export class KeyvQuorate {
   readonly #map: ReplicatedMap
   readonly #earlierNamespaces = new Set<string>()
   #hasUnprefixedKeys = false
+  #isUnderKeyv = false
 
   constructor(map: ReplicatedMap) {
     this.#map = map
@@ -38,6 +39,7 @@ export class KeyvQuorate {
 
   /** Each Keyv subscribes to errors, and then sets its namespace. This adapter emits none: errors reject the call. */
   on(): this {
+    this.#isUnderKeyv = true
     if (this.namespace !== undefined) this.#earlierNamespaces.add(this.namespace)
     return this
   }
@@ -75,18 +77,20 @@ export class KeyvQuorate {
 
   /** Returns whether the key existed. It is read before the delete, so two concurrent deletes can both return true. */
   async delete(key: string): Promise<boolean> {
-    const isThere = await this.#map.hasAny([this.#checked(key)])
+    const present = await this.#map.present([this.#checked(key)])
     // A read at a weak level can miss the value, so it does not decide whether to delete.
     await this.#map.delete(key).catch(throwRepeatable)
-    return isThere
+    return present.size > 0
   }
 
-  /** Whether any of the keys was there. */
+  /** Whether any of the keys was there. Keyv 6, which sets no namespace, gets an answer for each key instead. */
   async deleteMany(keys: readonly string[]): Promise<boolean> {
     const unique = [...new Set(keys.map(this.#checked))]
-    const isAnyThere = await this.#map.hasAny(unique)
+    const present = await this.#map.present(unique)
     await this.#map.deleteMany(unique)
-    return isAnyThere
+    if (!this.#isUnderKeyv || 'namespace' in this) return present.size > 0
+    // As with single deletes, a key that is listed twice is there only the first time.
+    return keys.map((key) => present.delete(key)) as unknown as boolean
   }
 
   /** Deletes all keys, or with Keyv 5 those of its namespace. */

@@ -30,6 +30,7 @@ import { LinkTable } from './links/link-table.ts'
 import { OwnRequests, type OwnRequest } from './links/own-requests.ts'
 import { MemberLinks, type MemberLinksConfig } from './membership/member-links.ts'
 import { inBackground } from './async-context.ts'
+import { clearTimeout, performance, queueMicrotask, setImmediate, setTimeout } from './system/timers.ts'
 
 /** Receives the outcome of a call: the `tag` of every call is one of these. An exception in `done` affects no other call. */
 export interface Ticket {

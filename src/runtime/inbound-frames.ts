@@ -19,7 +19,7 @@ export interface InboundFramesConfig extends Pick<
 > {
   readonly engine: Engine
   /** As in calls/call-gate.ts. */
-  readonly gate: { readonly granted: GrantedRights; call(call: Call): number; lostLink(): void; forgetReads(): void }
+  readonly gate: { readonly granted: GrantedRights; call(call: Call): number; forgetReads(): void }
   /** A client with a secret of its own, by its name. */
   readonly clientOf?: (name: string) => KnownClient | undefined
 }
@@ -57,7 +57,6 @@ export class InboundFrames {
   /** The link to a replica has ended. One that has drained has not read the requests that it has not answered. */
   lost(replica: number, { mayReturn, hasDrained }: Readonly<Record<'mayReturn' | 'hasDrained', boolean>>): void {
     const engine = this.#engine
-    this.#config.gate.lostLink()
     if (mayReturn) this.#config.coordinator.peers.interrupted.add(replica)
     if (hasDrained && !engine.isStopped)
       engine.feed((coordinator, now, step) => coordinator.drained(replica, now, step))

@@ -41,6 +41,7 @@ import type { Storage } from './storage/storage.ts'
 import { violated } from './system/uncaught-errors.ts'
 import type { LocalRead } from '../core/fast-path/batch.ts'
 import type { KeyTraffic } from '../core/reports/key-traffic.ts'
+import { setImmediate } from './system/timers.ts'
 
 export interface ReplicaHostConfig {
   readonly replica: Replica

@@ -236,3 +236,19 @@ test('after all of it: calls are answered, and none is in flight', async () => {
   expect((await led().get('k')).found).toBe(true)
   expect(cluster.store.status().inFlight).toBe(0)
 })
+
+test('an error says what was given, and lists no field without a value', async () => {
+  const seats = cluster.store.map('seats', { mode: 'cp' })
+  const calls = [
+    seats.get(42 as never),
+    seats.getMany('1a' as never),
+    seats.setMany([
+      ['1a', 1],
+      ['1a', 2],
+    ]),
+    seats.set('1a', 1, { fence: -1 }),
+  ]
+  const errors = (await Promise.all(calls.map((call) => call.catch((error: unknown) => error)))) as Error[]
+  expect(errors.map(({ message }) => /42|"1a"|-1/.exec(message)?.[0])).toEqual(['42', '"1a"', '"1a"', '-1'])
+  expect(errors.flatMap((error) => Object.values(error))).not.toContain(undefined)
+})

@@ -7,6 +7,7 @@ import { getEventListeners } from 'node:events'
 import { setImmediate as turn } from 'node:timers/promises'
 import { describe, expect, test, vi } from 'vitest'
 import { connect, QuorateError, type CpKeyspace, type QuorateError as Failure } from '../../src/index.ts'
+import { surfaced } from './surfaced.ts'
 import { errorOf, sharedCluster } from './clusters.ts'
 
 const shared = sharedCluster()
@@ -21,24 +22,6 @@ const KEYSPACES = [
     () => shared().node('a').keyspace<number>(`here-${++names}`, { mode: 'cp' }),
   ],
 ] as const
-
-/** What surfaces where nobody catches it, while this runs and a little longer. */
-async function surfaced(run: () => Promise<void>): Promise<unknown[]> {
-  const errors: unknown[] = []
-  const events = ['uncaughtException', 'unhandledRejection'] as const
-  const before = events.map((event) => process.listeners(event as 'uncaughtException'))
-  for (const event of events) process.removeAllListeners(event).on(event, (error) => errors.push(error))
-  try {
-    await run()
-    for (let i = 0; i < 10; i++) await turn()
-  } finally {
-    events.forEach((event, i) => {
-      process.removeAllListeners(event)
-      for (const listener of before[i] ?? []) process.on(event as 'uncaughtException', listener)
-    })
-  }
-  return errors
-}
 
 function unlike(): unknown {
   const refuse = (): never => {

@@ -1,8 +1,9 @@
 /** What becomes of a call's end. */
-import { expect, test, vi } from 'vitest'
+import { expect, test } from 'vitest'
 import { QuorateError } from '../../src/core/base/errors.ts'
 import { ChangeFinisher } from '../../src/api/keyspaces/register.ts'
 import { PassThrough } from '../../src/api/calls/tickets.ts'
+import { surfaced } from './surfaced.ts'
 import { errorOf, ownClusters } from './clusters.ts'
 import { decodeValue } from '../../src/api/values/value-codec.ts'
 
@@ -19,16 +20,13 @@ test.for([
 })
 
 test('those who are told of the end throw: the caller has the result', async () => {
-  vi.useFakeTimers({ toFake: ['setImmediate'] })
   const ticket = new PassThrough<string>()
   const promise = ticket.caller.promise()
   ticket.caller.onEnd = () => {
     throw new Error('a bad listener')
   }
-  ticket.done('result')
-  expect(await promise).toBe('result')
-  expect(() => vi.runAllTimers()).toThrow('a bad listener')
-  vi.useRealTimers()
+  const errors = await surfaced(async () => ticket.done('result'))
+  expect([await promise, errors]).toMatchObject(['result', [{ message: 'a bad listener' }]])
 })
 
 test('a failed compare with a value that cannot be decoded: says so, with the revision', async () => {

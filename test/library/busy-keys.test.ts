@@ -493,3 +493,35 @@ describe('the timeout of a keyspace', () => {
       }
     }))
 })
+
+test.for<[string, MapOptions<number>, CrowdShape]>([
+  ['a CP map', CP, { latency: RACK }],
+  ['a CP map with clients', CP, { clients: 2, latency: RACK }],
+  ['a leader', LED, { latency: RACK }],
+  ['a leader with clients', LED, { clients: 2, latency: RACK }],
+])(
+  '%s: getAndDelete takes its turn beside writers in all processes, and each hit is taken once',
+  ([, options, shape]) =>
+    withMap(
+      options,
+      async (last, { stores }) => {
+        const count = { hits: 0, taken: 0, isOver: false }
+        const maps = stores.map((store) => store.map<number>('m', options))
+        const writers = [...maps, ...maps].map(async (map) => {
+          for (; !count.isOver; count.hits++) await map.update('k', addOne)
+        })
+        const takers = maps.map(async (map) => {
+          for (let round = 0; round < 5; round++) {
+            const taken = await map.getAndDelete('k')
+            count.taken += taken ?? 0
+            await sleep(20)
+          }
+        })
+        await Promise.all(takers).finally(() => (count.isOver = true))
+        await Promise.all(writers)
+        expect(count.taken).toBeGreaterThan(10)
+        expect(count.taken + ((await last.get('k')) ?? 0)).toBe(count.hits)
+      },
+      shape,
+    ),
+)

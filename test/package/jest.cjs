@@ -134,6 +134,16 @@ test('dataDir: keeps values, and what is wrong with one is told', async () => {
   await expect(below).rejects.toMatchObject({ code: 'QUORATE_STORAGE' })
 })
 
+test('fake timers: calls end under them, and afterwards', async () => {
+  const node = await openNode({ id: 'a', dataDir: path.join(folder, 'faked') })
+  jest.useFakeTimers()
+  await Promise.all([store.map('faked').set('k', 1), node.map('faked').update('k', () => 1)])
+  jest.useRealTimers()
+  await Promise.all([store.map('faked').set('k', 2), node.map('faked').set('k', 2)])
+  expect([await store.map('faked').get('k'), await node.map('faked').get('k')]).toEqual([2, 2])
+  await node.close()
+})
+
 test("an application's server: carries an encrypted link, the HTTP API and the page", async () => {
   const server = createServer()
   await new Promise((resolve) => server.listen(0, '127.0.0.1', resolve))

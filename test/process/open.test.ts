@@ -10,7 +10,15 @@ import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { once } from '../../src/adapters/schedule.ts'
 import { REPLICA_SETTINGS } from '../../src/api/service/replica-settings.ts'
 import { variableOf } from '../../src/api/service/settings.ts'
-import { open, openNode, QuorateError, startLocalCluster, type OpenOptions, type Store } from '../../src/index.ts'
+import {
+  open,
+  openNode,
+  QuorateError,
+  startLocalCluster,
+  type MapOptions,
+  type OpenOptions,
+  type Store,
+} from '../../src/index.ts'
 import type * as Library from '../../src/index.ts'
 import { until } from '../patience.ts'
 import { compiledFile, sharedCli } from './built-cli.ts'
@@ -150,25 +158,28 @@ describe('alone', () => {
   })
 })
 
-test('the process with the replica is told to stop: calls of the others go on, and none fails', async () => {
-  const dataDir = newFolder()
-  const { child, closed } = await started(program(dataDir, `console.log('up!')`), 'up!')
-  const map = (await opened({ dataDir, timeoutMs: 60_000 })).map<number>('m')
-  let [rounds, last] = [0, Infinity]
-  const calling = Array.from({ length: 8 }, async (_, key) => {
-    for (let value = 0; rounds < last; value++, rounds++) {
-      await map.set(`${key}`, value)
-      expect(await map.get(`${key}`)).toBe(value)
+test.for<MapOptions<number>>([{}, { mode: 'cp' }, { mode: 'cp', leader: true }])(
+  'the process with the replica is told to stop: calls of the others with %j go on, and none fails',
+  async (options) => {
+    const dataDir = newFolder()
+    const { child, closed } = await started(program(dataDir, `console.log('up!')`), 'up!')
+    const map = (await opened({ dataDir, timeoutMs: 60_000 })).map<number>('m', options)
+    let [rounds, last] = [0, Infinity]
+    const calling = Array.from({ length: 8 }, async (_, key) => {
+      for (let value = 0; rounds < last; value++, rounds++) {
+        await (key % 2 === 0 ? map.set(`${key}`, value) : map.update(`${key}`, (count = -1) => count + 1))
+        expect(await map.get(`${key}`)).toBe(value)
+      }
+    })
+    const stopping = async (): Promise<void> => {
+      await until(() => rounds > 50)
+      child.kill('SIGTERM')
+      await closed
+      last = rounds + 50
     }
-  })
-  const stopping = async (): Promise<void> => {
-    await until(() => rounds > 50)
-    child.kill('SIGTERM')
-    await closed
-    last = rounds + 50
-  }
-  await Promise.all([...calling, stopping()])
-})
+    await Promise.all([...calling, stopping()])
+  },
+)
 
 describe('hot reload', () => {
   test('open() again, also by another copy of the package: gives the running store, whose errors that copy knows', async () => {

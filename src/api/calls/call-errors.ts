@@ -52,7 +52,7 @@ export function errorOfCall(thrown: unknown, { method, keyspace, key }: CallName
   if (!(thrown instanceof QuorateError) || isOwnError(thrown)) return thrown
   const step = new RegExp(`(?<=^|: )[\\w-]+ in ${keyspace.replaceAll('.', '\\.')}: `)
   const message = `${method} in ${keyspace}: ${thrown.message.replace(step, '')}`
-  const place = { keyspace, key: typeof key === 'string' ? key : thrown.key }
+  const place = typeof key === 'string' ? { keyspace, key } : { keyspace }
   // All calls that wait for a keyspace to open get the same error. One of a subclass belongs to one call.
   if (thrown.constructor === QuorateError)
     return new QuorateError(thrown.code, message, { ...(thrown as ErrorDetail), ...place, cause: thrown.cause })

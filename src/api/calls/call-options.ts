@@ -8,6 +8,7 @@ import { readLevelOf, type Level } from '../../core/model/quorum/level.ts'
 import { isOwnError } from './call-errors.ts'
 import { checkText, type KeyLimits } from './key-text.ts'
 import { checkSignal, onAbort } from '../../runtime/system/abort-signals.ts'
+import { clearTimeout, performance, setTimeout } from '../../runtime/system/timers.ts'
 
 /** What every call takes. */
 export interface CallOptions {

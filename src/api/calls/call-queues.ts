@@ -7,6 +7,7 @@ import { CallContext } from '../../runtime/async-context.ts'
 import { onAbort } from '../../runtime/system/abort-signals.ts'
 import type { Allowance } from './call-options.ts'
 import { Line, type Place } from './line.ts'
+import { clearTimeout, performance, setImmediate, setTimeout } from '../../runtime/system/timers.ts'
 
 /** A queue takes this multiple of `inFlightMax`, since its calls cost the replicas nothing while they wait. */
 const QUEUED_PER_IN_FLIGHT = 8

@@ -4,11 +4,11 @@
  * The calls begin together, so the coordinator sends them as batches (core/fast-path/batcher.ts). Only so many run at a time
  * that the rest of the application still finds room among the calls in flight, and in the send buffers.
  */
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import { inspect } from 'node:util'
 import { invalid, QuorateError, restated } from '../../core/base/errors.ts'
 import { errorFrom, shown } from '../../core/base/shape.ts'
 import type { Ends } from './tickets.ts'
+import { nextTurn } from '../../runtime/system/timers.ts'
 
 /** The result of a call on many keys. It has a result for each key that succeeded, and an error for each key that failed. */
 export interface Many<T> {
@@ -52,8 +52,9 @@ export async function many<T>({ keys, inFlightMax, prepare }: ManyCalls<T>): Pro
 /** Refuses a key that is given twice, since only one of two writes could be reported. */
 export function checkDistinct(keys: readonly string[]): ReadonlySet<string> {
   const distinct = new Set(keys)
-  if (distinct.size !== keys.length) throw invalid('a key is listed twice: name each key once')
-  return distinct
+  if (distinct.size === keys.length) return distinct
+  const repeated = keys.find((key) => !distinct.delete(key))
+  throw invalid(`the key ${shown(repeated)} is listed twice: name each key once`)
 }
 
 /** Begins the call of one key, and returns about what it makes a link carry. Throws a `QuorateError` for a key that cannot be. */
@@ -201,7 +202,8 @@ export function distinctKeys(keys: unknown): readonly string[] {
 
 /** The keys of a call. Throws `QUORATE_INVALID_OPTION` for anything but a list. */
 export function checkKeys(keys: unknown): readonly string[] {
-  if (!Array.isArray(keys)) throw invalid('keys is not a list: give the keys as an array of strings')
+  if (!Array.isArray(keys))
+    throw invalid(`keys is not a list, but ${shown(keys)}: give the keys as an array of strings`)
   if (keys.length > KEYS_MAX) throw tooMany()
   // Read once: a list may change while calls are under way.
   return [...(keys as unknown[])].map(checkOne)
@@ -212,11 +214,11 @@ export function checkPairs(entries: unknown): {
   readonly keys: readonly string[]
   readonly values: readonly unknown[]
 } {
-  if (typeof entries !== 'object' || entries === null || !(Symbol.iterator in entries)) throw noPairs()
+  if (typeof entries !== 'object' || entries === null || !(Symbol.iterator in entries)) throw noPairs(entries)
   const keys: string[] = []
   const values: unknown[] = []
   for (const pair of entries as Iterable<unknown>) {
-    if (!Array.isArray(pair) || pair.length !== 2) throw noPairs()
+    if (!Array.isArray(pair) || pair.length !== 2) throw noPairs(pair)
     // What is iterated over may have no end.
     if (keys.length === KEYS_MAX) throw tooMany()
     keys.push(checkOne(pair[0]))
@@ -231,8 +233,8 @@ function checkOne(key: unknown): string {
   throw invalid(`${shown(key)} is among the keys: use strings`)
 }
 
-function noPairs(): QuorateError {
-  return invalid('entries are not pairs: give [key, value] arrays, or a Map')
+function noPairs(given: unknown): QuorateError {
+  return invalid(`entries are not pairs, but ${shown(given)}: give [key, value] arrays, or a Map`)
 }
 
 function tooMany(): QuorateError {

@@ -13,6 +13,7 @@ import { traced } from '../../runtime/telemetry/telemetry.ts'
 import { CallContext } from '../../runtime/async-context.ts'
 import { CallName, failureOf, withErrorOf } from './call-errors.ts'
 import { refused } from './call-options.ts'
+import { performance, setImmediate } from '../../runtime/system/timers.ts'
 
 /** Takes the outcomes of several calls, each by its index. A promise stands for the further steps of a call. */
 export interface Ends<Out> {
@@ -57,8 +58,6 @@ class Caller<Out> {
   #index = 0
   onEnd: (() => void) | undefined = undefined
   ended = false
-  /** Gives true if it makes the call again, in place of this error. */
-  repeats: ((error: QuorateError) => boolean) | undefined = undefined
   #gate: CallGate | undefined
   #call: KeyspaceCall | undefined
   #startedAtMs = 0
@@ -99,7 +98,7 @@ class Caller<Out> {
 
   /** Never throws, whatever the result and those who are told of it: other calls end in the same turn. */
   done(result: unknown): void {
-    if (this.ended || (this.repeats !== undefined && result instanceof QuorateError && this.repeats(result))) return
+    if (this.ended) return
     this.ended = true
     if (this.#call !== undefined) this.#gate?.ended(this.#call, result)
     this.#settle(result)
@@ -240,13 +239,8 @@ export function isObserved({ telemetry }: CallGate): boolean {
 type Started<Out> = Call & { readonly tag: Finisher<Out> }
 
 function submit<Out>(gate: CallGate, call: Started<Out>, signal: AbortSignal | undefined): void {
-  if ('keyspace' in call) call.tag.caller.count(gate, call)
-  if (gate.awaitsReturn) repeatOnReturn(gate, call, signal)
-  send(gate, call, signal)
-}
-
-function send<Out>(gate: CallGate, call: Started<Out>, signal: AbortSignal | undefined): void {
   const { caller } = call.tag
+  if ('keyspace' in call) caller.count(gate, call)
   caller.isStarting = true
   if (signal?.aborted) {
     return caller.done(new QuorateError('QUORATE_ABORTED', 'the signal was aborted before the call; nothing was sent'))
@@ -257,18 +251,6 @@ function send<Out>(gate: CallGate, call: Started<Out>, signal: AbortSignal | und
   // Other calls may wait for the same strict read as a bounded one.
   const leave = (): void => caller.done(new QuorateError('QUORATE_ABORTED', 'the signal of the call was aborted'))
   caller.onEnd = onAbort(signal, isBounded(call) ? leave : () => gate.cancel(id))
-}
-
-/** A call that was cut off without effect, as its replica passed to another process, is made once more. */
-function repeatOnReturn<Out>(gate: CallGate, call: Started<Out>, signal: AbortSignal | undefined): void {
-  const { caller } = call.tag
-  caller.repeats = ({ code, retry }) => {
-    caller.repeats = undefined
-    if (code !== 'QUORATE_UNAVAILABLE' || retry !== 'safe' || !gate.hasJustLostLink) return false
-    caller.onEnd?.()
-    setImmediate(() => send(gate, call, signal))
-    return true
-  }
 }
 
 /** For results that are handed on as they are. */

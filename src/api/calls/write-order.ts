@@ -11,6 +11,7 @@ import { onAbort } from '../../runtime/system/abort-signals.ts'
 import type { HeldWrites } from '../../runtime/calls/write-backlog.ts'
 import type { Allowance } from './call-options.ts'
 import { abortedWrite, CallQueues } from './call-queues.ts'
+import { clearTimeout, setTimeout } from '../../runtime/system/timers.ts'
 
 /** The earlier writes for which a call need not wait. */
 export interface WriteKind {

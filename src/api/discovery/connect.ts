@@ -10,6 +10,7 @@ import { CLUSTER_ID, pickCore } from '../node/node-options.ts'
 import { nameIn, type Discover } from './finder.ts'
 import { checkDiscovery, randomName } from './fleet-options.ts'
 import { PeerSearch } from './peer-search.ts'
+import { performance } from '../../runtime/system/timers.ts'
 
 /** The options of a client that discovers the replicas. */
 export interface FleetClientOptions extends Omit<ClientOptions, 'replicas' | 'clusterId'> {

@@ -29,6 +29,7 @@ import { FleetReports } from './fleet-reports.ts'
 import type { ListenAddress } from './listen-address.ts'
 import { PeerSearch, type PeerSearchConfig } from './peer-search.ts'
 import { replicaDirectory, SlotFolder } from './slot-file.ts'
+import { clearTimeout, performance, setTimeout } from '../../runtime/system/timers.ts'
 
 type ActionOf<Kind> = Extract<Action, { readonly kind: Kind }>
 
@@ -150,7 +151,7 @@ class FleetProcess implements Fleet {
     const [departed, folder] = [this.#departed, this.#folder]
     if (held === undefined || folder === undefined) return
     if (this.isRefused) return this.#reports.vacated(wiring, { kind: 'close', isOut: true })
-    if (departed?.isOut !== true) return departed && this.#noteSync(held, wiring)
+    if (departed?.isOut !== true) return departed && this.#noteSync(wiring)
     // Data that cannot be deleted only takes up space.
     await folder.vacate(held, departed).then(
       () => this.#reports.vacated(wiring, departed),
@@ -159,10 +160,10 @@ class FleetProcess implements Fleet {
   }
 
   /** Without this note, a return after the fleet has gone on can need an operator, and loses nothing. */
-  async #noteSync(held: Slot, { replica }: NodeHost['wiring']): Promise<void> {
+  async #noteSync({ replica }: NodeHost['wiring']): Promise<void> {
     if (replica?.recovery === undefined || replica.offers?.last.hasSharedAll !== true) return
     await this.#folder
-      ?.write({ ...held, syncedAtBoot: replica.recovery.bootCounter })
+      ?.noteSync({ incarnation: replica.boot.incarnation, bootCounter: replica.recovery.bootCounter })
       .catch((error: unknown) => this.#reports.warn(errorFrom(error).message))
   }
 
@@ -315,7 +316,7 @@ class FleetProcess implements Fleet {
       return this.#restart(how === 'return' ? undefined : (folder) => folder.abandon(slot))
     }
     const { mesh } = this.#host.wiring
-    if (this.#machine.held?.syncedAtBoot !== undefined) await this.#folder?.write(slot)
+    await this.#folder?.noteSync(undefined)
     this.#machine.started(start, performance.now())
     this.#search = this.#newSearch({
       bootstrapNumber: slot.bootstrapNumber,

@@ -10,6 +10,7 @@ import type { JoinPlan } from './fleet-options.ts'
 import type { SlotFolder } from './slot-file.ts'
 import { OPEN_BEATS } from '../../core/fleet/timing.ts'
 import type { Departed } from '../../core/fleet/departure.ts'
+import { performance } from '../../runtime/system/timers.ts'
 
 /** A reason for waiting is reported once it has lasted for this long, which is longer than an ordinary start. */
 const WAITING_BEATS = 4

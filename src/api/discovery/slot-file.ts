@@ -5,7 +5,7 @@
  * call relies on the data. Once a process has been a member the file stays, so that its folder never starts another cluster.
  */
 import { existsSync } from 'node:fs'
-import { readFile, rename, rm, writeFile } from 'node:fs/promises'
+import { readFile, rm } from 'node:fs/promises'
 import path from 'node:path'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { errorFrom } from '../../core/base/shape.ts'
@@ -20,7 +20,8 @@ import { randomId } from '../../runtime/membership/temporary-link.ts'
 import { fileSystem } from '../../runtime/storage/disk/file-system.ts'
 import type { Disk } from '../../runtime/storage/storage.ts'
 import { makeDirectory } from '../../runtime/system/make-directory.ts'
-import { keepName } from '../../runtime/system/sync-name.ts'
+import { replaceFile } from '../../runtime/system/replace-file.ts'
+import { unusable } from '../../runtime/storage/disk/level-directory.ts'
 
 interface StoredSlot extends Omit<Slot, 'processName' | 'bootstrapNumber'> {
   readonly cluster: string
@@ -39,6 +40,9 @@ interface Former extends FormerReplica, Pick<StoredSlot, 'founding'> {
   readonly incarnation: number
 }
 
+/** The content of the file `synced`. It changes with every stop, so it is no part of `place.json`, for which tools like nodemon watch. */
+type SyncedBoot = Readonly<Record<'incarnation' | 'bootCounter', number>>
+
 /** The directory of the records. */
 export function replicaDirectory(dataDir: string): string {
   return path.join(dataDir, 'replica')
@@ -48,6 +52,7 @@ export class SlotFolder {
   readonly #dataDir: string
   readonly #cluster: string
   readonly #file: string
+  readonly #syncFile: string
   readonly #replica: string
   readonly #disk: Disk
   #former: readonly Former[] | undefined
@@ -57,6 +62,7 @@ export class SlotFolder {
     this.#dataDir = dataDir
     this.#cluster = cluster
     this.#file = path.join(dataDir, 'place.json')
+    this.#syncFile = path.join(dataDir, 'synced')
     this.#replica = replicaDirectory(dataDir)
     this.#disk = currentSystem().disk ?? fileSystem
   }
@@ -96,7 +102,6 @@ export class SlotFolder {
 
   /** Throws `QUORATE_STORAGE`. */
   async write({ processName, bootstrapNumber, ...slot }: Slot): Promise<void> {
-    const file = this.#file
     const stored: StoredSlot = {
       cluster: this.#cluster,
       process: processName,
@@ -105,15 +110,33 @@ export class SlotFolder {
       ...(this.#former && { former: this.#former }),
       ...(this.#hasOtherData && !slot.isSettled && { hasOtherData: true }),
     }
+    await this.#replace(this.#file, `${JSON.stringify(stored, undefined, 2)}\n`)
+  }
+
+  /**
+   * Notes that the other replicas have all writes of the replica that has just closed, or with `undefined` that it runs again. Throws
+   * `QUORATE_STORAGE`.
+   */
+  async noteSync(boot: SyncedBoot | undefined): Promise<void> {
+    if (boot !== undefined) await this.#replace(this.#syncFile, JSON.stringify(boot))
+    else if (existsSync(this.#syncFile)) await this.#replace(this.#syncFile, '{}')
+  }
+
+  /** An unreadable note counts as none. */
+  async #syncedBoot(): Promise<Partial<SyncedBoot>> {
+    try {
+      return { ...(JSON.parse(await readFile(this.#syncFile, 'utf8')) as SyncedBoot) }
+    } catch {
+      return {}
+    }
+  }
+
+  async #replace(file: string, text: string): Promise<void> {
     try {
       await makeDirectory(path.resolve(this.#dataDir))
-      await writeFile(`${file}.new`, `${JSON.stringify(stored, undefined, 2)}\n`, { flush: true })
-      await rename(`${file}.new`, file)
-      await keepName(file)
-    } catch (thrown) {
-      const cause = errorFrom(thrown)
-      const message = `The data directory ${this.#dataDir} cannot be used (${cause.message}).`
-      throw new QuorateError('QUORATE_STORAGE', message, { cause })
+      await replaceFile(file, text)
+    } catch (cause) {
+      throw new QuorateError('QUORATE_STORAGE', unusable(this.#dataDir, cause), { cause })
     }
   }
 
@@ -142,13 +165,15 @@ export class SlotFolder {
 
   /** Gives the slot up, and sets its data aside. Returns where that is now. Throws if another process uses the data. */
   async discard(slot: Slot): Promise<string | undefined> {
-    const { bootstrapNumber: founding, chosenIn = 0, syncedAtBoot = -Infinity, isLocal = false } = slot
+    const { bootstrapNumber: founding, chosenIn = 0, isLocal = false } = slot
     const { own, incarnation: present } = await this.ownRecords(slot)
     const [self] = own.flatMap((write) => readSelf(write) ?? [])
     // Data without a keyspace has no record.
     const incarnations = own.some((write) => registeredIn(write) !== undefined) ? [present, ...(self?.past ?? [])] : []
     // The start that the members have refused can have raised the boot counter once.
-    const isHandedOver = slot.isHandedOver === true || (self?.bootCounter ?? Infinity) <= syncedAtBoot + 1
+    const { incarnation: synced, bootCounter = -Infinity } = await this.#syncedBoot()
+    const isSynced = synced === present && (self?.bootCounter ?? Infinity) <= bootCounter + 1
+    const isHandedOver = slot.isHandedOver === true || isSynced
     const earlier = this.#disk.setAsideFrom(this.#replica).length > 0 ? (this.#former ?? []) : []
     const added = incarnations.map((incarnation, at) => ({
       incarnation,

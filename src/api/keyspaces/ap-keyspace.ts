@@ -58,6 +58,7 @@ import {
   type WatchOptions,
 } from './watch.ts'
 import type { Level } from '../../core/model/quorum/level.ts'
+import { performance } from '../../runtime/system/timers.ts'
 
 export interface ApKeyspaceConfig<V> extends KeyspaceConfig {
   readonly resolve: ((siblings: V[]) => V) | undefined
@@ -142,10 +143,7 @@ export class ApKeyspace<V = unknown> {
           options.signal,
         ),
       )
-    const absence = absenceOf(
-      this.#config,
-      this.#config.session === undefined ? options : { ...options, maxStaleMs: 0 },
-    )
+    const absence = absenceOf(this.#config, options)
     if (absence === undefined) return read()
     return absence.then((receipt) => {
       if (receipt === undefined) return read()

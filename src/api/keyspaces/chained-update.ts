@@ -4,11 +4,11 @@
  * Those that wait for one key share a read. Each function gets the result of the one before it, and all results are sent at once,
  * each as an operation of its own whose condition is the state that its function got.
  */
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import { isSameBytes } from '../../core/base/same-bytes.ts'
 import type { Visible } from '../../core/model/paxos/change.ts'
 import type { Allowance } from '../calls/call-options.ts'
 import { functionsEndAtMs, QueuedCall, until, type CallQueue } from '../calls/call-queues.ts'
+import { nextTurn, performance } from '../../runtime/system/timers.ts'
 
 /** The result of a function, ready to be written. */
 export interface Link<Out> {

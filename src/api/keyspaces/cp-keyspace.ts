@@ -177,6 +177,17 @@ export class CpKeyspace<V = unknown> {
     })
   }
 
+  /** @internal Deletes a key, and resolves to the value that it had. On a busy key it takes its turn as an update does. */
+  async take(key: string, options: UpdateOptions): Promise<V | undefined> {
+    const change = { kind: 'update', change: presentValue, deletes: true } as const
+    try {
+      return (await this.#change({ key, coding: this.#single }, change, options)).value
+    } catch (error) {
+      if (error instanceof NoValue) return undefined
+      throw error
+    }
+  }
+
   /**
    * Changes several keys at once, or none of them. The function gets their values, with `undefined` for keys that do
    * not exist, and returns the new values in the same order. A new value of `undefined` deletes its key. If the
@@ -534,6 +545,14 @@ export class CpKeyspace<V = unknown> {
     const call = { kind: 'change', tag: new SettleFinisher(), keyspace, key, change, operation } as const
     return start(this.#config.gate, call, undefined)
   }
+}
+
+/** Ends a `take` without a change. */
+class NoValue extends Error {}
+
+function presentValue({ value }: Visible): Uint8Array {
+  if (value === null) throw new NoValue()
+  return value
 }
 
 interface Coding<T> {

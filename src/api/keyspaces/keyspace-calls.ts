@@ -21,10 +21,12 @@ import {
 import type { CallGate } from '../../runtime/calls/call-gate.ts'
 import { checkKey } from '../calls/key-text.ts'
 import { called, PassThrough, start } from '../calls/tickets.ts'
+import type { Looking } from './keyspace-finder.ts'
 import type { Session } from './session.ts'
 import { SessionReads } from './session-reads.ts'
 import type { Feeds } from './watch-feed.ts'
 import type { Receipt } from '../../core/requests/receipt.ts'
+import { performance } from '../../runtime/system/timers.ts'
 
 export interface KeyspaceConfig {
   readonly name: string
@@ -48,18 +50,24 @@ export interface KeyspaceConfig {
 
 /** As in keyspace-finder.ts. */
 export interface Finder {
-  absence(maxStaleMs?: number): Promise<Receipt | undefined>
+  absence(looking: Looking): Promise<Receipt | undefined>
   pause(): Promise<void>
 }
 
 /** For a read: resolves to a receipt if the keyspace does not exist. There is no promise if the read can go ahead. */
 export function absenceOf(
-  { finder, opened }: Pick<KeyspaceConfig, 'finder' | 'opened'>,
+  { finder, opened, name, session }: Pick<KeyspaceConfig, 'finder' | 'opened' | 'name' | 'session'>,
   options: GetOptions,
 ): Promise<Receipt | undefined> | undefined {
-  return finder === undefined || opened() !== undefined
-    ? undefined
-    : within(finder.absence(options.maxStaleMs), options)
+  if (finder === undefined || opened() !== undefined) return undefined
+  const looking = { level: levelIn(options), maxStaleMs: options.maxStaleMs }
+  return within(finder.absence(lookingOf(session, name, looking)), options)
+}
+
+/** A session takes no earlier answer, and no weak one if it has seen keys of the keyspace. */
+export function lookingOf(session: Session | undefined, name: string, looking: Looking): Looking {
+  if (session === undefined) return looking
+  return session.hasSeenAnyIn(name) ? {} : { level: looking.level }
 }
 
 type Openable = Pick<KeyspaceConfig, 'open' | 'opened' | 'timeouts'>

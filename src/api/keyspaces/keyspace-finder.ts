@@ -1,19 +1,32 @@
 /**
  * Looks for the keyspace of a handle that names no registered option, since its reads must not create one.
  *
- * Reads share look-ups, but a read is told that the keyspace is absent only by one that began after it, or within its `maxStaleMs`.
+ * A look-up costs what the read would: one round trip to as many voters as its level suggests. Reads that begin at the same moment
+ * share one. A read with `maxStaleMs` can take the answer of an earlier one.
  */
+import { plainLevel, type Level } from '../../core/model/quorum/level.ts'
+import type { OpenCall } from '../../core/requests/coordinator-calls.ts'
 import type { Receipt } from '../../core/requests/receipt.ts'
 import { inBackground } from '../../runtime/async-context.ts'
+import { clearTimeout, performance, queueMicrotask, setTimeout } from '../../runtime/system/timers.ts'
+
+/** What a read says about the answer that it needs. */
+export interface Looking {
+  readonly level?: Level | undefined
+  readonly maxStaleMs?: number | undefined
+}
+
+type AbsentAt = OpenCall['absentAt']
 
 /** The pauses between the look-ups of watchers double from the first to the second. */
 const PAUSE_MS_MIN = 25
 const PAUSE_MS_MAX = 400
 
 export class KeyspaceFinder {
-  readonly #lookUp: () => Promise<Receipt | undefined>
-  #running: Promise<Receipt | undefined> | undefined
-  #next: Promise<Receipt | undefined> | undefined
+  readonly #lookUp: (absentAt: AbsentAt) => Promise<Receipt | undefined>
+  /** The look-ups that have begun since the last microtask. */
+  readonly #begun = new Map<AbsentAt, Promise<Receipt | undefined>>()
+  /** The last time that a majority knew no such keyspace. */
   #last: { readonly absence: Receipt; readonly beganAtMs: number } | undefined
   #creations = 0
   #pauseMs = PAUSE_MS_MIN
@@ -21,17 +34,28 @@ export class KeyspaceFinder {
   #wake: (() => void) | undefined
 
   /** @param lookUp opens the keyspace if it is registered, and otherwise resolves to the receipt of its absence */
-  constructor(lookUp: () => Promise<Receipt | undefined>) {
+  constructor(lookUp: (absentAt: AbsentAt) => Promise<Receipt | undefined>) {
     this.#lookUp = lookUp
   }
 
   /** Resolves as `lookUp` does. */
-  absence(maxStaleMs = 0): Promise<Receipt | undefined> {
+  absence({ level, maxStaleMs = 0 }: Looking): Promise<Receipt | undefined> {
     const last = this.#last
     const staleMs = last === undefined ? Infinity : performance.now() - last.beganAtMs
     if (staleMs < maxStaleMs) return Promise.resolve(last?.absence.shared({ staleMs, waitedMs: 0 }))
-    if (this.#running === undefined) return (this.#running = inBackground(() => this.#run()))
-    return (this.#next ??= this.#running.then((absence) => absence && this.absence()))
+    const absentAt = this.#absentAt(plainLevel(level))
+    let lookUp = this.#begun.get(absentAt)
+    if (lookUp !== undefined) return lookUp
+    this.#begun.set(absentAt, (lookUp = inBackground(() => this.#run(absentAt))))
+    queueMicrotask(() => this.#begun.delete(absentAt))
+    return lookUp
+  }
+
+  /** One voter can have lost its data or missed the keyspace, so it is believed only once a majority has said the same. */
+  #absentAt(level: Level | undefined): AbsentAt {
+    const isOne = level === 1 || level === 'one' || level === 'local-one'
+    if (isOne && this.#last !== undefined) return 'nearest'
+    return isOne || level === 'local-quorum' ? 'reachable' : undefined
   }
 
   /** Resolves when watchers are to look again. */
@@ -57,14 +81,10 @@ export class KeyspaceFinder {
     this.#wake?.()
   }
 
-  async #run(): Promise<Receipt | undefined> {
+  async #run(absentAt: AbsentAt): Promise<Receipt | undefined> {
     const [beganAtMs, creations] = [performance.now(), this.#creations]
-    try {
-      const absence = await this.#lookUp()
-      if (creations === this.#creations) this.#last = absence && { absence, beganAtMs }
-      return absence
-    } finally {
-      this.#running = this.#next = undefined
-    }
+    const absence = await this.#lookUp(absentAt)
+    if (creations === this.#creations && absence?.strict !== false) this.#last = absence && { absence, beganAtMs }
+    return absence
   }
 }

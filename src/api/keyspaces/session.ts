@@ -14,7 +14,13 @@ import type { GetResult } from '../../core/ap/get.ts'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { hashString } from '../../core/base/hash.ts'
 import { shown } from '../../core/base/shape.ts'
-import { covers, EMPTY_CONTEXT, joinContexts, type CausalContext } from '../../core/model/records/causal-context.ts'
+import {
+  covers,
+  EMPTY_CONTEXT,
+  isEmpty,
+  joinContexts,
+  type CausalContext,
+} from '../../core/model/records/causal-context.ts'
 import { contextOf } from '../../core/model/records/merge.ts'
 import { contextToken, parseContextToken } from './context-token.ts'
 import { ownText } from '../../core/base/own-text.ts'
@@ -119,6 +125,12 @@ export class Session {
     const [seen, context] = [this.#seen.get(keyspace)?.get(key), contextOf(record)]
     if (seen !== undefined && seen.context === required && !covers(context, required)) seen.context = EMPTY_CONTEXT
     this.see(keyspace, key, context, record === undefined ? SAFE : receipt)
+  }
+
+  /** @internal Whether the session has seen a write in a keyspace. */
+  hasSeenAnyIn(keyspace: string): boolean {
+    for (const { context } of this.#seen.get(keyspace)?.values() ?? []) if (!isEmpty(context)) return true
+    return false
   }
 
   /** @internal The keys of a keyspace that the session tracks. */

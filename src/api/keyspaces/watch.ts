@@ -21,6 +21,7 @@ import { cursorText, parseCursor, type Cursor } from './watch-cursor.ts'
 import { versionOf, type Feed, type WatchedRead, type Sink } from './watch-feed.ts'
 import type { Receipt } from '../../core/requests/receipt.ts'
 import { ownText } from '../../core/base/own-text.ts'
+import { clearTimeout, performance, setTimeout } from '../../runtime/system/timers.ts'
 
 /** Options of `watch`. */
 export interface WatchOptions {
@@ -198,7 +199,7 @@ class Watcher<Entry> implements Sink {
 
   async *run(): AsyncGenerator<FeedEvent<Entry>> {
     if (this.#isStopped) return
-    const looking = absenceOf(this.#source.config, NOTHING)
+    const looking = absenceOf(this.#source.config, atLevel(this.#level))
     const absence = looking && (await looking)
     yield* absence === undefined ? this.#follow() : this.#followOnceCreated(absence)
   }
@@ -254,7 +255,7 @@ class Watcher<Entry> implements Sink {
       await this.#source.config.finder?.pause()
       if (this.#isStopped) return undefined
       this.#source = (await this.#source.renewed?.()) ?? this.#source
-      return absenceOf(this.#source.config, NOTHING)
+      return absenceOf(this.#source.config, atLevel(this.#level))
     }
     const lookUntilFound = async (): Promise<void> => {
       while ((await this.#retry(look)) !== undefined);

@@ -15,6 +15,7 @@ import { listed } from '../../core/requests/operation.ts'
 import { inBackground } from '../../runtime/async-context.ts'
 import { onAbort } from '../../runtime/system/abort-signals.ts'
 import { Seat, type Elected, type SeatSetting } from './seat.ts'
+import { clearImmediate, clearTimeout, setImmediate, setTimeout } from '../../runtime/system/timers.ts'
 
 /**
  * The number of voters, of reachable ones and of those that refuse this process, and why the others are unreachable.

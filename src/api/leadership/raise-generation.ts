@@ -6,6 +6,7 @@ import { QuorateError } from '../../core/base/errors.ts'
 import type { GroupKind } from '../../core/model/leases/group.ts'
 import { refusalText } from '../../core/protocol/refusal.ts'
 import { Seat, type SeatSetting } from './seat.ts'
+import { clearTimeout, setTimeout } from '../../runtime/system/timers.ts'
 
 /** Leads once in a term above `above`, unless another process already does. */
 export async function raise(

@@ -14,6 +14,7 @@ import { checkSignal, onAbort } from '../../runtime/system/abort-signals.ts'
 import { bound, inBackground } from '../../runtime/async-context.ts'
 import { bindListeners } from './bound-listeners.ts'
 import { ownText } from '../../core/base/own-text.ts'
+import { clearTimeout, queueMicrotask, setTimeout } from '../../runtime/system/timers.ts'
 
 export interface CampaignOptions {
   /**

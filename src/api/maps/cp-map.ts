@@ -14,7 +14,6 @@ import {
   type RangeOptions,
   type TransactOptions,
 } from '../calls/call-options.ts'
-import { lateWrite } from '../calls/call-queues.ts'
 import type { CpKeyspace } from '../keyspaces/cp-keyspace.ts'
 import type { MapBackend, MapChange, MapDetails, MapEntry, MapSetOptions } from './map.ts'
 import type { TransactionChange } from '../values/transaction-values.ts'
@@ -72,24 +71,19 @@ export class CpMap<V> implements MapBackend<V> {
     return isApplied(this.#keyspace.put(key, value, { ...options, ifRevision: 0 }))
   }
 
-  /** It takes effect with the delete, whose condition is that the key has not changed since the read. */
+  /** A key that does not exist costs only a read, and leaves nothing on the replicas. */
   async getAndDelete(key: string, given: MapSetOptions): Promise<V | undefined> {
     const options = checked(() => optionsOf(given, DELETE_FIELDS, 'a delete'))
     const allowance = new Allowance(options, this.#keyspace.source.config)
-    do {
-      const { found, value, revision } = await this.#keyspace.get(key, allowance.left)
-      if (!found) return undefined
-      try {
-        if (await isApplied(this.#keyspace.delete(key, { ...options, ...allowance.left, ifRevision: revision })))
-          return value
-      } catch (error) {
-        throw unrepeatable(
-          error,
-          "another call cannot return a value that this one has deleted; the error's settle() tells whether it has",
-        )
-      }
-    } while (allowance.leftMs > 0)
-    throw lateWrite({ isSent: false })
+    if (!(await this.#keyspace.get(key, allowance.left)).found) return undefined
+    try {
+      return await this.#keyspace.take(key, { ...options, ...allowance.left })
+    } catch (error) {
+      throw unrepeatable(
+        error,
+        "another call cannot return a value that this one has deleted; the error's settle() tells whether it has",
+      )
+    }
   }
 
   transact(

@@ -5,7 +5,6 @@
  * Only updates that began before the read share it, so each sees all that was acknowledged before it. None ends before the
  * value that its function saw is stored, and the change of one that has ended with the outcome `none` is never written.
  */
-import { setImmediate as nextTurn, setTimeout as pause } from 'node:timers/promises'
 import { isSameBytes } from '../../core/base/same-bytes.ts'
 import { covers } from '../../core/model/records/causal-context.ts'
 import { contextOf } from '../../core/model/records/merge.ts'
@@ -20,6 +19,7 @@ import type { Session } from '../keyspaces/session.ts'
 import { decodeValue, encodeValue } from '../values/value-codec.ts'
 import type { StoredRecord } from '../../core/model/records/record.ts'
 import type { MapChange } from './map.ts'
+import { nextTurn, performance, sleep } from '../../runtime/system/timers.ts'
 
 /** What an update has read. */
 export interface Basis {
@@ -162,7 +162,7 @@ export class FoldedUpdate<V, Plan extends UpdatePlan> extends QueuedCall<Updated
     const nowMs = performance.now()
     this.#firstConflictAtMs ??= nowMs
     if (++this.#conflicts < ATTEMPTS_AT_ONCE || nowMs - this.#firstConflictAtMs < AT_ONCE_MS) return
-    await pause(Math.random() * Math.min(PAUSE_MS_MAX, PAUSE_SHARE * (nowMs - this.#firstConflictAtMs)))
+    await sleep(Math.random() * Math.min(PAUSE_MS_MAX, PAUSE_SHARE * (nowMs - this.#firstConflictAtMs)))
   }
 
   async #fold(calls: readonly FoldedUpdate<V, Plan>[], basis: Basis): Promise<Fold<V, Plan>> {

@@ -16,6 +16,7 @@ import type { HeldWrites } from '../../runtime/calls/write-backlog.ts'
 import type { Allowance } from '../calls/call-options.ts'
 import { abortedWrite, tooManyWrites } from '../calls/call-queues.ts'
 import type { Session } from '../keyspaces/session.ts'
+import { clearTimeout, queueMicrotask, setImmediate, setTimeout } from '../../runtime/system/timers.ts'
 
 /** The options of one write. */
 export interface WritePlan {

@@ -31,8 +31,10 @@ import {
   type ResolvedKeyspace,
   type TypedKeyspaceOptions,
 } from '../../core/model/options/options.ts'
-import type { Level } from '../../core/model/quorum/level.ts'
+import { withPlainLevels } from '../../core/model/options/quorum-options.ts'
+import { plainLevel, type Level } from '../../core/model/quorum/level.ts'
 import type { OpenResult } from '../../core/registry/open.ts'
+import type { OpenCall } from '../../core/requests/coordinator-calls.ts'
 import { Keyspace } from '../../core/requests/keyspace.ts'
 import { inBackground } from '../../runtime/async-context.ts'
 import type { CallGate } from '../../runtime/calls/call-gate.ts'
@@ -51,7 +53,7 @@ import { MapMemory } from './map-memory.ts'
 import { ReplicatedMap, type Copier, type MapBackend, type MapOptions } from './map.ts'
 import { typedKeyspace, type TypedKeyspaces } from './typed-keyspace.ts'
 import type { Receipt } from '../../core/requests/receipt.ts'
-import { KeyspaceFinder } from '../keyspaces/keyspace-finder.ts'
+import { KeyspaceFinder, type Looking } from '../keyspaces/keyspace-finder.ts'
 import { WriteContexts } from './write-contexts.ts'
 
 export type AnyTyped<V> = TypedKeyspaces<V>[Datatype]
@@ -204,7 +206,7 @@ export class KeyspaceHandles {
     } = (options ?? {}) as MapOptions<V> & Pick<ApHandleOptions, 'readFirst'>
     checkBound(maxStaleMs)
     checkReadFirst(readFirst, others.mode)
-    const level = given === undefined ? undefined : levelIn({ level: given })
+    const level = plainLevel(levelIn({ level: given }), this.#parts.membership.members)
     // A handle without options asks the registry before its first call, which a bounded read must not wait for.
     const request =
       Object.values(others).every((value) => value === undefined) && maxStaleMs === undefined
@@ -262,24 +264,25 @@ export class KeyspaceHandles {
         ? (asked = inBackground(open))
         : (known = backendIn(opened.definition.mode, this.#config(request)))
     }
-    const look = async (maxStaleMs: number | undefined): Promise<MapBackend<V>> => {
+    const look = async (asking: Looking): Promise<MapBackend<V>> => {
       const before = check()
       if (before !== undefined) await before
       const config = this.#config(request)
-      const absence = await config.finder?.absence(maxStaleMs)
-      if (absence !== undefined) return this.#apMap(absent(config, absence), own)
+      const absence = await config.finder?.absence(asking)
+      if (absence !== undefined && !(await createsFor(own.level, config, absence)))
+        return this.#apMap(absent(config, absence), own)
       const found = backendIn((config.opened() as Keyspace).definition.mode, config)
       if (asked === undefined) known ??= found
       return found
     }
-    const reader: LazyBackend<V>['reader'] = (maxStaleMs) => {
+    const reader: LazyBackend<V>['reader'] = (asking) => {
       if (
         (known ?? asked) !== undefined ||
         namesOptions(request) ||
         (!adopts && this.#openingOf(request).opened !== undefined)
       )
         return get()
-      const looked = (looking = inBackground(() => look(maxStaleMs)))
+      const looked = (looking = inBackground(() => look(asking)))
       const forget = (): void => void (looking === looked && (looking = undefined))
       looked.then(forget, forget)
       return looked
@@ -295,8 +298,9 @@ export class KeyspaceHandles {
   }
 
   /** Throws for options that no keyspace of this cluster can have. */
-  #requestFor<V>(name: string, options: HandleOptions<V>): Request {
+  #requestFor<V>(name: string, given: HandleOptions<V>): Request {
     const { membership, isFleet } = this.#parts
+    const options = withPlainLevels(given, membership)
     const { cluster, awaitsMembers } = isFleet
       ? grownFleet(options, membership)
       : { cluster: membership, awaitsMembers: false }
@@ -327,7 +331,7 @@ export class KeyspaceHandles {
       checkLevel: (key, level) => this.#checkLevel(request, key, level),
       finder: namesOptions(request)
         ? undefined
-        : (opening.finder ??= new KeyspaceFinder(() => this.#lookUp(request, opening))),
+        : (opening.finder ??= new KeyspaceFinder((absentAt) => this.#lookUp(request, opening, absentAt))),
       leader: () => opening.opened && coordinator.leaders.leader(opening.opened, gate.system.monotonicMs()),
     }
   }
@@ -361,8 +365,8 @@ export class KeyspaceHandles {
   }
 
   /** Opens the keyspace if it is registered, or a write is registering it. Otherwise resolves to the receipt of its absence. */
-  async #lookUp(request: Request, opening: Opening): Promise<Receipt | undefined> {
-    const result = opening.opening === undefined ? await this.#register(request, undefined) : undefined
+  async #lookUp(request: Request, opening: Opening, absentAt: OpenCall['absentAt']): Promise<Receipt | undefined> {
+    const result = opening.opening === undefined ? await this.#register(request, undefined, absentAt) : undefined
     if (result?.absence === undefined) await this.#open(request, opening, result?.definition)
     return result?.absence
   }
@@ -434,11 +438,12 @@ export class KeyspaceHandles {
   #register(
     { name, named, local }: Pick<Request, 'name' | 'named' | 'local'>,
     definition: KeyspaceDefinition | undefined,
+    absentAt?: OpenCall['absentAt'],
   ): Promise<OpenResult> {
     const tag = new PassThrough<OpenResult>()
     // A short timeout of the handle is meant for calls, which take fewer round trips than a registration.
     const timeoutMs = Math.max(local.timeoutMs ?? 0, this.#parts.limits.timeoutMs)
-    return start(this.#parts.gate, { kind: 'open', tag, timeoutMs, name, definition, named }, undefined)
+    return start(this.#parts.gate, { kind: 'open', tag, timeoutMs, name, definition, named, absentAt }, undefined)
   }
 }
 
@@ -455,7 +460,7 @@ function checkReadFirst(readFirst: unknown, mode: unknown): void {
 interface LazyBackend<V> {
   readonly get: () => MapBackend<V> | Promise<MapBackend<V>>
   /** As `MapSettings.reader`. */
-  readonly reader: (maxStaleMs: number | undefined) => MapBackend<V> | Promise<MapBackend<V>>
+  readonly reader: (looking: Looking) => MapBackend<V> | Promise<MapBackend<V>>
   readonly isKnown: () => boolean
 }
 
@@ -463,6 +468,24 @@ interface LazyBackend<V> {
 function namesOptions({ named: { type, ...others }, adopts, offer }: Request): boolean {
   if (adopts === true) return offer !== undefined
   return type !== false || Object.values(others).some((value) => value !== undefined)
+}
+
+/** Calls at these levels need a majority in any case. */
+const MAJORITY_LEVELS: ReadonlySet<unknown> = new Set([undefined, 'quorum', 'each-quorum', 'all'])
+
+/**
+ * A handle with a weaker level is meant to go on in a partition, where no keyspace can be created. So its read creates the keyspace
+ * while a majority answers. Resolves to false if it has not, as for a client that may only read.
+ */
+async function createsFor(level: Level | undefined, config: KeyspaceConfig, absence: Receipt): Promise<boolean> {
+  if (MAJORITY_LEVELS.has(level) || !absence.strict) return false
+  try {
+    await config.open()
+    return true
+  } catch (error) {
+    if (error instanceof QuorateError) return false
+    throw error
+  }
 }
 
 /** The keyspace as one read has found it: absent. */

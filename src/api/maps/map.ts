@@ -33,6 +33,8 @@ import { called } from '../calls/tickets.ts'
 import { clearingOf, clearKeys, type ClearOptions } from './clear.ts'
 import type { VersionInfo } from '../keyspaces/entry.ts'
 import { checkPairs, type MapValues, type Many } from '../calls/many.ts'
+import { lookingOf } from '../keyspaces/keyspace-calls.ts'
+import type { Looking } from '../keyspaces/keyspace-finder.ts'
 import { checkSession, type Session } from '../keyspaces/session.ts'
 import type { TransactionChange } from '../values/transaction-values.ts'
 import {
@@ -145,7 +147,7 @@ export interface MapSettings {
    */
   readonly copierUntilOpen?: () => Copier | undefined
   /** @internal The backend for one call that must not create the keyspace. That of an absent one reads no keys. */
-  readonly reader?: (maxStaleMs: number | undefined) => unknown
+  readonly reader?: (looking: Looking) => unknown
   /** @internal Ends the bounded reads from before a call that has emptied keys. */
   readonly gate?: Pick<CallGate, 'emptied'>
 }
@@ -189,7 +191,8 @@ export class ReplicatedMap<V = unknown> {
     const given = checked(() => checkSession(session))
     const through = (known: Later<V>): Later<V> =>
       known instanceof Promise ? known.then((later) => later.with(given)) : known.with(given)
-    const settings = { ...this.#settings, reader: () => through(this.#reader()) }
+    const reader = (looking: Looking): Later<V> => through(this.#reader(lookingOf(given, this.name, looking)))
+    const settings = { ...this.#settings, reader }
     return new ReplicatedMap(this.name, () => through(this.#backend()), this.#timeoutMs, settings)
   }
 
@@ -291,14 +294,14 @@ export class ReplicatedMap<V = unknown> {
     await this.batch(keys.map((key) => [key, { kind: 'delete' }]))
   }
 
-  /** @internal Whether any of the keys exists. It ignores the map's `maxStaleMs`, since it is part of a write. */
-  async hasAny(keys: readonly string[]): Promise<boolean> {
+  /** @internal Those of the keys that exist. It ignores the map's `maxStaleMs`, since it is part of a write. */
+  async present(keys: readonly string[]): Promise<Set<string>> {
     const unbounded = new ReplicatedMap(this.name, this.#backend, this.#timeoutMs, {
       ...this.#settings,
       maxStaleMs: undefined,
     })
     const values = await unbounded.getMany(keys)
-    return keys.filter((key) => values.has(key)).length > 0
+    return new Set(keys.filter((key) => values.has(key)))
   }
 
   /** @internal An object that all maps of one store share. */
@@ -436,7 +439,7 @@ export class ReplicatedMap<V = unknown> {
    */
   watch(options?: WatchOptions): AsyncGenerator<MapEvent<V>>
   watch(options?: WatchOptions, ...more: unknown[]): AsyncGenerator<MapEvent<V>> {
-    return watching([options, ...more], (stop) => watchValues(this.#source, options, stop))
+    return watching([options, ...more], (stop) => watchValues(() => this.#source(options), options, stop))
   }
 
   /**
@@ -446,13 +449,13 @@ export class ReplicatedMap<V = unknown> {
    */
   changes(options?: ChangesOptions): AsyncGenerator<(MapEvent<V> & Cursored) | ChangeMark>
   changes(options?: ChangesOptions, ...more: unknown[]): AsyncGenerator<(MapEvent<V> & Cursored) | ChangeMark> {
-    return watching([options, ...more], (stop) => changesOfValues(this.#source, options, stop))
+    return watching([options, ...more], (stop) => changesOfValues(() => this.#source(options), options, stop))
   }
 
-  readonly #source = async (): Promise<FollowSource<MapFound<V>>> => ({
-    ...(await this.#reader()).source,
-    renewed: this.#source,
-  })
+  async #source(options: WatchOptions | undefined): Promise<FollowSource<MapFound<V>>> {
+    const { source } = await this.#reader(this.#lookingFor(options, 'scan'))
+    return { ...source, renewed: () => this.#source(options) }
+  }
 
   /** Keys in order. */
   async *keys<_L extends Level>(options?: MapRangeOptions): AsyncGenerator<string> {
@@ -466,7 +469,7 @@ export class ReplicatedMap<V = unknown> {
 
   async *#pages(options: MapRangeOptions | undefined, method: Listing): AsyncGenerator<Iterable<MapEntry<V>>> {
     try {
-      const backend = await this.#reader()
+      const backend = await this.#reader(this.#lookingFor(options, 'scan'))
       yield* backend.pages(this.#leveled(options, 'scan'), method === 'keys' ? method : undefined)
     } catch (error) {
       throw errorOfCall(error, new CallName(method, this))
@@ -504,16 +507,22 @@ export class ReplicatedMap<V = unknown> {
     }
   }
 
-  #reader(maxStaleMs?: number): Later<V> {
-    return this.#known ?? (this.#settings.reader?.(maxStaleMs) as Later<V> | undefined) ?? this.#backend()
+  #reader(looking: Looking = NOTHING): Later<V> {
+    return this.#known ?? (this.#settings.reader?.(looking) as Later<V> | undefined) ?? this.#backend()
+  }
+
+  /** The level and the bound of a read, for as long as the keyspace has to be looked for. The read itself refuses invalid ones. */
+  #lookingFor(options: MapGetOptions | undefined, call: 'read' | 'scan'): Looking {
+    if (this.#known !== undefined) return NOTHING
+    const { level, r, read, maxStaleMs } = checked((): GetOptions => ({ ...this.#leveled(options, call) }))
+    return { level: level ?? r ?? read, maxStaleMs: call === 'read' && typeof maxStaleMs === 'number' ? maxStaleMs : 0 }
   }
 
   #read<T>(
     options: MapGetOptions | undefined,
     run: (backend: MapBackend<V>, left: MapGetOptions | undefined) => Promise<T>,
   ): Promise<T> {
-    const bound = this.#known === undefined ? this.#leveled(options, 'read')?.maxStaleMs : undefined
-    return this.#run(options, run, this.#reader(typeof bound === 'number' ? bound : undefined))
+    return this.#run(options, run, this.#reader(this.#lookingFor(options, 'read')))
   }
 
   /** For a call that an AP map refuses, and that therefore must not create one. */

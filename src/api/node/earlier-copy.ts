@@ -1,5 +1,4 @@
 /** Reads one copy of a replica's data that was set aside, and remembers for each of its pages what has become of the records. */
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import { compareKeys } from '../../core/base/key-order.ts'
 import { definitionFingerprint, type KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
 import { provenanceOf, type EarlierPage, type FormerReplica, type Provenance } from '../../core/offers/earlier-data.ts'
@@ -9,6 +8,7 @@ import { OFFERED_MAX } from '../../core/protocol/offer-message.ts'
 import type { Registered } from '../../core/registry/registered-keyspaces.ts'
 import type { Disk, Storage, StoragePage } from '../../runtime/storage/storage.ts'
 import { OWN_KEYSPACE } from '../../core/model/records/own-records.ts'
+import { nextTurn } from '../../runtime/system/timers.ts'
 
 const PAGE_BYTES = 1_048_576
 

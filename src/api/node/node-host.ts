@@ -37,6 +37,7 @@ import { viewOf } from './local-view.ts'
 import { CLUSTER_ID, type NodeOptions, type ReplicaSlot } from './node-options.ts'
 import { warn } from './notices.ts'
 import { Wiring, type WiringConfig } from './wiring.ts'
+import { performance } from '../../runtime/system/timers.ts'
 
 /** A node has a fixed id, or a folder without discovery, or it takes part in a fleet. */
 export type HostMode =

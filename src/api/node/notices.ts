@@ -9,6 +9,7 @@ import { NoticeLines } from '../../runtime/telemetry/notice-lines.ts'
 import { Telemetry } from '../../runtime/telemetry/telemetry.ts'
 import { bound, inBackground } from '../../runtime/async-context.ts'
 import { emitWarning } from '../../runtime/system/log-output.ts'
+import { setImmediate } from '../../runtime/system/timers.ts'
 
 type Observer = (notice: Notice) => void
 

@@ -21,6 +21,7 @@ import { NodeHost, openStorage, type HostMode, type Identified } from './node-ho
 import { warn } from './notices.ts'
 import { CLUSTER_ID, checkNode, pickCore, type NodeOptions, type ReplicaSlot } from './node-options.ts'
 import { Node } from './node.ts'
+import { setTimeout } from '../../runtime/system/timers.ts'
 
 /** Internal settings for discovery and tests. */
 interface HostSettings {

@@ -1,4 +1,8 @@
-/** Opens a store in the background, so that its timers and sockets do not keep the context of the request that opened it. */
+/**
+ * Opens a store apart from the circumstances of its caller. Its timers and sockets do not keep the context of the request that opened it,
+ * and its data directory does not follow `process.chdir`.
+ */
+import path from 'node:path'
 import { bound, CallContext, inBackground } from '../../runtime/async-context.ts'
 
 /** The functions that an opening calls. */
@@ -10,13 +14,18 @@ export function opening<Options, Opened>(
   open: (options: Options) => Promise<Opened>,
 ): Promise<Opened> {
   const caller = new CallContext()
+  const optionOf = (name: string): unknown => Reflect.get(Object(options) as object, name)
   return inBackground(async () => {
     try {
-      const functions = CALLED.flatMap((name) => {
-        const given: unknown = Reflect.get(Object(options) as object, name)
-        return typeof given === 'function' ? [[name, bound(given as () => unknown, caller)] as const] : []
-      })
-      return await open(functions.length === 0 ? options : { ...options, ...Object.fromEntries(functions) })
+      const replaced: Record<string, unknown> = {}
+      for (const name of CALLED) {
+        const given = optionOf(name)
+        if (typeof given === 'function') replaced[name] = bound(given as () => unknown, caller)
+      }
+      const dataDir = optionOf('dataDir')
+      if (typeof dataDir === 'string' && dataDir !== '' && !path.isAbsolute(dataDir))
+        replaced['dataDir'] = path.resolve(dataDir)
+      return await open(Object.keys(replaced).length === 0 ? options : { ...options, ...replaced })
     } finally {
       caller.end()
     }

@@ -5,6 +5,7 @@ import type { ExchangeSummary } from '../../core/protocol/notice.ts'
 import type { AntiEntropy } from '../../core/anti-entropy/anti-entropy.ts'
 import type { Engine } from '../../runtime/engine.ts'
 import { checkSignal, onAbort } from '../../runtime/system/abort-signals.ts'
+import { clearInterval, setInterval } from '../../runtime/system/timers.ts'
 
 /** The running anti-entropy session. */
 export type RunningExchange = {

@@ -3,7 +3,6 @@
  * receipts, and tells the operator of what stays. core/offers has the rules.
  */
 import path from 'node:path'
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import { errorFrom } from '../../core/base/shape.ts'
 import { isSpare } from '../../core/model/membership/layout.ts'
 import { indexOf, type Membership } from '../../core/model/membership/membership.ts'
@@ -22,6 +21,7 @@ import { EarlierCopy } from './earlier-copy.ts'
 import type { Notices } from './notices.ts'
 import type { Now, Step } from '../../core/protocol/step.ts'
 import { acceptsAlone, needsVotes } from '../../core/recovery/moving-keys.ts'
+import { clearTimeout, nextTurn, setTimeout } from '../../runtime/system/timers.ts'
 
 /** The parts of the process that this needs. The replica can change. */
 export interface SetAsideHost {

@@ -7,6 +7,7 @@
  */
 import type { KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
 import { stepOf } from '../../core/model/options/revision.ts'
+import { clearInterval, setInterval } from '../../runtime/system/timers.ts'
 
 export interface ChangesConfig {
   /** The keyspaces that the local replica has registered. */

@@ -4,7 +4,6 @@
  * No member can hold the caller up. One that is away, falls silent, makes no progress or runs 0.4.0 gets a phrase that says so in
  * place of its report.
  */
-import { setTimeout as delay } from 'node:timers/promises'
 import { QuorateError } from '../../core/base/errors.ts'
 import { presentIn, type ClusterLayout } from '../../core/model/membership/layout.ts'
 import { nameIn, type Membership } from '../../core/model/membership/membership.ts'
@@ -17,6 +16,7 @@ import type { Engine } from '../../runtime/engine.ts'
 import { randomId } from '../../runtime/membership/temporary-link.ts'
 import { until } from '../../runtime/system/until.ts'
 import type { CallOptions } from '../calls/call-options.ts'
+import { performance, sleep } from '../../runtime/system/timers.ts'
 
 export interface ClusterReportsConfig {
   readonly engine: Engine
@@ -127,7 +127,7 @@ export class ClusterReports {
       if (nowMs + pauseMs - beganAtMs >= timeoutMs || nowMs - advancedAtMs >= STUCK_MS)
         return 'has not finished in time'
       advanced(member, progress)
-      await delay(pauseMs)
+      await sleep(pauseMs)
     }
   }
 

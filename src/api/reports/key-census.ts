@@ -4,7 +4,6 @@
  * A count reads one short page in each turn of the event loop, and one keyspace at a time. It keeps a few numbers and the largest
  * keys of each keyspace.
  */
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import { compareKeys } from '../../core/base/key-order.ts'
 import type { Membership } from '../../core/model/membership/membership.ts'
 import { definitionFingerprint, type KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
@@ -16,6 +15,7 @@ import type { RecordIndex } from '../../core/model/hash-tree/record-lookup.ts'
 import { recordSizeBytes } from '../../core/model/hash-tree/session-message.ts'
 import { PARTITIONS } from '../../core/model/membership/placement.ts'
 import type { RecordWrite } from '../../core/model/records/record.ts'
+import { nextTurn, performance } from '../../runtime/system/timers.ts'
 
 const PAGE = { prefix: '', limit: 256, sizeBytesMax: 262_144, skipsDamaged: true } as const
 /** The hash positions in a partition. */

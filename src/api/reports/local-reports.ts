@@ -19,6 +19,7 @@ import { inBackground } from '../../runtime/async-context.ts'
 import type { Engine } from '../../runtime/engine.ts'
 import { NO_CHANGE } from '../../runtime/storage/storage.ts'
 import { KeyCensus } from './key-census.ts'
+import { performance, setTimeout } from '../../runtime/system/timers.ts'
 
 export interface LocalReportsConfig {
   readonly engine: Engine

@@ -5,14 +5,14 @@
  * is released.
  */
 import { constants, existsSync } from 'node:fs'
-import { access, readdir, readFile, rename, stat, writeFile } from 'node:fs/promises'
-import { setTimeout as delay } from 'node:timers/promises'
+import { access, readdir, readFile, stat, writeFile } from 'node:fs/promises'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { errorFrom } from '../../core/base/shape.ts'
 import { fromHere } from '../../runtime/mesh.ts'
 import { lockDirectory, type DirectoryLock } from '../../runtime/storage/disk/directory-lock.ts'
 import { unusable } from '../../runtime/storage/disk/level-directory.ts'
 import { makeDirectory } from '../../runtime/system/make-directory.ts'
+import { replaceFile } from '../../runtime/system/replace-file.ts'
 import { log } from '../../runtime/telemetry/log.ts'
 import { discoverAndConnect, type FleetClientOptions } from '../discovery/connect.ts'
 import { JOIN_MS, type FleetOptions } from '../discovery/fleet-options.ts'
@@ -24,6 +24,7 @@ import type { Node } from '../node/node.ts'
 import type { NodeHost } from '../node/node-host.ts'
 import { withoutUndefined } from './replica-settings.ts'
 import path from 'node:path'
+import { performance, sleep } from '../../runtime/system/timers.ts'
 
 export interface FolderOptions extends Partial<FleetOptions> {
   readonly dataDir: string
@@ -76,7 +77,7 @@ export async function openFolder(options: FolderOptions, handOver: NodeHost['han
   const { dataDir, joinMs = JOIN_MS, signal } = options
   await prepareFolder(dataDir)
   let warnsAtMs = performance.now() + WARN_MS
-  for (const endsAtMs = performance.now() + joinMs; ; await delay(POLL_MS)) {
+  for (const endsAtMs = performance.now() + joinMs; ; await sleep(POLL_MS)) {
     if (signal?.aborted === true)
       throw new QuorateError('QUORATE_ABORTED', 'the signal was aborted before the store had opened')
     const lock = await lockDirectory(dataDir)
@@ -150,7 +151,7 @@ function standBy(store: Client, options: FolderOptions, handOver: NodeHost['hand
   const stop = new AbortController()
   const { signal } = stop
   const hosting = (async (): Promise<Node | undefined> => {
-    while (await delay(POLL_MS, true, { signal, ref: false }).catch(() => false)) {
+    while (await sleep(POLL_MS, true, { signal, ref: false }).catch(() => false)) {
       const lock = await lockDirectory(options.dataDir)
       if (lock !== undefined) return host({ ...options, signal }, lock, handOver)
     }
@@ -192,8 +193,7 @@ async function readAddress(folder: string): Promise<Address | undefined> {
 
 async function writeAddress(folder: string, address: Address): Promise<void> {
   try {
-    await writeFile(`${fileIn(folder)}.new`, `${JSON.stringify({ ...address, folder: await identityOf(folder) })}\n`)
-    await rename(`${fileIn(folder)}.new`, fileIn(folder))
+    await replaceFile(fileIn(folder), `${JSON.stringify({ ...address, folder: await identityOf(folder) })}\n`)
   } catch (error) {
     throw new QuorateError('QUORATE_STORAGE', unusable(folder, error), { cause: error })
   }

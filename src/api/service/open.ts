@@ -56,6 +56,8 @@ interface Plan {
 }
 
 const FOLDER = '.quorate'
+/** Next.js and Nitro empty these for each build, and the standalone server of Next.js runs inside the first. */
+const BUILD_FOLDERS: ReadonlySet<string> = new Set(['.next', '.output'])
 const FIELDS = [...NODE_FIELDS, ...FLEET_FIELDS, 'replicas']
 /** Options that need an `id`. */
 const NAMED = ['process', 'peers', 'join', 'joins', 'clusterId'] as const
@@ -227,6 +229,8 @@ function sameAs(known: Running, { key, options }: { key: string; options: Runnin
 async function start(plan: Plan, key: string, onClosing: (closed: Promise<void>) => void): Promise<Store> {
   const { onFatal = reportUncaught, logger = TO_STDERR } = plan.options
   for (const warning of plan.warnings) log(logger, 'warn', `quorate: ${warning}`)
+  if (plan.options.replicas === undefined && key.split(path.sep).some((name) => BUILD_FOLDERS.has(name)))
+    log(logger, 'warn', `quorate: the next build erases the data in ${key}. Name another folder with QUORATE_DATA`)
   const store = await openFromPlan({ ...plan, options: { ...plan.options, logger } }, key, onFatal)
   log(plan.options.logger ?? { ...TO_STDERR, info: toStderr }, 'info', `quorate: opened ${roleOf(store, plan, key)}`)
   store.closeHooks.onClosing.push(onClosing)

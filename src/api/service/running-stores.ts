@@ -8,6 +8,7 @@ import { constants } from 'node:os'
 import { log, type Logger } from '../../runtime/telemetry/log.ts'
 import type { Store } from '../node/store.ts'
 import { toStderr } from '../../runtime/system/log-output.ts'
+import { performance, setTimeout } from '../../runtime/system/timers.ts'
 
 export interface Running {
   /** The comparable options as text, by name. */

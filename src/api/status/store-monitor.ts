@@ -193,9 +193,21 @@ export class StoreMonitor {
   /** The obstacles that are only warnings. Were all survivors not ready, no request would reach the keys that they still serve. */
   #tolerated(obstacles: readonly Obstacle[], keyspaces: readonly KeyspaceHealth[], nowMs: number): readonly Obstacle[] {
     const shared = obstacles.filter(({ code }) => code === 'no-quorum' || code === 'no-leader')
-    if (shared.length === 0) return shared
+    if (shared.length === 0 || this.#servesLevelsInUse(keyspaces, nowMs)) return shared
     if (this.#wasReady && (this.#hasServingMajority(nowMs) || this.#servesHandles(keyspaces, nowMs))) return shared
     return this.#servesSomeKeys(nowMs) ? shared.filter(({ code }) => code === 'no-quorum') : []
+  }
+
+  /** Whether each keyspace that lacks its own quorums is used here only at other levels, and is served at those. */
+  #servesLevelsInUse(keyspaces: readonly KeyspaceHealth[], nowMs: number): boolean {
+    const lacking = keyspaces.filter((keyspace) => this.obstacles([keyspace], nowMs).length > 0)
+    const isServed = ({ definition }: KeyspaceHealth): boolean => {
+      const served = this.#levelsOf(definition.name).map((level) => {
+        return level === undefined || definition.mode === 'cp' ? [] : this.#margins.served(definition, level, nowMs)
+      })
+      return served.length > 0 && served.every((sides) => sides.length > 0 && sides.every((side) => side === 'here'))
+    }
+    return lacking.length > 0 && lacking.every(isServed)
   }
 
   #hasServingMajority(nowMs: number): boolean {

@@ -107,17 +107,17 @@ export class QuorateError extends Error {
   /** The kind of error. Each code has a section in the documentation. */
   readonly code: ErrorCode
   /** The keyspace of the call. */
-  readonly keyspace?: string | undefined
+  declare readonly keyspace?: string | undefined
   /** The key of the call. For a call on several keys, the first key that failed. */
-  readonly key?: string | undefined
+  declare readonly key?: string | undefined
   /** Whether the operation was applied. */
   readonly outcome: Outcome
   /** Whether the call can be sent again. */
   readonly retry: Retry
   /** The minimum number of replicas that the level needs. */
-  readonly required: number | undefined
+  declare readonly required: number | undefined
   /** The number of replicas that answered successfully. */
-  readonly received: number | undefined
+  declare readonly received: number | undefined
   /** The state of the request at each replica. */
   readonly replicas: Readonly<Record<string, ReplicaSaid>>
   /**
@@ -126,35 +126,37 @@ export class QuorateError extends Error {
    */
   readonly reasons: Readonly<Record<string, string>>
   /** With `QUORATE_OVERLOADED`: when calls are expected to be served again, in milliseconds from now, if that is known. */
-  readonly retryAfterMs: number | undefined
+  declare readonly retryAfterMs: number | undefined
   /** The identity of the failed write. Pass it to the retry, and the write is applied at most once. */
-  readonly operation: string | undefined
+  declare readonly operation: string | undefined
   /** With `QUORATE_CONDITION_FAILED`: the key's current state. */
-  readonly current: Current | undefined
+  declare readonly current: Current | undefined
   /** With `QUORATE_NOT_LEADER`: the last known leader. For a lock that is taken: its holder. */
-  readonly leader: { readonly id: string; readonly generation: number } | undefined
+  declare readonly leader: { readonly id: string; readonly generation: number } | undefined
   /** With `QUORATE_QUORUMS_DISJOINT`: a read quorum that shares no replica with the quorum in `write`. */
-  readonly read: readonly string[] | undefined
+  declare readonly read: readonly string[] | undefined
   /** With `QUORATE_QUORUMS_DISJOINT`: a write quorum that shares no replica with the quorum in `read`. */
-  readonly write: readonly string[] | undefined
+  declare readonly write: readonly string[] | undefined
 
   constructor(code: ErrorCode, message: string, detail: ErrorDetail = {}) {
     super(redact(message), detail.cause === undefined ? undefined : { cause: detail.cause })
     this.code = code
-    this.keyspace = detail.keyspace
-    this.key = detail.key
     this.outcome = detail.outcome ?? 'none'
     this.retry = detail.retry ?? 'no'
-    this.required = detail.required
-    this.received = detail.received
     this.replicas = detail.replicas ?? {}
     this.reasons = detail.reasons ?? {}
-    this.retryAfterMs = detail.retryAfterMs
-    this.operation = detail.operation
-    this.current = detail.current
-    this.leader = detail.leader
-    this.read = detail.read
-    this.write = detail.write
+    // A field without a value is left out, so that logs do not list it.
+    const { keyspace, key, required, received, retryAfterMs, operation, current, leader, read, write } = detail
+    if (keyspace !== undefined) this.keyspace = keyspace
+    if (key !== undefined) this.key = key
+    if (required !== undefined) this.required = required
+    if (received !== undefined) this.received = received
+    if (retryAfterMs !== undefined) this.retryAfterMs = retryAfterMs
+    if (operation !== undefined) this.operation = operation
+    if (current !== undefined) this.current = current
+    if (leader !== undefined) this.leader = leader
+    if (read !== undefined) this.read = read
+    if (write !== undefined) this.write = write
   }
 
   /** Plain data for logs and HTTP bodies. */

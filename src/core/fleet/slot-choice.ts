@@ -32,11 +32,6 @@ export interface Slot {
   readonly isOut?: boolean
   /** True if the members have given receipts for all its records. */
   readonly isHandedOver?: boolean
-  /**
-   * Set if the replica has closed with its keys, after the other replicas had got all its writes. The number is its boot counter at
-   * that time, since this holds only until the replica runs again.
-   */
-  readonly syncedAtBoot?: number
   /** True if the replica's directory was missing at a start, although calls may have relied on it. */
   readonly hasLostData?: boolean
   /** True if the replica has restarted as the only holder, so that no peer could tell whether its data was an older copy. */
@@ -241,7 +236,7 @@ function returning(held: Slot, own: FoundCluster | undefined, facts: ChoiceFacts
   if (isUnseen && restarting.length === 0 && awaited.length > 0 && searchedMs < silentMs)
     return { kind: 'wait', why: `no answer from ${awaited.map(({ url }) => url).join(', ')}` }
   const { [held.id]: _own, ...peers } = { ...held.peers, ...found }
-  const { isLocal: _, syncedAtBoot: __, ...slot } = held
+  const { isLocal: _, ...slot } = held
   return { kind: 'start', how: 'return', slot: { ...slot, peers }, layout }
 }
 

@@ -372,6 +372,8 @@ export class ForwardedOperation extends RegisterWrite {
           return this.isRetry ? PROBE : { kind: 'read', isFresh: false }
         }
         super.proposed({ kind: 'applied', now: { value: this.#newValue, revision: 0 } }, undefined)
+        if (change.deletes === true)
+          return { kind: 'set', value: null, ifRevision: this.#read.revision, expires: undefined, isUpdate: true }
         const expires = updatedExpiry(change, this.#read)
         return {
           kind: 'set',
@@ -393,7 +395,7 @@ export class ForwardedOperation extends RegisterWrite {
     const { others } = this.plan
     const isNew = this.#unanswered === 0 && !this.#wasRetry
     if (isNew && this.#leaders.changes.waitsInLine(this)) return this.#awaitEarlier()
-    const mayChain = !this.isRelayed && turn.supports(this.#position, 'chained-updates')
+    const mayChain = change.deletes !== true && !this.isRelayed && turn.supports(this.#position, 'chained-updates')
     const chain = (this.#chain = mayChain ? this.#leaders.chains.join(this.plan, now) : undefined)
     try {
       const { from, made } = computeFrom(change.change, {

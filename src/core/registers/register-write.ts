@@ -207,7 +207,7 @@ function kindOf(change: RegisterChange): RegisterWrite['kind'] {
   if (change.kind === 'read') return change.isFresh === true ? 'settle' : 'get'
   if (change.kind === 'restore') return 'restore'
   if (change.kind === 'set') return change.value === null ? 'delete' : 'put'
-  return 'update'
+  return change.deletes === true ? 'delete' : 'update'
 }
 
 function settled(verdict: Verdict): SettleResult {

@@ -154,6 +154,8 @@ export interface OpenCall extends CallBase {
   readonly definition: KeyspaceDefinition | undefined
   /** The options that the registered keyspace must have. All of `definition` by default. */
   readonly named?: NamedOptions
+  /** As in `OpenPlan`. */
+  readonly absentAt?: 'nearest' | 'reachable' | undefined
 }
 
 export interface DropCall extends CallBase {

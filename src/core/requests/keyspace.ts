@@ -25,11 +25,18 @@ import {
 } from '../model/membership/placement.ts'
 import { and, name as nameOf, namesOf, type Expression } from '../model/quorum/expression.ts'
 import { findDisjoint, implies } from '../model/quorum/intersect.ts'
-import { ANY, countOf, dependsOnOwnZone, levelName, type Level } from '../model/quorum/level.ts'
+import { ANY, countOf, dependsOnOwnZone, levelName, plainLevel, type Level } from '../model/quorum/level.ts'
 import { parseExpression } from '../model/quorum/parse-expression.ts'
 import { BothQuorums } from '../model/quorum/both-quorums.ts'
 import { POSITIONS_MAX, type ListQuorum } from '../model/quorum/quorum.ts'
-import { isExpression, isLevel, quorumExpression, quorumOf, quorumText } from '../model/quorum/quorum-text.ts'
+import {
+  isExpression,
+  isLevel,
+  quorumExpression,
+  quorumOf,
+  quorumText,
+  textAmong,
+} from '../model/quorum/quorum-text.ts'
 import { applicableExpressions, expressionsPerZone, layoutOf } from '../model/membership/prove-quorums.ts'
 import type { Debt } from '../model/membership/fleet-state.ts'
 import { debtOn } from '../model/membership/owed-writes.ts'
@@ -194,7 +201,7 @@ export class Keyspace {
     const index = level === undefined ? list.partition : PARTITIONS + list.partition
     const known = kept[index]
     if (known?.list === list && known.level === level) return known.choice
-    const choice = this.#newChoice(side, list, level)
+    const choice = this.#newChoice(side, list, plainLevel(level, this.#owner.membership.members))
     kept[index] = { list, level, choice }
     return choice
   }
@@ -226,7 +233,7 @@ export class Keyspace {
   /** A count that the replicas after a move cannot reach means all of them. */
   #levelChoice(side: Side, list: PreferenceList, level: Level): Choice {
     const [now = list] = list.joint ?? []
-    const choice = this.#choice(side, now, this.#textOf(this.#outgrows(level, now) ? 'all' : level, now))
+    const choice = this.#choice(side, now, this.#textOf(this.#outgrows(level, now) ? 'all' : level, now), 'call')
     if (list.joint === undefined) return choice
     return jointChoice(list, (part) => {
       const isTooMany = level !== 'quorum' && Number(choice.level) > part.replicas.length
@@ -314,7 +321,8 @@ export class Keyspace {
     return text
   }
 
-  #choice(side: Side, list: PreferenceList, asked: string): Choice {
+  /** The quorums of a keyspace fit all its keys. That of a call can name members without a copy of the key. */
+  #choice(side: Side, list: PreferenceList, asked: string, of: 'keyspace' | 'call' = 'keyspace'): Choice {
     const level = this.#fromHere(asked, list)
     if (this.#layout !== this.#owner.membership.layout) {
       this.#layout = this.#owner.membership.layout
@@ -326,8 +334,11 @@ export class Keyspace {
     const key = `${side} ${level} ${(isNamed ? list.replicas : list.zones).join(' ')}`
     const known = this.#choices.get(key)
     if (known !== undefined) return known
-    const guarantees = this.#guaranteesOf(side, list, level)
-    const quorum = quorumOf(level, this.#layoutOf(list))
+    const layout = this.#layoutOf(list)
+    const isPartial = of === 'call' && !isLevel(level) && applicableExpressions(level, layout).length === 0
+    const text = isPartial ? textAmong(level, layout) : level
+    const guarantees = this.#guaranteesOf(side, list, text)
+    const quorum = quorumOf(text, layout)
     return remember(this.#choices, key, { level, quorum, sloppy: false, ...guarantees })
   }
 

@@ -34,15 +34,11 @@ export interface CallGateConfig {
   /** @internal The engine starts a share of it in each turn. */
   readonly backlog: WriteBacklog
   readonly telemetry: Telemetry
-  readonly heartbeatMs: number
-  /** Whether a replica whose link ends is about to be run by another process. */
-  readonly awaitsReturn?: boolean | undefined
 }
 
 export class CallGate {
   readonly system: System
   readonly telemetry: Telemetry
-  readonly awaitsReturn: boolean
   /** The rights of this process, if it is a client with a secret of its own. */
   readonly granted: GrantedRights = new GrantedRights()
   /** @internal The maps that hold writes back at the moment. */
@@ -50,22 +46,18 @@ export class CallGate {
   readonly #engine: Engine
   readonly #coordinator: Coordinator
   readonly #backlog: WriteBacklog
-  readonly #heartbeatMs: number
   /** Made for the first bounded read. */
   #cache: ReadCache | undefined
   #isDraining = false
-  #lostLinkAtMs = -Infinity
 
   /** @internal */
-  constructor({ engine, coordinator, backlog, telemetry, heartbeatMs, awaitsReturn = false }: CallGateConfig) {
+  constructor({ engine, coordinator, backlog, telemetry }: CallGateConfig) {
     this.system = engine.system
     this.telemetry = telemetry
-    this.awaitsReturn = awaitsReturn
     this.heldWrites = backlog.held
     this.#engine = engine
     this.#coordinator = coordinator
     this.#backlog = backlog
-    this.#heartbeatMs = heartbeatMs
   }
 
   get now(): Now {
@@ -132,15 +124,6 @@ export class CallGate {
     this.#isDraining = true
     engine.feed(({ seats }, now, step) => seats.closeAll(now, step))
     engine.host?.keep((step) => engine.refusals.local?.replica.drain(engine.frameNow, step))
-  }
-
-  /** The link to a replica has ended. */
-  lostLink(): void {
-    this.#lostLinkAtMs = this.system.monotonicMs()
-  }
-
-  get hasJustLostLink(): boolean {
-    return this.system.monotonicMs() - this.#lostLinkAtMs < this.#heartbeatMs
   }
 
   /** Calls on many keys with writes that have yet to start. They do so also during a drain. */

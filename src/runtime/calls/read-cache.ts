@@ -15,6 +15,7 @@ import type { System } from '../host-system.ts'
 import { keptResultOf, type KeptGet } from './kept-read.ts'
 import { RememberedReads } from './remembered-reads.ts'
 import { wallClockMs } from '../system/wall-clock.ts'
+import { clearTimeout, queueMicrotask, setImmediate, setTimeout } from '../system/timers.ts'
 
 /** A loop of reads that never wait would keep the process from its sockets and timers. */
 export const TURN_READS = 2_048

@@ -20,6 +20,7 @@ import {
   type TransportOptions,
 } from '../transport/transport.ts'
 import { webSockets } from '../transport/web-sockets.ts'
+import { performance } from '../system/timers.ts'
 
 /** Shared by all links of a process. */
 export interface LinkOptions extends Omit<TransportOptions, 'local'> {

@@ -8,6 +8,7 @@ import type { RecordWrite } from '../../core/model/records/record.ts'
 import type { KeyspaceRuns } from './dead-runs.ts'
 import { keyAfter, startOf } from './scan-start.ts'
 import type { LiveRange, LiveResult, ScanRange, StoragePage } from './storage.ts'
+import { performance } from '../system/timers.ts'
 
 /** The most records that are read at once: a few milliseconds of work. */
 const PART_MAX = 1_024

@@ -9,6 +9,7 @@ import type { KeyName } from '../../core/model/hash-tree/hash-tree.ts'
 import { recordSizeBytes } from '../../core/model/hash-tree/session-message.ts'
 import type { Address } from '../../core/protocol/step.ts'
 import type { Storage } from './storage.ts'
+import { setImmediate } from '../system/timers.ts'
 
 export interface QueuedInput {
   readonly from: Address

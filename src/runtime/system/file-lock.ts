@@ -9,6 +9,7 @@ import { createHash, randomUUID } from 'node:crypto'
 import { closeSync, constants, fstatSync, openSync, statSync } from 'node:fs'
 import { createServer, type Server } from 'node:net'
 import path from 'node:path'
+import { performance } from './timers.ts'
 
 /** Node has no constant for it; it is the same on macOS, FreeBSD, NetBSD and OpenBSD. */
 export const O_EXLOCK = 0x20

@@ -4,6 +4,7 @@
  * Once the reader of stdout or stderr has gone, each write emits an `error` there, which is uncaught without a listener. `console` and
  * process warnings survive only the first one. The streams belong to the application, so a listener stays only while a line is under way.
  */
+import { queueMicrotask } from './timers.ts'
 const guarded = new Set<NodeJS.WriteStream>()
 
 function ignore(): void {}

@@ -9,6 +9,7 @@
  * Neither clock shows that a virtual machine was frozen by its host.
  */
 import os from 'node:os'
+import { performance } from './timers.ts'
 
 /** The clocks of the operating system. */
 export interface SystemClocks {

@@ -1,5 +1,6 @@
 /** Finds out whether the thread pool of Node.js is taken up by other work. Node.js does not report the length of its queue. */
 import { randomFill } from 'node:crypto'
+import { clearTimeout, setImmediate, setTimeout } from './timers.ts'
 
 /** A free pool ends the probe within a millisecond, since it needs neither a disk nor a network. */
 const BUSY_MS = 250

@@ -3,6 +3,7 @@ import { QuorateError } from '../../core/base/errors.ts'
 import type { Violation } from '../../core/base/invariant.ts'
 import { errorFrom } from '../../core/base/shape.ts'
 import { emitWarning } from './log-output.ts'
+import { performance, setImmediate } from './timers.ts'
 
 /**
  * Rethrows an exception of an application's listener as an uncaught one, as Node does for diagnostics channels. So the

@@ -1,5 +1,5 @@
 /** Waits for a condition, or for the decision of a state machine of the core. */
-import { setTimeout as delay } from 'node:timers/promises'
+import { performance, sleep } from './timers.ts'
 
 export const POLL_MS = 10
 
@@ -8,7 +8,7 @@ export async function decided<Result>(
   turn: (elapsedMs: number) => Result | undefined,
   everyMs: number = POLL_MS,
 ): Promise<Result> {
-  for (const startedAtMs = performance.now(); ; await delay(everyMs)) {
+  for (const startedAtMs = performance.now(); ; await sleep(everyMs)) {
     const result = turn(performance.now() - startedAtMs)
     if (result !== undefined) return result
   }

@@ -1,5 +1,6 @@
 /** The durations of a disk's flushes: a histogram of all since the start, and the latest ones by themselves. */
 import { Histogram } from './call-times.ts'
+import { performance } from '../system/timers.ts'
 
 const RECENT_MAX = 256
 const RECENT_MS = 60_000

@@ -7,6 +7,7 @@
  */
 import type { Notice, Reachability } from '../../core/protocol/notice.ts'
 import { levelOf, textOf, type LogLevel } from './log.ts'
+import { clearTimeout, setTimeout } from '../system/timers.ts'
 
 /** A replica that has stopped in good order is missed after this many heartbeats. */
 const RESTART_BEATS = 30

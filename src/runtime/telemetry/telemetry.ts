@@ -14,6 +14,7 @@ import {
   type NoticeMessage,
 } from './channels.ts'
 import { Tallies } from './tallies.ts'
+import { performance } from '../system/timers.ts'
 
 /** A finished call on a keyspace. Register changes and deletes count as puts. */
 interface EndedCall {

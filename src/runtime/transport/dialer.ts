@@ -23,6 +23,7 @@ import { openWebSocket } from './websocket.ts'
 import { untrimmedOf, usedOf } from './key-id.ts'
 import { PathProbe } from './path-probe.ts'
 import { hasCapability } from '../../core/protocol/features.ts'
+import { clearTimeout, performance, setTimeout } from '../system/timers.ts'
 
 /** Starts to dial, and never gives up. Throws `QUORATE_INVALID_OPTION` for invalid options. */
 export function dial(options: DialOptions): Dialer {

@@ -5,6 +5,7 @@
  * sending. A cut looks like silence: the sockets stay open, and a new connection hangs in its handshake until the
  * deadline.
  */
+import { clearTimeout, performance, setTimeout } from '../system/timers.ts'
 
 /** Sender and receiver, by id. */
 export interface Direction {

@@ -7,6 +7,7 @@
  */
 import type { WebSocket } from 'ws'
 import type { Connection } from './connection.ts'
+import { clearTimeout, performance, setImmediate, setTimeout } from '../system/timers.ts'
 
 /** A process that resumes may answer both at once, in any order. */
 const TIE_MS = 20

@@ -5,6 +5,7 @@
  * a peer whose answer is already waiting. The owner calls `advance` after each of the few steps, and `clear` at the
  * end.
  */
+import { clearTimeout, setTimeout } from '../system/timers.ts'
 const POLLS = 4
 
 export class StepDeadline {

@@ -4,6 +4,7 @@ import dgram from 'node:dgram'
 import http from 'node:http'
 import net from 'node:net'
 import { invalid, type QuorateError } from '../../core/base/errors.ts'
+import { isFake } from '../../runtime/system/timers.ts'
 import { Replacements } from '../virtual/globals.ts'
 import { portsOf } from '../virtual/ports.ts'
 import { currentProcess } from '../virtual/process.ts'
@@ -39,10 +40,7 @@ export function realConnection(what: string): QuorateError {
   )
 }
 
-/** Vitest and Jest mark their functions, and `node:test` binds its own. */
 export function refuseFakeTimers(): void {
-  const isFake = (timer: Function): boolean =>
-    'clock' in timer || '_isMockFunction' in timer || timer.name.startsWith('bound ')
   if ([setTimeout, setInterval, setImmediate].some(isFake) || isFake(Date) || Date.name !== 'Date') throw fakeTimers()
 }
 

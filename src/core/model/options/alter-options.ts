@@ -9,6 +9,7 @@ import {
   copiesMax,
   resolvePhases,
   resolveQuorums,
+  withPlainLevels,
   USUAL_COPIES,
   withUsualMembers,
   type ClusterShape,
@@ -56,11 +57,12 @@ const LOCAL: ReadonlySet<string> = new Set(['ttlMs', 'timeoutMs', 'repair', 'res
  */
 export function alteredDefinition(
   before: KeyspaceDefinition,
-  options: AlterOptions,
+  asked: AlterOptions,
   cluster: ClusterShape,
   { isFleet = false }: { readonly isFleet?: boolean } = {},
 ): KeyspaceDefinition {
-  checkObject(options, 'the argument with the new options')
+  checkObject(asked, 'the argument with the new options')
+  const options = withPlainLevels(asked, cluster)
   const { length } = cluster.layout?.now.holders ?? cluster.members
   // A fleet may have fewer members than the lower `n` too.
   if (before.n > USUAL_COPIES && (options.n ?? before.n) < before.n && before.n > length)

@@ -149,7 +149,9 @@ export function resolveKeyspace<V>(
     ...(oneOf('sloppy', options.sloppy ?? false, [true, false]) && { sloppy: true as const }),
   }
   if (options.resolve !== undefined && typeof options.resolve !== 'function') {
-    throw invalid('resolve is not a function: give one that merges siblings into one value')
+    throw invalid(
+      `resolve is not a function, but ${shown(options.resolve)}: give one that merges siblings into one value`,
+    )
   }
   if (options.resolve !== undefined && definition.conflicts === 'lww') {
     throw invalid("resolve cannot be used with conflicts 'lww', which keeps no siblings")

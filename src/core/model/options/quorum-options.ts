@@ -2,7 +2,7 @@
 import { invalid, type QuorateError } from '../../base/errors.ts'
 import { checkObject, shown } from '../../base/shape.ts'
 import { dualText, expressionText, isExpression, quorumText, type TextSetting } from '../quorum/quorum-text.ts'
-import type { Level } from '../quorum/level.ts'
+import { plainLevel, type Level } from '../quorum/level.ts'
 import { majorityOf, POSITIONS_MAX } from '../quorum/quorum.ts'
 import { isCount } from './copies.ts'
 
@@ -98,6 +98,25 @@ export function notAllVoters(n: unknown, cluster: ClusterShape): QuorateError {
   const voters = defaultCopies(cluster, 'leader')
   const which = voters === copiesMax(cluster) ? `all ${voters} members` : `the ${voters} voters`
   return invalid(`n is ${shown(n)}: with a leader, ${which} store every key; leave n out`)
+}
+
+const LEVEL_FIELDS = ['r', 'w', 'read', 'write', 'phase1', 'phase2'] as const
+
+/** The options with each level in its usual form. Returns the same object if all are. */
+export function withPlainLevels<Options extends object>(options: Options, cluster: ClusterShape): Options {
+  const { quorums, ...fields } = options as Readonly<Record<string, unknown>>
+  const plain: Record<string, unknown> = {}
+  for (const field of LEVEL_FIELDS) {
+    const level = plainLevel(fields[field], cluster.members)
+    if (!Object.is(level, fields[field])) plain[field] = level
+  }
+  // The `read` and `write` of a quorum system are always expressions.
+  const phases =
+    typeof quorums === 'object' && quorums !== null && !('read' in quorums)
+      ? withPlainLevels(quorums, cluster)
+      : quorums
+  if (!Object.is(phases, quorums)) plain['quorums'] = phases
+  return Object.keys(plain).length === 0 ? options : { ...options, ...plain }
 }
 
 export interface ResolvedQuorums {

@@ -60,6 +60,8 @@ export type RegisterChange =
       readonly keepsExpiry?: boolean
       /** As in `set`. */
       readonly renews?: boolean
+      /** Whether the key is deleted. The result of the function is then only the result of the operation. */
+      readonly deletes?: boolean
     }
   | RestoreChange
   /** Resolves an operation in doubt: afterwards it either is known to be applied, or can never be applied. */
@@ -211,7 +213,10 @@ export function decide(state: RegisterState, attempt: Attempt, passed: readonly 
     return applied(state, value, attempt, change.expires)
   }
   try {
-    return applied(state, change.change(now), attempt, updatedExpiry(change, now))
+    const value = change.change(now)
+    if (change.deletes !== true) return applied(state, value, attempt, updatedExpiry(change, now))
+    const next = applied(state, null, attempt, undefined).state
+    return { state: next, verdict: { kind: 'applied', now: { value, revision: next.revision } } }
   } catch (error) {
     return { state, verdict: { kind: 'threw', error } }
   }

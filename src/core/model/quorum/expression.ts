@@ -107,6 +107,16 @@ export function meets(expression: Expression, has: (name: string) => boolean): b
   return false
 }
 
+/** The quorums that need only the nodes for which `has` is true; `undefined` if there is none. */
+export function among(expression: Expression, has: (name: string) => boolean): Expression | undefined {
+  if (expression.kind === 'name') return has(expression.name) ? expression : undefined
+  const parts = expression.parts.flatMap(({ expression: part, weight }) => {
+    const left = among(part, has)
+    return left === undefined ? [] : [{ expression: left, weight }]
+  })
+  return totalOf(parts) < expression.required ? undefined : { ...expression, parts }
+}
+
 /** The distinct names, sorted. */
 export function namesOf(expression: Expression): readonly string[] {
   const names = new Set<string>()

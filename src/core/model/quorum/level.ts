@@ -27,6 +27,8 @@ export const ANY = 'any'
  * - `local-one`, `local-quorum`: one, or a majority, of the replicas in the coordinator's zone
  * - `each-quorum`: a majority in every zone
  * - `any`: one copy on any member, for writes to sloppy keyspaces
+ *
+ * A word can also be written as in Cassandra, such as `LOCAL_QUORUM`, and a number as text.
  */
 export type Level = LevelWord | typeof ANY | number | (string & Record<never, never>)
 
@@ -72,8 +74,6 @@ export function levelName(level: unknown, n: number): string {
 
 /** @param ids the replicas, if an expression is allowed as well */
 export function noLevel(level: unknown, n: number, ids: readonly string[] = []): QuorateError {
-  const number = typeof level === 'string' && /^\s*\d+\s*$/.test(level) ? Number(level) : 0
-  if (number >= 1 && number <= n) return invalid(`${shown(level)} is not a level: write ${number} without quotes`)
   const others = ids.length === 0 ? '' : `, or an expression over ${ids.join(', ')}`
   return invalid(`${shown(level)} is not a level: use a number from 1 to ${n}, or ${WORDS.join(', ')}${others}`)
 }
@@ -110,9 +110,22 @@ function eachZone(layout: Layout): string {
   return texts.join(' and ')
 }
 
+const BY_LETTERS: ReadonlyMap<string, Level> = new Map([...WORDS, ANY].map((word) => [word.replace('-', ''), word]))
+
+/**
+ * The usual form of a level that is written as in Cassandra and its drivers, such as `LOCAL_QUORUM` or `localQuorum`, or as in a
+ * receipt, such as `'2'`. Any other value stays as it is, and so does the id of a member, which is an expression.
+ */
+export function plainLevel<Given>(level: Given, members: readonly { readonly id: string }[] = []): Given | Level {
+  if (typeof level !== 'string') return level
+  const word = level.trim()
+  if (members.some(({ id }) => id === word)) return level
+  return /^\d{1,9}$/.test(word) ? Number(word) : (BY_LETTERS.get(word.toLowerCase().replace(/[_-]/, '')) ?? level)
+}
+
 /** The level at which a call reads that also writes at this one. */
 export function readLevelOf(level: Level | undefined): Level | undefined {
-  return level === ANY ? 'one' : level
+  return typeof level === 'string' && level.length === ANY.length && level.toLowerCase() === ANY ? 'one' : level
 }
 
 /** Whether the quorum depends on the coordinator's zone. */

@@ -20,7 +20,12 @@ export interface ParseOptions {
    * is meaningless. False by default.
    */
   readonly anyZone?: boolean
+  /** @internal Whether `zones` has only some of the nodes. A list with too few of them is then the name `NOBODY`. */
+  readonly isPartial?: boolean
 }
+
+/** @internal No node can have this name. */
+export const NOBODY = '-'
 
 const EXPRESSION_CHARS_MAX = 4096
 const NESTING_MAX = 32
@@ -113,6 +118,7 @@ class Parser {
   readonly #zones: ReadonlyMap<string, readonly string[]>
   readonly #nodes: ReadonlySet<string> | undefined
   readonly #anyZone: boolean
+  readonly #isPartial: boolean
   readonly #names = new Set<string>()
   #next = 0
   #depth = 0
@@ -125,6 +131,7 @@ class Parser {
     this.#zones = new Map(Object.entries(options.zones ?? {}))
     this.#nodes = options.nodes === undefined ? undefined : new Set(options.nodes)
     this.#anyZone = options.anyZone ?? false
+    this.#isPartial = options.isPartial ?? false
   }
 
   parse(): Expression {
@@ -176,6 +183,7 @@ class Parser {
     this.#next++
     const start = this.#peek()
     const parts = this.#list()
+    if (this.#isPartial && totalOf(parts) < (wholeNumber(quantity.text) ?? 1)) return name(NOBODY)
     if (parts.length === 0) throw this.#error(start, 'the list is empty: name at least one node')
     return weighted(this.#required(quantity, totalOf(parts)), parts)
   }
@@ -238,6 +246,10 @@ class Parser {
   #zone(parts: Part[], named: Set<string>): void {
     const token = this.#peek()
     const members = this.#zones.get(token.text.slice(1)) ?? (this.#anyZone ? ['any'] : undefined)
+    if (members === undefined && this.#isPartial) {
+      this.#next++
+      return void this.#weight()
+    }
     if (members === undefined) {
       const known = Array.from(this.#zones.keys(), (zone) => `@${zone}`)
         .filter((zone) => ZONE.test(zone))

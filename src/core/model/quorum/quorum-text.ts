@@ -8,7 +8,7 @@
 import { invalid } from '../../base/errors.ts'
 import { shown } from '../../base/shape.ts'
 import { compile } from './compile.ts'
-import { dual, namesOf, type Expression } from './expression.ts'
+import { among, dual, namesOf, normalised, type Expression } from './expression.ts'
 import { ANY, isLevelWord, levelExpression, levelName, levelQuorum, noLevel, type Layout, type Level } from './level.ts'
 import { parseExpression, spacedText, type ParseOptions } from './parse-expression.ts'
 import { printExpression } from './print-expression.ts'
@@ -92,6 +92,24 @@ export function quorumExpression(text: string, layout: Layout): Expression {
   const inner = innerOf(text)
   const expression = parseExpression(inner ?? text, optionsOf(replicas))
   return inner === undefined ? expression : dual(expression)
+}
+
+/**
+ * The canonical text of a call's level for one preference list, in which a member without a copy of the key counts as absent. Throws
+ * `QUORATE_INVALID_OPTION` if the key's replicas are no quorum.
+ */
+export function textAmong(text: string, layout: Layout): string {
+  if (isLevel(text) || innerOf(text) !== undefined) return text
+  const { zones = {} } = optionsOf(layout.replicas.map((id, at) => ({ id, zone: layout.zones[at] as string })))
+  const whole = parseExpression(text, { zones, isPartial: true })
+  const left = among(whole, (id) => layout.replicas.includes(id))
+  if (left === undefined) {
+    const on = layout.replicas.join(', ')
+    throw invalid(
+      `${shown(text)} cannot be met by ${on}, which have the only copies of a key: raise n, or use another level`,
+    )
+  }
+  return unambiguous(normalised(left))
 }
 
 /** The quorum of a canonical text for one preference list. */

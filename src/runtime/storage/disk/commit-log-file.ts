@@ -64,8 +64,8 @@ export class CommitLogFile {
   static async create(directory: string, number: number): Promise<CommitLogFile> {
     const path = join(directory, logName(number))
     const calls = await acquireLogCalls()
-    const descriptor = await calls.open(path, FLAGS).catch((error: unknown) => {
-      calls.release()
+    const descriptor = await calls.open(path, FLAGS).catch(async (error: unknown) => {
+      await calls.release()
       throw error
     })
     const file = new CommitLogFile(number, descriptor, calls)
@@ -97,7 +97,11 @@ export class CommitLogFile {
   }
 
   async close(): Promise<void> {
-    await this.#calls.close(this.#descriptor).finally(this.#calls.release)
+    try {
+      await this.#calls.close(this.#descriptor)
+    } finally {
+      await this.#calls.release()
+    }
   }
 }
 

@@ -9,7 +9,6 @@
  * A key that has changed again since the next log started is left to the next checkpoint. So the older log, which alone
  * has the acknowledged value, stays until the newer change is durable.
  */
-import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { RecordChange } from '../../../core/model/records/record.ts'
@@ -24,6 +23,7 @@ import { saveChanges, type DiskChange } from './level-save.ts'
 import type { KnownKeys, RecordTable } from './record-cache.ts'
 import type { ScanRange } from '../storage.ts'
 import { WriteThrottle } from './write-throttle.ts'
+import { nextTurn, sleep } from '../../system/timers.ts'
 
 /**
  * A log grows to this size, or to twice as much while LevelDB is behind. Values overwritten meanwhile never reach

@@ -7,6 +7,7 @@ import type { RecordChange, StoredRecord } from '../../../core/model/records/rec
 import { compareKeys } from '../../../core/base/key-order.ts'
 import { versionsOf } from '../../../core/model/records/merge.ts'
 import { diskKey, keyspacePrefix, upperBound, type Database } from './level-format.ts'
+import { clearTimeout, setTimeout } from '../../system/timers.ts'
 
 /** The delay between the first delete and the check whether compaction pays. */
 const DELAY_MS = 10_000

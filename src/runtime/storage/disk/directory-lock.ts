@@ -14,9 +14,9 @@
  */
 import { closeSync, constants, fstatSync, openSync } from 'node:fs'
 import { createConnection, createServer } from 'node:net'
-import { setTimeout as delay } from 'node:timers/promises'
 import { canLockByOpening, lockAddress, O_EXLOCK } from '../../system/file-lock.ts'
 import { emitWarning } from '../../system/log-output.ts'
+import { performance, sleep } from '../../system/timers.ts'
 
 export interface DirectoryLock {
   /** Call it once the database is closed. */
@@ -40,7 +40,7 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock | 
     const lock = await attempt(directory)
     if (typeof lock === 'object') return lock
     if (lock === 'in use' || performance.now() >= deadline) return undefined
-    await delay(RETRY_MS)
+    await sleep(RETRY_MS)
   }
 }
 

@@ -7,15 +7,12 @@
  * A thread costs about 10 MB, so the storages of a process share them, and another one starts only when all are busy. They keep the
  * process alive only during a call.
  */
-import { clearTimeout, setTimeout } from 'node:timers'
 import { Worker } from 'node:worker_threads'
 
 /** As many as the pool of Node.js has. */
 const THREADS_MAX = 4
 /** The most bytes of one write. The memory is resident only as far as it was used. */
 const SHARED_BYTES = 4 * 1024 * 1024
-/** The threads outlast the last storage by this time, since tests open one after the other. */
-const LINGER_MS = 1_000
 
 /** The program is a text, which bundlers and test runners leave alone. Its first message says that it runs. */
 const PROGRAM = `
@@ -39,8 +36,6 @@ export type FileCall =
 
 interface Job {
   readonly call: FileCall
-  /** Set if no other thread may make the call. */
-  readonly only: Thread | undefined
   readonly resolve: (result: number) => void
   readonly reject: (error: Error) => void
 }
@@ -56,14 +51,11 @@ export class FlushThreads {
   readonly #threads = new Set<Thread>()
   readonly #idle: Thread[] = []
   readonly #waiting: Job[] = []
-  /** By descriptor. A worker that ends closes all that it has opened and not closed itself, even if the number has another file by then. */
-  readonly #openers = new Map<unknown, Thread>()
   #failure: Error | undefined
   readonly #hasStarted = this.#start()
   /** False while a further thread starts, and for good once one could not. */
   #mayGrow = true
   #users = 0
-  #linger: NodeJS.Timeout | undefined
 
   /** Resolves to `undefined` where the process can have no such threads. Otherwise the caller has to `release` them. */
   static async acquire(): Promise<FlushThreads | undefined> {
@@ -71,34 +63,31 @@ export class FlushThreads {
     if ('bun' in process.versions || 'deno' in process.versions) return undefined
     const threads = (FlushThreads.#current ??= new FlushThreads())
     threads.#users++
-    clearTimeout(threads.#linger)
     if ((await threads.#hasStarted) && threads.#failure === undefined) return threads
-    threads.release()
+    await threads.release()
     return undefined
   }
 
-  release(): void {
+  /** The threads end with their last user, before this resolves. */
+  async release(): Promise<void> {
     if (--this.#users > 0) return
-    this.#linger = setTimeout(() => {
-      FlushThreads.#current = undefined
-      for (const { worker } of this.#threads) void worker.terminate()
-    }, LINGER_MS).unref()
+    FlushThreads.#current = undefined
+    await Promise.all([...this.#threads].map(({ worker }) => worker.terminate()))
   }
 
   /** The buffers of a write must not change until it has ended. */
   run(call: FileCall): Promise<number> {
     return new Promise((resolve, reject) => {
       if (this.#failure !== undefined) return reject(this.#failure)
-      const job = { call, resolve, reject, only: call[0] === 'close' ? this.#openers.get(call[1]) : undefined }
-      const at = job.only === undefined ? this.#idle.length - 1 : this.#idle.indexOf(job.only)
-      if (at >= 0) return give(this.#idle.splice(at, 1)[0] as Thread, job)
+      const [job, idle] = [{ call, resolve, reject }, this.#idle.pop()]
+      if (idle !== undefined) return give(idle, job)
       this.#waiting.push(job)
       void this.#grow()
     })
   }
 
   async #grow(): Promise<void> {
-    while (this.#mayGrow && this.#waiting.some(({ only }) => only === undefined) && this.#threads.size < THREADS_MAX) {
+    while (this.#mayGrow && this.#waiting.length > 0 && this.#threads.size < THREADS_MAX) {
       this.#mayGrow = false
       this.#mayGrow = await this.#start()
     }
@@ -114,7 +103,13 @@ export class FlushThreads {
         // The thread must not load what the application preloads.
         execArgv: [],
         env: {},
-        resourceLimits: { maxYoungGenerationSizeMb: 1 },
+        // Otherwise they are piped into those of the process, which then ends if its reader has gone.
+        stdout: true,
+        stderr: true,
+        // A descriptor belongs to the process, so any thread can close it.
+        trackUnmanagedFds: false,
+        // By default V8 reserves more address space than a limit such as `ulimit -v` may leave.
+        resourceLimits: { maxYoungGenerationSizeMb: 1, codeRangeSizeMb: 16 },
       })
       const thread: Thread = { worker, shared, job: undefined }
       let cause: unknown
@@ -130,17 +125,16 @@ export class FlushThreads {
   }
 
   #answered(thread: Thread, result: number | Error): void {
-    if (typeof result === 'number' && thread.job?.call[0] === 'open') this.#openers.set(result, thread)
     if (typeof result === 'number') thread.job?.resolve(result)
     else thread.job?.reject(Object.assign(new Error(result.message), result))
-    const at = this.#waiting.findIndex(({ only = thread }) => only === thread)
-    if (at >= 0) return give(thread, this.#waiting.splice(at, 1)[0] as Job)
+    const next = this.#waiting.shift()
+    if (next !== undefined) return give(thread, next)
     thread.job = undefined
-    thread.worker.unref()
+    if (this.#users > 0) thread.worker.unref()
     this.#idle.push(thread)
   }
 
-  /** The files of a thread end with it, so all further calls fail, unless it never ran. */
+  /** A thread may have ended in the middle of a call, so all further calls fail, unless it never ran. */
   #ended(thread: Thread, error: Error): void {
     this.#threads.delete(thread)
     if (thread.job === undefined && !this.#idle.includes(thread)) return

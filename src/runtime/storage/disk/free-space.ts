@@ -6,7 +6,8 @@
  *
  * Files in a deleted directory can still be written and flushed, but their content is lost when the process ends.
  */
-import { statfsSync, statSync } from 'node:fs'
+import { statfsSync, statSync, type StatsFs } from 'node:fs'
+import { performance } from '../../system/timers.ts'
 
 export interface FreeSpaceOptions {
   readonly directory: string
@@ -82,7 +83,12 @@ function directoryIdOf(directory: string): string | undefined {
   }
 }
 
+/**
+ * Blocks are counted in `frsize` (statfs(2)). `bsize` is the best size of a transfer, which is far larger on a mount of Docker Desktop.
+ * Older releases of Node.js report only that.
+ */
 function spaceOf(directory: string): Space {
-  const { bavail, blocks, bsize } = statfsSync(directory)
-  return { freeBytes: bavail * bsize, sizeBytes: blocks * bsize }
+  const { bavail, blocks, bsize, frsize = 0 }: StatsFs & { readonly frsize?: number } = statfsSync(directory)
+  const blockBytes = frsize > 0 ? frsize : bsize
+  return { freeBytes: bavail * blockBytes, sizeBytes: blocks * blockBytes }
 }

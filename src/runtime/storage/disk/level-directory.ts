@@ -127,6 +127,8 @@ async function loadLevel(): Promise<typeof ClassicLevel> {
     return Level
   } catch (error) {
     const [reason] = (error as Error).message.split('\n')
+    if ((error as NodeJS.ErrnoException).code === 'ERR_DLOPEN_DISABLED')
+      throw refuse(`dataDir needs the native module of the package classic-level (${reason}). ${PERMISSIONS}`, error)
     throw refuse(
       `dataDir needs the native module of the package classic-level, which cannot be loaded (${reason}). ` +
         'If this program is a bundle, keep the package out of it (esbuild: --external:classic-level; Next.js: ' +
@@ -154,6 +156,10 @@ async function prepare(directory: string): Promise<void> {
   }
 }
 
+const PERMISSIONS =
+  'A replica with a disk needs --allow-fs-read, --allow-fs-write and --allow-addons. Where the model disables fsync, as in Node.js 26, ' +
+  'no flag helps: run without --permission, or connect as a client.'
+
 /** Explains the system error for a data directory that cannot be created or written. */
 export function unusable(directory: string, error: unknown): string {
   const { code, message } = error as NodeJS.ErrnoException
@@ -165,6 +171,8 @@ export function unusable(directory: string, error: unknown): string {
     case 'EPERM':
     case 'EROFS':
       return `This process is not allowed to write to the data directory ${directory}. Change its owner, or name another.`
+    case 'ERR_ACCESS_DENIED':
+      return `The permission model of Node.js keeps this process from the data directory ${directory} (${message}). ${PERMISSIONS}`
     default:
       return `The data directory ${directory} cannot be used (${message}). Name another.`
   }

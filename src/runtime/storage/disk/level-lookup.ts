@@ -4,7 +4,6 @@
  * Keys that the index does not cover (position-index.ts) are found by a walk over all keys. It reads no values, runs
  * page by page in the background, and yields in between.
  */
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import { indexOver, lookUpIn, NameCollector, takeNamed } from '../../../core/model/hash-tree/record-lookup.ts'
 import type { Found, Lookup, NamedLookup } from '../../../core/model/hash-tree/record-lookup.ts'
 import { hashPositionOf, type KeyName } from '../../../core/model/hash-tree/hash-tree.ts'
@@ -13,6 +12,7 @@ import type { RecordWrite, StoredRecord } from '../../../core/model/records/reco
 import type { PositionIndex } from './position-index.ts'
 import { keyOf, upperBound, type Database } from './level-format.ts'
 import type { LookupRange, LookupRequest } from '../storage.ts'
+import { nextTurn, performance } from '../../system/timers.ts'
 
 export interface LookupSources {
   readonly database: Database

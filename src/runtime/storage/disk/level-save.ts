@@ -1,9 +1,9 @@
 /** Writes changes to LevelDB in bulk, yielding to other work. */
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { ChainedBatch } from 'classic-level'
 import type { StoredRecord } from '../../../core/model/records/record.ts'
 import { diskKey, META_KEY, metaValue, RecordWriter, sizeOnDisk } from './level-format.ts'
 import type { Database, KeptRecord, Meta } from './level-format.ts'
+import { nextTurn, performance } from '../../system/timers.ts'
 
 export interface DiskChange {
   /** The key prefix of its keyspace. */

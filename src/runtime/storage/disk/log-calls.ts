@@ -12,7 +12,7 @@ export interface LogCalls {
   readonly close: (descriptor: number) => Promise<unknown>
   readonly syncFolder: (folder: string) => Promise<void>
   /** Has to be called once, after all other calls have ended. */
-  readonly release: () => void
+  readonly release: () => Promise<void>
 }
 
 const IN_POOL: LogCalls = {
@@ -24,7 +24,7 @@ const IN_POOL: LogCalls = {
   flush: promisify(fdatasync),
   close: promisify(close),
   syncFolder: syncFolderAsync,
-  release: () => {},
+  release: async () => {},
 }
 
 export async function acquireLogCalls(): Promise<LogCalls> {

@@ -17,6 +17,7 @@ import { ByteWriter } from '../../codec/bytes.ts'
 import { KeyTable, merged } from '../memory/key-table.ts'
 import { RecordArena } from '../memory/record-arena.ts'
 import type { LookupRange } from '../storage.ts'
+import { clearTimeout, setTimeout } from '../../system/timers.ts'
 
 const KEYS_MAX = 2 ** 21
 /** Above that of the record cache, which often has the same keys, so that the two tables do not double in one turn. */

@@ -1,5 +1,6 @@
 /** Counts the time for which reads of the disk have blocked the present turn of the event loop. */
 import type { DiskReads } from '../storage.ts'
+import { setImmediate } from '../../system/timers.ts'
 
 /** The end of one budget and all of the next can fall between two runs of the timers, which then wait 10 ms and one read. */
 const BUDGET_MS = 5

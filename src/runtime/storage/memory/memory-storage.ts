@@ -5,7 +5,6 @@
  * read ones are also cached decoded. Nothing outlives the process, so the caller must give each new storage a new
  * incarnation, or dots would be assigned twice.
  */
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import { QuorateError } from '../../../core/base/errors.ts'
 import { compareKeys } from '../../../core/base/key-order.ts'
 import type { Stamp } from '../../../core/model/records/lww-record.ts'
@@ -36,6 +35,7 @@ import {
   type StorageIdentity,
 } from '../storage.ts'
 import { positionHashOf } from '../../../core/model/hash-tree/hash-tree.ts'
+import { nextTurn } from '../../system/timers.ts'
 
 /** The size of the cache of decoded records: at most some 8 MB. A power of two. */
 const DECODED_MAX = 16_384

@@ -1,0 +1,15 @@
+/** Writes a small file as a whole. */
+import { readFile, rename, writeFile } from 'node:fs/promises'
+import { keepName } from './sync-name.ts'
+
+/**
+ * The file has the old or the new text after a crash, and the new one once this has resolved. A file that has the text already is left
+ * alone, since a tool that watches it, such as nodemon, would restart the process.
+ */
+export async function replaceFile(file: string, text: string): Promise<void> {
+  if ((await readFile(file, 'utf8').catch(() => undefined)) !== text) {
+    await writeFile(`${file}.new`, text, { flush: true })
+    await rename(`${file}.new`, file)
+  }
+  await keepName(file)
+}
