@@ -250,5 +250,5 @@ test('an error says what was given, and lists no field without a value', async (
   ]
   const errors = (await Promise.all(calls.map((call) => call.catch((error: unknown) => error)))) as Error[]
   expect(errors.map(({ message }) => /42|"1a"|-1/.exec(message)?.[0])).toEqual(['42', '"1a"', '"1a"', '-1'])
-  expect(errors.flatMap((error) => Object.values(error))).not.toContain(undefined)
+  expect(errors.flatMap((error): unknown[] => Object.values(error))).not.toContain(undefined)
 })

@@ -29,10 +29,25 @@ const circular: { self?: unknown } = {}
 circular.self = circular
 
 const cases: readonly Case[] = [
-  ['an empty key', (k) => k.get(''), 'INVALID_OPTION', /: a key is a string that is not empty$/],
-  ['a key that is a number', (k) => k.put(7 as never, 'v'), 'INVALID_OPTION', /: a key is a string that is not empty$/],
-  ['no key', (k) => k.delete(undefined as never), 'INVALID_OPTION', /: a key is a string that is not empty$/],
-  ['a key that is an object', (k) => k.get({} as never), 'INVALID_OPTION', /: a key is a string that is not empty$/],
+  ['an empty key', (k) => k.get(''), 'INVALID_OPTION', /: a key is a string that is not empty, and this one is ""$/],
+  [
+    'a key that is a number',
+    (k) => k.put(7 as never, 'v'),
+    'INVALID_OPTION',
+    /: a key is a string that is not empty, and this one is 7$/,
+  ],
+  [
+    'no key',
+    (k) => k.delete(undefined as never),
+    'INVALID_OPTION',
+    /: a key is a string that is not empty, and this one is undefined$/,
+  ],
+  [
+    'a key that is an object',
+    (k) => k.get({} as never),
+    'INVALID_OPTION',
+    /: a key is a string that is not empty, and this one is .+$/,
+  ],
   ['a key of 65 bytes', (k) => k.get('k'.repeat(65)), 'LIMIT', /the key takes more than 64 bytes/],
   ['a key of 22 characters in 66 bytes', (k) => k.put('漢'.repeat(22), 1), 'LIMIT', /the key takes more than 64 bytes/],
   ['half of a surrogate pair', (k) => k.get('\ud800'), 'INVALID_OPTION', /must be well-formed Unicode/],

@@ -12,7 +12,7 @@ export interface KeyLimits {
 /** Throws `QUORATE_INVALID_OPTION` for what is no key, and `QUORATE_LIMIT` for one that is too long. */
 export function checkKey(key: unknown, limits: KeyLimits): void {
   if (typeof key !== 'string' || key === '')
-    throw invalid(`the key is ${shown(key)}: a key is a string that is not empty`)
+    throw invalid(`a key is a string that is not empty, and this one is ${shown(key)}`)
   checkText('the key', key, limits)
 }
 
@@ -20,7 +20,7 @@ export function checkKey(key: unknown, limits: KeyLimits): void {
 export function checkText(what: string, text: unknown, { keyBytesMax }: KeyLimits): void {
   if (typeof text !== 'string') throw invalid(`${what} is ${shown(text)}: use a string`)
   if (text.length * 3 > keyBytesMax && Buffer.byteLength(text) > keyBytesMax) {
-    const message = `${what} ${shown(text)} takes more than ${keyBytesMax} bytes: raise keyBytesMax, or hash the keys`
+    const message = `${what} takes more than ${keyBytesMax} bytes: raise keyBytesMax, or hash the keys. It is ${shown(text)}`
     throw new QuorateError('QUORATE_LIMIT', message)
   }
   if (!(text as unknown as { isWellFormed(): boolean }).isWellFormed()) {

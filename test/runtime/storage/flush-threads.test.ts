@@ -114,5 +114,5 @@ test('a descriptor: is closed by the thread that has opened it, also if that is 
   posted.mockClear()
   await Promise.all([await create('a'), await create('b')].map(calls.close))
   expect(new Set(posted.mock.contexts).size).toBe(1)
-  calls.release()
+  await calls.release()
 })

@@ -126,7 +126,8 @@ export interface ResolvedQuorums {
 }
 
 /** Fills in defaults and checks each side. Whether both sides intersect is checked by `proveQuorums`. */
-export function resolveQuorums(options: QuorumOptions, cluster: ClusterShape): ResolvedQuorums {
+export function resolveQuorums(asked: QuorumOptions, cluster: ClusterShape): ResolvedQuorums {
+  const options = withPlainLevels(asked, cluster)
   const { members } = cluster
   const { quorums } = options
   const given = quorums === undefined ? options : textsOf(quorums, options)
@@ -137,8 +138,8 @@ export function resolveQuorums(options: QuorumOptions, cluster: ClusterShape): R
     throw invalid(`n is ${shown(n)}, and ${whyNoMoreCopies(cluster, most)}: use a whole number from 1 to ${most}`)
   }
   const setting = { n, members }
-  const textOf = (asked: Level): string =>
-    quorums === undefined ? quorumText(asked, setting) : expressionText(String(asked), setting)
+  const textOf = (level: Level): string =>
+    quorums === undefined ? quorumText(level, setting) : expressionText(String(level), setting)
   const read = askedOf({ level: given.read, count: given.r, names: ['read', 'r'] })
   const write = askedOf({ level: given.write, count: given.w, names: ['write', 'w'] })
   const usual = majorityOf(n)

@@ -36,6 +36,8 @@ export type FileCall =
 
 interface Job {
   readonly call: FileCall
+  /** Set if no other thread may make the call. */
+  readonly only: Thread | undefined
   readonly resolve: (result: number) => void
   readonly reject: (error: Error) => void
 }
@@ -51,6 +53,11 @@ export class FlushThreads {
   readonly #threads = new Set<Thread>()
   readonly #idle: Thread[] = []
   readonly #waiting: Job[] = []
+  /**
+   * By descriptor. A worker that ends closes all that it has opened and not closed itself, even if the number has another file by then.
+   * `trackUnmanagedFds: false` does not prevent that if the store itself runs in a worker, whose setting is inherited.
+   */
+  readonly #openers = new Map<unknown, Thread>()
   #failure: Error | undefined
   readonly #hasStarted = this.#start()
   /** False while a further thread starts, and for good once one could not. */
@@ -79,15 +86,16 @@ export class FlushThreads {
   run(call: FileCall): Promise<number> {
     return new Promise((resolve, reject) => {
       if (this.#failure !== undefined) return reject(this.#failure)
-      const [job, idle] = [{ call, resolve, reject }, this.#idle.pop()]
-      if (idle !== undefined) return give(idle, job)
+      const job = { call, resolve, reject, only: call[0] === 'close' ? this.#openers.get(call[1]) : undefined }
+      const at = job.only === undefined ? this.#idle.length - 1 : this.#idle.indexOf(job.only)
+      if (at >= 0) return give(this.#idle.splice(at, 1)[0] as Thread, job)
       this.#waiting.push(job)
       void this.#grow()
     })
   }
 
   async #grow(): Promise<void> {
-    while (this.#mayGrow && this.#waiting.length > 0 && this.#threads.size < THREADS_MAX) {
+    while (this.#mayGrow && this.#waiting.some(({ only }) => only === undefined) && this.#threads.size < THREADS_MAX) {
       this.#mayGrow = false
       this.#mayGrow = await this.#start()
     }
@@ -106,8 +114,6 @@ export class FlushThreads {
         // Otherwise they are piped into those of the process, which then ends if its reader has gone.
         stdout: true,
         stderr: true,
-        // A descriptor belongs to the process, so any thread can close it.
-        trackUnmanagedFds: false,
         // By default V8 reserves more address space than a limit such as `ulimit -v` may leave.
         resourceLimits: { maxYoungGenerationSizeMb: 1, codeRangeSizeMb: 16 },
       })
@@ -125,16 +131,17 @@ export class FlushThreads {
   }
 
   #answered(thread: Thread, result: number | Error): void {
+    if (typeof result === 'number' && thread.job?.call[0] === 'open') this.#openers.set(result, thread)
     if (typeof result === 'number') thread.job?.resolve(result)
     else thread.job?.reject(Object.assign(new Error(result.message), result))
-    const next = this.#waiting.shift()
-    if (next !== undefined) return give(thread, next)
+    const at = this.#waiting.findIndex(({ only = thread }) => only === thread)
+    if (at >= 0) return give(thread, this.#waiting.splice(at, 1)[0] as Job)
     thread.job = undefined
     if (this.#users > 0) thread.worker.unref()
     this.#idle.push(thread)
   }
 
-  /** A thread may have ended in the middle of a call, so all further calls fail, unless it never ran. */
+  /** The files of a thread end with it, so all further calls fail, unless it never ran. */
   #ended(thread: Thread, error: Error): void {
     this.#threads.delete(thread)
     if (thread.job === undefined && !this.#idle.includes(thread)) return

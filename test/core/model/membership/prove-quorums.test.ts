@@ -80,7 +80,7 @@ describe('sets that do not fit every key', () => {
   test('an expression of one call, for a key that is elsewhere: is refused', () => {
     const keyspace = proved({ n: 3 })
     const without = keyspace.lists().find(({ replicas }) => !replicas.includes(0))
-    const refused = expect.objectContaining({ message: matching('column 1: no node a: use') }) as Error
+    const refused = expect.objectContaining({ message: matching('raise n') }) as Error
     expect(() => keyspace.readChoice(without as never, 'a')).toThrow(refused)
   })
 })
