@@ -212,8 +212,9 @@ test('tombstones are collected, and the keyspaces are dropped: all keys come bac
 })
 
 test('another cluster that has collected tombstones of the same keyspaces gets all keys', async () => {
-  const [production, staging] = [await Story.of('abc'), await Story.of('abc')]
+  const production = await Story.of('abc')
   await production.backUp()
+  const staging = await Story.of('abc')
   await staging.deleteAndCollect(KEYS)
   staging.file = production.file
   expect(await staging.restore()).toEqual({ restored: ALL, deleted: 0, outdated: 0 })

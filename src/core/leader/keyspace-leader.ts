@@ -135,7 +135,10 @@ export class KeyspaceLeader implements RoundRunner {
     this.#makeRoom(call)
     if (call.others !== undefined) return this.#serveTransaction(call, call.others, now, step)
     const entry = this.#entryOf(call.key)
-    if (change.kind === 'read' && change.isFresh === true && !entry.isBusy) this.#setState(entry, undefined)
+    // The replicas may have collected a tombstone that the leader remembers, and a restore has to follow them.
+    const isFresh =
+      change.kind === 'read' ? change.isFresh === true : change.kind === 'restore' && entry.state?.value === null
+    if (isFresh && !entry.isBusy) this.#setState(entry, undefined)
     if (isJournalKey(call.key)) return this.#transactions.whenWritten(call, now, step)
     const { state } = entry
     if (change.kind === 'read' && state !== undefined && !isExpired(state, now.wallMs) && !entry.isDeletedAgain) {
