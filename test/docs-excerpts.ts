@@ -93,6 +93,29 @@ export const SURROUNDINGS: Readonly<Record<string, readonly Surroundings[]>> = {
   ],
   'docs/guide/frameworks.md': [
     {
+      before: `process.env.NEXT_RUNTIME = 'edge'`,
+      after: `assert.equal(await register(), undefined)`,
+    },
+    {
+      // Next.js makes a last call after the signal, and then exits.
+      before: `
+        process.on('SIGTERM', () => setTimeout(100).then(() => store.map('visits').set('home', 1)).then(() => process.exit(0)))`,
+      after: `
+        process.on('exit', () => assert.equal(store.health().obstacles[0]?.code, 'closing'))
+        process.kill(process.pid, 'SIGTERM')
+        await setTimeout(30_000)
+        assert.fail('the process has not ended')`,
+    },
+    {
+      after: `
+        const hooks = new Map()
+        storePlugin({ hooks: { hook: (name, run) => hooks.set(name, run) } })
+        const visits = (await open()).map('visits')
+        await visits.set('home', 1)
+        await hooks.get('close')()
+        await assert.rejects(visits.get('home'), { code: 'QUORATE_CLOSED' })`,
+    },
+    {
       before: `${EXPRESS}
         names.shop = ['127.0.0.1']
         process.env.QUORATE_DISCOVER = 'shop:8080'`,

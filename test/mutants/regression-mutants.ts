@@ -18,6 +18,14 @@ const MOVES = ['core/recovery/moves.test.ts']
 
 export const REGRESSION_MUTANTS: readonly Mutant[] = [
   {
+    name: 'only-copy-rests',
+    file: 'core/fleet/fixed-size-target.ts',
+    before: '&& !hasOnlyCopy(roster, member)',
+    after: '',
+    breaks: 'a member with the only copy of a key waits for a spare',
+    tests: ['kept/only-copies.test.ts'],
+  },
+  {
     name: 'retry-asks-another-replica',
     file: 'core/ap/put.ts',
     before: 'this.#incarnation === 0 ? this.#chooseCoordinating(turn)',

@@ -21,7 +21,7 @@ import {
   joinContexts,
   type CausalContext,
 } from '../../core/model/records/causal-context.ts'
-import { contextOf } from '../../core/model/records/merge.ts'
+import { contextOf, versionsOf } from '../../core/model/records/merge.ts'
 import { contextToken, parseContextToken } from './context-token.ts'
 import { ownText } from '../../core/base/own-text.ts'
 
@@ -124,7 +124,9 @@ export class Session {
   read(keyspace: string, key: string, { record, receipt }: GetResult, required: CausalContext | undefined): void {
     const [seen, context] = [this.#seen.get(keyspace)?.get(key), contextOf(record)]
     if (seen !== undefined && seen.context === required && !covers(context, required)) seen.context = EMPTY_CONTEXT
-    this.see(keyspace, key, context, record === undefined ? SAFE : receipt)
+    // The loss of a tombstone hides nothing: a value that it has deleted would still show that it is missing.
+    const hasValue = versionsOf(record).some(({ value }) => value !== null)
+    this.see(keyspace, key, context, hasValue ? receipt : SAFE)
   }
 
   /** @internal Whether the session has seen a write in a keyspace. */

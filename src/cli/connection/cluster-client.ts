@@ -38,7 +38,7 @@ export const CLIENT_OPTIONS: Readonly<Record<string, Option>> = {
 
 export const LEVEL_OPTION: Option = {
   value: 'LEVEL',
-  help: 'one, two, three, quorum, all, a number of replicas, any (for a sloppy put), or an expression such as "2 of (a, b, c)"',
+  help: 'one, two, three, quorum, all, local-one, local-quorum, each-quorum, a number of replicas, any (for a sloppy put), or an expression such as "2 of (a, b, c)"',
 }
 
 export const CLIENT_NOTES = `Name any one member with --replica, or several with QUORATE_REPLICAS=ws://…,ws://…. Without either, the command uses

@@ -38,7 +38,7 @@ export const restoreCommand: Command = {
 registered with their old options, fitted to the size of the cluster.
 A restore that failed can be repeated.
 After its tombstone has been removed, a deleted key looks like a lost key. If the command cannot tell which a key is, it skips the
-key, counts it as undecided, and exits with 1. Run it again with --absent restore to restore all such keys, including deleted ones.
+key, counts it as undecided, and exits with 1. With --absent restore it restores all such keys, including the deleted ones.
 After a restore, all locks and leaders get higher fencing tokens than those in the backup. If the access rules forbid that,
 the command warns, and raises only the locks and groups that --lock and --group name.
 ${CLIENT_NOTES}`,
