@@ -140,3 +140,10 @@ test('reads of a map that does not exist take as long as those of any other, and
     await rack.node('b').map('seats', { mode: 'cp' }).set('1a', 'alice')
     expect(await seats.get('1a')).toBe('alice')
   }))
+
+test('a handle with a misspelt level: is refused, and creates no map', () =>
+  inRack({}, async (rack) => {
+    await rack.named('abc')
+    await expect(rack.node('a').map('bans', { level: 'won' }).has('alice')).rejects.toThrow('"won" is not a level')
+    expect(await rack.node('a').registered('bans')).toBeUndefined()
+  }))

@@ -32,7 +32,7 @@ import {
   type TypedKeyspaceOptions,
 } from '../../core/model/options/options.ts'
 import { withPlainLevels } from '../../core/model/options/quorum-options.ts'
-import { plainLevel, type Level } from '../../core/model/quorum/level.ts'
+import { plainLevel, readLevelOf, type Level } from '../../core/model/quorum/level.ts'
 import type { OpenResult } from '../../core/registry/open.ts'
 import type { OpenCall } from '../../core/requests/coordinator-calls.ts'
 import { Keyspace } from '../../core/requests/keyspace.ts'
@@ -475,11 +475,12 @@ const MAJORITY_LEVELS: ReadonlySet<unknown> = new Set([undefined, 'quorum', 'eac
 
 /**
  * A handle with a weaker level is meant to go on in a partition, where no keyspace can be created. So its read creates the keyspace
- * while a majority answers. Resolves to false if it has not, as for a client that may only read.
+ * while a majority answers. Resolves to false if it has not, as for a misspelt level or a client that may only read.
  */
 async function createsFor(level: Level | undefined, config: KeyspaceConfig, absence: Receipt): Promise<boolean> {
   if (MAJORITY_LEVELS.has(level) || !absence.strict) return false
   try {
+    config.checkLevel?.('any key', readLevelOf(level))
     await config.open()
     return true
   } catch (error) {
