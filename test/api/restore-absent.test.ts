@@ -116,10 +116,11 @@ class Story {
   }
 
   async run(command: Command, ...words: readonly string[]): Promise<string> {
-    const { code, stdout, stderr } = await runCommand(command, this.setting, [...words, '--timeout', '60000'])
+    const { code, stdout, stderr, data } = await runCommand(command, this.setting, [...words, '--timeout', '60000'])
     if (code !== (/either deleted or lost/.test(stderr) ? 1 : 0))
       throw new Error(`exit code ${code}: ${stdout}${stderr}`)
-    return words.includes('--json') ? stdout : stdout + stderr
+    if (!words.includes('--json')) return stdout + stderr
+    return code === 0 ? stdout : JSON.stringify(data)
   }
 
   backUp(): Promise<string> {
