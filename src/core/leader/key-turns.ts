@@ -177,9 +177,10 @@ function nextSender({ waiting, served }: BusyKey): Sender {
 
 /** Whether an attempt was computed from this revision or a later one, and not sent before its process got that. */
 function buildsOn({ attempt: { change } }: LeaderCall, { revision }: { readonly revision: number }): boolean {
-  return (
-    change.kind === 'set' && change.isUpdate === true && change.value !== null && (change.ifRevision ?? 0) >= revision
-  )
+  if (change.kind !== 'set' || change.isUpdate !== true) return false
+  const { ifRevision = 0 } = change
+  // A probe only reads, by a revision that no key has (forwarded-operation.ts).
+  return ifRevision >= revision && ifRevision !== Number.MAX_SAFE_INTEGER
 }
 
 function isAttemptOfUpdate({ attempt: { change } }: LeaderCall): boolean {
