@@ -182,7 +182,7 @@ export function abortedWrite({ isSent }: Progress): QuorateError {
   return new QuorateError('QUORATE_ABORTED', message, isSent ? { outcome: 'unknown', retry: 'safe' } : {})
 }
 
-export function lateWrite({ isSent }: Progress): QuorateError {
+function lateWrite({ isSent }: Progress): QuorateError {
   const message = isSent
     ? 'too few replicas stored the write in time'
     : 'the call did not get its turn in time, since the key is busy or its replicas are slow; nothing was written'

@@ -1,17 +1,17 @@
 /** More data than LevelDB keeps open, and more writes than it can compact. */
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { ClassicLevel } from 'classic-level'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { diskKey, keyspacePrefix } from '../../../src/runtime/storage/disk/level-format.ts'
 import { saveChanges } from '../../../src/runtime/storage/disk/level-save.ts'
+import { sleep } from '../../../src/runtime/system/timers.ts'
 import { committed, KEYSPACE, lww, range } from '../../contract/storage-model.ts'
 import { newDirectory, openIn, withDatabase } from './level-directories.ts'
 
-vi.mock('node:timers/promises', async (original) => ({
-  ...(await original<typeof import('node:timers/promises')>()),
-  setTimeout: vi.fn<() => Promise<void>>(async () => {}),
+vi.mock('../../../src/runtime/system/timers.ts', async (original) => ({
+  ...(await original<typeof import('../../../src/runtime/system/timers.ts')>()),
+  sleep: vi.fn<() => Promise<void>>(async () => {}),
 }))
 
 test.runIf(process.platform === 'linux')('a scan of 80 tables: leaves at most 64 mapped', async () => {

@@ -24,8 +24,8 @@ export interface ParseOptions {
   readonly isPartial?: boolean
 }
 
-/** @internal No node can have this name. */
-export const NOBODY = '-'
+/** No node can have this name. */
+const NOBODY = '-'
 
 const EXPRESSION_CHARS_MAX = 4096
 const NESTING_MAX = 32
