@@ -64,6 +64,21 @@ describe('sloppy keyspaces', () => {
     },
   )
 
+  test('an owner that has lost its data: learns of the keyspace, and takes its hint', async () => {
+    const cluster = await start()
+    const { primaries, fallbacks } = placesOf(cluster, 'k')
+    const [down = '', keeper = ''] = [primaries[1], fallbacks[0]]
+    const keyspace = freshKeyspace<string>(cluster.store, LWW)
+    await keyspace.put('other', 'before')
+    await cluster.kill(down)
+    await seen(cluster.store, { [down]: GONE })
+    await keyspace.put('k', 'meanwhile')
+    const handover = handedOver(cluster.node(keeper), down)
+    await cluster.restart(down)
+    expect(await handover).toBe(1)
+    expect(cluster.node(down).copy(keyspace.name, 'k')?.values).toEqual(['meanwhile'])
+  })
+
   test('any: a write is taken when no replica of the key is there; a strict level is refused', async () => {
     const cluster = await start()
     const { primaries } = placesOf(cluster, 'k')

@@ -2,7 +2,7 @@
 import type { Mutant } from './mutant.ts'
 
 const RECOVERY = ['core/recovery/recovery.test.ts']
-const REPLICA = ['core/replica/replica.test.ts']
+const HINTS = ['core/offers/hint-offers.test.ts']
 
 export const RECOVERY_MUTANTS: readonly Mutant[] = [
   {
@@ -140,14 +140,22 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
     before: 'if (digest !== undefined && digestOf(record) !== digest) return\n',
     after: '',
     breaks: 'a hint stays when its record has changed since it was delivered',
-    tests: REPLICA,
+    tests: HINTS,
   },
   {
     name: 'hint-dropped-unacknowledged',
-    file: 'core/hints/handoff.ts',
-    before: 'pass.refused++\n    if (isFinal',
-    after: 'this.#drop(pass, delivery.hint, delivery.digest, step)\n    pass.refused++\n    if (isFinal',
+    file: 'core/offers/hint-offers.ts',
+    before: "if (fates[at] === 'unplaced') continue\n",
+    after: '',
     breaks: 'a hint is dropped only after its owner has stored the record',
-    tests: ['scenario/scenario.test.ts', 'api/sloppy.test.ts'],
+    tests: HINTS,
+  },
+  {
+    name: 'damaged-record-stops-handoff',
+    file: 'core/offers/hint-offers.ts',
+    before: 'if (!(error instanceof QuorateError)) throw error\n',
+    after: 'throw error\n',
+    breaks: 'a record that cannot be read keeps its hint, and holds up no other',
+    tests: HINTS,
   },
 ]

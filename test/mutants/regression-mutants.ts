@@ -180,11 +180,11 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'hint-waits-for-removed-member',
-    file: 'core/hints/handoff.ts',
-    before: 'isRemoved(owner) || peers.usable(owner, nowMs)',
-    after: 'peers.usable(owner, nowMs)',
-    breaks: 'hints for a removed member go to a current replica of the key',
-    tests: ['core/hints/handoff.test.ts'],
+    file: 'core/offers/hint-offers.ts',
+    before: 'return isIn(placements.of(definition).holdersOf(partitionOf(key)), owner)',
+    after: 'return true',
+    breaks: 'hints for a removed member become leftovers, which go to the current replicas of the key',
+    tests: ['core/offers/hint-offers.test.ts'],
   },
   {
     name: 'declined-offer-repeated',

@@ -15,7 +15,6 @@ import { Coordinator } from '../../src/core/coordinator/coordinator.ts'
 import type {
   Answer,
   Errand,
-  Hinted,
   Boot,
   LocalMessage,
   Request,
@@ -301,17 +300,12 @@ export class Stage {
 
   #take(name: string, step: Step): void {
     const pings: string[] = []
-    const hints: Errand[] = []
     step.unbatch()
     for (let i = 0; i < step.to.length; i++) {
       const message = step.messages[i] as LocalMessage
       const to = this.membership.members[step.to[i] as number]?.id as string
       if (message.kind === 'ping') {
         pings.push(to)
-        continue
-      }
-      if (message.kind === 'hints') {
-        hints.push(message)
         continue
       }
       this.#noteWrite(message)
@@ -334,7 +328,6 @@ export class Stage {
       this.lines.push(`${ticket.label}: ${this.words.result(ticket.result)}`)
     }
     for (const id of pings) this.#pong(name, this.replica(id))
-    for (const errand of hints) this.#askForHints(name, errand)
     const here = this.bag.filter(({ coordinator, replica }) => coordinator === name && replica === name)
     if (here.some(({ message }) => isRequest(message))) {
       this.serve(name, name)
@@ -365,16 +358,6 @@ export class Stage {
       coordinator.peers.linkTo(replica.index).pinged(ping.sentAt)
       coordinator.receive(pong, replica.index, now, then)
     })
-  }
-
-  /** A coordinator looks after hints behind the scenes as well; what it then does about them is told. */
-  #askForHints(name: string, errand: Errand): void {
-    const replica = this.replica(name)
-    const step = new Step()
-    replica.machine.receive(errand, replica.index, this.now(), step)
-    for (const answer of step.messages) {
-      this.act(name, (coordinator, now, next) => coordinator.receive(answer as Hinted, replica.index, now, next))
-    }
   }
 
   /** Hands a replica its requests; its answers go into the bag. */
@@ -510,7 +493,7 @@ export class Stage {
 }
 
 const REQUESTS = new Set(
-  'read write assign scan scan-live read-keys open ping drop-hint ask-leader pre-vote vote renew resign prepare accept amend read-register'.split(
+  'read write assign scan scan-live read-keys open ping ask-leader pre-vote vote renew resign prepare accept amend read-register'.split(
     ' ',
   ),
 )

@@ -187,8 +187,6 @@ export class Words {
         return `has ${this.definition(message.definition)}${message.confirmed ? ', confirmed' : ''}`
       case 'refused':
         return `refused ${`${message.code} ${message.detail}`.trim()}`
-      case 'drop-hint':
-        return `drop the hint for ${this.member(message.owner)} of ${this.key(message.key)}`
       case 'agree':
       case 'collect':
         return `${kind} on ${message.entries.map((entry) => this.#heldKey(entry)).join('; ')}`

@@ -1,5 +1,5 @@
 /**
- * Hinted handoff, the replica's half: stores hints and their total size.
+ * Stores hints and their total size.
  *
  * The total for each owner is stored beside the hints, so no scan is needed after a start. It is written before the
  * hints that increase it and after those that decrease it. If a crash splits a step, the total is too high, never too
@@ -7,9 +7,8 @@
  */
 import { stampOf } from '../model/records/hybrid-time.ts'
 import { digestOf } from '../model/records/merge.ts'
-import { hintBytes, hintKey, hintMarker, hintPrefix, HINTS_KEYSPACE, newestStampIn } from './hint.ts'
+import { hintBytes, hintKey, hintMarker, HINTS_KEYSPACE, newestStampIn, type HintedKey } from './hint.ts'
 import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
-import type { DropHint, Scan } from '../protocol/message.ts'
 import type { ResolvedCore } from '../model/options/options.ts'
 import type { Member } from '../model/membership/layout.ts'
 import { isIn, NO_MEMBERS, only, type MemberSet } from '../model/membership/member-set.ts'
@@ -31,6 +30,12 @@ export interface HintStoreConfig {
 
 /** A write to be stored as a hint for its owner. */
 export type HintedWrite = RecordWrite & { readonly owner: number }
+
+interface DropHint extends HintedKey {
+  readonly owner: number
+  /** The digest of the record that the owner has. The hint stays if the record has changed since. `undefined` drops it in any case. */
+  readonly digest: number | undefined
+}
 
 const SUM_PREFIX = '/hints/'
 
@@ -122,14 +127,13 @@ export class HintStore {
   }
 
   /** A scan over an owner's hints begins. */
-  scanBegins({ prefix, after }: Scan): void {
-    if (after === '') this.#grown.delete(this.#ownerOf(prefix))
+  scanBegins(owner: number): void {
+    this.#grown.delete(owner)
   }
 
   /** A scan found no hints, so the owner's total is reset. */
-  scanFoundNone({ prefix }: Scan, step: Step): void {
-    const owner = this.#ownerOf(prefix)
-    if (owner >= 0 && !this.#grown.has(owner) && this.#sums[owner] !== 0) this.#setSum(owner, 0, step)
+  scanFoundNone(owner: number, step: Step): void {
+    if (!this.#grown.has(owner) && this.#sums[owner] !== 0) this.#setSum(owner, 0, step)
   }
 
   #whyNot({ owner, record }: HintedWrite, definition: KeyspaceDefinition, now: Now): Refusal | undefined {
@@ -174,9 +178,5 @@ export class HintStore {
 
   #idOf(owner: number): string {
     return (this.#config.membership.members[owner] as Member).id
-  }
-
-  #ownerOf(prefix: string): number {
-    return this.#config.membership.members.findIndex(({ id }) => hintPrefix(id) === prefix)
   }
 }

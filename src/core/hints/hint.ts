@@ -7,7 +7,7 @@
  * `op` the bytes counted for it.
  */
 import { versionsOf } from '../model/records/merge.ts'
-import type { LwwRecord, StoredRecord } from '../model/records/record.ts'
+import type { LwwRecord, RecordWrite, StoredRecord } from '../model/records/record.ts'
 
 /** The keyspace of hints. A keyspace definition has this fingerprint with a probability of 2^-52. */
 export const HINTS_KEYSPACE = 1
@@ -21,6 +21,13 @@ const VERSION_BYTES = 40
 export interface HintedKey {
   readonly keyspace: number
   readonly key: string
+}
+
+export interface Hint extends HintedKey {
+  /** The newest timestamp of the hinted write. */
+  readonly at: number
+  /** The result of `hintBytes`. */
+  readonly bytes: number
 }
 
 /** The key prefix of all hints for one owner. Replica ids contain no slash. */
@@ -41,6 +48,13 @@ export function parseHintKey(text: string): HintedKey {
 
 export function hintMarker(what: { readonly at: number; readonly bytes: number }): LwwRecord {
   return { kind: 'lww', op: what.bytes, at: what.at, value: null }
+}
+
+/** Reads a stored marker. */
+export function parseHint({ key, record }: RecordWrite): Hint {
+  const { keyspace, key: hinted } = parseHintKey(key)
+  const { at, op: bytes } = record as LwwRecord
+  return { keyspace, key: hinted, at, bytes }
 }
 
 /** The newest timestamp among the versions of a record; 0 if there is none. */

@@ -270,7 +270,7 @@ export class Leftovers {
     return definition !== undefined && !isIn(placements.of(definition).holdersOf(partitionOf(key)), index)
   }
 
-  /** The records of hints are delivered by the handoff, unless this member leaves. */
+  /** The records of hints are delivered by hint-offers.ts, unless this member leaves. */
   #isLeftover(name: Name): boolean {
     const { membership, hints } = this.#config
     if (!this.hasMoved(name)) return false

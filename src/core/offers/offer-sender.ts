@@ -37,6 +37,8 @@ export interface OfferSenderConfig {
 /** At most `OFFERED_MAX` records of one keyspace. */
 export interface OfferPage extends Pick<Offer, 'keyspace' | 'source' | 'seen'> {
   readonly records: readonly RecordWrite[]
+  /** The only replica that gets the offer. By default all replicas of the keys get it. */
+  readonly receiver?: number
   /** True if the records are on a disk. */
   readonly isDurable: boolean
   /** True if the cluster may lack chosen states of these registers, as after members were given up. */
@@ -115,7 +117,8 @@ export class OfferSender {
     const placement = definition && placements.of(definition)
     const byPeer = new Map<number, number[]>()
     for (const [at, { key }] of page.records.entries()) {
-      for (const peer of placement?.listOf(key).replicas ?? []) append(byPeer, peer, at)
+      const peers = page.receiver === undefined ? placement?.listOf(key).replicas : [page.receiver]
+      for (const peer of peers ?? []) append(byPeer, peer, at)
     }
     const why = definition === undefined ? 'their keyspace is not registered with the same options' : ''
     const sizeBytes = page.records.reduce((sum, write) => sum + recordSizeBytes(write), 0)

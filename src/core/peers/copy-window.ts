@@ -1,5 +1,5 @@
 /**
- * The pace of a copy: how many bytes a session, a push, a handoff or an offer may have in flight to one replica.
+ * The pace of a copy: how many bytes a session, a push or an offer may have in flight to one replica.
  *
  * Each answer shows the rate at which the link has delivered since its request. The window follows that rate times a target delay,
  * which is half as long again as the link's shortest round trip. So it grows while answers come sooner, and a copy fills a link of any

@@ -13,7 +13,6 @@
  */
 import { isBatchRequest } from './batch-message.ts'
 import type { Message } from './message.ts'
-import { HANDOFF_IDS } from './request-ids.ts'
 
 /** A lower number goes first. */
 export const LANE = { control: 0, calls: 1, values: 2, copies: 3 } as const
@@ -81,7 +80,6 @@ const WRITES: ReadonlySet<string> = new Set<Message['kind']>(['write', 'write-ma
 /** The lane of a message, whatever its size. */
 export function laneOf(message: { readonly kind: string; readonly id?: number | string }): Lane {
   const { kind } = message
-  if (kind === 'write') return (message.id as number) >= HANDOFF_IDS ? LANE.copies : LANE.calls
   if (CONTROL.has(kind)) return LANE.control
   return COPIES.has(kind) ? LANE.copies : LANE.calls
 }

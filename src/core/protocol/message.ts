@@ -8,7 +8,6 @@
 import type { Ballot } from '../base/ballot.ts'
 import type { LayoutAnswer, LayoutChosen, LayoutRequest } from './layout-message.ts'
 import type { RecoveryEpochs } from '../model/membership/recovery-epochs.ts'
-import type { MemberSet } from '../model/membership/member-set.ts'
 import type { CausalContext } from '../model/records/causal-context.ts'
 import type { ElectionRequest, Recollection, VoterResponse } from './election-message.ts'
 import type { Submit, Submitted } from './submit-message.ts'
@@ -55,7 +54,7 @@ export interface ReadAnswer extends Numbered {
   readonly record: StoredRecord | undefined
 }
 
-/** Merges a record into the stored one. Used for writes, read repair and hinted handoff. */
+/** Merges a record into the stored one. Used for writes and read repair. */
 export interface Write extends Numbered {
   readonly kind: 'write'
   readonly keyspace: number
@@ -532,11 +531,6 @@ export interface Announced extends Recollection {
   readonly collected?: readonly CollectionMark[]
 }
 
-/** Asks the local replica for which replicas it stores hints. */
-export interface Hints extends Numbered {
-  readonly kind: 'hints'
-}
-
 /**
  * The local replica has promised a ballot above the one that another replica accepted, and its proposer has not used
  * it. Anti-entropy cannot repair the register, so it needs a round.
@@ -552,28 +546,6 @@ export interface Stuck extends Numbered {
 export interface Led extends Numbered {
   readonly kind: 'led'
   readonly definition: KeyspaceDefinition
-}
-
-/** The members for which hints are stored, as a set of indexes. */
-export interface Hinted extends Numbered {
-  readonly kind: 'hinted'
-  readonly owners: MemberSet
-}
-
-/**
- * Removes the hint for a key: its owner has the record, or the hint is too old. The record stays until the replicas
- * of its key have it (offers/leftovers.ts). There is no answer; hints that remain are found again.
- */
-export interface DropHint extends Numbered {
-  readonly kind: 'drop-hint'
-  readonly owner: number
-  readonly keyspace: number
-  readonly key: string
-  /**
-   * The digest of the record that the owner has. If the stored record has changed since, the hint stays. `undefined`
-   * removes the hint in any case.
-   */
-  readonly digest: number | undefined
 }
 
 /**
@@ -656,9 +628,9 @@ export type Message =
   | LayoutRequest
   | LayoutAnswer
 /** Requests of a coordinator to the replica in the same process. They have no encoding. */
-export type Errand = Hints | DropHint | Chosen
+export type Errand = Chosen
 /** Messages of a replica to the coordinator in the same process. */
-export type LocalAnswer = Hinted | Stuck | Led
+export type LocalAnswer = Stuck | Led
 /** Messages between the coordinator and the replica of one process. */
 export type LocalMessage = Message | Errand | LocalAnswer | LayoutChosen
 
@@ -692,7 +664,6 @@ const TO_COORDINATOR: Readonly<Record<ToCoordinator['kind'], true>> = {
   'voter-response': true,
   submitted: true,
   submit: true,
-  hinted: true,
   stuck: true,
   led: true,
 }

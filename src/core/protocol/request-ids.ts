@@ -5,7 +5,7 @@
 
 /** Calls in batches (fast-path/batcher.ts). */
 export const BATCH_IDS: number = 2 ** 51
-/** Hinted handoff. */
+/** The writes by which release 0.5.0 delivers hints. They name the records' keyspace, and are no new writes of a caller. */
 export const HANDOFF_IDS: number = 2 ** 52
 /** Calls that a voter passes on to a leader. */
 export const RELAY_IDS: number = 2 ** 52 + 2 ** 50

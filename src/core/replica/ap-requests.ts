@@ -46,8 +46,7 @@ export class ApRequests {
     if (definition === undefined) return
     if (definition.mode === 'cp') return refuse(request, wrongKind(definition), from, step)
     const { id, round } = request
-    const isHandoff = from === this.#parts.index && id >= HANDOFF_IDS
-    if (!isHandoff && !this.#parts.gate.isRecovered(definition, request, from, step)) return
+    if (!this.#parts.gate.isRecovered(definition, request, from, step)) return
     const { records } = this.#parts
     if (request.digest && definition.conflicts === 'lww' && records.readStamp !== undefined) {
       const stamp = records.readStamp(request.keyspace, request.key)

@@ -6,6 +6,7 @@ import type { RecordWrite } from '../model/records/record.ts'
 import type { ScanEffect } from '../protocol/step.ts'
 import { TOMBSTONE_SCAN } from '../tombstones/sweep.ts'
 import { ERASER_SCAN } from '../registry/record-eraser.ts'
+import { HINT_SCAN } from '../offers/hint-offers.ts'
 import { LEFTOVER_SCAN } from '../offers/leftovers.ts'
 
 /** A page of records that a storage returns for a `ScanEffect`. */
@@ -18,5 +19,5 @@ export interface ScannedPage {
 
 /** Whether the replica requested this scan for itself, so that no answer is sent. */
 export function isOwnScan({ to }: ScanEffect): boolean {
-  return to === TREE_SCAN || to === TOMBSTONE_SCAN || to === ERASER_SCAN || to === LEFTOVER_SCAN
+  return to === TREE_SCAN || to === TOMBSTONE_SCAN || to === ERASER_SCAN || to === LEFTOVER_SCAN || to === HINT_SCAN
 }

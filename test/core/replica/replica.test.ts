@@ -1,7 +1,6 @@
 /** The replica as a machine: what it stores and answers, in which order, and what it refuses. */
 import { describe, expect, test } from 'vitest'
 import { clockContext, EMPTY_CONTEXT, type CausalContext } from '../../../src/core/model/records/causal-context.ts'
-import { setOf } from '../../../src/core/model/membership/member-set.ts'
 import { EMPTY_RECORD, mergeDotted, assign, REPLACED_MAX } from '../../../src/core/model/records/dotted-record.ts'
 import { stampOf } from '../../../src/core/model/records/hybrid-time.ts'
 import { digestOf } from '../../../src/core/model/records/merge.ts'
@@ -613,10 +612,7 @@ describe('hints', () => {
     const record: LwwRecord = { kind: 'lww', op: 1, at, value: new Uint8Array(size) }
     return { kind: 'write', ...head, ...SENT, keyspace: LOOSE, key, record, owner }
   }
-  const drop = (key: string, owner: number, digest: number | undefined): Errand => {
-    return { kind: 'drop-hint', ...head, owner, keyspace: LOOSE, key, digest }
-  }
-  const owners = (bench: Bench): unknown => bench.ask({ kind: 'hints', ...head }, HERE).answers[0]
+  const owners = ({ replica }: Bench): number[] => [0, 1, 2].filter((owner) => replica.hintBytes[owner] !== 0)
   /** Two keys of b alone, for which this replica is no home. */
   const placement = new Placement(MEMBERSHIP, 1)
   const keysOfB = Array.from({ length: 200 }, (_, i) => `k${i}`).filter(
@@ -636,30 +632,7 @@ describe('hints', () => {
     expect(answers).toEqual([{ kind: 'written', ...head }])
     expect(writes.map(({ keyspace }) => keyspace)).toEqual([OWN_KEYSPACE, HINTS_KEYSPACE, LOOSE])
     expect(parseHintKey(writes[1]?.key ?? '')).toEqual({ keyspace: LOOSE, key: one })
-    expect(owners(bench)).toEqual({ kind: 'hinted', ...head, owners: setOf([1]) })
-  })
-
-  test('dropped: only with the digest of what is there, and the record stays until it has receipts', () => {
-    const bench = loosely()
-    bench.ask(hint(one, 1))
-    const digest = digestOf(bench.disk.read(LOOSE, one))
-    expect(bench.ask(drop(one, 1, digest + 1), HERE).writes).toEqual([])
-    bench.ask(drop(one, 1, digest), HERE)
-    expect(bench.disk.read(LOOSE, one)).toBeDefined()
-    expect(owners(bench)).toMatchObject({ owners: setOf([]) })
-    expect([...bench.disk.stored.keys()].filter((key) => key.includes('/'))).toEqual([])
-    expect(bench.ask(drop(one, 1, undefined), HERE).writes).toEqual([])
-  })
-
-  test('dropped for one of two owners: the record stays for the other', () => {
-    const bench = loosely()
-    bench.ask(hint(one, 1))
-    bench.ask(hint(one, 2))
-    bench.ask(drop(one, 1, undefined), HERE)
-    expect(bench.disk.read(LOOSE, one)).toBeDefined()
-    expect(owners(bench)).toMatchObject({ owners: setOf([2]) })
-    bench.ask(drop(one, 2, undefined), HERE)
-    expect(owners(bench)).toMatchObject({ owners: setOf([]) })
+    expect(owners(bench)).toEqual([1])
   })
 
   test.for([
@@ -684,21 +657,14 @@ describe('hints', () => {
     const own = bench.disk.own()
     const next = new Bench({ hintBytesMax: 1_000 }, own)
     expect(next.ask(hint('another', 1)).answers).toMatchObject([{ kind: 'refused', code: 'hints-full' }])
-    expect(owners(next)).toMatchObject({ owners: setOf([1, 2]) })
+    expect(owners(next)).toEqual([1, 2])
   })
 
-  test('a walk: is for the coordinator of this process alone; one that finds nothing puts the sum right', () => {
+  test('a scan of the hints: is refused, also to the coordinator of this process', () => {
     const bench = loosely()
     bench.ask(hint(one, 1))
     const walk: Scan = { kind: 'scan', ...head, keyspace: HINTS_KEYSPACE, prefix: 'b/', after: '', limit: 9 }
-    expect(bench.ask(walk).answers).toMatchObject([{ kind: 'refused', code: 'unknown-keyspace' }])
-    expect(bench.ask(walk, HERE).step.scans).toHaveLength(1)
-    bench.ask(hint(two, 1))
-    const step = new Step()
-    bench.replica.scanned({ to: HERE, request: walk }, { entries: [], done: true }, NOW, step)
-    expect(owners(bench)).toMatchObject({ owners: setOf([1]) })
-    bench.ask(walk, HERE)
-    bench.replica.scanned({ to: HERE, request: walk }, { entries: [], done: true }, NOW, step)
-    expect(owners(bench)).toMatchObject({ owners: setOf([]) })
+    for (const from of [CLIENT, HERE])
+      expect(bench.ask(walk, from).answers).toMatchObject([{ kind: 'refused', code: 'unknown-keyspace' }])
   })
 })

@@ -2,18 +2,20 @@
 import { Random } from '../../../src/core/base/random.ts'
 import { definitionFingerprint, type KeyspaceDefinition } from '../../../src/core/model/options/keyspace-definition.ts'
 import type { LocalMessage, Request } from '../../../src/core/protocol/message.ts'
-import { resolveCore } from '../../../src/core/model/options/options.ts'
+import { resolveCore, type CoreOptions } from '../../../src/core/model/options/options.ts'
 import type { ClusterLayout } from '../../../src/core/model/membership/layout.ts'
 import { membershipFor } from '../../../src/core/model/membership/membership.ts'
 import { Placement } from '../../../src/core/model/membership/placement.ts'
 import type { StoredRecord } from '../../../src/core/model/records/record.ts'
 import type { Replica } from '../../../src/core/replica/replica.ts'
+import { HINT_SCAN } from '../../../src/core/offers/hint-offers.ts'
+import type { Notice } from '../../../src/core/protocol/notice.ts'
 import { TOMBSTONE_SCAN } from '../../../src/core/tombstones/sweep.ts'
 import type { Step, Now } from '../../../src/core/protocol/step.ts'
 import { CLIENT, HostedReplica, membersNamed, MemoryDisk, sentBy, WALL_MS, type ReplicaSetting } from '../host.ts'
 
 export const HORIZON_MS = 1_000
-const OPTIONS = resolveCore({ horizonMs: HORIZON_MS, heartbeatMs: 100, hintAgeMsMax: 500, exchangeMs: 0 })
+const OPTIONS = { horizonMs: HORIZON_MS, heartbeatMs: 100, hintAgeMsMax: 500, exchangeMs: 0 }
 const MEMBERSHIP = membersNamed('abcd')
 
 /** Of the keyspace with registers. */
@@ -44,15 +46,23 @@ export class Cluster {
   readonly away = new Set<number>()
   /** Kinds of messages that are lost. */
   readonly lost = new Set<string>()
+  /** Kinds of messages that wait for `arrive`, and the deliveries that wait. */
+  readonly delayed = new Set<string>()
+  readonly waiting: (() => void)[] = []
   readonly said: string[] = []
+  readonly notices: Notice[] = []
+  /** The number of offers that were sent. */
+  offers = 0
   monoMs = 0
   wallAheadMs = MEMBERSHIP.members.map(() => 0)
 
   readonly #layout: ClusterLayout
+  readonly #options: CoreOptions
 
   /** @param layout one with the same four members */
-  constructor(layout: ClusterLayout = MEMBERSHIP.layout) {
+  constructor(layout: ClusterLayout = MEMBERSHIP.layout, options: CoreOptions = {}) {
     this.#layout = layout
+    this.#options = options
     this.hosts = this.stored.map(
       (stored, index) => new HostedReplica(new MemoryDisk(stored), this.#settingOf(index, 1)),
     )
@@ -63,7 +73,7 @@ export class Cluster {
       index,
       boot: { incarnation: 100 + index, run },
       membership: membershipFor(this.#layout),
-      options: OPTIONS,
+      options: resolveCore({ ...OPTIONS, ...this.#options }),
       antiEntropy: {
         random: new Random(index + 1),
         usable: (peer) => !this.away.has(peer),
@@ -93,9 +103,13 @@ export class Cluster {
   act(index: number, run: (replica: Replica, now: Now, step: Step) => void): LocalMessage[] {
     const host = this.hosts[index] as HostedReplica
     const step = host.act((now, effects) => run(host.replica, now, effects), this.now(index))
+    this.notices.push(...step.notices)
     for (const scan of step.scans) {
-      if (scan.to !== TOMBSTONE_SCAN) continue
-      const page = { entries: host.disk.recordsIn(scan.request.keyspace), done: true }
+      if (scan.to !== TOMBSTONE_SCAN && scan.to !== HINT_SCAN) continue
+      const { keyspace, prefix, after, limit } = scan.request
+      const all = host.disk.recordsIn(keyspace).filter(({ key }) => key.startsWith(prefix) && key > after)
+      const entries = all.toSorted((a, b) => (a.key < b.key ? -1 : 1)).slice(0, limit)
+      const page = { entries, done: all.length <= limit }
       this.act(index, (replica, now, next) => replica.ownScanned(scan, page, now, next))
     }
     const answers: LocalMessage[] = []
@@ -112,7 +126,24 @@ export class Cluster {
     const isOffer = message.kind === 'offer' || message.kind === 'offered'
     if (!isBootstrapState && !isOffer && message.kind !== 'announce' && message.kind !== 'announced') return
     if (isBootstrapState) this.said.push(`${from} ${message.kind} ${to}`)
-    this.act(to, (replica, now, step) => replica.receive(message, from, now, step, from))
+    if (message.kind === 'offer') this.offers++
+    const deliver = (): void =>
+      void this.act(to, (replica, now, step) => replica.receive(message, from, now, step, from))
+    if (this.delayed.has(message.kind)) this.waiting.push(deliver)
+    else deliver()
+  }
+
+  /** Delivers the messages that wait now. */
+  arrive(): void {
+    for (const deliver of this.waiting.splice(0)) deliver()
+  }
+
+  /** A replica looks after its hints, which `wait` leaves alone. */
+  handOff(index: number): void {
+    this.act(index, ({ offers }, now, step) => {
+      offers?.sender.tick(now, step)
+      offers?.hints.tick(now, step)
+    })
   }
 
   /** The replicas get to know each other, as acceptors have to. */

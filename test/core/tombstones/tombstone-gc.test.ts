@@ -218,14 +218,7 @@ describe('who agrees', () => {
     cluster.ask(OTHER, { ...hint, asOf: cluster.clock(OTHER) })
     cluster.wait(5 * HORIZON_MS)
     expect(cluster.held(LOOSE)).toEqual(THERE)
-    cluster.act(OTHER, (replica, now, step) =>
-      replica.receive(
-        { kind: 'drop-hint', id: 1, round: 0, owner: THIRD, keyspace: LOOSE, key: 'k', digest: undefined },
-        OTHER,
-        now,
-        step,
-      ),
-    )
+    cluster.handOff(OTHER)
     cluster.away.add(OTHER)
     cluster.wait(5 * HORIZON_MS)
     expect(cluster.held(LOOSE)).toEqual(THERE)
@@ -370,11 +363,8 @@ describe('a member that is no replica of the key, and restarts', () => {
         early.ask(OTHER, { ...write, ...(copy === 'hint' && { owner: THIRD }), asOf: early.clock(OTHER) }),
       )
       expect(cluster.stored[OTHER]?.has(`${keyspace} k`)).toBe(true)
-      cluster.act(OTHER, (replica, now, step) => {
-        if (copy === 'hint')
-          replica.receive({ kind: 'drop-hint', ...where, owner: THIRD, digest: undefined }, OTHER, now, step)
-        else replica.offers?.leftovers.add(where, step)
-      })
+      if (copy === 'hint') cluster.handOff(OTHER)
+      else cluster.act(OTHER, (replica, _, step) => replica.offers?.leftovers.add(where, step))
       cluster.wait(150)
       expect(cluster.stored[OTHER]?.has(`${keyspace} k`)).toBe(false)
       const repair = { ...write, asOf: cluster.clock(THIRD) }

@@ -72,7 +72,7 @@ export class ScanCursor {
 }
 
 /** The last key that a page covers; `undefined` if it is empty. */
-function lastKeyOf({ entries, damaged = [] }: RecordPage): string | undefined {
+export function lastKeyOf({ entries, damaged = [] }: RecordPage): string | undefined {
   const read = entries.at(-1)?.key
   const unreadable = damaged.at(-1)
   if (read === undefined || unreadable === undefined) return read ?? unreadable

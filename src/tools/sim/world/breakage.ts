@@ -16,7 +16,6 @@ import type { Now } from '../../../core/protocol/step.ts'
 import type { Replica } from '../../../core/replica/replica.ts'
 import { HashTrees, hashPositionOf, type HashChange } from '../../../core/model/hash-tree/hash-tree.ts'
 import type { Parcel } from './network.ts'
-import { HANDOFF_IDS } from '../../../core/protocol/request-ids.ts'
 
 /**
  * - `half-quorums`: r + w = n, but counted as strict.
@@ -201,7 +200,7 @@ export class ForgetfulTrees extends HashTrees {
 
 /** A request that names earlier options of its keyspace, as if it named the current ones. */
 export function withPresentName(message: ToReplica, replica: Replica | undefined): ToReplica {
-  if (!('keyspace' in message) || message.id >= HANDOFF_IDS) return message
+  if (!('keyspace' in message)) return message
   const definition = replica?.definitionOf(message.keyspace)
   return definition === undefined ? message : { ...message, keyspace: requestFingerprint(definition) }
 }

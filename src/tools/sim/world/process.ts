@@ -66,7 +66,6 @@ import { UNWRITTEN } from '../../../core/model/paxos/register-state.ts'
 import type { SimDisk } from './disk.ts'
 import type { HostConfig } from './host-config.ts'
 import type { Endpoint, Letter, Parcel, SingleMessage } from './network.ts'
-import { HANDOFF_IDS } from '../../../core/protocol/request-ids.ts'
 import { isBatchRequest } from '../../../core/protocol/batch-message.ts'
 
 /** A client's call and its callback. */
@@ -500,9 +499,6 @@ export class Process {
       return
     }
     this.#send(message as SingleMessage, this.#endpointOf(to))
-    if (breakage === 'hint-dropped-early' && message.kind === 'write' && message.id >= HANDOFF_IDS) {
-      this.#forged.push({ from: to, answer: { kind: 'written', id: message.id, round: 0 } })
-    }
   }
 
   #send(message: SingleMessage, to: Letter['to']): void {
