@@ -1,4 +1,4 @@
-/** The table "Deleted or lost" of docs/operate/backups.md, also for the cases that need replicas of 0.4.0. */
+/** The table "Deleted or lost" of docs/operate/backups.md, also for the cases in which 0.4.0 has run on the data. */
 import { expect, test } from 'vitest'
 import { AbsentKeys, type Absence, type RestoreFacts } from '../../src/api/backup/absent-keys.ts'
 import { membershipOf } from '../../src/core/model/membership/membership.ts'
@@ -15,13 +15,12 @@ const SECOND = { ...FIRST, incarnation: 2, recorded: 3 }
 
 function answering(...members: readonly CollectionProgress[]): Pick<RestoreFacts, 'now' | 'incarnations'> {
   return {
-    now: { kind: 'collections', members, isPartial: false },
+    now: { kind: 'collections', members },
     incarnations: members.map(({ incarnation }) => incarnation),
   }
 }
 
 const COLLECTED = answering(FIRST, { ...SECOND, recorded: 4 })
-const UNASKED = { now: { kind: 'collections', members: [], isPartial: true } } as const
 
 test.for<[string, Absence, Partial<RestoreFacts>]>([
   ['nothing has changed', 'lost', {}],
@@ -39,9 +38,6 @@ test.for<[string, Absence, Partial<RestoreFacts>]>([
     { ...COLLECTED, layout: AFTER_REMOVAL, origin: { incarnations: [], n: 2, layout: 7 } },
   ],
   ['0.4.0 has run since', 'deleted', answering(FIRST, { ...SECOND, unrecorded: 3 })],
-  ['the same members run 0.4.0', 'deleted', UNASKED],
-  ['another cluster runs 0.4.0', 'lost', { ...UNASKED, incarnations: [3, 4] }],
-  ['successors of all members run 0.4.0', 'undecided', { ...UNASKED, incarnations: [3, 4], layout: AFTER_DEPLOY }],
   ['successors of all members have collected', 'undecided', { ...STRANGERS, layout: AFTER_DEPLOY }],
   [
     'a cluster with all its initial members has collected',
@@ -60,7 +56,6 @@ test.for<[string, Absence, Partial<RestoreFacts>]>([
     { ...STRANGERS, layout: { ...AFTER_DEPLOY, fleet: { createdAt: 2 } }, origin: { ...ORIGIN, createdAt: 1 } },
   ],
   ['the file names no members', 'undecided', { ...STRANGERS, before: [], origin: { incarnations: [], n: undefined } }],
-  ['the keyspace was dropped under 0.4.0', 'lost', { ...UNASKED, wasDropped: true }],
 ])('an absent key, if %s: is %s', ([, absence, facts]) => {
   const backup = { origin: ORIGIN, before: [FIRST, SECOND] }
   const absentKeys = new AbsentKeys({

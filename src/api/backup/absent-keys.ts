@@ -22,11 +22,9 @@ export interface RestoreFacts {
   readonly wasDropped: boolean
 }
 
-/** The answers that a backup records. Beside a member that cannot be asked, those of the others prove nothing. */
-export function progressToSave({ members, isPartial }: CollectionsResult): readonly SavedProgress[] {
-  return isPartial
-    ? []
-    : members.map(({ incarnation, recorded, unrecorded }) => ({ incarnation, recorded, unrecorded }))
+/** The answers that a backup records. */
+export function progressToSave({ members }: CollectionsResult): readonly SavedProgress[] {
+  return members.map(({ incarnation, recorded, unrecorded }) => ({ incarnation, recorded, unrecorded }))
 }
 
 export class AbsentKeys {
@@ -42,7 +40,7 @@ export class AbsentKeys {
     const before = staying > 0 && !wasDropped ? facts.before : []
     const mayBeOrigin = staying > 0 || mayHaveSucceeded(facts)
     const hasGaps = !wasDropped && (staying > 0 || hasRemovedSince(-1))
-    if (mayBeOrigin && hasGaps && (now.isPartial || hasRisen('unrecorded', before, now))) this.#collectedUpTo = Infinity
+    if (mayBeOrigin && hasGaps && hasRisen('unrecorded', before, now)) this.#collectedUpTo = Infinity
     else if (mayBeOrigin && hasRisen('recorded', before, now))
       this.#collectedUpTo = Math.max(...now.members.map(({ newest }) => newest))
     const hasSameDisks = staying === earlier.size && staying === presentIn(layout).length

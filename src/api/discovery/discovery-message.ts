@@ -21,7 +21,7 @@ export interface DiscoveryMessage {
   readonly abstains?: boolean
 }
 
-/** As it travels, with the key that 0.4.0 reads. */
+/** As it travels, with the keys that earlier releases read. */
 interface SentMessage extends Omit<DiscoveryMessage, 'holds'> {
   readonly holds: (Omit<Holding, 'bootstrapNumber'> & { readonly founding: number }) | undefined
 }

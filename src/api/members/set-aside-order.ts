@@ -14,7 +14,7 @@ import { decided, until } from '../../runtime/system/until.ts'
 export interface SetAsideResult {
   /** The copies that the members had set aside, and what has become of each. */
   readonly copies: readonly (SetAsideCopy & { readonly replica: string })[]
-  /** The members that could not be asked, since they are away or run 0.4.0. */
+  /** The members that could not be asked, since they are away. */
   readonly unasked: readonly string[]
   /** True if the call has let replicas vote again that had lost their votes when they set their data aside. */
   readonly hasRestoredVotes: boolean
@@ -79,7 +79,7 @@ async function ask(member: number, action: Action, parts: OrderParts): Promise<S
   const isDone = (): boolean => last.report?.isDone === true
   while (!isDone()) {
     waiting(`${nameIn(membership, member)} offers the records that it has set aside`)
-    if (!peers.usable(member, engine.system.monotonicMs()) || !peers.supports(member, 'offers')) return undefined
+    if (!peers.usable(member, engine.system.monotonicMs())) return undefined
     const forget = engine.members.requestSetAside(member, request, (report) => (last.report = report))
     await until(isDone, { withinMs: ASK_MS })
     forget()

@@ -1,7 +1,7 @@
 /**
  * The caller's side of the request `report`: it asks the members, and waits while they work.
  *
- * No member can hold the caller up. One that is away, falls silent, makes no progress or runs 0.4.0 gets a phrase that says so in
+ * No member can hold the caller up. One that is away, falls silent or makes no progress gets a phrase that says so in
  * place of its report.
  */
 import { QuorateError } from '../../core/base/errors.ts'

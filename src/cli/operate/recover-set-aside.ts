@@ -18,10 +18,7 @@ export async function recoverSetAside(command: Command, input: Input, output: Ou
     const changes = client.memberChanges
     const result = await withReasons(output, () => changes.why, changes.setAside(action, timeout))
     const { copies, unasked, hasRestoredVotes } = result
-    const lines = [
-      ...copies.map(lineOf),
-      ...unasked.map((id) => `${id}: cannot be asked, since it is away or runs 0.4.0`),
-    ]
+    const lines = [...copies.map(lineOf), ...unasked.map((id) => `${id}: cannot be asked, since it is away`)]
     if (hasRestoredVotes) lines.push('the replicas vote again. Writes from after their older copies may be missing')
     if (unasked.length > 0 || copies.some(({ isErased }) => !isErased))
       throw new Failed(['some data may still be set aside.', ...lines].join('\n'), { ...result })

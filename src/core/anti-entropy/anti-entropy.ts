@@ -231,8 +231,8 @@ export class AntiEntropy {
   }
 
   /** A storage in memory lists a leaf at no cost, and keeps no change log. */
-  #busyKeysFor(peer: number): BusySource | undefined {
-    if (this.#setting.keepsChanges !== true || this.#setting.supports?.(peer, 'busy-keys') === false) return undefined
+  #busyKeys(): BusySource | undefined {
+    if (this.#setting.keepsChanges !== true) return undefined
     const { changes, read } = this.#owner
     return { changed: () => recentChanges(changes, this.#missed.recentSince, this.#copiesOf), read }
   }
@@ -261,11 +261,6 @@ export class AntiEntropy {
   windowTo(peer: number, config: CopyWindowConfig = {}): CopyWindow {
     const { linkTo, transferBytesMax } = this.#setting
     return new CopyWindow({ link: () => linkTo?.(peer), sizeBytesMax: transferBytesMax, ...config })
-  }
-
-  /** 0.4.0 drops the requests that arrive during a lookup. */
-  #pipelinesWith(peer: number): boolean {
-    return this.#setting.supports?.(peer, 'pipelined-sessions') !== false
   }
 
   get maintenance(): TreeMaintenance {
@@ -479,7 +474,7 @@ export class AntiEntropy {
     this.#incoming.delete(`${peer} ${question.id}`)
     if (plan.kind === 'ready') return step.send(from, plan.answer)
     this.#lookingUp.set(peer, question.id)
-    const isUrgent = plan.lookup.kind === 'records' && this.#isFleetMoving && this.#pipelinesWith(peer)
+    const isUrgent = plan.lookup.kind === 'records' && this.#isFleetMoving
     const sizeBytesMax = Math.min(URGENT_MESSAGE_BYTES, this.#setting.transferBytesMax ?? Infinity)
     this.#lookUp({ ...plan.lookup, ...(isUrgent && { sizeBytesMax }) }, step, (found, at, then) => {
       this.#lookingUp.delete(peer)
@@ -596,12 +591,12 @@ export class AntiEntropy {
       limits: SESSION_LIMITS,
       nextId: () => this.#nextRequestId(),
       definitionsHash: () => this.definitionsHash(),
-      window: this.windowTo(peer, this.#pipelinesWith(peer) ? { isUrgent: this.#isFleetMoving } : { sizeBytesMax: 0 }),
+      window: this.windowTo(peer, { isUrgent: this.#isFleetMoving }),
       timeoutMs: TIMEOUT_HEARTBEATS * this.#owner.options.heartbeatMs,
       attemptsMax: ATTEMPTS_MAX,
       asOf: (sinceMs, nowMs) => this.#setting.asOf(peer, sinceMs, nowMs),
       ageMsMax: this.#owner.messageAge.ageMsMax,
-      busy: this.#busyKeysFor(peer),
+      busy: this.#busyKeys(),
       isServing: (nowMs) => this.#isServing(nowMs),
       pace: (sizeBytes, nowMs) => this.#pace(sizeBytes, nowMs) + this.#yieldMs(peer),
     })

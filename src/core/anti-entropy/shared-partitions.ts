@@ -21,7 +21,7 @@ const ON_VOTERS = POSITIONS_MAX + 1
  */
 export function treeNumberOf(definition: KeyspaceDefinition, { layout }: Pick<Membership, 'layout'>): number {
   const { now, next = now } = layout
-  // Until a move is planned, the registered `n` applies. Replicas of 0.4.0 compute the same numbers.
+  // Until a move is planned, the registered `n` applies. All replicas have to compute the same numbers.
   const n = hasPlannedMoves(layout)
     ? Math.max(wantedCopies(definition, now), wantedCopies(definition, next))
     : definition.n

@@ -16,8 +16,6 @@ import type { ScanPlan } from './covering-scan.ts'
 export interface CollectionsResult {
   readonly kind: 'collections'
   readonly members: readonly CollectionProgress[]
-  /** True if a member runs 0.4.0, which cannot be asked. */
-  readonly isPartial: boolean
 }
 
 const MOMENT_MS = 500
@@ -28,7 +26,6 @@ export class CollectionSurvey extends WideOperation {
   readonly keyspaceFingerprint: number
   protected readonly needs: MemberQuorum
   readonly #answers = new Map<number, CollectionProgress>()
-  #isPartial = false
   #hasWaited = false
 
   constructor({ keyspace, list, times }: Pick<ScanPlan, 'keyspace' | 'list' | 'times'>) {
@@ -87,12 +84,7 @@ export class CollectionSurvey extends WideOperation {
     const { id, round, keyspaceFingerprint: keyspace, members } = this
     members.asked |= this.at(position)
     members.failed &= ~this.at(position)
-    if (turn.supports(position, 'collection-progress'))
-      turn.sendTo(position, { kind: 'collections', id, round, keyspace })
-    else {
-      members.answered |= this.at(position)
-      this.#isPartial = true
-    }
+    turn.sendTo(position, { kind: 'collections', id, round, keyspace })
   }
 
   /** The members that may still answer. */
@@ -103,10 +95,6 @@ export class CollectionSurvey extends WideOperation {
 
   #endIfComplete(turn: Turn): void {
     if (!this.needs.met(this.members.answered) || (!this.#hasWaited && this.#awaited(turn) !== NO_MEMBERS)) return
-    turn.end({
-      kind: 'collections',
-      members: [...this.#answers.values()],
-      isPartial: this.#isPartial,
-    } satisfies CollectionsResult)
+    turn.end({ kind: 'collections', members: [...this.#answers.values()] } satisfies CollectionsResult)
   }
 }

@@ -84,7 +84,7 @@ function canSpare(roster: Roster, member: number): boolean {
   // Members that stop together all stay for the move that this takes.
   if (others.length < USUAL_COPIES - 1 || others.some((other) => roster.at(other).intent === 'stops')) return false
   const next = rolesFor(layout, others, facts)
-  const syncs = roster.at(member).sync !== undefined && facts.knowsDebts
+  const syncs = roster.at(member).sync !== undefined
   const unsure = facts.definitions.filter(
     (one) => !(syncs && one.mode === 'ap' && isServedWithout(member, one, layout)),
   )

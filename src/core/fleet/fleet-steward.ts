@@ -32,7 +32,6 @@ import {
 import { LastSync } from './last-sync.ts'
 import { debtsIn, withDebt } from '../model/membership/owed-writes.ts'
 import { missedIn, owedBy } from '../recovery/moving-keys.ts'
-import type { Capability } from '../protocol/features.ts'
 
 /** The state of this process that the other members have to know. */
 export interface Presence {
@@ -69,7 +68,6 @@ interface StewardConfig extends Pick<MoveConfig, 'index' | 'definitions' | 'anti
   readonly voter: { readonly voted: number }
   readonly usable: (member: number, nowMs: number) => boolean
   readonly roundTripsMs?: (nowMs: number) => readonly number[]
-  readonly supports?: ((member: number, capability: Capability) => boolean) | undefined
 }
 
 /** Kubernetes replaces several of so many holders at once. */
@@ -299,7 +297,7 @@ export class FleetSteward implements Steward {
     if (fleet !== undefined && !this.#hasStarted && isComplete)
       return { ...layout, fleet: { ...fleet, startedIn: number } }
     // Other members may not know all keyspaces.
-    const { index, recovery, supports } = this.#config
+    const { index, recovery } = this.#config
     const pinned = now.voters.includes(index) && recovery.isWhole ? withPinnedSize(layout, facts) : layout
     if (pinned !== layout) return pinned
     const attendance = layout.members.map((_, member) => this.#attendanceOf(member))
@@ -310,10 +308,7 @@ export class FleetSteward implements Steward {
       (holder) => !young.includes(holder) && layout.members[holder]?.intent === undefined,
     )
     const isRollout = stopped > UNAVAILABLE_SHARE * Math.max(stopped + staying.length, this.#holdersAtRest)
-    const knowsDebts = presentIn(layout).every(
-      (member) => attendance[member] !== 'up' || supports?.(member, 'debts') !== false,
-    )
-    return withFleetTarget(layout, { ...facts, attendance, refusing, young: setOf(young), isRollout, knowsDebts })
+    return withFleetTarget(layout, { ...facts, attendance, refusing, young: setOf(young), isRollout })
   }
 
   #isYoung(member: number): boolean {

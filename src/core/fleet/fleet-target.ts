@@ -50,13 +50,13 @@ function retargeted(roster: Roster, kept: readonly number[]): Outcome {
 
 /** Marks the holders that are left out while they are away. The marks are fixed from the seal on, since the catch-up relies on them. */
 function withMissed(roster: Roster, holders: readonly number[]): ClusterLayout {
-  const { layout, facts } = roster
+  const { layout } = roster
   const missed = layout.now.holders.filter((member) => {
     const { isMissed = false, intent } = roster.at(member)
     const isAway = intent === 'rests' ? !roster.is(member, 'up') : roster.is(member, 'closed', 'silent', 'gone')
     return isAway && !isMissed && !holders.includes(member)
   })
-  if (missed.length === 0 || !facts.knowsDebts || layout.jointSince !== undefined) return layout
+  if (missed.length === 0 || layout.jointSince !== undefined) return layout
   const members = layout.members.map((member, at): Member =>
     missed.includes(at) ? { ...member, isMissed: true } : member,
   )

@@ -21,8 +21,6 @@ export interface FleetFacts extends RequestFacts {
   readonly isRollout: boolean
   /** Whether members that were stopped together have had time to say so. */
   readonly isCalm: boolean
-  /** False beside members of 0.4.0, whose strict reads would ignore a debt. */
-  readonly knowsDebts: boolean
 }
 
 /** The rules that differ between fleets with and without a size. */

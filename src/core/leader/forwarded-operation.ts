@@ -49,8 +49,6 @@ export interface LeaderSearch extends Rounds {
   readonly chains: UpdateChains
   /** @internal */
   readonly changes: OwnChanges<ForwardedOperation>
-  /** Whether this replica checks `ifContent`. */
-  takesPredictions(replica: number): boolean
   /** As `Peers.latencyMs`. */
   latencyMs(replica: number): number
   /** The process to which the operation was sent has answered. */
@@ -332,8 +330,7 @@ export class ForwardedOperation extends RegisterWrite {
   }
 
   get #maySendPrediction(): boolean {
-    const leader = this.list.replicas[this.#position] as number
-    return !this.isRetry && !this.isRelayed && this.#leaders.takesPredictions(leader)
+    return !this.isRetry && !this.isRelayed
   }
 
   /** The update reads again when an earlier change has ended, or when the hedge timer expires. */
@@ -395,7 +392,7 @@ export class ForwardedOperation extends RegisterWrite {
     const { others } = this.plan
     const isNew = this.#unanswered === 0 && !this.#wasRetry
     if (isNew && this.#leaders.changes.waitsInLine(this)) return this.#awaitEarlier()
-    const mayChain = change.deletes !== true && !this.isRelayed && turn.supports(this.#position, 'chained-updates')
+    const mayChain = change.deletes !== true && !this.isRelayed
     const chain = (this.#chain = mayChain ? this.#leaders.chains.join(this.plan, now) : undefined)
     try {
       const { from, made } = computeFrom(change.change, {

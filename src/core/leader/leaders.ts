@@ -123,10 +123,6 @@ export class Leaders implements LeaderSearch {
     return led && leaderOf(led, nowMs)
   }
 
-  takesPredictions(replica: number): boolean {
-    return this.#host.peers.supports(replica, 'chained-updates')
-  }
-
   latencyMs(replica: number): number {
     return this.#host.peers.latencyMs(replica)
   }
@@ -362,7 +358,7 @@ export class Leaders implements LeaderSearch {
     const { peers } = this.#host
     if (leader < 0 || leader === peers.local) return []
     const reached = peers.view(list, now.monoMs).order.map((position) => list.replicas[position] as number)
-    return reached.filter((voter) => voter !== peers.local && peers.supports(voter, 'relayed-calls'))
+    return reached.filter((voter) => voter !== peers.local)
   }
 
   /** The index of the leader's replica; -1 if it is no voter any more. */

@@ -29,7 +29,6 @@ export interface OfferSenderConfig {
   readonly receiver: Pick<OfferReceiver, 'answer'>
   readonly usable: (replica: number, nowMs: number) => boolean
   readonly windowTo: (replica: number) => CopyWindow
-  readonly takesOffers: (replica: number) => boolean
   /** A lower bound of the other replica's clock at `sinceMs`. */
   readonly asOf: (replica: number, sinceMs: number, nowMs: number) => number
 }
@@ -112,7 +111,7 @@ export class OfferSender {
 
   /** Calls `done` once, possibly before it returns. */
   offer(page: OfferPage, done: OfferCallback, now: Now, step: Step): void {
-    const { index, definitions, placements, usable, takesOffers } = this.#config
+    const { index, definitions, placements, usable } = this.#config
     const definition = definitions.get(page.keyspace)
     const placement = definition && placements.of(definition)
     const byPeer = new Map<number, number[]>()
@@ -127,8 +126,7 @@ export class OfferSender {
     this.#openBytes += sizeBytes
     for (const [peer, positions] of byPeer) {
       const part = { round, peer, positions, hasRecords: false }
-      if (peer !== index && !usable(peer, now.monoMs)) this.#abandon(part, UNREACHABLE, now, step)
-      else if (peer !== index && !takesOffers(peer)) this.#abandon(part, OLDER, now, step)
+      if (peer !== index && !usable(peer, now.monoMs)) this.#abandon(part, now, step)
       else this.#ask(part, now, step)
     }
     this.#close(round, now, step)
@@ -158,7 +156,7 @@ export class OfferSender {
       const isLate = now.monoMs >= sentAtMs + timeoutBeats * options.heartbeatMs && window.isLost(sentAtMs, now.monoMs)
       if (!isLate && usable(peer, now.monoMs)) continue
       this.#newLane(peer).timeoutBeats = Math.min(TIMEOUT_BEATS.max, (isLate ? 2 : 1) * timeoutBeats)
-      for (const part of [...sent.values(), ...waiting]) this.#abandon(part, UNREACHABLE, now, step)
+      for (const part of [...sent.values(), ...waiting]) this.#abandon(part, now, step)
     }
   }
 
@@ -222,10 +220,10 @@ export class OfferSender {
     else this.#close(round, now, step)
   }
 
-  #abandon({ round, peer, positions }: Part, cause: Cause, now: Now, step: Step): void {
-    const reply: Reply = { verdict: round.page.source === 'member' ? cause.verdict : 'refused', isLessDurable: false }
+  #abandon({ round, peer, positions }: Part, now: Now, step: Step): void {
+    const reply: Reply = { verdict: 'refused', isLessDurable: false }
     for (const at of positions) round.replies[at]?.push(reply)
-    round.why ||= `${this.#nameOf(peer)} ${cause.text}`
+    round.why ||= `${this.#nameOf(peer)} does not respond`
     this.#close(round, now, step)
   }
 
@@ -241,8 +239,3 @@ export class OfferSender {
     return `replica ${nameIn(this.#config.membership, peer)}`
   }
 }
-
-const UNREACHABLE = { verdict: 'refused', text: 'does not respond' } as const
-const OLDER = { verdict: 'unknown', text: 'runs 0.4.0, which gives no receipts' } as const
-
-type Cause = typeof UNREACHABLE | typeof OLDER

@@ -82,9 +82,9 @@ export function mayResurrect(
  */
 export type Fate = 'safe' | 'placed' | 'unplaced' | 'undecided' | 'diverged'
 
-/** The answer of one replica. `unknown` stands for a replica of 0.4.0, which takes no offers, and gets a member's keys by a move. */
+/** The answer of one replica. */
 export interface Reply {
-  readonly verdict: Verdict | 'unknown'
+  readonly verdict: Verdict
   /** True if the replica keeps records in memory, and the sender on a disk. */
   readonly isLessDurable: boolean
 }

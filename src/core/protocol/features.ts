@@ -8,32 +8,14 @@
 /** The earliest release that this one shares a cluster with. */
 export const PREVIOUS_RELEASE = '0.5.0'
 
-/** The protocol revision of each release. A process that announces none has revision 0. */
-const REVISIONS = { '0.4.0': 0, '0.5.0': 1, '0.6.0': 2 } as const
+/** The protocol revision of each release that this one shares a cluster with. */
+const REVISIONS = { '0.5.0': 1, '0.6.0': 2 } as const
 
 /** The protocol revision that this release announces. */
 export const REVISION: number = Math.max(...Object.values(REVISIONS))
 
-/** The first release of each capability. Those of 0.4.0 share bit 30, which the handshake requires. */
+/** The first release of each capability. */
 const CAPABILITIES = {
-  'ordered-updates': '0.4.0',
-  'scans-without-values': '0.4.0',
-  'skipped-partitions': '0.4.0',
-  'forgotten-locks': '0.4.0',
-  'short-tombstone-hold': '0.4.0',
-  'drained-close-code': '0.4.0',
-  'stalled-disks': '0.5.0',
-  'pipelined-sessions': '0.5.0',
-  offers: '0.5.0',
-  debts: '0.5.0',
-  'unconfirmed-data': '0.5.0',
-  'chained-updates': '0.5.0',
-  'relayed-calls': '0.5.0',
-  'collection-progress': '0.5.0',
-  segments: '0.5.0',
-  'omitted-echoes': '0.5.0',
-  'busy-keys': '0.5.0',
-  reports: '0.5.0',
   'orderer-handover': '0.6.0',
 } as const
 

@@ -98,7 +98,7 @@ export interface Surveyed {
   readonly isWhole: boolean
   /** True if it has hints to deliver, or records to offer before it is removed. */
   readonly hasHints: boolean
-  /** The reason why it cannot store the records of the move. Omitted if it can, and by 0.4.0. */
+  /** The reason why it cannot store the records of the move. Omitted if it can. */
   readonly refusal?: string
 }
 

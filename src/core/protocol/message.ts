@@ -527,7 +527,7 @@ export interface Announced extends Recollection {
    * (recovery/lost-registrations.ts). Omitted if there are none.
    */
   readonly registrations?: readonly number[]
-  /** The collections of tombstones that the sender knows of. 0.4.0 omits them. */
+  /** The collections of tombstones that the sender knows of. Without them, it may have collected anything. */
   readonly collected?: readonly CollectionMark[]
 }
 

@@ -411,8 +411,8 @@ export class Recovery {
   /**
    * Whether this replica may be among the first to register the options of a keyspace. An earlier incarnation may have
    * registered different ones, so its answer must have expired (registry/open.ts), and the peers must have reported
-   * what it may have registered (lost-registrations.ts). Earlier releases do not report that, but their hash shows
-   * whether they have confirmed anything else.
+   * what it may have registered (lost-registrations.ts). Their hashes show whether they have confirmed
+   * anything else.
    */
   mayRegister(definition: KeyspaceDefinition): boolean {
     const { past, isRecovering } = this.#self

@@ -4,7 +4,6 @@
  * Each replica reports this to the processes that ping it, for status and quorum margins. Calls ignore it: they are
  * refused one by one, with the reason. A replica whose disk stalls cannot refuse them, so coordinators avoid it.
  */
-import { hasCapability } from '../../core/protocol/features.ts'
 import type { Notice } from '../../core/protocol/notice.ts'
 import type { Replica } from '../../core/replica/replica.ts'
 import type { Refusing } from '../codec/message-tables.ts'
@@ -79,7 +78,7 @@ export class ReplicaRefusals {
    * replica refuses requests for a moment when it starts.
    */
   newsFor(link: Link, nowMs: number): Refusing | undefined {
-    const stall = this.isStalled ? ALL | (hasCapability(link.revision, 'stalled-disks') ? STALLED : 0) : 0
+    const stall = this.isStalled ? ALL | STALLED : 0
     const duties = this.#sinceMs.reduce((mask, sinceMs, bit) => {
       return nowMs - sinceMs >= this.#heartbeatMs ? mask | (1 << bit) : mask
     }, stall)

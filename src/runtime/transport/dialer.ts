@@ -22,7 +22,6 @@ import type { Dialer, DialFailure, DialOptions, Link, LinkEnd, TransportLimits }
 import { openWebSocket } from './websocket.ts'
 import { untrimmedOf, usedOf } from './key-id.ts'
 import { PathProbe } from './path-probe.ts'
-import { hasCapability } from '../../core/protocol/features.ts'
 import { clearTimeout, performance, setTimeout } from '../system/timers.ts'
 
 /** Starts to dial, and never gives up. Throws `QUORATE_INVALID_OPTION` for invalid options. */
@@ -134,8 +133,8 @@ class WebSocketDialer implements Dialer {
 
   doubt(): boolean {
     const connection = this.#link && this.#connection
-    // The previous release is silent while it receives a large frame, and an injected cut lets new connections open.
-    if (connection === undefined || !hasCapability(connection.revision, 'segments')) return false
+    if (connection === undefined) return false
+    // An injected cut lets new connections open.
     return !this.#closed && this.#options.faults?.quiet !== false && this.#probe.start(connection)
   }
 

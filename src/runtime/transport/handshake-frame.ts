@@ -99,7 +99,7 @@ export function featuresOf({ nonce }: Introduction): number {
   return offsets.reduce((features, offset, at) => features | ((nonce[offset] ?? 0) << (8 * at)), 0)
 }
 
-/** The protocol revision that an introduction announces. It is 0 for 0.4.0, which announces none. */
+/** The protocol revision that an introduction announces. It is 0 if there is none, and such a peer is refused. */
 export function revisionOf(frame: Introduction): number {
   const { nonce } = frame
   if (!(featuresOf(frame) & HAS_REVISION) || nonce.length < REVISION_AT + REVISION_BYTES) return 0

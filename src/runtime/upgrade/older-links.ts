@@ -2,7 +2,7 @@
  * The messages that carry the member list of 0.2.0.
  *
  * In a cluster that grew under 0.2.0 and has not chosen a layout since, they
- * take the place of layout 0 on a link, as they do in 0.4.0.
+ * take the place of layout 0 on a link.
  */
 import type { ClusterLayout } from '../../core/model/membership/layout.ts'
 import { transitionsIn, type MemberTransition } from './member-transitions.ts'

@@ -14,7 +14,6 @@ import { matching } from '../matching.ts'
 const NO_SEARCH: LeaderSearch = {
   chains: new UpdateChains(1_024),
   changes: new OwnChanges(),
-  takesPredictions: () => true,
   latencyMs: () => 0,
   enqueue: () => {},
   left: () => true,

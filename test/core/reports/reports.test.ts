@@ -46,7 +46,7 @@ function objections(layout: ClusterLayout, stopping: number, changes: Changes = 
 
 test.for([
   [{}, []],
-  [{ 1: 'runs 0.4.0' }, ['no-voters: b runs 0.4.0']],
+  [{ 1: 'does not answer' }, ['no-voters: b does not answer']],
   [{ 1: { refusesElections: true } }, ['no-voters: b does not vote yet']],
   [{ 1: { isClosing: true } }, ['no-voters: b is stopping']],
   [{ 1: { layout: 7 } }, ['no-voters: b knows other members at the moment']],
