@@ -782,16 +782,6 @@ test('a value that is not on disk yet: is told to nobody', async () => {
   await side.storage.close()
 })
 
-test('a frame of requests that all take the general path: each is looked ahead for once', () => {
-  const side = new Side(inMemory(), ALONE, { isQuick: true })
-  side.frame(frameOf([open(LWW)]), 0)
-  const touch = vi.spyOn(side.storage.encoded, 'touch')
-  const absent = { kind: 'read', round: 0, keyspace: KEYSPACES[0] as number, key: 'a', digest: false } as const
-  side.frame(frameOf(Array.from({ length: 100 }, (_, id) => ({ id, ...absent }))), 1)
-  expect(side.quick).toBe(0)
-  expect(touch.mock.calls.reduce((sum, call) => sum + call[2], 0)).toBe(100)
-})
-
 const LED_KEY = { keyspace: KEYSPACES[4] as number, key: 'a', round: 0, recoveryEpochs: [] }
 
 /** The change with which a leader makes this revision, in the step of the same number. */

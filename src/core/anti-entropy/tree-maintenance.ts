@@ -102,11 +102,6 @@ export class TreeMaintenance {
     if (!this.#isDeferred) this.#hashTrees.updateAt(key, before, after)
   }
 
-  /** Prefetches the tree memory that writes to these hash positions will need. */
-  touch(keyspace: number, places: Int32Array, count: number): number {
-    return this.#hashTrees.touch(keyspace, places, count)
-  }
-
   /** The next page to request; `undefined` while one is requested and when the scan is complete. */
   nextPage(): PageRequest | undefined {
     return this.#scan?.request(++this.#pages)

@@ -103,11 +103,6 @@ export class Changes {
     this.#parts.replica.recovery?.recordsChanged()
   }
 
-  /** Prefetches the leaves of the hash tree that writes at these positions will change. */
-  touch(keyspace: number, places: Int32Array, count: number): number {
-    return this.#parts.replica.antiEntropy?.maintenance.touch(keyspace, places, count) ?? 0
-  }
-
   #isJournal(keyspace: number, key: string): boolean {
     return isJournalKey(key) && this.#parts.keyspaces.definitionOf(keyspace)?.leader === true
   }

@@ -17,12 +17,11 @@ import { isBatchKind, readBatchHead, readCount, readEntry, writeEntry } from '..
 import { ByteWriter, type ByteReader } from '../codec/bytes.ts'
 import { KIND, type MessageLimits } from '../codec/message-codec.ts'
 import { AMEND_KIND } from '../codec/message-tables.ts'
-import { DOTTED_KINDS, LWW_LAYOUT } from '../codec/record-codec.ts'
+import { LWW_LAYOUT } from '../codec/record-codec.ts'
 import type { EncodedRecords } from '../storage/storage.ts'
 import { FastRegisters } from './fast-registers.ts'
-import { endOfAssign, FastSiblings } from './fast-siblings.ts'
+import { FastSiblings } from './fast-siblings.ts'
 import { FrameRequest, TEXT_LENGTH_BYTES, type Asker, type OwnAsker } from './frame-request.ts'
-import { Prefetch } from './prefetch.ts'
 import { endOfValue, expiryIn, isContent, isWholeNumber } from './sole-sibling.ts'
 import type { BatchEntry, BatchRequest, AssignMany, ReadMany, WriteMany } from '../../core/protocol/message.ts'
 import type { KeyTraffic } from '../../core/reports/key-traffic.ts'
@@ -40,7 +39,6 @@ export class FastRequests {
   readonly #records: EncodedRecords
   readonly #limits: MessageLimits
   readonly #request = new FrameRequest()
-  readonly #ahead = new Prefetch()
   readonly #ownEntry = new ByteWriter()
   readonly #siblings: FastSiblings
   readonly #registers: FastRegisters
@@ -93,7 +91,7 @@ export class FastRequests {
         writeEntry(writer, entry, batch)
         request.enter(writer.buffer, writer.dataView)
         request.id = batch.id + index
-        if (this.#findKey(-1, TEXT_LENGTH_BYTES) && this.#write(batch, serving, asker) >= 0) continue
+        if (this.#findKey(TEXT_LENGTH_BYTES) && this.#write(batch, serving, asker) >= 0) continue
       }
       asker.general(requestAt(batch, entry, index))
       if (serving !== undefined) serving = this.#serving(batch, asker, now)
@@ -105,13 +103,11 @@ export class FastRequests {
     const batch = readBatchHead(reader, reader.uint8())
     const count = readCount(reader)
     let serving = this.#serving(batch, asker, now)
-    this.#ahead.clear()
     request.round = batch.round
     for (let index = 0; index < count; index++) {
       const start = reader.at
       request.id = batch.id + index
-      if (serving !== undefined && count > 1 && !this.#ahead.goTo(start)) this.#prefetch(batch, start, count - index)
-      const isFound = serving !== undefined && this.#findKey(start, start + TEXT_LENGTH_BYTES)
+      const isFound = serving !== undefined && this.#findKey(start + TEXT_LENGTH_BYTES)
       const end = isFound ? this.#serve(batch, serving, asker) : -1
       if (end >= 0) {
         reader.at = end
@@ -145,37 +141,11 @@ export class FastRequests {
     return replica.fastPath.takesSiblings(keyspace, { asOf }, now) ? 'siblings' : undefined
   }
 
-  /** Finds the key and computes its hash position, unless that was done ahead. Returns false if it is not ASCII. */
-  #findKey(start: number, keyAt: number): boolean {
+  /** Finds the key and computes its hash position. Returns false if it is not ASCII. */
+  #findKey(keyAt: number): boolean {
     const request = this.#request
     if (!request.hasKey(keyAt, this.#limits.keyBytesMax)) return false
-    return this.#ahead.takeHashes(start, request) || request.hashKey()
-  }
-
-  /** Prefetches the records of the next entries. */
-  #prefetch({ kind }: BatchRequest, start: number, entries: number): void {
-    const ahead = this.#ahead
-    const request = this.#request
-    const { keyspace } = request
-    ahead.clear()
-    for (let at = start; ahead.count < entries; at = this.#endOf(kind, request.keyEnd)) {
-      const hasKey = request.hasKey(at + TEXT_LENGTH_BYTES, this.#limits.keyBytesMax)
-      if (!hasKey || !ahead.add(at, request)) break
-    }
-    const { places, count } = ahead
-    if (count < 2) return
-    ahead.read += this.#records.touch?.(keyspace, places, count) ?? 0
-    if (kind !== 'read-many') ahead.read += this.#replica.changes.touch(keyspace, places, count)
-  }
-
-  /** Where the next entry begins, if this one is for the fast path; else the end of the frame. */
-  #endOf(kind: BatchRequest['kind'], keyEnd: number): number {
-    const { bytes, view } = this.#request
-    if (kind === 'read-many') return keyEnd
-    if (kind === 'assign-many') return endOfAssign(bytes, view, keyEnd)
-    if (bytes[keyEnd] === DOTTED_KINDS.travelling) return this.#siblings.endOfRecord(bytes, view, keyEnd)
-    const end = endOfValue(bytes, view, keyEnd + LWW_LAYOUT.markAt, bytes.length)
-    return end < 0 ? bytes.length : end
+    return request.hashKey()
   }
 
   /** Serves the entry whose key was found last. Returns where the next one begins, or -1 if nothing was done. */
@@ -251,7 +221,7 @@ export class FastRequests {
     request.round = bytes[start + REGISTER.roundAt] as number
     const isRead = bytes[start] === KIND['read-register']
     const isAllowed = filter === undefined || (isRead && filter.rightsIn(keyspace)?.readsAll === true)
-    if (!isAllowed || !isWholeNumber(request.id) || !this.#findKey(-1, start + REGISTER.keyAt)) return -1
+    if (!isAllowed || !isWholeNumber(request.id) || !this.#findKey(start + REGISTER.keyAt)) return -1
     const end = isRead
       ? this.#registers['read-register'](start, request, asker.outbox, now)
       : this.#registers.amend(request, asker, now)

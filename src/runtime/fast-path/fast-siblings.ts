@@ -98,11 +98,6 @@ export class FastSiblings {
     return true
   }
 
-  /** The end of the record that begins here, or the end of the frame if it needs the general path. */
-  endOfRecord(bytes: Uint8Array, view: DataView, start: number): number {
-    return this.#given.read(bytes, view, start, bytes.length) ? this.#given.end : bytes.length
-  }
-
   /** Stores the record of a write. Returns false if nothing was done. */
   write(request: FrameRequest): boolean {
     const given = this.#given
@@ -309,16 +304,6 @@ export class FastSiblings {
     if (assigned.recordAt >= 0) writer.rawOf(this.#built, assigned.recordAt)
     outbox.end()
   }
-}
-
-/** The end of a request for a dot with this key, or the end of the frame if it needs the general path. */
-export function endOfAssign(bytes: Uint8Array, view: DataView, keyEnd: number): number {
-  const { length } = bytes
-  const vectorAt = keyEnd + ASSIGN.vectorAt
-  if (vectorAt > length) return length
-  const markAt = vectorAt + NUMBER_BYTES * view.getUint16(vectorAt - COUNT_BYTES, true) + COUNT_BYTES
-  const end = markAt < length ? endOfValue(bytes, view, markAt, length) : -1
-  return end < 0 ? length : end
 }
 
 function isPlausible({ view, vectorAt, vectorEnd }: { view: DataView; vectorAt: number; vectorEnd: number }): boolean {

@@ -88,8 +88,6 @@ export interface EncodedRequest extends Readonly<HashPair> {
 export interface EncodedRecords extends RecordsInPlace {
   /** Scans may skip values that had expired by this time (dead-runs.ts), so those are not replaced in place. */
   readonly deadRuns: { readonly judgedAtMs: number }
-  /** Prefetches the records at these hash positions, which are pairs of hashes. */
-  touch?(keyspace: number, positions: Int32Array, count: number): number
   /**
    * Replaces a value of an `lww` keyspace if it is older than this one. Returns the digest of the older one, or -1 if
    * nothing was done: there is no value, or one that scans may skip, or a newer one.

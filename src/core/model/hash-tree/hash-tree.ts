@@ -208,18 +208,6 @@ export class HashTree {
     this.#counts[partition] = (this.#counts[partition] as number) + count
   }
 
-  /** Prefetches the leaves of these hash positions, which are pairs of hashes. */
-  touch(places: Int32Array, count: number): number {
-    const sums = this.#leafSums
-    const bits = this.#leafBits
-    let sum = 0
-    for (let i = 0; i < 2 * count; i += 2) {
-      const partition = (places[i] as number) & (PARTITIONS - 1)
-      sum += sums[(partition << bits) | ((places[i + 1] as number) >>> (POSITION_BITS - bits))] as number
-    }
-    return sum
-  }
-
   /** The hash of several partitions together. */
   total(partitions: readonly number[]): number {
     let sum = 0
@@ -306,10 +294,6 @@ export class HashTrees {
   /** `update` for a key whose hashes are known. */
   updateAt(key: HashedKey, before: number, after: number): void {
     this.#treeFor(key.keyspace)?.updateAt(key, before, after)
-  }
-
-  touch(keyspace: number, places: Int32Array, count: number): number {
-    return this.#treeFor(keyspace)?.touch(places, count) ?? 0
   }
 
   #treeFor(keyspace: number): HashTree | undefined {

@@ -29,10 +29,6 @@ export class PackedRecords implements EncodedRecords {
     return this.#parts.deadRuns
   }
 
-  touch(id: number, places: Int32Array, count: number): number {
-    return this.#table.keysOf(id).index.touch(places, count)
-  }
-
   replaceOlder(id: number, write: EncodedRequest): number {
     const entry = this.#cached(id, write)
     if (entry === undefined) return -1

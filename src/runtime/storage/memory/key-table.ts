@@ -22,8 +22,6 @@ import type { EncodedRequest } from '../storage.ts'
 import { ownText } from '../../../core/base/own-text.ts'
 
 const PROBES_MAX = 256
-/** Scratch space for `touch`. */
-const TOUCHED = new Int32Array(64)
 /** The table doubles when more than this share of its slots is taken. */
 const LOAD_MAX = 0.6
 const BITS_MIN = 4
@@ -69,17 +67,6 @@ export class KeyTable {
       if (slots[at] === hash && this.#arena.hasText(record, key)) return record
     }
     return this.#overflowCount === 0 ? undefined : this.#overflow.get(hash >>> BLOCK_SHIFT)?.get(key)
-  }
-
-  /** Prefetches the slots of these hash positions, which are pairs of hashes and their records. */
-  touch(positions: Int32Array, count: number): number {
-    const slots = this.#slots
-    const shift = 32 - this.#bits
-    for (let i = 0; i < count; i++) {
-      const hash = positionHashOf(positions[2 * i] as number, positions[2 * i + 1] as number)
-      TOUCHED[i] = (slots[2 * (hash >>> shift) + 1] as number) - 1
-    }
-    return this.#arena.touch(TOUCHED, count)
   }
 
   /** The record number of an ASCII key in a frame. */

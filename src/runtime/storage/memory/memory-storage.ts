@@ -73,10 +73,6 @@ export class MemoryStorage implements Storage, EncodedRecords {
     return this
   }
 
-  touch(keyspace: number, positions: Int32Array, count: number): number {
-    return this.#known(keyspace)?.table.touch(positions, count) ?? 0
-  }
-
   replaceOlder(keyspace: number, write: EncodedRequest): number {
     const record = this.#known(keyspace)?.table.findEncoded(write)
     if (record === undefined) return -1

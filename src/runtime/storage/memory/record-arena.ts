@@ -21,9 +21,6 @@ const OWN_BLOCK_BYTES = 32 * 1024
 /** The most dropped blocks that are kept for reuse, and never more than half as many as are in use. */
 const SPARES_MAX = 32
 
-/** The size of a cache line. */
-const LINE_BYTES = 64
-
 /** Before each record: its number and its size, so that a block can be walked. */
 const HEADER_BYTES = 8
 const SIZE_AT = 4
@@ -170,21 +167,6 @@ export class RecordArena {
     markViewed(block, offsetOf(address))
     block.reader.at = offsetOf(address) + HEADER_BYTES + this.textBytes(record)
     return block.reader
-  }
-
-  /** Prefetches the first cache lines of these records. Negative numbers are skipped. */
-  touch(records: Int32Array, count: number): number {
-    const addresses = this.#addresses
-    let sum = 0
-    for (let i = 0; i < count; i++) {
-      const record = records[i] as number
-      if (record < 0) continue
-      const address = addresses[record] as number
-      const { bytes } = this.#blockAt(address)
-      const start = offsetOf(address)
-      sum += (bytes[start] as number) + (bytes[start + LINE_BYTES] ?? 0) + (bytes[start + 2 * LINE_BYTES] ?? 0)
-    }
-    return sum
   }
 
   sizeBytes(record: number): number {
