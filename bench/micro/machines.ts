@@ -4,7 +4,7 @@
  */
 import { Coordinator } from '../../src/core/coordinator/coordinator.ts'
 import type { Call } from '../../src/core/requests/coordinator-calls.ts'
-import type { Answer, Message, Request } from '../../src/core/protocol/message.ts'
+import type { Answer, LocalMessage, ToReplica, Message, Request } from '../../src/core/protocol/message.ts'
 import type { Keyspace } from '../../src/core/requests/keyspace.ts'
 import { Random } from '../../src/core/base/random.ts'
 import { resolveCore, resolveKeyspace, type Conflicts } from '../../src/core/model/options/options.ts'
@@ -44,8 +44,10 @@ export class MachineBed {
       const boot = { incarnation: random.identity(), run: random.identity() }
       const known = this.#records[index] as Map<string, StoredRecord>
       const records = { read: (keyspace: number, key: string) => known.get(`${keyspace} ${key}`) }
-      return new Replica({ index, boot, membership, records, own: [], options })
+      const antiEntropy = { random, usable: () => true, asOf: () => 0 }
+      return new Replica({ index, boot, membership, records, own: [], options, antiEntropy })
     })
+    this.#introduce()
     IDS.forEach((_, replica) => this.coordinator.linked(replica, true, this.#now, this.#step))
     this.#carry()
     const resolved = resolveKeyspace('micro', { mode: 'ap', n: 3, r: 2, w: 2, conflicts }, membership)
@@ -54,6 +56,23 @@ export class MachineBed {
     this.#carry()
     this.#keyspace = this.coordinator.keyspace(resolved)
     for (let i = 0; i < KEYS; i++) this.put()
+  }
+
+  /** A replica serves once the others have answered its announcement. */
+  #introduce(): void {
+    const hear = (index: number, message: LocalMessage, from: number): Step => {
+      const step = new Step()
+      this.#replicas[index]?.receive(message as ToReplica, from, this.#now, step, from)
+      return step
+    }
+    for (const [index, replica] of this.#replicas.entries()) {
+      const asked = new Step()
+      replica.recovery.tick(this.#now, asked)
+      for (const [at, announce] of asked.messages.entries()) {
+        const peer = asked.to[at] as number
+        for (const answer of hear(peer, announce, index).messages) hear(index, answer, peer)
+      }
+    }
   }
 
   put(): unknown {

@@ -8,6 +8,7 @@ import type { Message, Request } from '../../src/core/protocol/message.ts'
 import { definitionFingerprint, type KeyspaceDefinition } from '../../src/core/model/options/keyspace-definition.ts'
 import { resolveCore } from '../../src/core/model/options/options.ts'
 import type { StoredRecord } from '../../src/core/model/records/record.ts'
+import { Random } from '../../src/core/base/random.ts'
 import { Replica } from '../../src/core/replica/replica.ts'
 import { Step } from '../../src/core/protocol/step.ts'
 import { HashTrees } from '../../src/core/model/hash-tree/hash-tree.ts'
@@ -31,8 +32,17 @@ export function upkeepCost(conflicts: KeyspaceDefinition['conflicts'], rounds: n
   const definition: KeyspaceDefinition = { name: 'k', mode: 'ap', n: 3, read: '2', write: '2', conflicts }
   const storage = new MemoryStorage({ identity: { clusterId: 'c', replicaId: 'r', incarnation: 1 } })
   const boot = { incarnation: 1, run: 1 }
-  const membership = membershipOf(['a', 'b', 'c'].map((id) => ({ id, zone: '' })))
-  const replica = new Replica({ index: 0, boot, membership, records: storage, own: [], options: resolveCore({}) })
+  const membership = membershipOf([{ id: 'a', zone: '' }])
+  const antiEntropy = { random: new Random(1), usable: () => false, asOf: () => 0 }
+  const replica = new Replica({
+    index: 0,
+    boot,
+    membership,
+    records: storage,
+    own: [],
+    options: resolveCore({}),
+    antiEntropy,
+  })
   const step = new Step()
   replica.receive({ kind: 'open', id: 0, round: 0, name: 'k', definition, confirmed: true }, 99, NOW, step)
   const keyspace = definitionFingerprint(definition)
@@ -64,14 +74,17 @@ export function upkeepCost(conflicts: KeyspaceDefinition['conflicts'], rounds: n
       for (const message of step.messages) writeMessage(writer, message as Message)
       if (step.writes.length !== 1) throw new Error('a put wrote nothing')
     }
-    putNs.push(((performance.now() - startedAt) * 1e6) / KEYS)
+    const wholeNs = ((performance.now() - startedAt) * 1e6) / KEYS
     writer.reset()
     const before = versionOf(conflicts, round - 1)
     const after = versionOf(conflicts, round)
     const keys = frames.map((_, i) => keyAt(i))
     startedAt = performance.now()
     for (const key of keys) hashTrees.update({ keyspace, key, before: digestOf(before), after: digestOf(after) })
-    upkeepNs.push(((performance.now() - startedAt) * 1e6) / KEYS)
+    const treeNs = ((performance.now() - startedAt) * 1e6) / KEYS
+    upkeepNs.push(treeNs)
+    // The replica has kept its own tree up, which is no part of the put.
+    putNs.push(wholeNs - treeNs)
   }
   return { putNs: median(putNs.slice(rounds / 2)), upkeepNs: median(upkeepNs.slice(rounds / 2)) }
 }

@@ -299,7 +299,7 @@ export class ReplicaHost {
 
   /** Ends the current anti-entropy session as failed, since records that it received may be lost. */
   #abandon(now: Now): void {
-    this.#quietly((step) => this.#config.replica.antiEntropy?.abandon(now, step))
+    this.#quietly((step) => this.#config.replica.antiEntropy.abandon(now, step))
   }
 
   /**

@@ -13,6 +13,7 @@ import { OWN_KEYSPACE } from '../../src/core/model/records/own-records.ts'
 import type { RecordChange, RecordWrite, StoredRecord } from '../../src/core/model/records/record.ts'
 import type { LocalMessage, ToCoordinator, ToReplica } from '../../src/core/protocol/message.ts'
 import { Step, type Address, type Now } from '../../src/core/protocol/step.ts'
+import { NO_BOOT } from '../../src/core/recovery/boot-counter.ts'
 import { Replica, type ReplicaConfig } from '../../src/core/replica/replica.ts'
 import type { Call } from '../../src/core/requests/coordinator-calls.ts'
 import type { Keyspace } from '../../src/core/requests/keyspace.ts'
@@ -199,9 +200,27 @@ export class MemoryDisk {
   }
 }
 
+/** The peers tell a replica that they know no other life of it. Returns the writes that follow. */
+export function vouchFor(replica: Replica, now: Now): readonly RecordChange[] {
+  const step = new Step()
+  replica.recovery.tick(now, step)
+  const acceptor = { abstains: [], kept: 0, recoveryEpochs: [], boots: [], bound: 0, revision: 0, forgottenAt: 0 }
+  const told = { kind: 'announced', before: NO_BOOT, whole: true, remembers: true, known: 0, collected: [] } as const
+  const recollection = { voted: 0, recalls: true, hadAnother: false, acceptor }
+  for (const { to: peer, message } of sentBy(step)) {
+    if (message.kind !== 'announce') continue
+    const about = { id: message.id, incarnation: 1_000 + peer, to: message.incarnation }
+    replica.receive({ ...told, ...recollection, ...about }, peer, now, step, peer)
+  }
+  return step.writes
+}
+
 export type ReplicaSetting = Partial<Omit<ReplicaConfig, 'records'>>
 
-/** By default replica a of a, b and c, without anti-entropy. It starts on the own records of its disk. */
+/**
+ * By default replica a of a, b and c, which reaches no peer. It starts on the own records of its disk. Unless the test gives it an
+ * `antiEntropy` setting and plays its peers, they have confirmed its data behind the scenes.
+ */
 export class HostedReplica<Storage extends Disk = MemoryDisk> extends Host {
   readonly disk: Storage
   membership: Membership
@@ -220,7 +239,10 @@ export class HostedReplica<Storage extends Disk = MemoryDisk> extends Host {
     const { index = 0, own = this.disk.own() } = setting
     const boot = { incarnation: index + 1, run: 1 }
     const { membership, disk: records } = this
-    return new Replica({ index, boot, own, options: OPTIONS, ...setting, membership, records })
+    const antiEntropy = { random: new Random(1), usable: () => false, asOf: () => 0 }
+    const replica = new Replica({ index, boot, own, options: OPTIONS, antiEntropy, ...setting, membership, records })
+    if (setting.antiEntropy === undefined) for (const change of vouchFor(replica, this.now)) records.stage(change)
+    return replica
   }
 
   /** Another process starts on the same disk, with the first setting but for these changes. */

@@ -92,6 +92,8 @@ export const AREAS: Readonly<Record<string, Area>> = {
           'fixed-size-target',
           'fleet-steward',
           'fleet-target',
+          'folder-state',
+          'own-member',
           'participation',
           'replica-view',
           'roster',

@@ -357,8 +357,8 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
   {
     name: 'registers-during-earlier-open',
     file: 'core/recovery/recovery.ts',
-    before: 'return this.#isForgotten && this.#registrations.isComplete && this.#isMajority(agreeing)',
-    after: 'return this.#isMajority(agreeing)',
+    before: 'return this.#isForgotten && this.#registrations.isComplete && this.#found.isMajority(agreeing)',
+    after: 'return this.#found.isMajority(agreeing)',
     breaks: 'a replica that lost its data registers nothing while its earlier answers can count',
     tests: RECOVERY,
   },
@@ -372,9 +372,9 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'empty-replica-is-in-sync',
-    file: 'core/recovery/recovery.ts',
-    before: '!this.#isFirstContact ||\n      this.#config.keyspaces',
-    after: 'this.#hasMet ||\n      this.#config.keyspaces',
+    file: 'core/recovery/standing.ts',
+    before: ' && !facts.haveAllAnswered) return',
+    after: ' && !facts.isVouchedFor) return',
     breaks: 'an empty replica calls itself in sync only once all others have answered',
     tests: RECOVERY,
   },
@@ -396,9 +396,8 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'replaced-process-answers',
-    file: 'core/recovery/recovery.ts',
-    before:
-      "if ((membership.members[index]?.succession ?? 0) > replacementNumber) return 'another process has replaced it'\n",
+    file: 'core/recovery/standing.ts',
+    before: "if (facts.isReplaced) return 'replaced'\n",
     after: '',
     breaks: 'a process refuses everything once the layout names its successor',
     tests: RECOVERY,

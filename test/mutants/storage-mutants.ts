@@ -134,15 +134,15 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   {
     name: 'fast-read-while-recovering',
     file: 'core/fast-path/replica-rules.ts',
-    before: "=== 'registers' || !isServing(definition)",
-    after: "=== 'registers'",
+    before: 'if (!replica.standing.mayRead(definition, false)) return undefined\n',
+    after: '',
     breaks: 'a replica that may lack writes answers no reads, whichever path they take',
     tests: FAST_PATH,
   },
   {
     name: 'fast-write-unhashed',
     file: 'core/replica/changes.ts',
-    before: '    this.#parts.replica.antiEntropy?.maintenance.noteHashed(key, before, after)\n',
+    before: '    this.#parts.replica.antiEntropy.maintenance.noteHashed(key, before, after)\n',
     after: '',
     breaks: 'each write changes the hash tree, whichever path it takes',
     tests: FAST_PATH,
@@ -238,7 +238,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   {
     name: 'saved-trees-outlive-a-write',
     file: 'core/replica/changes.ts',
-    before: 'this.#parts.replica.antiEntropy?.maintenance.eraseSaved(step)',
+    before: 'this.#parts.replica.antiEntropy.maintenance.eraseSaved(step)',
     after: '',
     breaks: 'saved hash trees are erased ahead of the first change',
     tests: ['core/anti-entropy/saved-trees.test.ts'],

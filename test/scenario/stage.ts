@@ -5,12 +5,10 @@
  * Pings are answered behind the scenes for as long as a replica is awake. Records are kept in plain maps and are durable
  * at once: what happens between a write and its flush is the simulator's business.
  */
-import { NO_RECOVERY_EPOCHS } from '../../src/core/model/membership/recovery-epochs.ts'
 import { Random } from '../../src/core/base/random.ts'
 import { mergeRecords } from '../../src/core/model/records/merge.ts'
 import { isDead } from '../../src/core/model/records/tombstone.ts'
 import { compareKeys } from '../../src/core/base/key-order.ts'
-import { NO_BOOT } from '../../src/core/recovery/boot-counter.ts'
 import { Coordinator } from '../../src/core/coordinator/coordinator.ts'
 import type {
   Answer,
@@ -28,6 +26,7 @@ import { membershipOf, type Membership } from '../../src/core/model/membership/m
 import type { RecordChange, RecordWrite, StoredRecord } from '../../src/core/model/records/record.ts'
 import { Replica } from '../../src/core/replica/replica.ts'
 import { Step, type Now } from '../../src/core/protocol/step.ts'
+import { vouchFor } from '../core/host.ts'
 import { CountedBallots } from '../core/registers/counted-ballots.ts'
 import { Words, type CallResult } from './words.ts'
 
@@ -54,8 +53,6 @@ interface Surroundings {
   readonly options: ResolvedCore
   /** Whether a replica answers others. */
   readonly isAwake: (index: number) => boolean
-  /** Whether replicas erase what is deleted, for which they have to know each other. */
-  readonly collects: boolean
   readonly now: () => Now
 }
 
@@ -109,50 +106,11 @@ export class StagedReplica {
       const { keyspace, key } = parsePlace(place)
       return keyspace === 0 ? [{ keyspace, key, record }] : []
     })
-    const { membership, options, isAwake, collects } = this.#stage
-    const antiEntropy = collects && { random: new Random(this.index + 1), usable: isAwake, asOf: () => 0 }
+    const { membership, options, isAwake, now } = this.#stage
+    const antiEntropy = { random: new Random(this.index + 1), usable: isAwake, asOf: () => 0 }
     const { index, boot } = this
-    this.#machine = new Replica({
-      index,
-      boot,
-      membership,
-      records: this,
-      own,
-      options,
-      ...(antiEntropy && { antiEntropy }),
-    })
-    this.#meet(this.#machine)
-  }
-
-  /** Behind the scenes the others tell it that they know of no other life of it. */
-  #meet(machine: Replica): void {
-    const { membership, now } = this.#stage
-    const step = new Step()
-    machine.recovery?.tick(now(), step)
-    const announced = { kind: 'announced', before: NO_BOOT, whole: true, remembers: true, known: 0 } as const
-    const acceptor = {
-      abstains: [],
-      kept: 0,
-      recoveryEpochs: NO_RECOVERY_EPOCHS,
-      boots: [],
-      bound: 0,
-      revision: 0,
-      forgottenAt: 0,
-    }
-    const recollection = { voted: 0, recalls: true, hadAnother: false, acceptor }
-    for (const [at, message] of [...step.messages].entries()) {
-      const peer = step.to[at] as number
-      if (message.kind !== 'announce') continue
-      const told = {
-        ...announced,
-        ...recollection,
-        id: message.id,
-        incarnation: membership.members.length + peer,
-        to: message.incarnation,
-      }
-      machine.receive(told, peer, now(), step, peer)
-    }
-    for (const write of step.writes) this.store(write)
+    this.#machine = new Replica({ index, boot, membership, records: this, own, options, antiEntropy })
+    for (const write of vouchFor(this.#machine, now())) this.store(write)
   }
 
   read(keyspace: number, key: string): StoredRecord | undefined {
@@ -225,7 +183,6 @@ export class Stage {
       words: this.words,
       options: core,
       isAwake,
-      collects: options.core.horizonMs !== undefined,
       now: () => this.now(),
     }
     for (const [index, { id }] of this.membership.members.entries()) {
@@ -246,7 +203,7 @@ export class Stage {
   /** Replicas that may have to tell whether they have forgotten anything have all met before the story begins. */
   #introduce(): void {
     for (const replica of this.replicas.values()) {
-      const asked = this.#storing(replica, ({ recovery }, now, step) => recovery?.tick(now, step))
+      const asked = this.#storing(replica, ({ recovery }, now, step) => recovery.tick(now, step))
       for (const [i, announce] of asked.messages.entries()) {
         const peer = this.replica(this.membership.members[asked.to[i] as number]?.id as string)
         const told = this.#hearing(peer, replica, announce)
@@ -464,7 +421,7 @@ export class Stage {
   /** Replicas that are awake look after deleted records, and say what they have to say to each other. */
   collect(): void {
     for (const replica of this.replicas.values()) {
-      if (replica.awake) this.#background(replica, ({ tombstoneGc }, now, step) => tombstoneGc?.tick(now, step))
+      if (replica.awake) this.#background(replica, ({ tombstoneGc }, now, step) => tombstoneGc.tick(now, step))
     }
   }
 
@@ -480,7 +437,7 @@ export class Stage {
     for (const scan of step.scans) {
       const page = replica.scan(scan.request)
       this.#background(replica, (machine, at, next) => machine.ownScanned(scan, page, at, next))
-      this.#background(replica, ({ tombstoneGc }, at, next) => tombstoneGc?.tick(at, next))
+      this.#background(replica, ({ tombstoneGc }, at, next) => tombstoneGc.tick(at, next))
     }
   }
 

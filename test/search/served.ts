@@ -44,7 +44,7 @@ export class ServedLaw {
     const { pods, rewirings } = this.#site
     const states = this.#pods.map(({ name, run, node, isPaused, deleted, machine }) => {
       const { isFull, flushMs, changesMax } = machine.disk
-      const isRecovered = node?.host.wiring.replica?.recovery?.isWhole
+      const isRecovered = node?.host.wiring.replica && node.host.wiring.replica.standing.state === 'voting'
       return [
         name,
         run,

@@ -1,6 +1,7 @@
 /** The store of a folder without discovery. */
 import { invalid } from '../../core/base/errors.ts'
-import { initialLayout, type Slot } from '../../core/fleet/slot-choice.ts'
+import { folderOf, localSlot, type Slot } from '../../core/fleet/folder-state.ts'
+import { initialLayout } from '../../core/fleet/slot-choice.ts'
 import { randomId } from '../../runtime/membership/temporary-link.ts'
 import { Node } from '../node/node.ts'
 import { openNamed } from '../node/open-node.ts'
@@ -18,16 +19,10 @@ export async function openAlone(given: Partial<FleetOptions> & { readonly dataDi
     throw invalid(`${stray} needs \`discover\`, or QUORATE_DISCOVER: give the addresses of the other processes`)
   const { node, policy, cluster } = planOf({ ...rest, discover: () => [] })
   const folder = new SlotFolder({ dataDir, cluster })
-  const {
-    id,
-    processName: process,
-    bootstrapNumber,
-    peers,
-    size,
-    isOut,
-    hasLostData = false,
-  } = (await folder.resume()) ?? (await newSlotIn(folder))
-  if (isOut === true)
+  const held = (await folder.resume()) ?? (await newSlotIn(folder))
+  const { id, processName: process, bootstrapNumber, peers, size } = held
+  const { state, atStart } = folderOf(held)
+  if (atStart === 'rejoin')
     throw invalid(
       `${dataDir} has handed its keys to other processes: set QUORATE_DISCOVER, or delete it to begin without them`,
     )
@@ -39,10 +34,10 @@ export async function openAlone(given: Partial<FleetOptions> & { readonly dataDi
     formerOf: (incarnation: number) => folder.formerOf({ incarnation, bootstrapNumber }),
   }
   const named = { ...node, id, process, peers, dataDir: replicaDirectory(dataDir) }
-  const reported = { layout: initialLayout(size), urls: {}, predatesSlot: hasLostData }
+  const reported = { layout: initialLayout(size), urls: {}, predatesSlot: state === 'emptied' }
   const opened = Node.over(await openNamed(named, { mode: { kind: 'alone', slot }, reported }))
   const holders = opened.members().filter(({ spare, joins }) => spare !== true && joins !== 'copying')
-  const serving = holders.filter(({ state, refuses }) => state === 'reachable' && refuses.length === 0)
+  const serving = holders.filter((holder) => holder.state === 'reachable' && holder.refuses.length === 0)
   if (holders.length === 1 || 2 * serving.length > holders.length) return opened
   await opened.close()
   throw invalid(
@@ -51,15 +46,7 @@ export async function openAlone(given: Partial<FleetOptions> & { readonly dataDi
 }
 
 async function newSlotIn(folder: SlotFolder): Promise<Slot> {
-  const slot = {
-    size: 1,
-    id: 'a',
-    processName: 'a',
-    bootstrapNumber: randomId(),
-    peers: {},
-    isSettled: true,
-    isLocal: true,
-  }
+  const slot = localSlot(randomId())
   await folder.write(slot)
   return slot
 }

@@ -9,7 +9,8 @@ import { errorFrom } from '../../core/base/shape.ts'
 import type { Departed, DeparturePlan } from '../../core/fleet/departure.ts'
 import { Participation, type Action, type Observation } from '../../core/fleet/participation.ts'
 import type { FoundCluster } from '../../core/fleet/sighting.ts'
-import { predatesSlot, rememberedAddresses, type Slot } from '../../core/fleet/slot-choice.ts'
+import { folderOf, predatesSlot, type Slot } from '../../core/fleet/folder-state.ts'
+import { rememberedAddresses } from '../../core/fleet/slot-choice.ts'
 import { rejectionOf } from '../../runtime/membership/layout-query.ts'
 import { endpointOf, isRefusal, linkOptionsOf } from '../../runtime/membership/temporary-link.ts'
 import { PATH } from '../../runtime/transport/address.ts'
@@ -42,11 +43,14 @@ export async function joinCluster(options: FleetOptions, onWarning?: JoinPlan['o
   const plan = { ...planOf(options), onWarning }
   const { dataDir } = options
   const folder = dataDir === undefined ? undefined : new SlotFolder({ dataDir, cluster: plan.cluster })
-  const held = await folder?.resume()
-  // An unfinished replacement starts over. An unfinished bootstrap keeps its slot, which may already have data.
-  const isUnfinished = held?.isSettled === false && held.processName !== held.id
-  if (isUnfinished) await folder?.abandon(held)
-  return Node.over(await new FleetProcess(plan, folder, isUnfinished ? await folder?.read() : held).start())
+  return Node.over(await new FleetProcess(plan, folder, folder && (await slotToStartWith(folder))).start())
+}
+
+async function slotToStartWith(folder: SlotFolder): Promise<Slot | undefined> {
+  const held = await folder.resume()
+  if (held === undefined || folderOf(held).atStart !== 'abandon') return held
+  await folder.abandon(held)
+  return folder.read()
 }
 
 class FleetProcess implements Fleet {
@@ -161,7 +165,7 @@ class FleetProcess implements Fleet {
 
   /** Without this note, a return after the fleet has gone on can need an operator, and loses nothing. */
   async #noteSync({ replica }: NodeHost['wiring']): Promise<void> {
-    if (replica?.recovery === undefined || replica.offers?.last.hasSharedAll !== true) return
+    if (replica?.offers.last.hasSharedAll !== true) return
     await this.#folder
       ?.noteSync({ incarnation: replica.boot.incarnation, bootCounter: replica.recovery.bootCounter })
       .catch((error: unknown) => this.#reports.warn(errorFrom(error).message))
@@ -243,7 +247,7 @@ class FleetProcess implements Fleet {
     const holds = held && {
       id: held.id,
       bootstrapNumber: held.bootstrapNumber,
-      ...(held.isLocal === true && { isLocal: true }),
+      ...(folderOf(held).writes === 'own' && { isLocal: true }),
     }
     const mayCreate = (): boolean => this.#machine.mayCreate
     const awaited = (): number | undefined => this.#machine.awaited

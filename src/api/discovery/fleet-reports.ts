@@ -3,7 +3,7 @@ import { QuorateError } from '../../core/base/errors.ts'
 import { redact } from '../../core/base/redact.ts'
 import type { Participation } from '../../core/fleet/participation.ts'
 import type { Sighting } from '../../core/fleet/sighting.ts'
-import type { Slot } from '../../core/fleet/slot-choice.ts'
+import type { Slot } from '../../core/fleet/folder-state.ts'
 import { log, textOf } from '../../runtime/telemetry/log.ts'
 import type { Wiring } from '../node/wiring.ts'
 import type { JoinPlan } from './fleet-options.ts'
@@ -100,7 +100,7 @@ export class FleetReports {
   /** The process has closed after the members have taken its keys. */
   vacated({ notices, replica }: Wiring, { data }: Departed): void {
     const { folder } = this.#plan.policy
-    const handover = replica?.offers?.leftovers.handover
+    const handover = replica?.offers.leftovers.handover
     const count = handover && handover.safe + handover.left
     if (data === 'needless')
       return notices.logRecords({
@@ -127,7 +127,7 @@ export class FleetReports {
 
   /** Call on every turn. */
   update({ membership, notices, replica }: Wiring): void {
-    const hasSkippedTrial = replica?.reconfiguration?.hasSkippedTrial === true
+    const hasSkippedTrial = replica?.reconfiguration.hasSkippedTrial === true
     if (hasSkippedTrial && !this.#hasSkippedTrial) this.warn(UNTRIED)
     this.#hasSkippedTrial = hasSkippedTrial
     const { beaten = [] } = membership.layout.fleet ?? {}

@@ -2,7 +2,7 @@
  * The data directory of a process without an id: `place.json`, which names its slot, beside the directory of the replica.
  *
  * The file is written before the replica first opens, and becomes binding once the replica has reached a majority. Until then no
- * call relies on the data. Once a process has been a member the file stays, so that its folder never starts another cluster.
+ * call relies on the data. core/fleet/folder-state.ts says what a process makes of the file. Once a process has been a member the file stays, so that its folder never starts another cluster.
  */
 import { existsSync } from 'node:fs'
 import { readFile, rm } from 'node:fs/promises'
@@ -14,7 +14,7 @@ import type { RecordWrite } from '../../core/model/records/record.ts'
 import { registeredIn } from '../../core/registry/registered-keyspaces.ts'
 import type { FormerReplica } from '../../core/offers/earlier-data.ts'
 import { readSelf } from '../../core/recovery/boot-counter.ts'
-import type { Slot } from '../../core/fleet/slot-choice.ts'
+import { folderOf, givenUp, vacated, withoutData, type Slot } from '../../core/fleet/folder-state.ts'
 import { currentSystem } from '../../runtime/host-system.ts'
 import { randomId } from '../../runtime/membership/temporary-link.ts'
 import { fileSystem } from '../../runtime/storage/disk/file-system.ts'
@@ -93,22 +93,22 @@ export class SlotFolder {
   /** As `read`, for a process that is about to start. Notes a loss first, since each attempt to start leaves an empty directory. */
   async resume(): Promise<Slot | undefined> {
     const slot = await this.read()
-    const hasHadData = slot?.isSettled === true && slot.isOut !== true && slot.isLocal !== true
-    if (!hasHadData || this.#disk.has(this.#replica)) return slot
-    const lost = { ...slot, hasLostData: true }
-    await this.write(lost)
-    return lost
+    if (slot === undefined || this.#disk.has(this.#replica)) return slot
+    const emptied = withoutData(slot)
+    if (emptied !== slot) await this.write(emptied)
+    return emptied
   }
 
   /** Throws `QUORATE_STORAGE`. */
-  async write({ processName, bootstrapNumber, ...slot }: Slot): Promise<void> {
+  async write(whole: Slot): Promise<void> {
+    const { processName, bootstrapNumber, ...slot } = whole
     const stored: StoredSlot = {
       cluster: this.#cluster,
       process: processName,
       founding: bootstrapNumber,
       ...slot,
       ...(this.#former && { former: this.#former }),
-      ...(this.#hasOtherData && !slot.isSettled && { hasOtherData: true }),
+      ...(this.#hasOtherData && folderOf(whole).writes === 'none' && { hasOtherData: true }),
     }
     await this.#replace(this.#file, `${JSON.stringify(stored, undefined, 2)}\n`)
   }
@@ -165,7 +165,7 @@ export class SlotFolder {
 
   /** Gives the slot up, and sets its data aside. Returns where that is now. Throws if another process uses the data. */
   async discard(slot: Slot): Promise<string | undefined> {
-    const { bootstrapNumber: founding, chosenIn = 0, isLocal = false } = slot
+    const { bootstrapNumber: founding, chosenIn = 0 } = slot
     const { own, incarnation: present } = await this.ownRecords(slot)
     const [self] = own.flatMap((write) => readSelf(write) ?? [])
     // Data without a keyspace has no record.
@@ -173,17 +173,17 @@ export class SlotFolder {
     // The start that the members have refused can have raised the boot counter once.
     const { incarnation: synced, bootCounter = -Infinity } = await this.#syncedBoot()
     const isSynced = synced === present && (self?.bootCounter ?? Infinity) <= bootCounter + 1
-    const isHandedOver = slot.isHandedOver === true || isSynced
+    const { writes } = folderOf(slot, isSynced)
     const earlier = this.#disk.setAsideFrom(this.#replica).length > 0 ? (this.#former ?? []) : []
     const added = incarnations.map((incarnation, at) => ({
       incarnation,
       founding,
       chosenIn,
-      isHandedOver: isHandedOver && at === 0,
+      isHandedOver: writes === 'shared' && at === 0,
       mayHaveForked: slot.hasServedAlone === true || at > 0,
     }))
-    this.#former = isLocal ? earlier : [...earlier, ...added]
-    await this.write({ ...slot, isSettled: true, isOut: true })
+    this.#former = writes === 'own' ? earlier : [...earlier, ...added]
+    await this.write(givenUp(slot))
     if (incarnations.length === 0) await this.#disk.erase(this.#replica)
     return this.#setAside()
   }
@@ -210,7 +210,7 @@ export class SlotFolder {
 
   /** The members have taken all keys. The note stays that this folder must not start a cluster. */
   async vacate(slot: Slot, { data }: Departed): Promise<void> {
-    await this.write({ ...slot, isOut: true, isHandedOver: data !== undefined })
+    await this.write(vacated(slot, { isHandedOver: data !== undefined }))
     if (data === 'needless') await this.#disk.erase(this.#replica)
   }
 

@@ -60,7 +60,7 @@ export function unofferedError({ name }: Wiring): QuorateError {
 
 /** A replica with an id does not join again, so the operator has to know if its data may have the only copy of a write. */
 export function logUnconfirmed({ replica, notices, isDurable }: Wiring): void {
-  const handover = replica?.offers?.leftovers.handover
+  const handover = replica?.offers.leftovers.handover
   if (handover?.left === 0) return
   const cause = handover?.why || 'this replica was left out while it was away'
   const remedy = isDurable ? '. Before you delete its directory, save it with quorate recover FILE --data' : ''

@@ -20,10 +20,10 @@ export function viewOf(wiring: Wiring): ReplicaView | undefined {
     refusing: where((member) => engine.refusals.refusedBy(member, nowMs).length > 0),
     dialing: engine.members.dialing,
     announcedForMs: mesh.addresses.announcedForMs(nowMs),
-    hasCopied: replica.reconfiguration?.hasCopied === true,
-    impasse: replica.reconfiguration?.impasse ?? '',
-    refusal: replica.reconfiguration?.refusal ?? '',
-    handover: replica.offers?.leftovers.handover,
+    hasCopied: replica.reconfiguration.hasCopied,
+    impasse: replica.reconfiguration.impasse,
+    refusal: replica.reconfiguration.refusal,
+    handover: replica.offers.leftovers.handover,
     isDurable,
   }
 }

@@ -441,7 +441,7 @@ export class NodeHost {
   /** One round of core/offers/last-offers.ts. */
   async #offerLast(withinMs: number): Promise<void> {
     const { engine, replica } = this.wiring
-    const last = replica?.offers?.last
+    const last = replica?.offers.last
     if (last === undefined) return
     engine.toReplica((now, step) => last.begin(now, step))
     if (!last.isDone) await until(() => last.isDone || this.isClosing, { withinMs, everyMs: 1 })

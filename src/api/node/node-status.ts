@@ -62,7 +62,7 @@ export function nodeStatusOf(status: StoreStatus, { wiring, storage, refusal }: 
   const { replica, engine, coordinator, membership, mesh } = wiring
   const { names } = coordinator.peers
   const keyspaces = replica?.keyspaces() ?? []
-  const sessions = [...(replica?.antiEntropy?.lastSessions ?? [])].filter(([peer]) => isPresent(membership, peer))
+  const sessions = [...(replica?.antiEntropy.lastSessions ?? [])].filter(([peer]) => isPresent(membership, peer))
   const exchanges = sessions.map(([peer, last]) => {
     return [names[peer] as string, { ...summaryOf(last), agoMs: engine.now.monoMs - last.endedAtMs }] as const
   })
@@ -75,7 +75,7 @@ export function nodeStatusOf(status: StoreStatus, { wiring, storage, refusal }: 
     durable: storage.durable,
     ...(disk && { disk }),
     registered: keyspaces.map(({ definition }) => inEffect(definition, membership.layout)),
-    standing: replica?.recovery?.isInSync === false || refusal !== undefined ? 'catching-up' : 'serving',
+    standing: replica?.standing.isInSync === false || refusal !== undefined ? 'catching-up' : 'serving',
     refuses: status.replicas[status.id]?.refuses ?? [],
     ...(refusal && { refused: refusal.message }),
     catchingUp: keyspaces.flatMap(({ definition: { name }, isCatchingUp }) => (isCatchingUp === true ? [name] : [])),
@@ -83,7 +83,7 @@ export function nodeStatusOf(status: StoreStatus, { wiring, storage, refusal }: 
     damaged: [...(engine.host?.damaged ?? [])],
     exchanges: Object.fromEntries(exchanges),
     ...(exchanging && { exchanging }),
-    reaping: replica?.tombstoneGc?.progress ?? { waiting: 0, erased: 0 },
+    reaping: replica?.tombstoneGc.progress ?? { waiting: 0, erased: 0 },
     erasing: replica?.erasing ?? [],
   }
 }

@@ -124,7 +124,7 @@ export class Node extends Store {
     const { replica } = this.#wiring
     const here = this.#host.storage.full === true ? [STORAGE_FULL] : []
     // Not ready until it votes again: a rolling deploy would otherwise stop the last replica that knows the votes.
-    if (replica?.votes === false && (this.#host.mode.kind !== 'named' || replica.recovery?.hadEarlierData === true))
+    if (replica?.votes === false && (this.#host.mode.kind !== 'named' || replica.standing.isSuccessor))
       here.push(NO_VOTES)
     const own = [
       ...here,

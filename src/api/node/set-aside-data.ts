@@ -128,7 +128,7 @@ export class SetAsideData {
   /** The older copies of the running replica that are not merged. A copy that could not be read yet may be one. */
   get #olderCopies(): readonly EarlierCopy[] {
     const isOlder = ({ provenance }: EarlierCopy): boolean =>
-      provenance === undefined || this.#host.replica?.offers?.earlier.mayBeOlderCopy(provenance) === true
+      provenance === undefined || this.#host.replica?.offers.earlier.mayBeOlderCopy(provenance) === true
     return this.#entries.flatMap(({ copy, isMerged }) => (!isMerged && isOlder(copy) ? [copy] : []))
   }
 
@@ -228,12 +228,12 @@ export class SetAsideData {
     if (action === 'discard' && entry.problem !== '') return this.#resolve(entry, { left: undefined, stays: false })
     if (copy.provenance === undefined) await this.#count(entry)
     const { provenance } = copy
-    const earlier = this.#host.replica?.offers?.earlier
+    const earlier = this.#host.replica?.offers.earlier
     if (earlier === undefined || provenance === undefined) return
     const isOwn = earlier.isOfCluster(provenance) || (action === 'merge' && earlier.mayBeOlderCopy(provenance))
     const isOffered = !entry.isMerged && isOwn
     if (isOffered && (action !== undefined || (copy.tally.waiting > 0 && this.#mayOffer))) {
-      const hasRoom = (): boolean => this.#host.replica?.offers?.sender.hasRoom === true
+      const hasRoom = (): boolean => this.#host.replica?.offers.sender.hasRoom === true
       const hasSoleValues = (): boolean => [...copy.unique.values()].some(acceptsAlone)
       const mayReturn = action === 'merge' && provenance.former !== undefined && hasSoleValues()
       await copy.offer((page) => this.#offer(page), { isOrdered: action === 'merge', hasRoom })
@@ -290,15 +290,15 @@ export class SetAsideData {
     const { replica, membership, id, limits } = this.#host
     const { layout } = membership
     const index = indexOf(layout, id)
-    const hasShare = layout.now.holders.includes(index) || replica?.reconfiguration?.hasCopied === true
+    const hasShare = layout.now.holders.includes(index) || replica?.reconfiguration.hasCopied === true
     const getsNone = layout.fleet?.size !== undefined && isSpare(layout, index)
     const hasWaited = this.#system.monotonicMs() - this.#startedAtMs >= COPY_BEATS * limits.heartbeatMs
-    return replica?.recovery?.hasHeardHistory === true && (hasShare || getsNone || hasWaited)
+    return replica?.standing.knowsCollections === true && (hasShare || getsNone || hasWaited)
   }
 
   #offer(page: EarlierPage): Promise<OfferResult> {
     const { engine, replica } = this.#host
-    return this.#await((done) => engine.toReplica((now, step) => replica?.offers?.earlier.offer(page, done, now, step)))
+    return this.#await((done) => engine.toReplica((now, step) => replica?.offers.earlier.offer(page, done, now, step)))
   }
 
   /** A replica that stops never calls back, so the wait also ends when the next one starts or the process closes. */
@@ -347,9 +347,9 @@ export class SetAsideData {
     const { earlier } = replica?.offers ?? {}
     if (earlier?.isOfCluster(provenance) === false) {
       const unknown = `${name} is not known to have been part of this cluster, so its records are not merged`
-      if (earlier.mayBeOlderCopy(provenance) && replica?.recovery?.hasHeardHistory === true && tally.missing > 0)
+      if (earlier.mayBeOlderCopy(provenance) && replica?.standing.knowsCollections === true && tally.missing > 0)
         return `${unknown}. If it was, run quorate recover --set-aside merge. Otherwise ${discard}`
-      if (replica?.recovery?.isInSync === true) return `${unknown}. ${save}`
+      if (replica?.standing.isInSync === true) return `${unknown}. ${save}`
     }
     if (tally.waiting > 0 && tally.undecided === 0) {
       const remedy = 'If that lasts, run quorate recover --set-aside merge'

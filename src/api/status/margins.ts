@@ -15,7 +15,6 @@ import { isCount } from '../../core/model/options/copies.ts'
 import { QuorateError } from '../../core/base/errors.ts'
 import type { Duty } from '../../runtime/links/replica-refusals.ts'
 import type { Engine } from '../../runtime/engine.ts'
-import { UNCONFIRMED } from '../../core/recovery/recovery.ts'
 
 /**
  * How many more replicas can fail before some key of a keyspace becomes unavailable. 0 means that the next failure can do so, and -1
@@ -146,7 +145,7 @@ export class MarginGauge {
   /** The position of the local replica as a bit mask, while no peer has confirmed its data. It then serves levels that are not strict. */
   #unconfirmed({ replicas }: PreferenceList): number {
     const { local, localIndex } = this.#config.engine.refusals
-    return local?.replica.recovery?.refusalReason === UNCONFIRMED && replicas.includes(localIndex)
+    return local?.replica.standing.distrust === 'unconfirmed' && replicas.includes(localIndex)
       ? 1 << replicas.indexOf(localIndex)
       : 0
   }

@@ -8,6 +8,7 @@ import type { KeyspaceDefinition } from '../../core/model/options/keyspace-defin
 import type { Replica } from '../../core/replica/replica.ts'
 import type { Duty } from '../../runtime/links/replica-refusals.ts'
 import type { Margins } from './margins.ts'
+import { DISTRUST_TEXT } from '../../core/recovery/standing.ts'
 
 export interface Obstacle {
   /**
@@ -61,19 +62,18 @@ export const NO_VOTES: Obstacle = {
 }
 
 /** The obstacles at the local replica. */
-export function obstaclesAt(replica: Pick<Replica, 'recovery' | 'keyspaces'>): Obstacle[] {
-  const { recovery } = replica
-  if (recovery === undefined) return []
-  const { refusalReason } = recovery
-  if (refusalReason !== undefined)
-    return [{ code: 'catching-up', message: `this replica serves no strict calls: ${refusalReason}` }]
+export function obstaclesAt(replica: Pick<Replica, 'standing' | 'keyspaces'>): Obstacle[] {
+  const { standing } = replica
+  const { distrust } = standing
+  if (distrust !== undefined)
+    return [{ code: 'catching-up', message: `this replica serves no strict calls: ${DISTRUST_TEXT[distrust]}` }]
   const obstacles: Obstacle[] = []
-  if (!recovery.isInSync) {
+  if (!standing.isInSync) {
     const message = 'this replica is recovering writes that it may have lost, and takes no part in reads'
     obstacles.push({ code: 'catching-up', message })
   }
   for (const { definition } of replica.keyspaces()) {
-    if (definition.mode !== 'cp' || recovery.mayVote(definition)) continue
+    if (definition.mode !== 'cp' || standing.mayVote(definition)) continue
     const message = `keyspace ${definition.name}: this replica may have forgotten promises, and does not vote on registers yet`
     obstacles.push({ code: 'recovering-votes', message })
   }

@@ -42,6 +42,7 @@ import type { Capability } from '../protocol/features.ts'
 import type { Address, LookupEffect, Now, Step } from '../protocol/step.ts'
 import type { Refusal } from '../protocol/refusal.ts'
 import { recentChanges, type BusySource, type ReadRecord } from './busy-keys.ts'
+import type { ReplicaStanding } from '../recovery/standing.ts'
 
 /** The dependencies of anti-entropy on the host. */
 export interface AntiEntropySetting {
@@ -86,7 +87,8 @@ export interface AntiEntropyOwner {
   /** Decides whether received records are too old. */
   readonly messageAge: MessageAge
   /** Recovery after data loss. It depends on completed sessions. */
-  readonly recovery: Pick<Recovery, 'sessionEnded' | 'withholdsRecords'>
+  readonly recovery: Pick<Recovery, 'sessionEnded'>
+  readonly standing: Pick<ReplicaStanding, 'mayAnswerSessions'>
   /** The keys that have changed here, for peers that return. */
   readonly changes: ChangeLog
   /** As in `Records`. */
@@ -398,7 +400,7 @@ export class AntiEntropy {
   ): void {
     const { from, peer } = asker
     const isTooOld = question.kind === 'transfer' && this.#owner.messageAge.isTooOld(question.asOf, now)
-    const hasAll = this.#isReady && !this.#owner.recovery.withholdsRecords
+    const hasAll = this.#isReady && this.#owner.standing.mayAnswerSessions
     const isReady =
       hasAll || (question.kind === 'transfer' && question.wanted.length === 0 && question.busy === undefined)
     if (peer < 0 || peer === this.#owner.index || !isReady || isTooOld || this.#isRedundant(question, peer)) {

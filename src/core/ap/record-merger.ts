@@ -18,13 +18,13 @@ import type { ErasedDots } from '../tombstones/erased-dots.ts'
 import { mayBeErased, type ErasedFloor } from '../tombstones/erased-floor.ts'
 import type { HintStore, HintedWrite } from '../hints/hint-store.ts'
 import type { ReplicaRegisters } from '../registers/acceptors.ts'
-import type { Recovery } from '../recovery/recovery.ts'
 import type { Now, Step } from '../protocol/step.ts'
 import { besideChange, besideValue } from './concurrent-versions.ts'
 import { FirstPlaces, withoutValues } from './first-places.ts'
 import { highestOf } from '../model/records/rank.ts'
 import { HANDOFF_IDS } from '../protocol/request-ids.ts'
 import type { CollectionHistory } from '../tombstones/collection-history.ts'
+import { DISTRUST_TEXT } from '../recovery/standing.ts'
 
 export interface Mergeable extends RecordWrite, Partial<Pick<Write, 'owner' | 'repairs' | 'id'>> {
   /**
@@ -52,7 +52,8 @@ export interface RecordMergerConfig {
   readonly registers: ReplicaRegisters
   /** The registered definitions, by fingerprint. */
   readonly definitions: ReadonlyMap<number, KeyspaceDefinition>
-  readonly recovery: () => Recovery | undefined
+  /** A record has shown that the data of this replica is an older copy. */
+  readonly foundLostWrite: (key: string, step: Step) => void
   readonly change: (change: RecordChange, before: StoredRecord | Stamp | undefined, step: Step) => void
 }
 
@@ -111,8 +112,8 @@ export class RecordMerger {
       return { code: 'clock-ahead', detail: OVERTAKEN }
     }
     if (isDotted(before) && isDotted(record) && this.#isBefore(keyspace, before, record)) {
-      this.#config.recovery()?.foundLostWrite(key, step)
-      return { code: 'catching-up', detail: this.#config.recovery()?.refusalReason ?? '' }
+      this.#config.foundLostWrite(key, step)
+      return { code: 'catching-up', detail: DISTRUST_TEXT['older-copy'] }
     }
     const next = this.#after(record, before)
     this.#written = record

@@ -54,8 +54,6 @@ export interface ElectionVoterConfig {
   readonly run: number
   /** Reads one of the replica's own records. */
   readonly read: (key: string) => StoredRecord | undefined
-  /** Whether it asks other members for lost votes. A replica without others cannot. */
-  readonly asksOthers: boolean
   /** Whether the storage is full. */
   readonly isFull: () => boolean
 }
@@ -108,12 +106,12 @@ export class ElectionVoter {
   readonly #floors = new Map<string, Ballot>()
 
   constructor(config: ElectionVoterConfig) {
-    const { membership, options, asksOthers, index } = config
+    const { membership, options, index } = config
     this.#config = config
     this.#voters = new Voters(membership)
     const waitMs = voterMs(options.leaseMsMax, options.clockDriftMax)
     const isAlone = String(membership.layout.now.holders) === String(index)
-    this.#recovery = asksOthers && !isAlone ? new VoteRecovery({ index, waitMs }) : undefined
+    this.#recovery = isAlone ? undefined : new VoteRecovery({ index, waitMs })
     this.#isAlone = isAlone
   }
 

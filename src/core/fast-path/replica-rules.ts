@@ -15,7 +15,6 @@ import type { Records } from '../model/records/storage-view.ts'
 import type { ErasedFloor } from '../tombstones/erased-floor.ts'
 import type { MessageAge } from '../tombstones/message-age.ts'
 import type { AcceptorRecovery } from '../recovery/acceptor-recovery.ts'
-import type { Recovery } from '../recovery/recovery.ts'
 import type { Keyspaces } from '../registry/registered-keyspaces.ts'
 import { ordererOf } from '../ap/coordinating-replica.ts'
 import type { Placements } from '../model/membership/placement.ts'
@@ -25,14 +24,15 @@ import type { OrdererHandover } from '../offers/orderer-handover.ts'
 import type { CollectionHistory } from '../tombstones/collection-history.ts'
 import { rankOfAbsent } from '../model/records/rank.ts'
 import type { DotAssigner } from '../ap/dot-assigner.ts'
+import type { ReplicaStanding } from '../recovery/standing.ts'
 
 export interface PlainRulesParts {
   readonly replica: {
-    readonly antiEntropy: AntiEntropy | undefined
-    readonly recovery: Recovery | undefined
+    readonly antiEntropy: AntiEntropy
+    readonly standing: ReplicaStanding
     readonly messageAge: MessageAge
     /** @internal */
-    readonly offers: { readonly ordering: OrdererHandover } | undefined
+    readonly offers: { readonly ordering: OrdererHandover }
   }
   readonly records: Records
   readonly options: Pick<ResolvedCore, 'driftMsMax'>
@@ -41,7 +41,6 @@ export interface PlainRulesParts {
   readonly acceptorRecovery: AcceptorRecovery
   readonly voter: ElectionVoter
   readonly dotAssigner: DotAssigner
-  readonly isServing: (definition: KeyspaceDefinition) => boolean
   readonly index: number
   readonly dots: Pick<ErasedDots, 'away'>
   readonly placements: Placements
@@ -90,7 +89,7 @@ export class FastPathRules {
     const { keyspaces, dots, placements, index } = this.#parts
     if (dots.away.size > 0 && dots.away.get(keyspace)?.has(partition) === true) return false
     if (replaces === 'ordered' && this.#parts.dotAssigner.turns.hasTurns(keyspace)) return false
-    if (replaces === 'ordered' && this.#parts.replica.offers?.ordering.isOrdering === false) return false
+    if (replaces === 'ordered' && !this.#parts.replica.offers.ordering.isOrdering) return false
     const definition = replaces === 'ordered' ? keyspaces.definitionOf(keyspace) : undefined
     return definition === undefined || ordererOf(placements.of(definition).listAt(partition)) === index
   }
@@ -102,10 +101,11 @@ export class FastPathRules {
 
   /** The kind of this keyspace's records, if the fast path may answer reads with the stored record or its digest. */
   reads(keyspace: number, now: Now): 'lww' | 'siblings' | undefined {
-    const { keyspaces, isServing, replica } = this.#parts
+    const { keyspaces, replica } = this.#parts
     const definition = keyspaces.definitionOf(keyspace)
-    if (definition === undefined || definition.conflicts === 'registers' || !isServing(definition)) return undefined
-    replica.antiEntropy?.clientServed(now.monoMs)
+    if (definition === undefined || definition.conflicts === 'registers') return undefined
+    if (!replica.standing.mayRead(definition, false)) return undefined
+    replica.antiEntropy.clientServed(now.monoMs)
     return definition.conflicts
   }
 
@@ -134,17 +134,16 @@ export class FastPathRules {
 
   /** The definition of a CP keyspace, if the replica is an acceptor for all its keys. */
   #votesIn(keyspace: number, now: Now): KeyspaceDefinition | undefined {
-    const { recovery, antiEntropy } = this.#parts.replica
+    const { standing, antiEntropy } = this.#parts.replica
     const definition = this.#parts.keyspaces.definitionOf(keyspace)
-    if (definition?.mode !== 'cp' || recovery?.refusalReason !== undefined) return undefined
-    if (recovery !== undefined && !recovery.mayVote(definition)) return undefined
-    antiEntropy?.clientServed(now.monoMs)
+    if (definition?.mode !== 'cp' || !standing.mayVote(definition)) return undefined
+    antiEntropy.clientServed(now.monoMs)
     return definition
   }
 
   #stores(asOf: number | undefined, now: Now): boolean {
     const { replica, records } = this.#parts
     const isTooOld = asOf !== undefined && replica.messageAge.isTooOld(asOf, now)
-    return !isTooOld && records.full !== true && replica.antiEntropy?.maintenance.allowsFastPath !== false
+    return !isTooOld && records.full !== true && replica.antiEntropy.maintenance.allowsFastPath
   }
 }

@@ -29,9 +29,11 @@ import {
   TRIAL_BEATS,
   UNLISTED_BEATS,
 } from './timing.ts'
+import { ownMember } from './own-member.ts'
 import { LastSync } from './last-sync.ts'
 import { debtsIn, withDebt } from '../model/membership/owed-writes.ts'
 import { missedIn, owedBy } from '../recovery/moving-keys.ts'
+import type { ReplicaStanding } from '../recovery/standing.ts'
 
 /** The state of this process that the other members have to know. */
 export interface Presence {
@@ -64,7 +66,8 @@ interface StewardConfig extends Pick<MoveConfig, 'index' | 'definitions' | 'anti
   readonly membership: { readonly layout: ClusterLayout }
   readonly boot: { readonly incarnation: number }
   readonly options: { readonly heartbeatMs: number }
-  readonly recovery: Pick<MoveConfig['recovery'], 'isWhole' | 'lastIncarnationOf'>
+  readonly recovery: Pick<MoveConfig['recovery'], 'lastIncarnationOf'>
+  readonly standing: Pick<ReplicaStanding, 'state'>
   readonly voter: { readonly voted: number }
   readonly usable: (member: number, nowMs: number) => boolean
   readonly roundTripsMs?: (nowMs: number) => readonly number[]
@@ -183,11 +186,11 @@ export class FleetSteward implements Steward {
   #sync(nowMs: number): void {
     const { isStopping, lingers = false } = this.#inputs.presence()
     if (!isStopping) return
-    const { index, usable, recovery } = this.#config
+    const { index, usable, standing } = this.#config
     const { holders } = this.#layout.now
     const hasPeers = holders.length > 1 && holders.includes(index) && holders.every((holder) => usable(holder, nowMs))
     this.#lastSync ??= new LastSync(this.#config, nowMs)
-    this.#lastSync.tick({ nowMs, lingers, isPossible: hasPeers && recovery.isWhole })
+    this.#lastSync.tick({ nowMs, lingers, isPossible: hasPeers && standing.state === 'voting' })
   }
 
   /** A member owes from the layout on that takes its keys, or that records the data of a successor in its slot. */
@@ -225,37 +228,20 @@ export class FleetSteward implements Steward {
   }
 
   #own(before: Member): Member {
-    const { intent, isUnfit: _, lingers: hasLingered, isLeaving, isMissed, sync: synced, ...member } = before
-    const { index, recovery, options } = this.#config
+    const { index, standing, options } = this.#config
     const layout = this.#layout
     const { zone, isStopping, lingers = false } = this.#inputs.presence()
-    // The zone of a holder decides where keys are, so it has to give them away first.
-    const mayMove = !hasRole(layout, index) || (layout.next === undefined && layout.now.holders.length === 1)
-    const isMisplaced = zone !== '' && zone !== member.zone
-    const wasFull = this.#now.monoMs - this.#fullAtMs < FULL_BEATS * options.heartbeatMs
-    const isBack = intent !== undefined && !isStopping && recovery.isWhole
-    const stays = isBack && layout.now.holders.includes(index) && member.isGivenUp !== true
-    // The mark is set together with the intent, so that it takes no layout of its own.
-    const isSurge = layout.now.holders.length > Math.max(USUAL_COPIES, this.#usualHolders)
-    const waits = lingers && (intent === undefined ? !isSurge : hasLingered === true)
-    // The end of the sync is of no use to a handover, and would hold it up.
-    const sync = isStopping
-      ? isLeaving === true
-        ? synced
-        : this.#lastSync?.state
-      : recovery.isWhole
-        ? undefined
-        : synced
-    return {
-      ...member,
-      ...(waits && { lingers: true }),
-      ...(sync !== undefined && { sync }),
-      ...(isMissed === true && ((isLeaving === true && !stays) || layout.jointSince !== undefined) && { isMissed }),
-      ...(isMisplaced && mayMove && { zone }),
-      ...((wasFull || (isMisplaced && !mayMove)) && { isUnfit: true }),
-      ...(isLeaving === true && !stays && { isLeaving }),
-      ...(!isBack && (isStopping || intent !== undefined) && { intent: intent ?? 'stops' }),
-    }
+    return ownMember(before, {
+      layout,
+      index,
+      zone,
+      isStopping,
+      lingers,
+      isWhole: standing.state === 'voting',
+      wasFull: this.#now.monoMs - this.#fullAtMs < FULL_BEATS * options.heartbeatMs,
+      isSurge: layout.now.holders.length > Math.max(USUAL_COPIES, this.#usualHolders),
+      sync: this.#lastSync?.state,
+    })
   }
 
   /** The settings of the process that has started last count. */
@@ -297,8 +283,8 @@ export class FleetSteward implements Steward {
     if (fleet !== undefined && !this.#hasStarted && isComplete)
       return { ...layout, fleet: { ...fleet, startedIn: number } }
     // Other members may not know all keyspaces.
-    const { index, recovery } = this.#config
-    const pinned = now.voters.includes(index) && recovery.isWhole ? withPinnedSize(layout, facts) : layout
+    const { index, standing } = this.#config
+    const pinned = now.voters.includes(index) && standing.state === 'voting' ? withPinnedSize(layout, facts) : layout
     if (pinned !== layout) return pinned
     const attendance = layout.members.map((_, member) => this.#attendanceOf(member))
     const refusing = setOf(presentIn(layout).filter((member) => this.#inputs.isRefusing(member, this.#now.monoMs)))

@@ -8,6 +8,7 @@ import { redact } from '../base/redact.ts'
 import { hasRole, isSpare, presentIn } from '../model/membership/layout.ts'
 import { isIn } from '../model/membership/member-set.ts'
 import { Departure, type Departed, type DeparturePlan } from './departure.ts'
+import { folderOf, givenUp, settled, type Slot } from './folder-state.ts'
 import { hasCopyOnTrial, hasMajority, notServing, whyNotReady, type ReplicaView } from './replica-view.ts'
 import type { Rival } from './rivals.ts'
 import {
@@ -21,7 +22,7 @@ import {
   type FoundCluster,
   type Sighting,
 } from './sighting.ts'
-import { slotInCluster, slotInPlan, slotOfData, type SlotChoice, type ChoiceFacts, type Slot } from './slot-choice.ts'
+import { slotInCluster, slotInPlan, slotOfData, type SlotChoice, type ChoiceFacts } from './slot-choice.ts'
 import { LAST_FOUNDER_BEATS, LISTING_BEATS, NEW_SPARE_BEATS, OPEN_BEATS, ORPHAN_BEATS, STABLE_BEATS } from './timing.ts'
 
 /** How a process with discovery takes part. */
@@ -158,7 +159,7 @@ export class Participation {
   /** A `start` has failed. */
   setBack({ why, isOut }: Setback, nowMs: number): void {
     if (this.#state.kind === 'leaving') return
-    if (isOut && this.#held !== undefined) this.#held = { ...this.#held, isOut }
+    if (isOut && this.#held !== undefined) this.#held = givenUp(this.#held)
     this.#lastSetback = this.obstacle = why
     // An operator who has removed it sees that happen, and a process that keeps failing holds up no move.
     this.#pausedUntilMs = nowMs + (this.#opened === undefined ? 0.05 : STABLE_BEATS) * this.#policy.heartbeatMs
@@ -203,7 +204,8 @@ export class Participation {
 
   /** Whether the process has the data of a member, and has waited in vain for discovery to give it an address. */
   #lacksAddress({ site }: Sighting, searchedMs: number): boolean {
-    const isMember = this.#held?.isSettled === true && this.#held.isOut !== true
+    const { atStart, writes } = folderOf(this.#held)
+    const isMember = atStart === 'return' && writes !== 'none'
     return (
       isMember && typeof site !== 'string' && !site.areAllTaken && searchedMs >= STABLE_BEATS * this.#policy.heartbeatMs
     )
@@ -229,8 +231,8 @@ export class Participation {
     if (bootstrap !== undefined) return slotInPlan(bootstrap.plan, bootstrap.position)
     const clusters = this.#clustersIn(sighting)
     // A cluster without a fleet state has never had a majority, and its founders may abandon it.
-    const settled = clusters.find((cluster) => cluster.layout.fleet !== undefined && !this.#isForeign(cluster))
-    this.#seen = settled?.bootstrapNumber ?? this.#seen
+    const started = clusters.find((cluster) => cluster.layout.fleet !== undefined && !this.#isForeign(cluster))
+    this.#seen = started?.bootstrapNumber ?? this.#seen
     const orphaned = this.#orphaned(sighting, clusters, facts)
     if (orphaned !== undefined) return orphaned
     if (this.#held === undefined) return this.#searchWithoutData(clusters, facts)
@@ -333,7 +335,7 @@ export class Participation {
     const { layout, index } = replica
     const held = this.#held as Slot
     const beats = (nowMs - state.sinceMs) / heartbeatMs
-    if (!held.isSettled) return this.#settle(held, replica, { beats, nowMs })
+    if (folderOf(held).writes === 'none') return this.#settle(held, replica, { beats, nowMs })
     state.isNewcomer ??= state.how === 'join' || state.how === 'replace' || !layout.now.holders.includes(index)
     const isCopying = layout.next?.holders.includes(index) === true && !replica.hasCopied
     if (isCopying && hasMajority(replica)) state.copiedMs += Math.min(heartbeatMs, nowMs - this.#copyingAtMs)
@@ -362,9 +364,9 @@ export class Participation {
   #settle(held: Slot, replica: ReplicaView, { beats, nowMs }: Readonly<Record<'beats' | 'nowMs', number>>): Action {
     const { layout, index } = replica
     const [all, missing] = [layout.now.holders.length, notServing(replica).length]
-    const isFounder = held.processName === held.id && layout.members[index]?.since === undefined
+    const isFounder = folderOf(held).state === 'arriving' && layout.members[index]?.since === undefined
     if (!isFounder || missing === 0 || (2 * missing < all && beats >= LAST_FOUNDER_BEATS)) {
-      this.#held = { ...held, isSettled: true }
+      this.#held = settled(held)
       return { kind: 'settle', slot: this.#held }
     }
     if (beats < OPEN_BEATS) return { kind: 'wait', why: 'the cluster is starting' }

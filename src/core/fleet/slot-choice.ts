@@ -8,35 +8,9 @@ import { indexOf } from '../model/membership/membership.ts'
 import { freeIds, placesOf } from '../model/membership/places.ts'
 import { majorityOf } from '../model/quorum/quorum.ts'
 import type { BootstrapPlan } from './bootstrap.ts'
-import { reasonsOf, type FoundCluster, type Sighting, type Urls } from './sighting.ts'
+import { claimed, folderOf, returned, type Slot } from './folder-state.ts'
+import { reasonsOf, type FoundCluster, type Sighting } from './sighting.ts'
 import { STABLE_BEATS } from './timing.ts'
-
-/** The replica that a process is, as it is stored beside the data. */
-export interface Slot {
-  readonly id: string
-  /** The bootstrap number of its cluster. */
-  readonly bootstrapNumber: number
-  /** The number of initial members. */
-  readonly size: number
-  /** The name of the process. */
-  readonly processName: string
-  /** The last known addresses of the other replicas. */
-  readonly peers: Urls
-  /** Whether calls may have relied on the data. */
-  readonly isSettled: boolean
-  /** Whether the data has so far only been used without discovery. */
-  readonly isLocal?: boolean
-  /** The number of the layout in which it was chosen. Omitted by the previous release. */
-  readonly chosenIn?: number
-  /** Whether the members have taken its keys. It then creates no cluster, which would lack them. */
-  readonly isOut?: boolean
-  /** True if the members have given receipts for all its records. */
-  readonly isHandedOver?: boolean
-  /** True if the replica's directory was missing at a start, although calls may have relied on it. */
-  readonly hasLostData?: boolean
-  /** True if the replica has restarted as the only holder, so that no peer could tell whether its data was an older copy. */
-  readonly hasServedAlone?: boolean
-}
 
 /** The id that a process announces while it has no data, and waits for a cluster that it has seen. */
 export const NO_SLOT = 'waiting'
@@ -81,7 +55,7 @@ export function slotInPlan({ number, fellows }: BootstrapPlan, position: number)
   const peers = Object.fromEntries(
     fellows.flatMap(({ url }, at) => (at === position ? [] : [[ids[at] as string, url]])),
   )
-  const slot = { id, bootstrapNumber: number, size: ids.length, processName: id, peers, isSettled: false, chosenIn: 0 }
+  const slot = claimed({ id, bootstrapNumber: number, size: ids.length, processName: id, peers, chosenIn: 0 })
   return { kind: 'start', how: 'create', slot, layout }
 }
 
@@ -112,8 +86,8 @@ function joining({ layout, bootstrapNumber, answering, reported }: FoundCluster,
     return { kind: 'wait', why: `the cluster has ${MEMBERS_MAX} members, which is the most`, needsVacancy: true }
   // A removed process may still claim this id.
   const { [id]: _former, ...peers } = { ...reported, ...answering }
-  const slot = { id, bootstrapNumber, size: layout.founders.length, processName: id, peers, isSettled: false }
-  return { kind: 'start', how: 'join', slot: { ...slot, chosenIn: layout.number }, layout }
+  const slot = { id, bootstrapNumber, size: layout.founders.length, processName: id, peers, chosenIn: layout.number }
+  return { kind: 'start', how: 'join', slot: claimed(slot), layout }
 }
 
 function replacing(
@@ -137,8 +111,8 @@ function replacing(
   // An unknown address is filled in with that of any replica. This is harmless, and members report the right one later.
   const [anywhere = ''] = Object.values(answering)
   const { [id]: _own, ...peers } = { ...Object.fromEntries(others.map((other) => [other, anywhere])), ...known }
-  const slot = { id, bootstrapNumber, size: layout.founders.length, processName: name, peers, isSettled: false }
-  return { kind: 'start', how: 'replace', slot: { ...slot, chosenIn: layout.number }, layout }
+  const slot = { id, bootstrapNumber, size: layout.founders.length, processName: name, peers, chosenIn: layout.number }
+  return { kind: 'start', how: 'replace', slot: claimed(slot), layout }
 }
 
 /**
@@ -180,9 +154,9 @@ export function slotOfData(held: Slot, clusters: readonly FoundCluster[], facts:
     const warning = `the cluster of the data in ${folder} has given way to another one of its name`
     return { kind: 'discard', isOwn: false, warning }
   }
-  // The folder of a laptop can have got further writes since a copy of it started the cluster.
-  const isOwn = held.isLocal !== true
-  if (held.isOut === true) {
+  const { atStart, writes } = folderOf(held)
+  const isOwn = writes !== 'own'
+  if (atStart === 'rejoin') {
     if (other !== undefined) return { kind: 'discard', isOwn: other === own && isOwn }
     const remedy = `Start them. If their data is lost, save what ${folder} still has with quorate recover FILE --data, and delete it`
     return {
@@ -206,10 +180,11 @@ export function slotOfData(held: Slot, clusters: readonly FoundCluster[], facts:
 
 function besideTwin(held: Slot, { layout }: FoundCluster, folder: string): SlotChoice {
   const member = layout.members[indexOf(layout, held.id)]
+  const isLocal = folderOf(held).state === 'local'
   // A later process has taken the id of this one, which was removed.
-  if (member === undefined || member.since !== undefined) return { kind: 'discard', isOwn: held.isLocal !== true }
+  if (member === undefined || member.since !== undefined) return { kind: 'discard', isOwn: !isLocal }
   const copy = `another process runs as replica ${held.id}, on a copy of ${folder}`
-  if (held.isLocal === true) return { kind: 'discard', isOwn: false, warning: copy }
+  if (isLocal) return { kind: 'discard', isOwn: false, warning: copy }
   const why = `${copy}, which may lack writes. Back up what the processes that began with that copy have taken, stop them, and delete their data`
   return { kind: 'fail', code: 'QUORATE_INVALID_OPTION', why }
 }
@@ -236,16 +211,7 @@ function returning(held: Slot, own: FoundCluster | undefined, facts: ChoiceFacts
   if (isUnseen && restarting.length === 0 && awaited.length > 0 && searchedMs < silentMs)
     return { kind: 'wait', why: `no answer from ${awaited.map(({ url }) => url).join(', ')}` }
   const { [held.id]: _own, ...peers } = { ...held.peers, ...found }
-  const { isLocal: _, ...slot } = held
-  return { kind: 'start', how: 'return', slot: { ...slot, peers }, layout }
-}
-
-/**
- * Whether this is the founders' layout, although the fleet may have changed since. A process assumes that layout while no member
- * answers. A founder without its data could be a majority there, and so could a later process with a founder's id.
- */
-export function predatesSlot(layout: ClusterLayout, { chosenIn = 0, hasLostData = false }: Slot): boolean {
-  return layout.number === 0 && (chosenIn > 0 || hasLostData)
+  return { kind: 'start', how: 'return', slot: returned(held, peers), layout }
 }
 
 /** The last address of a replica, and those of the other members. */

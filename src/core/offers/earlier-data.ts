@@ -20,6 +20,7 @@ import type { OfferCallback, OfferSender } from './offer-sender.ts'
 import { isCovered, isInConflict, type Fate } from './verdicts.ts'
 import { withEmptyValues } from '../model/records/empty-values.ts'
 import { debtOf, keyspacesOf } from '../model/membership/owed-writes.ts'
+import type { ReplicaStanding } from '../recovery/standing.ts'
 
 /** What a process with discovery has noted of a replica that it once ran in this cluster. */
 export interface FormerReplica {
@@ -85,7 +86,8 @@ export interface EarlierDataConfig {
   readonly keyspaces: Pick<Keyspaces, 'definitions' | 'dropsOf' | 'registered' | 'open'>
   readonly placements: Placements
   readonly records: Records
-  readonly recovery: Pick<Recovery, 'isInSync' | 'hadIncarnation' | 'hadEarlierData'>
+  readonly recovery: Pick<Recovery, 'hadIncarnation'>
+  readonly standing: Pick<ReplicaStanding, 'isInSync' | 'isSuccessor'>
   readonly sender: Pick<OfferSender, 'offer'>
 }
 
@@ -109,9 +111,9 @@ export class EarlierData {
 
   /** Peers remember only the last incarnation of a replica, so after a loss, data under its id can be its own although they do not know it. */
   mayBeOlderCopy({ former, replicaId, incarnation, fleetCreatedAt }: Provenance): boolean {
-    const { recovery, membership, index } = this.#config
+    const { recovery, standing, membership, index } = this.#config
     const isNamesake = replicaId === nameIn(membership, index) && fleetCreatedAt === membership.layout.fleet?.createdAt
-    return recovery.hadIncarnation(incarnation) || (recovery.hadEarlierData && former === undefined && isNamesake)
+    return recovery.hadIncarnation(incarnation) || (standing.isSuccessor && former === undefined && isNamesake)
   }
 
   /** Whether data with all its receipts is erased without an operator's order. After an incident, the operator may want to see it. */
@@ -179,9 +181,9 @@ export class EarlierData {
 
   /** Whether this replica has got the record from the cluster. It then has a copy on the same disk, and nothing is sent. */
   #has({ keyspace, key, record: offered }: RecordWrite, origin: { readonly mayHaveForked: boolean }): boolean {
-    const { index, keyspaces, placements, records, recovery } = this.#config
+    const { index, keyspaces, placements, records, standing } = this.#config
     const definition = keyspaces.definitions.get(keyspace)
-    if (definition === undefined || !recovery.isInSync) return false
+    if (definition === undefined || !standing.isInSync) return false
     try {
       const isHeld = isIn(placements.of(definition).holdersOf(partitionOf(key)), index)
       const copies = { offered, held: isHeld ? records.read(keyspace, key) : undefined }

@@ -23,6 +23,7 @@ import type { Records } from '../model/records/storage-view.ts'
 import { OFFERED_MAX } from '../protocol/offer-message.ts'
 import type { Address, Now, Step } from '../protocol/step.ts'
 import type { OfferResult, OfferSender } from './offer-sender.ts'
+import type { ReplicaStanding } from '../recovery/standing.ts'
 
 export interface HintOffersConfig {
   readonly membership: Membership
@@ -32,7 +33,7 @@ export interface HintOffersConfig {
   readonly placements: Placements
   readonly records: Records
   readonly hints: HintStore
-  readonly recovery: { readonly refusalReason: string | undefined }
+  readonly standing: Pick<ReplicaStanding, 'isTrusted'>
   readonly sender: Pick<OfferSender, 'offer' | 'hasRoom'>
   readonly usable: (replica: number, nowMs: number) => boolean
 }
@@ -83,9 +84,9 @@ export class HintOffers {
   }
 
   tick({ monoMs }: Now, step: Step): void {
-    const { membership, hints, recovery, sender, usable } = this.#config
+    const { membership, hints, standing, sender, usable } = this.#config
     // Data that no peer has confirmed may be an older copy, with keys that were deleted since.
-    if (recovery.refusalReason !== undefined) return
+    if (!standing.isTrusted) return
     const { owners } = hints
     for (const owner of membership.members.keys()) {
       if (!isIn(owners, owner) && !this.#passes.has(owner)) continue

@@ -24,6 +24,7 @@ import type { Remove } from '../tombstones/record-remover.ts'
 import type { OfferResult, OfferSender } from './offer-sender.ts'
 import { Tally, URGENT_PAUSE_BEATS } from './tally.ts'
 import { debtOf } from '../model/membership/owed-writes.ts'
+import type { ReplicaStanding } from '../recovery/standing.ts'
 
 type Name = Pick<RecordWrite, 'keyspace' | 'key'>
 
@@ -39,7 +40,7 @@ export interface LeftoversConfig {
   readonly placements: Placements
   readonly records: Records
   readonly hints: { has(name: Name): boolean }
-  readonly recovery: { readonly refusalReason: string | undefined }
+  readonly standing: Pick<ReplicaStanding, 'isTrusted'>
   readonly sender: Pick<OfferSender, 'offer' | 'hasRoom'>
   readonly usable: (replica: number, nowMs: number) => boolean
   readonly remove: Remove
@@ -142,9 +143,9 @@ export class Leftovers {
   }
 
   tick(now: Now, step: Step): void {
-    const { index, membership, recovery } = this.#config
+    const { index, membership, standing } = this.#config
     // Data that no peer has confirmed may be an older copy, with keys that were deleted since.
-    if (recovery.refusalReason !== undefined || !isPresent(membership, index)) return
+    if (!standing.isTrusted || !isPresent(membership, index)) return
     const pass = (this.#pass ??= this.#begin(now.monoMs, step))
     if (pass === undefined || (pass.open > 0 && (pass.isRead || !this.#config.sender.hasRoom))) return
     if (now.monoMs >= pass.nextAtMs) this.#continue(pass, now, step)

@@ -8,12 +8,12 @@ import type { Records } from '../model/records/storage-view.ts'
 import type { Offer, Offered, OfferEntry, Verdict } from '../protocol/offer-message.ts'
 import { refusalText } from '../protocol/refusal.ts'
 import type { Now, Step } from '../protocol/step.ts'
-import type { Recovery } from '../recovery/recovery.ts'
 import type { CollectionHistory } from '../tombstones/collection-history.ts'
 import type { MessageAge } from '../tombstones/message-age.ts'
 import { isCovered, isInConflict, mayResurrect, offerDigest } from './verdicts.ts'
 import { belowLaterWrites } from '../model/records/returning.ts'
 import { isDead } from '../model/records/tombstone.ts'
+import { DISTRUST_TEXT, type ReplicaStanding } from '../recovery/standing.ts'
 
 export interface OfferReceiverConfig {
   readonly index: number
@@ -23,7 +23,7 @@ export interface OfferReceiverConfig {
   readonly records: Records
   readonly merger: Pick<RecordMerger, 'mergeOffered'>
   readonly history: Pick<CollectionHistory, 'collectedSince'>
-  readonly recovery: Pick<Recovery, 'refusalReason' | 'hasHeardHistory' | 'mayVote'>
+  readonly standing: Pick<ReplicaStanding, 'distrust' | 'mayTakeOffers' | 'mayVote'>
   readonly messageAge: Pick<MessageAge, 'isTooOld'>
 }
 
@@ -58,9 +58,9 @@ export class OfferReceiver {
   }
 
   #whyNot({ keyspace, asOf, entries }: Offer, sender: number, now: Now): string | undefined {
-    const { index, recovery, definitions, messageAge } = this.#config
-    if (recovery.refusalReason !== undefined) return recovery.refusalReason
-    if (!recovery.hasHeardHistory) return 'it has just started'
+    const { index, standing, definitions, messageAge } = this.#config
+    if (!standing.mayTakeOffers)
+      return standing.distrust === undefined ? 'it has just started' : DISTRUST_TEXT[standing.distrust]
     if (!definitions.has(keyspace)) return 'it does not know the keyspace'
     // A second merge of one key in the same step would not see the first.
     if (new Set(entries.map(({ key }) => key)).size < entries.length) return 'a key was offered twice'
@@ -73,7 +73,7 @@ export class OfferReceiver {
     now: Now,
     step: Step,
   ): Judged {
-    const { index, definitions, placements, records, recovery, history, merger } = this.#config
+    const { index, definitions, placements, records, standing, history, merger } = this.#config
     const definition = definitions.get(keyspace) as KeyspaceDefinition
     // Two former replicas must not erase a record on each other's word.
     if (!isIn(placements.of(definition).holdersOf(partitionOf(key)), index)) return { why: 'the key has moved' }
@@ -84,7 +84,7 @@ export class OfferReceiver {
     if (source === 'probe') return 'undecided'
     if (offered.kind === 'register') {
       // Only Paxos changes the state of an acceptor that votes.
-      if (recovery.mayVote(definition)) return 'undecided'
+      if (standing.mayVote(definition)) return 'undecided'
       if (source !== 'operator') return { why: `it does not vote in keyspace ${definition.name}` }
     } else if (source === 'set-aside') {
       const collectedUpTo = history.collectedSince(keyspace, seen)

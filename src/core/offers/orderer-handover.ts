@@ -20,6 +20,7 @@ import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts
 import { KeyOffers, keysSince, type KeyName, type KeyOffersConfig } from './key-offers.ts'
 import type { Claim, Yielded } from '../protocol/offer-message.ts'
 import type { Address, Now, Step } from '../protocol/step.ts'
+import type { ReplicaStanding } from '../recovery/standing.ts'
 
 export interface OrdererHandoverConfig extends KeyOffersConfig {
   readonly index: number
@@ -27,7 +28,7 @@ export interface OrdererHandoverConfig extends KeyOffersConfig {
   readonly membership: Membership
   readonly options: { readonly heartbeatMs: number }
   readonly definitions: ReadonlyMap<number, KeyspaceDefinition>
-  readonly recovery: { readonly isInSync: boolean }
+  readonly standing: Pick<ReplicaStanding, 'isInSync'>
   readonly usable: (peer: number, nowMs: number) => boolean
   /** Whether a link to the peer is being established. */
   readonly expected: (peer: number, nowMs: number) => boolean
@@ -140,8 +141,8 @@ export class OrdererHandover {
 
   /** No replica can have stood in while there was no keyspace with updates, as at the first start of a cluster. */
   #begin(nowMs: number): void {
-    const { recovery, definitions } = this.#config
-    if (this.#state.kind !== 'recovering' || !recovery.isInSync) return
+    const { standing, definitions } = this.#config
+    if (this.#state.kind !== 'recovering' || !standing.isInSync) return
     const hasUpdates = [...definitions.values()].some(
       ({ conflicts, type }) => conflicts === 'siblings' && type === undefined,
     )

@@ -17,6 +17,7 @@ import { movingKeysOf, type MovingKeys } from '../recovery/moving-keys.ts'
 import type { Recovery } from '../recovery/recovery.ts'
 import { SessionRounds, type CopySessions } from './session-round.ts'
 import { refusalText } from '../protocol/refusal.ts'
+import type { ReplicaStanding } from '../recovery/standing.ts'
 
 export interface MoveConfig {
   readonly index: number
@@ -24,6 +25,7 @@ export interface MoveConfig {
   readonly options: Pick<ResolvedCore, 'heartbeatMs' | 'leaseMsMax' | 'clockDriftMax'>
   readonly antiEntropy: CopySessions
   readonly recovery: Recovery
+  readonly standing: ReplicaStanding
   readonly voter: ElectionVoter
   /** Registered definitions by fingerprint. */
   readonly definitions: ReadonlyMap<number, KeyspaceDefinition>
@@ -56,8 +58,8 @@ export class MoveStep {
 
   /** Whether the move needs values that only an earlier incarnation of this replica may have accepted. */
   get lacksAcceptedValues(): boolean {
-    const { index, recovery } = this.#config
-    return this.#movingKeys.acceptedAloneBy(index).some((definition) => !recovery.mayVote(definition))
+    const { index, standing } = this.#config
+    return this.#movingKeys.acceptedAloneBy(index).some((definition) => !standing.mayVote(definition))
   }
 
   /** The reason why the replica cannot store the keys that it will hold; `undefined` if it can. */
@@ -90,8 +92,8 @@ export class MoveStep {
 
   /** @param reached the members that this replica has reached lately */
   tick(reached: MemberSet, now: Now, step: Step): void {
-    const { index, recovery } = this.#config
-    if (this.isDone || recovery.refusalReason !== undefined) return
+    const { index, recovery, standing } = this.#config
+    if (this.isDone || !standing.isTrusted) return
     if (this.#layout.jointSince === undefined) {
       this.#hasVotes = true
       // A new member may not know the keyspaces yet.

@@ -1,6 +1,6 @@
 /**
- * Recovery after data loss: finds out whether this replica has lost writes, and keeps it out of reads and votes until
- * they are back. README.md has a diagram of the states.
+ * Recovery after data loss: finds out whether this replica has lost writes, and brings them back. What it finds is in findings.ts,
+ * and standing.ts says what the replica may do meanwhile.
  *
  * Each replica announces its incarnation and boot counter to the others, which store the highest counter and answer
  * with the one they had:
@@ -24,7 +24,6 @@ import { RecoveryQuorums } from './recovery-quorum.ts'
 import { type KeyspaceDefinition, definitionFingerprint, VOTE_MS } from '../model/options/keyspace-definition.ts'
 import {
   type BootRecord,
-  NEW_SELF,
   NO_BOOT,
   type SelfRecord,
   readFrozenRuns,
@@ -33,14 +32,12 @@ import {
   withPastIncarnation,
   writeSelf,
 } from './boot-counter.ts'
-import type { AcceptorReport, Announced, Announce, Boot } from '../protocol/message.ts'
-import type { Standing } from '../protocol/notice.ts'
+import type { AcceptorReport, Announced, Announce } from '../protocol/message.ts'
 import { PeerProgress, COMPLETE, membersWhere } from './peer-progress.ts'
-import { givenUpIn, isPresent, presentIn, rolesInUse } from '../model/membership/layout.ts'
-import { countIn, NO_MEMBERS, only, setOf, type MemberSet } from '../model/membership/member-set.ts'
-import { type LayoutChange, type Membership, nameIn } from '../model/membership/membership.ts'
+import { givenUpIn, isPresent, presentIn } from '../model/membership/layout.ts'
+import { NO_MEMBERS, setOf, type MemberSet } from '../model/membership/member-set.ts'
+import { type LayoutChange, nameIn } from '../model/membership/membership.ts'
 import { votersOf } from '../model/membership/voters.ts'
-import { majorityOf } from '../model/quorum/quorum.ts'
 import type { RecordWrite } from '../model/records/record.ts'
 import { turnsFor } from '../peers/failure-detector.ts'
 import { RangeCatchUp } from './range-catch-up.ts'
@@ -49,8 +46,9 @@ import { MemberHistory } from './member-history.ts'
 import { missedIn, movingKeysOf, needsVotes, type MovingKeys } from './moving-keys.ts'
 import type { Address, Now, Step } from '../protocol/step.ts'
 import { type AcceptorRecovery, AcceptorQuorum } from './acceptor-recovery.ts'
-import type { ResolvedCore } from '../model/options/options.ts'
-import type { Keyspaces } from '../registry/registered-keyspaces.ts'
+import { Findings, type FindingsConfig } from './findings.ts'
+import { ReplicaStanding } from './standing.ts'
+import { FIRST_REPEAT_MS } from './start-period.ts'
 import type { ErasedFloor } from '../tombstones/erased-floor.ts'
 import type { ElectionVoter } from '../elections/election-voter.ts'
 import type { CollectionHistory } from '../tombstones/collection-history.ts'
@@ -58,11 +56,8 @@ import type { CollectionHistory } from '../tombstones/collection-history.ts'
 /** `VOTE_MS` plus a margin for clock drift. */
 const FORGOTTEN_MS = 1.25 * VOTE_MS
 
-/** Delay before the first unanswered announcement is repeated, in ms, and between answered ones, in heartbeats. */
-const START_MS = 20
+/** The delay between answered announcements, in heartbeats. */
 const REFRESH_HEARTBEATS = 10
-/** The startup period, in heartbeats. */
-const STARTUP_HEARTBEATS = 2
 /**
  * Calls that an earlier incarnation acknowledged have ended after this many times `timeoutMs`, whichever clock
  * measures it.
@@ -71,39 +66,23 @@ const CALL_TIMEOUTS = 2
 /** A frozen boot counter rises once in this many starts, which bounds the list of their runs. */
 const FROZEN_RUNS_MAX = 1_024
 
-/** The `refusalReason` that a call can waive. */
-export const UNCONFIRMED = 'it has just started, and no other replica has confirmed yet that its data is up to date'
-
 export class Recovery {
+  readonly standing: ReplicaStanding
   readonly #config: RecoveryConfig
+  readonly #found: Findings
   readonly #peers: PeerProgress[]
   /** The known incarnations of the other members. */
   readonly #history: MemberHistory
   readonly #registrations: LostRegistrations
   readonly #quorums: RecoveryQuorums
   readonly #acceptorQuorum: AcceptorQuorum
-  #self: SelfRecord = NEW_SELF
-  /** Whether no replica had answered before this run. */
-  #isFirstContact = true
-  /** Whether there was no data at the start. */
-  #startedEmpty = true
-  #hasMet = false
-  /** Whether a replica that would know of a later state has answered. */
-  #isOpen = false
-  #isOlderCopy = false
+  /** Whether the boot counter has to rise, and when it may next. */
   #hasNewWrites = true
   #raiseAtMs = -Infinity
-  #beganAtMs: number | undefined
   /** Whether no `open` can still count options that an earlier incarnation registered. */
   #isForgotten = false
   /** The time since which a layout that records this incarnation is known. */
   #recordedAtMs = Infinity
-  /** The end of the startup period. */
-  #newUntilMs: number | undefined
-  #isNew = true
-  #hasOutlastedStart = false
-  /** The time at which a peer last connected while the data was unconfirmed. */
-  #contactAtMs: number | undefined
   /** The runs under which peers may know the present boot counter, if it was frozen. */
   #frozenRuns: readonly number[] = []
   /** The counter that is stored as frozen, or -1. Release 0.4.0 raises the counter and leaves that record. */
@@ -123,6 +102,8 @@ export class Recovery {
     this.#peers = members.map(() => new PeerProgress())
     this.#quorums = new RecoveryQuorums(config.membership, config.index)
     this.#acceptorQuorum = new AcceptorQuorum({ ...config, peers: this.#peers, quorums: this.#quorums })
+    this.#found = new Findings(config, this.#peers, this.#acceptorQuorum)
+    this.standing = new ReplicaStanding(this.#found)
   }
 
   /** Handles a newer layout. */
@@ -139,7 +120,7 @@ export class Recovery {
     this.#acceptorQuorum.membersChanged(step)
     // This replica was the only holder, so no other can know an earlier incarnation.
     if (String(before.now.holders) === String(index)) this.#markFirst(step)
-    this.#isOpen ||= before.isForced === true || String(before.now.holders) === String(index)
+    this.#found.isVouchedFor ||= before.isForced === true || String(before.now.holders) === String(index)
     this.announceToAll()
   }
 
@@ -149,8 +130,7 @@ export class Recovery {
 
   /** Whether the layout records this incarnation. A process with that layout ignores answers of earlier ones. */
   get isRecorded(): boolean {
-    const { membership, index, boot } = this.#config
-    return membership.members[index]?.incarnation === boot.incarnation
+    return this.#found.isRecorded
   }
 
   /** False until this replica has the same definitions as one of the peers that are in sync, if there is any. */
@@ -164,49 +144,21 @@ export class Recovery {
     return member === this.#config.index ? (this.#self.past[0] ?? 0) : this.#history.of(member).incarnation
   }
 
-  /** Whether an earlier incarnation is known. */
-  get hadEarlierData(): boolean {
-    return this.#self.past.length > 0
-  }
-
   /** Whether the peers know this incarnation as an earlier one of this replica. */
   hadIncarnation(incarnation: number): boolean {
     return this.#self.past.includes(incarnation)
   }
 
-  /** True once the peers have told this replica which tombstones were collected (tombstones/collection-history.ts). */
-  get hasHeardHistory(): boolean {
-    return this.#isOpen || this.#allHolders(({ answeredId }) => answeredId > 0)
-  }
-
-  /**
-   * True while this replica may lack records that lie in an older copy on its disk. A session with it would then not show all data
-   * that exists, so it declines them.
-   */
-  get withholdsRecords(): boolean {
-    return this.isIsolated || ((this.#isRecovering || !this.hasHeardHistory) && this.#config.hasOlderRecords())
-  }
-
-  /** True if the replica has run on unconfirmed data beyond its start, and no peer has answered. It takes part in no anti-entropy. */
-  get isIsolated(): boolean {
-    return this.#hasOutlastedStart && !this.#hasMet && this.refusalReason !== undefined
-  }
-
-  /** Whether this replica still has its promises for the next layout. */
-  get keepsPromises(): boolean {
-    if (this.refusalReason !== undefined) return false
-    return this.isRecorded || (this.hadEarlierData ? this.#config.voter.hasRecoveredVotes : !this.isUncertain)
-  }
-
   /** The members that this one has never heard from, in a cluster that has never been complete. */
   get unseen(): MemberSet {
     const { membership, index } = this.#config
-    if (this.#self.isFirst || this.hadEarlierData || membership.members[index]?.since !== undefined) return NO_MEMBERS
+    if (this.#self.isFirst || this.#found.hasPredecessor || membership.members[index]?.since !== undefined)
+      return NO_MEMBERS
     return setOf(membership.layout.now.holders.filter((member) => this.#history.of(member).bootCounter === 0))
   }
 
   #markFirst(step: Step): void {
-    if (!this.#self.isFirst && !this.hadEarlierData) this.#persist({ ...this.#self, isFirst: true }, step)
+    if (!this.#self.isFirst && !this.#found.hasPredecessor) this.#persist({ ...this.#self, isFirst: true }, step)
   }
 
   /** Catches up on moving keys. Call it on every tick until it returns true, while calls need both quorums. */
@@ -216,7 +168,7 @@ export class Recovery {
     this.#catchUp ??= new RangeCatchUp(this.#config, this.announceToAll())
     const reports = this.#catchUp.resultFor(moving, {
       reached,
-      isInSync: this.isInSync,
+      isInSync: this.standing.isInSync,
       report: this.#acceptorReport(0),
     })
     if (reports === undefined) {
@@ -237,26 +189,23 @@ export class Recovery {
     const { layout } = membership
     if (layout.jointSince === undefined || layout.jointSince === this.#endedRoundsIn || missedIn(layout).length === 0)
       return
-    if (
-      this.refusalReason !== undefined ||
-      !movingKeysOf([...keyspaces.definitions.values()], layout).endsRoundsAt(index)
-    )
+    if (!this.standing.isTrusted || !movingKeysOf([...keyspaces.definitions.values()], layout).endsRoundsAt(index))
       return
     this.#endedRoundsIn = layout.jointSince
-    this.#acceptorQuorum.endRounds({ hasLostData: this.hadEarlierData }, step)
+    this.#acceptorQuorum.endRounds({ hasLostData: this.#found.hasPredecessor }, step)
     this.recordsChanged()
   }
 
   /** After a forced move, this replica has all data that survives. */
   #acceptLoss(step: Step): void {
     this.#markFirst(step)
-    if (this.hadEarlierData) this.#acceptorQuorum.acceptLoss(step)
-    if (this.#isRecovering) this.#endRecovery(step)
+    if (this.#found.hasPredecessor) this.#acceptorQuorum.acceptLoss(step)
+    if (this.#found.lacksRecords) this.#endRecovery(step)
   }
 
   #acceptorReport(kept: number): AcceptorReport {
     const { acceptorRecovery, boot } = this.#config
-    const abstains = this.#acceptorQuorum.abstains((definition) => this.mayVote(definition))
+    const abstains = this.#acceptorQuorum.abstains((definition) => this.standing.mayVote(definition))
     const boots = this.#history.list({ ...boot, bootCounter: this.#self.bootCounter })
     return acceptorRecovery.toReport({ abstains, kept, boots })
   }
@@ -271,117 +220,39 @@ export class Recovery {
     }
     const self = readSelf(write)
     if (self === undefined) return this.#history.load(write) || this.#registrations.load(write)
-    this.#self = self
-    this.#isFirstContact = !self.hasMet
-    this.#startedEmpty = false
+    this.#found.self = self
+    this.#found.startingData = self.hasMet ? 'announced' : 'unannounced'
     return true
   }
 
-  /** Whether no other member has keys. */
-  get #isAlone(): boolean {
-    const { membership, index } = this.#config
-    const { holders } = membership.layout.now
-    return holders.length === 1 && holders[0] === index
-  }
-
-  /**
-   * Why requests for records are refused; `undefined` if they are served. A replica without data cannot have an older
-   * copy.
-   */
-  get refusalReason(): string | undefined {
-    const { membership, index, replacementNumber = 0 } = this.#config
-    if (this.#isOlderCopy) return 'its data is an older copy'
-    if ((membership.members[index]?.succession ?? 0) > replacementNumber) return 'another process has replaced it'
-    return this.#isOpen || this.#startedEmpty || this.#isAlone || membership.layout.isForced === true
-      ? undefined
-      : UNCONFIRMED
-  }
-
-  /**
-   * Whether the replica has just started, or is about to be confirmed. It then drops requests instead of refusing them: clients
-   * retry soon, and by then its state is usually known.
-   */
-  get isNew(): boolean {
-    return this.#isNew && !this.#isOlderCopy && !(this.#hasOutlastedStart && this.#hasMet)
+  get #self(): SelfRecord {
+    return this.#found.self
   }
 
   /** A peer that has just connected will soon confirm the data, however long ago this replica has started. */
   pinged({ from, peer }: { readonly from: Address; readonly peer: number }, { monoMs }: Now, step: Step): void {
     const progress = this.#peers[peer]
-    if (this.#hasMet || this.refusalReason !== UNCONFIRMED || peer === this.#config.index) return
+    if (this.#found.start.hasMet || this.standing.distrust !== 'unconfirmed' || peer === this.#config.index) return
     if (progress === undefined || progress.link === from) return
-    const { heartbeatMs, timeoutMs } = this.#config.options
     progress.link = from
-    this.#isNew = true
-    this.#contactAtMs = monoMs
-    this.#newUntilMs = monoMs + Math.max(STARTUP_HEARTBEATS * heartbeatMs, timeoutMs)
-    step.wakeAt = Math.min(step.wakeAt, monoMs + START_MS)
+    this.#found.start.connected(monoMs)
+    step.wakeAt = Math.min(step.wakeAt, monoMs + FIRST_REPEAT_MS)
   }
 
   /** Whether the first answers are still missing. */
   get #isWaiting(): boolean {
-    return !(this.#hasMet || this.#isAlone) || this.refusalReason !== undefined
-  }
-
-  /** Whether the replica has all data that it should have. */
-  get isInSync(): boolean {
-    if (this.refusalReason !== undefined || this.#isRecovering) return false
-    return (
-      !this.#isFirstContact ||
-      this.#config.keyspaces.all().length > 0 ||
-      this.#allHolders(({ answeredId }) => answeredId > 0)
-    )
+    return !(this.#found.start.hasMet || this.#found.isAlone) || !this.standing.isTrusted
   }
 
   /** Whether the acceptor lost its disk and its recovery quorum is incomplete. */
   get #lacksAcceptorQuorum(): boolean {
-    return this.#self.past.length > 0 && !this.#acceptorQuorum.isCompleteForAll
-  }
-
-  /** Whether recovery needs more sessions. */
-  get needsSessions(): boolean {
-    return this.#isRecovering || this.#lacksAcceptorQuorum
-  }
-
-  get #isRecovering(): boolean {
-    return this.#self.isRecovering || this.#config.keyspaces.recovering.length > 0
+    return this.#found.hasPredecessor && !this.#found.hasRecoveryQuorums
   }
 
   /** Makes an announcement to every peer due. Returns the id of the latest one sent. */
   announceToAll(): number {
     for (const peer of this.#peers) peer.askedAtMs = -Infinity
     return this.#lastId
-  }
-
-  /**
-   * Whether the replica has all its records and votes. Ignores keyspaces with a write quorum of one, which never
-   * readmit a replica that lost its disk.
-   */
-  get isWhole(): boolean {
-    const { keyspaces, voter } = this.#config
-    const votes = (definition: KeyspaceDefinition): boolean => !needsVotes(definition) || this.mayVote(definition)
-    return this.isInSync && voter.hasRecoveredVotes && [...keyspaces.definitions.values()].every(votes)
-  }
-
-  /** The state of a registered keyspace. */
-  stateOf(definition: KeyspaceDefinition): Standing {
-    return this.refusalReason === undefined && !this.isRecovering(definition) ? 'serving' : 'catching-up'
-  }
-
-  /** Whether records of this keyspace have yet to be recovered. */
-  isRecovering(definition: KeyspaceDefinition): boolean {
-    return this.#self.isRecovering || this.#config.keyspaces.isRecovering(definition)
-  }
-
-  /** Whether the replica votes in this CP keyspace: nothing that it promised or accepted is missing. */
-  mayVote(definition: KeyspaceDefinition): boolean {
-    const { isFirst, past } = this.#self
-    if (this.stateOf(definition) !== 'serving') return false
-    if (past.length === 0) return isFirst || this.#isAlone
-    return (
-      (definition.leader !== true || this.#config.voter.hasRecoveredVotes) &&
-      this.#acceptorQuorum.isComplete(definition)
-    )
   }
 
   /**
@@ -399,35 +270,17 @@ export class Recovery {
   }
 
   /**
-   * Whether too few peers have answered to know if data was lost. A replica without data waits for the rest of a
-   * majority, which a new keyspace needs anyway.
+   * Whether these options of a new keyspace cannot contradict any that an earlier incarnation has registered. Its answer must have
+   * expired (registry/open.ts), and the peers must have reported what it may have registered (lost-registrations.ts). Their hashes
+   * show whether they have confirmed anything else.
    */
-  get isUncertain(): boolean {
-    if (this.refusalReason !== undefined) return true
-    if (!this.#isFirstContact || this.#self.past.length > 0) return false
-    return !this.#isMajority(membersWhere(this.#peers, (peer) => peer.knowsNoOther) | only(this.#config.index))
-  }
-
-  /**
-   * Whether this replica may be among the first to register the options of a keyspace. An earlier incarnation may have
-   * registered different ones, so its answer must have expired (registry/open.ts), and the peers must have reported
-   * what it may have registered (lost-registrations.ts). Their hashes show whether they have confirmed
-   * anything else.
-   */
-  mayRegister(definition: KeyspaceDefinition): boolean {
+  agreesWithPredecessor(definition: KeyspaceDefinition): boolean {
     const { past, isRecovering } = this.#self
-    if (this.isUncertain) return false
     if (!this.#registrations.allows(definition)) return false
-    if (this.#isAlone || past.length === 0 || !isRecovering) return true
+    if (this.#found.isAlone || past.length === 0 || !isRecovering) return true
     const known = this.#config.definitionsHash()
     const agreeing = membersWhere(this.#peers, (peer) => peer.answeredId > 0 && peer.known === known)
-    return this.#isForgotten && this.#registrations.isComplete && this.#isMajority(agreeing)
-  }
-
-  /** Whether these members are a majority of the voters, which register keyspaces. */
-  #isMajority(members: MemberSet): boolean {
-    const { voters } = this.#config.membership.layout.now
-    return countIn(members, voters) >= majorityOf(voters.length)
+    return this.#isForgotten && this.#registrations.isComplete && this.#found.isMajority(agreeing)
   }
 
   /** The members that know no earlier incarnation of this one, or were given up. */
@@ -481,9 +334,9 @@ export class Recovery {
     this.#history.remember(peer, { incarnation: to, run, bootCounter }, step)
     const known = definitionsHash()
     if (remembered.lacksDefinitions(announce.known, known)) sendDefinitions(peer, step)
-    const { isInSync: whole } = this
+    const whole = this.standing.isInSync
     const { incarnation } = boot
-    const recalls = voter.hasRecoveredVotes && this.refusalReason === undefined
+    const recalls = this.standing.mayElect
     const { recoveryEpochs } = acceptorRecovery
     const acceptor = this.#acceptorReport(acceptorRecovery.note(peer, announce, step))
     if (acceptorRecovery.recoveryEpochs !== recoveryEpochs) this.recordsChanged()
@@ -500,7 +353,7 @@ export class Recovery {
       before,
       incarnation,
       whole,
-      remembers: whole || !this.#isFirstContact,
+      remembers: whole || this.#found.startingData === 'announced',
       known,
       hadAnother,
       recalls,
@@ -515,7 +368,7 @@ export class Recovery {
   answered(answer: Announced, index: number, now: Now, step: Step): void {
     const peer = this.#peers[index]
     const { incarnation } = this.#config.boot
-    if (peer === undefined || this.#isOlderCopy || answer.to !== incarnation || !peer.isNext(answer)) return
+    if (peer === undefined || this.#found.isOlderCopy || answer.to !== incarnation || !peer.isNext(answer)) return
     this.#history.learn(answer.acceptor.boots, step, index)
     if (!this.#compare(answer.before, index, step)) return
     peer.answered(answer, {
@@ -524,7 +377,7 @@ export class Recovery {
       nowMs: now.monoMs,
     })
     // An older copy has to keep the marks of its own time, so only data that is confirmed takes those of others.
-    if (answer.remembers || this.refusalReason === undefined) this.#config.collections.learn(answer.collected, step)
+    if (answer.remembers || this.standing.isTrusted) this.#config.collections.learn(answer.collected, step)
     // The peer has collected tombstones of keys that this replica takes from it.
     if (this.#self.isRecovering || this.#catchUp !== undefined)
       this.#config.floor.raiseNewest('lww', answer.acceptor.forgottenAt, step)
@@ -535,10 +388,10 @@ export class Recovery {
       { member: index, isRecovering: this.#self.isRecovering, isMoving: this.#catchUp !== undefined },
       step,
     )
-    this.#isOpen ||= answer.remembers
-    this.#hasMet = true
+    this.#found.isVouchedFor ||= answer.remembers
+    this.#found.start.hasMet = true
     const { hasMet, past } = this.#self
-    const isFirst = this.#self.isFirst || (past.length === 0 && this.#allHolders((other) => other.knowsNoOther))
+    const isFirst = this.#self.isFirst || (past.length === 0 && this.#found.allHolders((other) => other.knowsNoOther))
     if (!hasMet || isFirst !== this.#self.isFirst) this.#persist({ ...this.#self, hasMet: true, isFirst }, step)
     if (!voter.hasRecoveredVotes)
       voter.heard(index, { ...answer, hadAnother: answer.hadAnother || past.length > 0 }, step)
@@ -570,7 +423,7 @@ export class Recovery {
     }
     const isLater = before.bootCounter >= bootCounter
     const isNews = !past.includes(before.incarnation)
-    if (isNews && isLater && !this.#isFirstContact) {
+    if (isNews && isLater && this.#found.startingData === 'announced') {
       this.#reportOlderCopy('newer data of this replica exists', index, step)
       return false
     }
@@ -596,7 +449,7 @@ export class Recovery {
 
   #reportOlderCopy(what: string, index: number, step: Step): void {
     const { membership } = this.#config
-    this.#isOlderCopy = true
+    this.#found.isOlderCopy = true
     const replica = nameIn(membership, this.#config.index)
     const source = index < 0 ? 'a received record shows' : `${nameIn(this.#config.membership, index)} reports`
     step.notices.push({ kind: 'older-copy', replica, why: `${source} that ${what}` })
@@ -604,7 +457,7 @@ export class Recovery {
 
   /** A received record contains a write of this incarnation that the replica does not know. */
   foundLostWrite(key: string, step: Step): void {
-    if (!this.#isOlderCopy)
+    if (!this.#found.isOlderCopy)
       this.#reportOlderCopy(`it has contained a later state of key ${JSON.stringify(key)}`, -1, step)
   }
 
@@ -615,7 +468,7 @@ export class Recovery {
       this.#catchUp.sessionCompleted({ peer, sequence, beganAtMs, nextId: this.#lastId + 1 })
       progress.askedAtMs = -Infinity
     }
-    if (!isDone || !this.needsSessions) return
+    if (!isDone || !this.standing.needsSessions) return
     const counts = sequence > this.#ignoredSessions && beganAtMs >= this.#sessionsCountFromMs
     progress?.sessionCompleted({
       sequence,
@@ -632,23 +485,21 @@ export class Recovery {
   }
 
   get #callsEndAtMs(): number {
-    return (this.#beganAtMs ?? Infinity) + CALL_TIMEOUTS * this.#config.options.timeoutMs
+    return (this.#found.start.beganAtMs ?? Infinity) + CALL_TIMEOUTS * this.#config.options.timeoutMs
   }
 
   tick(now: Now, step: Step): void {
-    if (this.#isOlderCopy || (this.#isAlone && presentIn(this.#config.membership).length === 1)) return
+    if (this.#found.isOlderCopy || (this.#found.isAlone && presentIn(this.#config.membership).length === 1)) return
     const nowMs = now.monoMs
-    if (this.#beganAtMs === undefined) this.#presumeLoss(step)
-    this.#beganAtMs ??= nowMs
-    this.#isForgotten ||= this.isRecorded || nowMs - this.#beganAtMs > FORGOTTEN_MS
+    const { start } = this.#found
+    if (start.beganAtMs === undefined) this.#presumeLoss(step)
+    start.tick(nowMs)
+    this.#isForgotten ||= this.isRecorded || nowMs - (start.beganAtMs ?? nowMs) > FORGOTTEN_MS
     this.#followLayout(nowMs, step)
     if (this.#self.past.length > 0 && this.#config.acceptorRecovery.recoveryEpoch === 0)
       this.#acceptorQuorum.begin(this.#self.bootCounter, step)
     if (this.#isForgotten && this.#self.isRecovering && !this.#registrations.isAsking)
       this.#registrations.askAfter(this.announceToAll())
-    this.#newUntilMs ??= nowMs + STARTUP_HEARTBEATS * this.#config.options.heartbeatMs
-    this.#isNew &&= nowMs < this.#newUntilMs
-    this.#hasOutlastedStart ||= nowMs >= this.#beganAtMs + STARTUP_HEARTBEATS * this.#config.options.heartbeatMs
     this.#advanceCounter(nowMs, step)
     for (let index = 0; index < this.#peers.length; index++) {
       const peer = this.#peers[index] as PeerProgress
@@ -658,14 +509,14 @@ export class Recovery {
       else if (this.#isWaiting || this.#catchUp !== undefined || !this.#config.voter.hasRecoveredVotes)
         step.wakeAt = Math.min(step.wakeAt, dueAtMs)
     }
-    if (this.#isWaiting) step.wakeAt = Math.min(step.wakeAt, nowMs + this.#startMs(nowMs))
+    if (this.#isWaiting) step.wakeAt = Math.min(step.wakeAt, nowMs + this.#found.start.repeatMs(nowMs))
     this.#continueRecovery(now, step)
   }
 
   /** Raises the boot counter if that is due, and freezes it while the data is unconfirmed (boot-counter.ts). */
   #advanceCounter(nowMs: number, step: Step): void {
     const { run } = this.#config.boot
-    if (this.refusalReason !== UNCONFIRMED) {
+    if (this.standing.distrust !== 'unconfirmed') {
       if (this.#frozenAt >= 0) writeFrozenRuns([], 0, step)
       this.#frozenAt = -1
       if (this.#hasNewWrites && nowMs >= this.#raiseAtMs) this.#raiseCounter(nowMs, step)
@@ -687,7 +538,13 @@ export class Recovery {
 
   /** The only holder serves without asking a peer, so it has to tell by itself that it starts empty in place of an older copy. */
   #presumeLoss(step: Step): void {
-    if (!this.#startedEmpty || this.#self.isFirst || !this.#isAlone || !this.#config.hasOlderRecords()) return
+    if (
+      this.#found.startingData !== 'none' ||
+      this.#self.isFirst ||
+      !this.#found.isAlone ||
+      !this.#config.hasOlderRecords()
+    )
+      return
     this.#persist({ ...this.#self, past: [NO_BOOT.incarnation] }, step)
     this.#beginRecovery('its earlier data was set aside', step)
   }
@@ -698,28 +555,21 @@ export class Recovery {
    */
   #followLayout(nowMs: number, step: Step): void {
     const { voter, membership } = this.#config
-    const hasAll = givenUpIn(membership.layout) !== NO_MEMBERS && this.#allHolders((peer) => peer.knowsNoOther)
+    const hasAll = givenUpIn(membership.layout) !== NO_MEMBERS && this.#found.allHolders((peer) => peer.knowsNoOther)
     if (this.isRecorded || hasAll) this.#markFirst(step)
     if (!this.isRecorded) return
     // A session with the same timestamp may have begun earlier.
     if (this.#recordedAtMs === Infinity) this.#recordedAtMs = nowMs + 1
-    voter.recorded(this.hadEarlierData, nowMs, step)
-  }
-
-  #startMs(nowMs: number): number {
-    return Math.min(
-      this.#config.options.heartbeatMs,
-      START_MS + (nowMs - (this.#contactAtMs ?? this.#beganAtMs ?? nowMs)) / 8,
-    )
+    voter.recorded(this.#found.hasPredecessor, nowMs, step)
   }
 
   #intervalMs(peer: PeerProgress, nowMs: number): number {
     const { heartbeatMs } = this.#config.options
     const { hasRecoveredVotes: recalls } = this.#config.voter
-    if (this.#isWaiting || (!recalls && peer.answeredId === 0)) return this.#startMs(nowMs)
+    if (this.#isWaiting || (!recalls && peer.answeredId === 0)) return this.#found.start.repeatMs(nowMs)
     if (peer.isPending) return heartbeatMs / 4
     if (this.#catchUp !== undefined) return heartbeatMs / 20
-    if (peer.bootCounter !== this.#self.bootCounter || this.needsSessions || !recalls) return heartbeatMs / 2
+    if (peer.bootCounter !== this.#self.bootCounter || this.standing.needsSessions || !recalls) return heartbeatMs / 2
     return REFRESH_HEARTBEATS * heartbeatMs * turnsFor(this.#config.membership.layout.now.holders.length)
   }
 
@@ -743,8 +593,8 @@ export class Recovery {
 
   /** Ends recovery if enough sessions have completed, or requests those that are missing. */
   #continueRecovery(now: Now, step: Step): void {
-    const isBehind = this.#isRecovering
-    if (this.refusalReason !== undefined || !this.needsSessions) return
+    const isBehind = this.#found.lacksRecords
+    if (!this.standing.isTrusted || !this.standing.needsSessions) return
     if (this.#self.past.length === 0) return this.#endForFirstIncarnation(step)
     if (isBehind && this.#hasRecovered(now.monoMs)) return this.#endRecovery(step)
     const nowMs = now.monoMs
@@ -780,17 +630,10 @@ export class Recovery {
   #knowsKeyspaces(nowMs: number): boolean {
     const known = this.#config.definitionsHash()
     const agreeing = membersWhere(this.#peers, (peer) => peer.isInSync && peer.known === known)
-    if (this.#isMajority(agreeing)) return true
+    if (this.#found.isMajority(agreeing)) return true
     // By then, peers that know other definitions have sent them.
     const isLate = nowMs >= this.#callsEndAtMs
-    return this.#allHolders((peer) => peer.answeredId > 0 && (isLate || peer.known === known))
-  }
-
-  /** Whether a condition holds for all other holders. A removed member has handed over what it knew. */
-  #allHolders(have: (peer: PeerProgress) => boolean): boolean {
-    const { membership, index } = this.#config
-    const asked = setOf(rolesInUse(membership.layout).flatMap(({ holders }) => holders)) & ~givenUpIn(membership.layout)
-    return (asked & ~only(index) & ~membersWhere(this.#peers, have)) === NO_MEMBERS
+    return this.#found.allHolders((peer) => peer.answeredId > 0 && (isLate || peer.known === known))
   }
 
   /** Ends the recovery of keyspaces for which no earlier incarnation can have existed. */
@@ -815,27 +658,18 @@ export class Recovery {
 
   #persist(self: SelfRecord, step: Step): void {
     invariant(self.bootCounter >= this.#self.bootCounter, 'the boot counter never falls')
-    this.#self = self
+    this.#found.self = self
     writeSelf(self, step)
   }
 }
 
-export interface RecoveryConfig {
-  readonly index: number
-  readonly membership: Membership
-  readonly boot: Boot
-  /** The number of the replacement by which this process became the replica. Omitted for the member's first process. */
-  readonly replacementNumber?: number | undefined
-  readonly options: Pick<ResolvedCore, 'heartbeatMs' | 'timeoutMs'>
-  readonly keyspaces: Keyspaces
+export interface RecoveryConfig extends FindingsConfig {
   /** Votes of elections are recovered with the same messages. */
   readonly voter: Pick<ElectionVoter, 'hasRecoveredVotes' | 'recorded' | 'voted' | 'noteRequest' | 'heard'>
   readonly acceptorRecovery: AcceptorRecovery
   readonly floor: Pick<ErasedFloor, 'raiseNewest'>
   /** @internal */
   readonly collections: Pick<CollectionHistory, 'marks' | 'learn'>
-  /** Whether an older copy of this replica has records that the cluster may lack: of this keyspace, or of any without `needsVotes`. */
-  readonly hasOlderRecords: (keyspace?: number) => boolean
   /** A hash of the definitions that are confirmed here. */
   readonly definitionsHash: () => number
   /** The number of anti-entropy sessions that have begun. */

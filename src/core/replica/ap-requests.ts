@@ -30,8 +30,7 @@ export interface ApRequestsParts {
   readonly dots: Pick<ErasedDots, 'away'>
   readonly placements: Placements
   readonly history: Pick<CollectionHistory, 'newestIn'>
-  /** `undefined` for a replica without anti-entropy. */
-  readonly ordering: () => OrdererHandover | undefined
+  readonly ordering: OrdererHandover
 }
 
 export class ApRequests {
@@ -125,16 +124,15 @@ export class ApRequests {
     }
     const reason = this.#parts.dotAssigner.assign(request, state, from, now, step)
     if (reason !== undefined) refuse(request, reason, from, step)
-    else if (isConditional(replaces)) ordering()?.accepted.note(keyspace, key)
+    else if (isConditional(replaces)) ordering.accepted.note(keyspace, key)
   }
 
   /** An update at a local level is neither `ordered` nor `stands-in`, and waits for no other zone. */
   #isOrderedElsewhere({ key, replaces }: Assign, definition: KeyspaceDefinition, { monoMs }: Now): boolean {
     if (replaces !== 'ordered' && replaces !== 'stands-in') return false
-    const { index, placements } = this.#parts
+    const { index, placements, ordering } = this.#parts
     const list = placements.of(definition).listOf(key)
-    const ordering = this.#parts.ordering()
-    if (replaces === 'ordered' ? ordererOf(list) !== index : ordering?.yields(list, monoMs) === true) return true
-    return ordering?.awaitsPeers(list, monoMs) === true
+    if (replaces === 'ordered' ? ordererOf(list) !== index : ordering.yields(list, monoMs)) return true
+    return ordering.awaitsPeers(list, monoMs)
   }
 }

@@ -25,9 +25,9 @@ export interface ChangesParts {
   readonly keyspaces: Keyspaces
   readonly eraser: RecordEraser
   readonly replica: {
-    readonly antiEntropy: AntiEntropy | undefined
-    readonly tombstoneGc: TombstoneGc | undefined
-    readonly recovery: Recovery | undefined
+    readonly antiEntropy: AntiEntropy
+    readonly tombstoneGc: TombstoneGc
+    readonly recovery: Recovery
   }
 }
 
@@ -60,18 +60,17 @@ export class Changes {
     if (change.record?.kind === 'lww' && before !== undefined) {
       invariant(isNewer(change.record, before as Stamp), 'only a newer write replaces a value')
     }
-    this.#parts.replica.antiEntropy?.maintenance.eraseSaved(step)
+    this.#parts.replica.antiEntropy.maintenance.eraseSaved(step)
     step.writes.push(change)
-    this.#parts.replica.antiEntropy?.maintenance.note(change, before)
-    this.#parts.replica.tombstoneGc?.changed(change, before)
-    this.#parts.replica.recovery?.recordsChanged()
+    this.#parts.replica.antiEntropy.maintenance.note(change, before)
+    this.#parts.replica.tombstoneGc.changed(change, before)
+    this.#parts.replica.recovery.recordsChanged()
     if (change.record !== undefined) this.noteChange(change.keyspace, change.key, step)
   }
 
   /** Whether changes of this keyspace are noted, for watchers or for replicas that are away. */
   isTracked(keyspace: number): boolean {
-    const isKept =
-      this.#parts.replica.antiEntropy?.needsChanges === true && this.#parts.keyspaces.definitions.has(keyspace)
+    const isKept = this.#parts.replica.antiEntropy.needsChanges && this.#parts.keyspaces.definitions.has(keyspace)
     return isKept || this.watched.has(keyspace)
   }
 
@@ -94,13 +93,13 @@ export class Changes {
   /** The fast path has written this key. Takes the digests of both records, and the value's expiry. */
   wroteInPlace(key: HashedKey, before: number, after: number, expires: number = Infinity): void {
     if (expires !== Infinity)
-      this.#parts.replica.tombstoneGc?.wroteExpiring(
+      this.#parts.replica.tombstoneGc.wroteExpiring(
         key.keyspace,
         expires,
         before === ABSENT ? partitionAt(key) : undefined,
       )
-    this.#parts.replica.antiEntropy?.maintenance.noteHashed(key, before, after)
-    this.#parts.replica.recovery?.recordsChanged()
+    this.#parts.replica.antiEntropy.maintenance.noteHashed(key, before, after)
+    this.#parts.replica.recovery.recordsChanged()
   }
 
   #isJournal(keyspace: number, key: string): boolean {

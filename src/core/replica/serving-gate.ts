@@ -1,15 +1,13 @@
 /**
- * Whether the replica may serve a request: it has to know the keyspace, and for reads and votes it must not have lost
- * anything. Each check sends the refusal itself.
- *
- * Until a peer has confirmed its data, it serves only requests that follow a `waive` (coordinator/waivers.ts).
+ * Holds each request of a coordinator against the registry and the replica's standing (recovery/standing.ts). Each check sends the
+ * refusal itself. The gate also remembers which requests follow a `waive` (coordinator/waivers.ts).
  */
 import type { DotAssigner } from '../ap/dot-assigner.ts'
 import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import type { Request, Waive } from '../protocol/message.ts'
 import type { Refusal } from '../protocol/refusal.ts'
 import type { Address, Step } from '../protocol/step.ts'
-import { UNCONFIRMED, type Recovery } from '../recovery/recovery.ts'
+import { DISTRUST_TEXT, type ReplicaStanding } from '../recovery/standing.ts'
 import type { Keyspaces } from '../registry/registered-keyspaces.ts'
 
 type KeyspaceRequest = Extract<Request, { readonly keyspace: number }>
@@ -19,20 +17,15 @@ const MAY_HAVE_PROMISED = 'the replica has lost its data, or cannot rule it out 
 
 export class ServingGate {
   readonly #keyspaces: Keyspaces
-  readonly #recovery: Recovery | undefined
+  readonly #standing: ReplicaStanding
   readonly #dotAssigner: DotAssigner
   /** By sender: the id in its last `waive`. */
   readonly #waivers = new Map<Address, number>()
 
-  constructor(keyspaces: Keyspaces, recovery: Recovery | undefined, dotAssigner: DotAssigner) {
+  constructor(keyspaces: Keyspaces, standing: ReplicaStanding, dotAssigner: DotAssigner) {
     this.#keyspaces = keyspaces
-    this.#recovery = recovery
+    this.#standing = standing
     this.#dotAssigner = dotAssigner
-  }
-
-  /** Whether the replica has all writes of an AP keyspace that it has acknowledged. */
-  isServing(definition: KeyspaceDefinition): boolean {
-    return this.#recovery === undefined || this.#recovery.stateOf(definition) === 'serving'
   }
 
   waive({ id }: Waive, from: Address): void {
@@ -48,21 +41,21 @@ export class ServingGate {
     return this.#waivers.size > 0 && this.#waivers.get(from) === id
   }
 
-  /** Like `isServing` for a request that `requireKeyspace` has passed, and that may accept unconfirmed data. */
+  /** Whether the replica has all writes of the keyspace that it has acknowledged, or the request accepts that it is not sure. */
   serves(definition: KeyspaceDefinition, request: KeyspaceRequest, from: Address): boolean {
-    return this.isWaived(request, from) ? this.#recovery?.isRecovering(definition) !== true : this.isServing(definition)
+    return this.#standing.mayRead(definition, this.isWaived(request, from))
   }
 
   /** Returns the definition of the request's keyspace. Refuses the request if it is unknown, or if the replica serves none. */
   requireKeyspace(request: KeyspaceRequest, from: Address, step: Step): KeyspaceDefinition | undefined {
     const definition = this.#keyspaces.definitionOf(request.keyspace)
-    const closed = this.#recovery?.refusalReason
-    const isUnconfirmed = closed === UNCONFIRMED
-    if (closed !== undefined && !(isUnconfirmed && this.isWaived(request, from))) {
+    const { distrust } = this.#standing
+    if (distrust !== undefined && !this.#standing.mayWrite(this.isWaived(request, from))) {
       if (this.#drops(request)) return undefined
       // The coordinator may choose another coordinating replica, so a later copy of this request must not be accepted.
       if (request.kind === 'assign') this.#dotAssigner.pass(request, from)
-      refuse(request, { code: isUnconfirmed ? 'unconfirmed' : 'catching-up', detail: closed }, from, step)
+      const code = distrust === 'unconfirmed' ? 'unconfirmed' : 'catching-up'
+      refuse(request, { code, detail: DISTRUST_TEXT[distrust] }, from, step)
       return undefined
     }
     if (definition === undefined) refuse(request, { code: 'unknown-keyspace', detail: '' }, from, step)
@@ -77,10 +70,9 @@ export class ServingGate {
 
   /** Whether no writes or promises are missing in the keyspace. Refuses the request if they may be. */
   isRecovered(definition: KeyspaceDefinition, request: KeyspaceRequest, from: Address, step: Step): boolean {
-    if (this.#recovery === undefined) return true
     const isAcceptor = definition.mode === 'cp'
     const isVote = isAcceptor && !(request.kind === 'read-register' && this.isWaived(request, from))
-    const isWhole = isVote ? this.#recovery.mayVote(definition) : this.serves(definition, request, from)
+    const isWhole = isVote ? this.#standing.mayVote(definition) : this.serves(definition, request, from)
     if (isWhole) return true
     if (this.#drops(request)) return false
     refuse(request, { code: 'catching-up', detail: isAcceptor ? MAY_HAVE_PROMISED : MAY_HAVE_FORGOTTEN }, from, step)
@@ -89,7 +81,7 @@ export class ServingGate {
 
   /** A watcher takes silence to mean that nothing has changed, and would not ask again soon. */
   #drops({ kind }: KeyspaceRequest): boolean {
-    return this.#recovery?.isNew === true && kind !== 'watch'
+    return this.#standing.dropsRequests && kind !== 'watch'
   }
 }
 

@@ -44,8 +44,8 @@ export class CollectionHistory {
    * Call this on every tick, and before a layout is stored. Until a peer has confirmed the data it may be an older copy, which has
    * to keep the marks of its own time.
    */
-  followLayout({ refusalReason }: { readonly refusalReason: string | undefined }, step: Step): void {
-    if (this.#hasGap && refusalReason !== undefined) return
+  followLayout({ isTrusted }: { readonly isTrusted: boolean }, step: Step): void {
+    if (this.#hasGap && !isTrusted) return
     const { number } = this.#membership.layout
     if (this.#hasGap) this.learn(undefined, step)
     if (this.#keptIn !== number) writeOwn(KEPT_KEY, numbersRecord(1, [number]), step)

@@ -17,7 +17,8 @@ const INTERVAL = 1 / 8
 export interface QuietTimeConfig {
   /** The replica's own records at the start. */
   readonly own: readonly RecordWrite[]
-  readonly recovery: { readonly bootCounter: number; readonly refusalReason: string | undefined }
+  readonly recovery: { readonly bootCounter: number }
+  readonly standing: { readonly isTrusted: boolean }
   readonly holdMs: number
   readonly heartbeatMs: number
 }
@@ -40,7 +41,7 @@ export class QuietTime {
 
   /** 0 until a peer has confirmed the data, which may be an older copy. */
   confirmedMs(nowMs: number): number {
-    return this.#config.recovery.refusalReason === undefined ? this.#quietMs(nowMs) : 0
+    return this.#config.standing.isTrusted ? this.#quietMs(nowMs) : 0
   }
 
   #quietMs(nowMs: number): number {

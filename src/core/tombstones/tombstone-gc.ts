@@ -39,7 +39,7 @@ import { QuietTime, type QuietTimeConfig } from './quiet-time.ts'
 import { readIntact } from '../model/records/storage-view.ts'
 
 /** @internal The dependencies of tombstone garbage collection on its replica. */
-export interface TombstoneGcOwner extends Pick<QuietTimeConfig, 'own' | 'recovery'> {
+export interface TombstoneGcOwner extends Pick<QuietTimeConfig, 'own' | 'recovery' | 'standing'> {
   readonly index: number
   /** Differs between runs of the process, so that request ids are not reused. */
   readonly run: number
@@ -97,9 +97,15 @@ export class TombstoneGc {
   /** @internal */
   constructor(owner: TombstoneGcOwner) {
     this.#owner = owner
-    const { index, definitions, options, own, recovery } = owner
+    const { index, definitions, options, own, recovery, standing } = owner
     this.#grace = new GracePeriod(options)
-    this.quietTime = new QuietTime({ own, recovery, holdMs: this.#grace.holdMs, heartbeatMs: options.heartbeatMs })
+    this.quietTime = new QuietTime({
+      own,
+      recovery,
+      standing,
+      holdMs: this.#grace.holdMs,
+      heartbeatMs: options.heartbeatMs,
+    })
     this.#sweep = new Sweep(definitions, INTERVAL * options.horizonMs)
     this.#expired = new ExpiredRegisters({ index, definitions, read: (keyspace, key) => this.#read(keyspace, key) })
   }

@@ -172,7 +172,7 @@ export class FastSiblings {
     }
     this.#replica.changes.wroteInPlace(request, before, after, expires)
     if (replaces === 'ordered')
-      this.#replica.offers?.ordering.accepted.noteBytes(keyspace, bytes, request.keyStart, keyEnd)
+      this.#replica.offers.ordering.accepted.noteBytes(keyspace, bytes, request.keyStart, keyEnd)
     return end
   }
 
@@ -253,7 +253,7 @@ export class FastSiblings {
       built.float64(at)
       built.float64(op)
       built.float64(storedCounter(ordinal, counter))
-      this.#replica.tombstoneGc?.wroteReplaced(keyspace, at)
+      this.#replica.tombstoneGc.wroteReplaced(keyspace, at)
     }
     if (kept > 0) {
       const start = end + COUNT_BYTES

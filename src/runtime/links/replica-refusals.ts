@@ -35,15 +35,14 @@ export interface LocalReplica {
 
 /** The duties that this replica refuses now, as bits. */
 function refusedBy({ replica, storage }: LocalReplica): number {
-  const { recovery, votes } = replica
+  const { standing, votes } = replica
   let refused = storage.full === true ? WRITES | CP_VOTES | LEADER_VOTES : 0
   if (!votes) refused |= LEADER_VOTES
-  if (recovery === undefined) return refused
-  if (recovery.refusalReason !== undefined) return ALL
-  if (!recovery.isInSync) refused |= READS
+  if (!standing.isTrusted) return ALL
+  if (!standing.isInSync) refused |= READS
   const votesInAll = replica
     .keyspaces()
-    .every(({ definition }) => definition.mode !== 'cp' || recovery.mayVote(definition))
+    .every(({ definition }) => definition.mode !== 'cp' || standing.mayVote(definition))
   return votesInAll ? refused : refused | CP_VOTES
 }
 

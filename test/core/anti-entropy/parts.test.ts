@@ -39,7 +39,8 @@ class Replica {
         isConfirmed: () => true,
         dropped: () => [],
         messageAge: new MessageAge(1, { horizonMs: 0, heartbeatMs: 1_000 }),
-        recovery: { sessionEnded: () => {}, withholdsRecords: false },
+        recovery: { sessionEnded: () => {} },
+        standing: { mayAnswerSessions: true },
         changes: new ChangeLog(),
         read: () => undefined,
         merge: (write) => {

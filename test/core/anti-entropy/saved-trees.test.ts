@@ -7,7 +7,7 @@ test.for(['after the save', 'before the first tick of the next run'] as const)(
   'a write %s: erases the trees first',
   (when) => {
     const cluster = new Cluster().register()
-    cluster.act(FIRST, (replica, _, step) => replica.antiEntropy?.saveTrees(step))
+    cluster.act(FIRST, (replica, _, step) => replica.antiEntropy.saveTrees(step))
     if (when !== 'after the save') cluster.restart(FIRST)
     const write = { keyspace: SEATS, key: 'k', record: { kind: 'lww', op: 1, at: 1, value: null } } as const
     const step = new Step()

@@ -81,7 +81,11 @@ test('options that the voter that left and one other have registered: the new vo
   world.open(LED, [A, B], false)
   world.aim('bcd').settle()
   const { recovery } = world.at(D).replica
-  expect([LED, { ...LED, read: '3' }].map((wanted) => recovery?.mayRegister(wanted))).toEqual([true, false])
+  expect(
+    [LED, { ...LED, read: '3' }].map(
+      (wanted) => recovery.standing.mayRegister && recovery.agreesWithPredecessor(wanted),
+    ),
+  ).toEqual([true, false])
 })
 
 test('a ballot that the earlier replicas have promised: the new ones accept none below it', () => {

@@ -129,7 +129,7 @@ describe('a voter of three that has lost its votes, beside an added member', () 
     const membership = membershipFor(moved(added(bootstrapped('abc'), 'd'), { holders: [0, 1, 2, 3] }))
     const storage = { read: () => undefined, isFull: () => false }
     const options = resolveCore({})
-    const voter = new ElectionVoter({ index: 0, run: 1, membership, options, asksOthers: true, ...storage })
+    const voter = new ElectionVoter({ index: 0, run: 1, membership, options, ...storage })
     voter.noteRequest(1, 0)
     voter.noteRequest(2, 2 * options.leaseMsMax)
     const hear = (member: number): boolean => {

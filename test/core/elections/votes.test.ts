@@ -271,9 +271,10 @@ describe('refusals', () => {
 
   test('a forged term: is refused, and the group is not affected', () => {
     const bench = new Bench()
+    const before = new Map(bench.disk.stored)
     expect(granted(bench.ask(vote(GENERATION_AHEAD_MAX + 2)))).toBe('bad-generation')
     expect(granted(bench.ask(renew(GENERATION_AHEAD_MAX + 2)))).toBe('bad-generation')
-    expect(bench.disk.stored.size).toBe(0)
+    expect(bench.disk.stored).toEqual(before)
     expect(granted(bench.ask(vote(1)))).toBe(true)
   })
 
@@ -293,7 +294,8 @@ describe('refusals', () => {
 
   test('a full disk: refuses votes', () => {
     const bench = new Bench({}, { full: true })
+    const before = new Map(bench.disk.stored)
     expect(granted(bench.ask(vote(1)))).toBe('storage-full')
-    expect(bench.disk.stored.size).toBe(0)
+    expect(bench.disk.stored).toEqual(before)
   })
 })

@@ -2,7 +2,7 @@
 import { FleetSteward, type Presence } from '../../../src/core/fleet/fleet-steward.ts'
 import type { ReplicaView } from '../../../src/core/fleet/replica-view.ts'
 import type { FoundCluster, Probe, Sighting } from '../../../src/core/fleet/sighting.ts'
-import type { Slot } from '../../../src/core/fleet/slot-choice.ts'
+import type { Slot } from '../../../src/core/fleet/folder-state.ts'
 import type { FleetState } from '../../../src/core/model/membership/fleet-state.ts'
 import { presentIn, type ClusterLayout, type Member } from '../../../src/core/model/membership/layout.ts'
 import { setOf, type MemberSet } from '../../../src/core/model/membership/member-set.ts'
@@ -130,7 +130,8 @@ export function stewardOf(given: Watched): FleetSteward {
     return young.includes(id) ? nowMs >= endMs : nowMs <= endMs - (silentMs[id] ?? (closed.includes(id) ? 1 : 0))
   }
   const replica = {
-    recovery: { isWhole: !refusing.includes(IDS.charAt(index)), lastIncarnationOf: () => 1 },
+    recovery: { lastIncarnationOf: () => 1 },
+    standing: { state: refusing.includes(IDS.charAt(index)) ? ('recovering' as const) : ('voting' as const) },
     voter: { voted: 0 },
     boot: { incarnation: 1 },
     antiEntropy: IN_SYNC,

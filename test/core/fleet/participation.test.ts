@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { Participation, type Observation, type Policy } from '../../../src/core/fleet/participation.ts'
 import type { Sighting } from '../../../src/core/fleet/sighting.ts'
-import type { Slot } from '../../../src/core/fleet/slot-choice.ts'
+import type { Slot } from '../../../src/core/fleet/folder-state.ts'
 import { clusterOf, HEARTBEAT_MS, probeOf, sightingOf, SILENT_MS, slotOf, viewOf, type Seen } from './fleets.ts'
 
 const POLICY: Policy = {

@@ -1,13 +1,8 @@
 /** Which replica a process becomes: rule 6 and "Data on disk" of docs/internals/discovery.md. */
 import { expect, test } from 'vitest'
 import type { FoundCluster, Sighting } from '../../../src/core/fleet/sighting.ts'
-import {
-  slotInCluster,
-  slotOfData,
-  type ChoiceFacts,
-  type Slot,
-  type SlotChoice,
-} from '../../../src/core/fleet/slot-choice.ts'
+import type { Slot } from '../../../src/core/fleet/folder-state.ts'
+import { slotInCluster, slotOfData, type ChoiceFacts, type SlotChoice } from '../../../src/core/fleet/slot-choice.ts'
 import { clusterOf, HEARTBEAT_MS, probeOf, sightingOf, SILENT_MS, slotOf, type Seen } from './fleets.ts'
 
 interface Search {

@@ -108,7 +108,7 @@ test('hints of one key for two owners: the record stays for the one that is away
   for (const owner of [SECOND, THIRD]) cluster.hint('k', { owner })
   cluster.beats(2)
   cluster.wait(5 * HEARTBEAT_MS)
-  expect([cluster.hints, cluster.versionsOn(OTHER), cluster.keeper.replica.offers?.leftovers.isDue]).toEqual([
+  expect([cluster.hints, cluster.versionsOn(OTHER), cluster.keeper.replica.offers.leftovers.isDue]).toEqual([
     1,
     2,
     false,
@@ -153,7 +153,7 @@ test.for(['away', 'there'])('a hint that is too old, with its owner %s: is dropp
   cluster.monoMs += 600
   cluster.beats(1)
   expect([cluster.hints, cluster.offers, cluster.versionsOn(OTHER)]).toEqual([0, 0, 1])
-  expect(cluster.keeper.replica.offers?.leftovers.isDue).toBe(true)
+  expect(cluster.keeper.replica.offers.leftovers.isDue).toBe(true)
 })
 
 test('hints for a member that was removed: are dropped, and their records stay with the replicas of their keys', () => {
@@ -202,7 +202,7 @@ test('a hint that is stored while a pass finds none: keeps the total', () => {
   const cluster = new Handoff()
   cluster.hint(ONE)
   const { replica } = cluster.keeper
-  const [scan] = cluster.keeper.act((now, step) => replica.offers?.hints.tick(now, step), cluster.now(OTHER)).scans
+  const [scan] = cluster.keeper.act((now, step) => replica.offers.hints.tick(now, step), cluster.now(OTHER)).scans
   cluster.hint(TWO)
   cluster.act(OTHER, (_, now, step) => scan && replica.ownScanned(scan, { entries: [], done: true }, now, step))
   expect(scan).toBeDefined()

@@ -38,7 +38,7 @@ class Bench {
   readonly sessions = new Map<number, { sequence: number; outcome: string }>()
   /** What becomes of offered keys; `safe` by default. */
   readonly fates = new Map<string, Fate>()
-  readonly recovery: { refusalReason: string | undefined } = { refusalReason: undefined }
+  readonly standing = { isTrusted: true }
   hasCaughtUp = false
   isReadable = true
   rounds = 0
@@ -82,7 +82,7 @@ class Bench {
       hints: { has: ({ key }) => this.hinted.has(key) },
       records: { read: (_, key) => this.records.get(key) },
       remove: removerOf({ floor: new ErasedFloor(), dots, isErasing: () => false, apply }),
-      recovery: this.recovery,
+      standing: this.standing,
       usable: () => true,
       sender: {
         hasRoom: true,
@@ -208,7 +208,7 @@ test('a record that has changed since it was offered: is not erased on the old r
 
 test('data that no peer has confirmed: is not offered', () => {
   const bench = new Bench().learn(GROWN)
-  bench.recovery.refusalReason = 'it has just started'
+  bench.standing.isTrusted = false
   expect([bench.wait(), bench.keys]).toEqual([0, KEYS])
 })
 

@@ -6,6 +6,7 @@ import { setOf } from '../../../src/core/model/membership/member-set.ts'
 import { membershipFor } from '../../../src/core/model/membership/membership.ts'
 import { Step } from '../../../src/core/protocol/step.ts'
 import { MoveStep } from '../../../src/core/reconfiguration/move.ts'
+import type { ReplicaStanding } from '../../../src/core/recovery/standing.ts'
 import type { Recovery } from '../../../src/core/recovery/recovery.ts'
 import { added, copying, bootstrapped, joint } from '../layouts.ts'
 import { CARTS } from './planning.ts'
@@ -19,7 +20,7 @@ const EXCHANGE = copying(FOUR, { holders: [1, 2, 3], voters: [1, 2, 3] })
 class Bench {
   hasKeys = false
   hasVotes = false
-  refusalReason: string | undefined = undefined
+  isTrusted = true
   skips = 0
   readonly sessions = new Map<number, { sequence: number; outcome: string }>()
   readonly move: MoveStep
@@ -36,6 +37,7 @@ class Bench {
         definitionsHash: () => 0,
       },
       recovery: this as Partial<Recovery> as Recovery,
+      standing: this as Partial<ReplicaStanding> as ReplicaStanding,
       voter: this as Partial<ElectionVoter> as ElectionVoter,
       definitions: new Map(definitions.map((definition, at) => [at, definition])),
     })
@@ -89,7 +91,7 @@ describe('under joint quorums', () => {
   })
 
   test('a replica that refuses requests: does not catch up', () => {
-    const bench = Object.assign(new Bench(3, joint(EXCHANGE)), { hasKeys: true, hasVotes: true, refusalReason: 'new' })
+    const bench = Object.assign(new Bench(3, joint(EXCHANGE)), { hasKeys: true, hasVotes: true, isTrusted: false })
     expect([bench.isDoneAt(0), bench.move.hasCaughtUp]).toEqual([false, false])
   })
 

@@ -27,7 +27,6 @@ import { resolveCore } from '../../../src/core/model/options/options.ts'
 import { adopt } from '../../../src/core/model/membership/membership.ts'
 import type { RecordWrite, Sibling, StoredRecord } from '../../../src/core/model/records/record.ts'
 import { numbersRecord, writeOwn, OWN_KEYSPACE } from '../../../src/core/model/records/own-records.ts'
-import type { Recovery } from '../../../src/core/recovery/recovery.ts'
 import { Step } from '../../../src/core/protocol/step.ts'
 import { fingerprint } from '../../../src/core/base/hash.ts'
 import { HostedReplica, MemoryDisk, type Input } from '../host.ts'
@@ -81,10 +80,6 @@ class Bench extends HostedReplica {
   /** The answer of a member of the recovery quorum. */
   keeping(told: Partial<AcceptorReport> = {}): Pick<Announced, 'acceptor'> {
     return { acceptor: { ...ACCEPTOR, kept: this.recoveryEpoch, ...told } }
-  }
-
-  get standing(): Recovery {
-    return this.replica.recovery as Recovery
   }
 
   get self(): SelfRecord | undefined {
@@ -199,7 +194,7 @@ describe('a replica without data', () => {
     ])
     bench.told(1, NONE)
     expect(bench.refusal('read')).toBeUndefined()
-    expect(bench.standing.stateOf(CARTS)).toBe('serving')
+    expect(bench.replica.standing.mayRead(CARTS, false)).toBe(true)
   })
 
   test('one other replica knows no earlier incarnation, and may be empty as well: that is not enough with w = 3', () => {
@@ -207,17 +202,17 @@ describe('a replica without data', () => {
     const definition = { ...CARTS, read: '1', write: '3' }
     bench.ask({ ...OPEN, definition, confirmed: true })
     bench.told(1, NONE)
-    expect(bench.standing.stateOf(definition)).toBe('catching-up')
+    expect(bench.replica.standing.mayRead(definition, false)).toBe(false)
     bench.told(2, NONE)
-    expect(bench.standing.stateOf(definition)).toBe('serving')
+    expect(bench.replica.standing.mayRead(definition, false)).toBe(true)
   })
 
   test('and without keyspaces: calls itself in sync only once all others have answered', () => {
     const bench = new Bench()
     bench.told(1, NONE)
-    expect(bench.standing.isInSync).toBe(false)
+    expect(bench.replica.standing.isInSync).toBe(false)
     bench.told(2, NONE)
-    expect(bench.standing.isInSync).toBe(true)
+    expect(bench.replica.standing.isInSync).toBe(true)
   })
 
   test("a map's write: is stored with the report that older values may be missing, and gets no dot here", () => {
@@ -269,7 +264,7 @@ describe('a replica without data', () => {
     expect([bench.refusal('write'), bench.refusal('read')]).toEqual([undefined, 'catching-up'])
     bench.told(2, NONE)
     bench.tick(5_000)
-    expect(bench.standing.stateOf(CARTS)).toBe('catching-up')
+    expect(bench.replica.standing.mayRead(CARTS, false)).toBe(false)
   })
 
   test('that had data once: recovers by exchanges that begin after all earlier calls have ended', () => {
@@ -278,33 +273,33 @@ describe('a replica without data', () => {
     bench.open(true)
     const exchange = (sequence: number): void => {
       for (const peer of [1, 2]) {
-        bench.standing.sessionEnded({ peer, sequence, beganAtMs: bench.monoMs, isDone: true })
-        bench.told(peer, before, { known: bench.replica.antiEntropy?.definitionsHash() ?? 0 })
+        bench.replica.recovery.sessionEnded({ peer, sequence, beganAtMs: bench.monoMs, isDone: true })
+        bench.told(peer, before, { known: bench.replica.antiEntropy.definitionsHash() })
       }
       bench.tick(100)
-      for (const peer of [1, 2]) bench.told(peer, before, { known: bench.replica.antiEntropy?.definitionsHash() ?? 0 })
+      for (const peer of [1, 2]) bench.told(peer, before, { known: bench.replica.antiEntropy.definitionsHash() })
       bench.tick(100)
     }
     bench.told(1, before)
     for (const sequence of [10, 11, 12]) exchange(sequence)
-    expect(bench.standing.stateOf(CARTS)).toBe('catching-up')
+    expect(bench.replica.standing.mayRead(CARTS, false)).toBe(false)
     bench.tick(2_000)
     exchange(20)
-    expect(bench.standing.stateOf(CARTS)).toBe('serving')
+    expect(bench.replica.standing.mayRead(CARTS, false)).toBe(true)
   })
 
   test('that served before it was told: stops to, whatever the bootCounter', () => {
     const bench = new Bench()
     bench.told(1, NONE)
     bench.open(false)
-    expect(bench.standing.stateOf(CARTS)).toBe('serving')
+    expect(bench.replica.standing.mayRead(CARTS, false)).toBe(true)
     for (let beat = 0; beat < 20; beat++) {
       bench.refusal('write')
       bench.refusal('assign')
       bench.tick(100)
     }
     bench.told(2, { incarnation: 5, run: 1, bootCounter: 1 })
-    expect(bench.standing.stateOf(CARTS)).toBe('catching-up')
+    expect(bench.replica.standing.mayRead(CARTS, false)).toBe(false)
     expect(bench.notices).toContainEqual(expect.objectContaining({ kind: 'standing', standing: 'catching-up' }))
   })
 })
@@ -439,7 +434,7 @@ describe('an acceptor', () => {
     const bench = openTo(new Bench(), true)
     expect(answers(bench)).toEqual(NO)
     bench.told(1, NONE)
-    expect(bench.standing.stateOf(accounts)).toBe('serving')
+    expect(bench.replica.standing.mayRead(accounts, false)).toBe(true)
     expect(answers(bench)).toEqual(NO)
     bench.told(2, NONE)
     expect(answers(bench)).toEqual(YES)
@@ -479,11 +474,11 @@ describe('an acceptor', () => {
     for (const peer of [1, 2]) bench.told(peer, NONE, answer)
     bench.tick(3_000)
     const exchange = {
-      sequence: (bench.replica.antiEntropy?.sessionsBegun ?? 0) + 1,
+      sequence: bench.replica.antiEntropy.sessionsBegun + 1,
       beganAtMs: bench.monoMs,
       isDone: true,
     }
-    for (const peer of [1, 2]) bench.standing.sessionEnded({ peer, ...exchange })
+    for (const peer of [1, 2]) bench.replica.recovery.sessionEnded({ peer, ...exchange })
     bench.tick(100)
     for (const peer of [1, 2]) bench.told(peer, NONE, answer)
   }
@@ -491,7 +486,7 @@ describe('an acceptor', () => {
   test('with an earlier incarnation votes once its recovery quorum is complete, and at once after a restart', () => {
     const bench = openTo(new Bench([lostOnce(), heardOf(accounts)]), false)
     exchangeWithBoth(bench, bench.keeping({ kept: bench.recoveryEpoch - 1 }))
-    expect(bench.standing.stateOf(accounts)).toBe('serving')
+    expect(bench.replica.standing.mayRead(accounts, false)).toBe(true)
     expect(answers(bench)).toEqual(NO)
     exchangeWithBoth(bench, bench.keeping({ abstains: [keyspace] }))
     expect(answers(bench)).toEqual(NO)
@@ -515,9 +510,9 @@ describe('an acceptor', () => {
     const later = { ...open, name: 'later', definition: { ...accounts, name: 'later' } }
     bench.ask({ ...later, confirmed: true })
     expect(answers(bench, [0, recoveryEpoch], { ...ballot, counter: 42 })).toEqual(YES)
-    expect(bench.standing.mayVote(later.definition)).toBe(false)
-    exchangeWithBoth(bench, { known: bench.replica.antiEntropy?.definitionsHash() ?? 0, ...bench.keeping() })
-    expect(bench.standing.mayVote(later.definition)).toBe(true)
+    expect(bench.replica.standing.mayVote(later.definition)).toBe(false)
+    exchangeWithBoth(bench, { known: bench.replica.antiEntropy.definitionsHash(), ...bench.keeping() })
+    expect(bench.replica.standing.mayVote(later.definition)).toBe(true)
   })
 
   test('with an earlier incarnation: votes at once in a keyspace of which it did not hear during its recovery', () => {
@@ -568,7 +563,7 @@ describe('a replica that starts over data', () => {
     expect(bench.notices.map(({ kind }) => kind)).toContain('older-copy')
     bench.told(2, NONE)
     expect(bench.refusal('write')).toBe('catching-up')
-    expect(bench.standing.isInSync).toBe(false)
+    expect(bench.replica.standing.isInSync).toBe(false)
   })
 
   test('and receives a write that it has assigned and does not know: its data is an older copy, and it takes nothing more', () => {
@@ -585,7 +580,7 @@ describe('a replica that starts over data', () => {
       'catching-up',
       'catching-up',
     ])
-    expect(bench.standing.isInSync).toBe(false)
+    expect(bench.replica.standing.isInSync).toBe(false)
   })
 
   test.for([
@@ -618,7 +613,7 @@ describe('a replica that starts over data', () => {
 
   test('late, doubled and made-up answers change nothing', () => {
     const bench = new Bench([dataOf(4)])
-    const { standing } = bench
+    const { recovery } = bench.replica
     const about = {
       incarnation: 101,
       whole: true,
@@ -631,9 +626,9 @@ describe('a replica that starts over data', () => {
     const old = { ...BOOT, run: 6, bootCounter: 90 }
     bench.told(1, NONE)
     for (const id of [0, 1, 99]) {
-      bench.act((now, step) => standing.answered({ kind: 'announced', id, before: old, ...about }, 1, now, step))
+      bench.act((now, step) => recovery.answered({ kind: 'announced', id, before: old, ...about }, 1, now, step))
     }
-    bench.act((now, step) => standing.answered({ kind: 'announced', id: 1, before: old, ...about }, 7, now, step))
+    bench.act((now, step) => recovery.answered({ kind: 'announced', id: 1, before: old, ...about }, 7, now, step))
     expect(bench.refusal('write')).not.toBe('catching-up')
   })
 })
@@ -644,10 +639,12 @@ describe('what it remembers of others', () => {
       kind: 'announce',
       id: 3,
       ...boot,
-      known: bench.replica.antiEntropy?.definitionsHash() ?? 0,
+      known: bench.replica.antiEntropy.definitionsHash(),
       recoveryEpoch: 0,
     } as const
-    const [answer] = bench.answersTo((_, step) => bench.standing.announced(announce, { from: 1_000, peer: 1 }, step))
+    const [answer] = bench.answersTo((_, step) =>
+      bench.replica.recovery.announced(announce, { from: 1_000, peer: 1 }, step),
+    )
     return answer as Announced
   }
 
@@ -670,9 +667,9 @@ describe('what it remembers of others', () => {
       known: 0,
       recoveryEpoch: 0,
     } as const
-    expect(bench.answersTo((_, step) => bench.standing.announced(stranger, { from: 1_000, peer: -1 }, step))).toEqual(
-      [],
-    )
+    expect(
+      bench.answersTo((_, step) => bench.replica.recovery.announced(stranger, { from: 1_000, peer: -1 }, step)),
+    ).toEqual([])
   })
 })
 
@@ -744,7 +741,9 @@ describe('an elector without data', () => {
       known: 0,
       recoveryEpoch: 0,
     } as const
-    const [answer] = bench.answersTo((_, step) => bench.standing.announced(announce, { from: 1_000, peer: 1 }, step))
+    const [answer] = bench.answersTo((_, step) =>
+      bench.replica.recovery.announced(announce, { from: 1_000, peer: 1 }, step),
+    )
     expect(answer).toMatchObject({ recalls: false, voted: 0, hadAnother: false })
   })
 
@@ -760,7 +759,7 @@ describe('an elector without data', () => {
         known: 0,
         recoveryEpoch: 0,
       } as const
-      return bench.answersTo((_, step) => bench.standing.announced(announce, { from: 1_000, peer: 1 }, step))[0]
+      return bench.answersTo((_, step) => bench.replica.recovery.announced(announce, { from: 1_000, peer: 1 }, step))[0]
     }
     expect(told(3)).toMatchObject({ hadAnother: true })
     expect(told(9)).toMatchObject({ hadAnother: true })
@@ -776,7 +775,9 @@ describe('an elector without data', () => {
       known: 0,
       recoveryEpoch: 0,
     } as const
-    const [answer] = again.answersTo((_, step) => again.standing.announced(announce, { from: 1_000, peer: 1 }, step))
+    const [answer] = again.answersTo((_, step) =>
+      again.replica.recovery.announced(announce, { from: 1_000, peer: 1 }, step),
+    )
     expect(answer).toMatchObject({ hadAnother: true })
   })
 })

@@ -141,8 +141,8 @@ export class Cluster {
   /** A replica looks after its hints, which `wait` leaves alone. */
   handOff(index: number): void {
     this.act(index, ({ offers }, now, step) => {
-      offers?.sender.tick(now, step)
-      offers?.hints.tick(now, step)
+      offers.sender.tick(now, step)
+      offers.hints.tick(now, step)
     })
   }
 
@@ -175,8 +175,8 @@ export class Cluster {
       this.monoMs += 25
       for (const index of this.hosts.keys()) {
         if (this.away.has(index)) continue
-        this.act(index, ({ tombstoneGc }, now, step) => tombstoneGc?.tick(now, step))
-        this.act(index, ({ offers }, now, step) => offers?.leftovers.tick(now, step))
+        this.act(index, ({ tombstoneGc }, now, step) => tombstoneGc.tick(now, step))
+        this.act(index, ({ offers }, now, step) => offers.leftovers.tick(now, step))
       }
     }
   }

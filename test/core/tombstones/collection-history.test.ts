@@ -8,7 +8,7 @@ import { CollectionHistory } from '../../../src/core/tombstones/collection-histo
 import { bootstrapped } from '../layouts.ts'
 
 const [CARTS, BANS] = [7, 8]
-const CONFIRMED = { refusalReason: undefined }
+const CONFIRMED = { isTrusted: true }
 const ROUND = { keyspace: CARTS, newest: 50, isSuccessor: false }
 
 /** A replica that starts under this layout, over the writes of a step. */
@@ -51,7 +51,7 @@ test('data on which 0.4.0 has run: gets a mark once it is confirmed, and other d
   restarted.followLayout(CONFIRMED, disk)
   writeLayout({ ...bootstrapped('abc'), number: 2 }, disk)
   const upgraded = startedIn(2, disk)
-  upgraded.followLayout({ refusalReason: 'it has just started' }, disk)
+  upgraded.followLayout({ isTrusted: false }, disk)
   expect([restarted.marks, upgraded.marks]).toEqual([[], []])
   upgraded.followLayout(CONFIRMED, disk)
   expect(upgraded.collectedSince(CARTS, [])).toBe(Infinity)

@@ -67,7 +67,7 @@ describe('who agrees', () => {
       new Set([`${FIRST} collect ${SECOND}`, `${FIRST} collect ${THIRD}`]),
     )
     expect(cluster.said.some((line) => line.includes(String(OTHER)))).toBe(false)
-    expect(cluster.hosts[FIRST]?.replica.tombstoneGc?.progress).toEqual({ waiting: 0, erased: 1 })
+    expect(cluster.hosts[FIRST]?.replica.tombstoneGc.progress).toEqual({ waiting: 0, erased: 1 })
   })
 
   test('a value: is never erased, nor a delete beside a value', () => {
@@ -275,7 +275,7 @@ describe('who agrees', () => {
     const entries = [{ keyspace: CARTS, key: 'k', digest: digestOf(DELETED) }]
     const collect = (peer: number): void => {
       cluster.act(SECOND, ({ tombstoneGc }, now, step) =>
-        tombstoneGc?.asked({ kind: 'collect', id: 1, entries }, { from: CLIENT, peer }, now, step),
+        tombstoneGc.asked({ kind: 'collect', id: 1, entries }, { from: CLIENT, peer }, now, step),
       )
     }
     cluster.lost.add('agree')
@@ -293,7 +293,7 @@ describe('who agrees', () => {
     const ask = (kind: 'agree' | 'collect'): unknown => {
       const asker = { from: CLIENT, peer: FIRST }
       return cluster.act(SECOND, ({ tombstoneGc }, now, step) =>
-        tombstoneGc?.asked({ kind, id: 1, entries }, asker, now, step),
+        tombstoneGc.asked({ kind, id: 1, entries }, asker, now, step),
       )
     }
     cluster.put(DELETED, [SECOND])
@@ -312,9 +312,7 @@ describe('who agrees', () => {
     const entries = [{ keyspace: SEATS, key: 'k', digest: digestOf(record) }]
     const ask = (kind: 'agree' | 'collect'): void => {
       const asker = { from: CLIENT, peer: FIRST }
-      cluster.act(SECOND, ({ tombstoneGc }, now, step) =>
-        tombstoneGc?.asked({ kind, id: 1, entries }, asker, now, step),
-      )
+      cluster.act(SECOND, ({ tombstoneGc }, now, step) => tombstoneGc.asked({ kind, id: 1, entries }, asker, now, step))
     }
     cluster.put(record, [SECOND], SEATS)
     cluster.wallAheadMs[SECOND] = 10 * HORIZON_MS
@@ -364,7 +362,7 @@ describe('a member that is no replica of the key, and restarts', () => {
       )
       expect(cluster.stored[OTHER]?.has(`${keyspace} k`)).toBe(true)
       if (copy === 'hint') cluster.handOff(OTHER)
-      else cluster.act(OTHER, (replica, _, step) => replica.offers?.leftovers.add(where, step))
+      else cluster.act(OTHER, (replica, _, step) => replica.offers.leftovers.add(where, step))
       cluster.wait(150)
       expect(cluster.stored[OTHER]?.has(`${keyspace} k`)).toBe(false)
       const repair = { ...write, asOf: cluster.clock(THIRD) }

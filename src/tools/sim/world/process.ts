@@ -207,8 +207,8 @@ export class Process {
   get isInSync(): boolean {
     const { definition: first } = this.#config.keyspace
     const definition = this.#replica?.registered(first.name) ?? first
-    const { recovery } = this.#replica ?? {}
-    return recovery === undefined || (recovery.isInSync && (definition.mode !== 'cp' || recovery.mayVote(definition)))
+    const standing = this.#replica?.standing
+    return standing === undefined || (standing.isInSync && (definition.mode !== 'cp' || standing.mayVote(definition)))
   }
 
   get membership(): Membership {
