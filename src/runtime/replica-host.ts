@@ -17,13 +17,8 @@ import { errorFrom } from '../core/base/shape.ts'
 import type { KeyName } from '../core/model/hash-tree/hash-tree.ts'
 import { recordSizeBytes } from '../core/model/hash-tree/session-message.ts'
 import { definitionFingerprint } from '../core/model/options/keyspace-definition.ts'
-import {
-  isSessionAnswer,
-  isQuestion,
-  type BatchRequest,
-  type LocalMessage,
-  type ToReplica,
-} from '../core/protocol/message.ts'
+import type { BatchRequest, LocalMessage, ToReplica } from '../core/protocol/message.ts'
+import { isSessionRequest, KINDS } from '../core/protocol/message-kinds.ts'
 import { requestsOf } from '../core/protocol/batch-message.ts'
 import type { Notice, RecordsLog } from '../core/protocol/notice.ts'
 import { isOwnScan } from '../core/replica/own-scans.ts'
@@ -207,7 +202,7 @@ export class ReplicaHost {
   /** A message for the replica; `from` and `peer` as in `Replica.receive`. */
   receive(message: ToReplica, from: Address, now: Now, peer?: number): void {
     if (this.#failed) return
-    if (this.held >= HELD_MAX && !ALWAYS_TAKEN.has(message.kind)) {
+    if (this.held >= HELD_MAX && KINDS[message.kind].inOverload === 'sheds') {
       this.#refuse(message, from, { code: 'overloaded', detail: `${HELD_MAX} answers wait for the disk` })
       return
     }
@@ -449,12 +444,13 @@ export class ReplicaHost {
     const { step } = this.#effects
     const mustStop = step.writes.length > 0 || error instanceof Violation
     step.clear()
-    if (mustStop || !(isDamage(error) || DROPPED.has(message.kind))) {
+    const { afterException } = KINDS[message.kind]
+    if (mustStop || (afterException === 'stops' && !isDamage(error))) {
       this.#fail(error, UNFINISHED)
       return
     }
-    if (isSessionAnswer(message)) return this.#abandon(now)
-    if (isQuestion(message)) return this.#config.deliver(from, { kind: 'declined', id: message.id })
+    if (afterException === 'abandons') return this.#abandon(now)
+    if (isSessionRequest(message)) return this.#config.deliver(from, { kind: 'declined', id: message.id })
     const { message: why } = errorFrom(error)
     const detail = isDamage(error) ? why : `an unforeseen error: ${why.slice(0, DETAIL_CHARS_MAX)}`
     this.#refuse(message, from, { code: 'storage-damaged', detail })
@@ -497,46 +493,5 @@ function isDamage(error: unknown): error is QuorateError {
 
 const UNFINISHED = 'a change could not be finished'
 
-/** Messages that are accepted under overload, since they add no answer that waits for the disk. */
-const ALWAYS_TAKEN: ReadonlySet<string> = new Set<ToReplica['kind']>([
-  'ping',
-  'waive',
-  'compared',
-  'differing',
-  'transferred',
-  'declined',
-  'agreed',
-  'offered',
-  'yielded',
-  'announced',
-])
-
-/** Messages that can be refused after an exception without writes: of records, anti-entropy and tombstone collection. */
-const DROPPED: ReadonlySet<string> = new Set<ToReplica['kind']>([
-  'read',
-  'write',
-  'assign',
-  'prepare',
-  'accept',
-  'amend',
-  'read-register',
-  'scan',
-  'scan-live',
-  'read-keys',
-  'collections',
-  'watch',
-  'ping',
-  'compare',
-  'descend',
-  'list',
-  'transfer',
-  'compared',
-  'differing',
-  'transferred',
-  'declined',
-  'agree',
-  'agreed',
-  'collect',
-])
 /** A refusal travels with its reason. */
 const DETAIL_CHARS_MAX = 300

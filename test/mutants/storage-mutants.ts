@@ -214,8 +214,8 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   {
     name: 'half-done-request-dropped',
     file: 'runtime/replica-host.ts',
-    before: 'if (mustStop || !(isDamage(error) || DROPPED.has(message.kind))) {',
-    after: 'if (!(isDamage(error) || DROPPED.has(message.kind))) {',
+    before: "if (mustStop || (afterException === 'stops' && !isDamage(error))) {",
+    after: "if (afterException === 'stops' && !isDamage(error)) {",
     breaks: 'a replica stops when a request fails after it has changed something',
     tests: ['runtime/replica-host.test.ts'],
   },

@@ -171,6 +171,13 @@ test.for([
   expect(after).toHaveLength(1)
 })
 
+test('an offer that throws before any write: gets no receipt, and the replica goes on', () => {
+  const { host, sent, onFatal } = hostOf(fail)
+  host.receive({ kind: 'offer', id: 5, keyspace: 1, source: 'member', seen: [], asOf: 0, entries: [] }, 1, NOW)
+  expect(sent).toEqual([])
+  expect(onFatal).not.toHaveBeenCalled()
+})
+
 test('a flush that fails: its answers never leave, and the replica stops', () => {
   const { host, storage, sent, onFatal } = hostOf((_, step) => {
     step.writes.push(WRITE)

@@ -12,6 +12,7 @@
  * their requests for one key arrive in the order of the calls. So a request never passes one with which it shares a *subject*.
  */
 import { isBatchRequest } from './batch-message.ts'
+import { KINDS, type MessageKind } from './message-kinds.ts'
 import type { Message } from './message.ts'
 
 /** A lower number goes first. */
@@ -29,59 +30,9 @@ export type Fate = 'awaited' | 'ended' | 'abandoned'
 /** What becomes of a frame that has waited. `later` moves it to the lane of copies. */
 export type Review = 'send' | 'later' | 'drop'
 
-const CONTROL: ReadonlySet<string> = new Set([
-  'ping',
-  'pong',
-  'refusing',
-  'advertise',
-  'addresses',
-  'granted',
-  'announce',
-  'announced',
-  'inform',
-  'replacements',
-  'replace',
-  'replaced',
-  'inform-members',
-  'members',
-  'inform-layout',
-  'layout',
-  'reconfigure',
-  'reconfigured',
-  'propose',
-  'proposed',
-  'survey',
-  'surveyed',
-  'claim',
-  'yielded',
-  'ask-leader',
-  'pre-vote',
-  'vote',
-  'renew',
-  'resign',
-  'voter-response',
-])
-const COPIES: ReadonlySet<string> = new Set<Message['kind']>(['differing', 'transfer', 'transferred', 'offer'])
-/** The requests that are of use to their caller alone, and those that still make a copy when the call has ended. */
-const QUESTIONS: ReadonlySet<string> = new Set<Message['kind']>([
-  'read',
-  'read-many',
-  'read-register',
-  'read-keys',
-  'scan',
-  'scan-live',
-  'prepare',
-  'assign',
-  'assign-many',
-  'submit',
-])
-const WRITES: ReadonlySet<string> = new Set<Message['kind']>(['write', 'write-many', 'accept', 'amend'])
-
 /** The lane of a message, whatever its size. */
-export function laneOf(message: { readonly kind: string; readonly id?: number | string }): Lane {
-  const { kind } = message
-  if (CONTROL.has(kind)) return LANE.control
-  return COPIES.has(kind) ? LANE.copies : LANE.calls
+export function laneOf({ kind }: { readonly kind: MessageKind }): Lane {
+  return LANE[KINDS[kind].lane]
 }
 
 /** Whether smaller messages may pass this one. The answer with the ranks of a key's versions has to precede its `written`. */
@@ -90,9 +41,9 @@ export function mayBePassed(message: Message): boolean {
   return message.record.siblings.some(({ value }) => value !== null)
 }
 
-/** Whether a request follows all earlier ones. A scan or a drop concerns many keys, and a replica keeps only the last waiver. */
+/** Whether a request follows all earlier ones. */
 export function passesNothing({ kind }: Message): boolean {
-  return kind === 'scan' || kind === 'scan-live' || kind === 'drop' || kind === 'waive'
+  return KINDS[kind].follows === 'all'
 }
 
 /**
@@ -114,8 +65,9 @@ export function reviewOfRequests(
 ): (waitedMs: number) => Review {
   const calls: { readonly id: number; readonly count: number; readonly isWrite: boolean }[] = []
   for (const request of requests) {
-    const isWrite = WRITES.has(request.kind)
-    if (!('id' in request) || !(isWrite || QUESTIONS.has(request.kind))) return () => 'send'
+    const { whenLate } = KINDS[request.kind]
+    if (!('id' in request) || whenLate === 'send') return () => 'send'
+    const isWrite = whenLate === 'copy'
     calls.push({ id: request.id, count: isBatchRequest(request) ? request.entries.length : 1, isWrite })
   }
   return (waitedMs) => {

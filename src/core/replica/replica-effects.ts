@@ -10,6 +10,7 @@
  */
 import type { LocalMessage, ToReplica } from '../protocol/message.ts'
 import type { RecordChange } from '../model/records/record.ts'
+import { KINDS } from '../protocol/message-kinds.ts'
 import type { RefusalCode } from '../protocol/refusal.ts'
 import { Step, type Address } from '../protocol/step.ts'
 import { isBatchId } from '../protocol/request-ids.ts'
@@ -151,23 +152,8 @@ export class ReplicaEffects {
 /** Refusals that say nothing about the record. */
 const BEFORE_READING: ReadonlySet<RefusalCode> = new Set(['too-old', 'unknown-keyspace', 'wrong-kind', 'other-life'])
 
-/** Requests that are answered from a record. */
-const READS: ReadonlySet<string> = new Set<ToReplica['kind']>([
-  'read',
-  'write',
-  'assign',
-  'prepare',
-  'accept',
-  'amend',
-  'read-register',
-  'ask-leader',
-  'pre-vote',
-  'vote',
-  'renew',
-  'resign',
-])
-
-/** Whether the answer speaks of something that may still wait for the disk. What is registered is not tracked apart. */
+/** Whether the answer speaks of something that may still wait for the disk. */
 function dependsOnStaged({ kind }: ToReplica, journal: Journal): boolean {
-  return kind === 'open' || kind === 'drop' || kind === 'revise' || (READS.has(kind) && journal.touchedStaged)
+  const { restsOn } = KINDS[kind]
+  return restsOn === 'registry' || (restsOn === 'record' && journal.touchedStaged)
 }

@@ -7,7 +7,7 @@ import { indexOver, lookUpIn, takeNamed } from '../../../src/core/model/hash-tre
 import { membershipOf } from '../../../src/core/model/membership/membership.ts'
 import { definitionFingerprint, type KeyspaceDefinition } from '../../../src/core/model/options/keyspace-definition.ts'
 import type { LocalMessage, ToReplica } from '../../../src/core/protocol/message.ts'
-import { isSessionAnswer } from '../../../src/core/protocol/message.ts'
+import { isSessionAnswer } from '../../../src/core/protocol/message-kinds.ts'
 import { resolveCore } from '../../../src/core/model/options/options.ts'
 import type { RecordWrite } from '../../../src/core/model/records/record.ts'
 import { Step, type Now } from '../../../src/core/protocol/step.ts'

@@ -4,7 +4,7 @@
  */
 import { contextFromPairs, hasDot, type CausalContext } from '../../../src/core/model/records/causal-context.ts'
 import type { ClusterLayout, Roles } from '../../../src/core/model/membership/layout.ts'
-import { isSessionAnswer, isQuestion } from '../../../src/core/protocol/message.ts'
+import { isSessionAnswer, isSessionRequest } from '../../../src/core/protocol/message-kinds.ts'
 import { BALLOT_COUNTER_MAX, NO_BALLOT, type Ballot } from '../../../src/core/base/ballot.ts'
 import { PROPOSERS_MAX, REMEMBERED_MAX, UNWRITTEN } from '../../../src/core/model/paxos/register-state.ts'
 import type { RegisterRecord, StoredRecord } from '../../../src/core/model/records/record.ts'
@@ -98,7 +98,7 @@ export function flawOf(message: WireMessage, limits: MessageLimits): string | un
     return flaws[0]
   }
   if (
-    isQuestion(message) ||
+    isSessionRequest(message) ||
     isSessionAnswer(message) ||
     message.kind === 'agree' ||
     message.kind === 'collect' ||

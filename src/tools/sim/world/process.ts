@@ -25,13 +25,8 @@ import {
   type ProcessReplacement,
 } from '../../../core/model/membership/process-replacements.ts'
 import type { Campaigns } from '../../../core/elections/campaigns.ts'
-import {
-  isToCoordinator,
-  type Accept,
-  type Answer,
-  type LocalMessage,
-  type ToReplica,
-} from '../../../core/protocol/message.ts'
+import { isToCoordinator } from '../../../core/protocol/message-kinds.ts'
+import type { Accept, Answer, LocalMessage, ToReplica } from '../../../core/protocol/message.ts'
 import { definitionFingerprint } from '../../../core/model/options/keyspace-definition.ts'
 import type { Keyspace } from '../../../core/requests/keyspace.ts'
 import type { ScannedPage } from '../../../core/replica/own-scans.ts'
