@@ -2,7 +2,7 @@
  * The steps that an everyday call takes: round trips, flushes in series, and messages.
  *
  * Three nodes and a client of the real library run in virtual time, so the counts are the same on every machine.
- * test/bench/counts.test.ts holds them to the goals below, and `npm run bench -- --peers` prints them.
+ * test/unit/bench/counts.test.ts holds them to the goals below, and `npm run bench -- --peers` prints them.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { prepareNode } from '../../src/api/node/open-node.ts'

@@ -11,7 +11,7 @@ import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
-import { openBrowser } from '../../test/explorer/browser.ts'
+import { openBrowser } from '../../test/real/explorer/browser.ts'
 
 const OUTPUT = fileURLToPath(new URL('../story.webp', import.meta.url))
 const MAIN = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url))

@@ -25,12 +25,12 @@ export const AREAS: Readonly<Record<string, Area>> = {
       { paths: ['core/registers/acceptors.ts'], lines: /next/ },
     ],
     count: 17,
-    tests: /^core\/registers\//,
+    tests: /^unit\/core\/registers\//,
   },
   actors: {
     sources: [{ paths: ['core/ap/dot-assigner.ts', 'core/ap/dot-reservation.ts', 'core/model/records/actor.ts'] }],
     count: 17,
-    tests: /^(core\/(ap|replica|model\/records)\/|core\/invariants|api\/unflushed-dots)/,
+    tests: /^(unit\/core\/(ap\/|replica\/|model\/records\/|invariants)|stories\/repair\/unflushed-dots)/,
   },
   seal: {
     sources: [
@@ -44,7 +44,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       },
     ],
     count: 17,
-    tests: /^core\/(reconfiguration|recovery)\//,
+    tests: /^unit\/core\/(reconfiguration|recovery)\//,
   },
   eraser: {
     sources: [
@@ -59,12 +59,12 @@ export const AREAS: Readonly<Record<string, Area>> = {
       },
     ],
     count: 17,
-    tests: /^core\/(tombstones\/|offers\/|registers\/erased)/,
+    tests: /^unit\/core\/(tombstones\/|offers\/|registers\/erased)/,
   },
   ranks: {
     sources: [{ paths: ['core/ap/first-places.ts', 'core/ap/overwrite.ts', 'core/model/records/rank.ts'] }],
     count: 16,
-    tests: /^core\/(ap|model\/records)\//,
+    tests: /^unit\/core\/(ap|model\/records)\//,
   },
   batches: {
     sources: [
@@ -81,7 +81,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       },
     ],
     count: 16,
-    tests: /^(core\/fast-path\/|api\/batches)/,
+    tests: /^(unit\/core\/fast-path\/|stories\/calls\/batches)/,
   },
   fleet: {
     sources: [
@@ -102,7 +102,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       },
     ],
     count: 40,
-    tests: /^core\/fleet\/(?!bootstrap)/,
+    tests: /^unit\/core\/fleet\/(?!bootstrap)/,
   },
   broad: {
     sources: [
@@ -126,7 +126,8 @@ export const AREAS: Readonly<Record<string, Area>> = {
       },
     ],
     count: 200,
-    tests: /^(core|scenario|library|api|adapters|runtime|sim\/(transactions|watching)|http\/http-access)/,
+    tests:
+      /^(stories|search\/programs|unit\/(?!tools)|unit\/tools\/sim\/(transactions|watching)|real\/(api|runtime|mocked))/,
     isLenient: true,
   },
 }

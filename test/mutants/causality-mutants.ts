@@ -1,11 +1,11 @@
 /** No write is lost to one that has not seen it, none comes back, and no write counts twice. */
 import type { Mutant } from './mutant.ts'
 
-const CONTEXT = ['core/model/records/causal-context.test.ts']
-const DOTTED = ['core/model/records/dotted-record.test.ts']
-const REPLICA = ['core/replica/replica.test.ts']
-const TOMBSTONE_GC = ['core/tombstones/tombstone-gc.test.ts']
-const DATATYPES = ['core/model/datatypes/datatype.test.ts']
+const CONTEXT = ['unit/core/model/records/causal-context.test.ts']
+const DOTTED = ['unit/core/model/records/dotted-record.test.ts']
+const REPLICA = ['unit/core/replica/replica.test.ts']
+const TOMBSTONE_GC = ['unit/core/tombstones/tombstone-gc.test.ts']
+const DATATYPES = ['unit/core/model/datatypes/datatype.test.ts']
 
 export const CAUSALITY_MUTANTS: readonly Mutant[] = [
   {
@@ -70,7 +70,7 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
     before: 'a.at > b.at || (a.at === b.at && a.op > b.op)',
     after: 'a.at >= b.at',
     breaks: 'of two writes with the same timestamp all replicas keep the same one',
-    tests: ['core/model/records/lww-record.test.ts'],
+    tests: ['unit/core/model/records/lww-record.test.ts'],
   },
   {
     name: 'clock-goes-back',
@@ -78,7 +78,7 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
     before: 'Math.max(this.#last + 1, stamp)',
     after: 'stamp',
     breaks: 'a later write of a process has a later timestamp',
-    tests: ['core/model/records/hybrid-time.test.ts'],
+    tests: ['unit/core/model/records/hybrid-time.test.ts'],
   },
   {
     name: 'retry-assigned-again',
@@ -110,7 +110,7 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
     before: "if (reader.uint32() !== keyHash(ref)) throw new Malformed('it belongs to another key')",
     after: 'reader.uint32()',
     breaks: 'a context is accepted only for its own key',
-    tests: ['api/context-token.test.ts'],
+    tests: ['unit/api/keyspaces/context-token.test.ts'],
   },
   {
     name: 'replayed-request-taken',
@@ -118,7 +118,7 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
     before: 'if (id <= last) return',
     after: 'if (id === last) return',
     breaks: 'a copy of an old request is not carried out',
-    tests: ['core/requests/replay-guard.test.ts'],
+    tests: ['unit/core/requests/replay-guard.test.ts'],
   },
   {
     name: 'removed-before-grace-period',
@@ -174,7 +174,7 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
     before: 'withAllUpTo(seen, { actor: answer.actor, counter: answer.floor })',
     after: 'seen',
     breaks: 'a write after removed ones tells the other replicas that those are over',
-    tests: ['scenario/scenario.test.ts'],
+    tests: ['unit/scenario/scenario.test.ts'],
   },
   {
     name: 'erased-dots-unsent',
@@ -206,7 +206,7 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
     before: 'floor.raiseAll({ revision, forgottenAt }, step)\n',
     after: '',
     breaks: 'an acceptor that lost its disk learns which revisions were removed',
-    tests: ['core/recovery/acceptor-recovery.test.ts', 'core/registers/erased-registers.test.ts'],
+    tests: ['unit/core/recovery/acceptor-recovery.test.ts', 'unit/core/registers/erased-registers.test.ts'],
   },
   {
     name: 'delayed-record-taken',
@@ -214,7 +214,7 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
     before: 'return ageMs < 0 || ageMs > this.ageMsMax',
     after: 'return ageMs < 0',
     breaks: 'a record that was under way for long is refused, since its key may have been deleted meanwhile',
-    tests: ['scenario/scenario.test.ts'],
+    tests: ['unit/scenario/scenario.test.ts'],
   },
   {
     name: 'new-share-begins-at-zero',
@@ -246,7 +246,7 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
     before: ': addsOnlyLater(write, written, held)',
     after: ': true',
     breaks: "a map's write hears of older values also where a later write has replaced it",
-    tests: ['core/ap/concurrent-versions.test.ts'],
+    tests: ['unit/core/ap/concurrent-versions.test.ts'],
   },
   {
     name: 'repeated-change-forgotten',

@@ -1,16 +1,16 @@
 /** Two values are never chosen, two processes never lead, and a quorum is one. */
 import type { Mutant } from './mutant.ts'
 
-const TALLY = ['core/model/quorum/tally.test.ts']
-const ACCEPTOR = ['core/model/paxos/acceptor.test.ts']
-const ORDERS = ['core/registers/every-order.test.ts']
-const RESERVED = ['core/registers/reservations.test.ts']
-const READER = ['core/registers/reader.test.ts']
-const STORIES = ['scenario/scenario.test.ts']
-const STATE = ['core/model/paxos/register-state.test.ts']
-const VOTER = ['core/model/leases/voter.test.ts']
-const VOTES = ['core/elections/votes.test.ts']
-const CANDIDATE = ['core/model/leases/candidate.test.ts']
+const TALLY = ['unit/core/model/quorum/tally.test.ts']
+const ACCEPTOR = ['unit/core/model/paxos/acceptor.test.ts']
+const ORDERS = ['unit/core/registers/every-order.test.ts']
+const RESERVED = ['unit/core/registers/reservations.test.ts']
+const READER = ['unit/core/registers/reader.test.ts']
+const STORIES = ['unit/scenario/scenario.test.ts']
+const STATE = ['unit/core/model/paxos/register-state.test.ts']
+const VOTER = ['unit/core/model/leases/voter.test.ts']
+const VOTES = ['unit/core/elections/votes.test.ts']
+const CANDIDATE = ['unit/core/model/leases/candidate.test.ts']
 
 export const CONSENSUS_MUTANTS: readonly Mutant[] = [
   {
@@ -27,7 +27,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
     before: 'count(replicas & this.members) >= this.required',
     after: 'count(replicas & this.members) >= this.required - 1',
     breaks: 'a quorum has as many replicas as were asked for',
-    tests: ['core/model/quorum/quorum.test.ts'],
+    tests: ['unit/core/model/quorum/quorum.test.ts'],
   },
   {
     name: 'strangers-counted',
@@ -35,7 +35,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
     before: 'count(replicas & this.members) >= this.required',
     after: 'count(replicas) >= this.required',
     breaks: 'only the members of a quorum system count',
-    tests: ['core/model/quorum/quorum.test.ts'],
+    tests: ['unit/core/model/quorum/quorum.test.ts'],
   },
   {
     name: 'half-is-a-majority',
@@ -43,7 +43,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
     before: 'Math.floor(n / 2) + 1',
     after: 'Math.ceil(n / 2)',
     breaks: 'two majorities have a replica in common',
-    tests: ['core/model/quorum/quorum.test.ts', 'core/model/quorum/level.test.ts'],
+    tests: ['unit/core/model/quorum/quorum.test.ts', 'unit/core/model/quorum/level.test.ts'],
   },
   {
     name: 'disjoint-quorums-proved',
@@ -51,7 +51,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
     before: 'read.required + write.required > count(read.ones)',
     after: 'read.required + write.required >= count(read.ones)',
     breaks: 'quorums that do not meet are refused',
-    tests: ['core/model/quorum/intersect.test.ts'],
+    tests: ['unit/core/model/quorum/intersect.test.ts'],
   },
   {
     name: 'fallback-counts-twice',
@@ -59,7 +59,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
     before: '.filter((position) => !this.#ownerOf.has(position))',
     after: '',
     breaks: 'a fallback replica stands for one replica of the key',
-    tests: ['core/hints/fallbacks.test.ts'],
+    tests: ['unit/core/hints/fallbacks.test.ts'],
   },
   {
     name: 'promise-not-stored',
@@ -243,7 +243,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
     before: 'reserved?.list === list',
     after: 'reserved !== undefined',
     breaks: 'promises count only among the replicas that made them',
-    tests: ['api/reservations.test.ts'],
+    tests: ['stories/maps/reservations.test.ts'],
   },
   {
     name: 'read-waits-for-no-earlier-round',
@@ -316,7 +316,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
       'if (recoveryEpochOf(known, recoveryEpochs[i] as number) < (recoveryEpochs[i + 1] as number)) return true\n',
     after: '',
     breaks: 'votes from before an acceptor lost its disk do not count beside later ones',
-    tests: ['core/recovery/acceptor-recovery.test.ts'],
+    tests: ['unit/core/recovery/acceptor-recovery.test.ts'],
   },
   {
     name: 'recovered-without-promises',
@@ -324,7 +324,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
     before: 'return bound + 1',
     after: 'return 0',
     breaks: 'a recovered acceptor promises nothing below what it may have promised',
-    tests: ['core/recovery/acceptor-recovery.test.ts'],
+    tests: ['unit/core/recovery/acceptor-recovery.test.ts'],
   },
   {
     name: 'promise-bound-not-stored',
@@ -332,7 +332,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
     before: 'this.#bound = counter + BOUND_STRIDE\n',
     after: 'this.#bound = counter + BOUND_STRIDE\n    if (counter > 0) return\n',
     breaks: 'an acceptor reports no less than it has promised, also after a restart',
-    tests: ['core/recovery/acceptor-recovery.test.ts'],
+    tests: ['unit/core/recovery/acceptor-recovery.test.ts'],
   },
   {
     name: 'two-votes-in-a-term',
@@ -380,7 +380,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
     before: 'leaseMs * (1 - drift)',
     after: 'leaseMs',
     breaks: "a leader's lease ends before its voters vote again, whatever their clocks",
-    tests: [...CANDIDATE, 'core/elections/elections.test.ts'],
+    tests: [...CANDIDATE, 'unit/core/elections/elections.test.ts'],
   },
   {
     name: 'voter-ignores-drift',
@@ -428,6 +428,6 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
     before: 'if (sinceStartMs >= this.#waitMs && ',
     after: 'if (',
     breaks: 'a voter that lost its votes waits for the leases that it may have granted',
-    tests: ['core/elections/vote-recovery.test.ts'],
+    tests: ['unit/core/elections/vote-recovery.test.ts'],
   },
 ]

@@ -1,7 +1,7 @@
 /** The rules of a fleet (docs/internals/discovery.md). */
 import type { Mutant } from './mutant.ts'
 
-const PLATFORM = ['platform/fleet.test.ts']
+const PLATFORM = ['stories/fleet/deploys.test.ts']
 
 export const FLEET_MUTANTS: readonly Mutant[] = [
   {
@@ -26,7 +26,7 @@ export const FLEET_MUTANTS: readonly Mutant[] = [
     before: 'owed.size === 0',
     after: 'owed.size >= 0',
     breaks: 'a strict read misses no write of a member that was replaced',
-    tests: ['served/replacing.test.ts'],
+    tests: ['stories/members/replacing-with-maps.test.ts'],
   },
   {
     name: 'rivals-are-ignored',

@@ -1,7 +1,7 @@
 /** Two clusters of one name never begin side by side. */
 import type { Mutant } from './mutant.ts'
 
-const FOUNDING = ['core/fleet/bootstrap.test.ts']
+const FOUNDING = ['unit/core/fleet/bootstrap.test.ts']
 
 export const FOUNDING_MUTANTS: readonly Mutant[] = [
   {

@@ -8,7 +8,7 @@ export const KEPT_MUTANTS: readonly Mutant[] = [
     before: 'refusal = this.#owner.merge(write, now, step) ?? refusal',
     after: 'this.#owner.merge(write, now, step)',
     breaks: 'a move waits for a replica that has refused a record',
-    tests: ['kept/moves.test.ts'],
+    tests: ['stories/members/receipts.test.ts'],
   },
   {
     name: 'memory-is-a-receipt',
@@ -16,7 +16,7 @@ export const KEPT_MUTANTS: readonly Mutant[] = [
     before: 'round.page.isDurable && !isDurable',
     after: 'false',
     breaks: 'a copy on a disk is not traded for one in memory',
-    tests: ['kept/moves.test.ts'],
+    tests: ['stories/members/receipts.test.ts'],
   },
   {
     name: 'marks-stay-behind',
@@ -24,7 +24,7 @@ export const KEPT_MUTANTS: readonly Mutant[] = [
     before: 'collected: this.#config.collections.marks',
     after: 'collected: []',
     breaks: 'data that returns brings no deleted key back to new replicas',
-    tests: ['kept/returns.test.ts'],
+    tests: ['stories/repair/returns.test.ts'],
   },
   {
     name: 'older-copy-is-no-data',
@@ -32,7 +32,7 @@ export const KEPT_MUTANTS: readonly Mutant[] = [
     before: 'return mayHaveMore ?',
     after: 'return false ?',
     breaks: 'a key that lies in an older copy is not reported as absent',
-    tests: ['kept/returns.test.ts'],
+    tests: ['stories/repair/returns.test.ts'],
   },
   {
     name: 'half-replaces-half',
@@ -40,7 +40,7 @@ export const KEPT_MUTANTS: readonly Mutant[] = [
     before: 'agreeing.length >= majorityOf(now.voters.length)',
     after: 'true',
     breaks: 'a fleet of two does not split',
-    tests: ['kept/one-cluster.test.ts'],
+    tests: ['stories/fleet/one-cluster.test.ts'],
   },
   {
     name: 'replaced-holder-is-no-loss',
@@ -48,7 +48,7 @@ export const KEPT_MUTANTS: readonly Mutant[] = [
     before: '...(isLoss && {',
     after: '...(false && {',
     breaks: 'a session does not read its write on a replaced pod as absent',
-    tests: ['kept/sessions.test.ts'],
+    tests: ['stories/levels/sessions.test.ts'],
   },
   {
     name: 'every-write-is-exposed',
@@ -56,7 +56,7 @@ export const KEPT_MUTANTS: readonly Mutant[] = [
     before: 'count(current) > Math.max(1, list.replicas.length / 2)',
     after: 'false',
     breaks: 'a session reads a collected key after a loss, if a majority had its write',
-    tests: ['kept/sessions.test.ts'],
+    tests: ['stories/levels/sessions.test.ts'],
   },
   {
     name: 'absent-key-ranks-lowest',
@@ -64,7 +64,7 @@ export const KEPT_MUTANTS: readonly Mutant[] = [
     before: 'if (collectedUpTo === 0 || replaces === undefined) return by',
     after: 'return by',
     breaks: 'an update of an absent key ranks above collected tombstones',
-    tests: ['kept/updates.test.ts'],
+    tests: ['stories/maps/updates.test.ts'],
   },
   {
     name: 'orderer-does-not-wait',
@@ -72,6 +72,6 @@ export const KEPT_MUTANTS: readonly Mutant[] = [
     before: 'return replicas.some((peer) => this.#awaits(peer, nowMs))',
     after: 'return false',
     breaks: 'a restart loses no update',
-    tests: ['kept/updates.test.ts'],
+    tests: ['stories/maps/updates.test.ts'],
   },
 ]

@@ -64,7 +64,7 @@ export class Laboratory {
   async try(mutant: Mutant): Promise<Catch | undefined> {
     const stages = [
       ['its tests', mutant.tests],
-      ['the tests of the core', this.#testFiles(/^(core|scenario)/)],
+      ['the tests of the core', this.#testFiles(/^unit\/(core|scenario)/)],
     ] as const
     for (const [stage, files] of stages) {
       const by = await this.#compare(mutant, files.join(), (limitMs) => this.#test({ files }, limitMs))

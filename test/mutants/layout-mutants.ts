@@ -1,11 +1,11 @@
 /** Keys and votes move to other members, and nothing that was acknowledged stays behind. */
 import type { Mutant } from './mutant.ts'
 
-const MODEL = ['core/reconfiguration/move-model.test.ts']
-const VOTERS = ['core/elections/changing-voters.test.ts']
-const PLAN = ['core/reconfiguration/plan.test.ts']
-const CONSENSUS = ['core/reconfiguration/layout-consensus.test.ts']
-const ERASER = ['core/offers/leftovers.test.ts']
+const MODEL = ['unit/core/reconfiguration/move-model.test.ts']
+const VOTERS = ['unit/core/elections/changing-voters.test.ts']
+const PLAN = ['unit/core/reconfiguration/plan.test.ts']
+const CONSENSUS = ['unit/core/reconfiguration/layout-consensus.test.ts']
+const ERASER = ['unit/core/offers/leftovers.test.ts']
 
 export const LAYOUT_MUTANTS: readonly Mutant[] = [
   {

@@ -1,8 +1,8 @@
 /** A replica that lost data says so, and hints reach their owners. */
 import type { Mutant } from './mutant.ts'
 
-const RECOVERY = ['core/recovery/recovery.test.ts']
-const HINTS = ['core/offers/hint-offers.test.ts']
+const RECOVERY = ['unit/core/recovery/recovery.test.ts']
+const HINTS = ['unit/core/offers/hint-offers.test.ts']
 
 export const RECOVERY_MUTANTS: readonly Mutant[] = [
   {
@@ -100,7 +100,7 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
     before: 'sources !== 0 : intersects(write, sources, list)',
     after: 'sources !== 0 : sources !== 0',
     breaks: 'a replica has recovered once it has compared with a member of every write quorum',
-    tests: ['core/recovery/recovery-quorum.test.ts'],
+    tests: ['unit/core/recovery/recovery-quorum.test.ts'],
   },
   {
     name: 'minority-recovers-acceptor',
@@ -108,7 +108,7 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
     before: '2 * count(others) > list.replicas.length - count(self)',
     after: '2 * count(others) >= list.replicas.length - count(self)',
     breaks: 'two recovery quorums have a member in common',
-    tests: ['core/recovery/recovery-quorum.test.ts'],
+    tests: ['unit/core/recovery/recovery-quorum.test.ts'],
   },
   {
     name: 'early-sessions-counted',

@@ -1,20 +1,20 @@
 /** Mutants that put back a fault which a simulation has found. */
 import type { Mutant } from './mutant.ts'
 
-const SCENARIOS = ['scenario/scenario.test.ts']
-const REPLICA = ['core/replica/replica.test.ts']
-const RECOVERY = ['core/recovery/recovery.test.ts']
-const WITNESSES = ['core/ap/witnesses.test.ts']
-const CANDIDATE = ['core/model/leases/candidate.test.ts']
-const FOLLOWER = ['core/watch/follower.test.ts']
-const MISSED = ['core/anti-entropy/missed-writes.test.ts']
-const LEADER = ['core/leader/keyspace-leader.test.ts']
-const PROPOSAL = ['core/registers/proposal.test.ts']
-const FORWARDED = ['core/leader/forwarded-operation.test.ts']
-const COORDINATOR = ['core/coordinator/coordinator.test.ts']
-const WATCHERS = ['library/watchers.test.ts']
-const LATE = ['library/late-requests.test.ts']
-const MOVES = ['core/recovery/moves.test.ts']
+const SCENARIOS = ['unit/scenario/scenario.test.ts']
+const REPLICA = ['unit/core/replica/replica.test.ts']
+const RECOVERY = ['unit/core/recovery/recovery.test.ts']
+const WITNESSES = ['unit/core/ap/witnesses.test.ts']
+const CANDIDATE = ['unit/core/model/leases/candidate.test.ts']
+const FOLLOWER = ['unit/core/watch/follower.test.ts']
+const MISSED = ['unit/core/anti-entropy/missed-writes.test.ts']
+const LEADER = ['unit/core/leader/keyspace-leader.test.ts']
+const PROPOSAL = ['unit/core/registers/proposal.test.ts']
+const FORWARDED = ['unit/core/leader/forwarded-operation.test.ts']
+const COORDINATOR = ['unit/core/coordinator/coordinator.test.ts']
+const WATCHERS = ['stories/watch/shared-feeds.test.ts']
+const LATE = ['stories/members/late-requests.test.ts']
+const MOVES = ['unit/core/recovery/moves.test.ts']
 
 export const REGRESSION_MUTANTS: readonly Mutant[] = [
   {
@@ -23,7 +23,7 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     before: '&& !hasOnlyCopy(roster, member)',
     after: '',
     breaks: 'a member with the only copy of a key waits for a spare',
-    tests: ['kept/only-copies.test.ts'],
+    tests: ['stories/fleet/only-copies.test.ts'],
   },
   {
     name: 'retry-asks-another-replica',
@@ -55,7 +55,7 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     before: 'step.dependsOnAll = true',
     after: 'step.dependsOnAll = false',
     breaks: 'an update that loses a race runs again, also while a disk stalls',
-    tests: ['library/slow-disks.test.ts'],
+    tests: ['stories/calls/slow-disks.test.ts'],
   },
   {
     name: 'copy-of-request-assigned',
@@ -136,7 +136,7 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     after:
       'const dots = held.siblings.reduce<CausalContext>((all, dot) => withDot(all, dot), write.context)\n  return isComplete ? undefined : dots',
     breaks: "a map's write also replaces what its siblings have replaced",
-    tests: ['core/ap/concurrent-versions.test.ts'],
+    tests: ['unit/core/ap/concurrent-versions.test.ts'],
   },
   {
     name: 'later-timestamp-unreported',
@@ -144,7 +144,7 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     before: ': addsOnlyLater(write, written, held)',
     after: ': held.siblings.every(({ at }) => at > written.at)',
     breaks: "dots decide what a map's write has missed, and timestamps do not",
-    tests: ['core/ap/concurrent-versions.test.ts'],
+    tests: ['unit/core/ap/concurrent-versions.test.ts'],
   },
   {
     name: 'merged-addition-unreported',
@@ -176,7 +176,7 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     before: 'order.find((position) => replicas[position] !== this.#local) ?? 0',
     after: 'order[0] ?? 0',
     breaks: 'a replica is slow in comparison with remote ones only',
-    tests: ['core/peers/peers.test.ts'],
+    tests: ['unit/core/peers/peers.test.ts'],
   },
   {
     name: 'hint-waits-for-removed-member',
@@ -184,7 +184,7 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     before: 'return isIn(placements.of(definition).holdersOf(partitionOf(key)), owner)',
     after: 'return true',
     breaks: 'hints for a removed member become leftovers, which go to the current replicas of the key',
-    tests: ['core/offers/hint-offers.test.ts'],
+    tests: ['unit/core/offers/hint-offers.test.ts'],
   },
   {
     name: 'declined-offer-repeated',
@@ -240,7 +240,7 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     before: 'operation instanceof RegisterRead && operation.canGiveWay',
     after: 'operation instanceof RegisterRead && (false as boolean)',
     breaks: 'a read whose round is preempted stops competing',
-    tests: ['core/registers/reader.test.ts'],
+    tests: ['unit/core/registers/reader.test.ts'],
   },
   {
     name: 'followers-ask-too-often',
@@ -352,7 +352,7 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     before: 'this.#byName.get(name)?.confirmed === true ? []',
     after: 'this.#byName.has(name) ? []',
     breaks: 'a name counts as dropped until its next options are confirmed',
-    tests: ['core/registry/dropping.test.ts'],
+    tests: ['unit/core/registry/dropping.test.ts'],
   },
   {
     name: 'registers-during-earlier-open',
@@ -384,7 +384,7 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     before: 'return isFirst || this.isRecorded ||',
     after: 'return this.isRecorded ||',
     breaks: 'a first incarnation that all have confirmed waits for no dead member',
-    tests: ['api/members.test.ts'],
+    tests: ['stories/members/members.test.ts'],
   },
   {
     name: 'new-keyspace-is-recovered',
@@ -449,7 +449,7 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     before: '(!this.#isRetry || this.#isRenewed)',
     after: '!this.#isRetry',
     breaks: 'an update that a move has begun anew is repeated when its condition fails',
-    tests: ['core/moved-calls.test.ts'],
+    tests: ['unit/core/moved-calls.test.ts'],
   },
   {
     name: 'bound-counts-from-the-end',
@@ -457,6 +457,6 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     before: 'remembered.set(at, { beganAtMs,',
     after: 'remembered.set(at, { beganAtMs: monoMs,',
     breaks: 'a bounded read sees what was acknowledged before its bound',
-    tests: ['library/bounded-reads.test.ts'],
+    tests: ['stories/levels/bounded-reads.test.ts'],
   },
 ]

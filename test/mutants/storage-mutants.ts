@@ -1,14 +1,14 @@
 /** What is called durable is on the disk, and comes back as it was written. */
 import type { Mutant } from './mutant.ts'
 
-const EFFECTS = ['core/replica/replica-effects.test.ts']
-const COMMITS = ['runtime/storage/group-commit.test.ts']
-const LEVEL = ['runtime/storage/level-storage.test.ts']
-const POWER_CUT = ['runtime/storage/power-cut.test.ts']
-const FENCES = ['api/fence-file.test.ts']
-const FAST_PATH = ['runtime/fast-requests.test.ts']
-const UNFLUSHED = ['api/unflushed-dots.test.ts']
-const BATCHES = ['api/batches.test.ts']
+const EFFECTS = ['unit/core/replica/replica-effects.test.ts']
+const COMMITS = ['unit/runtime/storage/disk/group-commit.test.ts']
+const LEVEL = ['real/runtime/storage/level-storage.test.ts']
+const POWER_CUT = ['real/mocked/power-cut.test.ts']
+const FENCES = ['real/mocked/fence-file.test.ts']
+const FAST_PATH = ['real/runtime/fast-requests.test.ts']
+const UNFLUSHED = ['stories/repair/unflushed-dots.test.ts']
+const BATCHES = ['stories/calls/batches.test.ts']
 
 export const STORAGE_MUTANTS: readonly Mutant[] = [
   {
@@ -33,7 +33,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     before: ' && (isNew || this.#records.isStored(record))',
     after: '',
     breaks: 'an early dot carries no earlier write that is not on disk',
-    tests: ['runtime/fast-requests.test.ts'],
+    tests: ['real/runtime/fast-requests.test.ts'],
   },
   {
     name: 'only-copy-unflushed',
@@ -41,7 +41,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     before: 'route.replicas.length === 1 && isLocal ? true : undefined',
     after: 'undefined',
     breaks: 'the write of a key with one replica is acknowledged only once it is on disk',
-    tests: ['api/own-replica.test.ts'],
+    tests: ['stories/calls/own-replica.test.ts'],
   },
   {
     name: 'unflushed-write-acknowledged',
@@ -209,7 +209,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     before: 'if (error !== undefined) {\n      this.#fail(error)\n      return\n    }',
     after: '',
     breaks: 'nothing is acknowledged after a flush that failed',
-    tests: ['runtime/replica-host.test.ts'],
+    tests: ['unit/runtime/replica-host.test.ts'],
   },
   {
     name: 'half-done-request-dropped',
@@ -217,7 +217,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     before: "if (mustStop || (afterException === 'stops' && !isDamage(error))) {",
     after: "if (afterException === 'stops' && !isDamage(error)) {",
     breaks: 'a replica stops when a request fails after it has changed something',
-    tests: ['runtime/replica-host.test.ts'],
+    tests: ['unit/runtime/replica-host.test.ts'],
   },
   {
     name: 'log-unsynced',
@@ -241,7 +241,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     before: 'this.#parts.replica.antiEntropy.maintenance.eraseSaved(step)',
     after: '',
     breaks: 'saved hash trees are erased ahead of the first change',
-    tests: ['core/anti-entropy/saved-trees.test.ts'],
+    tests: ['unit/core/anti-entropy/saved-trees.test.ts'],
   },
   {
     name: 'viewed-block-reused',
@@ -249,7 +249,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     before: 'block.isViewed = true',
     after: '',
     breaks: 'the bytes of a record that was read never change',
-    tests: ['runtime/storage/record-arena.test.ts'],
+    tests: ['unit/runtime/storage/memory/record-arena.test.ts'],
   },
   {
     name: 'checkpoint-unsynced',
@@ -257,7 +257,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     before: '({ sync: true })',
     after: '({ sync: false })',
     breaks: 'LevelDB has flushed the changes of a commit log before the log is deleted',
-    tests: ['runtime/storage/level-sync.test.ts'],
+    tests: ['real/mocked/level-sync.test.ts'],
   },
   {
     name: 'log-deleted-before-newer-change',
@@ -273,7 +273,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     before: 'meta.log === undefined ? [] : await readLogs(directory, numbersFrom(meta.log, numbers))',
     after: 'await readLogs(directory, numbers)',
     breaks: 'a commit log that LevelDB has taken over brings no older record back',
-    tests: ['runtime/storage/commit-log.test.ts'],
+    tests: ['real/runtime/storage/commit-log.test.ts'],
   },
   {
     name: 'identity-unsynced',
@@ -281,7 +281,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     before: '{ sync: true }',
     after: '{ sync: false }',
     breaks: 'the identity of a data directory is flushed before it is used',
-    tests: ['runtime/storage/level-sync.test.ts'],
+    tests: ['real/mocked/level-sync.test.ts'],
   },
   {
     name: 'commit-passes-flying-batch',
@@ -329,7 +329,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     before: 'if (this.#isNeeded(entry)) continue\n',
     after: '',
     breaks: 'a record that is not on disk yet is not dropped from memory',
-    tests: ['runtime/storage/record-table.test.ts'],
+    tests: ['unit/runtime/storage/disk/record-table.test.ts'],
   },
   {
     name: 'checksum-ignored',
@@ -345,7 +345,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     before: 'meta.clusterId !== clusterId || meta.replicaId !== replicaId',
     after: 'meta.clusterId !== clusterId',
     breaks: 'a replica does not use the data of another',
-    tests: ['runtime/storage/level-directory.test.ts'],
+    tests: ['real/runtime/storage/level-directory.test.ts'],
   },
   {
     name: 'token-unsynced',
@@ -377,7 +377,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     before: 'await mkdir(directory)\n    await keepName(directory)',
     after: 'await mkdir(directory)',
     breaks: 'the name of a new data directory is flushed',
-    tests: ['runtime/storage/level-sync.test.ts'],
+    tests: ['real/mocked/level-sync.test.ts'],
   },
   {
     name: 'new-tokens-file-unsynced',
@@ -393,7 +393,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     before: "record.kind === 'register' && !isSameBallot(record.promised, record.accepted)",
     after: 'false as boolean',
     breaks: 'what an acceptor has promised is written with its record',
-    tests: ['runtime/codec/record-codec.test.ts'],
+    tests: ['unit/runtime/codec/record-codec.test.ts'],
   },
   {
     name: 'replaced-writes-not-kept-on-disk',
@@ -401,7 +401,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     before: "record.kind !== 'dotted' || record.replaced.length === 0",
     after: 'true as boolean',
     breaks: 'a replica knows its replaced writes after a restart, and does not repeat them',
-    tests: ['runtime/codec/record-codec.test.ts'],
+    tests: ['unit/runtime/codec/record-codec.test.ts'],
   },
   {
     name: 'uncovered-sibling-accepted',
@@ -409,7 +409,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     before: 'counter === 0 || !hasDot(context, sibling)',
     after: 'counter === 0',
     breaks: 'a record whose context lacks one of its siblings is refused',
-    tests: ['runtime/codec/record-codec.test.ts'],
+    tests: ['unit/runtime/codec/record-codec.test.ts'],
   },
   {
     name: 'lists-unbounded',
@@ -417,7 +417,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     before: 'count > countMax || count % group !== 0',
     after: 'count % group !== 0',
     breaks: 'a received list has a limit',
-    tests: ['runtime/codec/bytes.test.ts'],
+    tests: ['unit/runtime/codec/bytes.test.ts'],
   },
   {
     name: 'fields-past-the-end',
@@ -426,7 +426,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
       "if (start + sizeBytes > this.#buffer.length) throw new Malformed('the message ends in the middle of a field')\n",
     after: '',
     breaks: 'a message that was cut off is refused',
-    tests: ['runtime/codec/bytes.test.ts'],
+    tests: ['unit/runtime/codec/bytes.test.ts'],
   },
   {
     name: 'fractions-accepted',
@@ -434,6 +434,6 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     before: '!Number.isSafeInteger(value) || value < 0',
     after: 'value < 0',
     breaks: 'counters and ballots are whole numbers',
-    tests: ['runtime/codec/bytes.test.ts'],
+    tests: ['unit/runtime/codec/bytes.test.ts'],
   },
 ]

@@ -1,7 +1,7 @@
 /** Draws the plan of a seed. Each plan leaves most kinds out, so that the others meet often (Groce et al., "Swarm Testing", 2012). */
 import { Random } from '../../src/core/base/random.ts'
-import { programOf } from '../library/draw.ts'
-import type { Event as TurnEvent, Plan as PlatformPlan } from '../platform/plan.ts'
+import { programOf } from './programs/draw.ts'
+import type { Event as TurnEvent, Plan as PlatformPlan } from './platform/plan.ts'
 import {
   BREAKS,
   DELETES,

@@ -3,7 +3,7 @@ import { cpSync, existsSync } from 'node:fs'
 import path from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { QuorateError } from '../../src/index.ts'
-import { idOf, zoneOf, type Pod } from '../platform/pods.ts'
+import { idOf, zoneOf, type Pod } from './platform/pods.ts'
 import type { Event } from './plan.ts'
 import type { Host, LinkFault, Site } from './site.ts'
 

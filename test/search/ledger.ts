@@ -5,7 +5,7 @@
 import path from 'node:path'
 import type { StoredRecord } from '../../src/core/model/records/record.ts'
 import { QuorateError } from '../../src/index.ts'
-import type { Pod, Pods } from '../platform/pods.ts'
+import type { Pod, Pods } from './platform/pods.ts'
 import { valuesIn, valuesOf, type Operation } from './history.ts'
 
 /** What the run has done to the copies of a write. */

@@ -1,6 +1,6 @@
 /** What one run of the search does. A plan is plain JSON, so that it can be printed, shrunk and replayed. */
-import type { Program } from '../library/programs.ts'
-import type { Plan as PlatformPlan, Setting as PlatformSetting } from '../platform/plan.ts'
+import type { Program } from './programs/programs.ts'
+import type { Plan as PlatformPlan, Setting as PlatformSetting } from './platform/plan.ts'
 
 export interface Setting extends PlatformSetting {
   /** The one-way delay between zones. Without it, all machines are in one rack. */

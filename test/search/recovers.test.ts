@@ -1,7 +1,7 @@
 /** The judge of Recovers reports calls that break the law, and accepts the nearest ones that do not. */
 import { expect, test } from 'vitest'
 import { runVirtual } from '../../src/tools/virtual/world.ts'
-import { inFolder } from '../platform/platform.ts'
+import { inFolder } from './platform/platform.ts'
 import type { Overlapping } from './plan.ts'
 import { allowanceMs, judgeDeadlines, judgeRecovery, judgeTurns, type Attempt } from './recovers.ts'
 import { Run } from './run.ts'

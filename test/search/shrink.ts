@@ -1,5 +1,5 @@
 /** Makes a plan of any style smaller, for as long as it still fails. */
-import type { Program } from '../library/programs.ts'
+import type { Program } from './programs/programs.ts'
 import type { Overlapping, Plan, Setting, Step } from './plan.ts'
 
 /** Copies of an object, each without one of its optional fields. */

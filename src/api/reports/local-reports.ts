@@ -138,10 +138,10 @@ export class LocalReports {
       const takesRecords = (peer: number): boolean =>
         links.usable(peer, nowMs) && !engine.refusals.refusedBy(peer, nowMs).includes('writes')
       const lastWith = (peer: number): string | undefined => {
-        const last = antiEntropy?.lastSessions.get(peer)
+        const last = antiEntropy.lastSessions.get(peer)
         return last !== undefined && last.sequence >= from ? last.outcome : undefined
       }
-      const { offered = 0, received = 0 } = antiEntropy?.running?.progress ?? {}
+      const { offered = 0, received = 0 } = antiEntropy.running?.progress ?? {}
       return {
         isDone: peers.every((peer) => lastWith(peer) !== undefined || !takesRecords(peer)),
         progress: offered + received,
@@ -176,7 +176,7 @@ export class LocalReports {
     const present = presentIn(membership)
     const { antiEntropy, reconfiguration, offers, hintBytes } = replica
     const syncedAgoMs = (member: number): number | undefined => {
-      const last = antiEntropy?.lastSessions.get(member)
+      const last = antiEntropy.lastSessions.get(member)
       return last?.outcome === 'done' ? Math.max(0, nowMs - last.endedAtMs) : undefined
     }
     return {
@@ -198,9 +198,9 @@ export class LocalReports {
           hintBytes: Math.max(0, Math.ceil(hintBytes[member] ?? 0)),
           syncedAgoMs: syncedAgoMs(member),
         })),
-      hasUnplaced: offers?.leftovers.isHandingOver === true || hasUnoffered(),
-      copied: reconfiguration?.copiedShare,
-      waitsFor: reconfiguration?.waitsFor ?? '',
+      hasUnplaced: offers.leftovers.isHandingOver || hasUnoffered(),
+      copied: reconfiguration.copiedShare,
+      waitsFor: reconfiguration.waitsFor,
     }
   }
 }

@@ -129,7 +129,8 @@ export function settled(slot: Slot): Slot {
 }
 
 /** The replica starts with discovery, so a local folder becomes a member. */
-export function returned({ isLocal: _, ...slot }: Slot, peers: Urls): Slot {
+export function returned(held: Slot, peers: Urls): Slot {
+  const { isLocal: _, ...slot } = held
   return { ...slot, peers }
 }
 

@@ -1,0 +1,122 @@
+/** A fleet neither splits nor forgets what it has known. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { expect, test } from 'vitest'
+import { inRack, KEYS, keysIn, settledFleet, urlOf } from '../../support/rack.ts'
+
+const ENTRIES = KEYS.map((key) => [key, 1] as const)
+
+test('two processes that are cut apart, with a new one on each side: neither side sells the seat', () =>
+  inRack({}, async (rack) => {
+    await settledFleet(rack, 'ab')
+    await rack.node('a').map('seats', { mode: 'cp' }).set('1a', 'free')
+    rack.cutOff('ac')
+    const joining = rack.fleet('cd')
+    await sleep(40_000)
+    for (const name of 'ab') {
+      const selling = rack.node(name).map('seats', { mode: 'cp' }).set('1a', name)
+      await expect(selling).rejects.toMatchObject({ code: 'QUORATE_UNAVAILABLE' })
+      expect(rack.node(name).health().warnings.join()).toContain('never replaced automatically')
+    }
+    rack.heal()
+    await joining
+    expect(await rack.node('d').map('seats', { mode: 'cp' }).get('1a')).toBe('free')
+  }))
+
+test('a third member that is silent for minutes: stays a missing member until a successor comes', () =>
+  inRack({}, async (rack) => {
+    await settledFleet(rack, 'abc')
+    rack.crash('c')
+    await sleep(130_000)
+    expect(rack.node('a').members()).toHaveLength(3)
+    expect(rack.node('a').health().warnings.join()).toContain('misses 1 of its 3 members')
+    await rack.fleet('d')
+    expect(rack.node('d').health()).toMatchObject({ ready: true, warnings: [] })
+  }))
+
+test('three processes that stop seconds apart: all rest, so the disk of the last one is not needed', () =>
+  inRack({}, async (rack) => {
+    await settledFleet(rack, 'abc')
+    await rack.node('a').map('carts').setMany(ENTRIES)
+    await Promise.all(['a', 'b', 'c'].map((name, at) => sleep(6_000 * at).then(() => rack.stop(name))))
+    await rack.fleet('ab')
+    expect(await keysIn(rack.node('a'), 'carts')).toEqual(KEYS)
+  }))
+
+test('a process whose cluster vanishes while it joins: creates no other, and keeps a new process from it', () =>
+  inRack({}, async (rack) => {
+    await settledFleet(rack, 'abc')
+    await rack.node('a').map('carts').setMany(ENTRIES)
+    rack.crash('bc')
+    const waiting = rack.fleet('d')
+    await sleep(5_000)
+    rack.crash('a')
+    await sleep(15_000)
+    const later = rack.fleet('e')
+    await sleep(30_000)
+    expect([rack.isOpen('d'), rack.isOpen('e')]).toEqual([false, false])
+    await Promise.all([rack.fleet('abc'), waiting, later])
+    expect(await keysIn(rack.node('e'), 'carts')).toEqual(KEYS)
+  }))
+
+test('a process that has asked to join when the last member ends: keeps a new process from creating a cluster', () =>
+  inRack({}, async (rack) => {
+    await settledFleet(rack, 'abc')
+    await rack.node('a').map('carts').setMany(ENTRIES)
+    rack.crash('bc')
+    const waiting = rack.fleet('d')
+    await sleep(1_000)
+    rack.crash('a')
+    const later = rack.fleet('ef')
+    await sleep(20_000)
+    expect([rack.isOpen('d'), rack.isOpen('e'), rack.isOpen('f')]).toEqual([false, false, false])
+    await Promise.all([rack.fleet('abc'), waiting, later])
+    expect(await keysIn(rack.node('e'), 'carts')).toEqual(KEYS)
+  }))
+
+test('a new process whose list loses the members for a moment before they have answered: creates no cluster', () =>
+  inRack({}, async (rack) => {
+    await settledFleet(rack, 'ab')
+    await rack.node('a').map('carts').setMany(ENTRIES)
+    let listed = 'abc'
+    rack.cutOff('c')
+    const joining = rack.fleet('c', { discover: () => listed.split('').map(urlOf) })
+    await sleep(5_000)
+    listed = 'c'
+    await sleep(2_000)
+    listed = 'abc'
+    rack.heal()
+    await joining
+    expect(await keysIn(rack.node('c'), 'carts')).toEqual(KEYS)
+  }))
+
+test("a process that crashes while it joins under the founder's id: does not return as a cluster of its own", () =>
+  inRack({}, async (rack) => {
+    await rack.fleet('a')
+    await settledFleet(rack, 'bcd')
+    await rack.node('b').map('carts').setMany(ENTRIES)
+    rack.crash('a')
+    await sleep(140_000)
+    expect(rack.node('b').members()).toHaveLength(3)
+    rack.crash('cd')
+    void rack.fleet('e')
+    await sleep(5_000)
+    rack.crash('be')
+    const returning = rack.fleet('e')
+    await sleep(40_000)
+    expect(rack.isOpen('e')).toBe(false)
+    await Promise.all([rack.fleet('bcd'), returning])
+    expect(await keysIn(rack.node('e'), 'carts')).toEqual(KEYS)
+  }))
+
+test('a founder that has lost its records, and restarts just before the others: is no cluster of its own', () =>
+  inRack({}, async (rack) => {
+    await rack.fleet('a')
+    await settledFleet(rack, 'bc')
+    await rack.node('b').map('carts').setMany(ENTRIES, { level: 'all' })
+    rack.crash('abc')
+    rack.delete('a', 'replica')
+    const first = rack.fleet('a').then(() => keysIn(rack.node('a'), 'carts'))
+    await sleep(2_000)
+    await rack.fleet('bc')
+    expect(await first).toEqual(KEYS)
+  }))

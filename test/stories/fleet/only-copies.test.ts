@@ -1,0 +1,46 @@
+/** A process of a fleet with a size does not stop with the only copy of a key while a successor may still come. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { expect, test } from 'vitest'
+import { inRack, KEYS, keysIn, settledFleet, type Rack } from '../../support/rack.ts'
+
+async function withSingleCopies(rack: Rack): Promise<void> {
+  await settledFleet(rack, 'abc')
+  await rack
+    .node('a')
+    .map('drafts', { n: 1 })
+    .setMany(KEYS.map((key) => [key, 1] as const))
+}
+
+test('its successor starts some seconds after the signal: gets the keys', () =>
+  inRack({ size: 3 }, async (rack) => {
+    await withSingleCopies(rack)
+    await Promise.all([rack.stop('c'), sleep(8_000).then(() => rack.fleet('d'))])
+    rack.delete('c')
+    await sleep(15_000)
+    expect(await keysIn(rack.node('a'), 'drafts')).toEqual(KEYS)
+  }))
+
+test('no successor comes: it closes in time, and has its keys when it returns', () =>
+  inRack({ size: 3 }, async (rack) => {
+    await withSingleCopies(rack)
+    const beganAtMs = performance.now()
+    await rack.stop('c')
+    expect(performance.now() - beganAtMs).toBeLessThan(29_000)
+    await rack.fleet('c')
+    expect(await keysIn(rack.node('a'), 'drafts')).toEqual(KEYS)
+  }))
+
+test('a map with quorums that name the first process is created before the others join: outlasts that process', () =>
+  inRack({}, async (rack) => {
+    await rack.fleet('a')
+    await rack
+      .node('a')
+      .map('drafts', { write: 'all of (a)' })
+      .setMany(KEYS.map((key) => [key, 1] as const))
+    await settledFleet(rack, 'bc')
+    await rack.stop('a')
+    rack.delete('a')
+    await rack.fleet('d')
+    await sleep(30_000)
+    expect(await keysIn(rack.node('b'), 'drafts')).toEqual(KEYS)
+  }))

@@ -1,0 +1,59 @@
+/** A restart is no departure: one member at a time closes with its keys, once the others have all its writes. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { expect, test } from 'vitest'
+import { inRack, KEYS, keysIn, settledFleet } from '../../support/rack.ts'
+
+test.for([{}, { r: 1, w: 1 }])('a rolling restart of five with %j: sends less than a tenth of the values', (options) =>
+  inRack({}, async (rack) => {
+    await settledFleet(rack, 'abcde')
+    const value = new Uint8Array(600_000)
+    for (const key of KEYS) await rack.node('a').map('files', options).set(key, value)
+    // A replica that returns is sent the writes of the last four seconds before it left.
+    await sleep(6_000)
+    const before = rack.sentBytes
+    for (const name of 'abcde') {
+      await rack.stop(name)
+      await rack.fleet(name)
+    }
+    await sleep(5_000)
+    expect(rack.sentBytes - before).toBeLessThan((KEYS.length * value.length) / 10)
+    expect(rack.copiesOn('abcde', 'files')).toBe(3 * KEYS.length)
+  }),
+)
+
+test.for([{}, { size: 3 }])('a member of a fleet with %j that rests and never returns: owes nothing', (settings) =>
+  inRack({ ...settings, exchangeMs: 3_600_000 }, async (rack) => {
+    await settledFleet(rack, 'abc')
+    const visits = rack.node('c').map('visits', { r: 1, w: 1 })
+    await visits.set('first', 1)
+    rack.cutOff('c')
+    await sleep(3_000)
+    await visits.setMany(KEYS.map((key) => [key, 1] as const))
+    rack.heal()
+    while (
+      rack
+        .node('c')
+        .members()
+        .some(({ state }) => state !== 'reachable')
+    )
+      await sleep(1)
+    await rack.stop('c')
+    expect([rack.node('a').members().length, rack.copiesOn('ab', 'visits')]).toEqual([3, 2 * KEYS.length])
+    await rack.fleet('d')
+    await sleep(10_000)
+    expect(await rack.node('d').map('visits').get('key-0', { level: 'all' })).toBe(1)
+  }),
+)
+
+test('a fleet of five that is scaled down: has three copies of each key again after two minutes', () =>
+  inRack({}, async (rack) => {
+    await settledFleet(rack, 'abcde')
+    await rack
+      .node('a')
+      .map('carts')
+      .setMany(KEYS.map((key) => [key, 1] as const))
+    await rack.stop('e')
+    expect(await keysIn(rack.node('a'), 'carts')).toEqual(KEYS)
+    await sleep(125_000)
+    expect([rack.node('a').members().length, rack.copiesOn('abcd', 'carts')]).toEqual([4, 3 * KEYS.length])
+  }))

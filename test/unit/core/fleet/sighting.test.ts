@@ -1,0 +1,53 @@
+/** The evidence on which a process creates a cluster. */
+import { expect, test } from 'vitest'
+import { whyNotCreate, type CreationRules, type Probe, type Sighting } from '../../../../src/core/fleet/sighting.ts'
+
+const RULES: CreationRules = {
+  heartbeatMs: 1_000,
+  silentMs: 10_000,
+  size: undefined,
+  isJoinOnly: false,
+  service: undefined,
+  hasOwnAddress: false,
+}
+
+function sightingOf(answers: readonly Probe['answer'][], isExpected: boolean): Sighting {
+  const probes = answers.map((answer, at) => {
+    return { url: `ws://10.0.0.${at + 2}:7101`, answer, isExpected, isListed: true, sinceMs: 0, hasAnswered: false }
+  })
+  const nobody = {
+    clusters: [],
+    returning: [],
+    hasTwin: false,
+    searchers: { count: 0, ahead: [] },
+    bootstrap: undefined,
+  }
+  return { site: 'ws://10.0.0.1:7101', isListed: true, listedAtMs: 0, problem: undefined, probes, ...nobody }
+}
+
+function createsAtSecond(sighting: Sighting, rules: Partial<CreationRules> = {}): number | undefined {
+  return Array.from({ length: 600 }, (_, second) => second).find((second) => {
+    return whyNotCreate(sighting, { ...RULES, ...rules }, 1_000 * second) === undefined
+  })
+}
+
+test.for<[string, readonly Probe['answer'][], number | undefined]>([
+  ['DNS', [], 3],
+  ['DNS', ['searcher', 'searcher'], 3],
+  ['DNS', ['searcher', 'closed'], 60],
+  ['DNS', ['searcher', 'silence'], undefined],
+  ['DNS', ['searcher', 'refusal'], undefined],
+  ['a list', ['closed', 'closed'], 3],
+  ['a list', ['searcher', 'silence'], 10],
+  ['a list', ['silence', 'silence'], 60],
+  ['a list', ['closed', 'refusal'], undefined],
+])('addresses from %s that give %j: creates at second %s', ([source, answers, second]) => {
+  expect(createsAtSecond(sightingOf(answers, source === 'DNS'))).toBe(second)
+})
+
+test('a process that is not listed: creates only with a size and an address of its own', () => {
+  const unlisted = { ...sightingOf(['searcher'], true), isListed: false }
+  const service = 'shop:7101'
+  const rules = [{ hasOwnAddress: true }, { size: 2, service }, { size: 2, service, hasOwnAddress: true }, { size: 2 }]
+  expect(rules.map((one) => createsAtSecond(unlisted, one))).toEqual([undefined, undefined, 3, 3])
+})

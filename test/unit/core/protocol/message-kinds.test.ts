@@ -1,0 +1,38 @@
+/** The sets of kinds that follow from the table. A change to one of them changes how links or replicas behave. */
+import { expect, test } from 'vitest'
+import { KINDS } from '../../../../src/core/protocol/message-kinds.ts'
+
+test.for([
+  [
+    'receiver',
+    'coordinator',
+    'accepted assigned collections-known dropped enumerated keys-read led live-page opened outdated pong preempted promised read-answer read-answers read-register-ok refused revised scan-page stuck submit submitted voter-response watched written',
+  ],
+  [
+    'receiver',
+    'host',
+    'addresses advertise granted inform inform-layout inform-members layout layout-chosen members refusing replace replaced replacements report reported set-aside set-aside-report',
+  ],
+  [
+    'lane',
+    'control',
+    'addresses advertise announce announced ask-leader claim granted inform inform-layout inform-members layout members ping pong pre-vote propose proposed reconfigure reconfigured refusing renew replace replaced replacements resign survey surveyed vote voter-response yielded',
+  ],
+  ['lane', 'copies', 'differing offer transfer transferred'],
+  ['whenLate', 'drop', 'assign assign-many prepare read read-keys read-many read-register scan scan-live submit'],
+  ['whenLate', 'copy', 'accept amend write write-many'],
+  ['follows', 'all', 'drop scan scan-live waive'],
+  ['restsOn', 'record', 'accept amend ask-leader assign pre-vote prepare read read-register renew resign vote write'],
+  ['restsOn', 'registry', 'drop open revise'],
+  ['inOverload', 'takes', 'agreed announced compared declined differing offered ping transferred waive yielded'],
+  ['afterException', 'declines', 'compare descend list transfer'],
+  ['afterException', 'abandons', 'compared declined differing transferred'],
+  [
+    'afterException',
+    'refuses',
+    'accept agree agreed amend assign collect collections offer ping prepare read read-keys read-register scan scan-live watch write',
+  ],
+] as const)('the kinds whose %s is %s', ([column, value, kinds]) => {
+  const found = Object.entries(KINDS).filter(([, row]) => Reflect.get(row, column) === value)
+  expect(found.map(([kind]) => kind).toSorted()).toEqual(kinds.split(' '))
+})

@@ -1,0 +1,114 @@
+/** Measured latencies as people have them: read with the right unit, or refused with the line and the cause. */
+import { describe, expect, test } from 'vitest'
+import { parseLatencies, type Latencies } from '../../../../src/tools/predict/index.ts'
+import { readLatencies } from '../../../../src/tools/predict/latency-file.ts'
+
+/** The samples of the four legs, in milliseconds. */
+function legsIn(text: string): unknown {
+  const { w, a, r, s } = parseLatencies(text) as Latencies
+  return [w, a, r, s].map((leg) => ('ms' in leg ? leg.ms : leg))
+}
+
+/** What round trips of 12.5 and 13 ms are for each leg. */
+const HALF = [6.25, 6.5]
+
+describe('one column', () => {
+  test.for([
+    ['numbers alone', '12.5\n13\n'],
+    ['with a title', 'latency\n12.5\n13'],
+    ['with a title above the title, and empty rows', 'Report of May\n\nlatency\n12.5\n\n13\n\n'],
+    ['with lines of Windows', '12.5\r\n13\r\n'],
+    ['with decimal commas', '12,5\n13\n'],
+    ['with decimal commas and a title', 'Latenz\n12,5\n13,0'],
+    ['with decimal commas and a comma in the title', 'Latency, ms\n12,5\n13,0'],
+    ['with a decimal comma in quotes', '"12,5"\n"13"'],
+    ['with units', '12.5 ms\n13000µs'],
+    ['with other units', '0.0125 s\n13000 us'],
+    ['with the Greek letter in the unit', '12500μs\n13ms'],
+    ['with the unit in the title', 'duration_seconds\n0.0125\n0.013'],
+    ['with the unit in brackets', 'Latenz [µs]\n12500\n13000'],
+    ['beside a time', 'Time,p99\n2024-05-01 10:00:00,12.5\n2024-05-01 10:00:10,13'],
+    ['beside seconds since 1970', '1714550400,12.5\n1714550410,13'],
+    ['beside a time, with semicolons', 'Zeit;Latenz (ms)\n10:00;12,5\n10:01;13,0'],
+    ['beside other numbers, by its title', 'count\tlatency_ms\n100\t12.5\n90\t13'],
+    ['with gaps', 'ms\n12.5\nNaN\n\nnull\n13'],
+    ['with the separator of a spreadsheet', 'sep=;\nlatency;\n12,5;\n13;'],
+    ['as JSON', '[12.5, 13]'],
+    ['as JSON texts', '["12.5 ms", "13ms"]'],
+    ['as JSON objects', '[{"time": 1714550400, "latencyMs": 12.5}, {"time": 1714550410, "latencyMs": 13}]'],
+    ['as pairs of time and value, of Prometheus', '[[1714550400, "12.5"], [1714550410, "13"]]'],
+  ] as const)('%s: is taken for round trips', ([, text]) => {
+    expect(legsIn(text)).toEqual([HALF, HALF, HALF, HALF])
+  })
+})
+
+test('thousands: are told from decimals by the other numbers', () => {
+  expect(legsIn('µs\n1.234.567\n2.000,5')).toEqual(legsIn('1234.567\n2.0005'))
+  expect(legsIn('latency us;x\n1,250.5;a\n2,000;b')).toEqual(legsIn('1.2505\n2'))
+})
+
+test('columns for writes and reads: are round trips of each', () => {
+  const legs = [
+    [1, 2],
+    [1, 2],
+    [3, 4],
+    [3, 4],
+  ]
+  expect(legsIn('write ms,read ms\n2,6\n4,8')).toEqual(legs)
+})
+
+test('columns named like the legs: are the legs, and "s" is no unit', () => {
+  expect(legsIn('w;a;r;s\n1;2;3;4')).toEqual([[1], [2], [3], [4]])
+  expect(legsIn('w,ars\n1,2')).toEqual([[1], [2], [2], [2]])
+})
+
+test('a profile in JSON: may list samples', () => {
+  expect(legsIn('{"w": [1, 2], "ars": [3]}')).toEqual([[1, 2], [3], [3], [3]])
+  const constant = { kind: 'constant', ms: 3 }
+  expect(parseLatencies(JSON.stringify([{ w: constant, ars: constant }]))).toHaveLength(1)
+})
+
+test.for([
+  ['', 'there are no latencies, it is empty'],
+  ['Dear all,\nthe cluster is slow', 'there are no latencies, line 1 is "Dear all'],
+  ['12\nfast\n13', 'line 2: "fast" is not a latency'],
+  ['12 ms\n13 parsecs', 'line 2: "13 parsecs" is not a latency'],
+  ['12\n-3', 'line 2: the latency "-3" is negative'],
+  ['ms\n1,234\n2,345', 'line 2: "1,234" can have decimals or thousands'],
+  ['a,b\n1,2\n3,4', 'several columns of numbers (a, b): call two of them write and read'],
+  ['[12, "fast"]', 'item 2: "fast" is not a latency'],
+  ['{"w": ', 'not valid JSON'],
+  ['{"w": [-1], "ars": [1]}', 'w.ms[0] is -1'],
+] as const)('%j: is refused', ([text, why]) => {
+  expect(() => parseLatencies(text)).toThrow(why)
+})
+
+test.for([
+  ['write,read\ntimeout,1\n50,1\ntimeout,1\n50,1', /^line 2: "timeout" is not a latency.* 2 such cells/],
+  ['latency_s\ntimeout\n5', /^line 2: "timeout" is not a latency/],
+  ['time,ms\n10:00,1\n10:01,2\nTotal,3', /^line 4 is a row of totals/],
+] as const)('a cell or row that is no measurement (%#): is refused, and leaves no column out', ([text, problem]) => {
+  expect(() => parseLatencies(text)).toThrow(problem)
+})
+
+test('200,000 latencies: are an ordinary file', () => {
+  expect(parseLatencies(`ms\n${'2\n'.repeat(200_000)}`)).toMatchObject({ w: { ms: { length: 200_000 } } })
+})
+
+test.each([
+  ['threads,throughput,latency_ms\n16,9500,2', ['latency_ms']],
+  ['reads,writes,latency\n16,9500,2', ['latency']],
+  ['writes/s,read_bytes,writeMicros,read (nanoseconds)\n9,9,2000,2000000', ['writeMicros', 'read (nanoseconds)']],
+  ['write,read\nus,s\n2000,0.002', ['write us', 'read s']],
+  ['latency (s)\nNaN\n0.002', ['latency (s)']],
+  ['latency_usec\n2000', ['latency_usec']],
+  ['lat uSec\n2000', ['lat uSec']],
+  ['duration_secs\n0.002', ['duration_secs']],
+])('the columns of %j: are taken by whole words, in their units', (text, titles) => {
+  const taken: string[] = []
+  expect(readLatencies(text, undefined, ({ title }) => taken.push(title))).toMatchObject({
+    w: { ms: [1] },
+    r: { ms: [1] },
+  })
+  expect(taken).toEqual(titles)
+})
