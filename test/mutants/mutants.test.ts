@@ -1,4 +1,5 @@
 /** The table of mutants keeps up with the source. `npm run mutants` shows that tests catch them. */
+import { existsSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import { AREAS } from './areas.ts'
@@ -10,6 +11,11 @@ import { MUTANTS } from './mutants.ts'
 test('mutants: each has its place in the source, exactly once', () => {
   const tree = fileURLToPath(new URL('../..', import.meta.url))
   expect(MUTANTS.filter((mutant) => mutated(tree, mutant) === undefined).map(({ name }) => name)).toEqual([])
+})
+
+test('mutants: the tests that they name exist', () => {
+  const named = new Set(MUTANTS.flatMap(({ tests }) => tests))
+  expect([...named].filter((file) => !existsSync(new URL(`../${file}`, import.meta.url)))).toEqual([])
 })
 
 test('drawn mutants: the files of the areas have places for all 140', () => {

@@ -6,7 +6,7 @@ import { withWorlds } from '../../src/tools/virtual/world.ts'
 import { drawPlan } from '../search/draw.ts'
 import { examine } from '../search/search.ts'
 
-const MAIN = fileURLToPath(new URL('main.ts', import.meta.url))
+const MAIN = fileURLToPath(new URL('../search/main.ts', import.meta.url))
 const search = (...given: string[]): { readonly status: number | null; readonly stdout: string } =>
   spawnSync(process.execPath, ['--import', 'tsx', MAIN, ...given], { encoding: 'utf8' })
 

@@ -191,3 +191,42 @@ test(`from ${PREVIOUS} and back, with few copies, weak levels and idle locks: ke
     for (const client of clients) await load.expectKept(client)
   }
 })
+
+test(`from ${PREVIOUS} and back, with hints waiting: an owner of either release gets all of them`, async (context) => {
+  const previous = await unpacked(PREVIOUS)
+  const serve = ['--heartbeat-ms', String(HEARTBEAT_MS)]
+  const cluster = await Cluster.start({ main: previous.main, ids: [...IDS, 'd'], serve })
+  context.onTestFinished(() => cluster.close())
+  const client = await cluster.client('new', { timeoutMs: 60_000 })
+  const sees = (id: string, isReachable: boolean): Promise<void> =>
+    until(() => (client.status().replicas[id]?.state === 'reachable') === isReachable)
+  const keys = Array.from({ length: 400 }, (_, at) => `key-${at}`)
+  const ways = [
+    { keepers: sharedCli(), owner: previous.main },
+    { keepers: previous.main, owner: sharedCli() },
+  ]
+  for (const [way, { keepers, owner }] of ways.entries()) {
+    await cluster.kill('d')
+    await sees('d', false)
+    // Each key has one replica, so nothing but a hint can bring it to d, which does not know the map either.
+    const map = client.map<number>(`hinted-${way}`, { n: 1, r: 1, w: 1, sloppy: true, conflicts: 'lww' })
+    const receipts = await map.setMany(keys.map((key, at) => [key, at]))
+    const hinted = [...receipts.results.values()].filter(({ sloppy }) => sloppy).length
+    expect(hinted).toBeGreaterThan(keys.length / 8)
+    for (const id of IDS) {
+      expect(await cluster.replica(id).kill('SIGTERM')).toMatchObject({ code: 0 })
+      cluster.runs(id, keepers)
+      await cluster.up(id)
+      await sees(id, true)
+      await until(async () => (await cluster.status(id)).standing === 'serving')
+    }
+    cluster.runs('d', owner)
+    await cluster.up('d')
+    await sees('d', true)
+    await cluster.settled(map.name)
+    const found = async (): Promise<number[]> => [...(await map.getMany(keys)).values()]
+    await until(async () => (await found()).length === keys.length)
+    expect(await found()).toEqual([...keys.keys()])
+    process.stdout.write(`hints ${way === 0 ? 'to' : 'from'} ${PREVIOUS}: ${hinted} waited, and all arrived\n`)
+  }
+})

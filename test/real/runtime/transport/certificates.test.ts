@@ -16,7 +16,7 @@ afterEach(async () => {
 })
 
 function pem(name: string): string {
-  return readFileSync(new URL(`certificates/${name}`, import.meta.url), 'utf8')
+  return readFileSync(new URL(`../../../support/certificates/${name}`, import.meta.url), 'utf8')
 }
 
 const ca = pem('ca.pem')
