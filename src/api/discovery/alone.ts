@@ -1,6 +1,6 @@
 /** The store of a folder without discovery. */
 import { invalid } from '../../core/base/errors.ts'
-import { folderOf, localSlot, type Slot } from '../../core/fleet/folder-state.ts'
+import { folderOf, localSlot, predatesSlot, type Slot } from '../../core/fleet/folder-state.ts'
 import { initialLayout } from '../../core/fleet/slot-choice.ts'
 import { randomId } from '../../runtime/membership/temporary-link.ts'
 import { Node } from '../node/node.ts'
@@ -21,8 +21,7 @@ export async function openAlone(given: Partial<FleetOptions> & { readonly dataDi
   const folder = new SlotFolder({ dataDir, cluster })
   const held = (await folder.resume()) ?? (await newSlotIn(folder))
   const { id, processName: process, bootstrapNumber, peers, size } = held
-  const { state, atStart } = folderOf(held)
-  if (atStart === 'rejoin')
+  if (folderOf(held).atStart === 'rejoin')
     throw invalid(
       `${dataDir} has handed its keys to other processes: set QUORATE_DISCOVER, or delete it to begin without them`,
     )
@@ -34,7 +33,8 @@ export async function openAlone(given: Partial<FleetOptions> & { readonly dataDi
     formerOf: (incarnation: number) => folder.formerOf({ incarnation, bootstrapNumber }),
   }
   const named = { ...node, id, process, peers, dataDir: replicaDirectory(dataDir) }
-  const reported = { layout: initialLayout(size), urls: {}, predatesSlot: state === 'emptied' }
+  const layout = initialLayout(size)
+  const reported = { layout, urls: {}, predatesSlot: predatesSlot(layout, held) }
   const opened = Node.over(await openNamed(named, { mode: { kind: 'alone', slot }, reported }))
   const holders = opened.members().filter(({ spare, joins }) => spare !== true && joins !== 'copying')
   const serving = holders.filter((holder) => holder.state === 'reachable' && holder.refuses.length === 0)

@@ -247,7 +247,7 @@ class FleetProcess implements Fleet {
     const holds = held && {
       id: held.id,
       bootstrapNumber: held.bootstrapNumber,
-      ...(folderOf(held).writes === 'own' && { isLocal: true }),
+      ...(folderOf(held).writes === 'local' && { isLocal: true }),
     }
     const mayCreate = (): boolean => this.#machine.mayCreate
     const awaited = (): number | undefined => this.#machine.awaited

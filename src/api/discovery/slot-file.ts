@@ -182,7 +182,7 @@ export class SlotFolder {
       isHandedOver: writes === 'shared' && at === 0,
       mayHaveForked: slot.hasServedAlone === true || at > 0,
     }))
-    this.#former = writes === 'own' ? earlier : [...earlier, ...added]
+    this.#former = writes === 'local' ? earlier : [...earlier, ...added]
     await this.write(givenUp(slot))
     if (incarnations.length === 0) await this.#disk.erase(this.#replica)
     return this.#setAside()

@@ -1,8 +1,8 @@
 /**
  * The state of a process's folder, and what the process does with it. README.md has the picture.
  *
- * `Slot` is the stored form, whose flags all releases read. Only this file reads and sets them: all other code asks `folderOf`, and
- * makes its changes with the functions below it.
+ * `Slot` is the stored form, whose flags all releases read. Only this file makes a state of them: all other code asks `folderOf`,
+ * and makes its changes with the functions below it.
  */
 import type { ClusterLayout } from '../model/membership/layout.ts'
 import type { Urls } from './sighting.ts'
@@ -42,7 +42,7 @@ export interface Slot {
  * - `replacing`: likewise, in the slot of a process that has gone.
  * - `member`: calls may have relied on its data.
  * - `resting`: it is a member that has stopped in good order, after the others had got all its writes.
- * - `emptied`: it is a member whose data was missing at a start.
+ * - `emptied`: it is a member whose data was missing at a start. It stays so while it has this slot, also once it has recovered.
  * - `out`: the members have removed or replaced it, and may lack some of its records.
  * - `handed-over`: they have removed or replaced it, and have all its records.
  * - `disowned`: it was local, and the cluster that it has met has no place for its data.
@@ -74,16 +74,16 @@ export interface Folder {
    * Whose writes the data has.
    *
    * - `none`: no call has relied on it.
-   * - `own`: those of a store without discovery. A cluster does not take them, since a copy of this folder may have started it.
+   * - `local`: those of a store without discovery. A cluster does not take them, since a copy of this folder may have started it.
    * - `cluster`: those of its cluster. If the slot is given up, the records are offered to the members.
    * - `shared`: likewise, but the members had all of them.
    */
-  readonly writes: 'none' | 'own' | 'cluster' | 'shared'
+  readonly writes: 'none' | 'local' | 'cluster' | 'shared'
 }
 
 const FOLDERS: { readonly [State in FolderState]: Folder & { readonly state: State } } = {
   new: { state: 'new', atStart: 'search', writes: 'none' },
-  local: { state: 'local', atStart: 'return', writes: 'own' },
+  local: { state: 'local', atStart: 'return', writes: 'local' },
   arriving: { state: 'arriving', atStart: 'return', writes: 'none' },
   replacing: { state: 'replacing', atStart: 'abandon', writes: 'none' },
   member: { state: 'member', atStart: 'return', writes: 'cluster' },
@@ -91,7 +91,7 @@ const FOLDERS: { readonly [State in FolderState]: Folder & { readonly state: Sta
   emptied: { state: 'emptied', atStart: 'return', writes: 'cluster' },
   out: { state: 'out', atStart: 'rejoin', writes: 'cluster' },
   'handed-over': { state: 'handed-over', atStart: 'rejoin', writes: 'shared' },
-  disowned: { state: 'disowned', atStart: 'rejoin', writes: 'own' },
+  disowned: { state: 'disowned', atStart: 'rejoin', writes: 'local' },
 }
 
 /**
@@ -132,6 +132,11 @@ export function settled(slot: Slot): Slot {
 export function returned(held: Slot, peers: Urls): Slot {
   const { isLocal: _, ...slot } = held
   return { ...slot, peers }
+}
+
+/** The replica has restarted as the only holder. */
+export function servedAlone(slot: Slot): Slot {
+  return { ...slot, hasServedAlone: true }
 }
 
 /** The directory of the replica is missing. Returns the same slot if no cluster has relied on it. */

@@ -8,7 +8,7 @@ import { redact } from '../base/redact.ts'
 import { hasRole, isSpare, presentIn } from '../model/membership/layout.ts'
 import { isIn } from '../model/membership/member-set.ts'
 import { Departure, type Departed, type DeparturePlan } from './departure.ts'
-import { folderOf, givenUp, settled, type Slot } from './folder-state.ts'
+import { folderOf, givenUp, servedAlone, settled, type Slot } from './folder-state.ts'
 import { hasCopyOnTrial, hasMajority, notServing, whyNotReady, type ReplicaView } from './replica-view.ts'
 import type { Rival } from './rivals.ts'
 import {
@@ -193,7 +193,8 @@ export class Participation {
     this.listsOnlyLive = listsOnlyLive(sighting)
     if (this.#mustReplace(replica, nowMs)) return this.#restart({ why: replica.impasse, isOut: true }, nowMs)
     if (state.kind === 'joining') return this.#limited(this.#join(state, replica, { nowMs, rejection }), nowMs)
-    // A spare is ready at once, possibly before the last leaver has got its signal. It then takes that back, for `minReadySeconds`.
+    // A new spare is ready at once, possibly before the last leaver has got its signal. It then becomes unready again, so that
+    // Kubernetes starts its `minReadySeconds` anew.
     const { heartbeatMs } = this.#policy
     const isNewSpare =
       isSpare(replica.layout, replica.index) && nowMs - state.readySinceMs < NEW_SPARE_BEATS * heartbeatMs
@@ -244,6 +245,8 @@ export class Participation {
     )
     if (choice.kind !== 'discard') return choice
     const slot = this.#held
+    // Without its slot it still must not create a cluster, even if the one that it has found never gets a majority.
+    if (folderOf(slot).atStart === 'rejoin') this.#seen ??= slot.bootstrapNumber
     this.#held = undefined
     return { ...choice, slot }
   }
@@ -351,7 +354,7 @@ export class Participation {
     if (this.#opened === undefined && (why === undefined || (isDue && isMember))) {
       this.#opened = held.bootstrapNumber
       const isAlone = state.how === 'return' && String(layout.now.holders) === String(index)
-      this.#held = isAlone ? { ...held, hasServedAlone: true } : held
+      this.#held = isAlone ? servedAlone(held) : held
       return { kind: 'open', slot: this.#held }
     }
     const isRoutine = beats < OPEN_BEATS && hasMajority(replica) && replica.impasse === ''

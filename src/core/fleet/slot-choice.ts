@@ -22,7 +22,7 @@ export type SlotChoice =
       readonly slot: Slot
       readonly layout: ClusterLayout
     }
-  /** Gives up the slot. Its data is set aside, and offered to the cluster if it `isOwn`. */
+  /** Gives up the slot, and sets its data aside. Unless that data `isOwn` of the cluster that runs, the process warns. */
   | { readonly kind: 'discard'; readonly isOwn: boolean; readonly warning?: string }
   /** `isRoutine`: a healthy start can wait for this, and for so long. */
   | { readonly kind: 'wait'; readonly why: string; readonly needsVacancy?: boolean; readonly isRoutine?: boolean }
@@ -155,7 +155,7 @@ export function slotOfData(held: Slot, clusters: readonly FoundCluster[], facts:
     return { kind: 'discard', isOwn: false, warning }
   }
   const { atStart, writes } = folderOf(held)
-  const isOwn = writes !== 'own'
+  const isOwn = writes !== 'local'
   if (atStart === 'rejoin') {
     if (other !== undefined) return { kind: 'discard', isOwn: other === own && isOwn }
     const remedy = `Start them. If their data is lost, save what ${folder} still has with quorate recover FILE --data, and delete it`

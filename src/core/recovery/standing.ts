@@ -75,7 +75,7 @@ export function standingOf(facts: StandingFacts): StandingState {
   if (facts.startingData !== 'announced' && facts.definitions.size === 0 && !facts.haveAllAnswered) return 'asking'
   if (!facts.hasRecoveredVotes) return 'in-sync'
   for (const definition of facts.definitions.values()) {
-    // A keyspace with a write quorum of one never readmits an acceptor that has lost its disk, so it is not waited for.
+    // With a write quorum of one, no peer can restore the promises of a lost disk, so such a keyspace is not waited for.
     if (needsVotes(definition) && !hasPromisesOf(facts, definition)) return 'in-sync'
   }
   return 'voting'
@@ -153,13 +153,15 @@ export class ReplicaStanding {
     return this.mayRead(definition, false) && hasPromisesOf(this.#facts, definition)
   }
 
-  /** Whether it votes for leaders and locks. */
+  /** Whether it votes for leaders and locks. A trusted replica without its votes still says who leads (elections/election-voter.ts). */
   get mayElect(): boolean {
     return this.isTrusted && this.#facts.hasRecoveredVotes
   }
 
   /** Whether it votes on the next layout. The promises of a predecessor end with the layout that records its successor. */
-  get mayVoteOnLayouts(): boolean {
+  mayVoteOnLayout({ isForced }: { readonly isForced: boolean }): boolean {
+    // An operator forces a layout after the loss of a majority, when no peer may be left to vouch for this replica.
+    if (isForced) return true
     if (!this.isTrusted) return false
     if (this.#facts.isRecorded) return true
     return this.#facts.hasPredecessor ? this.#facts.hasRecoveredVotes : this.mayRegister

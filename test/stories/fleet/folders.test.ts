@@ -6,6 +6,8 @@ import path from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { openAlone } from '../../../src/api/discovery/alone.ts'
+import { SlotFolder } from '../../../src/api/discovery/slot-file.ts'
+import { claimed } from '../../../src/core/fleet/folder-state.ts'
 import { connect, openNode, type FleetOptions, type Node } from '../../../src/index.ts'
 import { runVirtual, type VirtualWorld } from '../../../src/tools/virtual/world.ts'
 
@@ -230,3 +232,12 @@ test.for([0, 1_300])(
       await fleet.check()
     }),
 )
+
+test("the folder of a process that ended while it joined under the founder's id: starts no cluster without discovery", () =>
+  runVirtual({ seed: 1 }, async (world) => {
+    const fleet = new Fleet(world)
+    const dataDir = fleet.dataOf(0)
+    const slot = claimed({ id: 'a', processName: 'a', bootstrapNumber: 7, size: 1, peers: {}, chosenIn: 12 })
+    await fleet.machine.run(() => new SlotFolder({ dataDir, cluster: 'quorate' }).write(slot))
+    await expect(fleet.machine.run(() => openAlone({ dataDir }))).rejects.toMatchObject({ code: 'QUORATE_UNAVAILABLE' })
+  }))

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest'
 import { Participation, type Observation, type Policy } from '../../../../src/core/fleet/participation.ts'
 import type { Sighting } from '../../../../src/core/fleet/sighting.ts'
 import type { Slot } from '../../../../src/core/fleet/folder-state.ts'
+import { initialLayout } from '../../../../src/core/fleet/slot-choice.ts'
 import { clusterOf, HEARTBEAT_MS, probeOf, sightingOf, SILENT_MS, slotOf, viewOf, type Seen } from './fleets.ts'
 
 const POLICY: Policy = {
@@ -66,6 +67,11 @@ test.for<[string, Life, string]>([
     'fail 120',
   ],
   ['its cluster vanishes after it has left', { held: slotOf({ isOut: true }), 0: RUNS, 1: {} }, 'discard 0, fail 120'],
+  [
+    'it has left, and a cluster vanishes that was only starting',
+    { held: slotOf({ isOut: true }), 0: { clusters: [clusterOf({}, { layout: initialLayout(3) })] }, 1: {} },
+    'discard 0, fail 120',
+  ],
   ['it only joins', { policy: { isJoinOnly: true } }, 'fail 120'],
   ['a process with data starts', { 0: { returning: [{ id: 'a', bootstrapNumber: 1, url: 'ws://a' }] } }, 'fail 120'],
   ['all refuse it', { 0: { probes: [probeOf('refusal', { code: 'QUORATE_UNAUTHORIZED' })] } }, 'fail 5'],

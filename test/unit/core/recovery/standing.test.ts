@@ -95,7 +95,7 @@ function rowOf(facts: Facts): readonly string[] {
     word((isWaived) => facts.definitions?.size !== 0 && may.mayRead(CARTS, isWaived)),
     word(() => may.mayVote(SEATS)),
     word(() => may.mayElect),
-    word(() => may.mayVoteOnLayouts),
+    word(() => may.mayVoteOnLayout({ isForced: false })),
     word(() => may.mayRegister),
     word(() => may.mayTakeOffers),
   ]
@@ -133,7 +133,8 @@ test.for<[string, Facts, boolean]>([
   ['a founder that a majority takes for new', { ...EMPTY, isFirstForMajority: true }, true],
   ['a recorded member that is unconfirmed', { ...UNANSWERED, isRecorded: true }, false],
 ])('votes on layouts: %s', ([, facts, may]) => {
-  expect(standing(facts).mayVoteOnLayouts).toBe(may)
+  expect(standing(facts).mayVoteOnLayout({ isForced: false })).toBe(may)
+  expect(standing(facts).mayVoteOnLayout({ isForced: true })).toBe(true)
 })
 
 test.for<[string, Facts, readonly boolean[]]>([
