@@ -185,7 +185,10 @@ function besideTwin(held: Slot, { layout }: FoundCluster, folder: string): SlotC
   if (member === undefined || member.since !== undefined) return { kind: 'discard', isOwn: !isLocal }
   const copy = `another process runs as replica ${held.id}, on a copy of ${folder}`
   if (isLocal) return { kind: 'discard', isOwn: false, warning: copy }
-  const why = `${copy}, which may lack writes. Back up what the processes that began with that copy have taken, stop them, and delete their data`
+  // Each copy of the founder's folder is a majority by itself, so neither can tell which of the two is the original.
+  const why =
+    `${copy}, which may lack writes. If that process has the original, start this one on an empty folder. ` +
+    `If ${folder} is the original, back up what the processes that began with the copy have taken, stop them, and delete their data`
   return { kind: 'fail', code: 'QUORATE_INVALID_OPTION', why }
 }
 
