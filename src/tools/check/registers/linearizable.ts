@@ -2,6 +2,7 @@
 import type { History } from '../history/history.ts'
 import { linearize, type Finding, type SearchOptions } from './linearization.ts'
 import { changes, registersOf, type Register, type RegisterOperation } from './register-operations.ts'
+import { hasWitness } from './witness.ts'
 import type { RegisterValue } from '../history/register-lines.ts'
 import { Findings, type Verdict, type Violation } from '../history/verdict.ts'
 
@@ -74,7 +75,10 @@ function check(history: History, settling: boolean, options: LinearizableOptions
 }
 
 function search(operations: readonly RegisterOperation[], allowance: Allowance): Finding {
-  return linearize({ operations, ...allowance }).finding
+  const { finding } = linearize({ operations, ...allowance })
+  if (finding.kind !== 'undecided' || allowance.settling) return finding
+  // Dozens of overlapping changes use any budget up. A second search, with a budget of its own, may still find an order.
+  return hasWitness({ operations, ...allowance }) ? { kind: 'linearizable' } : finding
 }
 
 interface Stuck {
