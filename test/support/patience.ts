@@ -6,10 +6,14 @@ const PATIENCE_MS = 120_000
 /** For `vi.waitFor`. */
 export const PATIENTLY = { timeout: PATIENCE_MS, interval: 20 } as const
 
-export async function until(holds: () => boolean | Promise<boolean>): Promise<void> {
+/** `explain` says what was missing, if the wait fails. */
+export async function until(
+  holds: () => boolean | Promise<boolean>,
+  explain: () => string = () => String(holds),
+): Promise<void> {
   const deadline = performance.now() + PATIENCE_MS
   while (!(await holds())) {
-    if (performance.now() > deadline) throw new Error(`this never came true: ${String(holds)}`)
+    if (performance.now() > deadline) throw new Error(`this never came true: ${explain()}`)
     await new Promise((resolve) => setTimeout(resolve, 10))
   }
 }

@@ -50,7 +50,8 @@ export class PeerProgress {
   isInQuorum = false
   /** The CP keyspaces in which the peer does not vote. */
   abstains: readonly number[] = []
-  #definitionsSentFor = ''
+  /** The two hashes for which the peer was last sent the definitions, and when. */
+  #definitionsSent = { difference: '', atMs: -Infinity }
 
   ask(id: number, bootCounter: number, nowMs: number): void {
     this.askedAtMs = nowMs
@@ -137,11 +138,20 @@ export class PeerProgress {
     return !this.isInQuorum && this.isInSync && this.#joinableSinceMs < Infinity
   }
 
-  /** Whether to send the peer the definitions confirmed here: once for each difference. */
-  lacksDefinitions(theirs: number, ours: number): boolean {
-    const difference = `${theirs} ${ours}`
-    if (theirs === ours || this.#definitionsSentFor === difference) return false
-    this.#definitionsSentFor = difference
+  /**
+   * Whether to send the peer the definitions confirmed here: at once for a new difference, and again while the difference lasts. They
+   * are lost if the link to the peer is not up yet, and two replicas that share no keys have no session that would bring them.
+   */
+  lacksDefinitions(
+    hashes: { readonly theirs: number; readonly ours: number },
+    nowMs: number,
+    repeatMs: number,
+  ): boolean {
+    if (hashes.theirs === hashes.ours) return false
+    const difference = `${hashes.theirs} ${hashes.ours}`
+    const sent = this.#definitionsSent
+    if (sent.difference === difference && nowMs < sent.atMs + repeatMs) return false
+    this.#definitionsSent = { difference, atMs: nowMs }
     return true
   }
 }

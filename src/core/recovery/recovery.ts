@@ -322,7 +322,7 @@ export class Recovery {
   }
 
   /** Another replica announced its incarnation. */
-  announced(announce: Announce, asker: { readonly from: Address; readonly peer: number }, step: Step): void {
+  announced(announce: Announce, asker: { readonly from: Address; readonly peer: number }, now: Now, step: Step): void {
     const { index, membership, boot, definitionsHash, sendDefinitions, voter, acceptorRecovery } = this.#config
     const { peer, from } = asker
     const remembered = this.#peers[peer]
@@ -333,7 +333,9 @@ export class Recovery {
     const hadAnother = before.hadAnother === true || (before.bootCounter > 0 && before.incarnation !== to)
     this.#history.remember(peer, { incarnation: to, run, bootCounter }, step)
     const known = definitionsHash()
-    if (remembered.lacksDefinitions(announce.known, known)) sendDefinitions(peer, step)
+    const repeatMs = REFRESH_HEARTBEATS * this.#config.options.heartbeatMs
+    if (remembered.lacksDefinitions({ theirs: announce.known, ours: known }, now.monoMs, repeatMs))
+      sendDefinitions(peer, step)
     const whole = this.standing.isInSync
     const { incarnation } = boot
     const recalls = this.standing.mayElect

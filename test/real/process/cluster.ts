@@ -177,13 +177,22 @@ export class Cluster {
 
   /** Waits until each replica has opened these keyspaces and answers and votes in all it has: that no disk was lost is known. */
   async settled(...keyspaces: readonly string[]): Promise<void> {
-    const isSettled = async (id: string): Promise<boolean> => {
+    const obstaclesAt = async (id: string): Promise<string[]> => {
       const { standing, refuses, catchingUp, registered } = await this.status(id)
       const opened = new Set(registered.map(({ name }) => name))
-      const isOpen = keyspaces.every((name) => opened.has(name))
-      return isOpen && standing === 'serving' && refuses.length === 0 && catchingUp.length === 0
+      return [
+        ...keyspaces.filter((name) => !opened.has(name)).map((name) => `${id} has not opened ${name}`),
+        ...(standing === 'serving' ? [] : [`${id} is ${standing}`]),
+        ...refuses.map((duty) => `${id} refuses ${duty}`),
+        ...catchingUp.map((name) => `${id} catches up in ${name}`),
+      ]
     }
-    await until(async () => (await Promise.all(this.ids.map(isSettled))).every(Boolean))
+    let obstacles: string[] = []
+    const isSettled = async (): Promise<boolean> => {
+      obstacles = (await Promise.all(this.ids.map(obstaclesAt))).flat()
+      return obstacles.length === 0
+    }
+    await until(isSettled, () => obstacles.join(', '))
   }
 
   /** Waits until each replica has ended an exchange with each other that it began after now. */

@@ -223,7 +223,8 @@ test(`from ${PREVIOUS} and back, with hints waiting: an owner of either release 
     cluster.runs('d', owner)
     await cluster.up('d')
     await sees('d', true)
-    await cluster.settled(map.name)
+    // A replica of 0.5.0 sends a definition once, also if its link is not up yet. The reads below then tell d of the map.
+    await cluster.settled(...(keepers === previous.main ? [] : [map.name]))
     const found = async (): Promise<number[]> => [...(await map.getMany(keys)).values()]
     await until(async () => (await found()).length === keys.length)
     expect(await found()).toEqual([...keys.keys()])

@@ -52,13 +52,13 @@ class Bench extends HostedReplica {
   readonly sent: LocalMessage[] = []
   readonly notices: Notice[] = []
 
-  constructor(own: readonly RecordWrite[] = []) {
+  constructor(own: readonly RecordWrite[] = [], timeoutMs = 1_000) {
     const disk = new MemoryDisk()
     for (const write of own) disk.stage(write)
     super(disk, {
       boot: BOOT,
       own,
-      options: resolveCore({ heartbeatMs: 100, timeoutMs: 1_000 }),
+      options: resolveCore({ heartbeatMs: 100, timeoutMs }),
       antiEntropy: { random: new Random(1), usable: () => true, asOf: () => 0 },
       monoMs: 1_000,
       wallMs: 1_000_000,
@@ -268,7 +268,7 @@ describe('a replica without data', () => {
   })
 
   test('that had data once: recovers by exchanges that begin after all earlier calls have ended', () => {
-    const bench = new Bench()
+    const bench = new Bench([], 5_000)
     const before = { incarnation: 5, run: 1, bootCounter: 40 }
     bench.open(true)
     const exchange = (sequence: number): void => {
@@ -281,9 +281,11 @@ describe('a replica without data', () => {
       bench.tick(100)
     }
     bench.told(1, before)
+    // By now its earlier registrations have expired, so only the calls hold it back.
+    bench.tick(3_000)
     for (const sequence of [10, 11, 12]) exchange(sequence)
     expect(bench.replica.standing.mayRead(CARTS, false)).toBe(false)
-    bench.tick(2_000)
+    bench.tick(7_000)
     exchange(20)
     expect(bench.replica.standing.mayRead(CARTS, false)).toBe(true)
   })
@@ -642,11 +644,34 @@ describe('what it remembers of others', () => {
       known: bench.replica.antiEntropy.definitionsHash(),
       recoveryEpoch: 0,
     } as const
-    const [answer] = bench.answersTo((_, step) =>
-      bench.replica.recovery.announced(announce, { from: 1_000, peer: 1 }, step),
+    const [answer] = bench.answersTo((now, step) =>
+      bench.replica.recovery.announced(announce, { from: 1_000, peer: 1 }, now, step),
     )
     return answer as Announced
   }
+
+  test('a peer that still lacks a definition is sent it again, though not with each announcement', () => {
+    const bench = new Bench([B_KNOWN])
+    bench.open(true)
+    const announce = {
+      kind: 'announce',
+      id: 3,
+      incarnation: 5,
+      run: 2,
+      bootCounter: 9,
+      known: 0,
+      recoveryEpoch: 0,
+    } as const
+    const definitionsSent = (): number =>
+      bench
+        .answersTo((now, step) => bench.replica.recovery.announced(announce, { from: 1_000, peer: 1 }, now, step))
+        .filter(({ kind }) => kind === 'open').length
+    expect(definitionsSent()).toBe(1)
+    bench.tick(900)
+    expect(definitionsSent()).toBe(0)
+    bench.tick(100)
+    expect(definitionsSent()).toBe(1)
+  })
 
   test('the highest boot counter, across restarts, and nothing of processes that are no members', () => {
     const bench = new Bench([B_KNOWN])
@@ -668,7 +693,7 @@ describe('what it remembers of others', () => {
       recoveryEpoch: 0,
     } as const
     expect(
-      bench.answersTo((_, step) => bench.replica.recovery.announced(stranger, { from: 1_000, peer: -1 }, step)),
+      bench.answersTo((now, step) => bench.replica.recovery.announced(stranger, { from: 1_000, peer: -1 }, now, step)),
     ).toEqual([])
   })
 })
@@ -741,8 +766,8 @@ describe('an elector without data', () => {
       known: 0,
       recoveryEpoch: 0,
     } as const
-    const [answer] = bench.answersTo((_, step) =>
-      bench.replica.recovery.announced(announce, { from: 1_000, peer: 1 }, step),
+    const [answer] = bench.answersTo((now, step) =>
+      bench.replica.recovery.announced(announce, { from: 1_000, peer: 1 }, now, step),
     )
     expect(answer).toMatchObject({ recalls: false, voted: 0, hadAnother: false })
   })
@@ -759,7 +784,9 @@ describe('an elector without data', () => {
         known: 0,
         recoveryEpoch: 0,
       } as const
-      return bench.answersTo((_, step) => bench.replica.recovery.announced(announce, { from: 1_000, peer: 1 }, step))[0]
+      return bench.answersTo((now, step) =>
+        bench.replica.recovery.announced(announce, { from: 1_000, peer: 1 }, now, step),
+      )[0]
     }
     expect(told(3)).toMatchObject({ hadAnother: true })
     expect(told(9)).toMatchObject({ hadAnother: true })
@@ -775,8 +802,8 @@ describe('an elector without data', () => {
       known: 0,
       recoveryEpoch: 0,
     } as const
-    const [answer] = again.answersTo((_, step) =>
-      again.replica.recovery.announced(announce, { from: 1_000, peer: 1 }, step),
+    const [answer] = again.answersTo((now, step) =>
+      again.replica.recovery.announced(announce, { from: 1_000, peer: 1 }, now, step),
     )
     expect(answer).toMatchObject({ hadAnother: true })
   })
