@@ -200,9 +200,10 @@ export class CommitLog {
       this.#failure ??= error as Error
       return
     }
+    // A third log cannot start until `#older` is cleared, so the directory never holds more than two.
+    await removeLogs(directory, [older.log])
     for (const _ of older.release()) await nextTurn()
     this.#older = undefined
-    await removeLogs(directory, [older.log])
   }
 }
 
