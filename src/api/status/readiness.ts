@@ -61,7 +61,7 @@ export const NO_VOTES: Obstacle = {
   message: 'this replica may have forgotten votes for leaders and locks, and does not vote for them yet',
 }
 
-/** The obstacles at the local replica. */
+/** @internal The obstacles at the local replica. */
 export function obstaclesAt(replica: Pick<Replica, 'standing' | 'keyspaces'>): Obstacle[] {
   const { standing } = replica
   const { distrust } = standing

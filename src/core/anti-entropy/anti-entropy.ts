@@ -86,8 +86,9 @@ export interface AntiEntropyOwner {
   readonly dropped: () => readonly DroppedName[]
   /** Decides whether received records are too old. */
   readonly messageAge: MessageAge
-  /** Recovery after data loss. It depends on completed sessions. */
+  /** @internal Recovery after data loss. It depends on completed sessions. */
   readonly recovery: Pick<Recovery, 'sessionEnded'>
+  /** @internal */
   readonly standing: Pick<ReplicaStanding, 'mayAnswerSessions'>
   /** The keys that have changed here, for peers that return. */
   readonly changes: ChangeLog

@@ -29,6 +29,7 @@ import type { ReplicaStanding } from '../recovery/standing.ts'
 export interface PlainRulesParts {
   readonly replica: {
     readonly antiEntropy: AntiEntropy
+    /** @internal */
     readonly standing: ReplicaStanding
     readonly messageAge: MessageAge
     /** @internal */

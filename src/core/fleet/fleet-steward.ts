@@ -66,7 +66,9 @@ interface StewardConfig extends Pick<MoveConfig, 'index' | 'definitions' | 'anti
   readonly membership: { readonly layout: ClusterLayout }
   readonly boot: { readonly incarnation: number }
   readonly options: { readonly heartbeatMs: number }
+  /** @internal */
   readonly recovery: Pick<MoveConfig['recovery'], 'lastIncarnationOf'>
+  /** @internal */
   readonly standing: Pick<ReplicaStanding, 'state'>
   readonly voter: { readonly voted: number }
   readonly usable: (member: number, nowMs: number) => boolean

@@ -30,7 +30,7 @@ export type Fate = 'awaited' | 'ended' | 'abandoned'
 /** What becomes of a frame that has waited. `later` moves it to the lane of copies. */
 export type Review = 'send' | 'later' | 'drop'
 
-/** The lane of a message, whatever its size. */
+/** @internal The lane of a message, whatever its size. */
 export function laneOf({ kind }: { readonly kind: MessageKind }): Lane {
   return LANE[KINDS[kind].lane]
 }

@@ -24,7 +24,9 @@ export interface MoveConfig {
   readonly membership: Membership
   readonly options: Pick<ResolvedCore, 'heartbeatMs' | 'leaseMsMax' | 'clockDriftMax'>
   readonly antiEntropy: CopySessions
+  /** @internal */
   readonly recovery: Recovery
+  /** @internal */
   readonly standing: ReplicaStanding
   readonly voter: ElectionVoter
   /** Registered definitions by fingerprint. */

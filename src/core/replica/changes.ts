@@ -27,6 +27,7 @@ export interface ChangesParts {
   readonly replica: {
     readonly antiEntropy: AntiEntropy
     readonly tombstoneGc: TombstoneGc
+    /** @internal */
     readonly recovery: Recovery
   }
 }
