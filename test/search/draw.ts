@@ -176,7 +176,13 @@ function underLoad(dice: Dice): Omit<Overlapping, 'seed'> {
   })
   const maps = { p: mapOf(dice, setting) }
   const steps = [...events, ...callsOf(dice, { setting, maps, events: events.slice(0, 1) })]
-  return { setting, maps, load, steps: steps.toSorted((a, b) => a.atMs - b.atMs) }
+  const isFlooded = load.kind === 'steady writes' && load.map.mode === 'ap' && dice.oneIn(2)
+  return {
+    setting,
+    maps,
+    load: { ...load, ...(isFlooded && { isFlooded }) },
+    steps: steps.toSorted((a, b) => a.atMs - b.atMs),
+  }
 }
 
 function loadOf(dice: Dice, { regionMs = 0 }: Setting): LoadPlan {

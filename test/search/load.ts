@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { MapOptions } from '../../src/index.ts'
 import type { Calls } from './calls.ts'
+import { flood } from './flood.ts'
 import type { Finding } from './history.ts'
 import type { LoadPlan } from './plan.ts'
 import {
@@ -53,11 +54,12 @@ export class Load {
   /** Judges crowds on the healthy site, starts the load, and resolves once it knows how that is served. */
   async begin(): Promise<void> {
     const site = this.#site
-    const { by, everyMs, bytes } = this.#plan
+    const { by, everyMs, bytes, map, isFlooded } = this.#plan
     this.#callers = this.#running().filter((_, at, all) => by === undefined || at === by % all.length)
     for (const caller of this.#callers) await this.#call(caller)
     if (bytes === undefined) await this.#judgeCrowds()
     else site.slowMoments++
+    if (isFlooded === true) this.#report(await flood(site, this.#callers[0] as Caller, map))
     let turn = 0
     this.#timer = setInterval(() => this.#tick(turn++), everyMs)
     this.#before = await this.#window('before')

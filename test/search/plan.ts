@@ -91,6 +91,8 @@ export interface LoadPlan {
   readonly bytes?: number
   /** The bandwidth from each machine to each other, which their connections share. */
   readonly bytesPerMs?: number
+  /** Callers that never pause flood the site first (flood.ts). */
+  readonly isFlooded?: true
 }
 
 /** events.ts says what each kind does. No event waits for another. */

@@ -4,8 +4,9 @@
  * No stack is captured when a call begins. V8 finds the functions that await a promise, if the stack is taken in a reaction that
  * leads to that promise (https://v8.dev/docs/stack-trace-api, "Async stack traces").
  */
-import { QuorateError, restated, type ErrorDetail } from '../../core/base/errors.ts'
+import { QuorateError, restated, withoutStack, type ErrorDetail } from '../../core/base/errors.ts'
 import { isThenable } from '../../core/base/shape.ts'
+import { performance } from '../../runtime/system/timers.ts'
 import { outsideSpan } from '../../runtime/telemetry/telemetry.ts'
 
 /** A class, since V8 would allocate a literal that lives as long as a call among its old objects. */
@@ -48,8 +49,12 @@ function throwOwn(error: unknown): never {
 }
 
 /** To be called after an `await`, or in a reaction of a promise. */
-export function errorOfCall(thrown: unknown, { method, keyspace, key }: CallName): unknown {
+export function errorOfCall(thrown: unknown, name: CallName): unknown {
   if (!(thrown instanceof QuorateError) || isOwnError(thrown)) return thrown
+  return renamed(thrown, name)
+}
+
+function renamed(thrown: QuorateError, { method, keyspace, key }: CallName): QuorateError {
   const step = new RegExp(`(?<=^|: )[\\w-]+ in ${keyspace.replaceAll('.', '\\.')}: `)
   const message = `${method} in ${keyspace}: ${thrown.message.replace(step, '')}`
   const place = typeof key === 'string' ? { keyspace, key } : { keyspace }
@@ -60,18 +65,31 @@ export function errorOfCall(thrown: unknown, { method, keyspace, key }: CallName
   return thrown
 }
 
+/** A stack takes longer than a whole call, so an overloaded process gives one to only so many of its refusals in a second. */
+const STACKS_PER_SECOND = 100
+const refusals = { second: 0, count: 0 }
+
+/** The error of a call that was refused among many others, which has no stack. `undefined` for any other error. */
+export function stacklessRefusal(thrown: unknown, name: CallName): QuorateError | undefined {
+  if (!(thrown instanceof QuorateError) || thrown.code !== 'QUORATE_OVERLOADED' || isOwnError(thrown)) return undefined
+  const second = Math.floor(performance.now() / 1_000)
+  refusals.count = second === refusals.second ? refusals.count + 1 : 1
+  refusals.second = second
+  return refusals.count > STACKS_PER_SECOND ? withoutStack(() => renamed(thrown, name)) : undefined
+}
+
 export function withErrorOf<Out>(name: CallName, promise: Promise<Out>): Promise<Out> {
   return promise.catch((error: unknown) => {
-    throw errorOfCall(error, name)
+    throw stacklessRefusal(error, name) ?? errorOfCall(error, name)
   })
 }
 
 /** For resolving a call's promise. That takes a microtask, and only then does the stack lead to the caller. */
 export function failureOf(name: CallName, error: Error): Promise<never> {
-  return withErrorOf(
-    name,
-    Promise.resolve().then(() => Promise.reject(error)),
-  )
+  const failed = Promise.resolve().then(() => Promise.reject(error))
+  return failed.catch(() => {
+    throw errorOfCall(error, name)
+  })
 }
 
 /** A handler for the rejection of a call that has no keyspace. */

@@ -11,7 +11,7 @@ import { reportUncaught } from '../../runtime/system/uncaught-errors.ts'
 import { callTracing } from '../../runtime/telemetry/channels.ts'
 import { traced } from '../../runtime/telemetry/telemetry.ts'
 import { CallContext } from '../../runtime/async-context.ts'
-import { CallName, failureOf, withErrorOf } from './call-errors.ts'
+import { CallName, failureOf, stacklessRefusal, withErrorOf } from './call-errors.ts'
 import { refused } from './call-options.ts'
 import { performance, setImmediate } from '../../runtime/system/timers.ts'
 
@@ -154,8 +154,11 @@ class Caller<Out> {
   }
 
   #rejectWith(error: unknown): void {
-    if (this.name === undefined || !(error instanceof QuorateError)) this.#reject?.(error, this.#index)
-    else this.#resolve?.(failureOf(this.name, error), this.#index)
+    const { name } = this
+    if (name === undefined || !(error instanceof QuorateError)) return this.#reject?.(error, this.#index)
+    const refusal = stacklessRefusal(error, name)
+    if (refusal === undefined) this.#resolve?.(failureOf(name, error), this.#index)
+    else this.#reject?.(refusal, this.#index)
   }
 }
 

@@ -192,6 +192,19 @@ function inJson(value: unknown): unknown {
   }
 }
 
+/**
+ * For the errors of an overloaded process, where a stack would take longer than a whole call.
+ * @internal
+ */
+export function withoutStack(create: () => QuorateError): QuorateError {
+  const { stackTraceLimit } = Error
+  // Unlike an assignment, this does not throw under `--frozen-intrinsics`.
+  Reflect.set(Error, 'stackTraceLimit', 0)
+  const error = create()
+  Reflect.set(Error, 'stackTraceLimit', stackTraceLimit)
+  return error
+}
+
 /** An error for an invalid option or argument. */
 export function invalid(message: string): QuorateError {
   return new QuorateError('QUORATE_INVALID_OPTION', message)

@@ -2,13 +2,20 @@
  * Admission control: backpressure for a process that makes more calls than the replicas can serve.
  *
  * Beyond the window (call-window.ts) calls queue here in order, where they can still be refused with certainty. Pings measure
- * the window, so this also sends the heartbeats.
+ * the window, so this also sends the heartbeats. A call is refused:
+ *
+ * - in the queue, once it has too little time left for the replicas;
+ * - on arrival, if calls have run out of time in this queue, and it would too. Until then the queue takes every call, since a burst
+ *   may be served faster than its beginning suggests.
+ *
+ * A caller that tries again at once turns each refusal into another call. So refusals on arrival are limited to a share of the calls
+ * that are sent, and the others are spread over several turns.
  */
-import { QuorateError } from '../base/errors.ts'
+import { QuorateError, withoutStack } from '../base/errors.ts'
 import { isPresent } from '../model/membership/layout.ts'
 import type { Membership } from '../model/membership/membership.ts'
 import type { ResolvedCore } from '../model/options/options.ts'
-import type { Peers } from '../peers/peers.ts'
+import type { Peers, View } from '../peers/peers.ts'
 import type { Now, Step } from '../protocol/step.ts'
 import type { Failure, Operation } from '../requests/operation.ts'
 import { CallWindow } from './call-window.ts'
@@ -28,14 +35,38 @@ export interface AdmissionConfig {
 
 /** A process that has no more calls than this in flight sends all of them at once. */
 const UNLIMITED_CALLS = 1_024
+/** The most queued calls that one tick refuses before their deadlines. Answers are handled before the next ones. */
+const REFUSALS_MAX = 256
+/** Each call that is sent from the queue allows so many refusals on arrival. */
+const REFUSALS_PER_CALL = 1 / 2
+/** Queued calls are looked at so seldom, since that takes a walk over all of them. */
+const WALK_MS = 50
+
+/** How fast the queue has moved for the last call that left it. */
+interface Pace {
+  readonly waitedMs: number
+  /** The calls that were sent meanwhile. */
+  readonly sent: number
+}
+
+const NO_WAIT: Pace = { waitedMs: 0, sent: 0 }
 
 export class Admission {
   readonly #config: AdmissionConfig
   readonly #window: CallWindow
-  readonly #queue = new Set<Operation>()
+  /** The calls that wait, oldest first, each with the value of `#admitted` at its arrival. Their `hedgeAtMs` ends the wait. */
+  readonly #queue = new Map<Operation, number>()
+  /** Calls that will never be sent, and wait for their errors. */
+  readonly #refused = new Set<Operation>()
+  /** The calls that were sent from the queue. */
+  #admitted = 0
+  #pace = NO_WAIT
+  /** Whether a call has run out of time since the queue was last empty. */
+  #isOverloaded = false
+  /** The refusals on arrival that are allowed now. */
+  #refusalBudget = 0
+  #walkAtMs = Infinity
   #isStarting = false
-  /** How long the last call that left the queue had waited; 0 if it is empty. */
-  #waitedMs = 0
 
   constructor(config: AdmissionConfig) {
     const { options, peers, membership } = config
@@ -54,65 +85,127 @@ export class Admission {
   /** The error of a call beyond `inFlightMax`. */
   tooMany(): QuorateError {
     const message = `${this.#config.options.inFlightMax} calls are in flight already: wait for some to end, or raise inFlightMax`
-    return new QuorateError('QUORATE_OVERLOADED', message, { retry: 'safe', retryAfterMs: this.#retryAfterMs })
+    const detail = { retry: 'safe', retryAfterMs: this.#retryAfterMs } as const
+    return withoutStack(() => new QuorateError('QUORATE_OVERLOADED', message, detail))
   }
 
   /**
-   * Queues a new operation unless it can begin now, and returns whether it did. It waits as long as its time leaves two
+   * Queues or refuses a new operation unless it can begin now, and returns whether it did. It waits as long as its time leaves two
    * heartbeats for the replicas, or half of it if it is short. One that would fail anyway does not wait for its error.
    */
   queues(operation: Operation, now: Now, step: Step): boolean {
     const { inFlight, peers, options } = this.#config
-    if (inFlight.size <= UNLIMITED_CALLS) return false
+    if (this.#queue.size === 0 && inFlight.size <= UNLIMITED_CALLS) return false
     if (this.#queue.size === 0 && this.#window.hasRoom(this.#sent - 1, now.monoMs)) return false
     if (!operation.couldBegin(peers.view(operation.list, now.monoMs))) return false
+    const leftMs = operation.deadlineMs - now.monoMs
+    const waitMsMax = leftMs - Math.min(leftMs / 2, 2 * options.heartbeatMs)
+    if (this.#refusalBudget >= 1 && this.#wouldWaitLonger(waitMsMax)) {
+      this.#refusalBudget--
+      this.#refuse(operation, now, step)
+      return true
+    }
     if (this.#queue.size === 0) {
+      this.#pace = NO_WAIT
+      this.#isOverloaded = false
       this.#window.needed(now.monoMs)
       this.#pingAll(now, step, false)
     }
-    this.#queue.add(operation)
-    const leftMs = operation.deadlineMs - now.monoMs
-    operation.hedgeAtMs = operation.deadlineMs - Math.min(leftMs / 2, 2 * options.heartbeatMs)
-    step.wakeAt = Math.min(step.wakeAt, operation.hedgeAtMs)
+    this.#queue.set(operation, this.#admitted)
+    operation.hedgeAtMs = now.monoMs + waitMsMax
+    this.#walkAtMs = Math.min(this.#walkAtMs, operation.hedgeAtMs)
+    step.wakeAt = Math.min(step.wakeAt, this.#walkAtMs)
     return true
   }
 
+  /** Whether a new call would wait longer than this, at the pace of a wait that was long enough to judge by. */
+  #wouldWaitLonger(waitMs: number): boolean {
+    const { waitedMs, sent } = this.#pace
+    return this.#isOverloaded && 2 * waitedMs >= waitMs && this.#queue.size * waitedMs > sent * waitMs
+  }
+
+  /** Whether the operation has sent nothing, and `tick` watches its time. */
   has(operation: Operation): boolean {
-    return this.#queue.has(operation)
+    return this.#queue.has(operation) || this.#refused.has(operation)
   }
 
   remove(operation: Operation): void {
     this.#queue.delete(operation)
+    this.#refused.delete(operation)
   }
 
   /** Starts queued calls for which there is room. */
   admit(now: Now, step: Step): void {
     // A call that ends at once is followed by the next one in this loop, and not from within its end.
-    if (this.#queue.size === 0 || this.#isStarting) return
-    const { inFlight, begin } = this.#config
+    if (this.#queue.size === 0 || this.#isStarting || this.#isFull(now)) return
     this.#isStarting = true
-    for (const operation of this.#queue) {
-      if (inFlight.size > UNLIMITED_CALLS && !this.#window.hasRoom(this.#sent, now.monoMs)) break
-      // A tick rejects only so many. One that was sent this late would time out, and make room for the next such call.
-      if (now.monoMs >= operation.hedgeAtMs) {
-        this.expire(operation, now, step)
-        continue
-      }
-      this.#dequeue(operation, now)
-      this.#window.admitted()
-      begin(operation, now, step)
+    for (const operation of this.#queue.keys()) {
+      if (this.#hasTime(operation, now)) this.#send(operation, now, step)
+      else this.#giveUp(operation, now, step)
+      if (this.#isFull(now)) break
     }
-    if (this.#queue.size === 0) this.#waitedMs = 0
     this.#isStarting = false
   }
 
-  /** Rejects a queued call that has waited too long. If it could not begin now either, its own error says why. */
-  expire(operation: Operation, now: Now, step: Step): void {
-    const { peers, begin, fail } = this.#config
+  /** Refuses the queued calls that have waited too long. */
+  tick(now: Now, step: Step): void {
+    if (now.monoMs >= this.#walkAtMs) this.#walk(now, step)
+    let refusals = 0
+    for (const operation of this.#refused) {
+      if (refusals++ < REFUSALS_MAX || now.monoMs >= operation.deadlineMs) this.#refuse(operation, now, step)
+    }
+    step.wakeAt = Math.min(step.wakeAt, this.#refused.size > 0 ? now.monoMs : this.#walkAtMs)
+  }
+
+  #walk(now: Now, step: Step): void {
+    this.#walkAtMs = Infinity
+    for (const operation of this.#queue.keys()) {
+      const { hedgeAtMs, deadlineMs } = operation
+      const dueAtMs = Math.min(Math.max(hedgeAtMs, now.monoMs + WALK_MS), deadlineMs)
+      if (now.monoMs >= hedgeAtMs) this.#giveUp(operation, now, step)
+      else this.#walkAtMs = Math.min(this.#walkAtMs, dueAtMs)
+    }
+  }
+
+  #isFull({ monoMs }: Now): boolean {
+    return this.#config.inFlight.size > UNLIMITED_CALLS && !this.#window.hasRoom(this.#sent, monoMs)
+  }
+
+  /** A call that was sent later would time out, and make room only for the next such call. */
+  #hasTime(operation: Operation, { monoMs }: Now): boolean {
+    if (monoMs >= operation.hedgeAtMs) return false
+    const view = this.#config.peers.view(operation.list, monoMs)
+    const roundTrips = operation.kind === 'get' ? 1 : 2
+    return operation.deadlineMs - monoMs > roundTrips * this.#quorumLatencyMs(operation, view)
+  }
+
+  /** How long the fastest replicas take that could be a quorum of the operation. */
+  #quorumLatencyMs({ list, quorum }: Operation, { order }: View): number {
+    const position = order[quorum.required - 1]
+    return position === undefined ? 0 : this.#config.peers.latencyMs(list.replicas[position] as number)
+  }
+
+  #send(operation: Operation, now: Now, step: Step): void {
+    this.#dequeue(operation, now)
+    this.#admitted++
+    this.#refusalBudget = Math.min(REFUSALS_MAX, this.#refusalBudget + REFUSALS_PER_CALL)
+    this.#window.admitted()
+    this.#config.begin(operation, now, step)
+  }
+
+  /** A queued call has run out of time. If it could not begin now either, its own error says why. */
+  #giveUp(operation: Operation, now: Now, step: Step): void {
+    const { peers, begin } = this.#config
     this.#dequeue(operation, now)
     if (!operation.couldBegin(peers.view(operation.list, now.monoMs))) return begin(operation, now, step)
-    const why = `the replicas are busy, and ${this.#sent - 1} calls were made before; nothing was sent: call again later`
-    fail(operation, { code: 'QUORATE_OVERLOADED', why, retryAfterMs: this.#retryAfterMs }, now, step)
+    this.#isOverloaded = true
+    this.#refused.add(operation)
+    step.wakeAt = now.monoMs
+  }
+
+  #refuse(operation: Operation, now: Now, step: Step): void {
+    const why = `the replicas are busy, and ${this.#sent} calls were made before; nothing was sent: call again later`
+    this.#config.fail(operation, { code: 'QUORATE_OVERLOADED', why, retryAfterMs: this.#retryAfterMs }, now, step)
   }
 
   /** No queued call starts any more. */
@@ -139,20 +232,21 @@ export class Admission {
   }
 
   #dequeue(operation: Operation, now: Now): void {
-    this.#queue.delete(operation)
-    operation.waitedMs = this.#waitedMs = now.monoMs - operation.startedAtMs
+    operation.waitedMs = now.monoMs - operation.startedAtMs
     operation.hedgeAtMs = Infinity
+    this.#pace = { waitedMs: operation.waitedMs, sent: this.#admitted - (this.#queue.get(operation) as number) }
+    this.#queue.delete(operation)
   }
 
   /** A call that came now would have waited so long. */
   get #retryAfterMs(): number {
-    return Math.ceil(Math.max(this.#waitedMs, this.#config.peers.responseMs, HEDGE_MS_MIN))
+    return Math.ceil(Math.max(this.#pace.waitedMs, this.#config.peers.responseMs, HEDGE_MS_MIN))
   }
 
   /** Calls that have requests at replicas. */
   get #sent(): number {
     const { inFlight, waiting } = this.#config
-    return inFlight.size - waiting.size - this.#queue.size
+    return inFlight.size - waiting.size - this.#queue.size - this.#refused.size
   }
 
   #pingAll(now: Now, step: Step, skipsResting: boolean): void {

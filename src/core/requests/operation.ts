@@ -5,7 +5,14 @@
  * and ends. So one file holds the whole protocol of one kind of call.
  */
 import { blankNumbers } from '../base/number-list.ts'
-import { QuorateError, type ErrorCode, type ErrorDetail, type Outcome, type ReplicaSaid } from '../base/errors.ts'
+import {
+  QuorateError,
+  withoutStack,
+  type ErrorCode,
+  type ErrorDetail,
+  type Outcome,
+  type ReplicaSaid,
+} from '../base/errors.ts'
 import { errorFrom } from '../base/shape.ts'
 import type { Absence, Names, View } from '../peers/peers.ts'
 import { NO_MEMBERS, type MemberSet } from '../model/membership/member-set.ts'
@@ -287,7 +294,8 @@ export abstract class Operation {
       retryAfterMs,
       ...this.identity(),
     }
-    return new QuorateError(code, message, facts)
+    const create = (): QuorateError => new QuorateError(code, message, facts)
+    return code === 'QUORATE_OVERLOADED' ? withoutStack(create) : create()
   }
 
   /** Whether it fails because replicas refuse, and one does so because this process lacks a right. */
