@@ -4,7 +4,8 @@
  * `core/replica/replica-effects.ts` has the order of staging, flushing and answering. One flush is asked for at the end
  * of a turn, and the storage joins those that arrive while one is under way.
  *
- * Once reads of the disk have used their share of a turn, messages wait for the next one, in order (storage/read-queue.ts).
+ * Once reads of the disk have used their share of a turn, messages wait for the next one, in order (storage/read-queue.ts). The fast
+ * path stays open to senders that have nothing waiting there, and a batch of this process returns to it.
  *
  * If the state machine throws after it has appended writes, the replica stops. It cannot store them, since they may be
  * incomplete, and cannot drop them, since its state in memory already includes them. If it has appended none, its state is
@@ -30,7 +31,7 @@ import { ReplicaEffects } from '../core/replica/replica-effects.ts'
 import { StallDetector } from '../core/replica/stall-detector.ts'
 import { Malformed, type ByteReader } from './codec/bytes.ts'
 import type { Asker, OwnAsker, WrittenTo } from './fast-path/frame-request.ts'
-import type { FastRequests } from './fast-path/fast-requests.ts'
+import type { FastRequests, OwnWrites } from './fast-path/fast-requests.ts'
 import { ReadQueue, type QueuedInput } from './storage/read-queue.ts'
 import type { Storage } from './storage/storage.ts'
 import { violated } from './system/uncaught-errors.ts'
@@ -151,22 +152,35 @@ export class ReplicaHost {
 
   /** A batch of the coordinator in this process. It sends reads only where `readNow` could not serve them. */
   receiveOwn(batch: BatchRequest, from: Address, now: Now): void {
-    const { fastPath, replica } = this.#config
+    const { fastPath, resume } = this.#config
     if (fastPath === undefined || this.#failed || batch.kind === 'read-many') {
       for (const request of requestsOf(batch)) this.receive(request, from, now)
       return
     }
+    const writes = { batch, first: 0 }
+    if (!this.#queue.has(from) && this.#serveOwn(writes, from, now)) return
+    const run = (): void => {
+      if (writes.first === batch.entries.length) return
+      for (const request of requestsOf(batch).slice(writes.first)) this.#receiveInTurn(request, from)
+    }
+    this.#queue.add({ from, proceed: () => this.#serveOwn(writes, from, resume()), run })
+  }
+
+  /** Serves writes until one has to wait for the disk. Returns whether all are served. */
+  #serveOwn(writes: OwnWrites, from: Address, now: Now): boolean {
+    const { fastPath, replica } = this.#config
     if (this.#own?.from !== from) this.#own = this.#ownAsker(from)
     try {
-      fastPath.takeOwn(batch, this.#own, now)
+      writes.first = (fastPath as FastRequests).takeOwn(writes, this.#own, now)
     } catch (error) {
       this.#fail(error, UNFINISHED)
     }
     this.#wakeAtMs = Math.min(this.#wakeAtMs, replica.changes.watched.wakeAtMs)
+    return this.#failed || writes.first === writes.batch.entries.length
   }
 
   #ownAsker(from: Address): OwnAsker {
-    const { storage, deliver, resume } = this.#config
+    const { storage, deliver } = this.#config
     const effects = this.#effects
     const tell = (answer: LocalMessage): void => deliver(from, answer)
     const written: Required<WrittenTo> = storage.durable
@@ -175,11 +189,22 @@ export class ReplicaHost {
           hold: (answer) => effects.hold(from, answer),
         }
       : { addWritten: (id, round) => tell({ kind: 'written', id, round }), hold: tell }
-    const general = (request: ToReplica): void => this.receive(request, from, resume())
-    return { from, outbox: undefined, written, general, isAccepting: this.#isAccepting, unflushed: tell }
+    return {
+      from,
+      outbox: undefined,
+      written,
+      general: (request) => this.#receiveInTurn(request, from),
+      isAccepting: () => this.#hasRoom,
+      unflushed: tell,
+      mustWait: (keyspace, key) => storage.diskReads?.isSpent === true && !this.#isCached(keyspace, key),
+    }
   }
 
-  readonly #isAccepting = (): boolean => !this.#failed && this.#queue.length === 0 && this.#effects.held < HELD_MAX
+  get #hasRoom(): boolean {
+    return !this.#failed && this.#effects.held < HELD_MAX
+  }
+
+  readonly #isAccepting = (): boolean => this.#hasRoom && !this.#queue.has(this.#asker)
 
   /** As `Replica.readNow`. A read that fails is repeated with a message, whose answer says why. */
   readonly readNow: LocalRead = (keyspace, key, now, hash) => {
@@ -201,15 +226,26 @@ export class ReplicaHost {
 
   /** A message for the replica; `from` and `peer` as in `Replica.receive`. */
   receive(message: ToReplica, from: Address, now: Now, peer?: number): void {
-    if (this.#failed) return
-    if (this.held >= HELD_MAX && KINDS[message.kind].inOverload === 'sheds') {
-      this.#refuse(message, from, { code: 'overloaded', detail: `${HELD_MAX} answers wait for the disk` })
-      return
-    }
-    this.traffic?.request(message)
+    if (!this.#admits(message, from)) return
     const names = this.#uncachedIn(message)
     if (names === undefined && !this.#mustWait(message, from)) this.#serve(message, from, now, peer)
     else this.#postpone(message, { from, peer, names })
+  }
+
+  /** As `receive`, for a request that has waited for its turn as part of a batch. */
+  #receiveInTurn(request: ToReplica, from: Address): void {
+    if (this.#admits(request, from)) this.#serve(request, from, this.#config.resume(), undefined)
+  }
+
+  /** Counts the message, or refuses it if too many wait for the disk. */
+  #admits(message: ToReplica, from: Address): boolean {
+    if (this.#failed) return false
+    if (this.held >= HELD_MAX && KINDS[message.kind].inOverload === 'sheds') {
+      this.#refuse(message, from, { code: 'overloaded', detail: `${HELD_MAX} answers wait for the disk` })
+      return false
+    }
+    this.traffic?.request(message)
+    return true
   }
 
   /** Pings, renewals and reads from memory pass the messages of other senders, and never those of their own. */

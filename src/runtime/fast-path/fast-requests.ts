@@ -32,6 +32,12 @@ const REGISTER = { idAt: 1, roundAt: 9, keyspaceAt: 10, keyAt: 20 } as const
 /** How the entries of a batch are served: by the kind of their records, or `undefined` on the general path. */
 type Serving = 'lww' | 'siblings' | undefined
 
+/** A batch of the coordinator in this process, and the index of its first write that was not served yet. */
+export interface OwnWrites {
+  readonly batch: AssignMany | WriteMany
+  first: number
+}
+
 export class FastRequests {
   /** @internal Set while an operator watches which keys are busy. */
   traffic: KeyTraffic | undefined = undefined
@@ -77,15 +83,16 @@ export class FastRequests {
     }
   }
 
-  /** Serves a batch of writes from the coordinator in this process. */
-  takeOwn(batch: AssignMany | WriteMany, asker: OwnAsker, now: Now): void {
+  /** Serves writes of the coordinator in this process, from the index `first` on. Returns the index of the first that has to wait. */
+  takeOwn({ batch, first }: OwnWrites, asker: OwnAsker, now: Now): number {
     const request = this.#request
     const writer = this.#ownEntry
     let serving = this.#serving(batch, asker, now)
     request.wallMs = now.wallMs
     request.round = batch.round
-    for (let index = 0; index < batch.entries.length; index++) {
+    for (let index = first; index < batch.entries.length; index++) {
       const entry = batch.entries[index] as BatchEntry
+      if (asker.mustWait(batch.keyspace, entry.key)) return index
       if (serving !== undefined) {
         writer.reset()
         writeEntry(writer, entry, batch)
@@ -96,6 +103,7 @@ export class FastRequests {
       asker.general(requestAt(batch, entry, index))
       if (serving !== undefined) serving = this.#serving(batch, asker, now)
     }
+    return batch.entries.length
   }
 
   #batch(reader: ByteReader, asker: Asker, now: Now): void {

@@ -36,6 +36,8 @@ export interface OwnAsker extends Omit<Asker, 'outbox'> {
   readonly written: Required<WrittenTo>
   /** Takes a dot that is not on disk yet (core/ap/dot-reservation.ts). */
   readonly unflushed: (answer: Assigned) => void
+  /** Whether the key has to be read from the disk, and this turn has no time left for that. */
+  readonly mustWait: (keyspace: number, key: string) => boolean
 }
 
 /** One object for all that are looked at. */

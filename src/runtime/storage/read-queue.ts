@@ -17,6 +17,8 @@ export interface QueuedInput {
   readonly names?: readonly KeyName[] | undefined
   /** The size of the values that it keeps in memory. */
   readonly sizeBytes?: number
+  /** For an input of many requests: serves some while it stays first in the queue, and returns whether none is left for `run`. */
+  readonly proceed?: () => boolean
   readonly run: () => void
 }
 
@@ -99,9 +101,10 @@ export class ReadQueue {
     return this.#older.at(-1) as QueuedInput
   }
 
-  /** Loads records of the oldest input, and returns whether it can run in this turn. */
+  /** Loads records of the oldest input or lets it proceed, and returns whether it can run in this turn. */
   #load(): boolean {
-    const { names } = this.#oldest()
+    const { names, proceed } = this.#oldest()
+    if (proceed !== undefined) return proceed()
     while (!this.#isSpent) {
       const name = names?.[this.#loaded++]
       if (name === undefined || this.#loadedBytes > LOADED_BYTES_MAX) return true

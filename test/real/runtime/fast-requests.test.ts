@@ -569,6 +569,35 @@ test.for([
   expect(early > 0).toBe(where === 'on disk')
 })
 
+test('the disk has no time left: batches of this process wait in order and return to the fast path, and another sender stays on it', async () => {
+  const side = new Side(await openIn(await newDirectory()), ALONE, { isQuick: true })
+  side.frame(frameOf([open(LWW), writeOf('warm', { op: 1, value: 'before' })]), 0)
+  await side.settle()
+  const budget = side.storage.diskReads as ReadBudget
+  const writesOf = (op: number, ...keys: string[]): Message[] =>
+    together(
+      keys.map((name) => writeOf(name, { op, value: `value ${op}` })),
+      BATCH_IDS + 10 * op,
+    )
+  const written = (): number[] =>
+    (side.told as Message[]).flatMap((told) =>
+      told.kind === 'written' ? Array.from({ length: told.count ?? 1 }, (_, at) => told.id + at - BATCH_IDS) : [],
+    )
+  side.quick = 0
+  budget.isSpent = true
+  side.own(writesOf(2, 'warm', 'cold', 'colder'), { isOnlyCopy: true })
+  side.own(writesOf(3, 'warm'), { isOnlyCopy: true })
+  side.frame(frameOf([writeOf('warm', { op: 4, value: 'remote' })]), 1)
+  await side.settle()
+  expect([written(), side.quick]).toEqual([[20], 2])
+  budget.isSpent = false
+  budget.onRenewed?.()
+  side.own([], { isOnlyCopy: true })
+  await side.settle()
+  // The last write has lost to the remote one, which only the general path decides. Its answer needs no flush.
+  expect([written().toSorted((a, b) => a - b), side.quick]).toEqual([[20, 21, 22, 30], 4])
+})
+
 test('a write and a read in which one byte is another: are taken or refused alike', async () => {
   const asked: Message = { kind: 'read', id: 2, round: 0, keyspace: KEYSPACES[0] as number, key: 'b', digest: false }
   const bytes = frameOf([writeOf('a', { op: 3, value: 'new' }), asked])

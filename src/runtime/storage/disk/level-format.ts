@@ -30,6 +30,12 @@ const ABOVE_UTF8 = Buffer.of(0xff)
 
 export const META_KEY: Buffer = Buffer.concat([Buffer.of(TABLE_META), Buffer.from('identity')])
 
+/** The range of all records, in every keyspace. */
+export const ALL_RECORDS: Readonly<Record<'gte' | 'lt', Buffer>> = {
+  gte: Buffer.of(TABLE_RECORDS),
+  lt: Buffer.of(TABLE_RECORDS + 1),
+}
+
 /** The directory's identity record. */
 export interface Meta {
   readonly format: number
@@ -67,6 +73,10 @@ export function diskKey(prefix: Buffer, key: string): Buffer {
 /** Above every key of the keyspace that starts with `keyPrefix`, below all others. */
 export function upperBound(prefix: Buffer, keyPrefix: string): Buffer {
   return Buffer.concat([prefix, Buffer.from(keyPrefix), ABOVE_UTF8])
+}
+
+export function keyspaceOf(bytes: Buffer): number {
+  return bytes.readUIntBE(1, 3) * 2 ** 32 + bytes.readUInt32BE(4)
 }
 
 /** The key within its keyspace. */

@@ -66,8 +66,11 @@ export class RecordTable {
   /** The last result of `keysOf`, which is usually the next one too. */
   #lastKeys: KnownKeys | undefined
   readonly #writer = new ByteWriter()
+  readonly #onEvicted: (hash: number) => void
 
-  constructor(sizeBytesMax: number) {
+  /** @param onEvicted gets the `positionHash` of each key whose record leaves the table */
+  constructor(sizeBytesMax: number, onEvicted: (hash: number) => void = () => {}) {
+    this.#onEvicted = onEvicted
     const decoded = Math.min(DECODED_MAX, Math.ceil(sizeBytesMax / BYTES_PER_DECODED) || 1)
     this.#sizeBytesMax = sizeBytesMax
     this.#decoded = new DecodedRecords(this.arena, 2 ** Math.floor(Math.log2(decoded)))
@@ -134,11 +137,11 @@ export class RecordTable {
   /** Caches the result of a disk read, for a key without an entry. */
   found(read: RecordChange): void {
     const entry = this.#add(read)
-    // Among pinned entries it would be the first to go, and its write would have to read the disk again.
-    const isKept = read.record === undefined
-    if (!isKept) this.#queue(entry)
+    // Behind entries that are pinned or get a second chance it would be the first to go, and its write would read the disk again.
     this.#trim()
-    if (isKept) this.#queue(entry)
+    this.#queue(entry)
+    // A record goes if nothing else can.
+    if (read.record !== undefined) this.#trim()
   }
 
   /** Stages a change, and returns its entry. Call `settled` once it is durable. */
@@ -242,7 +245,9 @@ export class RecordTable {
         continue
       }
       chances = CHANCES_MAX
-      this.amongOf(entry).index.removeHashed(entry, { hash: this.#get(entry, HASH) })
+      const hash = this.#get(entry, HASH)
+      if (this.hasRecord(entry)) this.#onEvicted(hash)
+      this.amongOf(entry).index.removeHashed(entry, { hash })
       this.#decoded.forget(entry)
       this.arena.remove(entry)
       this.#count--

@@ -37,6 +37,15 @@ describe('record table', () => {
     expect(used.filter((key) => table.find(1, key) === undefined)).toEqual([used[1_024]])
   })
 
+  it('a record that is read into a small table of used ones: stays for the write that follows', () => {
+    const table = new RecordTable(10_000)
+    for (let at = 0; at < 100; at++) {
+      table.found(change(`key ${at}`, 'x'.repeat(500)))
+      expect(read(table, `key ${at}`)).toHaveLength(500)
+      for (let earlier = 0; earlier < at; earlier++) read(table, `key ${earlier}`)
+    }
+  })
+
   it('a key with a record, an absent one, and one that was never read: are three answers', () => {
     const table = new RecordTable(10_000)
     table.found(change('a', 'value'))
