@@ -24,7 +24,11 @@ const OPTIONS: SettingTable = {
   ...BENCH_OPTIONS,
   json: { value: 'FILE', help: 'write every figure to a file; with --replay, the history' },
   peers: { help: 'run the part peers: the everyday calls, beside Redis and etcd where they are installed' },
-  rows: { value: 'NAMES', multiple: true, help: 'with --peers: measure only these rows' },
+  rows: {
+    value: 'NAMES',
+    multiple: true,
+    help: 'with --peers: measure only these rows; release names those that compare two releases',
+  },
   rounds: { value: 'N', help: 'with --peers: paired rounds of each row, for a rate 5 in each of 3 --runs by default' },
   against: {
     value: 'DIR',

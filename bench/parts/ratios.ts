@@ -13,6 +13,7 @@ import { keyAt, VALUE } from '../harness/cells.ts'
 import { calmRun } from '../harness/calm-run.ts'
 import { bytes } from '../harness/units.ts'
 import { MachineBed } from '../micro/machines.ts'
+import { fastPathShares } from './fast-path-share.ts'
 import { outliving } from './outliving.ts'
 import { converse } from '../repair/converse.ts'
 import { equalPair, spread, VastKeys } from '../repair/vast-replica.ts'
@@ -35,13 +36,15 @@ export const ratios: Part = {
   name: 'ratios',
   about: 'messages, bytes and processor time as ratios, and a failure where one is passed: with --only ratios',
   run: async (_scale, progress) => {
-    progress.part('ratios', 3)
+    progress.part('ratios', 4)
     progress.step('messages and bytes')
     const counted = [...calls(), ...exchange()]
     progress.step('processor time')
     const times = processorTime()
     progress.step('what outlives a call')
     const rows = [...counted, ...times, ...(await outliving())]
+    progress.step('the fast path')
+    rows.push(...(await fastPathShares()))
     const failures = rows.flatMap(({ name, goal }) => {
       if (goal === undefined || goal.met) return []
       return [`The gate is shut: ${name}: ${goal.ratio.toFixed(2)} where at most ${goal.bound} is allowed`]

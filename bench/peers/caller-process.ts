@@ -4,7 +4,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type * as Quorate from '../../src/index.ts'
 import { answerQuestions } from '../../src/tools/processes/child.ts'
-import { countdown, patiently } from '../harness/load.ts'
+import { countdown, paced, patiently } from '../harness/load.ts'
 import type { Call, CallName, Calls } from './calls.ts'
 import { etcdCalls } from './etcd.ts'
 import { quorateCalls } from './quorate.ts'
@@ -26,6 +26,13 @@ export interface Load {
   readonly inFlight: number
   readonly forMs: number
   readonly callsMin: number
+}
+
+/** An open loop of gets and sets in turn. The answer is their `Latencies`. */
+export interface PacedLoad {
+  readonly kind: 'paced'
+  readonly perSecond: number
+  readonly forMs: number
 }
 
 export interface Loaded {
@@ -92,10 +99,17 @@ async function load({ call: name, inFlight, forMs, callsMin }: Load): Promise<Lo
   return { calls: call.next - first, tookMs: performance.now() - startedAt }
 }
 
+async function pacedLoad(pace: PacedLoad): Promise<unknown> {
+  const get = prepared.get('get') ?? (await prepare('get'))
+  const set = prepared.get('set-new') ?? (await prepare('set-new'))
+  return paced((worker, turn) => (turn % 2 === 0 ? get.run(get.next++, worker) : set.run(set.next++, worker)), pace)
+}
+
 answerQuestions(
   async (asked) => {
-    const question = asked as Open | Load
+    const question = asked as Open | Load | PacedLoad
     if (question.kind === 'load') return load(question)
+    if (question.kind === 'paced') return pacedLoad(question)
     calls = await open(question)
     return undefined
   },

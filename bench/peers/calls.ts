@@ -8,6 +8,8 @@ export type CallName =
   | 'set-new'
   | 'set-unreplicated'
   | 'set-ttl'
+  | 'set-large'
+  | 'set-cold'
   | 'fill'
   | 'entries'
   | 'lww-set'

@@ -33,6 +33,8 @@ export interface Comparison {
 const TITLES: Partial<Record<CallName, string>> = {
   'set-new': 'set of a new key',
   'set-ttl': 'set with ttlMs',
+  'set-large': 'set of 100 kB',
+  'set-cold': 'set beyond the cache',
   fill: 'setMany of 500 new keys',
   entries: 'entries of 20,480 keys',
   'lww-set': 'set with lww',
@@ -114,6 +116,8 @@ export const COMPARISONS: readonly Comparison[] = [
   opened(['lone', 'set', 1], level('set', 'put'), 1.5),
   opened(['lone', 'fill', 2], level('fill', 'batch'), 1.5),
   opened(['lone', 'entries', 1], level('entries', 'iterator'), 3),
+  { ...opened(['fleet', 'set-large', 4], { store: 'fleet', call: 'set', title: 'set of 128 bytes' }), ...OPTIONAL },
+  { ...opened(['lone', 'set-cold', 256], { store: 'lone', call: 'set', title: 'set of a cached key' }), ...OPTIONAL },
   toFloor('set', 1, 1.4),
   toFloor('set', 512, 1.8),
   toFloor('get', 512, 1.6),

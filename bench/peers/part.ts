@@ -39,6 +39,20 @@ const ROWS: readonly { readonly id: string; readonly isOptional?: boolean }[] = 
   ...WORKLOADS,
 ]
 
+/** What `--rows release` stands for: the rows in which each release is measured against the one before. */
+const RELEASE_ROWS = [
+  'fleet-set-1',
+  'fleet-set-64',
+  'fleet-set-new-64',
+  'fleet-set-large-4',
+  'lone-fill-2',
+  'lone-set-cold-256',
+  'set-512',
+  'update-512',
+  'overload',
+  'tail',
+]
+
 /** The names that `--rows` takes, those of a usual run or the others. */
 export function rowNames({ isOptional }: { readonly isOptional: boolean }): string[] {
   return ROWS.filter((row) => (row.isOptional ?? false) === isOptional).map(({ id }) => id)
@@ -47,11 +61,14 @@ export function rowNames({ isOptional }: { readonly isOptional: boolean }): stri
 /** @throws UsageError for a row that does not exist, or a clone that is not compiled. */
 export function peers(options: PeersOptions): Part {
   const { against, markdown, runs } = options
-  const rows = options.rows?.map((name) => FORMER_ROWS.get(name) ?? name) ?? rowNames({ isOptional: false })
+  const named = options.rows?.flatMap((name) => (name === 'release' ? RELEASE_ROWS : (FORMER_ROWS.get(name) ?? name)))
+  // Most workloads have nothing to compare with another build, so they then run only by name.
+  const isUsual = (id: string): boolean => against === undefined || !WORKLOADS.some((workload) => workload.id === id)
+  const rows = named ?? rowNames({ isOptional: false }).filter(isUsual)
   const unknown = rows.find((name) => name !== 'all' && !ROWS.some(({ id }) => id === name))
   if (unknown !== undefined) {
     throw new UsageError(
-      `there is no row ${JSON.stringify(unknown)}: use ${ROWS.map(({ id }) => id).join(', ')}, or all`,
+      `there is no row ${JSON.stringify(unknown)}: use ${ROWS.map(({ id }) => id).join(', ')}, release, or all`,
     )
   }
   const otherBuild = against === undefined ? undefined : buildIn(against)
@@ -131,14 +148,14 @@ class Run {
   async workloads(): Promise<Result[]> {
     const { quick, progress, otherBuild, isChosen } = this.#plan
     const results: Result[] = []
-    for (const { id, programs, measure, ...usual } of otherBuild === undefined ? WORKLOADS : []) {
+    for (const { id, programs, measure, ...usual } of WORKLOADS) {
       if (!isChosen(id)) continue
       const missing = programs?.find((program) => programNamed(program) === undefined)
       if (!this.#canRun(programs !== undefined && process.platform !== 'linux' ? 'Linux' : missing)) continue
       const rounds = this.#plan.rounds ?? (quick ? Math.ceil(usual.rounds / 3) : usual.rounds)
       const onRound = (round: number): void => progress.log(`${id}: round ${round + 1} of ${rounds}`)
       progress.log(`${id}: preparing`)
-      results.push(...(await this.#attempt(id, () => measure({ quick, rounds, onRound }))))
+      results.push(...(await this.#attempt(id, () => measure({ quick, rounds, onRound, otherBuild }))))
     }
     return results
   }

@@ -4,6 +4,8 @@
 import type { MapOptions, ReplicatedMap, Store } from '../../src/index.ts'
 import type { Call, CallName, Calls } from './calls.ts'
 import {
+  coldKey,
+  coldKeys,
   knownKey,
   knownKeys,
   listedKeys,
@@ -22,6 +24,7 @@ const ALL = { level: 'all' } as const
 const AN_HOUR = { ttlMs: 3_600_000 } as const
 const A_SECOND_OLD = { maxStaleMs: 1_000 } as const
 const CP = { mode: 'cp' } as const
+const LARGE = { keys: 16, value: 'x'.repeat(100_000) } as const
 
 /** Each call of each process has a map of its own, so no call meets the keys of another writer. */
 export function quorateCalls(store: Store): Calls {
@@ -51,6 +54,17 @@ export function quorateCalls(store: Store): Calls {
     ...on('cp-get', get, CP),
     ...on('cp-update', update, CP),
     ...on('leader-set', set, { ...CP, leader: true }),
+    'set-large': () => {
+      const map = store.map<string>(`${store.id}-set-large`)
+      return { run: (index) => map.set(knownKey(index % LARGE.keys), LARGE.value) }
+    },
+    'set-cold': () => {
+      const map = store.map<User>(`${store.id}-set-cold`)
+      return {
+        prepare: (index) => setAll(map, coldKeys(index)),
+        run: (index) => map.set(coldKey(index), userOf(index)),
+      }
+    },
     add: () => {
       const counter = store.map(`${store.id}-add`, { type: 'counter' })
       const run = (index: number) => counter.add(knownKey(index))

@@ -16,7 +16,7 @@ export interface User {
 }
 
 /** The number of keys in one call that fills a store. */
-const FILLED = 500
+export const FILLED = 500
 /** Odd, so multiplying by it permutes the numbers of 32 bits. */
 const SCATTER = 0x85eb_ca6b
 const NOTE = 'x'.repeat(54)
@@ -37,6 +37,16 @@ export function knownKeys(batch: number): string[] {
 /** A key that is not among the known ones. They come in no order, as ids and tokens do. */
 export function newKey(index: number): string {
   return `new:${String(Math.imul(index, SCATTER) >>> 0).padStart(10, '0')}`
+}
+
+/** The keys that `set-cold` spreads over: a hundred for each known one, which together exceed the cache of a replica. */
+export function coldKeys(index: number): string[] {
+  return Array.from({ length: MANY }, (_, at) => newKey(index * MANY + at))
+}
+
+/** One of those. Multiplying by a prime visits all of them before any comes again. */
+export function coldKey(index: number): string {
+  return newKey((index * 104_729) % (KEYS * MANY))
 }
 
 export function newKeys(batch: number): string[] {

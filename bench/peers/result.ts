@@ -10,6 +10,8 @@ export interface WorkloadPlan {
   readonly quick: boolean
   readonly rounds: number
   readonly onRound: (round: number) => void
+  /** The URL of the `index.js` that `--against` names. */
+  readonly otherBuild?: string | undefined
 }
 
 export interface Result {

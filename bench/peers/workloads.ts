@@ -2,6 +2,7 @@
  * The rows that are no single call: an import, and the default map under pressure beside itself at rest.
  */
 import { startCluster, type Cluster } from '../../src/tools/bench/harness/cluster.ts'
+import type { Latencies } from '../../src/tools/bench/harness/latency-recorder.ts'
 import { span } from '../../src/tools/bench/report/section.ts'
 import { IN_FLIGHT, STRIDE } from '../harness/cells.ts'
 import { countdown, throughput } from '../harness/load.ts'
@@ -9,9 +10,11 @@ import { perSecond } from '../harness/units.ts'
 import { measureCatchUp, worstP99Us, type Absence, type CaughtUp } from '../repair/catch-up.ts'
 import { CROWD, loadFor, withProcesses, type Load } from '../scale/crowd.ts'
 import { handOver } from '../scale/hints.ts'
+import type { PacedLoad } from './caller-process.ts'
 import { measureImport } from './import.ts'
 import { MANY, userKey, userOf, type User } from './records.ts'
 import type { Result, WorkloadPlan } from './result.ts'
+import { Stores } from './stores.ts'
 
 export interface Workload {
   /** Its name for `--rows`. */
@@ -30,6 +33,7 @@ export const WORKLOADS: readonly Workload[] = [
   { id: 'overload', rounds: 5, measure: overload },
   { id: 'catch-up', rounds: 3, measure: catchUp },
   { id: 'million-keys', rounds: 9, measure: millionKeys },
+  { id: 'tail', rounds: 5, isOptional: true, measure: tail },
   { id: 'wiped', rounds: 1, isOptional: true, measure: wiped },
   { id: 'hints', rounds: 1, isOptional: true, measure: hints },
 ]
@@ -65,11 +69,40 @@ function overload(plan: WorkloadPlan): Promise<Result[]> {
       of: rounds.map(({ heavy }) => heavy.perSecond),
       to: rounds.map(({ usual }) => usual.perSecond),
       show: perSecond,
-      goal: { relation: 'at least', bound: 0.7 },
+      goal: { relation: 'at least', bound: 0.9 },
       details: rounds,
     }
     return [result]
   })
+}
+
+/** Without another build, the 99th percentile stands against the median. */
+async function tail(plan: WorkloadPlan): Promise<Result[]> {
+  const load: PacedLoad = { kind: 'paced', perSecond: 500, forMs: plan.quick ? 1_000 : 4_000 }
+  const stores = new Stores('disk', plan.otherBuild)
+  const measure = async (isOtherBuild: boolean): Promise<Latencies> => {
+    const { callers } = await stores.get('fleet', isOtherBuild)
+    return (await callers.client.ask(load)) as Latencies
+  }
+  const pair = async (): Promise<{ readonly ours: number; readonly theirs: number }> => {
+    const { p50Us, p99Us } = await measure(false)
+    return { ours: p99Us, theirs: plan.otherBuild === undefined ? p50Us : (await measure(true)).p99Us }
+  }
+  try {
+    // The first pair warms up.
+    await pair()
+    const rounds = await inRounds(plan, pair)
+    const result: Result = {
+      title: `open() in a fleet: p99 at ${load.perSecond} calls a second`,
+      against: plan.otherBuild === undefined ? 'their median' : 'other build',
+      of: rounds.map(({ ours }) => ours),
+      to: rounds.map(({ theirs }) => theirs),
+      show: span,
+    }
+    return [result]
+  } finally {
+    await stores.close()
+  }
 }
 
 async function catchUp(plan: WorkloadPlan): Promise<Result[]> {

@@ -6,7 +6,7 @@ import { ABSENT } from '../../src/core/model/records/merge.ts'
 import { membershipOf } from '../../src/core/model/membership/membership.ts'
 import { Coordinator } from '../../src/core/coordinator/coordinator.ts'
 import { Random } from '../../src/core/base/random.ts'
-import type { QuorateError } from '../../src/core/base/errors.ts'
+import { QuorateError } from '../../src/core/base/errors.ts'
 import type { Answer, LocalMessage } from '../../src/core/protocol/message.ts'
 import { resolveCore, resolveKeyspace, type CoreOptions } from '../../src/core/model/options/options.ts'
 import { Step } from '../../src/core/protocol/step.ts'
@@ -39,6 +39,16 @@ export interface Outcomes {
   readonly lastError: QuorateError | undefined
   /** The latency of the slowest answered call. */
   readonly slowestMs: number
+  readonly refusals: Readonly<RefusalWork>
+}
+
+/** What the calls have cost that ended with `QUORATE_OVERLOADED`. */
+interface RefusalWork {
+  /** Those that were refused on arrival, and those whose error has a stack. */
+  atOnce: number
+  stacks: number
+  /** The most that one input of a coordinator has refused, during which its process reads no answer. */
+  inOneStep: number
 }
 
 /** Events in the order of their times. */
@@ -89,6 +99,7 @@ class BusyCluster {
   readonly #arrivals = IDS.map(() => new Timeline<Arrival>())
   readonly #now = { monoMs: 0, wallMs: WALL }
   readonly #errors: Record<string, number> = {}
+  readonly #refusals: RefusalWork = { atOnce: 0, stacks: 0, inOneStep: 0 }
   #lastError: QuorateError | undefined
   #answered = 0
   #slowestMs = 0
@@ -119,7 +130,14 @@ class BusyCluster {
     }
     this.#until(this.#load.forMs)
     const [answered, errors, givenUp] = [this.#answered, this.#errors, this.#givenUp]
-    return { answered, errors, givenUp, lastError: this.#lastError, slowestMs: this.#slowestMs }
+    return {
+      answered,
+      errors,
+      givenUp,
+      lastError: this.#lastError,
+      slowestMs: this.#slowestMs,
+      refusals: this.#refusals,
+    }
   }
 
   #until(endsAtMs: number): void {
@@ -174,6 +192,7 @@ class BusyCluster {
     process.coordinator.flush(this.#now, step)
     step.unbatch()
     for (const [i, message] of step.messages.entries()) this.#serve(step.to[i] as number, index, message)
+    this.#countRefusals(step)
     for (const { tag, result } of step.replies) {
       if (result instanceof Error) {
         this.#failed(result as QuorateError)
@@ -189,6 +208,18 @@ class BusyCluster {
     }
     process.wakeAtMs = Math.min(process.wakeAtMs, step.wakeAt)
     step.clear()
+  }
+
+  #countRefusals({ replies }: Step): void {
+    const work = this.#refusals
+    let waited = 0
+    for (const { tag, result } of replies) {
+      if (!(result instanceof QuorateError) || result.code !== 'QUORATE_OVERLOADED') continue
+      if (result.stack?.includes('\n') === true) work.stacks++
+      if (tag === this.#now.monoMs) work.atOnce++
+      else waited++
+    }
+    work.inOneStep = Math.max(work.inOneStep, waited)
   }
 
   #failed(error: QuorateError): void {

@@ -18,7 +18,7 @@ const IN_FLIGHT = 400
 const BUSY = { processes: 2, forMs: 5_000, messageMs: [0.8, 0.8, 0.8] }
 
 export async function countedSection(): Promise<Section> {
-  const rows = [...load(), ...exchange(), await firstLive()]
+  const rows = [...load(), ...refusals(), ...exchange(), await firstLive()]
   const failures = rows.flatMap(({ name, goal }) => {
     if (goal === undefined || goal.met) return []
     return [`${name}: ${goal.ratio.toFixed(2)} where ${goal.relation} ${goal.bound} is allowed`]
@@ -40,6 +40,29 @@ function load(): Row[] {
       goal: { ratio: tenfold.answered / usual.answered, relation: 'at least', bound: 0.7 },
       figures,
     }),
+  ]
+}
+
+/** Callers never pause, so each refusal brings another call. The queue is in its steady state after two timeouts. */
+function refusals(): Row[] {
+  const inFlight = 2 * TIMES * IN_FLIGHT
+  const { answered, errors, refusals: work } = runLoad({ ...BUSY, inFlight, forMs: 12_000 })
+  const { QUORATE_OVERLOADED: refused = 0, QUORATE_TIMEOUT: timedOut = 0 } = errors
+  const row = (what: string, [value, against]: readonly [number, number], bound: number): Row => {
+    return goalRow({
+      name: `${inFlight} in flight: ${what}`,
+      measured: String(value),
+      against: String(against),
+      goal: { ratio: value / against, relation: 'at most', bound },
+      figures: { value, against },
+    })
+  }
+  return [
+    row('refusals, against answers', [refused, answered], 3),
+    row('refusals on arrival, against answers', [work.atOnce, answered], 0.5),
+    row('refusals with a stack, against all', [work.stacks, refused], 0),
+    row('the most refusals in one turn, against the calls', [work.inOneStep, inFlight], 0.04),
+    row('calls that were sent and timed out, against answers', [timedOut, answered], 0.01),
   ]
 }
 

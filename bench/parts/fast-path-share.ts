@@ -1,0 +1,105 @@
+/**
+ * The share of healthy calls that leave the fast path: at the coordinator by becoming an operation, and at a replica by becoming a
+ * request of their own. It is counted in virtual time, and for a lone process on a real disk, where reads of cold keys take time.
+ */
+import { InFlight } from '../../src/core/coordinator/in-flight.ts'
+import { Replica } from '../../src/core/replica/replica.ts'
+import { open, type Store } from '../../src/index.ts'
+import { removeDirectory, temporaryDirectory } from '../../src/tools/bench/harness/cluster.ts'
+import { goalRow, type Row } from '../../src/tools/bench/report/section.ts'
+import { inCrowd, RACK } from '../harness/crowd.ts'
+import { countdown } from '../harness/load.ts'
+import type { Call, CallName } from '../peers/calls.ts'
+import { quorateCalls } from '../peers/quorate.ts'
+import { FILLED, KEYS } from '../peers/records.ts'
+
+interface Workload {
+  readonly call: CallName
+  readonly inFlight: number
+  readonly count: number
+  /** The keys of one call. 1 by default. */
+  readonly keys?: number
+}
+
+const MEMBER: readonly Workload[] = [
+  { call: 'set', inFlight: 1, count: 200 },
+  { call: 'set', inFlight: 64, count: 2_000 },
+  { call: 'set-new', inFlight: 64, count: 2_000 },
+  { call: 'set-large', inFlight: 4, count: 40 },
+  { call: 'get', inFlight: 1, count: 200 },
+]
+const CLIENT: readonly Workload[] = [
+  { call: 'set', inFlight: 512, count: 2_000 },
+  { call: 'update', inFlight: 512, count: 2_000 },
+]
+const LONE: readonly Workload[] = [
+  { call: 'set-cold', inFlight: 256, count: 20_000 },
+  { call: 'fill', inFlight: 2, count: 40, keys: FILLED },
+]
+const SHARE_MAX = 0.05
+const SILENT = { info() {}, warn() {}, error() {} }
+
+export async function fastPathShares(): Promise<Row[]> {
+  const virtual = await inCrowd({ clients: 1, latency: RACK }, async ({ world, stores }) => {
+    const [member, client] = [stores[0], stores.at(-1)] as [Store, Store]
+    return [
+      ...(await world.machine(member.id).run(() => rowsOf('a member', member, MEMBER))),
+      ...(await world.machine(client.id).run(() => rowsOf('a client', client, CLIENT))),
+    ]
+  })
+  const dataDir = await temporaryDirectory()
+  const lone = await open({ dataDir, logger: SILENT, timeoutMs: 60_000 })
+  try {
+    return [...virtual, ...(await rowsOf('a lone process', lone, LONE))]
+  } finally {
+    await lone.close()
+    await removeDirectory(dataDir)
+  }
+}
+
+async function rowsOf(caller: string, store: Store, workloads: readonly Workload[]): Promise<Row[]> {
+  const rows: Row[] = []
+  for (const { call, inFlight, count, keys = 1 } of workloads) {
+    const callOf = quorateCalls(store)[call] as () => Call
+    const { run, prepare } = callOf()
+    if (prepare !== undefined) await countdown(prepare, { count: KEYS, inFlight: 32 })
+    // The first call opens the map.
+    await run(count, 0)
+    const exits = await countExits(() => countdown(run, { count, inFlight }))
+    const calls = count * keys
+    rows.push(
+      goalRow({
+        name: `exits from the fast path: ${call} by ${caller}, ${inFlight} in flight`,
+        measured: String(exits),
+        against: String(calls),
+        goal: { ratio: exits / calls, relation: 'at most', bound: SHARE_MAX },
+        figures: { exits, calls },
+      }),
+    )
+  }
+  return rows
+}
+
+const REQUESTS_OF_CALLS: ReadonlySet<string> = new Set(['read', 'assign', 'write'])
+
+/** Wraps the two entrances of the general path for the time of the work, so that the product needs no counter. */
+async function countExits(work: () => Promise<void>): Promise<number> {
+  const add = Reflect.get(InFlight.prototype, 'add')
+  const receive = Reflect.get(Replica.prototype, 'receive')
+  let exits = 0
+  InFlight.prototype.add = function (operation) {
+    exits++
+    return add.call(this, operation)
+  }
+  Replica.prototype.receive = function (message, ...rest) {
+    if (REQUESTS_OF_CALLS.has(message.kind)) exits++
+    receive.call(this, message, ...rest)
+  }
+  try {
+    await work()
+    return exits
+  } finally {
+    InFlight.prototype.add = add
+    Replica.prototype.receive = receive
+  }
+}
