@@ -9,7 +9,7 @@
  *   may be served faster than its beginning suggests.
  *
  * A caller that tries again at once turns each refusal into another call. So refusals on arrival are limited to a share of the calls
- * that are sent, and the others are spread over several turns.
+ * that are sent, and the others are spread over the time that their calls have left.
  */
 import { QuorateError, withoutStack } from '../base/errors.ts'
 import { isPresent } from '../model/membership/layout.ts'
@@ -35,12 +35,15 @@ export interface AdmissionConfig {
 
 /** A process that has no more calls than this in flight sends all of them at once. */
 const UNLIMITED_CALLS = 1_024
-/** The most queued calls that one tick refuses before their deadlines. Answers are handled before the next ones. */
-const REFUSALS_MAX = 256
-/** Each call that is sent from the queue allows so many refusals on arrival. */
-const REFUSALS_PER_CALL = 1 / 2
-/** Queued calls are looked at so seldom, since that takes a walk over all of them. */
-const WALK_MS = 50
+/** Waiting calls are looked at so seldom, since that takes a walk over all of them. */
+const BEAT_MS = 50
+/** So many calls get their errors in a beat, and more only if their deadlines need it. */
+const REFUSALS_MIN = 32
+/** The most in one tick. Their callers call again in the same turn, and in a long one those calls would run out of time too. */
+const REFUSALS_MAX = 1_024
+/** Each call that is sent from the queue allows so many refusals on arrival, of which only some can be saved up. */
+const BUDGET_PER_CALL = 1 / 2
+const BUDGET_MAX = 256
 
 /** How fast the queue has moved for the last call that left it. */
 interface Pace {
@@ -66,6 +69,7 @@ export class Admission {
   /** The refusals on arrival that are allowed now. */
   #refusalBudget = 0
   #walkAtMs = Infinity
+  #refuseAtMs = -Infinity
   #isStarting = false
 
   constructor(config: AdmissionConfig) {
@@ -150,18 +154,31 @@ export class Admission {
   /** Refuses the queued calls that have waited too long. */
   tick(now: Now, step: Step): void {
     if (now.monoMs >= this.#walkAtMs) this.#walk(now, step)
-    let refusals = 0
-    for (const operation of this.#refused) {
-      if (refusals++ < REFUSALS_MAX || now.monoMs >= operation.deadlineMs) this.#refuse(operation, now, step)
+    if (this.#refused.size > 0 && now.monoMs >= this.#refuseAtMs) this.#refuseShare(now, step)
+    step.wakeAt = Math.min(step.wakeAt, this.#walkAtMs, this.#refused.size > 0 ? this.#refuseAtMs : Infinity)
+  }
+
+  /** Refuses as many as it takes, at an even rate, for each call to have its error by its deadline. */
+  #refuseShare(now: Now, step: Step): void {
+    let share = REFUSALS_MIN
+    let position = 0
+    for (const { deadlineMs } of this.#refused) {
+      const beatsLeft = Math.max(1, Math.floor((deadlineMs - now.monoMs) / BEAT_MS))
+      share = Math.max(share, ++position / beatsLeft)
     }
-    step.wakeAt = Math.min(step.wakeAt, this.#refused.size > 0 ? now.monoMs : this.#walkAtMs)
+    let left = Math.min(share, REFUSALS_MAX)
+    for (const operation of this.#refused) {
+      if (left-- <= 0) break
+      this.#refuse(operation, now, step)
+    }
+    this.#refuseAtMs = share > REFUSALS_MAX ? now.monoMs : now.monoMs + BEAT_MS
   }
 
   #walk(now: Now, step: Step): void {
     this.#walkAtMs = Infinity
     for (const operation of this.#queue.keys()) {
       const { hedgeAtMs, deadlineMs } = operation
-      const dueAtMs = Math.min(Math.max(hedgeAtMs, now.monoMs + WALK_MS), deadlineMs)
+      const dueAtMs = Math.min(Math.max(hedgeAtMs, now.monoMs + BEAT_MS), deadlineMs)
       if (now.monoMs >= hedgeAtMs) this.#giveUp(operation, now, step)
       else this.#walkAtMs = Math.min(this.#walkAtMs, dueAtMs)
     }
@@ -188,7 +205,7 @@ export class Admission {
   #send(operation: Operation, now: Now, step: Step): void {
     this.#dequeue(operation, now)
     this.#admitted++
-    this.#refusalBudget = Math.min(REFUSALS_MAX, this.#refusalBudget + REFUSALS_PER_CALL)
+    this.#refusalBudget = Math.min(BUDGET_MAX, this.#refusalBudget + BUDGET_PER_CALL)
     this.#window.admitted()
     this.#config.begin(operation, now, step)
   }
@@ -200,7 +217,8 @@ export class Admission {
     if (!operation.couldBegin(peers.view(operation.list, now.monoMs))) return begin(operation, now, step)
     this.#isOverloaded = true
     this.#refused.add(operation)
-    step.wakeAt = now.monoMs
+    this.#refuseAtMs = Math.min(this.#refuseAtMs, operation.deadlineMs)
+    step.wakeAt = Math.min(step.wakeAt, Math.max(now.monoMs, this.#refuseAtMs))
   }
 
   #refuse(operation: Operation, now: Now, step: Step): void {

@@ -57,18 +57,25 @@ class Busy extends HostedCoordinator {
   }
 }
 
-test('calls whose time runs out together: are refused a few in each tick, and none of them is sent', () => {
+test('calls whose time runs out together: are refused evenly up to their deadline, and none of them is sent', () => {
   const busy = new Busy()
   busy.put('late', 1_000, 400)
   busy.put('patient', 2, 60_000)
   busy.monoMs += 200
   busy.serve(2)
   expect([busy.sentOf('late'), busy.sentOf('patient'), busy.refusals]).toEqual([[], ['patient 0', 'patient 1'], []])
-  expect(busy.tick().replies).toHaveLength(256)
-  expect(busy.tick(200).replies).toHaveLength(744)
+  expect([0, 10, 40, 50, 50].map((afterMs) => busy.tick(afterMs).replies.length)).toEqual([250, 0, 250, 250, 250])
   expect(new Set(busy.refusals.map(({ code, outcome, retry }) => `${code} ${outcome} ${retry}`))).toEqual(
     new Set(['QUORATE_OVERLOADED none safe']),
   )
+})
+
+test('a process that was blocked beyond the deadlines: refuses 1,024 calls in a tick, and asks for the next at once', () => {
+  const busy = new Busy()
+  busy.put('late', 2_100, 400)
+  const steps = [busy.tick(1_000), busy.tick(), busy.tick()]
+  expect(steps.map(({ replies }) => replies.length)).toEqual([1_024, 1_024, 52])
+  expect(steps[0]?.wakeAt).toBe(busy.monoMs)
 })
 
 test('a call with less time left than the replicas now take: is refused, though it has not waited long', () => {
@@ -101,7 +108,7 @@ test('calls have run out of time in a long queue: new ones are refused at once, 
   busy.monoMs += 2_000
   busy.put('waiting', 1_000)
   busy.tick(1_000)
-  expect(busy.refusals).toHaveLength(100)
+  expect(busy.refusals).toHaveLength(32)
   const { replies } = busy.put('new', 80)
   expect(replies).toHaveLength(50)
   expect(replies[0]?.result).toMatchObject({ code: 'QUORATE_OVERLOADED', outcome: 'none', retryAfterMs: 3_000 })
