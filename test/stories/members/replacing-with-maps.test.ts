@@ -29,8 +29,10 @@ test.for([{}, { size: 3 }])('a lost member of a fleet with %j: is replaced besid
     await expect(visits.get('key-0', { level: 'all' })).rejects.toMatchObject(OWED)
     await expect(visits.keys({ level: 'all' }).next()).rejects.toMatchObject(OWED)
     expect(a.health().warnings.join()).toContain(`strict reads of keyspace visits fail: former-${lost}`)
+    expect(await visits.set('key-0', 1, { level: 'all' })).toMatchObject({ strict: false })
     await a.removeMember(`former-${lost}`)
     expect(await visits.get('key-0', { level: 'all' })).toBe(1)
+    expect(await visits.set('key-0', 1, { level: 'all' })).toMatchObject({ strict: true })
     expect(a.health().warnings.join()).not.toContain('former')
   }),
 )
