@@ -287,6 +287,22 @@ describe('who agrees', () => {
     expect(cluster.held()).toEqual(THERE)
   })
 
+  test('`collect` for another tombstone than the one that is held: removes nothing', () => {
+    const cluster = new Cluster().register()
+    const ask = (kind: 'agree' | 'collect', digest: number): void => {
+      const request = { kind, id: 1, entries: [{ keyspace: CARTS, key: 'k', digest }] }
+      const asker = { from: CLIENT, peer: FIRST }
+      cluster.act(SECOND, ({ tombstoneGc }, now, step) => tombstoneGc.asked(request, asker, now, step))
+    }
+    cluster.put(DELETED, [SECOND])
+    ask('agree', digestOf(DELETED))
+    cluster.monoMs += 2 * HORIZON_MS
+    ask('collect', digestOf(DELETED) + 1)
+    expect(cluster.held()).toEqual([false, true, false])
+    ask('collect', digestOf(DELETED))
+    expect(cluster.held()).toEqual(GONE)
+  })
+
   test('a tombstone that was erased and comes back: is held since it came back', () => {
     const cluster = new Cluster().register()
     const entries = [{ keyspace: CARTS, key: 'k', digest: digestOf(DELETED) }]
