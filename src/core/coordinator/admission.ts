@@ -226,6 +226,12 @@ export class Admission {
     this.#config.fail(operation, { code: 'QUORATE_OVERLOADED', why, retryAfterMs: this.#retryAfterMs }, now, step)
   }
 
+  /** An operation is about to fail at its deadline. Others than gets and puts can wait for more than busy replicas. */
+  timedOut({ kind, startedAtMs, waitedMs }: Operation, { monoMs }: Now): void {
+    const isOverloaded = this.#isOverloaded && this.#queue.size + this.#refused.size > 0
+    if (isOverloaded && (kind === 'get' || kind === 'put')) this.#window.timedOut(startedAtMs + waitedMs, monoMs)
+  }
+
   /** No queued call starts any more. */
   close(): void {
     this.#isStarting = true

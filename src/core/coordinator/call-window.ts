@@ -12,6 +12,9 @@
  * Pings do not wait for the disk, so they miss the queue in front of it. The response time of calls shows that one. The limit
  * grows only once for each window of calls, and above its first value only while responses are quick. Else calls would be sent
  * again and time out, and the replicas would work for nothing.
+ *
+ * With a short timeout or slow replicas, even the first limit is too high, and the late answers are never measured. So in an
+ * overloaded process a timeout counts as a lost segment does: it halves the limit, which then grows by single steps.
  */
 import { majorityOf } from '../model/quorum/quorum.ts'
 import type { Peers } from '../peers/peers.ts'
@@ -44,6 +47,8 @@ const STEP = 128
 const DELAY_HEARTBEATS = 1
 /** How much longer than the shortest round trip a response may take. */
 const RESPONSE_MS_MAX = 500
+/** After a timeout, the limit grows by one step in this time. */
+const CAUTION_MS = 5_000
 
 export class CallWindow {
   limit: number
@@ -54,6 +59,8 @@ export class CallWindow {
   #heedsFromMs = -Infinity
   /** Calls that have taken the place of one that ended, since the limit last changed. */
   #passed = 0
+  /** When the limit last changed, if calls have timed out since they began to wait for it. */
+  #cautiousSinceMs: number | undefined
 
   constructor(options: CallWindowOptions) {
     this.#options = options
@@ -84,12 +91,20 @@ export class CallWindow {
   /** Calls begin to wait for a higher limit. Only pings from now on show whether there is room for them. */
   needed(nowMs: number): void {
     this.#heedsFromMs = Math.max(this.#heedsFromMs, nowMs)
+    if (nowMs >= (this.#cautiousSinceMs ?? 0) + CAUTION_MS) this.#cautiousSinceMs = undefined
     this.#forget()
   }
 
   /** A call that waited is sent. */
   admitted(): void {
     this.#passed++
+  }
+
+  /** A call has timed out. One that was sent before the last change says nothing about the present limit. */
+  timedOut(sentAtMs: number, nowMs: number): void {
+    if (sentAtMs < (this.#cautiousSinceMs ?? -Infinity)) return
+    this.#cautiousSinceMs = nowMs
+    this.#change(Math.max(Math.min(LIMIT_MIN, this.limit), Math.floor(this.limit / 2)))
   }
 
   get #delayMsMax(): number {
@@ -118,13 +133,15 @@ export class CallWindow {
     } else if (isNeeded && this.#mayGrow(queuedMs, nowMs) && this.#isMajority((ms) => ms <= delayMsMax)) {
       this.#heedsFromMs = nowMs
       // Twice as many calls make twice the delay.
-      const mayDouble = this.#isMajority((ms) => 2 * ms <= delayMsMax)
+      const mayDouble = this.#cautiousSinceMs === undefined && this.#isMajority((ms) => 2 * ms <= delayMsMax)
+      if (this.#cautiousSinceMs !== undefined) this.#cautiousSinceMs = nowMs
       this.#change(Math.min(mayDouble ? 2 * this.limit : this.limit + STEP, this.#options.inFlightMax))
     }
   }
 
   /** Calls that wait for something else, such as a leader, can fill the window. It then grows with time, to let others pass. */
   #mayGrow(queuedMs: number, nowMs: number): boolean {
+    if (nowMs < (this.#cautiousSinceMs ?? -Infinity) + CAUTION_MS) return false
     const isMeasured = this.#passed >= this.limit || nowMs - this.#heedsFromMs >= RESPONSE_MS_MAX
     return isMeasured && (this.limit < LIMIT_AT_FIRST || 2 * queuedMs <= RESPONSE_MS_MAX)
   }

@@ -45,6 +45,12 @@ test('calls queue for the disk: the limit stops growing, and then falls to its f
   ])
 })
 
+test('calls time out: the limit halves once for those of a window, and then grows by a step in five seconds', () => {
+  const bench = new Bench()
+  for (const sentAtMs of [-9, -8, 0]) bench.window.timedOut(sentAtMs, 0)
+  expect([1, 2, 3, 4, 5, 6].map(() => bench.round({}))).toEqual([256, 256, 384, 384, 384, 512])
+})
+
 test('replicas that are far away: their distance is no queue', () => {
   expect(new Bench().round({ responseMs: 610, pingMs: 600 })).toBe(2_048)
 })

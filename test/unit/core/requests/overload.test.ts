@@ -28,6 +28,16 @@ test(
   },
 )
 
+test(
+  'a timeout in which the replicas serve less than the first window: fewer calls are sent, and those are answered',
+  SEARCH,
+  () => {
+    const load = { ...LOAD, processes: 1, forMs: 6_000, options: { timeoutMs: 600 } }
+    const usual = runLoad({ ...load, inFlight: 50 })
+    expect(runLoad({ ...load, inFlight: 2_000 }).answered).toBeGreaterThan(0.7 * usual.answered)
+  },
+)
+
 test('one slow replica of three: calls do not wait for it', () => {
   const load = { ...LOAD, inFlight: 100, forMs: 2_000 }
   const usual = runLoad(load)
