@@ -19,6 +19,8 @@ interface Workload {
   readonly count: number
   /** The keys of one call. 1 by default. */
   readonly keys?: number
+  /** In real time a stalled machine makes calls late, and the coordinator takes those over. So only first requests at the replica count. */
+  readonly isInRealTime?: true
 }
 
 const MEMBER: readonly Workload[] = [
@@ -33,8 +35,8 @@ const CLIENT: readonly Workload[] = [
   { call: 'update', inFlight: 512, count: 2_000 },
 ]
 const LONE: readonly Workload[] = [
-  { call: 'set-cold', inFlight: 256, count: 20_000 },
-  { call: 'fill', inFlight: 2, count: 40, keys: FILLED },
+  { call: 'set-cold', inFlight: 256, count: 20_000, isInRealTime: true },
+  { call: 'fill', inFlight: 2, count: 40, keys: FILLED, isInRealTime: true },
 ]
 const SHARE_MAX = 0.05
 const SILENT = { info() {}, warn() {}, error() {} }
@@ -59,13 +61,13 @@ export async function fastPathShares(): Promise<Row[]> {
 
 async function rowsOf(caller: string, store: Store, workloads: readonly Workload[]): Promise<Row[]> {
   const rows: Row[] = []
-  for (const { call, inFlight, count, keys = 1 } of workloads) {
+  for (const { call, inFlight, count, keys = 1, isInRealTime = false } of workloads) {
     const callOf = quorateCalls(store)[call] as () => Call
     const { run, prepare } = callOf()
     if (prepare !== undefined) await countdown(prepare, { count: KEYS, inFlight: 32 })
     // The first call opens the map.
     await run(count, 0)
-    const exits = await countExits(() => countdown(run, { count, inFlight }))
+    const exits = await countExits(() => countdown(run, { count, inFlight }), { isInRealTime })
     const calls = count * keys
     rows.push(
       goalRow({
@@ -83,16 +85,20 @@ async function rowsOf(caller: string, store: Store, workloads: readonly Workload
 const REQUESTS_OF_CALLS: ReadonlySet<string> = new Set(['read', 'assign', 'write'])
 
 /** Wraps the two entrances of the general path for the time of the work, so that the product needs no counter. */
-async function countExits(work: () => Promise<void>): Promise<number> {
+async function countExits(
+  work: () => Promise<void>,
+  { isInRealTime }: { readonly isInRealTime: boolean },
+): Promise<number> {
   const add = Reflect.get(InFlight.prototype, 'add')
   const receive = Reflect.get(Replica.prototype, 'receive')
   let exits = 0
   InFlight.prototype.add = function (operation) {
-    exits++
+    if (!isInRealTime) exits++
     return add.call(this, operation)
   }
   Replica.prototype.receive = function (message, ...rest) {
-    if (REQUESTS_OF_CALLS.has(message.kind)) exits++
+    const isRepeated = message.kind === 'assign' && message.again
+    if (REQUESTS_OF_CALLS.has(message.kind) && !(isInRealTime && isRepeated)) exits++
     receive.call(this, message, ...rest)
   }
   try {

@@ -134,14 +134,12 @@ export class RecordTable {
     return this.#get(entry, LOG)
   }
 
-  /** Caches the result of a disk read, for a key without an entry. */
+  /** Caches the result of a disk read, for a key without an entry. It stays until the next eviction, even beyond the limit. */
   found(read: RecordChange): void {
     const entry = this.#add(read)
     // Behind entries that are pinned or get a second chance it would be the first to go, and its write would read the disk again.
     this.#trim()
     this.#queue(entry)
-    // A record goes if nothing else can.
-    if (read.record !== undefined) this.#trim()
   }
 
   /** Stages a change, and returns its entry. Call `settled` once it is durable. */

@@ -87,6 +87,12 @@ describe('record table', () => {
     expect([read(table, 'key'), table.sizeBytes]).toEqual(['unknown', 0])
   })
 
+  it('records in a table without room: only the last stays, for the write that follows', () => {
+    const table = new RecordTable(1)
+    for (const key of ['first', 'last']) table.found(change(key, key))
+    expect([read(table, 'first'), read(table, 'last')]).toEqual(['unknown', 'last'])
+  })
+
   it('absent keys in a table without room: only the last stays, for the write that follows', () => {
     const table = new RecordTable(1)
     for (const key of ['first', 'last']) table.found(change(key))
@@ -146,7 +152,9 @@ describe('record table', () => {
             [],
           )
           expect(waiting.filter((one) => table.find(1, one.key) !== one.entry)).toEqual([])
-          const hasClean = entries.some((entry) => table.isDurable(entry))
+          // What was just read stays for its write, also where all other entries wait for the disk.
+          const justRead = kind === 'found' ? table.find(1, key) : undefined
+          const hasClean = entries.some((entry) => entry !== justRead && table.isDurable(entry))
           if (hasClean && (kind === 'found' || kind === 'settle')) expect(table.sizeBytes).toBeLessThanOrEqual(5_000)
         }
       }),
