@@ -76,7 +76,9 @@ describe('commit log', () => {
     const listing = log.keysIn(table.keysOf(KEYSPACE))
     expect(listing.next().value).toBe('a')
     await write('c')
-    await until(() => logsOf(directory).length === 1)
+    // The older log leaves the folder a moment before the checkpoint releases its keys.
+    await until(() => ![...log.keysIn(table.keysOf(KEYSPACE))].includes('a'))
+    expect(logsOf(directory)).toHaveLength(1)
     expect([...listing]).toEqual(['c'])
     expect((await database.keys({ gt: META_KEY }).all()).map(keyOf)).toEqual(['a', 'b'])
     await log.close()
