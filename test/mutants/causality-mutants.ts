@@ -174,7 +174,7 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
     before: 'withAllUpTo(seen, { actor: answer.actor, counter: answer.floor })',
     after: 'seen',
     breaks: 'a write after removed ones tells the other replicas that those are over',
-    tests: ['unit/scenario/scenario.test.ts'],
+    tests: ['unit/core/ap/put.test.ts'],
   },
   {
     name: 'erased-dots-unsent',

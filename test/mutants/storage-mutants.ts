@@ -57,7 +57,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     before: '(this.#isUnflushed || this.#awaits',
     after: '(this.#awaits',
     breaks: 'that also holds when an operation has taken the write over',
-    tests: UNFLUSHED,
+    tests: ['unit/core/ap/put.test.ts'],
   },
   {
     name: 'lost-write-assigned-again',
@@ -321,7 +321,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     before: 'this.#get(entry, field) - 1',
     after: '0',
     breaks: 'a record counts as durable once its latest write is',
-    tests: LEVEL,
+    tests: ['unit/runtime/storage/disk/record-table.test.ts'],
   },
   {
     name: 'staged-record-evicted',

@@ -1,0 +1,33 @@
+/** What a write does with the dot that it was assigned. The keyspace is sloppy, so an operation makes it and no batch. */
+import { expect, test } from 'vitest'
+import { HostedCoordinator, membersNamed, sentBy, WALL_MS, type Sent } from '../host.ts'
+
+const ACTOR = 77
+
+/** A write with n = 3 and w = 2, whose coordinating replica has answered with these fields. */
+function assigned(fields: object): { host: HostedCoordinator; assign: Sent; writes: readonly Sent[] } {
+  const membership = membersNamed('abc')
+  const host = new HostedCoordinator({ membership, wallMs: WALL_MS })
+  for (const replica of membership.members.keys()) host.meet(replica, { incarnation: 100 + replica })
+  const keyspace = host.keyspaceOf('carts', { mode: 'ap', sloppy: true })
+  const [assign] = sentBy(host.call({ kind: 'put', tag: 'put', keyspace, key: 'k', value: new Uint8Array(1) })) as [
+    Sent,
+  ]
+  const writes = sentBy(host.respond(assign, { kind: 'assigned', round: 0, actor: ACTOR, ...fields }))
+  return { host, assign, writes }
+}
+
+test('a dot above removed ones: tells the other replicas that those are over', () => {
+  const { writes } = assigned({ counter: 41, floor: 40 })
+  expect(writes[0]?.message).toMatchObject({ record: { context: { vector: [ACTOR, 41], cloud: [] } } })
+})
+
+test('a dot that was sent before its flush: is acknowledged only after that flush, though a quorum of others has it', () => {
+  const { host, assign, writes } = assigned({ counter: 1, floor: 0, isUnflushed: true })
+  const others = writes.filter(({ to }) => to !== assign.to)
+  expect(others).toHaveLength(2)
+  for (const write of others) host.respond(write, { kind: 'written', round: 0 })
+  expect(host.results).toEqual([])
+  host.respond(assign, { kind: 'written', round: 0 })
+  expect(host.results).toMatchObject([{ receipt: { reached: 3 } }])
+})
