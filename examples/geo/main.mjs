@@ -35,6 +35,8 @@ for (const from of cluster.ids) {
 }
 
 const [eu, us] = [profilesIn('eu'), profilesIn('us')]
+// The first call of a process also registers the map, which takes a majority from several regions. It is not timed.
+await Promise.all([eu.set('alice', 'hello', { level: 'all' }), us.has('alice')])
 const near = await eu.set('alice', 'bonjour')
 console.log(`a write at local-quorum in eu: ${near.ms.toFixed(0)} ms, acknowledged in ${zonesWith(near)}`)
 const far = await eu.set('alice', 'salut', { level: 'each-quorum' })
