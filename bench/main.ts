@@ -43,8 +43,11 @@ const PARTS: readonly Part[] = [
   overload,
   soak,
 ]
-/** The benchmark could not do all, an invalid command line, and a gate that is shut. */
-const EXIT = { failed: 1, usage: 2, gate: 3 } as const
+/** The benchmark could not do all, an invalid command line, a gate that is shut, and a signal. */
+const EXIT = { failed: 1, usage: 2, gate: 3, interrupted: 130 } as const
+/** After a signal, a part has this long to report what it has measured. */
+const REPORT_MS = 3_000
+const stop = new AbortController()
 
 async function main(): Promise<number> {
   const args = process.argv.slice(2)
@@ -63,6 +66,7 @@ async function main(): Promise<number> {
   const sections = await runSuite({
     parts,
     plan,
+    signal: stop.signal,
     progress: new Progress(process.stderr),
     onSections: (some) => process.stdout.write(renderSections(some, colour)),
   })
@@ -114,14 +118,14 @@ async function earlierRun(file: string): Promise<EarlierRun> {
 }
 
 for (const signal of ['SIGINT', 'SIGTERM'] as const) {
-  process.once(signal, () => {
-    killChildren()
-    process.exit(130)
+  process.on(signal, () => {
+    stop.abort(new Error(`${signal} has ended it`))
+    setTimeout(() => process.exit(EXIT.interrupted), REPORT_MS)
   })
 }
 
 main().then(
-  (status) => process.exit(status),
+  (status) => process.exit(stop.signal.aborted ? EXIT.interrupted : status),
   (error: unknown) => {
     killChildren()
     const text = error instanceof UsageError ? error.message : error instanceof Error ? error.stack : String(error)

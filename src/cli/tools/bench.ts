@@ -27,12 +27,14 @@ export const benchCommand: Command = {
 (replica processes on this machine) run by default; prediction compares predicted freshness with measured freshness.
 If you give any of the flags from --n to --duration above, only the part answer runs, with every combination of the values.
 Add --only real to run those combinations on real processes.
---discover, --replica or --port measure a running cluster instead, in keyspaces that the command creates and drops.
+--discover, --replica or --port measure a running cluster instead, from clients, in keyspaces that the command creates and drops.
 Environment variables alone never select a running cluster. If the cluster has a secret, set QUORATE_SECRET.
+A combination that cannot run is left out with a note. Ctrl-C prints what has been measured.
 Lists are separated by commas, and the word all selects all NAMES. The command exits with 1 if the store broke a guarantee,
 or if a run could not be completed.`,
   examples: [
     'quorate bench --n 3 --r 1,2,3 --w 1,2,3',
+    'quorate bench --r 1,2 --w 1,2 --caller node,client',
     "quorate bench --write '2 of (a, b, c) or 1 of (d, e)'",
     'quorate bench --discover shop:7101 --r 1,2 --w 2 --rate 500',
     'quorate bench --quick --html report.html',
@@ -63,7 +65,9 @@ async function bench(input: Input, output: Output): Promise<void> {
   if (html !== undefined) await checkWritable(html)
   if (plan.replay !== undefined) return printReplay(plan.replay, { plan, output })
   const job = { plan, html, output }
-  return named === undefined ? report(PARTS, job) : withClients(input, (clients) => visit(clients, job))
+  return named === undefined
+    ? untilSignal((signal) => report(PARTS, job, signal))
+    : withClients(input, (clients) => visit(clients, job))
 }
 
 interface Job {
@@ -82,23 +86,30 @@ function withClients(
     : withClient(input, (client) => withClients(input, run, [...clients, client]))
 }
 
-/** A signal ends the run and lets it drop its keyspace. So does a second one, since npx passes on what the terminal has sent too. */
 async function visit(clients: readonly Client[], job: Job): Promise<void> {
   const { guestPart } = await import('../../tools/bench/suite.ts')
+  await untilSignal((signal) => report([guestPart({ clients, signal })], job, signal))
+}
+
+/**
+ * A signal ends the run, which still reports its figures and drops its keyspace. So does a second one, since npx passes on what the
+ * terminal has sent too.
+ */
+async function untilSignal(run: (signal: AbortSignal) => Promise<void>): Promise<void> {
   const stop = new AbortController()
   const interrupt = (signal: keyof typeof SIGNALS): void => {
-    stop.abort(new Error(`${signal} has ended it, and its keyspaces are dropped`))
+    stop.abort(new Error(`${signal} has ended it`))
     process.once('exit', () => (process.exitCode = SIGNALS[signal]))
   }
   for (const signal of Object.keys(SIGNALS)) process.on(signal, interrupt)
   try {
-    await report([guestPart({ clients, signal: stop.signal })], job)
+    await run(stop.signal)
   } finally {
-    for (const signal of Object.keys(SIGNALS)) process.off(signal, interrupt)
+    if (!stop.signal.aborted) for (const signal of Object.keys(SIGNALS)) process.off(signal, interrupt)
   }
 }
 
-async function report(parts: readonly Part[], { plan, html, output }: Job): Promise<void> {
+async function report(parts: readonly Part[], { plan, html, output }: Job, signal: AbortSignal): Promise<void> {
   const { runSuite, documentOf, pageOf, writeResult, renderEnd, renderSections, Progress } =
     await import('../../tools/bench/suite.ts')
   const startedAt = new Date()
@@ -109,6 +120,7 @@ async function report(parts: readonly Part[], { plan, html, output }: Job): Prom
   const sections = await runSuite({
     parts,
     plan,
+    signal,
     progress: new Progress(process.stderr),
     onSections: (some) => print(renderSections(some, colour)),
   })

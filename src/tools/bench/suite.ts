@@ -32,12 +32,16 @@ export interface Suite {
   readonly parts: readonly Part[]
   readonly plan: BenchPlan
   readonly progress: Progress
-  /** Called with the sections of each part when it ends. */
+  /** Called with sections as soon as they are known. */
   readonly onSections: (sections: readonly Section[]) => void
+  /** Ends the run, which then reports what it has measured. Its reason is an error that says what has ended it. */
+  readonly signal?: AbortSignal
 }
 
 /** @throws UsageError for names of the matrix that do not exist, before anything is measured. */
-export async function runSuite({ parts, plan, progress, onSections }: Suite): Promise<Section[]> {
+export async function runSuite(suite: Suite): Promise<Section[]> {
+  const { plan, progress, onSections, signal = new AbortController().signal } = suite
+  const parts = suite.parts.filter(({ name }) => plan.only.includes(name))
   const sections: Section[] = []
   const times: [string, number][] = []
   const add = (some: readonly Section[]): void => {
@@ -45,25 +49,32 @@ export async function runSuite({ parts, plan, progress, onSections }: Suite): Pr
     sections.push(...some)
     onSections(some)
   }
-  let closing: readonly Section[] = []
+  const closing: Section[] = []
+  const show = (some: readonly Section[]): void => {
+    add(some.filter(({ isClosing }) => isClosing !== true))
+    closing.push(...some.filter(({ isClosing, part }) => isClosing === true && part === (closing[0]?.part ?? part)))
+  }
+  const estimates: [string, number | undefined][] = []
+  for (const part of parts) estimates.push([part.name, await part.estimateMs?.(plan)])
+  progress.expect(estimates)
+  signal.addEventListener('abort', killChildren)
   for (const part of parts) {
-    if (!plan.only.includes(part.name)) continue
+    if (signal.aborted) break
     const startedAt = performance.now()
     const failing = childFailure()
     try {
-      const some = await Promise.race([part.run(plan, progress), failing])
-      add(some.filter(({ isClosing }) => isClosing !== true))
-      if (closing.length === 0) closing = some.filter(({ isClosing }) => isClosing === true)
+      show(await Promise.race([part.run(plan, progress, { signal, show }), failing]))
     } catch (error) {
       if (error instanceof UsageError) throw error
       // A process's own error is more precise than its callers' errors, and may arrive after them.
       const cause = await Promise.race([failing.catch((reported: unknown) => reported), sleep(FATAL_REPORT_MS)])
       killChildren()
-      add([failedPart(part, cause ?? error)])
+      if (!(signal.aborted as boolean)) add([failedPart(part, cause ?? error)])
     }
     times.push([part.name, performance.now() - startedAt])
   }
-  add([...closing, timesSection(times)])
+  const failures = signal.aborted ? [`The benchmark has ended early: ${errorFrom(signal.reason).message}`] : []
+  add([...closing, { ...timesSection(times), failures }])
   return sections
 }
 

@@ -17,6 +17,8 @@ interface Directory {
 export class VirtualDisk implements Disk {
   /** The duration of a flush. */
   flushMs = 1
+  /** @internal The duration of the flush that begins now, for a disk whose flushes differ. */
+  nextFlushMs: () => number = () => this.flushMs
   /** Whether so little space is left that replicas refuse writes. */
   isFull = false
   /** @internal The disk is also full for a directory that has taken more changes than this. */
@@ -94,7 +96,7 @@ export class VirtualDisk implements Disk {
       isAudited: this.isAudited,
       flushed: () =>
         new Promise((done) =>
-          scheduler.at(scheduler.nowUs + Math.ceil(this.flushMs * 1_000), () => owner.dispatch('io', done)),
+          scheduler.at(scheduler.nowUs + Math.ceil(this.nextFlushMs() * 1_000), () => owner.dispatch('io', done)),
         ),
       onClosed: () => {
         if (owner.releases.delete(release)) directory.isOpen = false

@@ -1,10 +1,12 @@
 /** What the report says first: the answer, the list of comparisons, and the pictures of settings against each other. */
 import { beforeAll, describe, expect, it } from 'vitest'
 import { ANSWER_CELLS, answerSections } from '../../../src/tools/bench/matrix/answer.ts'
+import { adviceSections } from '../../../src/tools/bench/matrix/advice.ts'
 import { matrixSections } from '../../../src/tools/bench/matrix/part.ts'
 import { frontPlots } from '../../../src/tools/bench/matrix/pictures.ts'
 import { simulated } from '../../../src/tools/bench/matrix/lab.ts'
-import { cellNamed, cellsOf } from '../../../src/tools/bench/matrix/selection.ts'
+import type { Cell } from '../../../src/tools/bench/matrix/run.ts'
+import { cellNamed, select } from '../../../src/tools/bench/matrix/selection.ts'
 import type { CellResult } from '../../../src/tools/bench/matrix/tally.ts'
 import { htmlReport } from '../../../src/tools/bench/report/html.ts'
 import { renderSections } from '../../../src/tools/bench/report/report.ts'
@@ -13,8 +15,8 @@ import type { MatrixOptions, Section } from '../../../src/tools/bench/report/sec
 const COLUMNS_MAX = 100
 
 /** The cells of some names, each run once. */
-async function measured(wanted: MatrixOptions, calls: number): Promise<[ReturnType<typeof cellsOf>, CellResult[]]> {
-  const cells = cellsOf({ ...wanted, load: { keys: 20, ...wanted.load } }, { quick: false, extra: [] })
+async function measured(wanted: MatrixOptions, calls: number): Promise<[Cell[], CellResult[]]> {
+  const { cells } = select({ ...wanted, load: { keys: 20, ...wanted.load } }, { quick: false, extra: [] })
   const results: CellResult[] = []
   for (const cell of cells) results.push(await simulated(cell, { firstSeed: 1, runs: 1, calls }))
   return [cells, results]
@@ -27,16 +29,12 @@ function checkWidth(sections: readonly Section[]): void {
 }
 
 describe('the answer', () => {
-  const cells: ReturnType<typeof cellsOf> = []
+  const cells: Cell[] = []
   const measures: CellResult[] = []
   let sections: [Section, ...Section[]]
   beforeAll(async () => {
     for (const [at, wanted] of ANSWER_CELLS.entries()) {
-      // Only the cells of `lww` are compared with a prediction, which needs many calls.
-      const [some, results] = await measured(
-        { ...wanted, load: { rate: wanted.load?.rate } },
-        [150, 700, 20][at] as number,
-      )
+      const [some, results] = await measured({ ...wanted, load: { keys: 20 } }, [300, 100, 20][at] as number)
       cells.push(...some)
       measures.push(...results)
     }
@@ -45,52 +43,64 @@ describe('the answer', () => {
 
   it('the report: opens with the grid, whose line parts stale reads from fresh ones, and ends with the calls to copy', () => {
     const lines = renderSections(sections, { colour: false }).split('\n')
-    expect(lines[0]).toBe('R against W, with N = 3')
-    expect(lines[3]).toMatch(/R = 1 .* % +[\d.]+ % │ +none$/)
-    expect(lines[5]).toMatch(/R = 3 .*│ +none +none +none$/)
+    expect(lines[0]).toBe("R against W, with N = 3: LinkedIn's disks, nothing wrong, half reads, from nodes")
+    expect(lines.join('\n')).toMatch(/R = 1 .*(\)|of \d+) │ +none\n/)
+    expect(lines.join('\n')).toMatch(/R = 3 .*│ +none +none +none\n/)
     const advice = sections.at(-1)
     expect(advice?.rows[0]?.cells[1]).toBe('store.map(name, { r: 2, w: 2 })')
     expect(advice?.rows[1]?.cells[1]).toMatch(/w: 1 /)
     expect(advice?.notes.join()).toContain('one lost disk can lose acknowledged writes')
   })
 
-  it('two sentences and one table: what W = 2 costs and gives, the default map beside lww and its prediction', () => {
+  it('three sentences and one table: what W = 2 costs and gives, the default map beside lww, all under one load', () => {
     const [{ lead = [], rows, groups }] = sections
     expect(groups?.map(({ title }) => title)).toEqual(['store.map', "conflicts: 'lww'"])
-    expect(lead).toHaveLength(2)
-    expect(lead[0]).toMatch(
-      /^Cost: a map's set takes [\d.]+ ms instead of [\d.]+ ms, and [\d.]+ ms instead of [\d.]+ ms at p99\. With lww it takes [\d.]+ ms/,
-    )
-    expect(lead[1]).toMatch(
-      / [\d.]+ % of the reads are stale instead of [\d.]+ %; with R = 2 as well, no read is stale\.$/,
-    )
+    expect(lead).toHaveLength(3)
+    expect(lead[2]).toMatch(/no read can be stale, and the median get takes \d+ µs instead of 0 µs\.$/)
     expect(rows.map(({ name }) => name)).toEqual(['R = 1, W = 1', 'R = 1, W = 2', 'R = 2, W = 2'])
-    for (const { figures } of rows) {
-      const { write, staleShare, predicted } = figures as unknown as CellResult & {
-        predicted: { writeP50Ms: number; staleShare: number }
-      }
-      expect(Math.abs(write.p50Us / 1000 / predicted.writeP50Ms - 1)).toBeLessThan(0.2)
-      expect(Math.abs(staleShare - predicted.staleShare)).toBeLessThan(0.04)
-    }
-    // A map's set takes a round trip more than one with lww.
-    const { map, write } = (rows[2] as Section['rows'][number]).figures as unknown as CellResult & { map: CellResult }
-    expect(map.write.p50Us).toBeGreaterThan(1.5 * write.p50Us)
-    expect(sections.map((section) => section.rows.length)).toEqual([3, 3, 9, 2])
+    expect(new Set(measures.map(({ pace, workload, caller }) => `${pace.rate} ${workload} ${caller}`)).size).toBe(1)
+    expect(sections.slice(0, 3).map((section) => section.rows.length)).toEqual([3, 3, 9])
     checkWidth(sections)
+  })
+
+  it.each([
+    [[1, 2], /^Cost: the median set takes .* instead of .*stale reads are .* instead of /],
+    [[1, 4], /^Cost: the runs cannot tell .* the runs cannot tell whether fewer reads are stale/],
+  ] as const)(
+    'W = 1 in %j beside W = 2 from 3 to 5: has a winner only if the intervals are apart',
+    (interval, sentences) => {
+      const changed = measures.map((result): CellResult => {
+        const own = result.setting === 'map-r1-w1' ? interval : ([3, 5] as const)
+        return { ...result, staleInterval: own, write: { ...result.write, p50IntervalUs: own } }
+      })
+      expect(answerSections(cells, changed)[0]?.lead?.join(' ')).toMatch(sentences)
+    },
+  )
+
+  it('the advice: names all settings that no other is clearly faster than, in their own order', () => {
+    const intervals = [
+      [4, 6],
+      [7, 9],
+      [1, 5],
+    ] as const
+    const results = intervals.map((meanIntervalUs, at) => ({ ...(measures[at] as CellResult), meanIntervalUs }))
+    const [advice] = adviceSections({ title: '', results }, { part: 'answer' })
+    expect(advice?.rows.map(({ figures }) => figures['choice'])).toEqual(['map-r1-w1', 'map-r1-w3'])
+    expect(advice?.lead?.[0]).toContain('cannot tell')
   })
 
   it('its page: has two pictures after the grid, which name each setting by its options, and say that they are simulated', () => {
     const html = htmlReport(sections, { command: 'bench', at: new Date(0), facts: [] })
     const opening = html.slice(html.indexOf('<h2>R against W'), html.indexOf('<h2>What does'))
     expect(opening.match(/<svg/g)).toHaveLength(2)
-    expect(opening.match(/class="label"/g)).toHaveLength(2 * (ANSWER_CELLS[2]?.settings?.length ?? 0))
-    for (const text of ['Simulated', '>maxStaleMs: 100<', "map(name, { mode: 'cp', leader: true })"])
+    expect(opening.match(/class="label"/g)).toHaveLength(2 * 6)
+    for (const text of ['Simulated', '>maxStaleMs: 10<', "map(name, { mode: 'cp', leader: true })"])
       expect(opening).toContain(text)
   })
 
   it('a longer bound: gives quicker reads, and is kept', async () => {
     const [, results] = await measured(
-      { settings: ['map-stale-10', 'map-stale-100'], workloads: ['ycsb-b'], load: { rate: 500 } },
+      { settings: ['map-stale-10', 'map-stale-100'], workloads: ['ycsb-b'], load: { rate: 500 }, callers: ['client'] },
       600,
     )
     const [short, long] = results as [CellResult, CellResult]
@@ -116,7 +126,7 @@ describe('the matrix', () => {
     const sections = matrixSections(cells, results)
     const [contents, ...tables] = sections
     expect(contents?.rows.map(({ name }) => name)).toEqual(tables.slice(0, 2).map(({ title }) => title))
-    expect(tables[0]?.title).toBe('A local network, a partition that heals, half reads')
+    expect(tables[0]?.title).toBe('One rack, a partition that heals, half reads, from nodes')
     checkWidth(sections)
   })
 })
@@ -128,8 +138,12 @@ describe('latency against staleness', () => {
       setting,
       options,
       staleShare,
+      staleReads: 450 * staleShare,
+      readsChecked: 450,
       unavailableShare,
-      all: { samples: 9, p50Us: 1, p99Us, p999Us: p99Us },
+      failedCalls: 900 * unavailableShare,
+      calls: 900,
+      all: { samples: 900, p50Us: 1, p99Us, p999Us: p99Us },
     } as CellResult
   }
   const frontOf = (cells: readonly CellResult[]): (string | undefined)[] | undefined => {

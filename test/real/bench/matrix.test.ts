@@ -4,16 +4,19 @@ import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { UsageError } from '../../../src/api/service/environment.ts'
+import { numberOf } from '../../../src/tools/bench/harness/caller.ts'
+import { comparedSections, comparisonsOf } from '../../../src/tools/bench/matrix/comparison.ts'
+import type { Cell } from '../../../src/tools/bench/matrix/run.ts'
 import { drawMs } from '../../../src/tools/bench/matrix/draws.ts'
 import { legTrials } from '../../../src/tools/bench/matrix/freshness.ts'
 import { measure, type Judged } from '../../../src/tools/bench/matrix/measure.ts'
-import { legOf, profileFrom, PROFILES, type Profile } from '../../../src/tools/bench/matrix/profiles.ts'
+import { flushMs, legMs, legOf, profileFrom, PROFILES, type Profile } from '../../../src/tools/bench/matrix/profiles.ts'
 import { simulated } from '../../../src/tools/bench/matrix/lab.ts'
-import { cellNamed, cellsOf, nameOf } from '../../../src/tools/bench/matrix/selection.ts'
+import { cellNamed, nameOf, select } from '../../../src/tools/bench/matrix/selection.ts'
 import { SETTINGS } from '../../../src/tools/bench/matrix/settings.ts'
 import type { CellResult } from '../../../src/tools/bench/matrix/tally.ts'
 import { asApHistory, asRegisterHistory } from '../../../src/tools/bench/matrix/translate.ts'
-import { numberOf, Steps, WORKLOADS } from '../../../src/tools/bench/matrix/workloads.ts'
+import { Steps, WORKLOADS } from '../../../src/tools/bench/matrix/workloads.ts'
 import { parseOptions } from '../../../bench/options.ts'
 import { PARTS } from '../../../src/tools/bench/suite.ts'
 import type { HistoryLine } from '../../../src/tools/check/history/history.ts'
@@ -21,6 +24,10 @@ import { Random } from '../../../src/core/base/random.ts'
 import { predict, type Latencies } from '../../../src/tools/predict/index.ts'
 
 const ALL = { quick: false, extra: [] } as const
+
+function cellsOf(...asked: Parameters<typeof select>): Cell[] {
+  return select(...asked).cells
+}
 
 function resultOf(name: string, firstSeed: number, calls = 300): Promise<CellResult> {
   return simulated(cellNamed(name, []), { firstSeed, runs: 1, calls })
@@ -44,7 +51,7 @@ describe('selection', () => {
 
   it('names asked for: their full product, without scans of registers', () => {
     const cells = cellsOf({ settings: ['cp', 'n3-r1-w1'], workloads: ['ycsb-a', 'ycsb-e'], situations: ['all'] }, ALL)
-    expect(cells).toHaveLength(5 * (1 + 2))
+    expect(cells).toHaveLength(6 * (1 + 2))
     expect(cells.some(({ setting, workload }) => setting.name === 'cp' && workload.name === 'ycsb-e')).toBe(false)
   })
 
@@ -128,6 +135,16 @@ describe('draws', () => {
     let sum = 0
     for (let i = 0; i < 20_000; i++) sum += drawMs(random, distribution)
     expect(sum / 20_000 / mean).toBeCloseTo(1, 1)
+  })
+
+  it.each([
+    ['LNKD-SSD', 0],
+    ['LNKD-DISK', 4.2],
+  ])('%s: a flush takes what a write takes longer than a read', (name, meanMs) => {
+    const [profile, random] = [PROFILES.find((one) => one.name === name) as Profile, new Random(3)]
+    const meanOf = (draw: () => number): number => Array.from({ length: 20_000 }, draw).reduce((a, b) => a + b) / 20_000
+    expect(meanOf(() => flushMs(random, profile, 0))).toBeCloseTo(meanMs, 0)
+    expect(meanOf(() => legMs(random, profile, { kind: 'write', replica: 0, isRemote: false }))).toBeCloseTo(0.29, 1)
   })
 
   it('legs: writes carry W, their acknowledgements A, reads R and their answers S', () => {
@@ -214,12 +231,12 @@ describe('cells', () => {
     expect(await resultOf(name, 5, 120)).toEqual(await resultOf(name, 5, 120))
   })
 
-  it('any replica on slow disks: reads are stale, and the seed that is named shows it', async () => {
-    const result = await resultOf('n3-r1-w1/LNKD-DISK/healthy/ycsb-a', 1)
+  it('any replica, in three regions: reads are stale, and the seed that is named shows it', async () => {
+    const result = await resultOf('n3-r1-w1/three-regions/healthy/hot-key', 1)
     expect(result.staleShare).toBeGreaterThan(0.01)
     const breach = result.breaches.find(({ guarantee }) => guarantee === 'fresh reads')
     expect(breach).toMatchObject({ promised: false })
-    const again = await resultOf('n3-r1-w1/LNKD-DISK/healthy/ycsb-a', breach?.seed as number)
+    const again = await resultOf('n3-r1-w1/three-regions/healthy/hot-key', breach?.seed as number)
     expect(again.breaches.map(({ guarantee }) => guarantee)).toContain('fresh reads')
   })
 
@@ -262,6 +279,41 @@ describe('cells', () => {
     expect(survives).toEqual({ read: 2, write: 0 })
     expect([calls, read.samples + write.samples + failedCalls]).toEqual([200, 200])
     expect(write.samples).toBeLessThan(read.samples / 2)
+  })
+
+  it.each(['node', 'client'] as const)(
+    'reads that need c, from a %s: fail, since the row shows the worst replica',
+    async (caller) => {
+      const wanted = {
+        question: { w: ['a and b or c'] },
+        situations: ['one-dead'],
+        load: { keys: 5 },
+        callers: [caller],
+      }
+      const [cell] = cellsOf(wanted, ALL) as [Cell]
+      const result = await simulated(cell, { firstSeed: 1, runs: 1, calls: 100 })
+      expect(result).toMatchObject({ victims: ['c'], victimsTried: 3, callers: caller === 'node' ? 2 : 3 })
+      expect(result.failedByReason[0]).toMatchObject({ kind: 'read', code: 'QUORATE_UNAVAILABLE' })
+      const [table] = comparedSections(comparisonsOf([cell], [result]), { part: 'matrix' })
+      expect(table?.notes.join()).toMatch(/failed \d+ reads with QUORATE_UNAVAILABLE/)
+    },
+  )
+
+  it('a region that is lost: stops writes at each-quorum, and neither reads at local-quorum nor the default map', async () => {
+    const local = await resultOf('level-local-each/three-regions/region-lost/hot-key', 1, 100)
+    expect([local.victims.length, local.callers]).toEqual([3, 3])
+    expect(new Set(local.failedByReason.map(({ kind }) => kind))).toEqual(new Set(['write']))
+    expect((await resultOf('map-r2-w2/three-regions/region-lost/ycsb-c', 1, 100)).failedCalls).toBe(0)
+  })
+
+  it.each([
+    ['LAN', true],
+    ['three-regions', false],
+  ])('local-quorum in %s: is said to run as quorum, or not', async (profile, isPlain) => {
+    const cells = cellsOf({ question: { r: ['local-quorum'] }, profiles: [profile], load: { keys: 5 } }, ALL)
+    const result = await simulated(cells[0] as Cell, { firstSeed: 1, runs: 1, calls: 10 })
+    const [table] = comparedSections(comparisonsOf(cells, [result]), { part: 'matrix' })
+    expect(table?.notes.join().includes("read: 'local-quorum' ran as 'quorum'")).toBe(isPlain)
   })
 
   it('stale reads of registers, in a partition: are stale, though registers promise nothing less with others', async () => {

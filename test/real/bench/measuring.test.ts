@@ -39,6 +39,14 @@ describe('zipfian keys', () => {
     expect((drawn[1] as number) / draws).toBeCloseTo(1 / 2 ** theta / zeta, 2)
   })
 
+  it('twenty keys: are all drawn, the hottest in 27 of 100 draws', () => {
+    const zipfian = new Zipfian({ items: 20, theta: 0.99, random: new Random(7) })
+    const drawn = new Map<number, number>()
+    for (const key of Array.from({ length: 50_000 }, () => zipfian.next())) drawn.set(key, 1 + (drawn.get(key) ?? 0))
+    expect(drawn.size).toBe(20)
+    expect(Math.max(...drawn.values()) / 50_000).toBeCloseTo(0.274, 2)
+  })
+
   it('keys: lie in range, and one seed draws them again', () => {
     const draw = (): number[] => {
       const zipfian = new Zipfian({ items: 50, theta: 0.99, random: new Random(3) })

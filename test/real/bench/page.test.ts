@@ -5,7 +5,7 @@ import path from 'node:path'
 import { chromium, type Browser } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { htmlReport } from '../../../src/tools/bench/report/html.ts'
-import { cellColumns, cellDetails, cellRow } from '../../../src/tools/bench/matrix/cell-row.ts'
+import { CELL_COLUMNS, cellDetails, cellRow } from '../../../src/tools/bench/matrix/cell-row.ts'
 import { distributionPlots, frontPlots, timelinePlots } from '../../../src/tools/bench/matrix/pictures.ts'
 import { simulated } from '../../../src/tools/bench/matrix/lab.ts'
 import { cellNamed } from '../../../src/tools/bench/matrix/selection.ts'
@@ -24,13 +24,13 @@ describe('the page in a browser', needs('Chromium'), () => {
     const cells: CellResult[] = []
     for (const setting of ['n3-r1-w1', 'n3-r2-w2', 'cp']) {
       const cell = cellNamed(`${setting}/LAN/healing/ycsb-a`, [], { load: { keys: 20 } })
-      cells.push(await simulated(cell, { firstSeed: 1, runs: 1, calls: 150 }))
+      cells.push(await simulated(cell, { firstSeed: 1, runs: 1, calls: 700 }))
     }
     const group = 'LAN, healing, ycsb-a'
     const section = {
       part: 'matrix',
       title: group,
-      columns: cellColumns(cells),
+      columns: CELL_COLUMNS,
       rows: cells.map((cell) => cellRow(cell)),
       notes: ['A note.'],
       plots: [...frontPlots(group, cells), ...distributionPlots(group, cells), ...timelinePlots(group, cells)],

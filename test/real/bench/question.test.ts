@@ -3,10 +3,10 @@ import { describe, expect, it } from 'vitest'
 import { parseOptions } from '../../../bench/options.ts'
 import { Random } from '../../../src/core/base/random.ts'
 import { connect, startLocalCluster } from '../../../src/index.ts'
-import { nowNs, type CallSeen } from '../../../src/tools/bench/matrix/caller.ts'
+import { nowNs, type CallSeen } from '../../../src/tools/bench/harness/caller.ts'
 import { drive } from '../../../src/tools/bench/matrix/pace.ts'
-import { realSleep } from '../../../src/tools/bench/matrix/run.ts'
-import { cellNamed, cellsOf, nameOf } from '../../../src/tools/bench/matrix/selection.ts'
+import { realSleep, type Cell } from '../../../src/tools/bench/matrix/run.ts'
+import { cellNamed, nameOf, select } from '../../../src/tools/bench/matrix/selection.ts'
 import { callOf } from '../../../src/tools/bench/matrix/settings.ts'
 import { Progress } from '../../../src/tools/bench/report/progress.ts'
 import { guestPart, PARTS } from '../../../src/tools/bench/suite.ts'
@@ -22,8 +22,8 @@ function planFor(flags: string): ReturnType<typeof parseOptions>['plan'] {
   ).plan
 }
 
-function cellsFor(flags: string): ReturnType<typeof cellsOf> {
-  return cellsOf(planFor(flags).matrix, { quick: false, extra: [] })
+function cellsFor(flags: string): Cell[] {
+  return select(planFor(flags).matrix, { quick: false, extra: [] }).cells
 }
 
 describe('flags', () => {
@@ -37,6 +37,18 @@ describe('flags', () => {
     const cells = cellsFor(flags)
     expect(cells.map(({ setting }) => callOf(setting))).toEqual(options.map((text) => `map(name, { ${text} })`))
     expect(cells.map((cell) => cellNamed(nameOf(cell), [], planFor(flags).matrix))).toEqual(cells)
+  })
+
+  it('impossible pairs among others: are left out, each with its reason', () => {
+    const { cells, leftOut } = select(planFor('--n 3,5 --r 1,3,5').matrix, { quick: false, extra: [] })
+    expect(cells.map(({ setting }) => setting.name)).toEqual([
+      'map-r1',
+      'map-r3',
+      'map-n5-r1',
+      'map-n5-r3',
+      'map-n5-r5',
+    ])
+    expect(leftOut).toEqual([expect.stringMatching(/^Left out: map\(name, \{ n: 3, r: 5 \}\): /)])
   })
 
   it('a load: changes the workload, and runs only the answer', () => {
@@ -65,6 +77,8 @@ describe('flags', () => {
     ['--rate 5 --in-flight 2', /--rate takes no --in-flight/],
     ['--rate 1000 --duration 3600', /at most 200000 calls/],
     ['--situations healing --duration 3', /--duration above 6 seconds/],
+    ['--r 1 --situations region-lost --profiles LAN', /needs replicas in several zones/],
+    ['--caller server', /--caller takes node or client/],
     ['--only real --profiles WAN', /takes no --profiles/],
     ['--only prediction --r 1', /takes no --r/],
   ])('%s: is refused', (flags, message) => {
@@ -76,7 +90,7 @@ describe('a fixed rate', () => {
   it('a process that stalls for half of the run: makes every call, and counts from when each was due', () =>
     runVirtual({ seed: 1 }, async ({ scheduler }) => {
       const calls: CallSeen[] = []
-      const make = async (_step: unknown, startNs: number): Promise<CallSeen> => {
+      const make = async (_step: unknown, startNs = 0): Promise<CallSeen> => {
         if (calls.length === 0) scheduler.spend(500_000)
         const call = { isRead: true, startNs, tookNs: nowNs() - startNs, end: 'ok' } as const
         calls.push(call)
@@ -108,7 +122,7 @@ describe('a running cluster', () => {
 
       const [table] = await part.run(plan, progress)
       const expected = [false, true, true].map((alwaysFresh) => ({
-        figures: { alwaysFresh, calls: 50, failedCalls: 0 },
+        figures: { alwaysFresh, caller: 'client', calls: 50, failedCalls: 0 },
       }))
       expect(table).toMatchObject({ rows: expected, failures: [] })
       expect(said.join('')).toContain('quorate drop quorate-bench-killed')

@@ -6,7 +6,16 @@
  */
 import { QuorateError, type ApKeyspace, type ReplicatedMap } from '../../../index.ts'
 import type { HistoryLine } from '../../check/history/history.ts'
-import { keyOf, numberOf, type Step } from './workloads.ts'
+
+/** `update` writes without reading; `modify` reads, and writes what follows from what it saw. */
+export type StepKind = 'read' | 'update' | 'insert' | 'modify' | 'scan'
+
+export interface Step {
+  readonly kind: StepKind
+  readonly key: string
+  /** The limit of a scan. */
+  readonly limit: number
+}
 
 /** A call that has ended. */
 export interface CallSeen {
@@ -15,25 +24,37 @@ export interface CallSeen {
   readonly startNs: number
   readonly tookNs: number
   readonly end: 'ok' | 'failed'
+  /** The code of its error, if it failed. */
+  readonly reason?: string
 }
 
-/** The record that all callers of a run share. */
+/** The record that all callers in one process share. */
 export class Log {
   readonly history: HistoryLine[] = []
   readonly calls: CallSeen[] = []
-  /** Attempts of updates that were repeated, since another write came first. */
-  conflicts = 0
-  siblingReads = 0
-  siblingsMax = 0
-  #processes = 0
+  /** `conflicts` are the attempts of updates that were repeated, since another write came first. */
+  readonly counts = { conflicts: 0, siblingReads: 0, siblingsMax: 0, readRepairs: 0 }
+  #processes: number
+
+  constructor(firstProcess: number = 0) {
+    this.#processes = firstProcess
+  }
 
   /** Returns an unused process number. */
   nextProcess(): number {
     return this.#processes++
   }
+
+  /** Takes over the record of another process, whose clock is so far ahead of this one. */
+  add({ history, calls, counts }: Pick<Log, 'history' | 'calls' | 'counts'>, aheadNs: number): void {
+    for (const line of history) this.history.push('time' in line ? { ...line, time: line.time - aheadNs } : line)
+    for (const call of calls) this.calls.push({ ...call, startNs: call.startNs - aheadNs })
+    for (const name of ['conflicts', 'siblingReads', 'readRepairs'] as const) this.counts[name] += counts[name]
+    this.counts.siblingsMax = Math.max(this.counts.siblingsMax, counts.siblingsMax)
+  }
 }
 
-/** The handles of one client. */
+/** The handles of one store. */
 export interface Handles {
   readonly map: ReplicatedMap<string>
   /** Only for a setting whose label opens a keyspace. It then takes all calls. */
@@ -74,16 +95,17 @@ export class Caller {
     parts.log.history.push({ type: 'session', session: this.#session, guarantees: ['ryw', 'mr'] })
   }
 
-  /** Makes a call, whose latency counts from `startNs`. */
-  async make(step: Step, startNs: number): Promise<CallSeen> {
-    let end: CallSeen['end'] = 'ok'
+  /** Makes a call. The latency of one that is late counts from when it was due. */
+  async make(step: Step, dueNs: number = Infinity): Promise<CallSeen> {
+    const startNs = Math.min(dueNs, nowNs())
+    let ending: Pick<CallSeen, 'end' | 'reason'> = { end: 'ok' }
     try {
       await this.#call(step)
     } catch (error) {
       if (!(error instanceof QuorateError) || error.code === 'QUORATE_INVALID_OPTION') throw error
-      end = 'failed'
+      ending = { end: 'failed', reason: error.code }
     }
-    const call = { isRead: step.kind === 'read' || step.kind === 'scan', startNs, tookNs: nowNs() - startNs, end }
+    const call = { isRead: step.kind === 'read' || step.kind === 'scan', startNs, tookNs: nowNs() - startNs, ...ending }
     this.#parts.log.calls.push(call)
     return call
   }
@@ -131,7 +153,7 @@ export class Caller {
     const { line, name } = this.#invokeWrite(key)
     let attempts = 0
     const change = (before: string | undefined): string => {
-      if (attempts++ > 0) log.conflicts++
+      if (attempts++ > 0) log.counts.conflicts++
       const saw = namesOf([before])
       Object.assign(line, isCp ? { f: 'cas', value: [saw[0] ?? null, name] } : { saw })
       return name.padEnd(valueBytes)
@@ -161,9 +183,9 @@ export class Caller {
   }
 
   #countSiblings({ length }: readonly string[]): void {
-    const { log } = this.#parts
-    if (length > 1) log.siblingReads++
-    log.siblingsMax = Math.max(log.siblingsMax, length)
+    const { counts } = this.#parts.log
+    if (length > 1) counts.siblingReads++
+    counts.siblingsMax = Math.max(counts.siblingsMax, length)
   }
 
   #invokeWrite(key: string): { readonly line: Invoked; readonly name: string } {
@@ -201,6 +223,14 @@ export class Caller {
       },
     )
   }
+}
+
+export function keyOf(index: number): string {
+  return `k${String(index).padStart(7, '0')}`
+}
+
+export function numberOf(key: string): number {
+  return Number(key.slice(1))
 }
 
 /** The names of the values that exist. */

@@ -16,7 +16,7 @@ const EMBEDDED_ID = 'c'
 const READY_MS = 30_000
 const POLL_MS = 5
 
-export interface ClusterOptions {
+export interface ClusterOptions extends Pick<OpenReplica, 'timing'> {
   readonly storage: 'memory' | 'durable'
   /** The replicas: a, b and c by default. */
   readonly ids?: readonly string[]
@@ -143,12 +143,12 @@ function replicaProcess(id: string): Child {
 
 /** Starts the replicas and waits until an embedded node, if there is one, sees the others. */
 export async function startCluster(options: ClusterOptions): Promise<Cluster> {
-  const { storage, ids = IDS, embedded = false, faulty = false, bare = false, exchangeMs } = options
+  const { storage, ids = IDS, embedded = false, faulty = false, bare = false, exchangeMs, timing } = options
   const directory = storage === 'durable' ? await temporaryDirectory() : undefined
   const dataDirOf = (id: string): string | undefined => directory && path.join(directory, id)
   const peersOf = (id: string): string[] => ids.filter((other) => other !== id)
   const questionOf = (id: string): OpenReplica => {
-    const core = exchangeMs === undefined ? {} : { exchangeMs }
+    const core = { ...(exchangeMs !== undefined && { exchangeMs }), ...(timing && { timing }) }
     return { kind: 'open', id, peers: peersOf(id), dataDir: dataDirOf(id), faulty, bare, ...core }
   }
   const children = new Map<string, Child>()

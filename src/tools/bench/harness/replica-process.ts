@@ -2,7 +2,8 @@
  * One replica of the benchmark, in a process of its own.
  *
  * It opens a node as an application would, except that it learns its peers' addresses once all of them listen, and that
- * it can be made slow or be cut off: what it sends to a receiver is then held back, or dropped.
+ * it can be made slow or be cut off: what it sends to a receiver is then held back, or dropped. It makes calls of its own when
+ * it is asked to.
  */
 import type { Node } from '../../../api/node/node.ts'
 import { prepareNode } from '../../../api/node/open-node.ts'
@@ -10,6 +11,7 @@ import { TreeMaintenance } from '../../../core/anti-entropy/tree-maintenance.ts'
 import { LinkFaults } from '../../../runtime/transport/faults.ts'
 import { answerQuestions, reportFailure } from '../../processes/child.ts'
 import { heldBytes, heldResources } from './heap.ts'
+import { StationHost, type StationQuestion } from './station.ts'
 
 export interface OpenReplica {
   readonly kind: 'open'
@@ -24,6 +26,8 @@ export interface OpenReplica {
   readonly port?: number
   /** The interval of anti-entropy sessions. That of a node by default. */
   readonly exchangeMs?: number
+  /** That of a node by default. */
+  readonly timing?: { readonly heartbeatMs: number; readonly timeoutMs: number }
 }
 
 /** Asks for the first of the numbers `from`, `from + stride`, … whose key the replica lacks. It blocks the replica meanwhile. */
@@ -45,22 +49,29 @@ export type ReplicaQuestion =
   | { readonly kind: 'resources' }
   | { readonly kind: 'cpu' }
   | Holds
+  | StationQuestion
   | { readonly kind: 'hint-bytes'; readonly owner: string }
 
 const faults = new LinkFaults()
 let node: Node | undefined
+let station: StationHost | undefined
 
 async function answer(question: ReplicaQuestion): Promise<unknown> {
   switch (question.kind) {
     case 'open': {
-      const { id, dataDir, faulty, bare, port = 0, exchangeMs } = question
+      const { id, dataDir, faulty, bare, port = 0, exchangeMs, timing } = question
       if (bare) TreeMaintenance.prototype.note = () => {}
       const peers = Object.fromEntries(question.peers.map((peer) => [peer, '']))
       const core = { ...(dataDir !== undefined && { dataDir }), ...(exchangeMs !== undefined && { exchangeMs }) }
-      const options = { id, peers, listen: { port }, onFatal: reportFailure, ...core }
+      const options = { id, peers, listen: { port }, onFatal: reportFailure, ...core, ...timing }
       node = await prepareNode(options, faulty ? faults : undefined)
       return node.url
     }
+    case 'open-station':
+    case 'call':
+    case 'finish-station':
+      station ??= new StationHost(node as Node)
+      return station.answer(question)
     case 'dial':
       return node?.dialPeers(question.urls)
     case 'slow':

@@ -1,30 +1,29 @@
 /**
- * A Zipfian choice of records: few are popular, most are not.
+ * A Zipfian choice of records: the one of rank k is drawn in proportion to 1 / k^theta.
  *
- * YCSB's generator, after Gray and others, "Quickly Generating Billion-Record Synthetic Databases" (SIGMOD 1994). Ranks
- * are scattered over the records by a hash, as YCSB does, so that popular records are not neighbours.
+ * Ranks are shuffled over the records, so that popular records are not neighbours, and each record has one rank.
  */
-import { hashString } from '../../../core/base/hash.ts'
 import type { Random } from '../../../core/base/random.ts'
 
 export class Zipfian {
-  readonly #items: number
   readonly #random: Random
-  readonly #theta: number
-  readonly #alpha: number
-  readonly #zeta: number
-  readonly #eta: number
+  /** The weights of all ranks up to each one. */
+  readonly #sums: Float64Array
   readonly #places: Uint32Array
 
   constructor(options: { readonly items: number; readonly theta: number; readonly random: Random }) {
     const { items, theta, random } = options
-    this.#items = items
     this.#random = random
-    this.#theta = theta
-    this.#alpha = 1 / (1 - theta)
-    this.#zeta = zeta(items, theta)
-    this.#eta = (1 - (2 / items) ** (1 - theta)) / (1 - zeta(2, theta) / this.#zeta)
-    this.#places = Uint32Array.from({ length: items }, (_, rank) => hashString(String(rank)) % items)
+    this.#sums = new Float64Array(items)
+    this.#places = new Uint32Array(items)
+    let sum = 0
+    for (let rank = 0; rank < items; rank++) {
+      sum += 1 / (rank + 1) ** theta
+      this.#sums[rank] = sum
+      const other = random.below(rank + 1)
+      this.#places[rank] = this.#places[other] as number
+      this.#places[other] = rank
+    }
   }
 
   /** A record's number, from 0 up to but not including `items`. */
@@ -34,17 +33,14 @@ export class Zipfian {
 
   /** A rank: 0 is the most popular. */
   rank(): number {
-    const drawn = this.#random.fraction()
-    const scaled = drawn * this.#zeta
-    if (scaled < 1) return 0
-    if (scaled < 1 + 0.5 ** this.#theta) return 1
-    const rank = Math.floor(this.#items * (this.#eta * drawn - this.#eta + 1) ** this.#alpha)
-    return Math.min(this.#items - 1, rank)
+    const sums = this.#sums
+    const drawn = this.#random.fraction() * (sums.at(-1) as number)
+    let [low, high] = [0, sums.length - 1]
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      if ((sums[middle] as number) <= drawn) low = middle + 1
+      else high = middle
+    }
+    return low
   }
-}
-
-function zeta(items: number, theta: number): number {
-  let sum = 0
-  for (let rank = 1; rank <= items; rank++) sum += 1 / rank ** theta
-  return sum
 }

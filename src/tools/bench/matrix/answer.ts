@@ -3,15 +3,16 @@
  * what do they give? That is measured for maps and for `lww`, and compared with the model behind `quorate predict`.
  */
 import { predict, type Prediction } from '../../predict/index.ts'
+import { areApart } from '../harness/intervals.ts'
 import { chosenFor } from '../report/options.ts'
-import { span, type MatrixOptions, type Part, type Row, type Section } from '../report/section.ts'
-import { percent } from './cell-row.ts'
+import { span, type MatrixOptions, type Part, type Row, type Scale, type Section } from '../report/section.ts'
+import { brokenPromises, comparedSections, comparisonsOf, conditionsOf, type Comparison } from './comparison.ts'
+import { FIGURES_LEGEND, percentileText, rangeText, shareText, staleOf } from './figures.ts'
 import { extraProfiles } from './part.ts'
-import { dialPlots } from './pictures.ts'
-import { askAll } from './pool.ts'
-import { brokenPromises, comparedSections, comparisonsOf } from './comparison.ts'
+import { boundPlots } from './pictures.ts'
+import { estimateMs, playAll, type Job } from './pool.ts'
 import type { Cell } from './run.ts'
-import { cellsOf, nameOf } from './selection.ts'
+import { select } from './selection.ts'
 import type { AgeSlice, CellResult } from './tally.ts'
 
 const PAIRS = [
@@ -22,33 +23,18 @@ const PAIRS = [
 const RUNS = { quick: 1, full: 3 } as const
 const SOURCE = { part: 'answer' } as const
 const GRID = { r: [1, 2, 3], w: [1, 2, 3] } as const
-/** At this rate few writes of a key overlap, as the model of the prediction assumes. */
-const LOAD = { rate: 400 } as const
-/** The pictures have one run, which outlasts the longest bound. */
-const DIAL = { workload: 'ycsb-b', load: { rate: 1_000, durationMs: 3_000, keys: 20 } } as const
+/** The settings of the pictures, besides two of the grid. */
+const PICTURED = ['map-stale-10', 'map-stale-1000', 'cp', 'cp-leader']
 const TRIALS = 200_000
 /** From the end of a slice of ages to its middle: there are five in each power of ten. */
 const MIDDLE = 10 ** -0.1
 const COLUMNS = ['write p50', 'p99', 'read p99', 'stale'] as const
 
-/** The cells of the grid, those of `lww`, and those of the pictures, where most calls are reads. */
+/** The cells of the grid, those of `lww`, and those of the pictures. All have the same load. */
 export const ANSWER_CELLS: readonly MatrixOptions[] = [
-  { question: GRID, load: LOAD },
-  { settings: PAIRS.map(({ r, w }) => `n3-r${r}-w${w}`), load: LOAD },
-  {
-    settings: [
-      'map-r2-w2',
-      'map-stale-1',
-      'map-stale-10',
-      'map-stale-100',
-      'map-stale-1000',
-      'map-r1-w2',
-      'cp',
-      'cp-leader',
-    ],
-    workloads: [DIAL.workload],
-    load: DIAL.load,
-  },
+  { question: GRID },
+  { settings: PAIRS.map(({ r, w }) => `n3-r${r}-w${w}`) },
+  { settings: PICTURED },
 ]
 
 /** One pair of R and W. */
@@ -71,33 +57,52 @@ export const answer: Part = {
   name: 'answer',
   about: 'what R and W cost and give, or the settings and the load that you choose, in virtual time',
   byDefault: true,
-  run: async (scale, progress) => {
-    const { quick, seed } = scale
-    const chosen = chosenFor(scale)
-    const extra = await extraProfiles(chosen)
-    const { runs = RUNS[quick ? 'quick' : 'full'], question, settings, situations, workloads, load, profiles } = chosen
-    const hasSettings = (question ?? settings) !== undefined
-    const hasNetworks = profiles !== undefined && (profiles.length > 1 || profiles.includes('all'))
-    const isAsked = hasSettings || hasNetworks || (situations ?? workloads ?? load) !== undefined
-    const wishes = isAsked
-      ? [hasSettings ? chosen : { ...chosen, question: GRID }]
-      : ANSWER_CELLS.map((some) => ({ ...some, profiles }))
-    const jobs = wishes.flatMap((wanted) => cellsOf(wanted, { quick: false, extra }).map((cell) => ({ cell, wanted })))
-    progress.part('answer', jobs.length)
-    const questions = jobs.map(({ cell, wanted }) => {
-      return {
-        kind: 'cell' as const,
-        name: nameOf(cell),
-        extra,
-        wanted,
-        firstSeed: seed,
-        runs: wanted.load === DIAL.load ? 1 : runs,
-      }
-    })
-    const results = await askAll<CellResult>(questions, (at) => progress.step(questions[at]?.name ?? ''))
+  estimateMs: async (scale) => estimateMs((await jobsOf(scale)).jobs),
+  run: async (scale, progress, watcher) => {
+    const { jobs, leftOut, isAsked } = await jobsOf(scale)
     const cells = jobs.map(({ cell }) => cell)
-    return isAsked ? comparedSections(comparisonsOf(cells, results), SOURCE) : answerSections(cells, results)
+    const source = { ...SOURCE, leftOut }
+    progress.part('answer', jobs.length)
+    const shown = new Set<string>()
+    const unshown = (results: readonly (CellResult | undefined)[]): Comparison[] =>
+      comparisonsOf(cells, results).filter(({ key }) => !shown.has(key))
+    // Each comparison is shown once it is whole, in the order of the cells.
+    const onResult = (results: readonly (CellResult | undefined)[]): void => {
+      if (!isAsked || watcher === undefined) return
+      const ended = results.includes(undefined) ? results.slice(0, results.indexOf(undefined)) : results
+      for (const comparison of unshown(ended).filter(({ missing }) => missing === 0)) {
+        watcher.show(comparedSections([comparison], source, shown.size === 0))
+        shown.add(comparison.key)
+      }
+    }
+    const results = await playAll(jobs, { progress, signal: watcher?.signal, onResult })
+    return isAsked || results.includes(undefined)
+      ? comparedSections(unshown(results), source, shown.size === 0)
+      : answerSections(cells, results as CellResult[])
   },
+}
+
+async function jobsOf(scale: Scale): Promise<{ jobs: Job[]; leftOut: string[]; isAsked: boolean }> {
+  const chosen = chosenFor(scale)
+  const extra = await extraProfiles(chosen)
+  const { question, settings, situations, workloads, load, profiles, callers } = chosen
+  const { runs = RUNS[scale.quick ? 'quick' : 'full'] } = chosen
+  const hasSettings = (question ?? settings) !== undefined
+  const hasSeveral = [profiles, callers].some(
+    (names: readonly string[] = []) => names.length > 1 || names.includes('all'),
+  )
+  const isAsked = hasSettings || hasSeveral || (situations ?? workloads ?? load) !== undefined
+  const wishes = isAsked
+    ? [hasSettings ? chosen : { ...chosen, question: GRID }]
+    : ANSWER_CELLS.map((some) => ({ ...some, profiles, callers }))
+  const selections = wishes.map((wanted) => ({ wanted, ...select(wanted, { quick: false, extra }) }))
+  return {
+    jobs: selections.flatMap(({ cells, wanted }) =>
+      cells.map((cell) => ({ cell, wanted, extra, firstSeed: scale.seed, runs })),
+    ),
+    leftOut: selections.flatMap(({ leftOut }) => leftOut),
+    isAsked,
+  }
 }
 
 /** The answer, the prediction if there is one, and all pairs. The cells are those of `ANSWER_CELLS`, in order. */
@@ -105,7 +110,8 @@ export function answerSections(cells: readonly Cell[], results: readonly CellRes
   const { profile } = cells[0] as Cell
   const { firstSeed: seed } = results[0] as CellResult
   const pairs = cells.slice(0, GRID.r.length * GRID.w.length)
-  const [table, ...advice] = comparedSections(comparisonsOf(pairs, results), SOURCE) as [Section, ...Section[]]
+  const [comparison] = comparisonsOf(pairs, results) as [Comparison]
+  const [table, ...advice] = comparedSections([comparison], SOURCE) as [Section, ...Section[]]
   const { legs: latencies } = profile
   const resultOf = (name: string): CellResult => results.find(({ setting }) => setting === name) as CellResult
   const compared = PAIRS.map(({ r, w }): Compared => {
@@ -116,7 +122,7 @@ export function answerSections(cells: readonly Cell[], results: readonly CellRes
   const measured: Section = {
     part: 'answer',
     title: 'What does W = 2 cost, and what does it give?',
-    grid: table.grid,
+    grids: table.grids,
     failures: results.slice(pairs.length).flatMap((result) => brokenPromises(result, SOURCE)),
     lead: sentencesOf(compared),
     groups: ['store.map', "conflicts: 'lww'"].map((title) => ({ title, columns: COLUMNS.length })),
@@ -125,43 +131,59 @@ export function answerSections(cells: readonly Cell[], results: readonly CellRes
       return { name, cells: [...cellTexts(map), ...cellTexts(lww)], figures: { ...lww, predicted, map } }
     }),
     notes: [
-      `R = 2, W = 2 is the default. ${profile.title} (${profile.about}), ${LOAD.rate} calls a second, half of them reads, in ` +
-        'virtual time. A stale read misses a write that was acknowledged before it began. --profile-file FILE answers ' +
-        'for your own latencies.',
+      `${comparison.title}. ${conditionsOf(comparison)}`,
+      'R = 2, W = 2 is the default. A stale read misses a write that was acknowledged before it began. --profile-file FILE ' +
+        `answers for your own latencies. ${FIGURES_LEGEND}`,
     ],
-    opening: dialPlots(
-      `Simulated: ${profile.title}, three replicas, ${DIAL.load.rate} calls a second on ${DIAL.load.keys} keys, 95\u00a0% reads`,
-      results.filter(({ workload }) => workload === DIAL.workload),
-    ),
+    opening: boundPlots(`Simulated: ${comparison.title}`, ['map-r2-w2', 'map-r1-w2', ...PICTURED].map(resultOf)),
   }
   const rows = compared.flatMap(predictedRows)
-  const notes = ['The model has no read repair: a read with R = 2 that finds an old copy repairs it first.']
+  const notes = [
+    'These figures are computed, for calls from clients. In the model a write takes effect only when its whole delay is over, and ' +
+      'no write waits for another one. In the store, writes queue for the disk, and a read waits for a write that is being flushed.',
+  ]
   const title = 'What quorate predict expects of lww'
   return [
     measured,
     ...(rows.length > 0 ? [{ part: 'answer', title, columns: ['N = 3', ...COLUMNS], rows, notes }] : []),
-    { ...table, title: 'All pairs of R and W', grid: undefined },
+    { ...table, title: 'All pairs of R and W', grids: undefined },
     ...advice,
   ]
 }
 
+/** Each sentence names a winner only if the intervals are apart. */
 function sentencesOf(compared: readonly Compared[]): string[] {
-  const [{ map: one }, { map: two }, { map: both, lww }] = compared as readonly [Compared, Compared, Compared]
-  const ms = (us: number): string => `${Number((us / 1000).toPrecision(2))} ms`
-  const isBetter = two.staleShare < one.staleShare
-  const fresher = isBetter
-    ? `, and ${noneOr(two.staleShare)} of the reads are stale instead of ${percent(one.staleShare)}`
-    : ''
+  const [{ map: one }, { map: two }, { map: both }] = compared as readonly [Compared, Compared, Compared]
+  const [staleOne, staleTwo] = [one, two].map((result) => shareText(staleOf(result)))
+  const staleness = areApart(one.staleInterval, two.staleInterval)
+    ? `With R = 1, stale reads are ${staleTwo} instead of ${staleOne}.`
+    : `With R = 1, the runs cannot tell whether fewer reads are stale: ${staleTwo} with W = 2, and ${staleOne} with W = 1.`
   return [
-    `Cost: a map's set takes ${ms(both.write.p50Us)} instead of ${ms(one.write.p50Us)}, and ${ms(both.write.p99Us)} instead ` +
-      `of ${ms(one.write.p99Us)} at p99. With lww it takes ${ms(lww.write.p50Us)}, and the clock decides between concurrent sets.`,
-    `Gain: an acknowledged write survives the loss of a replica${fresher}; with R = 2 as well, ` +
-      `${both.staleShare === 0 ? 'no read is' : `${percent(both.staleShare)} are`} stale.`,
+    `Cost: ${medianSentence({ call: 'set', letter: 'W' }, one.write, two.write)}`,
+    `Gain: an acknowledged write survives the loss of a replica. ${staleness}`,
+    `With R = 2 as well, no read can be stale, and ${medianSentence({ call: 'get', letter: 'R' }, two.read, both.read)}`,
   ]
 }
 
-function cellTexts({ write, read, staleShare }: CellResult): string[] {
-  return [span(write.p50Us), span(write.p99Us), span(read.p99Us), noneOr(staleShare)]
+function medianSentence(
+  { call, letter }: { readonly call: string; readonly letter: string },
+  one: CellResult['read'],
+  two: CellResult['read'],
+): string {
+  const [first, second] = [one, two].map((latencies) => percentileText(latencies, 'p50Us'))
+  return areApart(one.p50IntervalUs, two.p50IntervalUs)
+    ? `the median ${call} takes ${second} instead of ${first}.`
+    : `the runs cannot tell the median ${call} with ${letter} = 2 (${second}) from that with ${letter} = 1 (${first}).`
+}
+
+function cellTexts(result: CellResult): string[] {
+  const { write, read } = result
+  return [
+    percentileText(write, 'p50Us'),
+    percentileText(write, 'p99Us'),
+    percentileText(read, 'p99Us'),
+    rangeText(staleOf(result)),
+  ]
 }
 
 function predictedOf({ byAge }: CellResult, prediction: Prediction): Predicted {
@@ -173,14 +195,11 @@ function predictedOf({ byAge }: CellResult, prediction: Prediction): Predicted {
   }
 }
 
-function predictedRows({ name, predicted }: Compared): Row[] {
+function predictedRows({ name, predicted, lww }: Compared): Row[] {
   if (predicted === undefined) return []
   const latencies = [predicted.writeP50Ms, predicted.writeP99Ms, predicted.readP99Ms].map((ms) => span(ms * 1000))
-  return [{ name, cells: [...latencies, noneOr(predicted.staleShare)], figures: { ...predicted } }]
-}
-
-function noneOr(share: number): string {
-  return share === 0 ? 'none' : percent(share)
+  const stale = lww.alwaysFresh ? 'none' : `${(100 * predicted.staleShare).toPrecision(2)} %`
+  return [{ name, cells: [...latencies, stale], figures: { ...predicted, caller: 'client' } }]
 }
 
 /**

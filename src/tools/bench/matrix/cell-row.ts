@@ -2,59 +2,67 @@
  * A cell as a line of three tables: two that fit a terminal with what a setting costs and gives, and how reads and writes erred.
  */
 import { span, type ColumnGroup, type MoreColumns, type Row } from '../report/section.ts'
-import type { CellResult, LatencySummary } from './tally.ts'
+import {
+  failedOf,
+  FIGURES_LEGEND,
+  lostOf,
+  NOT_MEASURED,
+  percentileText,
+  percentileUs,
+  rangeText,
+  shareOf,
+  shortSpan,
+  staleOf,
+} from './figures.ts'
+import type { CellResult } from './tally.ts'
 
 export const CELL_GROUPS: readonly ColumnGroup[] = [
   { title: 'read', columns: 2 },
   { title: 'write', columns: 2 },
 ]
 
+export const CELL_COLUMNS = ['setting', 'p50', 'p99', 'p50', 'p99', 'stale', 'lost', 'unanswered'] as const
+
 export const CELL_LEGEND: string =
   'Stale: reads that missed an acknowledged write, by at most the time shown. Lost: acknowledged updates that the final ' +
   'value lacks, and sets that lost to an older one. Unanswered: calls that failed. Siblings, repairs: reads that found ' +
-  'several values, or repaired a copy. Survive: replicas that may be down for reads, and for writes.'
+  `several values, or repaired a copy. Survive: replicas that may be down for reads, and for writes. ${FIGURES_LEGEND}`
 
-export function cellColumns(cells: readonly CellResult[]): string[] {
-  const columns = ['setting', 'p50', 'p99', 'p50', 'p99', 'stale', 'lost', 'unanswered']
-  return hasRecovery(cells) ? [...columns, 'heals in'] : columns
+export function cellRow(cell: CellResult): Row {
+  const latencies = [cell.read, cell.write].flatMap((some) => [
+    percentileText(some, 'p50Us'),
+    percentileText(some, 'p99Us'),
+  ])
+  const shares = [staleOf(cell), lostOf(cell), failedOf(cell)].map(rangeText)
+  return { name: cell.setting, label: cell.call, cells: [...latencies, ...shares], figures: { ...cell } }
 }
 
-export function cellRow(cell: CellResult, isHealing: boolean = cell.recoveryMs !== undefined): Row {
-  const { read, write, staleShare, lostShare, overwrittenShare, unavailableShare, recoveryMs } = cell
-  return {
-    name: cell.setting,
-    label: cell.call,
-    cells: [
-      ...latencies(read),
-      ...latencies(write),
-      percent(staleShare),
-      percent(lostShare + overwrittenShare),
-      percent(unavailableShare),
-      ...(isHealing ? [recoveryMs === undefined ? '-' : span(recoveryMs * 1000)] : []),
-    ],
-    figures: { ...cell },
-  }
-}
+/** A column stands only in the tables where some cell has a text for it. */
+const COUNTS: readonly (readonly [head: string, textOf: (cell: CellResult) => string | undefined])[] = [
+  ['setting', ({ setting }) => setting],
+  ['calls/s', ({ callsPerSecond }) => callsPerSecond.toFixed(0)],
+  ['p99.9 read', (cell) => farTail(cell, 'read')],
+  ['p99.9 write', (cell) => farTail(cell, 'write')],
+  ['stale', ({ staleReads, readsChecked }) => (readsChecked > 0 ? `${staleReads}/${readsChecked}` : undefined)],
+  ['by', ({ staleReads, behindMaxMs }) => (staleReads > 0 ? shortSpan(1000 * behindMaxMs) : undefined)],
+  ['siblings', ({ siblingReadShare, readsChecked }) => String(shareOf(siblingReadShare, readsChecked).count)],
+  ['repairs', ({ readRepairs }) => String(readRepairs)],
+  ['survive', ({ survives }) => `${survives.read}, ${survives.write}`],
+  ['worst', ({ victims, victimsTried }) => (victimsTried > 1 ? victims.join('+') : undefined)],
+  ['heals in', ({ recoveryMs }) => (recoveryMs === undefined ? undefined : shortSpan(1000 * recoveryMs))],
+]
 
 export function cellCounts(cells: readonly CellResult[]): Pick<MoreColumns, 'columns' | 'rows'> {
+  const shown = COUNTS.filter(([, textOf]) => cells.some((cell) => textOf(cell) !== undefined))
   return {
-    columns: ['setting', 'calls/s', 'p99.9 read', 'write', 'stale', 'by', 'siblings', 'repairs', 'survive'],
-    rows: cells.map((cell) => [
-      cell.setting,
-      cell.callsPerSecond.toFixed(0),
-      ...[cell.read, cell.write].map(({ samples, p999Us }) => (samples === 0 ? '-' : shortSpan(p999Us))),
-      `${cell.staleReads}/${cell.readsChecked}`,
-      cell.staleReads === 0 ? '-' : shortSpan(1000 * cell.behindMaxMs),
-      percent(cell.siblingReadShare),
-      String(cell.readRepairs),
-      `${cell.survives.read}, ${cell.survives.write}`,
-    ]),
+    columns: shown.map(([head]) => head),
+    rows: cells.map((cell) => shown.map(([, textOf]) => textOf(cell) ?? NOT_MEASURED)),
   }
 }
 
-/** A duration in at most seven characters. */
-export function shortSpan(us: number): string {
-  return us >= 99_950 && us < 1e6 ? `${(us / 1000).toFixed(0)} ms` : span(us)
+function farTail(cell: CellResult, kind: 'read' | 'write'): string | undefined {
+  const us = percentileUs(cell[kind], 'p999Us')
+  return us === undefined ? undefined : shortSpan(us)
 }
 
 /** @param seeds whether a seed replays a run. */
@@ -73,39 +81,28 @@ export function cellDetails(cells: readonly CellResult[], { seeds }: { readonly 
     ],
     rows: cells.map((cell) => detailsOf(cell, seeds)),
     notes: [
-      'Versions behind: of stale reads, on average and at most. Stale for: since the missed write was acknowledged, median ' +
-        'and at most. Went back: reads of less than the same client had read or written. Siblings: reads with several ' +
-        'values, and the most values. One order: whether all results fit a single register.',
+      'Versions behind: of stale reads, on average and at most. Stale for: since the missed write was acknowledged, at most. ' +
+        'Went back: reads of less than the same caller had read or written. Siblings: reads with several values, and the ' +
+        'most values. One order: whether all results fit a single register.',
     ],
   }
 }
 
 function detailsOf(cell: CellResult, seeds: boolean): string[] {
-  const { versionsBehindMean, versionsBehindMax, behindP50Ms, behindMaxMs, siblingReadShare, siblingsMax } = cell
-  const isStale = cell.staleShare > 0
+  const { versionsBehindMean, versionsBehindMax, behindMaxMs, siblingReadShare, siblingsMax, readsChecked } = cell
+  const isStale = cell.staleReads > 0
   const broken = cell.breaches.map(({ guarantee, seed, promised }) => {
     return `${guarantee}${seeds ? ` (${seed})` : ''}${promised ? ' PROMISED' : ''}`
   })
+  const siblings = rangeText(shareOf(siblingReadShare, readsChecked))
   return [
     cell.call,
-    isStale ? `${versionsBehindMean.toFixed(1)}, ${versionsBehindMax}` : '-',
-    isStale ? `${span(behindP50Ms * 1000)}, ${span(behindMaxMs * 1000)}` : '-',
-    percent(cell.nonMonotonicShare + cell.ownMissedShare),
-    percent(cell.overwrittenShare),
-    siblingsMax > 1 ? `${percent(siblingReadShare)}, ${siblingsMax}` : '-',
+    isStale ? `${versionsBehindMean.toFixed(1)}, ${versionsBehindMax}` : NOT_MEASURED,
+    isStale ? span(behindMaxMs * 1000) : NOT_MEASURED,
+    rangeText(shareOf(Math.min(1, cell.nonMonotonicShare + cell.ownMissedShare), cell.sessionReads)),
+    rangeText(shareOf(cell.overwrittenShare, cell.acknowledged)),
+    siblingsMax > 1 ? `${siblings}, ${siblingsMax}` : siblings,
     cell.linearizable,
     broken.join(', '),
   ]
-}
-
-function hasRecovery(cells: readonly CellResult[]): boolean {
-  return cells.some(({ recoveryMs }) => recoveryMs !== undefined)
-}
-
-function latencies({ samples, p50Us, p99Us }: LatencySummary): string[] {
-  return samples === 0 ? ['-', '-'] : [span(p50Us), span(p99Us)]
-}
-
-export function percent(share: number): string {
-  return share === 0 ? '-' : `${(100 * share).toPrecision(share < 0.995 ? 2 : 3)} %`
 }

@@ -3,7 +3,8 @@
  * through other coordinators, again and again.
  *
  * Nothing but the legs of a profile is random: no repair, no anti-entropy, last writer wins, so that a write goes to all
- * replicas at once and a read to the nearest, as the WARS model with `reads: 'quorum'` has it.
+ * replicas at once and a read to the nearest, as the WARS model with `reads: 'quorum'` has it. The model knows neither nodes
+ * nor disks, so clients make the calls, and a write's whole leg delays its message.
  */
 import { Random } from '../../../core/base/random.ts'
 import { runVirtual } from '../../virtual/world.ts'
@@ -38,8 +39,9 @@ export function legTrials({ profile, r, w, trials, tsMs, seed }: LegTrials): Pro
   const keyspace = { ...OPTIONS, r, w }
   const setting = { name: 'trials', about: '', replicas: 3, keyspace, exchanges: false, promises: [] } as const
   return runVirtual({ seed }, async (world) => {
-    const { clients, sleep } = await openLab(world, { setting, profile, situation: HEALTHY })
-    const handles = clients.map((client) => client.keyspace<number>('trials', keyspace))
+    const cell = { setting, profile: { ...profile, hasNoDisks: true }, situation: HEALTHY, caller: 'client' } as const
+    const { stores, sleep } = await openLab(world, cell)
+    const handles = stores.map((store) => store.keyspace<number>('trials', keyspace))
     for (const handle of handles) await handle.get('opening')
     const random = new Random(seed)
     const fresh = tsMs.map(() => 0)

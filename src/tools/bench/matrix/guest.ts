@@ -6,12 +6,13 @@ import { randomBytes } from 'node:crypto'
 import { UsageError } from '../../../api/service/environment.ts'
 import { errorFrom } from '../../../core/base/shape.ts'
 import { QuorateError, type Client } from '../../../index.ts'
+import { localStation } from '../harness/station.ts'
 import { CLUSTER_PART, GUEST_PACE } from '../report/options.ts'
 import type { Progress } from '../report/progress.ts'
 import type { Part, Scale, Section } from '../report/section.ts'
 import { comparedSections, comparisonsOf } from './comparison.ts'
 import { play, realSleep, type Cell, type Observed } from './run.ts'
-import { cellsOf } from './selection.ts'
+import { select, type Selection } from './selection.ts'
 import { callOf } from './settings.ts'
 import { Tally, type CellResult } from './tally.ts'
 
@@ -29,7 +30,16 @@ export interface Visit {
 }
 
 export function guestPart(visit: Visit): Part {
-  return { name: CLUSTER_PART, about: 'a running cluster', run: (scale, progress) => measure(visit, scale, progress) }
+  return {
+    name: CLUSTER_PART,
+    about: 'a running cluster',
+    estimateMs: async (scale) => {
+      const { runs = 1, load } = scale.matrix
+      const durationMs = load?.durationMs ?? (scale.quick ? QUICK_MS : GUEST_PACE.durationMs)
+      return runs * cellsFor(visit.clients[0] as Client, scale).cells.length * (durationMs + 2 * SETTLE_MS)
+    },
+    run: (scale, progress) => measure(visit, scale, progress),
+  }
 }
 
 async function measure(visit: Visit, scale: Scale, progress: Progress): Promise<Section[]> {
@@ -39,7 +49,7 @@ async function measure(visit: Visit, scale: Scale, progress: Progress): Promise<
     matrix: { runs = 1 },
   } = scale
   const client = visit.clients[0] as Client
-  const cells = cellsFor(client, scale)
+  const { cells, leftOut } = cellsFor(client, scale)
   progress.part(CLUSTER_PART, cells.length * runs)
   const left = (await client.listKeyspaces())
     .filter(({ name }) => name.startsWith(PREFIX))
@@ -63,7 +73,7 @@ async function measure(visit: Visit, scale: Scale, progress: Progress): Promise<
     progress.log('warming up')
     await playOwn({ ...first, workload: warming }, visit, { seed, durationMs, keyspace })
     for (const [at, cell] of cells.entries()) {
-      const tally = new Tally(cell, seed)
+      const tally = new Tally(cell, { firstSeed: seed })
       for (let run = 0; run < runs; run++) {
         progress.log(`${at * runs + run + 1} of ${cells.length * runs}, ${callOf(cell.setting)}`)
         tally.add(seed + run, await playOwn(cell, visit, { seed: seed + run, durationMs, keyspace }))
@@ -73,7 +83,7 @@ async function measure(visit: Visit, scale: Scale, progress: Progress): Promise<
   } catch (error) {
     // The runs that have ended keep their figures.
     if (results.length === 0) throw error
-    failures.push(`The benchmark has ended early: ${errorFrom(error).message}`)
+    if (!visit.signal.aborted) failures.push(`The benchmark has ended early: ${errorFrom(error).message}`)
   } finally {
     await client.dropKeyspace(keyspace).catch((error: unknown) => {
       const line = `The benchmark has left its keyspace (${errorFrom(error).message}). Once a majority is up, ${removal(keyspace)}`
@@ -82,8 +92,8 @@ async function measure(visit: Visit, scale: Scale, progress: Progress): Promise<
     })
   }
   const where = `Measured on a cluster of ${client.members().length}`
-  const comparisons = comparisonsOf(cells.slice(0, results.length), results)
-  return comparedSections(comparisons, { part: CLUSTER_PART, where }).map((section, at) =>
+  const comparisons = comparisonsOf(cells, results)
+  return comparedSections(comparisons, { part: CLUSTER_PART, where, leftOut }).map((section, at) =>
     at === 0
       ? { ...section, notes: [...section.notes, ...left], failures: [...(section.failures ?? []), ...failures] }
       : section,
@@ -95,11 +105,14 @@ function removal(keyspace: string): string {
 }
 
 /** Without a choice of settings, R and W are 1 and 2. */
-function cellsFor(client: Client, { matrix: wanted }: Scale): Cell[] {
+function cellsFor(client: Client, { matrix: wanted }: Scale): Selection {
+  if (wanted.callers?.includes('node') === true)
+    throw new UsageError('a running cluster is measured from clients, so it takes no --caller node')
   const members = client.members().map(({ id, zone }) => ({ id, zone }))
   const counts = [1, 2].slice(0, members.length)
   const question = wanted.question ?? (wanted.settings === undefined ? { r: counts, w: counts } : undefined)
-  return cellsOf({ ...wanted, question }, { quick: false, extra: [], members }).map((cell) => {
+  const { cells, leftOut } = select({ ...wanted, question, callers: ['client'] }, { quick: false, extra: [], members })
+  const own = cells.map((cell) => {
     if (cell.setting.exchanges === false) {
       throw new UsageError(
         `${cell.setting.name} turns anti-entropy off, which the benchmark cannot do to a running cluster`,
@@ -108,6 +121,7 @@ function cellsFor(client: Client, { matrix: wanted }: Scale): Cell[] {
     const profile = { ...cell.profile, name: CLUSTER_PART, title: 'Your cluster' }
     return { ...cell, profile, situation: { ...cell.situation, title: 'no fault injected' } }
   })
+  return { cells: own, leftOut }
 }
 
 async function playOwn(
@@ -121,7 +135,19 @@ async function playOwn(
   const usualPace = { rate: GUEST_PACE.rate, durationMs }
   const sleep = (ms: number): Promise<void> => realSleep(ms, signal)
   try {
-    return await play(cell, { clients, keyspace, usualPace, settleMs: SETTLE_MS, sleep, signal }, seed)
+    return await play(
+      cell,
+      {
+        loader: clients.at(-1) as Client,
+        stations: clients.map(localStation),
+        keyspace,
+        usualPace,
+        settleMs: SETTLE_MS,
+        sleep,
+        signal,
+      },
+      seed,
+    )
   } catch (error) {
     throw error instanceof QuorateError
       ? new Error(`${callOf(cell.setting)}: ${error.message}`, { cause: error })

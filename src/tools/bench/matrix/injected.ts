@@ -100,9 +100,8 @@ export async function validate(injection: Injection): Promise<Validated> {
     for (const proxy of all) proxy.there.length = proxy.back.length = 0
     const run = { isOver: false }
     const probing = probe(probes[0] as ApKeyspace<number>, run)
-    const measured = await runTrials({ writers, readers, injection, prefix: 'k' })
-    run.isOver = true
-    await probing
+    const trials = runTrials({ writers, readers, injection, prefix: 'k' }).finally(() => (run.isOver = true))
+    const [measured] = await Promise.all([trials, probing])
     return compared(measured, injection, {
       writers: legsOf(proxies.writers, roundTripsOf(clients.probes, 'writes')),
       readers: legsOf(proxies.readers, roundTripsOf(clients.probes, 'reads')),
@@ -157,12 +156,15 @@ async function runTrials(of: {
     writeTimes.record((ackedAt - startedAt) * 1000)
     await Promise.all(tsMs.map((_, point) => readAt(key, point, ackedAt)))
   }
-  const running: Promise<void>[] = []
-  for (let index = 0; index < writes; index += BURST) {
-    for (let one = index; one < Math.min(writes, index + BURST); one++) running.push(trial(one))
+  const running: Promise<unknown>[] = []
+  const errors: unknown[] = []
+  for (let index = 0; index < writes && errors.length === 0; index += BURST) {
+    for (let one = index; one < Math.min(writes, index + BURST); one++)
+      running.push(trial(one).catch((error: unknown) => errors.push(error)))
     await sleep(BURST_MS)
   }
   await Promise.all(running)
+  if (errors.length > 0) throw errors[0]
   return { reads, writeTimes, readTimes }
 }
 

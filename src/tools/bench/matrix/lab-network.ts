@@ -52,6 +52,8 @@ const HEAD_BYTES = 9
 /** The receiver of a message checks the real limits. */
 const NO_LIMITS = { keyBytesMax: Infinity, valueBytesMax: Infinity, entriesMax: Infinity, pageEntriesMax: Infinity }
 const DELAY_MS_MAX = 5_000
+/** Most of the delay between two regions is their distance, which does not vary. */
+const STEADY_SHARE = 0.98
 
 export class LabNetwork implements Network {
   /** The machine whose messages take longer, in both directions. */
@@ -110,6 +112,8 @@ export class LabNetwork implements Network {
     const isRemote = zones.get(from) !== zones.get(to)
     const replica = replicas.indexOf(way.hasRequests ? to : from)
     const { legs, nearMs, farMs } = profile
+    const meanMs = (isRemote && farMs) || nearMs
+    const steadyMs = isRemote ? STEADY_SHARE * farMs : 0
     let lastUs = 0
     const carry = (frame: Uint8Array, usualMs: number): void => {
       const ms = Math.min(DELAY_MS_MAX, this.slow === from || this.slow === to ? SLOW_FACTOR * usualMs : usualMs)
@@ -119,7 +123,7 @@ export class LabNetwork implements Network {
     const send = (frame: Uint8Array): boolean => {
       if (this.cutOff.has(from) !== this.cutOff.has(to)) return true
       if (legs === undefined) {
-        carry(Buffer.from(frame), delayMs(random, (isRemote && farMs) || nearMs))
+        carry(Buffer.from(frame), steadyMs + delayMs(random, meanMs - steadyMs))
         return true
       }
       const reader = new ByteReader(frame)
@@ -127,7 +131,7 @@ export class LabNetwork implements Network {
         const start = reader.at
         const { kind } = (way.hasRequests ? readRequest : readAnswer)(reader, NO_LIMITS)
         const single = Buffer.concat([frame.subarray(0, HEAD_BYTES), frame.subarray(start, reader.at)])
-        carry(single, legMs(random, legs, { kind, replica, isRemote }))
+        carry(single, legMs(random, profile, { kind, replica, isRemote }))
       }
       return true
     }

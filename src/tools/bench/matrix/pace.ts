@@ -3,7 +3,7 @@
  */
 import type { Random } from '../../../core/base/random.ts'
 import { CALLS_MAX } from '../report/options.ts'
-import { nowNs, type Caller } from './caller.ts'
+import { nowNs, type Caller } from '../harness/caller.ts'
 import type { Steps } from './workloads.ts'
 
 /** A run ends with its duration, or else after its calls. */
@@ -17,7 +17,7 @@ export interface Pace {
 }
 
 export interface Driven {
-  /** For each client, a function that makes a new caller of it. */
+  /** For each process that calls, a function that makes a new caller of it. */
   readonly clients: readonly (() => Pick<Caller, 'make'>)[]
   readonly steps: Pick<Steps, 'next'>
   readonly random: Random
@@ -25,7 +25,6 @@ export interface Driven {
   readonly signal?: AbortSignal | undefined
 }
 
-export const IN_FLIGHT = 6
 /** At a fixed rate, further calls of a client wait for one of these to end. */
 const CALLERS_MAX = 512
 /** A caller pauses after a failure, since refusals take no time and would outnumber all other calls. */
@@ -38,7 +37,7 @@ export function drive(pace: Pace, driven: Driven): Promise<void> {
   return pace.rate === undefined ? keepInFlight(pace, driven) : keepRate(pace.rate, pace, driven)
 }
 
-async function keepInFlight({ inFlight = IN_FLIGHT, durationMs, calls }: Pace, driven: Driven): Promise<void> {
+async function keepInFlight({ inFlight = 1, durationMs, calls }: Pace, driven: Driven): Promise<void> {
   const { clients, steps, sleep, signal } = driven
   const endNs = nowNs() + 1e6 * (durationMs ?? Infinity)
   let left = calls ?? CALLS_MAX
@@ -48,7 +47,7 @@ async function keepInFlight({ inFlight = IN_FLIGHT, durationMs, calls }: Pace, d
     const callers = own.map((newCaller) => newCaller())
     for (let turn = first; nowNs() < endNs && left-- > 0; turn++) {
       if (signal?.aborted === true) return
-      const { end, tookNs } = await (callers[turn % callers.length] as Caller).make(steps.next(), nowNs())
+      const { end, tookNs } = await (callers[turn % callers.length] as Caller).make(steps.next())
       if (end === 'failed') await sleep(FAILED_PAUSE_MS)
       else if (tookNs < AT_ONCE_NS) await new Promise((resolve) => setImmediate(resolve))
     }
@@ -77,7 +76,8 @@ async function keepRate(rate: number, { durationMs, calls = 0 }: Pace, driven: D
     const calling = { count: 0, wake: (): void => {} }
     const oneEnds = (): Promise<void> => new Promise((resolve) => (calling.wake = resolve))
     for (const offsetNs of dues[at] ?? []) {
-      const dueNs = startNs + Math.round(offsetNs)
+      // Virtual time moves in whole microseconds.
+      const dueNs = startNs + 1000 * Math.round(offsetNs / 1000)
       await sleep((dueNs - nowNs()) / 1e6)
       if (calling.count === CALLERS_MAX) await oneEnds()
       if (signal?.aborted === true || errors.length > 0) break
@@ -88,7 +88,7 @@ async function keepRate(rate: number, { durationMs, calls = 0 }: Pace, driven: D
         calling.count--
         calling.wake()
       }
-      caller.make(steps.next(), Math.min(dueNs, nowNs())).then(release, (error: unknown) => {
+      caller.make(steps.next(), dueNs).then(release, (error: unknown) => {
         errors.push(error)
         release()
       })

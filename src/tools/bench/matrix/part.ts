@@ -3,13 +3,15 @@
  * replays each run.
  */
 import { UsageError } from '../../../api/service/environment.ts'
-import { span, type MatrixOptions, type Part, type Row, type Section } from '../report/section.ts'
-import { adviceSections, brokenPromises, comparisonsOf, pricesOf, tableSection, type Comparison } from './comparison.ts'
+import type { MatrixOptions, Part, Row, Scale, Section } from '../report/section.ts'
+import { adviceSections, fastestOf, pricesOf } from './advice.ts'
+import { brokenPromises, comparisonsOf, tableSection, type Comparison } from './comparison.ts'
+import { percentileText } from './figures.ts'
 import { frontPlots } from './pictures.ts'
-import { askAll } from './pool.ts'
+import { estimateMs, playAll, type Job } from './pool.ts'
 import { profileFrom, type Profile } from './profiles.ts'
 import type { Cell } from './run.ts'
-import { cellsOf, nameOf, type Group } from './selection.ts'
+import { select, type Group } from './selection.ts'
 import { callOf } from './settings.ts'
 import type { CellResult } from './tally.ts'
 
@@ -23,17 +25,23 @@ export const matrix: Part = {
   name: 'matrix',
   about: 'settings, networks, faults and workloads against each other, in virtual time',
   byDefault: true,
-  run: async ({ quick, seed, matrix: wanted }, progress) => {
-    const extra = await extraProfiles(wanted)
-    const cells = cellsOf(wanted, { quick, extra })
-    const runs = wanted.runs ?? 1
-    progress.part('matrix', cells.length)
-    const questions = cells.map((cell) => {
-      return { kind: 'cell' as const, name: nameOf(cell), extra, wanted, firstSeed: seed, runs }
-    })
-    const results = await askAll<CellResult>(questions, (at) => progress.step(questions[at]?.name ?? ''))
-    return matrixSections(cells, results)
+  estimateMs: async (scale) => estimateMs((await jobsOf(scale)).jobs),
+  run: async (scale, progress, watcher) => {
+    const { jobs, leftOut } = await jobsOf(scale)
+    progress.part('matrix', jobs.length)
+    const results = await playAll(jobs, { progress, signal: watcher?.signal })
+    return matrixSections(
+      jobs.map(({ cell }) => cell),
+      results,
+      leftOut,
+    )
   },
+}
+
+async function jobsOf({ quick, seed, matrix: wanted }: Scale): Promise<{ jobs: Job[]; leftOut: string[] }> {
+  const extra = await extraProfiles(wanted)
+  const { cells, leftOut } = select(wanted, { quick, extra })
+  return { jobs: cells.map((cell) => ({ cell, extra, wanted, firstSeed: seed, runs: wanted.runs ?? 1 })), leftOut }
 }
 
 export async function extraProfiles({ profileFile, profileName }: MatrixOptions): Promise<Profile[]> {
@@ -46,12 +54,18 @@ export async function extraProfiles({ profileFile, profileName }: MatrixOptions)
 }
 
 /** @param results of the cells, in the same order. */
-export function matrixSections(cells: readonly Cell[], results: readonly CellResult[]): Section[] {
+export function matrixSections(
+  cells: readonly Cell[],
+  ended: readonly (CellResult | undefined)[],
+  leftOut: readonly string[] = [],
+): Section[] {
+  const results = ended.filter((result) => result !== undefined)
+  if (results.length === 0) return []
   const rank = ({ key }: Group): number => (FEATURED.includes(key) ? FEATURED.indexOf(key) : FEATURED.length)
-  const groups = comparisonsOf(cells, results).toSorted((a, b) => rank(a) - rank(b))
+  const groups = comparisonsOf(cells, ended).toSorted((a, b) => rank(a) - rank(b))
   const featured = groups.filter(({ key }) => FEATURED.includes(key)).length || 1
   const tables = groups.map((group, at): Section => {
-    const table = tableSection(group, SOURCE, at === 0)
+    const table = tableSection(group, { ...SOURCE, leftOut }, at === 0)
     if (at < featured) return table
     return {
       ...table,
@@ -69,7 +83,7 @@ export function matrixSections(cells: readonly Cell[], results: readonly CellRes
 }
 
 function settingsSection(cells: readonly Cell[]): Section {
-  const rows = [...new Set(cells.map(({ setting }) => setting))].map((setting): Row => {
+  const rows = [...new Map(cells.map(({ setting }) => [setting.name, setting])).values()].map((setting): Row => {
     const { name, replicas, about } = setting
     return { name, cells: [String(replicas), callOf(setting)], figures: { replicas, about } }
   })
@@ -87,46 +101,51 @@ function settingsSection(cells: readonly Cell[]): Section {
 
 /** The tables that follow, each with the setting to choose there. */
 function contentsSection(groups: readonly Comparison[]): Section {
-  const chosen = new Map(
-    groups.flatMap(({ results }) => fastestCorrect(results) ?? []).map((best) => [best.setting, best]),
-  )
-  const rows = groups.map(({ title, results }): Row => {
-    const best = fastestCorrect(results)
-    const shown = best === undefined ? ['none', ''] : [best.setting, span(best.all.p99Us)]
-    return { name: title, cells: shown, figures: { fastestCorrect: best?.setting } }
+  const chosen = groups.map(({ results }) => fastestOf(results.filter(wasCorrect)))
+  const rows = groups.map(({ title }, at): Row => {
+    const tied = chosen[at] as CellResult[]
+    const [best] = tied
+    const figures = { fastestCorrect: best?.setting, tied: tied.map(({ setting }) => setting) }
+    if (best === undefined) return { name: title, cells: ['no setting', ''], figures }
+    const cells = tied.length > 1 ? [`${tied.length} are tied`, ''] : [best.setting, percentileText(best.all, 'p99Us')]
+    return { name: title, cells, figures }
   })
+  const winners = new Map(chosen.flatMap((tied) => (tied.length === 1 ? tied : [])).map((best) => [best.setting, best]))
   return {
     part: 'matrix',
     title: `The matrix: ${groups.length} comparisons of settings`,
-    columns: ['network, fault, workload', 'fastest correct', 'its p99'],
+    columns: ['network, fault, workload, callers', 'fastest correct', 'its p99'],
     rows,
     notes: [
-      'Correct: in these runs no read was stale and no acknowledged write was lost. Of these settings, those that answered the most calls.',
-      ...[...chosen.values()].map((best) => `${best.setting} is ${best.call}: ${pricesOf(best)}.`),
+      'Correct: the setting guarantees fresh reads, and in these runs it lost no acknowledged write. Settings ' +
+        'with clearly fewer failed calls rank first. Settings are tied if the runs cannot tell their mean times apart.',
+      ...[...winners.values()].map((best) => `${best.setting} is ${best.call}: ${pricesOf(best)}.`),
     ],
   }
 }
 
-function fastestCorrect(cells: readonly CellResult[]): CellResult | undefined {
-  return cells
-    .filter(({ staleShare, lostShare, overwrittenShare }) => staleShare + lostShare + overwrittenShare === 0)
-    .toSorted((a, b) => a.unavailableShare - b.unavailableShare || a.all.p99Us - b.all.p99Us)[0]
+/** A setting that only happened to have no stale read would win with one seed, and be ruled out with the next. */
+function wasCorrect({ alwaysFresh, staleShare, lostShare, overwrittenShare }: CellResult): boolean {
+  return alwaysFresh && staleShare + lostShare + overwrittenShare === 0
 }
 
 /** The broken guarantees with their counts. One that the store had promised is a failure. */
 function breachSection(results: readonly CellResult[]): Section {
-  const byGuarantee = new Map<string, { cells: number; readonly name: string; readonly seed: number }>()
+  const byGuarantee = new Map<
+    string,
+    { cells: number; readonly name: string; readonly seed: number; readonly caller: string }
+  >()
   const failures = results.flatMap((result) => brokenPromises(result, SOURCE))
   for (const cell of results) {
     const name = [cell.setting, cell.profile, cell.situation, cell.workload].join('/')
     for (const { guarantee, seed } of cell.breaches) {
       const known = byGuarantee.get(guarantee)
-      if (known === undefined) byGuarantee.set(guarantee, { cells: 1, name, seed })
+      if (known === undefined) byGuarantee.set(guarantee, { cells: 1, name, seed, caller: cell.caller })
       else known.cells++
     }
   }
-  const rows = [...byGuarantee].map(([guarantee, { cells, name, seed }]): Row => {
-    const example = `--replay ${name} --seed ${seed}`
+  const rows = [...byGuarantee].map(([guarantee, { cells, name, seed, caller }]): Row => {
+    const example = `--replay ${name} --seed ${seed}${caller === 'node' ? '' : ` --caller ${caller}`}`
     return {
       name: guarantee,
       cells: [`${cells} of ${results.length}`, name, String(seed)],

@@ -3,7 +3,7 @@
  */
 import { paretoFront, type Plot, type PlotPoint, type PlotSeries } from '../report/plot.ts'
 import { span } from '../report/section.ts'
-import { percent } from './cell-row.ts'
+import { failedOf, percentileUs, shareText, staleOf } from './figures.ts'
 import { optionsText } from './settings.ts'
 import { SITUATIONS } from './situations.ts'
 import type { CellResult } from './tally.ts'
@@ -33,15 +33,15 @@ interface Rated extends PlotPoint {
  * had none: refusing takes no time. There is no picture for a single setting, or if all reads were fresh.
  */
 export function frontPlots(group: string, cells: readonly CellResult[]): Plot[] {
-  const measured = cells.filter(({ all }) => all.samples > 0)
+  const measured = cells.filter(({ all }) => percentileUs(all, 'p99Us') !== undefined)
   const most = Math.max(0, ...measured.map(({ staleShare }) => staleShare))
   if (measured.length < 2 || most === 0) return []
   const refuses = measured.some(({ unavailableShare }) => unavailableShare > 0)
   const floor = floorOf(measured.map(({ staleShare }) => staleShare))
   const points = measured.map((cell): Rated => {
     const { setting, all, staleShare, unavailableShare } = cell
-    const cost = refuses ? `unanswered ${percent(unavailableShare)}` : `p99 ${span(all.p99Us)}`
-    const hint = `${setting}: ${cost}, stale ${percent(staleShare)}`
+    const cost = refuses ? `unanswered ${shareText(failedOf(cell))}` : `p99 ${span(all.p99Us)}`
+    const hint = `${setting}: ${cost}, stale ${shareText(staleOf(cell))}`
     return {
       x: refuses ? unavailableShare : all.p99Us / 1000,
       y: Math.max(floor, staleShare),
@@ -61,11 +61,13 @@ export function frontPlots(group: string, cells: readonly CellResult[]): Plot[] 
     about:
       `Each setting by ${refuses ? 'the share of its calls without an answer' : 'the 99th percentile of its calls'} and the ` +
       'share of its reads that missed an acknowledged write. Further left and further down is better.' +
-      (front.length > 1 ? ' The line joins the settings that no other setting beats in both.' : ''),
+      (front.length > 1
+        ? ' The line joins the settings that no other setting beat in both. Close points can swap in another run.'
+        : ''),
     x: refuses
       ? { label: 'calls without an answer', scale: 'linear', unit: 'share' }
       : { label: 'p99 of all calls', scale: 'log', unit: 'ms', ...ends },
-    y: { label: 'stale reads', scale: 'log', unit: 'share', from: floor, to: Math.min(1, 2 * most), floor: 'none' },
+    y: { label: 'stale reads', scale: 'log', unit: 'share', from: floor, to: Math.min(1, 2 * most), floor: '0' },
     series: [
       ...(front.length > 1 ? [{ name: 'Pareto front', style: 'front', points: front } as const] : []),
       ...families.filter((one) => one.points.length > 0),
@@ -80,23 +82,24 @@ function labelOf({ setting, options }: CellResult): string {
   return text.includes('(') ? setting : text || 'default map'
 }
 
-/** The time of a read against how often it is stale, and against how stale. A line joins the bounds. */
-export function dialPlots(conditions: string, cells: readonly CellResult[]): Plot[] {
+/** The time of a read against how often it is stale, and against how stale. */
+export function boundPlots(conditions: string, all: readonly CellResult[]): Plot[] {
+  const cells = all.filter(({ read }) => read.samples > 0)
+  if (cells.length === 0) return []
   const msOf = ({ readMeanUs }: CellResult): number => readMeanUs / 1000
   const x = {
     label: 'mean time of a read',
     scale: 'linear',
     unit: 'ms',
-    to: 1.3 * Math.max(...cells.map(msOf)),
+    to: 1.3 * Math.max(0.01, ...cells.map(msOf)),
   } as const
   const seriesOf = (yOf: (cell: CellResult) => number): PlotSeries[] => {
     const pointsOf = (names: RegExp): PlotPoint[] =>
       cells
         .filter(({ setting }) => names.test(setting))
         .map((cell) => {
-          const { readMeanUs, staleShare, behindMaxMs } = cell
-          const stale =
-            staleShare === 0 ? 'never stale' : `${percent(staleShare)} stale, by up to ${span(1000 * behindMaxMs)}`
+          const { readMeanUs, staleReads, behindMaxMs } = cell
+          const stale = `stale ${shareText(staleOf(cell))}${staleReads === 0 ? '' : `, by up to ${span(1000 * behindMaxMs)}`}`
           return {
             x: msOf(cell),
             y: yOf(cell),
@@ -105,8 +108,7 @@ export function dialPlots(conditions: string, cells: readonly CellResult[]): Plo
           }
         })
     return [
-      { name: 'the dial', style: 'dashed', colour: 1, points: pointsOf(/stale-\d/) },
-      { name: 'bounded', style: 'points', colour: 1, points: pointsOf(/stale-\d/) },
+      { name: 'AP with a bound', style: 'points', colour: 1, points: pointsOf(/stale-\d/) },
       { name: 'AP', style: 'points', colour: 0, points: pointsOf(/^(?!cp|.*stale-\d)/) },
       { name: 'CP', style: 'points', colour: 6, points: pointsOf(/^cp(?!.*stale-\d)/) },
     ]
@@ -117,14 +119,14 @@ export function dialPlots(conditions: string, cells: readonly CellResult[]): Plo
       title: 'How often is a read stale?',
       about: `${conditions}. Labels are options of store.map. Left and down is better.`,
       x,
-      y: { label: 'reads that missed a write', scale: 'log', unit: 'share', from, to: 1, floor: 'none' },
+      y: { label: 'reads that missed a write', scale: 'log', unit: 'share', from, to: 1, floor: '0' },
       series: seriesOf(({ staleShare }) => staleShare),
     },
     {
       title: 'How stale, at worst?',
       about: 'The same runs. A bound also holds in a partition, where a read of one replica can be of any age.',
       x,
-      y: { label: 'age of the oldest missed write', scale: 'log', unit: 'ms', from: 0.1, to: 4_000, floor: 'none' },
+      y: { label: 'age of the oldest missed write', scale: 'log', unit: 'ms', from: 0.1, to: 4_000, floor: '0' },
       series: seriesOf(({ behindMaxMs }) => behindMaxMs),
     },
   ]
@@ -145,8 +147,7 @@ export function distributionPlots(group: string, cells: readonly CellResult[]): 
   })
   const plot: Plot = {
     title: `Latency of all calls: ${group}`,
-    about:
-      'The share of calls that took longer. A line further to the left is a faster setting; at 0.1 % it shows p99.9.',
+    about: 'The share of calls that took longer. A line further to the left is a faster setting; at 1 % it shows p99.',
     x: { label: 'milliseconds', scale: 'log', unit: 'ms', ...xEnds(series) },
     y: { label: 'share of calls that took longer', scale: 'log', unit: 'share', from: 1e-3, to: 1 },
     series,

@@ -1,23 +1,76 @@
 /** Runs the cells of the matrix side by side, in one process for each core. */
 import { availableParallelism } from 'node:os'
 import { runInPool } from '../../processes/pool.ts'
-import type { MatrixQuestion } from './cell-process.ts'
+import type { Progress } from '../report/progress.ts'
+import type { CellQuestion, MatrixQuestion } from './cell-process.ts'
+import { callsOf, type Cell } from './run.ts'
+import { nameOf } from './selection.ts'
+import type { CellResult } from './tally.ts'
+import { victimsIn } from './worst-case.ts'
 
-const PROCESSES_MAX = 8
+const PROCESSES = Math.min(8, availableParallelism())
 /** Each run leaves a whole cluster as garbage, which V8 would otherwise let pile up. */
 const NODE_OPTIONS = ['--max-semi-space-size=4', '--heap-growing-percent=30']
+/** The processor time of a server core, for starting a process, and in each replica for a call and for loading a key. */
+const COST_MS = { process: 5_000, call: 0.3, key: 0.05 } as const
 
 /** Answers in the order of the questions. `began` is called for each question as it is asked. */
 export async function askAll<Answer>(
   questions: readonly MatrixQuestion[],
   began: (at: number) => void,
+  answered: (at: number, answer: Answer) => void = () => {},
 ): Promise<Answer[]> {
-  const size = Math.min(PROCESSES_MAX, availableParallelism())
-  const pool = { module: 'cell-process', beside: import.meta.url, name: 'process', size, nodeOptions: NODE_OPTIONS }
+  const pool = { module: 'cell-process', beside: import.meta.url, name: 'process', size: PROCESSES }
   const answers: Answer[] = []
-  await runInPool(questions.entries(), pool, async ([at, question], worker) => {
+  await runInPool(questions.entries(), { ...pool, nodeOptions: NODE_OPTIONS }, async ([at, question], worker) => {
     began(at)
-    answers[at] = (await worker.ask(question)) as Answer
+    const answer = (await worker.ask(question)) as Answer
+    answers[at] = answer
+    answered(at, answer)
   })
   return answers
+}
+
+/** A cell, and what a process needs to find it by its name and to play it. */
+export interface Job extends Pick<CellQuestion, 'wanted' | 'extra' | 'firstSeed' | 'runs'> {
+  readonly cell: Cell
+}
+
+export interface Playing {
+  readonly progress: Progress
+  readonly signal?: AbortSignal | undefined
+  /** Called whenever a cell has ended, with all results so far. */
+  readonly onResult?: (results: readonly (CellResult | undefined)[]) => void
+}
+
+/** The result of each job. After an interruption, those that had not ended have none. */
+export async function playAll(
+  jobs: readonly Job[],
+  { progress, signal, onResult }: Playing,
+): Promise<(CellResult | undefined)[]> {
+  const results: (CellResult | undefined)[] = jobs.map(() => undefined)
+  const questions = jobs.map(({ cell, wanted, ...rest }): CellQuestion => {
+    return { kind: 'cell', name: nameOf(cell), wanted: { ...wanted, callers: [cell.caller] }, ...rest }
+  })
+  const began = (at: number): void => {
+    signal?.throwIfAborted()
+    progress.step(questions[at]?.name ?? '')
+  }
+  try {
+    await askAll<CellResult>(questions, began, (at, result) => {
+      results[at] = result
+      onResult?.(results)
+    })
+  } catch (error) {
+    if (signal?.aborted !== true) throw error
+  }
+  return results
+}
+
+export function estimateMs(jobs: readonly Job[]): number {
+  const costsMs = jobs.map(({ cell, runs }) => {
+    const runMs = cell.setting.replicas * (COST_MS.call * callsOf(cell) + COST_MS.key * cell.workload.keys)
+    return runs * victimsIn(cell).length * runMs
+  })
+  return COST_MS.process + Math.max(...costsMs, costsMs.reduce((sum, ms) => sum + ms, 0) / PROCESSES)
 }

@@ -26,15 +26,19 @@ const PREDICTED = 200_000
 const INJECTED_MS = { wMs: 200, arsMs: 100 } as const
 /** If most reads are fresh at once, fewer give the same precision. */
 const WRITES = { quick: 1_000, eager: 6_000, other: 2_500 } as const
+/** On two cores. */
+const TAKES_MS = { quick: 30_000, full: 300_000 } as const
 
 export const prediction: Part = {
   name: 'prediction',
   about: 'P(fresh after t) and latencies, predicted beside measured: in virtual time, and with injected delays',
-  run: async (scale, progress) => {
+  estimateMs: async ({ quick }) => TAKES_MS[quick ? 'quick' : 'full'],
+  run: async (scale, progress, watcher) => {
     const extra = await extraProfiles(scale.matrix)
     progress.part('prediction', (FITTED.length + extra.length) * SETTINGS.length + SETTINGS.length)
     const virtual = await inVirtualTime(scale, extra, progress)
-    return [virtual, await onCluster(scale, progress)]
+    watcher?.show([virtual])
+    return [...(watcher === undefined ? [virtual] : []), await onCluster(scale, progress)]
   },
 }
 
@@ -62,12 +66,13 @@ async function inVirtualTime({ quick, seed }: Scale, extra: readonly Profile[], 
   const rows = cells.map(({ expected, trials }, at) => virtualRow(expected, trials, answers[at] as Freshness))
   return {
     part: 'prediction',
-    title: 'Predicted beside measured, in virtual time: N = 3, error of P(fresh after t) in points of a percentage',
+    title:
+      'Predicted beside measured, in virtual time: N = 3, calls from clients, error of P(fresh after t) in points of a percentage',
     columns: ['', 'error', 'fresh at once', 'predicted', 'write p99', 'predicted', 'read p99', 'predicted'],
     rows,
     notes: [
       'Measured on the store itself, which hedges reads that are late and fetches records where digests differ: its reads ' +
-        'may be faster or slower than the model, which knows neither. Read repair and anti-entropy are off.',
+        'may be faster or slower than the model, which knows neither. Read repair and anti-entropy are off. As in the model, the whole delay of a write is on its way.',
     ],
     plots: cells.flatMap(({ expected, trials }, at) => {
       const { profile, r, w } = trials
@@ -172,7 +177,7 @@ async function onCluster({ quick, seed }: Scale, progress: Progress): Promise<Se
   )
   return {
     part: 'prediction',
-    title: `Predicted beside measured, on a running cluster: three processes, exponential delays of ${INJECTED_MS.wMs} ms (W) and ${INJECTED_MS.arsMs} ms`,
+    title: `Predicted beside measured, on a running cluster: three processes, calls from clients, exponential delays of ${INJECTED_MS.wMs} ms (W) and ${INJECTED_MS.arsMs} ms`,
     columns: GOAL_COLUMNS,
     rows,
     notes: [

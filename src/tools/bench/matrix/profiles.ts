@@ -2,8 +2,8 @@
  * Profiles of network and disk latencies: three simple ones, the published fits, and one from a file.
  */
 import { readText } from '../../../runtime/system/text-file.ts'
-import type { Random } from '../../../core/base/random.ts'
-import { profiles as PUBLISHED, type Latencies, type ReplicaLatencies } from '../../predict/index.ts'
+import { Random } from '../../../core/base/random.ts'
+import { profiles as PUBLISHED, type Distribution, type Latencies, type ReplicaLatencies } from '../../predict/index.ts'
 import { LATENCY_FILE } from '../../predict/file-limits.ts'
 import { parseLatencies } from '../../predict/latency-file.ts'
 import type { WireMessage } from '../../../runtime/codec/message-codec.ts'
@@ -16,12 +16,16 @@ export interface Profile {
   readonly about: string
   /** The zones of replicas and clients, in turn. */
   readonly zones: readonly string[]
-  /** Mean one-way delays inside a zone and between two, where there are no legs; mostly exponential, some far longer. */
+  /** Mean one-way delays inside a zone and between two, where there are no legs. What varies of them is mostly exponential, and at times far longer. */
   readonly nearMs: number
   readonly farMs: number
-  /** The legs of the WARS model, disks included; each message is then delayed on its own, without keeping order. */
+  /** The legs of the WARS model. Each message is then delayed on its own, without keeping order. */
   readonly legs?: Latencies | readonly ReplicaLatencies[]
-  /** The time of a flush. */
+  /** Whether a write spends its whole leg on the way and none on a disk, as in the model. Only the check of the model sets this. */
+  readonly hasNoDisks?: true
+  /** The longest flush that the legs give. What a write takes beyond it stays on its way. */
+  readonly flushMsMax?: number
+  /** The time of a flush, where there are no legs. */
   readonly flushMs: number
 }
 
@@ -31,7 +35,8 @@ const FITTED = { zones: [''], nearMs: 0, farMs: 0, flushMs: 0 } as const
 const FITS: readonly Profile[] = [
   { name: 'LNKD-SSD', title: "LinkedIn's SSDs", about: 'fit of LinkedIn, solid state disks', ...FITTED },
   { name: 'LNKD-DISK', title: "LinkedIn's disks", about: 'fit of LinkedIn, spinning disks', ...FITTED },
-  { name: 'YMMR', title: "Yammer's servers", about: 'fit of Yammer', ...FITTED },
+  // One write in sixteen takes a third of a second here. As a flush, that would hold up every write behind it.
+  { name: 'YMMR', title: "Yammer's servers", about: 'fit of Yammer', ...FITTED, flushMsMax: 10 },
   {
     name: 'WAN',
     title: "LinkedIn's disks 75 ms apart",
@@ -52,7 +57,7 @@ export const PROFILES: readonly Profile[] = [
   },
   {
     name: 'LAN',
-    title: 'A local network',
+    title: 'One rack',
     about: '0.25 ms one way, flushes of 0.5 ms',
     ...PLAIN,
     nearMs: 0.25,
@@ -61,7 +66,7 @@ export const PROFILES: readonly Profile[] = [
   {
     name: 'three-regions',
     title: 'Three regions',
-    about: '0.25 ms inside a region, 40 ms between two',
+    about: '0.25 ms one way inside a region, 40 ms between two, flushes of 0.5 ms',
     zones: ['eu', 'us', 'asia'],
     nearMs: 0.25,
     farMs: 40,
@@ -126,11 +131,54 @@ export function legOf(kind: WireMessage['kind']): 'w' | 'a' | 'r' | 's' {
 /** The delay of one message to or from a replica. */
 export function legMs(
   random: Random,
-  legs: NonNullable<Profile['legs']>,
+  { legs, hasNoDisks, flushMsMax }: Profile,
   at: { readonly kind: WireMessage['kind']; readonly replica: number; readonly isRemote: boolean },
 ): number {
-  const isList = Array.isArray(legs)
-  const one = (isList ? legs[at.replica % legs.length] : legs) as ReplicaLatencies
-  const remoteMs = at.isRemote && !isList ? ((legs as Latencies).remoteMs ?? 0) : 0
-  return drawMs(random, one[legOf(at.kind)]) + remoteMs
+  const own = legsAt(legs as NonNullable<Profile['legs']>, at.replica)
+  const leg = legOf(at.kind)
+  const remoteMs = at.isRemote && !Array.isArray(legs) ? ((legs as Latencies).remoteMs ?? 0) : 0
+  return remoteMs + drawMs(random, leg === 'w' && hasNoDisks !== true ? partsOf(own, flushMsMax).network : own[leg])
+}
+
+/** The time of one flush of a replica. */
+export function flushMs(random: Random, profile: Profile, replica: number): number {
+  const { legs, hasNoDisks, flushMsMax } = profile
+  return legs === undefined || hasNoDisks === true
+    ? profile.flushMs
+    : drawMs(random, partsOf(legsAt(legs, replica), flushMsMax).disk)
+}
+
+function legsAt(legs: NonNullable<Profile['legs']>, replica: number): ReplicaLatencies {
+  return (Array.isArray(legs) ? legs[replica % legs.length] : legs) as ReplicaLatencies
+}
+
+interface WriteLeg {
+  readonly network: Distribution
+  readonly disk: Distribution
+}
+
+const QUANTILES = 10_000
+const WRITE_LEGS = new WeakMap<ReplicaLatencies, WriteLeg>()
+
+/**
+ * The model has one leg for a write, from its sender onto the disk. A read takes the same way and no flush, so at each percentile
+ * the disk gets what the write takes longer. Legs that are alike leave nothing to the disk.
+ */
+function partsOf(legs: ReplicaLatencies, flushMsMax = Infinity): WriteLeg {
+  let parts = WRITE_LEGS.get(legs)
+  if (parts === undefined) {
+    const [writes, reads] = [quantilesOf(legs.w), quantilesOf(legs.r)]
+    const flushes = writes.map((ms, at) => Math.min(flushMsMax, Math.max(0, ms - (reads[at] as number))))
+    parts = {
+      network: { kind: 'samples', ms: writes.map((ms, at) => ms - (flushes[at] as number)) },
+      disk: { kind: 'samples', ms: flushes },
+    }
+    WRITE_LEGS.set(legs, parts)
+  }
+  return parts
+}
+
+function quantilesOf(distribution: Distribution): number[] {
+  const random = new Random(1)
+  return Array.from({ length: QUANTILES }, () => drawMs(random, distribution)).toSorted((a, b) => a - b)
 }

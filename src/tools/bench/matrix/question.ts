@@ -78,7 +78,8 @@ function apSetting(choice: Choice, { sloppy }: Question, sets: readonly string[]
   }
   const setting = settingOf(['map', ...words], options, choice)
   const { promises = [] } = SETTINGS.find(({ name }) => name === setting.name) ?? {}
-  return { ...setting, promises, replicas: setting.replicas + (sloppy === true ? FALLBACKS : 0) }
+  const replicas = setting.replicas + (sloppy === true ? FALLBACKS : 0)
+  return { ...setting, promises, replicas, ...(sets.length > 0 && (r ?? w) === undefined && { isBaseline: true }) }
 }
 
 function cpSetting(choice: Choice, { leader }: Question): Setting {

@@ -7,11 +7,10 @@ import { checkLinearizable } from '../../check/registers/linearizable.ts'
 import { checkNoLostWrites } from '../../check/ap/lost-writes.ts'
 import { printHistory } from '../../check/history/history-text.ts'
 import type { BenchPlan } from '../report/options.ts'
-import { percent } from './cell-row.ts'
 import { extraProfiles } from './part.ts'
 import { simulated } from './lab.ts'
 import type { Observed } from './run.ts'
-import { cellNamed, nameOf } from './selection.ts'
+import { cellNamed, FROM, nameOf } from './selection.ts'
 import { asApHistory, asRegisterHistory } from './translate.ts'
 
 const SHOWN = 5
@@ -25,10 +24,10 @@ export interface Replayed {
 
 export async function replay(name: string, { seed, matrix }: Pick<BenchPlan, 'seed' | 'matrix'>): Promise<Replayed> {
   const cell = cellNamed(name, await extraProfiles(matrix), matrix)
-  const runs: Observed[] = []
-  const result = await simulated(cell, { firstSeed: seed, runs: 1, onRun: (run) => runs.push(run) })
-  const observed = runs[0] as Observed
-  const { calls, staleShare, versionsBehindMax, breaches } = result
+  const runs = new Map<string, Observed>()
+  const result = await simulated(cell, { firstSeed: seed, runs: 1, onRun: (run, hit) => runs.set(hit.join(), run) })
+  const observed = runs.get(result.victims.join()) as Observed
+  const { calls, staleReads, readsChecked, versionsBehindMax, breaches } = result
   const broken = breaches.map(({ guarantee }) => guarantee)
   const ap = observed.isCp ? asApHistory(observed.history) : observed.history
   const index = new HistoryIndex(ap, { conflicts: observed.conflicts, skewMs: observed.skewMs })
@@ -36,7 +35,8 @@ export async function replay(name: string, { seed, matrix }: Pick<BenchPlan, 'se
   const order = registers === undefined ? [] : checkLinearizable(registers, { workMax: 500_000 }).violations
   const found = [...checkNoLostWrites(index).violations, ...checkSessions(index).violations, ...order]
   const lines = [
-    `${nameOf(cell)}, seed ${seed}: ${calls} calls, ${percent(staleShare)} of the reads stale, at most ${versionsBehindMax} versions behind`,
+    `${nameOf(cell)}, seed ${seed}: ${calls} calls ${FROM[cell.caller]}, ${staleReads} of ${readsChecked} reads stale, at most ${versionsBehindMax} versions behind`,
+    ...(result.victims.length > 0 ? [`the fault hit: ${result.victims.join(', ')}`] : []),
     `broke: ${broken.length === 0 ? 'nothing' : broken.join(', ')}`,
     ...found.slice(0, SHOWN).map(({ rule, key, message }) => `  ${rule}, ${key}: ${message}`),
     ...(found.length > SHOWN ? [`  and ${found.length - SHOWN} more`] : []),

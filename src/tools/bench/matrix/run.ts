@@ -4,14 +4,17 @@
  */
 import { setTimeout as pause } from 'node:timers/promises'
 import { Random } from '../../../core/base/random.ts'
-import type { Client, KeyspaceOptions, MapOptions } from '../../../index.ts'
+import type { Client } from '../../../index.ts'
 import type { HistoryLine } from '../../check/history/history.ts'
-import { Caller, Log, namesOf, nowNs, type CallSeen, type Handles } from './caller.ts'
+import { CALLS_MAX, USUAL_PACE } from '../report/options.ts'
+import type { CallerKind } from '../report/section.ts'
+import { Log, namesOf, nowNs, numberOf, type CallSeen, type Handles } from '../harness/caller.ts'
 import { drive, type Pace } from './pace.ts'
 import type { Profile } from './profiles.ts'
 import { opensKeyspace, optionsOf, type Setting } from './settings.ts'
 import type { Situation } from './situations.ts'
-import { numberOf, Steps, takes, type Workload } from './workloads.ts'
+import { handlesOf, UNMEASURED, type OpenStation, type Opening, type Station } from '../harness/station.ts'
+import { Steps, takes, type Workload } from './workloads.ts'
 
 /** One combination of the matrix. */
 export interface Cell {
@@ -19,11 +22,16 @@ export interface Cell {
   readonly profile: Profile
   readonly situation: Situation
   readonly workload: Workload
+  readonly caller: CallerKind
 }
 
 /** A cluster to measure. */
 export interface Target {
-  readonly clients: readonly Client[]
+  /** It loads the keys, and reads them at the end. No fault hits it. */
+  readonly loader: Client
+  readonly stations: readonly Station[]
+  /** The stations that the fault will kill. They open the keyspace, and make no measured call. */
+  readonly doomed?: ReadonlySet<Station>
   /** The name of a keyspace that does not exist yet. */
   readonly keyspace: string
   /** It applies where the workload names none. */
@@ -40,6 +48,8 @@ export interface Target {
 /** What the store itself says about the quorums of a setting, before any fault. */
 export interface Quorums {
   readonly n: number
+  /** The number of zones that the replicas are in. */
+  readonly zones: number
   /** Whether each read overlaps each write. */
   readonly isStrict: boolean
   /** The fewest replicas that had a write when it was acknowledged. */
@@ -60,6 +70,8 @@ export interface Observed {
   readonly counts: Readonly<Record<'conflicts' | 'siblingReads' | 'siblingsMax' | 'readRepairs' | 'keysUnread', number>>
   readonly quorums: Quorums
   readonly pace: Pace
+  /** The number of nodes or clients that made calls. */
+  readonly callers: number
   /** The time at which clients began to work. */
   readonly startNs: number
   /** The time of healing, if clients still worked then. */
@@ -69,18 +81,17 @@ export interface Observed {
 }
 
 export const CLIENT_IDS = ['client1', 'client2', 'client3'] as const
-/** The options of the clusters that the benchmark starts. */
-export const TIMING = { heartbeatMs: 500, timeoutMs: 2_000 } as const
-/** The calls before and after the measured ones may wait for an election, or for the slowest replica. */
-const UNMEASURED = { timeoutMs: 5 * TIMING.timeoutMs } as const
+export const LOADER_ID = 'loader'
 const BATCH = { keys: 100, bytes: 2 ** 20 } as const
 /** The name of each key's first value. */
 export const LOADED = 'load'
 const LOADED_PAUSE_MS = 200
 
-/** Whether a cell makes sense: registers are not scanned. */
-export function isPossible({ setting, workload }: Pick<Cell, 'setting' | 'workload'>): boolean {
-  return setting.keyspace.mode !== 'cp' || !takes(workload, 'scan')
+/** About how many calls a run makes in virtual time. Without a rate, a call is taken to last a millisecond. */
+export function callsOf({ workload, situation }: Cell): number {
+  const { inFlight, durationMs = situation.durationMs } = workload
+  const { rate = inFlight === undefined ? USUAL_PACE.rate : 1000 * inFlight } = workload
+  return durationMs === undefined ? USUAL_PACE.calls : Math.min(CALLS_MAX, (rate * durationMs) / 1000)
 }
 
 /** Timers have whole milliseconds. This one rather ends early, since its lateness would count as the store's. */
@@ -95,24 +106,23 @@ export function play(cell: Cell, target: Target, seed: number): Promise<Observed
 class Run {
   readonly #cell: Cell
   readonly #target: Target
-  readonly #handles: readonly Handles[]
-  /** The last client loads the keys and reads them at the end. No partition cuts it off. */
-  readonly #last: Handles
+  readonly #opening: Opening
+  readonly #loader: Handles
   readonly #isCp: boolean
   readonly #log = new Log()
 
   constructor(cell: Cell, target: Target) {
-    const options: object = optionsOf(cell.setting)
+    const { setting, workload } = cell
     this.#cell = cell
     this.#target = target
-    this.#isCp = cell.setting.keyspace.mode === 'cp'
-    this.#handles = target.clients.map((client) => ({
-      map: client.map<string>(target.keyspace, options as MapOptions<string>),
-      keyspace: opensKeyspace(cell.setting)
-        ? client.keyspace<string>(target.keyspace, options as KeyspaceOptions<string>)
-        : undefined,
-    }))
-    this.#last = this.#handles.at(-1) as Handles
+    this.#isCp = setting.keyspace.mode === 'cp'
+    this.#opening = {
+      keyspace: target.keyspace,
+      options: optionsOf(setting),
+      isKeyspace: opensKeyspace(setting),
+      valueBytes: workload.valueBytes,
+    }
+    this.#loader = handlesOf(target.loader, this.#opening)
   }
 
   async play(random: Random): Promise<Observed> {
@@ -120,37 +130,34 @@ class Run {
     const { sleep, signal, faults, settleMs } = this.#target
     const [log, isCp] = [this.#log, this.#isCp]
     const steps = new Steps(workload, random.fork())
-    const isStrict = await this.#open()
+    const stations = await this.#open()
     const copiesMin = await this.#load(steps.keys)
     const loadedNs = nowNs()
     await sleep(LOADED_PAUSE_MS)
-    const quorums = { isStrict, copiesMin, ...this.#margins() }
-    const clients = this.#handles.map(
-      (handles) => () => new Caller({ ...handles, log, isCp, valueBytes: workload.valueBytes }),
-    )
+    const quorums = { isStrict: stations.every(({ isStrict }) => isStrict), copiesMin, ...this.#margins() }
+    const clients = stations.map(({ newCaller }) => newCaller)
     const pace = this.#pace()
-    const repairsBefore = this.#repairs()
     const startNs = nowNs()
     const [healedNs, endNs] = await Promise.all([
       this.#trouble(),
       drive(pace, { clients, steps, random, sleep, signal }).then(nowNs),
     ])
-    const readRepairs = this.#repairs() - repairsBefore
+    for (const station of stations) await station.finish()
     if (situation.trouble === 'partition') await faults?.heal()
     await sleep(settleMs)
     signal?.throwIfAborted()
     const { finals, keysUnread } = await this.#finals()
     const timeOf = (line: HistoryLine): number => ('time' in line ? line.time : 0)
-    const { calls, conflicts, siblingReads, siblingsMax } = log
     return {
       history: [...this.#loads(loadedNs), ...log.history.toSorted((a, b) => timeOf(a) - timeOf(b)), ...finals],
-      calls,
+      calls: log.calls,
       isCp,
       conflicts: opensKeyspace(setting) ? 'siblings' : 'lww',
       skewMs: optionsOf(setting)['conflicts'] === 'lww' ? 1 : 0,
-      counts: { conflicts, siblingReads, siblingsMax, readRepairs, keysUnread },
+      counts: { ...log.counts, keysUnread },
       quorums,
       pace,
+      callers: stations.length,
       startNs,
       healedNs,
       endNs,
@@ -165,23 +172,25 @@ class Run {
     return { rate, inFlight, durationMs, calls: durationMs === undefined ? usualPace.calls : undefined }
   }
 
-  /** Opens the keyspace in every client, so that no measured call has to. Returns whether its reads are strict. */
-  async #open(): Promise<boolean> {
-    let isStrict = true
-    for (const { map, keyspace } of this.#handles) {
-      if (!(await map.details('opening', UNMEASURED)).receipt.strict) isStrict = false
-      await keyspace?.get('opening', UNMEASURED)
+  /** Returns the stations that make calls. */
+  async #open(): Promise<OpenStation[]> {
+    const { stations, doomed } = this.#target
+    const calling: OpenStation[] = []
+    for (const station of stations) {
+      const opened = await station(this.#opening, this.#log)
+      if (doomed?.has(station) !== true) calling.push(opened)
     }
-    return isStrict
+    return calling
   }
 
-  #margins(): Pick<Quorums, 'n' | 'survives'> {
+  #margins(): Pick<Quorums, 'n' | 'zones' | 'survives'> {
     const { setting, workload } = this.#cell
     const { definition, margins: { read = -1, write = -1 } = {} } = this.#health()
     const both = Math.min(read, write)
     const cpRead = setting.stale === true ? definition.n - 1 : both
     const survives = { read: this.#isCp ? cpRead : read, write: this.#isCp || takes(workload, 'modify') ? both : write }
-    return { n: definition.n, survives }
+    const zones = new Set(this.#target.loader.members().map(({ zone }) => zone)).size
+    return { n: definition.n, zones, survives }
   }
 
   /** Writes each key once, and returns the fewest copies that a write waited for. */
@@ -189,7 +198,7 @@ class Run {
     const value = LOADED.padEnd(this.#cell.workload.valueBytes)
     let copiesMin = Infinity
     for (const keys of this.#batches(all)) {
-      const receipts = await this.#last.map.setMany(
+      const receipts = await this.#loader.map.setMany(
         keys.map((key) => [key, value] as const),
         UNMEASURED,
       )
@@ -199,18 +208,10 @@ class Run {
   }
 
   #health(): ReturnType<Client['health']>['keyspaces'][number] {
-    const { clients, keyspace } = this.#target
-    const health = clients
-      .at(-1)
-      ?.health()
-      .keyspaces.find(({ definition }) => definition.name === keyspace)
+    const { loader, keyspace } = this.#target
+    const health = loader.health().keyspaces.find(({ definition }) => definition.name === keyspace)
     if (health === undefined) throw new Error(`the keyspace ${keyspace} was dropped during the run`)
     return health
-  }
-
-  #repairs(): number {
-    const { clients, keyspace } = this.#target
-    return clients.reduce((sum, client) => sum + (client.health().repairs[keyspace] ?? 0), 0)
   }
 
   /** Injects the fault of the situation. Returns the time of healing, if it heals. */
@@ -249,7 +250,7 @@ class Run {
 
   /** Reads each key that the calls have used from all replicas that are left. */
   async #finals(): Promise<{ readonly finals: HistoryLine[]; readonly keysUnread: number }> {
-    const { map, keyspace } = this.#last
+    const { map, keyspace } = this.#loader
     const level = this.#isCp ? 'linearizable' : Math.max(1, 1 + (this.#health().margins?.one ?? 0))
     const used = this.#usedKeys()
     const finals: HistoryLine[] = []

@@ -3,13 +3,15 @@
  */
 import { UsageError } from '../../../api/service/environment.ts'
 import type { ZonedReplica } from '../../../core/model/quorum/quorum-text.ts'
-import type { MatrixOptions } from '../report/section.ts'
+import type { CallerKind, MatrixOptions } from '../report/section.ts'
 import { checkSetting, pairNamed, settingsOf } from './question.ts'
 import { PROFILES, type Profile } from './profiles.ts'
-import { isPossible, type Cell } from './run.ts'
+import type { Cell } from './run.ts'
 import { membersOf, SETTINGS, type Setting } from './settings.ts'
 import { SITUATIONS, type Situation } from './situations.ts'
-import { adjusted, WORKLOADS, type Workload } from './workloads.ts'
+import { adjusted, takes, WORKLOADS, type Workload } from './workloads.ts'
+
+type Combination = Omit<Cell, 'caller'>
 
 interface Named {
   readonly name: string
@@ -19,7 +21,7 @@ interface Named {
 const USUAL = { profile: 'LNKD-DISK', situation: 'healthy', workload: 'ycsb-a' } as const
 /** Situations are compared where nothing else takes long. */
 const CALM_PROFILE = 'LAN'
-const NO_SCANS = 'the benchmark does not scan CP maps: choose another workload'
+const ZONED_PROFILE = 'three-regions'
 const QUICK = {
   settings: [
     'map-r2-w2',
@@ -48,20 +50,48 @@ export interface Choosing {
   readonly members?: readonly ZonedReplica[]
 }
 
-/** @throws UsageError for an unknown name, with the known ones, and for a cell that cannot run. */
-export function cellsOf(wanted: MatrixOptions, options: Choosing): Cell[] {
-  const cells = distinct(combinations(wanted, options))
-  if (cells.length === 0) throw new UsageError(NO_SCANS)
-  return cells.map((cell) => prepared(cell, wanted, options.members))
+export interface Selection {
+  readonly cells: Cell[]
+  /** A sentence for each combination that cannot run. */
+  readonly leftOut: string[]
 }
 
-function prepared(cell: Cell, { load }: MatrixOptions, members?: readonly ZonedReplica[]): Cell {
-  checkSetting(cell.setting, members ?? membersOf(cell.setting, cell.profile.zones))
-  const { name, fromMs, forMs } = cell.situation
+/** @throws UsageError for an unknown name, with the known ones, and if nothing that was asked for can run. */
+export function select(wanted: MatrixOptions, options: Choosing): Selection {
+  const cells: Cell[] = []
+  const reasons = new Set<string>()
+  for (const caller of wanted.callers ?? (['node'] as const)) {
+    for (const combination of combinations(wanted, options)) {
+      try {
+        cells.push(prepared({ ...combination, caller }, wanted, options.members))
+      } catch (error) {
+        if (!(error instanceof UsageError)) throw error
+        reasons.add(error.message)
+      }
+    }
+  }
+  const [reason] = reasons
+  if (reason !== undefined && cells.every(({ setting }) => setting.isBaseline)) throw new UsageError(reason)
+  const distinct = new Map(cells.map((cell) => [`${nameOf(cell)}/${cell.caller}`, cell]))
+  return { cells: [...distinct.values()], leftOut: [...reasons].map((why) => `Left out: ${why}.`) }
+}
+
+/** @throws UsageError for a cell that cannot run. */
+function prepared(cell: Cell, { load }: MatrixOptions, running?: readonly ZonedReplica[]): Cell {
+  const { setting, profile, situation, workload } = cell
+  const members = running ?? membersOf(setting, profile.zones)
+  checkSetting(setting, members)
+  if (setting.keyspace.mode === 'cp' && takes(workload, 'scan'))
+    throw new UsageError('the benchmark does not scan CP maps: choose another workload')
+  const { name, fromMs, forMs, trouble, isZoneWide } = situation
+  if (isZoneWide === true && new Set(members.map(({ zone }) => zone)).size < 2)
+    throw new UsageError(`${name} needs replicas in several zones, as in --profiles ${ZONED_PROFILE}`)
   const lastMs = fromMs + (forMs === Infinity ? 0 : forMs)
   if ((load?.durationMs ?? Infinity) <= lastMs)
     throw new UsageError(`${name} needs a --duration above ${lastMs / 1000} seconds`)
-  return { ...cell, workload: adjusted(cell.workload, load) }
+  // Once the only node is dead, only a client is left to see calls fail.
+  const caller = trouble === 'dead' && members.length === 1 ? 'client' : cell.caller
+  return { ...cell, caller, workload: adjusted(workload, load) }
 }
 
 function settingsNamed(names: readonly string[]): Setting[] {
@@ -69,7 +99,7 @@ function settingsNamed(names: readonly string[]): Setting[] {
   return pick('setting', [...SETTINGS, ...pairs], names)
 }
 
-function combinations(wanted: MatrixOptions, options: Choosing): Cell[] {
+function combinations(wanted: MatrixOptions, options: Choosing): Combination[] {
   const { question, load } = wanted
   const profiles = [...PROFILES, ...options.extra]
   const asked = [wanted.settings, wanted.profiles, wanted.situations, wanted.workloads, question, load]
@@ -78,27 +108,30 @@ function combinations(wanted: MatrixOptions, options: Choosing): Cell[] {
     question === undefined
       ? settingsNamed(wanted.settings ?? (options.quick ? QUICK.settings : ['all']))
       : [...settingsNamed(wanted.settings ?? []), ...settingsOf(question)]
+  const usualFor = ({ isZoneWide }: Situation, usual: string): string => (isZoneWide === true ? ZONED_PROFILE : usual)
   if (isAsked) {
-    const usual = options.extra.length > 0 ? options.extra.map(({ name }) => name) : [USUAL.profile]
-    return product({
-      settings,
-      profiles: pick('profile', profiles, wanted.profiles ?? usual),
-      situations: pick('situation', SITUATIONS, wanted.situations ?? [USUAL.situation]),
-      workloads: pick('workload', WORKLOADS, wanted.workloads ?? [USUAL.workload]),
+    const chosen = wanted.profiles ?? (options.extra.length > 0 ? options.extra.map(({ name }) => name) : undefined)
+    const workloads = pick('workload', WORKLOADS, wanted.workloads ?? [USUAL.workload])
+    return pick('situation', SITUATIONS, wanted.situations ?? [USUAL.situation]).flatMap((situation) => {
+      const networks = pick('profile', profiles, chosen ?? [usualFor(situation, USUAL.profile)])
+      return product({ settings, profiles: networks, situations: [situation], workloads })
     })
   }
-  const [one, calm] = [named(profiles, USUAL.profile), named(profiles, CALM_PROFILE)]
+  const one = named(profiles, USUAL.profile)
   const [healthy, usual] = [named(SITUATIONS, USUAL.situation), named(WORKLOADS, USUAL.workload)]
   const some = <T extends Named>(all: readonly T[], names: readonly string[]): readonly T[] =>
     options.quick ? all.filter(({ name }) => names.includes(name)) : all
   return [
     ...product({ settings, profiles: some(profiles, QUICK.profiles), situations: [healthy], workloads: [usual] }),
-    ...product({ settings, profiles: [calm], situations: some(SITUATIONS, QUICK.situations), workloads: [usual] }),
+    ...some(SITUATIONS, QUICK.situations).flatMap((situation) => {
+      const network = named(profiles, usualFor(situation, CALM_PROFILE))
+      return product({ settings, profiles: [network], situations: [situation], workloads: [usual] })
+    }),
     ...product({ settings, profiles: [one], situations: [healthy], workloads: some(WORKLOADS, QUICK.workloads) }),
   ]
 }
 
-/** A cell by its name, `setting/profile/situation/workload`, with the settings and the load that flags have given. */
+/** A cell by its name, `setting/profile/situation/workload`, with the settings, the load and the caller that flags have given. */
 export function cellNamed(text: string, extra: readonly Profile[], wanted: MatrixOptions = {}): Cell {
   const [setting, profile, situation, workload, more] = text.split('/')
   if (workload === undefined || more !== undefined) {
@@ -111,8 +144,8 @@ export function cellNamed(text: string, extra: readonly Profile[], wanted: Matri
     profile: pick('profile', [...PROFILES, ...extra], [profile as string])[0] as Profile,
     situation: pick('situation', SITUATIONS, [situation as string])[0] as Situation,
     workload: pick('workload', WORKLOADS, [workload])[0] as Workload,
+    caller: wanted.callers?.[0] ?? 'node',
   }
-  if (!isPossible(cell)) throw new UsageError(NO_SCANS)
   return prepared(cell, wanted)
 }
 
@@ -120,7 +153,7 @@ export function nameOf({ setting, profile, situation, workload }: Cell): string 
   return [setting, profile, situation, workload].map(({ name }) => name).join('/')
 }
 
-/** The profile, situation and workload that the cells of a table share. */
+/** The profile, situation, workload and caller that the cells of a table share. */
 export interface Group {
   /** By the names of the command line. */
   readonly key: string
@@ -128,9 +161,12 @@ export interface Group {
   readonly title: string
 }
 
-export function groupOf({ profile, situation, workload }: Omit<Cell, 'setting'>): Group {
+export const FROM: Readonly<Record<CallerKind, string>> = { node: 'from nodes', client: 'from clients' }
+
+export function groupOf({ profile, situation, workload, caller }: Omit<Cell, 'setting'>): Group {
   const common = [profile, situation, workload]
-  return { key: common.map(({ name }) => name).join(', '), title: common.map(({ title }) => title).join(', ') }
+  const title = [...common.map((one) => one.title), FROM[caller]].join(', ')
+  return { key: common.map(({ name }) => name).join(', '), title }
 }
 
 function product(of: {
@@ -138,17 +174,12 @@ function product(of: {
   readonly profiles: readonly Profile[]
   readonly situations: readonly Situation[]
   readonly workloads: readonly Workload[]
-}): Cell[] {
-  const cells = of.profiles.flatMap((profile) =>
+}): Combination[] {
+  return of.profiles.flatMap((profile) =>
     of.situations.flatMap((situation) =>
       of.workloads.flatMap((workload) => of.settings.map((setting) => ({ setting, profile, situation, workload }))),
     ),
   )
-  return cells.filter(isPossible)
-}
-
-function distinct(cells: readonly Cell[]): Cell[] {
-  return [...new Map(cells.map((cell) => [nameOf(cell), cell])).values()]
 }
 
 function named<T extends Named>(all: readonly T[], name: string): T {

@@ -35,6 +35,8 @@ export interface Setting {
   readonly isMap?: true
   /** Whether it comes from flags. Its call then names each option that was given, even a default. */
   readonly isAsked?: true
+  /** Whether nobody asked for it, and it only stands beside a quorum set for comparison. */
+  readonly isBaseline?: true
   /** The replicas that quorum sets name. */
   readonly named?: readonly string[]
   /** Its guarantees while no disk is lost. Breaking one is a bug of the store. */

@@ -1,18 +1,21 @@
 /**
- * The faults that happen while clients work, in the simulator and among real processes alike.
+ * The faults that happen while calls are made, in the simulator and among real processes alike, and the replicas that they hit.
  */
+import type { ZonedReplica } from '../../../core/model/quorum/quorum-text.ts'
 
-/** Milliseconds since clients began to work. */
+/** Milliseconds since the calls began. */
 export interface Situation {
   readonly name: string
   /** Its name in titles. */
   readonly title: string
   readonly about: string
   readonly trouble: 'none' | 'slow' | 'dead' | 'partition'
-  /** Its start and its length. Without an end it lasts until clients have stopped. */
+  /** Whether it hits a whole zone. */
+  readonly isZoneWide?: true
+  /** Its start and its length. Without an end it lasts until the calls have stopped. */
   readonly fromMs: number
   readonly forMs: number
-  /** The time for which clients work. By default they stop after their calls. */
+  /** The time for which calls are made. By default a run ends after a number of calls. */
   readonly durationMs: number | undefined
 }
 
@@ -51,9 +54,19 @@ export const SITUATIONS: readonly Situation[] = [
     durationMs: DURATION_MS,
   },
   {
+    name: 'region-lost',
+    title: 'a region is lost',
+    about: 'all processes of one region are killed after 2 s, for good',
+    trouble: 'dead',
+    isZoneWide: true,
+    fromMs: FROM_MS,
+    forMs: Infinity,
+    durationMs: DURATION_MS,
+  },
+  {
     name: 'partition',
     title: 'a partition',
-    about: 'from 2 s on a minority of the replicas and a third of the clients are cut off',
+    about: 'from 2 s on a minority of the replicas is cut off, with its share of the callers',
     trouble: 'partition',
     fromMs: FROM_MS,
     forMs: Infinity,
@@ -62,7 +75,7 @@ export const SITUATIONS: readonly Situation[] = [
   {
     name: 'healing',
     title: 'a partition that heals',
-    about: 'from 2 s to 6 s a minority of the replicas and a third of the clients are cut off',
+    about: 'from 2 s to 6 s a minority of the replicas is cut off, with its share of the callers',
     trouble: 'partition',
     fromMs: FROM_MS,
     forMs: HEALS_MS,
@@ -70,7 +83,22 @@ export const SITUATIONS: readonly Situation[] = [
   },
 ]
 
-/** The number of replicas on the smaller side. */
-export function minorityOf(replicas: number): number {
-  return Math.floor((replicas - 1) / 2)
+/**
+ * The groups of replicas that a fault is tried on, one after the other. A partition is tried on one group only if all replicas
+ * have the same role, since it then makes no difference which of them are cut off.
+ */
+export function victimsOf(
+  { trouble, isZoneWide }: Situation,
+  { members, areAlike }: { readonly members: readonly ZonedReplica[]; readonly areAlike: boolean },
+): (readonly string[])[] {
+  const ids = members.map(({ id }) => id)
+  if (trouble === 'none') return [[]]
+  if (isZoneWide === true) {
+    const zones = [...new Set(members.map(({ zone }) => zone))]
+    return zones.map((lost) => members.filter(({ zone }) => zone === lost).map(({ id }) => id))
+  }
+  if (trouble !== 'partition') return ids.map((id) => [id])
+  const minority = Math.floor((ids.length - 1) / 2)
+  const neighbours = ids.map((_, first) => [...ids, ...ids].slice(first, first + minority).toSorted())
+  return areAlike || minority === 0 ? neighbours.slice(0, 1) : neighbours
 }

@@ -1,16 +1,19 @@
 /**
  * The totals of one cell's runs, and the guarantees that broke in them, each with the first seed that shows it.
  */
+import { hasPercentile, meanInterval, medianShares, shareInterval, type Interval } from '../harness/intervals.ts'
 import { LatencyRecorder } from '../harness/latency-recorder.ts'
+import type { CallerKind } from '../report/section.ts'
 import { measure, type Linearizability, type Seen } from './measure.ts'
 import type { Pace } from './pace.ts'
 import type { Cell, Observed, Quorums } from './run.ts'
-import { callOf, FRESH, optionsOf, type Guarantee } from './settings.ts'
+import { callOf, FRESH, GUARANTEES, optionsOf, type Guarantee } from './settings.ts'
 import { takes } from './workloads.ts'
 
 export interface LatencySummary {
   readonly samples: number
   readonly p50Us: number
+  readonly p50IntervalUs: Interval
   readonly p99Us: number
   readonly p999Us: number
 }
@@ -41,13 +44,46 @@ export interface Breach {
   readonly promised: boolean
 }
 
-export interface CellResult extends Omit<Quorums, 'isStrict'> {
+/** The calls of one kind that failed with one code. */
+export interface FailedCalls {
+  readonly kind: 'read' | 'write'
+  readonly code: string
+  readonly count: number
+}
+
+/** How reads have erred. */
+interface Freshness {
+  readonly readsChecked: number
+  readonly staleReads: number
+  readonly staleShare: number
+  readonly staleInterval: Interval
+  /** Versions that stale reads were behind. */
+  readonly versionsBehindMean: number
+  readonly versionsBehindMax: number
+  readonly behindP50Ms: number
+  readonly behindMaxMs: number
+  readonly nonMonotonicShare: number
+  readonly ownMissedShare: number
+  /** The reads that the two shares above are of. */
+  readonly sessionReads: number
+}
+
+/** Each interval has a confidence of 95 %. A figure without samples is 0, and its count shows that. */
+export interface CellResult extends Omit<Quorums, 'isStrict'>, Freshness {
   readonly setting: string
   /** The call that opened the handles, and its options. */
   readonly call: string
   readonly options: Readonly<Record<string, unknown>>
   /** Whether no read can be stale, whatever these runs have shown. */
   readonly alwaysFresh: boolean
+  /** What the store promises for this setting and workload. */
+  readonly promises: readonly Guarantee[]
+  readonly caller: CallerKind
+  /** The number of nodes or clients that made calls. */
+  readonly callers: number
+  /** The replicas that the fault has hit, and of how many such groups they were the worst. */
+  readonly victims: readonly string[]
+  readonly victimsTried: number
   readonly pace: Pace
   readonly keys: number
   readonly profile: string
@@ -59,26 +95,19 @@ export interface CellResult extends Omit<Quorums, 'isStrict'> {
   /** Only calls that succeeded count. */
   readonly callsPerSecond: number
   readonly failedCalls: number
+  readonly failedByReason: readonly FailedCalls[]
   readonly conflicts: number
   readonly unavailableShare: number
+  readonly unavailableInterval: Interval
   readonly all: LatencySummary
   readonly read: LatencySummary
   readonly write: LatencySummary
   readonly readMeanUs: number
   readonly meanUs: number
+  readonly meanIntervalUs: Interval
   readonly readRepairs: number
   /** Keys whose final read failed. */
   readonly keysUnread: number
-  readonly readsChecked: number
-  readonly staleReads: number
-  readonly staleShare: number
-  /** Versions that stale reads were behind. */
-  readonly versionsBehindMean: number
-  readonly versionsBehindMax: number
-  readonly behindP50Ms: number
-  readonly behindMaxMs: number
-  readonly nonMonotonicShare: number
-  readonly ownMissedShare: number
   readonly acknowledged: number
   readonly lostShare: number
   readonly overwrittenShare: number
@@ -103,8 +132,10 @@ const SEARCHED = 8
 export class Tally {
   readonly #cell: Cell
   readonly #firstSeed: number
+  readonly #victims: readonly string[]
   #runs = 0
-  #conditions: Pick<Observed, 'quorums' | 'pace'> | undefined
+  #conditions: Pick<Observed, 'quorums' | 'pace' | 'callers'> | undefined
+  readonly #failed = new Map<string, FailedCalls>()
   readonly #latencies = { read: new LatencyRecorder(), write: new LatencyRecorder() }
   readonly #behind = new LatencyRecorder()
   readonly #sums = {
@@ -136,14 +167,18 @@ export class Tally {
   readonly #ages = AGES_MS.map((ageMs) => ({ ageMs, reads: 0, stale: 0 }))
   readonly #times = new Map<number, { ok: number; failed: number; reads: number; stale: number; tookUs: number[] }>()
 
-  constructor(cell: Cell, firstSeed: number) {
+  constructor(
+    cell: Cell,
+    { firstSeed, victims = [] }: { readonly firstSeed: number; readonly victims?: readonly string[] },
+  ) {
     this.#cell = cell
+    this.#victims = victims
     this.#firstSeed = firstSeed
   }
 
   add(seed: number, observed: Observed): void {
-    const { quorums, pace, counts, startNs, endNs } = observed
-    this.#conditions = { quorums, pace }
+    const { quorums, pace, callers, counts, startNs, endNs } = observed
+    this.#conditions = { quorums, pace, callers }
     const informed = takes(this.#cell.workload, 'modify')
     const linearizability = this.#searched < SEARCHED && this.#linearizable !== 'no'
     const seen = measure(observed, { informed, linearizability })
@@ -167,7 +202,7 @@ export class Tally {
   }
 
   result(): CellResult {
-    const { setting, profile, situation, workload } = this.#cell
+    const { setting, profile, situation, workload, caller } = this.#cell
     const { read, write } = this.#latencies
     const sums = this.#sums
     const all = new LatencyRecorder()
@@ -180,29 +215,28 @@ export class Tally {
       workload: workload.name,
       keys: workload.keys,
       ...this.#described(),
+      promises: GUARANTEES.filter((guarantee) => this.#isPromised(guarantee)),
+      caller,
+      victims: this.#victims,
+      victimsTried: 1,
       runs: this.#runs,
       firstSeed: this.#firstSeed,
       calls: sums.calls,
       callsPerSecond: share(all.samples, sums.seconds),
       failedCalls: sums.failed,
+      failedByReason: [...this.#failed.values()].toSorted((a, b) => b.count - a.count),
       conflicts: sums.conflicts,
       unavailableShare: share(sums.failed, sums.calls),
+      unavailableInterval: shareInterval(sums.failed, sums.calls),
       all: summaryOf(all),
       read: summaryOf(read),
       write: summaryOf(write),
       readMeanUs: share(sums.readUs, read.samples),
       meanUs: share(sums.allUs, all.samples),
+      meanIntervalUs: meanInterval([...this.#times.values()].map(({ tookUs }) => tookUs)),
       readRepairs: sums.readRepairs,
       keysUnread: sums.keysUnread,
-      readsChecked: sums.reads,
-      staleReads: sums.stale,
-      staleShare: share(sums.stale, sums.reads),
-      versionsBehindMean: share(sums.versions, sums.stale),
-      versionsBehindMax: this.#versionsMax,
-      behindP50Ms: this.#behind.samples === 0 ? 0 : this.#behind.quantileUs(0.5) / 1000,
-      behindMaxMs: this.#behind.summary().maxUs / 1000,
-      nonMonotonicShare: share(sums.backwards, sums.sessionReads),
-      ownMissedShare: share(sums.ownMissed, sums.sessionReads),
+      ...this.#freshness(),
       acknowledged: sums.acknowledged,
       lostShare: share(sums.lost, sums.acknowledged),
       overwrittenShare: share(sums.overwritten, sums.acknowledged),
@@ -213,9 +247,29 @@ export class Tally {
       breaches: [...this.#breaches].map(([guarantee, found]) => {
         return { guarantee, ...found, promised: this.#isPromised(guarantee) }
       }),
-      distribution: all.samples === 0 ? [] : SHARES.map((at) => ({ share: at, us: all.quantileUs(at) })),
+      distribution: SHARES.filter((at) => hasPercentile(all.samples, at)).map((at) => ({
+        share: at,
+        us: all.quantileUs(at),
+      })),
       byAge: this.#ages.filter(({ reads }) => reads > 0),
       byTime: this.#byTime(),
+    }
+  }
+
+  #freshness(): Freshness {
+    const sums = this.#sums
+    return {
+      readsChecked: sums.reads,
+      staleReads: sums.stale,
+      staleShare: share(sums.stale, sums.reads),
+      staleInterval: shareInterval(sums.stale, sums.reads),
+      versionsBehindMean: share(sums.versions, sums.stale),
+      versionsBehindMax: this.#versionsMax,
+      behindP50Ms: this.#behind.samples === 0 ? 0 : this.#behind.quantileUs(0.5) / 1000,
+      behindMaxMs: this.#behind.summary().maxUs / 1000,
+      nonMonotonicShare: share(sums.backwards, sums.sessionReads),
+      ownMissedShare: share(sums.ownMissed, sums.sessionReads),
+      sessionReads: sums.sessionReads,
     }
   }
 
@@ -228,26 +282,29 @@ export class Tally {
       })
   }
 
-  #described(): Pick<CellResult, 'call' | 'options' | 'alwaysFresh' | 'pace' | 'n' | 'copiesMin' | 'survives'> {
+  #described(): Pick<CellResult, 'call' | 'options' | 'alwaysFresh' | 'pace' | 'callers'> & Omit<Quorums, 'isStrict'> {
     if (this.#conditions === undefined) throw new Error('a cell has no result before its first run')
     const { setting } = this.#cell
     const { isStrict, ...quorums } = this.#conditions.quorums
     const options = optionsOf(setting)
     const alwaysFresh = isStrict && !['sloppy', 'maxStaleMs', 'level'].some((option) => option in options)
-    return { call: callOf(setting), options, alwaysFresh, pace: this.#conditions.pace, ...quorums }
+    const { pace, callers } = this.#conditions
+    return { call: callOf(setting), options, alwaysFresh, pace, callers, ...quorums }
   }
 
   #addCalls({ calls, startNs }: Observed): void {
-    for (const { isRead, startNs: atNs, tookNs, end } of calls) {
+    for (const { isRead, startNs: atNs, tookNs, end, reason: code = '' } of calls) {
       this.#sums.calls++
+      const kind = isRead ? 'read' : 'write'
       const slice = this.#sliceAt((atNs - startNs) / 1e6)
       if (end === 'failed') {
         this.#sums.failed++
         slice.failed++
+        this.#failed.set(kind + code, { kind, code, count: 1 + (this.#failed.get(kind + code)?.count ?? 0) })
         continue
       }
       slice.ok++
-      this.#latencies[isRead ? 'read' : 'write'].record(tookNs / 1000)
+      this.#latencies[kind].record(tookNs / 1000)
       if (isRead) this.#sums.readUs += tookNs / 1000
       this.#sums.allUs += tookNs / 1000
       slice.tookUs.push(tookNs / 1000)
@@ -335,5 +392,12 @@ function medianOf(values: readonly number[]): number | undefined {
 
 function summaryOf(recorder: LatencyRecorder): LatencySummary {
   const at = (wanted: number): number => (recorder.samples === 0 ? 0 : recorder.quantileUs(wanted))
-  return { samples: recorder.samples, p50Us: at(0.5), p99Us: at(0.99), p999Us: at(0.999) }
+  const [low, high] = medianShares(recorder.samples)
+  return {
+    samples: recorder.samples,
+    p50Us: at(0.5),
+    p50IntervalUs: [at(low), at(high)],
+    p99Us: at(0.99),
+    p999Us: at(0.999),
+  }
 }

@@ -5,18 +5,9 @@
  * with its default of 1,000 records.
  */
 import type { Random } from '../../../core/base/random.ts'
+import { keyOf, type Step, type StepKind } from '../harness/caller.ts'
 import { Zipfian } from '../harness/zipfian.ts'
 import type { Load } from '../report/section.ts'
-
-/** `update` writes without reading; `modify` reads, and writes what follows from what it saw. */
-export type StepKind = 'read' | 'update' | 'insert' | 'modify' | 'scan'
-
-export interface Step {
-  readonly kind: StepKind
-  readonly key: string
-  /** The limit of a scan. */
-  readonly limit: number
-}
 
 export interface Workload extends Pick<Load, 'rate' | 'inFlight' | 'durationMs'> {
   readonly name: string
@@ -168,12 +159,4 @@ export class Steps {
         return keys[Math.max(0, keys.length - 1 - this.#zipfian.rank())] as string
     }
   }
-}
-
-export function keyOf(index: number): string {
-  return `k${String(index).padStart(7, '0')}`
-}
-
-export function numberOf(key: string): number {
-  return Number(key.slice(1))
 }

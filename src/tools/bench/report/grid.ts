@@ -4,17 +4,17 @@
 import { escaped } from './plot-svg.ts'
 import type { Grid } from './section.ts'
 
-export const GRID_LEGEND = 'Right of the line R + W > N: every read meets every acknowledged write.'
 export const GRID_STYLE: string = [
   '.grids{display:flex;flex-wrap:wrap;gap:.8em 2.5em}.grids figure{flex:1 1 18em;max-width:26em;margin:0}',
   '.grids figcaption{font-weight:600}h1+section h2{margin-top:.6em}',
   '.pairs{display:table;width:100%;border-collapse:collapse;font-variant-numeric:tabular-nums}.pairs>div{display:table-row}',
-  '.pairs span{display:table-cell;padding:.55em .4em;text-align:center;white-space:nowrap}.pairs [role$=header]{color:var(--soft)}',
+  '.pairs span{display:table-cell;padding:.55em .4em;text-align:center;white-space:pre}.pairs [role$=header]{color:var(--soft)}',
   '.pairs [role=cell]{background:color-mix(in srgb,var(--c1) var(--heat),var(--card))}',
   '.pairs .left{border-left:3px solid var(--ink)}.pairs .top{border-top:3px solid var(--ink)}',
 ].join('')
 
-const CELL_WIDTH = 9
+const NAME_WIDTH = 9
+const TEXT_WIDTH_MIN = 7
 const HEAT_PERCENT_MAX = 40
 
 /** One pair in one panel, with the sides of it that the line touches. */
@@ -42,23 +42,28 @@ function squaresOf(grid: Grid, panel: number): Square[][] {
   )
 }
 
-/** The panels stand side by side if they fit the width. */
+/** As many panels stand side by side as fit the width. */
 export function gridLines(grid: Grid, width: number): string[] {
-  const heads = countsOf(grid, 'w')
-    .map((w) => `W = ${w} `.padStart(CELL_WIDTH))
-    .join('')
-  const names = ['', '', ...countsOf(grid, 'r').map((r) => `  R = ${r}`)].map((name) => name.padEnd(CELL_WIDTH))
-  const panels = grid.panels.map((title, panel) => [
-    `   ${title}`,
-    heads,
-    ...squaresOf(grid, panel).map((row) =>
-      row.map(({ text, left }) => `${left ? '│' : ' '}${text.padStart(CELL_WIDTH - 2)} `).join(''),
-    ),
-  ])
-  const panelWidth = Math.max(heads.length, ...panels.map(([title = '']) => title.length)) + 3
-  const beside = (some: readonly string[][]): string[] =>
-    names.map((name, at) => `${name}${some.map((lines) => lines[at]?.padEnd(panelWidth)).join('')}`.trimEnd())
-  return CELL_WIDTH + panels.length * panelWidth <= width ? beside(panels) : panels.flatMap((panel) => beside([panel]))
+  const names = ['', '', ...countsOf(grid, 'r').map((r) => `  R = ${r}`)].map((name) => name.padEnd(NAME_WIDTH))
+  const blocks: string[][] = []
+  for (const panel of grid.panels.keys()) {
+    const lines = panelLines(grid, panel)
+    const beside = blocks.at(-1)?.map((line, at) => line + (lines[at] as string))
+    if (beside?.every((line) => line.trimEnd().length <= width) === true) blocks[blocks.length - 1] = beside
+    else blocks.push(names.map((name, at) => name + (lines[at] as string)))
+  }
+  return blocks.flat().map((line) => line.trimEnd())
+}
+
+/** The lines of one panel, all of one length. */
+function panelLines(grid: Grid, panel: number): string[] {
+  const squares = squaresOf(grid, panel)
+  const textWidth = Math.max(TEXT_WIDTH_MIN, ...squares.flat().map(({ text }) => text.length))
+  const lineOf = (row: readonly Pick<Square, 'text' | 'left'>[]): string =>
+    `${row.map(({ text, left }) => `${left ? '│' : ' '}${text.padStart(textWidth)} `).join('')}   `
+  const heads = lineOf(countsOf(grid, 'w').map((w) => ({ text: `W = ${w}`, left: false })))
+  const lines = [`   ${grid.panels[panel]} `, heads, ...squares.map(lineOf)]
+  return lines.map((line) => line.padEnd(Math.max(...lines.map(({ length }) => length))))
 }
 
 export function gridHtml(grid: Grid): string {
@@ -72,7 +77,7 @@ export function gridHtml(grid: Grid): string {
     const [least, most] = [Math.min(...values), Math.max(...values) || 1]
     const squareHtml = ({ text, value, left, top }: Square): string => {
       const sides = [left && 'left', top && 'top'].filter(Boolean).join(' ')
-      return `<span role="cell" class="${sides}" style="--heat:${Math.round((HEAT_PERCENT_MAX * (value - least)) / most)}%">${escaped(text)}</span>`
+      return `<span role="cell" class="${sides}" style="--heat:${Math.round((HEAT_PERCENT_MAX * (value - least)) / most)}%">${escaped(text).replace(' (', '\n(')}</span>`
     }
     const rows = [
       heads,
@@ -81,6 +86,6 @@ export function gridHtml(grid: Grid): string {
     const table = rows.map((row) => `<div role="row">${row.join('')}</div>`).join('')
     return `<figure><figcaption>${title}</figcaption><div class="pairs" role="table" aria-label="${title}">${table}</div></figure>`
   })
-  const note = `<p class="note">${escaped(`${GRID_LEGEND} ${grid.about}`)}</p>`
+  const note = `<p class="note">${escaped(`${grid.legend} ${grid.about}`)}</p>`
   return `<section><h2>${escaped(grid.title)}</h2><div class="grids">${panels.join('')}</div>${note}</section>`
 }

@@ -56,7 +56,7 @@ export function htmlReport(sections: readonly Section[], about: PageAbout): stri
   const details = sections.filter(({ isDetail }) => isDetail === true)
   const body = [
     `<h1>quorate bench</h1>${alarm}`,
-    first?.grid === undefined ? '' : gridHtml(first.grid),
+    ...(first?.grids ?? []).map(gridHtml),
     `<div class="opening">${(first?.opening ?? []).map((plot) => figureOf(plot, plotSvg(plot, 'narrow'))).join('')}</div>`,
     first === undefined ? '' : sectionHtml(first, anchors),
     others.length === 0 ? '' : '<h2>Further results</h2>',
@@ -83,7 +83,7 @@ function sectionHtml(section: Section, anchors: Anchors): string {
 function detailHtml(section: Section, anchors: Anchors): string {
   const { title } = section
   // Browsers open it when a link leads into it.
-  const inside = `<div id="${anchors.get(title)}">${section.grid === undefined ? '' : gridHtml(section.grid)}${contents(section, anchors)}</div>`
+  const inside = `<div id="${anchors.get(title)}">${(section.grids ?? []).map(gridHtml).join('')}${contents(section, anchors)}</div>`
   return `<details><summary>${escaped(title)}</summary>${inside}</details>`
 }
 

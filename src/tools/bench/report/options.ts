@@ -19,6 +19,8 @@ export interface BenchPlan {
 /** The part that measures a running cluster, and its load unless flags say otherwise. */
 export const CLUSTER_PART = 'cluster'
 export const GUEST_PACE = { rate: 100, durationMs: 5_000 } as const
+/** The load of every run on a cluster that the benchmark starts. The calls are enough for a p99 of the reads, and of the writes. */
+export const USUAL_PACE = { rate: 200, calls: 1_200 } as const
 /** A run keeps its history in memory, so it ends after this many calls. */
 export const CALLS_MAX = 200_000
 
@@ -39,10 +41,10 @@ const LOAD_OPTIONS: SettingTable = {
   keys: { value: 'N', help: 'number of keys, 1000 by default' },
   distribution: { value: 'NAME', help: 'choice of keys: zipfian, the default, or uniform' },
   'value-bytes': { value: 'N', help: 'size of values, 100 by default' },
-  'in-flight': { value: 'N', help: 'calls under way at a time; 6 by default in virtual time' },
+  'in-flight': { value: 'N', help: 'calls under way at a time, in place of --rate' },
   rate: {
     value: 'N',
-    help: `calls a second, in place of --in-flight; ${GUEST_PACE.rate} by default on a running cluster`,
+    help: `calls a second; ${USUAL_PACE.rate} by default, and ${GUEST_PACE.rate} on a running cluster`,
   },
   duration: {
     value: 'SECONDS',
@@ -53,6 +55,11 @@ const LOAD_OPTIONS: SettingTable = {
 export const BENCH_OPTIONS: SettingTable = {
   ...QUESTION_OPTIONS,
   ...LOAD_OPTIONS,
+  caller: {
+    value: 'NAMES',
+    multiple: true,
+    help: 'node, the default, calls from the processes that hold the replicas; client calls from processes without data',
+  },
   quick: { help: 'shorter, with fewer settings: about a minute' },
   only: { value: 'PART', multiple: true, help: 'run this part; all runs every part' },
   html: { value: 'FILE', help: 'write a page with all tables and charts' },
@@ -64,7 +71,11 @@ export const BENCH_OPTIONS: SettingTable = {
     multiple: true,
     help: 'networks: loopback, LAN, three-regions, LNKD-SSD, LNKD-DISK, YMMR, WAN',
   },
-  situations: { value: 'NAMES', multiple: true, help: 'faults: healthy, one-slow, one-dead, partition, healing' },
+  situations: {
+    value: 'NAMES',
+    multiple: true,
+    help: 'faults: healthy, one-slow, one-dead, region-lost, partition, healing',
+  },
   workloads: {
     value: 'NAMES',
     multiple: true,
@@ -88,7 +99,7 @@ const SIMULATED = ['answer', 'matrix']
 /** The parts that can honour each of these flags. */
 const TAKEN_BY: readonly (readonly [flags: readonly string[], parts: readonly string[]])[] = [
   [
-    [...Object.keys({ ...QUESTION_OPTIONS, ...LOAD_OPTIONS }), 'settings', 'workloads'],
+    [...Object.keys({ ...QUESTION_OPTIONS, ...LOAD_OPTIONS }), 'settings', 'workloads', 'caller'],
     [...SIMULATED, 'real', CLUSTER_PART],
   ],
   [['situations'], [...SIMULATED, 'real']],
@@ -127,6 +138,7 @@ export function planOf(
     matrix: {
       question,
       load,
+      callers: choices(given, 'caller', ['node', 'client']),
       settings: names(given, 'settings'),
       profiles: names(given, 'profiles'),
       situations: names(given, 'situations'),

@@ -6,6 +6,9 @@
  */
 import { styleText } from 'node:util'
 
+/** A shorter run is not announced. */
+const LONG_MS = 10_000
+
 export class Progress {
   readonly #stream: NodeJS.WriteStream
   readonly #startedAt = performance.now()
@@ -15,6 +18,14 @@ export class Progress {
 
   constructor(stream: NodeJS.WriteStream) {
     this.#stream = stream
+  }
+
+  /** Says how long the parts will take, if that is long and known of all of them. */
+  expect(parts: readonly (readonly [name: string, ms: number | undefined])[]): void {
+    const allMs = parts.reduce((sum, [, ms = NaN]) => sum + ms, 0)
+    if (!(allMs >= LONG_MS)) return
+    const each = parts.length > 1 ? ` (${parts.map(([name, ms = 0]) => `${name} ${roughly(ms)}`).join(', ')})` : ''
+    this.#stream.write(`This takes about ${roughly(allMs)}${each}. Ctrl-C prints what has been measured.\n`)
   }
 
   /** A part begins; it will announce about this many steps. */
@@ -50,4 +61,9 @@ export class Progress {
     const seconds = Math.floor((performance.now() - this.#startedAt) / 1000)
     return `${String(Math.floor(seconds / 60)).padStart(2)}:${String(seconds % 60).padStart(2, '0')}`
   }
+}
+
+function roughly(ms: number): string {
+  if (ms < 90_000) return `${5 * Math.ceil(ms / 5_000)} s`
+  return ms < 7_200_000 ? `${Math.round(ms / 60_000)} min` : `${Math.round(ms / 3_600_000)} h`
 }

@@ -2,7 +2,7 @@
  * The report on a terminal: one aligned table for each section, and what was missed or failed at the end.
  */
 import { styleText } from 'node:util'
-import { GRID_LEGEND, gridLines } from './grid.ts'
+import { gridLines } from './grid.ts'
 import type { ColumnGroup, Row, Section } from './section.ts'
 
 type Paint = (style: 'bold' | 'dim' | 'green' | 'red', text: string) => string
@@ -40,15 +40,14 @@ function painter({ colour }: ReportOptions): Paint {
 }
 
 function renderSection(section: Section, paint: Paint): string {
-  const { title, lead = [], groups = [], columns, rows, notes, endsInWords, grid, continued } = section
+  const { title, lead = [], groups = [], columns, rows, notes, endsInWords, grids = [], continued } = section
   const widths = widthsOf([columns, ...rows.map(({ name, cells }) => [name, ...cells])])
   const lines = rows.map((row) => paintGoal(row, alignedLine([row.name, ...row.cells], widths, endsInWords), paint))
   const heads = [...(groups.length > 0 ? [groupLine(groups, widths)] : []), alignedLine(columns, widths, endsInWords)]
+  const titled = (text: string): string[] => wrapped(text).map((line) => paint('bold', line))
   return [
-    ...(grid === undefined
-      ? []
-      : [paint('bold', grid.title), ...gridLines(grid, WIDTH), paint('dim', GRID_LEGEND), '']),
-    paint('bold', title),
+    ...grids.flatMap((grid) => [...titled(grid.title), ...gridLines(grid, WIDTH), paint('dim', grid.legend), '']),
+    ...titled(title),
     ...lead.flatMap(wrapped),
     ...(lead.length > 0 ? [''] : []),
     ...(rows.length > 0 ? heads : []).map((head) => paint('dim', head)),

@@ -30,10 +30,14 @@ export interface Load {
   readonly durationMs?: number | undefined
 }
 
+/** Where calls come from: the processes that hold the replicas, as in an embedded program, or processes without data. */
+export type CallerKind = 'node' | 'client'
+
 /** The selection of cells. Names are those of the command line, where `all` stands for every one. */
 export interface MatrixOptions {
   readonly question?: Question | undefined
   readonly load?: Load | undefined
+  readonly callers?: readonly CallerKind[] | undefined
   readonly settings?: readonly string[] | undefined
   readonly profiles?: readonly string[] | undefined
   readonly situations?: readonly string[] | undefined
@@ -82,7 +86,10 @@ export interface MoreColumns {
 /** Figures by R and W. */
 export interface Grid {
   readonly title: string
+  /** The conditions of its runs. */
   readonly about: string
+  /** What the line between the cells means. */
+  readonly legend: string
   readonly n: number
   /** The title of each figure of a cell. */
   readonly panels: readonly string[]
@@ -105,8 +112,8 @@ export interface Section {
   /** Headings, that of the name first. */
   readonly columns: readonly string[]
   readonly rows: readonly Row[]
-  /** It stands before everything else of the section. */
-  readonly grid?: Grid | undefined
+  /** They stand before everything else of the section. */
+  readonly grids?: readonly Grid[] | undefined
   /** The columns that do not fit beside the others, as a second table of the same rows. */
   readonly continued?: Pick<MoreColumns, 'columns' | 'rows'>
   /** Whether it ends the report. Only the first part that has such sections gets them shown. */
@@ -142,7 +149,17 @@ export interface Part {
   readonly about: string
   /** Whether it runs unless `--only` names others; it does not by default. */
   readonly byDefault?: true
-  run(scale: Scale, progress: Progress): Promise<Section[]>
+  /** About how long it will take on this machine, if that can be told. */
+  estimateMs?(scale: Scale): Promise<number>
+  run(scale: Scale, progress: Progress, watcher?: Watcher): Promise<Section[]>
+}
+
+/** The user who waits for a part. */
+export interface Watcher {
+  /** When it aborts, the part returns what it has measured. */
+  readonly signal: AbortSignal
+  /** Reports sections before the part ends. The part does not return them again. */
+  readonly show: (sections: readonly Section[]) => void
 }
 
 /** Columns of every section about goals. */

@@ -1,0 +1,60 @@
+/**
+ * What a sample says about the figure behind it: confidence intervals of 95 %, and which figures they tell apart.
+ */
+
+export type Interval = readonly [low: number, high: number]
+
+/** So many standard errors on both sides cover 95 % of a normal distribution. */
+const Z = 1.96
+/** A percentile is shown only if at least so many samples lie beyond it. */
+const BEYOND_MIN = 5
+
+/** Wilson's score interval, which also holds for a count of 0. Without samples, any share is possible. */
+export function shareInterval(count: number, samples: number): Interval {
+  if (samples === 0) return [0, 1]
+  const middle = (count + Z ** 2 / 2) / (samples + Z ** 2)
+  const reach = (Z * Math.sqrt((count * (samples - count)) / samples + Z ** 2 / 4)) / (samples + Z ** 2)
+  return [count === 0 ? 0 : middle - reach, count === samples ? 1 : middle + reach]
+}
+
+/** Whether so many samples are enough for the percentile at this share. */
+export function hasPercentile(samples: number, share: number): boolean {
+  return Math.round(1e6 * samples * (1 - share)) >= 1e6 * BEYOND_MIN
+}
+
+/** The median lies between the percentiles at these two shares, whatever the distribution. */
+export function medianShares(samples: number): Interval {
+  const reach = (Z / 2 + 0.5 / Math.sqrt(samples)) / Math.sqrt(samples)
+  return [Math.max(0, 0.5 - reach), Math.min(1, 0.5 + reach)]
+}
+
+/**
+ * The mean of all values, by the method of batch means. A stall delays many calls together, so single calls are not independent,
+ * but stretches of time nearly are.
+ */
+export function meanInterval(batches: readonly (readonly number[])[]): Interval {
+  const filled = batches.filter(({ length }) => length > 0)
+  const degrees = filled.length - 1
+  if (degrees < 1) return [0, Number.MAX_VALUE]
+  const count = sumOf(filled.map(({ length }) => length))
+  const mean = sumOf(filled.map(sumOf)) / count
+  const squares = sumOf(filled.map((batch) => (sumOf(batch) - mean * batch.length) ** 2))
+  const error = Math.sqrt((squares * filled.length) / degrees) / count
+  // This is a little above Student's t for each number of degrees of freedom.
+  const t = Z + 2.4 / degrees + 3 / degrees ** 2 + 5.4 / degrees ** 3
+  return [Math.max(0, mean - t * error), mean + t * error]
+}
+
+export function areApart(one: Interval, other: Interval): boolean {
+  return one[1] < other[0] || other[1] < one[0]
+}
+
+/** The items that no other is clearly below, in their own order. */
+export function lowest<Item>(items: readonly Item[], intervalOf: (item: Item) => Interval): Item[] {
+  const ceiling = Math.min(...items.map((item) => intervalOf(item)[1]))
+  return items.filter((item) => intervalOf(item)[0] <= ceiling)
+}
+
+function sumOf(values: readonly number[]): number {
+  return values.reduce((sum, value) => sum + value, 0)
+}

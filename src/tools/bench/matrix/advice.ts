@@ -1,0 +1,88 @@
+/**
+ * Which setting to choose. A setting wins only if its interval is apart from those of the others.
+ */
+import { lowest } from '../harness/intervals.ts'
+import { span, type Row, type Section } from '../report/section.ts'
+import { failedOf, lostOf, shareText, shortSpan } from './figures.ts'
+import { optionsText } from './settings.ts'
+import type { CellResult } from './tally.ts'
+
+/** The settings that no other is clearly faster than. Refusing its slow calls must not make one the fastest, so failures count first. */
+export function fastestOf(results: readonly CellResult[]): CellResult[] {
+  const answering = results.filter(({ all }) => all.samples > 0)
+  const available = lowest(answering, ({ unavailableInterval }) => unavailableInterval)
+  return lowest(available, ({ meanIntervalUs }) => meanIntervalUs)
+}
+
+/** The fastest settings that are always fresh and survive a failure, and the fastest of all. */
+export function adviceSections(
+  { title, results }: { readonly title: string; readonly results: readonly CellResult[] },
+  { part }: { readonly part: string },
+): Section[] {
+  const fastest = fastestOf(results)
+  if (fastest.length === 0) return []
+  const safe = fastestOf(
+    results.filter(({ alwaysFresh, survives }) => alwaysFresh && Math.min(survives.read, survives.write) > 0),
+  )
+  const hasTie = safe.length > 1 || fastest.length > 1
+  const chosen = [...new Set([...safe, ...fastest])]
+  return [
+    {
+      part,
+      title: `Which setting to choose: ${title}`,
+      lead: [
+        'The fastest setting that is always fresh and survives a failure, and the fastest of all.' +
+          (hasTie ? ' The runs cannot tell settings apart that are joined by "or".' : ''),
+      ],
+      columns: ['the fastest', 'mean', 'code'],
+      endsInWords: true,
+      isClosing: true,
+      rows: [...rowsOf('always fresh', safe), ...rowsOf('of all', fastest)],
+      notes: [
+        ...(results.some(({ failedCalls }) => failedCalls > 0)
+          ? ['Settings with clearly fewer failed calls rank first.']
+          : []),
+        ...(safe.length === 0 ? ['None of these settings is always fresh and survives a failure.'] : []),
+        ...chosen.map((result) => `What ${result.call} gives up: ${pricesOf(result)}.`),
+        ...chosen.flatMap(levelCaveats),
+      ],
+    },
+  ]
+}
+
+function rowsOf(name: string, tied: readonly CellResult[]): Row[] {
+  return tied.map(({ setting, call, caller, meanUs, meanIntervalUs }, at) => ({
+    name: at === 0 ? name : '  or',
+    cells: [shortSpan(meanUs), `store.${call}`],
+    figures: { choice: setting, call, caller, meanUs, meanIntervalUs, isTied: tied.length > 1 },
+  }))
+}
+
+/** What a setting gives up, also where no run has shown it. */
+export function pricesOf(result: CellResult): string {
+  const { options, alwaysFresh, survives, staleReads, readsChecked, behindMaxMs, failedCalls } = result
+  const lost = lostOf(result)
+  const age = staleReads > 0 ? `, by up to ${span(1000 * behindMaxMs)}` : ''
+  const prices = [
+    !alwaysFresh && `reads can be stale${readsChecked > 0 ? ` (${staleReads} of ${readsChecked} were${age})` : ''}`,
+    lost.count > 0 && `${shareText(lost)} of the acknowledged writes were lost`,
+    failedCalls > 0 && `${shareText(failedOf(result))} of the calls failed`,
+    result.copiesMin === 1 && 'one lost disk can lose acknowledged writes',
+    survives.read < 1 && 'one replica that is down can stop reads',
+    survives.write < 1 && 'one replica that is down can stop writes',
+    options['conflicts'] === 'lww' && 'of concurrent writes only one is kept',
+    'leader' in options && 'calls wait for an election when the leader fails',
+    options['mode'] === 'cp' ? 'a minority refuses all writes' : 'during a failure, an update can be lost',
+  ]
+  return prices.filter(Boolean).join('; ')
+}
+
+/** In a single zone, a level that speaks of zones is the plain one. */
+export function levelCaveats({ setting, options, zones }: CellResult): string[] {
+  return (zones > 1 ? [] : ['read', 'write']).flatMap((side) => {
+    const [, plain] = /^(?:local|each)[-_](one|quorum)$/i.exec(String(options[side])) ?? []
+    if (plain === undefined) return []
+    const asked = optionsText({ [side]: options[side] })
+    return [`${setting}: the replicas have no zones, so ${asked} ran as '${plain.toLowerCase()}'.`]
+  })
+}
