@@ -77,15 +77,19 @@ describe('the answer', () => {
     },
   )
 
-  it('the advice: names all settings that no other is clearly faster than, in their own order', () => {
+  it('the advice: names all settings that no other is clearly faster than', () => {
     const intervals = [
       [4, 6],
       [7, 9],
       [1, 5],
     ] as const
-    const results = intervals.map((meanIntervalUs, at) => ({ ...(measures[at] as CellResult), meanIntervalUs }))
+    const results = intervals.map((meanIntervalUs, at) => ({
+      ...(measures[at] as CellResult),
+      meanUs: meanIntervalUs[0],
+      meanIntervalUs,
+    }))
     const [advice] = adviceSections({ title: '', results }, { part: 'answer' })
-    expect(advice?.rows.map(({ figures }) => figures['choice'])).toEqual(['map-r1-w1', 'map-r1-w3'])
+    expect(advice?.rows.map(({ figures }) => figures['choice'])).toEqual(['map-r1-w3', 'map-r1-w1'])
     expect(advice?.lead?.[0]).toContain('cannot tell')
   })
 
@@ -94,7 +98,7 @@ describe('the answer', () => {
     const opening = html.slice(html.indexOf('<h2>R against W'), html.indexOf('<h2>What does'))
     expect(opening.match(/<svg/g)).toHaveLength(2)
     expect(opening.match(/class="label"/g)).toHaveLength(2 * 6)
-    for (const text of ['Simulated', '>maxStaleMs: 10<', "map(name, { mode: 'cp', leader: true })"])
+    for (const text of ['Simulated', '>maxStaleMs: 100<', "map(name, { mode: 'cp', leader: true })"])
       expect(opening).toContain(text)
   })
 

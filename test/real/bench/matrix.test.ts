@@ -299,6 +299,18 @@ describe('cells', () => {
     },
   )
 
+  it.each([
+    [1, 'partition', 'client'],
+    [2, 'partition', 'node'],
+    [1, 'one-dead', 'client'],
+  ] as const)('N = %i, %s: makes calls fail, from a %s', async (n, situation, caller) => {
+    const [cell] = cellsOf({ question: { n: [n] }, situations: [situation], load: { keys: 5 } }, ALL)
+    const result = await simulated(cell as Cell, { firstSeed: 1, runs: 1, calls: 50 })
+    expect([result.caller, result.failedCalls > 0]).toEqual([caller, true])
+    // Writes that could not be read at the end do not count as kept.
+    expect(result.acknowledged > 0).toBe(situation === 'partition')
+  })
+
   it('a region that is lost: stops writes at each-quorum, and neither reads at local-quorum nor the default map', async () => {
     const local = await resultOf('level-local-each/three-regions/region-lost/hot-key', 1, 100)
     expect([local.victims.length, local.callers]).toEqual([3, 3])

@@ -28,7 +28,11 @@ test.for<[string, number, Parameters<typeof coverageOf>[1]]>([
       return medianShares(100).map((share) => sorted[Math.ceil(100 * share) - 1]) as unknown as Interval
     },
   ],
-  ['the mean of values that come in runs', 0.5, (draw) => meanInterval(draw(8).map((value) => [value, value, value]))],
+  [
+    'the mean of values that come in runs',
+    0.5,
+    (draw) => meanInterval(draw(8).map((value) => [value, value, value])) as Interval,
+  ],
 ])('%s: lies in about 95 of 100 intervals', ([, truth, intervalOf]) => {
   expect(Math.abs(coverageOf(truth, intervalOf) - 0.955)).toBeLessThan(0.025)
 })

@@ -4,6 +4,8 @@
 
 export type Interval = readonly [low: number, high: number]
 
+/** What stands for a missing interval. */
+const UNKNOWN: Interval = [0, Infinity]
 /** So many standard errors on both sides cover 95 % of a normal distribution. */
 const Z = 1.96
 /** A percentile is shown only if at least so many samples lie beyond it. */
@@ -30,12 +32,12 @@ export function medianShares(samples: number): Interval {
 
 /**
  * The mean of all values, by the method of batch means. A stall delays many calls together, so single calls are not independent,
- * but stretches of time nearly are.
+ * but stretches of time nearly are. A single batch gives no interval.
  */
-export function meanInterval(batches: readonly (readonly number[])[]): Interval {
+export function meanInterval(batches: readonly (readonly number[])[]): Interval | undefined {
   const filled = batches.filter(({ length }) => length > 0)
   const degrees = filled.length - 1
-  if (degrees < 1) return [0, Number.MAX_VALUE]
+  if (degrees < 1) return undefined
   const count = sumOf(filled.map(({ length }) => length))
   const mean = sumOf(filled.map(sumOf)) / count
   const squares = sumOf(filled.map((batch) => (sumOf(batch) - mean * batch.length) ** 2))
@@ -45,14 +47,14 @@ export function meanInterval(batches: readonly (readonly number[])[]): Interval 
   return [Math.max(0, mean - t * error), mean + t * error]
 }
 
-export function areApart(one: Interval, other: Interval): boolean {
+export function areApart(one: Interval = UNKNOWN, other: Interval = UNKNOWN): boolean {
   return one[1] < other[0] || other[1] < one[0]
 }
 
 /** The items that no other is clearly below, in their own order. */
-export function lowest<Item>(items: readonly Item[], intervalOf: (item: Item) => Interval): Item[] {
-  const ceiling = Math.min(...items.map((item) => intervalOf(item)[1]))
-  return items.filter((item) => intervalOf(item)[0] <= ceiling)
+export function lowest<Item>(items: readonly Item[], intervalOf: (item: Item) => Interval | undefined): Item[] {
+  const ceiling = Math.min(...items.map((item) => (intervalOf(item) ?? UNKNOWN)[1]))
+  return items.filter((item) => (intervalOf(item) ?? UNKNOWN)[0] <= ceiling)
 }
 
 function sumOf(values: readonly number[]): number {

@@ -11,7 +11,7 @@ import type { CellResult } from './tally.ts'
 export function fastestOf(results: readonly CellResult[]): CellResult[] {
   const answering = results.filter(({ all }) => all.samples > 0)
   const available = lowest(answering, ({ unavailableInterval }) => unavailableInterval)
-  return lowest(available, ({ meanIntervalUs }) => meanIntervalUs)
+  return lowest(available, ({ meanIntervalUs }) => meanIntervalUs).toSorted((a, b) => a.meanUs - b.meanUs)
 }
 
 /** The fastest settings that are always fresh and survive a failure, and the fastest of all. */
@@ -39,7 +39,7 @@ export function adviceSections(
       isClosing: true,
       rows: [...rowsOf('always fresh', safe), ...rowsOf('of all', fastest)],
       notes: [
-        ...(results.some(({ failedCalls }) => failedCalls > 0)
+        ...(results.length > 1 && results.some(({ failedCalls }) => failedCalls > 0)
           ? ['Settings with clearly fewer failed calls rank first.']
           : []),
         ...(safe.length === 0 ? ['None of these settings is always fresh and survives a failure.'] : []),

@@ -24,7 +24,7 @@ const RUNS = { quick: 1, full: 3 } as const
 const SOURCE = { part: 'answer' } as const
 const GRID = { r: [1, 2, 3], w: [1, 2, 3] } as const
 /** The settings of the pictures, besides two of the grid. */
-const PICTURED = ['map-stale-10', 'map-stale-1000', 'cp', 'cp-leader']
+const PICTURED = ['map-stale-100', 'map-stale-1000', 'cp', 'cp-leader']
 const TRIALS = 200_000
 /** From the end of a slice of ages to its middle: there are five in each power of ten. */
 const MIDDLE = 10 ** -0.1

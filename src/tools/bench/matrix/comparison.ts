@@ -11,6 +11,9 @@ import type { Cell } from './run.ts'
 import { groupOf, type Group } from './selection.ts'
 import type { CellResult } from './tally.ts'
 
+/** A run that ends late with a median above this has not kept up with its rate. */
+const QUEUED_US = 250_000
+
 export interface Comparison extends Group {
   /** The first of its cells. The others differ only in their settings. */
   readonly cell: Cell
@@ -110,18 +113,29 @@ export function conditionsOf({ cell, results }: Comparison, where?: string): str
     `${workload.keys === 1 ? 'one key' : `${workload.keys} keys (${workload.choice})`}, values of ${workload.valueBytes} bytes, ` +
     `${runs === 1 ? 'one run' : `${runs} runs`} of ${length} for each setting.` +
     (situation.trouble === 'none' ? '' : ` Fault: ${situation.about}.`) +
-    (isWorst ? ' The fault was tried on each replica in turn, and a row shows the worst case.' : '')
+    (isWorst ? ' The fault was tried in each place in turn, and a row shows the worst case.' : '')
   )
 }
 
 function caveatsOf(result: CellResult): string[] {
-  const { setting, keysUnread, calls, runs, failedByReason } = result
+  const { setting, keysUnread, calls, runs, failedByReason, pace, all, callsPerSecond } = result
+  const isBehind = callsPerSecond < (pace.rate ?? 0) / 2 && all.samples > calls / 2 && all.p50Us > QUEUED_US
   const reasons = failedByReason.map(
     ({ kind, code, count }) => `${count} ${kind}${count === 1 ? '' : 's'} with ${code}`,
   )
   return [
     ...levelCaveats(result),
     ...(reasons.length > 0 ? [`${setting} failed ${reasons.join(', ')}.`] : []),
+    ...(reasons.length > 0 && pace.rate === undefined
+      ? [
+          `${setting}: with --in-flight, quick failures are counted too often, and slow ones too seldom. --rate gives their true share.`,
+        ]
+      : []),
+    ...(isBehind
+      ? [
+          `${setting} served only ${callsPerSecond.toFixed(0)} of ${pace.rate} calls a second, so its times are those of a queue, in the store or in the benchmark.`,
+        ]
+      : []),
     ...(keysUnread > 0
       ? [`${setting}: ${keysUnread} keys could not be read at the end, so their losses are not counted.`]
       : []),

@@ -76,7 +76,9 @@ export async function openLab(
   const connected: Client[] = []
   for (const client of [...clients, loader]) {
     const options = { ...client, ...TIMING, replicas }
-    connected.push(await world.machine(client.id).run(() => connect(options, undefined, undefined, network)))
+    const connecting = world.machine(client.id).run(() => connect(options, undefined, undefined, network))
+    const tooFar = `the delays of ${profile.name} are too long for the benchmark's timeout of ${TIMING.timeoutMs} ms`
+    connected.push(await connecting.catch((cause: unknown) => Promise.reject(new Error(tooFar, { cause }))))
   }
   // Heartbeats tell each store how far away the replicas are.
   await sleep(2 * TIMING.heartbeatMs)

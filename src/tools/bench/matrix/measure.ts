@@ -32,6 +32,7 @@ export interface Seen {
   readonly backwards: number
   readonly ownMissed: number
   readonly sessionReads: number
+  /** Only the writes of keys that were read at the end count, since the others cannot be checked. */
   readonly acknowledged: number
   /** Acknowledged writes that nothing is left of at the end. */
   readonly lost: number
@@ -61,14 +62,14 @@ export function measure(
   const count = (rule: string): number => sessions.violations.filter((found) => found.rule === rule).length
   const gets = index.keys.flatMap((key) => key.gets)
   const lost = checkNoLostWrites(index).violations.length
-  const unseen = informed ? index.keys.reduce((sum, key) => sum + lostUpdates(key), 0) : lost
+  const unseen = informed ? index.keys.reduce((sum, key) => sum + lostUpdates(key).length, 0) : lost
   return {
     reads: readsOf(index),
     backwards: count('mr'),
     ownMissed: count('ryw'),
     sessionReads: gets.filter(({ session }) => session !== undefined).length,
     acknowledged: index.keys
-      .flatMap((key) => key.writes)
+      .flatMap((key) => (key.finals.length > 0 ? key.writes : []))
       .filter(({ ackRank, value }) => ackRank < Infinity && value !== LOADED).length,
     lost,
     overwritten: Math.max(0, unseen - lost),
@@ -87,12 +88,12 @@ function checkRegisters(history: History | undefined): Linearizability {
   return verdict
 }
 
-/** Counts the acknowledged updates that the final value does not descend from: the items that a cart would lack. */
-function lostUpdates(key: KeyHistory): number {
-  if (key.finals.length === 0) return 0
+/** The names of the acknowledged updates that the final value does not descend from: the items that a cart would lack. */
+export function lostUpdates(key: KeyHistory): string[] {
+  if (key.finals.length === 0) return []
   const kept = new Set([LOADED, ...key.finals.flatMap(({ values }) => values)])
   for (const value of kept) for (const seen of key.find(value)?.saw ?? []) kept.add(seen)
-  return key.writes.filter(({ ackRank, value }) => ackRank < Infinity && !kept.has(value)).length
+  return key.writes.filter(({ ackRank, value }) => ackRank < Infinity && !kept.has(value)).map(({ value }) => value)
 }
 
 function readsOf(index: HistoryIndex): ReadSeen[] {

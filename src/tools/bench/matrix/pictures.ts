@@ -171,7 +171,7 @@ export function agePlots(group: string, cells: readonly CellResult[]): Plot[] {
     y: { label: 'stale reads', scale: 'linear', unit: 'share' },
     series: some,
   }
-  return some.length > 0 ? [plot] : []
+  return some.some(({ points }) => points.some(({ y }) => y > 0)) ? [plot] : []
 }
 
 export function timelinePlots(group: string, cells: readonly CellResult[]): Plot[] {

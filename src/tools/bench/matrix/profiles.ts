@@ -39,7 +39,7 @@ const FITS: readonly Profile[] = [
   { name: 'YMMR', title: "Yammer's servers", about: 'fit of Yammer', ...FITTED, flushMsMax: 10 },
   {
     name: 'WAN',
-    title: "LinkedIn's disks 75 ms apart",
+    title: 'Disks 75 ms apart',
     about: 'LNKD-DISK, 75 ms between replicas',
     ...FITTED,
     zones: ['1', '2', '3'],

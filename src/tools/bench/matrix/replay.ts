@@ -9,9 +9,11 @@ import { printHistory } from '../../check/history/history-text.ts'
 import type { BenchPlan } from '../report/options.ts'
 import { extraProfiles } from './part.ts'
 import { simulated } from './lab.ts'
+import { lostUpdates } from './measure.ts'
 import type { Observed } from './run.ts'
 import { cellNamed, FROM, nameOf } from './selection.ts'
 import { asApHistory, asRegisterHistory } from './translate.ts'
+import { takes } from './workloads.ts'
 
 const SHOWN = 5
 
@@ -33,7 +35,16 @@ export async function replay(name: string, { seed, matrix }: Pick<BenchPlan, 'se
   const index = new HistoryIndex(ap, { conflicts: observed.conflicts, skewMs: observed.skewMs })
   const registers = observed.isCp ? observed.history : asRegisterHistory(observed.history)
   const order = registers === undefined ? [] : checkLinearizable(registers, { workMax: 500_000 }).violations
-  const found = [...checkNoLostWrites(index).violations, ...checkSessions(index).violations, ...order]
+  const overwritten = (takes(cell.workload, 'modify') ? index.keys : []).flatMap((one) =>
+    lostUpdates(one).map((update) => {
+      return {
+        rule: 'lost update',
+        key: one.key,
+        message: `${update} was acknowledged, and the final value does not descend from it`,
+      }
+    }),
+  )
+  const found = [...checkNoLostWrites(index).violations, ...overwritten, ...checkSessions(index).violations, ...order]
   const lines = [
     `${nameOf(cell)}, seed ${seed}: ${calls} calls ${FROM[cell.caller]}, ${staleReads} of ${readsChecked} reads stale, at most ${versionsBehindMax} versions behind`,
     ...(result.victims.length > 0 ? [`the fault hit: ${result.victims.join(', ')}`] : []),

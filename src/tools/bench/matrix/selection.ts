@@ -89,8 +89,8 @@ function prepared(cell: Cell, { load }: MatrixOptions, running?: readonly ZonedR
   const lastMs = fromMs + (forMs === Infinity ? 0 : forMs)
   if ((load?.durationMs ?? Infinity) <= lastMs)
     throw new UsageError(`${name} needs a --duration above ${lastMs / 1000} seconds`)
-  // Once the only node is dead, only a client is left to see calls fail.
-  const caller = trouble === 'dead' && members.length === 1 ? 'client' : cell.caller
+  // Only a client can see the only replica die, or be cut off from it.
+  const caller = members.length === 1 && (trouble === 'dead' || trouble === 'partition') ? 'client' : cell.caller
   return { ...cell, caller, workload: adjusted(workload, load) }
 }
 

@@ -98,7 +98,7 @@ export function victimsOf(
     return zones.map((lost) => members.filter(({ zone }) => zone === lost).map(({ id }) => id))
   }
   if (trouble !== 'partition') return ids.map((id) => [id])
-  const minority = Math.floor((ids.length - 1) / 2)
+  const minority = ids.length === 2 ? 1 : Math.floor((ids.length - 1) / 2)
   const neighbours = ids.map((_, first) => [...ids, ...ids].slice(first, first + minority).toSorted())
   return areAlike || minority === 0 ? neighbours.slice(0, 1) : neighbours
 }

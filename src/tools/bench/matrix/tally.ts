@@ -13,7 +13,7 @@ import { takes } from './workloads.ts'
 export interface LatencySummary {
   readonly samples: number
   readonly p50Us: number
-  readonly p50IntervalUs: Interval
+  readonly p50IntervalUs: Interval | undefined
   readonly p99Us: number
   readonly p999Us: number
 }
@@ -68,7 +68,7 @@ interface Freshness {
   readonly sessionReads: number
 }
 
-/** Each interval has a confidence of 95 %. A figure without samples is 0, and its count shows that. */
+/** Each interval has a confidence of 95 %, and that of a time is missing with too few samples. A figure without samples is 0, and its count shows that. */
 export interface CellResult extends Omit<Quorums, 'isStrict'>, Freshness {
   readonly setting: string
   /** The call that opened the handles, and its options. */
@@ -104,7 +104,7 @@ export interface CellResult extends Omit<Quorums, 'isStrict'>, Freshness {
   readonly write: LatencySummary
   readonly readMeanUs: number
   readonly meanUs: number
-  readonly meanIntervalUs: Interval
+  readonly meanIntervalUs: Interval | undefined
   readonly readRepairs: number
   /** Keys whose final read failed. */
   readonly keysUnread: number
@@ -396,7 +396,7 @@ function summaryOf(recorder: LatencyRecorder): LatencySummary {
   return {
     samples: recorder.samples,
     p50Us: at(0.5),
-    p50IntervalUs: [at(low), at(high)],
+    p50IntervalUs: hasPercentile(recorder.samples, 0.5) ? [at(low), at(high)] : undefined,
     p99Us: at(0.99),
     p999Us: at(0.999),
   }

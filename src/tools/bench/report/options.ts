@@ -60,7 +60,7 @@ export const BENCH_OPTIONS: SettingTable = {
     multiple: true,
     help: 'node, the default, calls from the processes that hold the replicas; client calls from processes without data',
   },
-  quick: { help: 'shorter, with fewer settings: about a minute' },
+  quick: { help: 'shorter, with fewer settings: about two minutes' },
   only: { value: 'PART', multiple: true, help: 'run this part; all runs every part' },
   html: { value: 'FILE', help: 'write a page with all tables and charts' },
   seed: { value: 'N', help: 'seed of the first run, 1 by default' },

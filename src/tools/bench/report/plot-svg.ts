@@ -13,9 +13,9 @@ interface Frame {
   readonly bottom: number
 }
 
-const LARGE: Frame = { width: 880, height: 470, left: 76, right: 24, top: 44, bottom: 92 }
-const SMALL: Frame = { width: 430, height: 240, left: 58, right: 16, top: 36, bottom: 62 }
-const NARROW: Frame = { width: 400, height: 400, left: 70, right: 22, top: 40, bottom: 64 }
+const LARGE: Frame = { width: 880, height: 470, left: 80, right: 24, top: 44, bottom: 92 }
+const SMALL: Frame = { width: 430, height: 240, left: 70, right: 16, top: 36, bottom: 62 }
+const NARROW: Frame = { width: 400, height: 400, left: 80, right: 22, top: 40, bottom: 64 }
 const TITLE_PX = 9.5
 const ROW_PX = 17
 const COLOURS = 8
@@ -143,13 +143,24 @@ interface Box {
   readonly width: number
 }
 
-/** Beside each point its label, where there is room; the others have only their tooltips. */
+/** The vertical line from a point up to its label. */
+interface Leader {
+  readonly x: number
+  readonly top: number
+  readonly bottom: number
+}
+
+/**
+ * Beside each point its label, where there is room; the others have only their tooltips. Points are taken from right to left, so
+ * that the labels of close ones form steps, and no line crosses a label.
+ */
 function labels(series: readonly PlotSeries[], frame: Frame, place: Place): string[] {
   const { width, right, left, height, bottom } = frame
   const points = series.filter(({ style }) => style === 'points').flatMap((one) => one.points)
-  const all = points.toSorted((a, b) => a.x - b.x)
+  const all = points.toSorted((a, b) => b.x - a.x)
   const dots = all.map((point) => ({ left: place.x(point.x) - 6, top: place.y(point.y) - 6, width: 12 }))
   const taken: Box[] = []
+  const leaders: Leader[] = []
   const texts: string[] = []
   for (const point of all) {
     const { label } = point
@@ -165,27 +176,37 @@ function labels(series: readonly PlotSeries[], frame: Frame, place: Place): stri
       { left: x + 7, top: y - 20 },
       { left: x + 7, top: y + 7 },
     ]
-    const middle = Math.max(left + 3, Math.min(x - size / 2, width - right - size))
-    const above = Array.from({ length: TIERS }, (_, tier) =>
-      [x - 3 - size, x + 3, middle].map((at) => ({ left: at, top: y - 22 - tier * LINE_PX })),
-    ).flat()
-    const spots = (isOnFloor ? above : [...beside, ...above]).map((spot) => ({ ...spot, width: size }))
+    const above = [x + 3, x - 3 - size].flatMap((at) =>
+      Array.from({ length: TIERS }, (_, tier) => ({ left: at, top: y - 22 - tier * LINE_PX })),
+    )
+    const leaderTo = ({ top }: Box): Leader => ({ x, top: top + 3, bottom: y - 7 })
+    // The line of a front leaves each of its points to the right.
+    const isOnFront = series.some((one) => one.style === 'front' && one.points.includes(point))
+    const spots = (isOnFloor || isOnFront ? above : [...beside, ...above]).map((spot) => ({ ...spot, width: size }))
     const free = spots.find(
       (spot) =>
         spot.left > left &&
         spot.top > frame.top - LINE_PX &&
         spot.left + size < width - right + 20 &&
         !taken.some((box) => overlap(spot, { ...box, width: box.width + LABEL_GAP_PX })) &&
-        !dots.some((box) => overlap(spot, box)),
+        !dots.some((box) => overlap(spot, box)) &&
+        !leaders.some((leader) => crosses(leader, spot)) &&
+        !taken.some((box) => crosses(leaderTo(spot), box)),
     )
     if (free === undefined) continue
     taken.push(free)
     // A label that stands away from its point has a line to it.
-    if (y - free.top > 2 * LINE_PX)
-      texts.unshift(`<path class="leader" d="M${px(x)} ${px(y - 7)}V${px(free.top + 14)}"/>`)
+    if (y - free.top > 2 * LINE_PX) {
+      leaders.push(leaderTo(free))
+      texts.unshift(`<path class="leader" d="M${px(x)} ${px(y - 7)}V${px(free.top + 3)}"/>`)
+    }
     texts.push(`<text class="label" x="${px(free.left)}" y="${px(free.top + 11)}">${escaped(label)}</text>`)
   }
   return texts
+}
+
+function crosses({ x, top, bottom }: Leader, box: Box): boolean {
+  return x > box.left && x < box.left + box.width && top < box.top + LINE_PX && bottom > box.top
 }
 
 function overlap(a: Box, b: Box): boolean {
