@@ -125,7 +125,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.instance }} has not voted in CP keyspaces, or for leaders and locks, for ten minutes'
-          runbook: docs/operate/runbook.md#lost-disk
+          runbook: docs/operate/runbook.md#a-disk-is-lost
       - alert: QuorateCatchingUp
         expr: quorate_serving == 0
         for: 10m
@@ -133,7 +133,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.instance }} has been catching up for ten minutes'
-          runbook: docs/operate/runbook.md#lost-disk
+          runbook: docs/operate/runbook.md#a-disk-is-lost
       - alert: QuorateLeaderChanged
         # A lock has another generation for each holder.
         # In a deploy, each process that was replaced may have handed its leadership on.
