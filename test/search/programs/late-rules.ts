@@ -65,7 +65,7 @@ export function replacedValuesStayAway(observed: Observed, program: Program): re
   )
 }
 
-/** docs/guide/levels.md: with siblings, a write is replaced only by one that has seen it. */
+/** docs/reference/guarantees.md: with siblings, a write is replaced only by one that has seen it. */
 export function contextsReplaceNoMore(observed: Observed): readonly string[] {
   return byKey(observed, 'carts').flatMap((calls) =>
     succeeded(calls, 'read').flatMap((read) => {
@@ -106,7 +106,7 @@ export function absentKeysStayAbsent(observed: Observed): readonly string[] {
   })
 }
 
-/** docs/guide/levels.md: a session reads its own writes and never goes back in time. Only the session writes these keys. */
+/** docs/reference/guarantees.md: a session reads its own writes and never goes back in time. Only the session writes these keys. */
 export function sessionsGoForward(observed: Observed): readonly string[] {
   if (observed.hasLostDisk) return []
   return byKey(observed, 'own').flatMap((calls) => {
@@ -132,7 +132,7 @@ export function sessionsGoForward(observed: Observed): readonly string[] {
   })
 }
 
-/** docs/guide/levels.md: while all replicas are reachable no update is lost, also while keys move. */
+/** docs/reference/guarantees.md: while all replicas are reachable no update is lost, also while keys move. */
 export function updatesAreKept(observed: Observed, program: Program): readonly string[] {
   return byKey(observed, 'lists').flatMap((calls) =>
     succeeded(isHealthy(program) ? calls : [], 'list').flatMap((read) =>

@@ -24,7 +24,7 @@ function callsOn({ calls }: Observed, map: MapName): readonly Recorded[] {
 }
 
 /**
- * docs/guide/levels.md: a bounded read is like a strict one that began `maxStaleMs` earlier, but after the last write of its own
+ * docs/reference/guarantees.md: a bounded read is like a strict one that began `maxStaleMs` earlier, but after the last write of its own
  * process. One that reaches back to an earlier life of the data may show that.
  */
 function boundedReadsOf(observed: Observed, map: MapName): readonly Recorded[] {
@@ -70,12 +70,12 @@ function ordered(observed: Observed, map: MapName, calls: readonly Recorded[]): 
   return [`no order of the calls on ${map} explains their values${all === calls ? '' : `, and ${result} in the end`}`]
 }
 
-/** docs/guide/levels.md: the calls on a key of a CP map take effect one after the other, under any faults. */
+/** docs/reference/guarantees.md: the calls on a key of a CP map take effect one after the other, under any faults. */
 function registersAreLinearizable(observed: Observed): readonly string[] {
   return (['registers', 'led'] as const).flatMap((map) => ordered(observed, map, callsOn(observed, map)))
 }
 
-/** docs/guide/levels.md: so do those of a default map while every process reaches every replica, except a `get` during a `set`. */
+/** docs/reference/guarantees.md: so do those of a default map while every process reaches every replica, except a `get` during a `set`. */
 function mapIsOrdered(observed: Observed, program: Program): readonly string[] {
   if (!isHealthy(program)) return []
   const calls = callsOn(observed, 'plain')
@@ -89,7 +89,7 @@ function mapIsOrdered(observed: Observed, program: Program): readonly string[] {
   )
 }
 
-/** docs/guide/levels.md: under any faults a strict read sees, and a write replaces, what was acknowledged before it began. */
+/** docs/reference/guarantees.md: under any faults a strict read sees, and a write replaces, what was acknowledged before it began. */
 function readsAreFresh(observed: Observed): readonly string[] {
   const calls = [...callsOn(observed, 'plain'), ...boundedReadsOf(observed, 'plain')]
   const writes = calls.filter((one) => !isRead(one))
@@ -105,7 +105,7 @@ function readsAreFresh(observed: Observed): readonly string[] {
   return stale.map((name) => `${name} misses a write that was acknowledged before it`)
 }
 
-/** docs/guide/levels.md: at any level a write is replaced only by one that had seen it, and a session reads its own writes. */
+/** docs/reference/guarantees.md: at any level a write is replaced only by one that had seen it, and a session reads its own writes. */
 function weakCallsLoseNothing({ calls, merged, hasLostDisk }: Observed): readonly string[] {
   return calls.flatMap(({ call, name, outcome, result }) => {
     if (outcome !== 'ok') return []

@@ -5,7 +5,7 @@ import { expect, test } from 'vitest'
 import { inRack } from '../../support/rack.ts'
 import { CALLS, prepare, tryCalls } from '../../support/four-calls.ts'
 
-const PAGE = readFileSync(new URL('../../../docs/guide/replication.md', import.meta.url), 'utf8')
+const PAGE = readFileSync(new URL('../../../docs/guide/consistency.md', import.meta.url), 'utf8')
 const ROWS = Array.from(
   PAGE.matchAll(/^\| (\d) \| (\d) \| (yes|no) \| (\d) \| (\d) \| (\d) \| (\d) \|/gm),
   ([, r, w, strict, ...survived]) => {
