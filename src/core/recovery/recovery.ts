@@ -292,7 +292,10 @@ export class Recovery {
   #isFirstIncarnation(definition: KeyspaceDefinition): boolean {
     const { past, isFirst } = this.#self
     if (past.length > 0) return false
-    return isFirst || this.isRecorded || this.#quorums.of(definition).coversWrites(this.#unawareOfPredecessor)
+    if (isFirst || this.isRecorded) return true
+    // A replica that is a write quorum by itself asks nobody, but the data that it has set aside shows a predecessor.
+    if (this.#config.hasOlderRecords(definitionFingerprint(definition))) return false
+    return this.#quorums.of(definition).coversWrites(this.#unawareOfPredecessor)
   }
 
   /** A keyspace is new to this replica, and no writes are missing. */

@@ -247,6 +247,27 @@ test('an older copy of the only holder, which a joining replica detects: no key 
     expect([await keysIn(rack.node('a'), 'carts'), await keysIn(rack.node('a'), 'seats')]).toEqual([KEYS, KEYS])
   }))
 
+test('an older copy of one of two holders, with the only copy of its keys: none looks absent while it starts empty', () =>
+  inRack({}, async (rack) => {
+    await rack.named('ab')
+    await sleep(2_000)
+    const carts = rack.node('b').map('carts', { n: 1 })
+    await carts.setMany(ENTRIES)
+    const restore = rack.snapshot('a')
+    for (let second = 0; second < 3; second++) await Promise.all([carts.setMany(ENTRIES), sleep(1_000)])
+    rack.crash('a')
+    restore()
+    const opening = rack.named('a', 'ab')
+    const reads: Promise<unknown>[] = []
+    for (let ms = 0; ms < 1_500; ms += 5) {
+      for (const key of KEYS.slice(0, 6)) reads.push(carts.get(key).catch(() => 'failed'))
+      await sleep(5)
+    }
+    await opening
+    expect(rack.log.join()).toContain('starts empty')
+    expect(await Promise.all(reads)).not.toContain(undefined)
+  }))
+
 test('a CP map with one copy: its keys do not move away from an older copy that has them', () =>
   inRack({ leaseMsMax: 4_000 }, async (rack) => {
     await settledFleet(rack, 'abc')
