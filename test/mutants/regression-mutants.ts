@@ -18,6 +18,22 @@ const MOVES = ['unit/core/recovery/moves.test.ts']
 
 export const REGRESSION_MUTANTS: readonly Mutant[] = [
   {
+    name: 'older-copy-shows-no-predecessor',
+    file: 'core/recovery/recovery.ts',
+    before: 'if (this.#config.hasOlderRecords(definitionFingerprint(definition))) return false',
+    after: '',
+    breaks: 'a replica that has set the only copy of a key aside does not call the key absent',
+    tests: ['stories/repair/returns.test.ts'],
+  },
+  {
+    name: 'forced-round-waits-for-a-pause',
+    file: 'core/reconfiguration/reconfiguration.ts',
+    before: 'layout.isForced === true && !this.#hasForced',
+    after: 'layout.isForced === true && this.#round?.request.isForced === false',
+    breaks: 'an operator can give a majority up that has left a layout unfinished',
+    tests: ['unit/core/reconfiguration/forced-round.test.ts'],
+  },
+  {
     name: 'only-copy-rests',
     file: 'core/fleet/fixed-size-target.ts',
     before: '&& !hasOnlyCopy(roster, member)',
