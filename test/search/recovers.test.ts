@@ -35,6 +35,12 @@ test.for<[string, Attempt[], number, boolean, string?]>([
   expect(judgeTurns([...served('a', 30), ...own], { waiting: 60, aloneMs, isEven })?.kind).toBe(kind)
 })
 
+test('a single burst: a process may get no turn if one turn of each process takes too long', () => {
+  const calls = [...served('a', 30), ...served('b', 30), ...failed('c', 30)]
+  const verdicts = [800, 900].map((aloneMs) => judgeTurns(calls, { waiting: 90, aloneMs, isEven: false })?.kind)
+  expect(verdicts).toEqual(['recovers/turns', undefined])
+})
+
 test('a call: may fail at its timeout, and must not succeed long after it', () => {
   expect([failed('a', 1), served('a', 1, 6_000)].map((calls) => judgeDeadlines(calls)?.kind)).toEqual([
     undefined,

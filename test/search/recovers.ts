@@ -64,6 +64,8 @@ export function judgeTurns(
   const fitting = Math.floor(TIMEOUT_MS / 2 / aloneMs)
   const what = `${served.length} of ${calls.length} calls are served (${counts.join(', ')} by process), with ${waiting} at a time and ${aloneMs} ms for one alone: ${whyOf(calls)}`
   if (served.length < (waiting <= fitting ? calls.length : fitting)) return { kind: 'recovers/crowd', what }
+  // Each process has its first turn after those of the others, and in a single burst its calls may be over by then.
+  if (waiting === calls.length && counts.length > fitting) return undefined
   const due = Math.floor((SHARE_MIN * served.length) / counts.length)
   return Math.min(...counts) < (isEven ? due : Math.min(1, due)) ? { kind: 'recovers/turns', what } : undefined
 }
