@@ -3,8 +3,8 @@
  *
  * Candidates belong to the queue, and each term goes to the call that is first at that moment. A call that gives up therefore
  * does not cost its process the place, and every holder has a term of its own. A few calls that come one by one each bring a
- * candidate, which keeps their order among those of other processes. A burst or a long queue has one candidate at a time. The
- * next one lines up behind those of other processes, so processes take turns.
+ * candidate, which keeps their order among those of other processes. After a burst or a long queue there is one candidate at a time,
+ * until no call waits any more. The next one lines up behind those of other processes, so processes take turns.
  */
 import { QuorateError } from '../../core/base/errors.ts'
 import { errorFrom } from '../../core/base/shape.ts'
@@ -74,6 +74,8 @@ export class LockQueue {
   /** The lease that all of them ask for. */
   #leaseMs: number | undefined
   #addedAtMs = -Infinity
+  /** Whether a call has come without a candidate. Further candidates would then overtake such calls of other processes. */
+  #isCrowded = false
 
   constructor(name: string, onEmpty: () => void) {
     this.#name = name
@@ -100,9 +102,9 @@ export class LockQueue {
       const waiter: Waiter = { ...request, setting, end }
       const { size } = this.#waiters.add(waiter)
       const nowMs = setting.gate.system.monotonicMs()
-      const bringsCandidate = size <= CANDIDATES_MAX && nowMs - this.#addedAtMs > BURST_GAP_MS
+      this.#isCrowded ||= size > CANDIDATES_MAX || nowMs - this.#addedAtMs <= BURST_GAP_MS
       this.#addedAtMs = nowMs
-      this.#advance(bringsCandidate ? this.#seats.size + 1 : 1)
+      this.#advance(this.#isCrowded ? 1 : this.#seats.size + 1)
     })
   }
 
