@@ -63,7 +63,11 @@ export async function bundle({ source, dist, entries, format }: Build & { format
       chunkFileNames: ({ moduleIds }) => `${foldersOf(moduleIds)[0] ?? 'chunks'}/[name]-[hash].${ending}`,
       codeSplitting: {
         includeDependenciesRecursively: false,
-        groups: [{ name: library.chunkOf, debugName: 'library' }],
+        groups: [
+          { name: library.chunkOf, debugName: 'library' },
+          // Nearly every command loads most of these small modules.
+          { name: 'terminal', test: (id) => nameOf(id, { source }).startsWith('cli/terminal/') },
+        ],
       },
       // Jest has no `import()` unless Node.js is started with a flag.
       dynamicImportInCjs: false,
